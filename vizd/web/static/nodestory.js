@@ -161,8 +161,8 @@ class OneNode {
     if (!this.#asked.key.startsWith(`${id}/`)) this.#history = { engines: [], caches: new Map() };
     this.#asked = { key, at: now };
     const to = Math.ceil(time.at) + 1;
-    const ask = (span) => this.#latest.ask("api/history", { types: "lsm,compaction,cache", nodes: id, from: Math.max(0, to - span), to, limit: MAX_EVENTS });
-    const answer = await newestPage(ask, to - (page.oldestAt ?? 0));
+    const ask = (from) => this.#latest.ask("api/history", { types: "lsm,compaction,cache", nodes: id, from, to, limit: MAX_EVENTS });
+    const answer = await newestPage(ask, Math.min(to, Math.floor(page.oldestAt ?? 0)), to);
     if (!answer || key !== this.#asked.key) return;
     this.#history = readEngines(answer.batches, id);
     page.changed();
