@@ -109,10 +109,13 @@ class IngestService(Service):
         elif not wait_s and self._next_ack.getTime() > self._reactor.seconds():
             self._next_ack.reset(0)
 
-    def _acknowledge(self) -> None:
+    def _cancel_ack(self) -> None:
         if self._next_ack is not None and self._next_ack.active():
             self._next_ack.cancel()
         self._next_ack = None
+
+    def _acknowledge(self) -> None:
+        self._cancel_ack()
         self._acked_s, self._unacked_events = self._reactor.seconds(), 0
         stored, self._unacked_marks = self._unacked_marks, []
         if self._server is not None:
@@ -153,6 +156,11 @@ class IngestService(Service):
         if self._server is not None and self.running:
             self._acknowledge()
             await self._to_deferred(self._server.stop(STOP_TIMEOUT_S))
+
+    def stopService(self) -> None:
+        """Cancel the next ack. No stream is left to receive it."""
+        super().stopService()
+        self._cancel_ack()
 
     def _to_deferred(self, future: "Future[None]") -> Deferred[None]:
         deferred: Deferred[None] = Deferred()
