@@ -24,6 +24,9 @@ SAMPLE_EVERY_S = 1.0
 TURN_S = 0.05
 CALM_SHARE = 0.1
 """The share of the run at its end in which no process is killed."""
+MIN_KILLS = 2
+"""A short run on a busy machine continues until so many daemons were killed."""
+_KILLING_FAULTS = ("killed", "daemons")
 DELIVER_S = 60.0
 FLAT_SHARE = 0.15
 """The permitted excess of the memory in the last minute over the median of the run."""
@@ -170,7 +173,7 @@ def run(options: Options, directory: Path, beside: Beside = nullcontext) -> Ran:
     age_ms = int(options.retention_s * 1000)
     before = _KEEP_LESS.format(age_ms=age_ms, segment_ms=max(500, age_ms // 4)) if age_ms else ""
     lives = _lives(options, directory, before)
-    planned = [replace(each, survives=options.fault in ("killed", "daemons")) for each in planned]
+    planned = [replace(each, survives=options.fault in _KILLING_FAULTS) for each in planned]
     daemon = lives.daemon
     ports = [each.grpc_port for each in lives.daemons]
     publishers = Publishers(ports, options.nodes, options.rate, options.seconds, options.seed, directory)
@@ -231,6 +234,9 @@ def _publish(publishers: Publishers, lives: Lives | SharedLives, ran: Ran) -> No
             sampled_s += SAMPLE_EVERY_S
             _look(lives.daemon, ran)
             ran.stalled_looks += lives.has_stalled()
+        time.sleep(TURN_S)
+    while ran.options.fault in _KILLING_FAULTS and lives.kills < MIN_KILLS:
+        lives.turn()
         time.sleep(TURN_S)
     lives.heal()
     publishers.finish(ran.options.seconds * CALM_SHARE + DELIVER_S)

@@ -53,6 +53,9 @@ class SentinelTests(Logs):
         self.addCleanup(process.wait)
         self.addCleanup(process.kill)
         wait_for_port(port)
+        # With its usual intervals a failover takes 20 s, and 30 s more on a busy machine.
+        periods_ms = ("INFO-PERIOD", "1000", "PUBLISH-PERIOD", "200", "TILT-TRIGGER", "60000")
+        self.assertEqual(self.command(port, "DEBUG", *periods_ms), "OK\n")
         return port
 
     @staticmethod
@@ -89,6 +92,7 @@ class SentinelTests(Logs):
         log.on_replaced = ended.append
         log.append(draft(0, 3))
         await log.flush()
+        await self.until(lambda: second.ask("XLEN", STREAM) == "1\n")
         # The Sentinel refuses until it knows the replica.
         await self.until(lambda: self.command(port, "FAILOVER", "one").startswith("OK"))
         await self.until(lambda: "role:master" in second.ask("INFO", "replication"))
