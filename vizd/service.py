@@ -56,9 +56,9 @@ from vizd.web.admission import Admission
 from vizd.web.budget_waker import BudgetWaker
 from vizd.web.clients import Clients
 from vizd.web.cluster import ClusterEndpoint
+from vizd.web.connection_options import DaemonServices
 from vizd.web.connections import SPARE_CONNECTIONS
 from vizd.web.coverage import CoverageEndpoint
-from vizd.web.dashboard import DaemonServices
 from vizd.web.descriptions import DescriptionEndpoint
 from vizd.web.history import HistoryEndpoint
 from vizd.web.incident_file import IncidentFileEndpoint

@@ -298,11 +298,11 @@ class BudgetClients(RuleBasedStateMachine):
         def send(frame: Frame) -> None:
             self.check(client, client.loads(frame.payload), len(frame.payload))
 
-        class Guest:
-            failed = staticmethod(self.failed.append)
-            dismissed = staticmethod(lambda: self.leave_group(client))
+        class Member:
+            on_send_failed = staticmethod(self.failed.append)
+            on_group_dissolved = staticmethod(lambda: self.leave_group(client))
 
-        client.is_seated = client.talk.session.join_group(self.audiences, send, Guest())
+        client.is_seated = client.talk.session.join_group(self.audiences, send, Member())
 
     @invariant()
     def no_client_has_failed(self) -> None:

@@ -17,7 +17,8 @@ from vizd.stream.history_cursor import ReadSlots
 from vizd.stream.messages_to_clients import Frame, FrameCache
 from vizd.stream.snapshot import StateRequest
 from vizd.web.clients import Clients
-from vizd.web.dashboard import ConnectionOptions, DaemonServices, Dashboard
+from vizd.web.connection_options import ConnectionOptions, DaemonServices
+from vizd.web.dashboard import Dashboard
 from vizd.web.past_states import PastStates
 from vizd.web.read_scheduler import ReadScheduler
 

@@ -615,6 +615,27 @@ class FinishTests(SynchronousTestCase):
 
 
 class MixedTests(SynchronousTestCase):
+    def test_a_batch_that_cannot_be_encoded_ends_the_connection_instead_of_being_skipped(self) -> None:
+        house = House()
+        in_group, alone = Person(house, MESSAGEPACK), Person(house, MESSAGEPACK)
+        alone.stall()
+        facet, text = made("Wal.Fsync")
+        house.log.append(draft(1_000, [(facet, text[:-1])]))
+        house.clock.advance(0)
+        alone.take()
+        house.append()
+        for client in (in_group, alone):
+            self.assertEqual((client.numbers(), client.socket.did), ([], ["abort"]))
+        self.assertEqual(len(self.flushLoggedErrors()), 2)
+
+    def test_windows_whose_events_were_joined_are_sent_in_messagepack(self) -> None:
+        house = House()
+        client = Person(house, MESSAGEPACK, interval_ms=2_000)
+        for _ in range(30):
+            house.append(2)
+        house.pass_time(2)
+        self.assertEqual(client.numbers(), list(range(60)))
+
     def test_a_malformed_message_is_answered_with_an_error_and_the_stream_continues(self) -> None:
         house = House()
         person = Person(house)

@@ -31,7 +31,7 @@ from vizd.stream.gaps import skipped_gap
 from vizd.stream.head_reader import NEAR_WINDOWS
 from vizd.stream.history_cursor import PageRequest
 from vizd.stream.initial_state import InitialState, RemainingState
-from vizd.stream.interfaces import ICursor, IEncoder
+from vizd.stream.interfaces import ICursor, IEncoder, TooFarBehind
 from vizd.stream.live_cursor import CATCH_UP_WINDOWS
 from vizd.stream.messages_to_clients import Frame
 from vizd.stream.position import is_before_state, parse_position_of
@@ -350,7 +350,7 @@ class BudgetCursor:
     def _pull_from_stream(self, reader: BudgetReader, now_ms: float) -> Frame | None:
         try:
             batch = reader.read_batch(now_ms)
-        except LookupError:
+        except TooFarBehind:
             self._leave_stream()
             self._request_state()
             return self._pull_behind_head(now_ms)

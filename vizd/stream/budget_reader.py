@@ -84,7 +84,7 @@ class BudgetReader:
     def read_batch(self, now_ms: float) -> ConflatedBatch | None:
         """Return the next batch, and advance; ``None``: there is none yet.
 
-        :raises LookupError: the stream no longer has this batch.
+        :raises TooFarBehind: the stream no longer has this batch.
         """
         self.stream.read_windows(now_ms)
         batch = self.stream.get_batch(self._next_number)

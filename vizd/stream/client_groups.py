@@ -13,6 +13,7 @@ the totals of the group when the client leaves and when it joined.
 from collections.abc import Callable, Hashable
 from typing import Any, Protocol
 
+from vizd.stream.interfaces import TooFarBehind
 from vizd.stream.messages_to_clients import Frame
 from vizd.stream.traffic import SentCounts
 
@@ -26,7 +27,7 @@ class GroupClient(Protocol):
     """A client, as this module needs it."""
 
     def on_send_failed(self, error: Exception) -> None:
-        """Leave the group: a frame could not be sent to this client."""
+        """Leave the group and close the connection: a frame could not be made or sent."""
 
     def on_group_dissolved(self) -> None:
         """Leave the group, and pull frames alone."""
@@ -101,8 +102,11 @@ class ClientGroup:
                 given_bytes += len(frame.payload)
                 if given_bytes >= MAX_BYTES_PER_ITERATION:
                     return self._dissolve()
-        except Exception:  # The reader is too far behind, or has failed: each client continues with its own.
+        except TooFarBehind:
             self._dissolve()
+        except Exception as error:  # The reader may have moved, so its clients would miss events without a gap.
+            for membership in list(self._members):
+                membership.client.on_send_failed(error)
 
     def _send_frame(self, frame: Frame) -> None:
         for membership, send in list(self._members.items()):

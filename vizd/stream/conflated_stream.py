@@ -19,7 +19,7 @@ from vizd.stream.byte_budget import ByteBudget, max_credit_bytes
 from vizd.stream.conflation import Conflation
 from vizd.stream.conflation_source import ConflationSource
 from vizd.stream.filter import Filter
-from vizd.stream.interfaces import IEncoder
+from vizd.stream.interfaces import IEncoder, TooFarBehind
 from vizd.stream.messages_to_clients import MAX_BYTES, MAX_EVENTS, Frame
 
 __all__ = ["ConflatedStream", "JoinPoint", "ConflatedBatch", "min_batch_bytes"]
@@ -220,11 +220,11 @@ class ConflatedStream:
     def get_batch(self, number: int) -> ConflatedBatch | None:
         """Return the batch with this number; ``None``: there is none yet.
 
-        :raises LookupError: it is no longer kept.
+        :raises TooFarBehind: it is no longer kept.
         """
         at = number - self._next_number + len(self._batches)
         if at < 0:
-            raise LookupError(f"batch {number} is no longer kept")
+            raise TooFarBehind(f"batch {number} is no longer kept")
         return self._batches[at] if at < len(self._batches) else None
 
     def has_made_batch(self, number: int) -> bool:
@@ -267,7 +267,7 @@ class ConflatedStream:
 
     def _restart_at_head(self) -> None:
         """Continue at the head: the next windows are no longer in memory, so no reader can follow."""
-        self._next_number += 1  # So that each reader gets a ``LookupError``.
+        self._next_number += 1  # So that each reader gets a ``TooFarBehind``.
         self._batches.clear()
         self._batch_bytes = 0
         self._unsent = _UnsentEvents(self._source.log.head)

@@ -9,7 +9,7 @@ from vizd.log.interfaces import ILog
 from vizd.log.stall import as_stalling
 from vizd.log.window import Position, Window
 from vizd.stream.filter import Filter
-from vizd.stream.interfaces import IEncoder, IReader
+from vizd.stream.interfaces import IEncoder, IReader, TooFarBehind
 from vizd.stream.messages_to_clients import MAX_BYTES, MAX_EVENTS, Frame, FrameCache, SelectedEvents
 
 __all__ = ["NEAR_WINDOWS", "MAX_INTERVAL_MS", "POSITION_INTERVAL_MS", "HeadReader"]
@@ -134,7 +134,7 @@ class HeadReader:
     def pull(self, now_ms: float) -> Frame | None:
         """See ``IReader``."""
         if not self.is_near:
-            raise LookupError(f"window {self.position.seq + 1} is no longer near the head")
+            raise TooFarBehind(f"window {self.position.seq + 1} is no longer near the head")
         if self.due_in_ms(now_ms):
             return self.pull_position(now_ms)
         frame = self._make_batch()

@@ -5,7 +5,11 @@ from typing import Any
 
 from zope.interface import Attribute, Interface
 
-__all__ = ["ICursor", "IEncoder", "IReader"]
+__all__ = ["ICursor", "IEncoder", "IReader", "TooFarBehind"]
+
+
+class TooFarBehind(Exception):
+    """What a reader needs next is no longer in memory. The reader has not moved."""
 
 
 class IEncoder(Interface):
@@ -131,5 +135,5 @@ class IReader(Interface):
     def pull(now_ms: float) -> Any:
         """Return the next ``Frame``; ``None``: there is none.
 
-        :raises LookupError: the reader is too far behind.
+        :raises TooFarBehind: the reader is too far behind.
         """

@@ -56,7 +56,7 @@ class SelectedEvents:
 
     It does not hold the window itself: parts are cached for a while, and the memory of the log is bounded.
 
-    :ivar fragments: events as JSON. Those of a sealed block may be one text, with commas between the events.
+    :ivar fragments: events as JSON. Those of an older window may be one text, with commas between the events.
     :ivar counts: by type, in the order of the catalogue.
     :ivar size_bytes: the size of the fragments.
     :ivar window_bytes: the memory of the whole window.
@@ -285,6 +285,8 @@ class FrameCache:
         """Return the events of ``part``, each of which is encoded once, whatever the filters of the readers."""
         if encoder is JSON:
             return part.fragments
+        if len(part.fragments) < part.events:  # Joined texts, which only readers without a filter have.
+            return encoder.events(part.fragments)
         encoded = self._encoded.get(part.seq)
         if encoded is None:
             encoded = self._encoded.store(part.seq, {}, part.window_bytes)

@@ -4,112 +4,30 @@ While the socket is full, no frames are created, and nothing is read from the cl
 the time, but of the socket only ``Socket``.
 """
 
-from collections.abc import Callable
-from dataclasses import dataclass
 from typing import Any, Protocol
 
 from twisted.internet.defer import Deferred
-from twisted.internet.interfaces import IDelayedCall, IReactorTime
+from twisted.internet.interfaces import IDelayedCall
 from twisted.logger import Logger
 from twisted.python.failure import Failure
 
 from vizd import __version__
-from vizd.log.interfaces import ILog
-from vizd.stream.budget_cursor import BudgetCursor
 from vizd.stream.client_groups import MAX_BYTES_PER_ITERATION
-from vizd.stream.cluster_updates import ClusterUpdates
-from vizd.stream.conflated_streams import ConflatedStreams
-from vizd.stream.filter import Filter
-from vizd.stream.history_cursor import ReadSlots
-from vizd.stream.interfaces import ICursor, IEncoder
-from vizd.stream.lag_limit import MAX_LAG_MS
-from vizd.stream.live_cursor import LiveCursor
-from vizd.stream.messages_to_clients import Frame, FrameCache
+from vizd.stream.messages_to_clients import Frame
 from vizd.stream.position import is_after_head as is_ahead_of
 from vizd.stream.session import Session
-from vizd.stream.snapshot import StateRequest
 from vizd.stream.traffic import Traffic
 from vizd.web.client_reads import ClientReads
-from vizd.web.clients import Clients
-from vizd.web.past_states import PastStates
-from vizd.web.read_scheduler import ReadScheduler
+from vizd.web.connection_options import ConnectionOptions, DaemonServices
 from vizd.web.tcp_progress import INACTIVITY_TIMEOUT_S
 
-__all__ = ["Dashboard", "Socket", "DaemonServices", "ConnectionOptions"]
+__all__ = ["Dashboard", "Socket"]
 
 PING_AFTER_S = 20.0
 START_RETRY_S = 0.02
 GOING_AWAY = 1001
 INTERNAL_ERROR = 1011
 TOO_SLOW = 4008
-
-
-@dataclass(frozen=True, slots=True)
-class DaemonServices:
-    """What all connections need from the daemon.
-
-    :ivar monotonic: a monotonic clock, in seconds. :ivar wall_ms: the wall clock, in milliseconds since the Unix epoch.
-    """
-
-    log: ILog
-    frames: FrameCache
-    conflated_streams: ConflatedStreams
-    read_slots: ReadSlots
-    read_scheduler: ReadScheduler
-    past_states: PastStates
-    updates: ClusterUpdates
-    clients: Clients
-    reactor: IReactorTime
-    monotonic: Callable[[], float]
-    wall_ms: Callable[[], int]
-    coalesce_ms: int
-
-
-@dataclass(frozen=True, slots=True)
-class ConnectionOptions:
-    """What a client requests when it connects.
-
-    :ivar position: continue after this position. :ivar max_lag_ms: see ``LagLimit``.
-    :ivar state: how much of the state to send, without a position and after a gap.
-    :ivar max_kbps: the budget; ``None``: no budget. :ivar findings: also send findings.
-    :ivar incidents: also send incidents and the summary.
-    :ivar paused: begin as after a ``pause`` message. :ivar interval_ms: see ``HeadReader``.
-    """
-
-    encoder: IEncoder
-    filter: Filter
-    position: str | None = None
-    max_lag_ms: int = MAX_LAG_MS
-    state: StateRequest = StateRequest.NEWEST
-    max_kbps: int | None = None
-    findings: bool = False
-    incidents: bool = False
-    paused: bool = False
-    interval_ms: int = 0
-
-    def create_cursor(self, services: DaemonServices) -> ICursor:
-        """Return the cursor of the live stream."""
-        log, encoder = services.log, self.encoder
-        if self.max_kbps is not None:
-            return BudgetCursor(
-                log,
-                services.conflated_streams,
-                encoder,
-                self.filter,
-                self.max_kbps,
-                self.state,
-                self.interval_ms,
-            )
-        return LiveCursor(
-            log,
-            services.past_states.current_view,
-            services.frames,
-            encoder,
-            self.filter,
-            self.max_lag_ms,
-            self.state,
-            self.interval_ms,
-        )
 
 
 class Socket(Protocol):
@@ -280,7 +198,11 @@ class Dashboard:
         monotonic_ms = self._services.monotonic() * 1000
         room = MAX_BYTES_PER_ITERATION
         while room > 0 and not self._is_full:
-            frame = session.pull(monotonic_ms)
+            try:
+                frame = session.pull(monotonic_ms)
+            except Exception as error:  # The cursor may have moved, so the client would miss events without a gap.
+                self.on_send_failed(error)
+                return
             if frame is None:
                 break
             room -= len(frame.payload)

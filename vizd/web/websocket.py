@@ -19,7 +19,8 @@ from vizd.stream.encoding import JSON, MESSAGEPACK
 from vizd.stream.lag_limit import MAX_LAG_MS
 from vizd.stream.messages_to_clients import Frame
 from vizd.web.admission import Admission, Refused
-from vizd.web.dashboard import ConnectionOptions, DaemonServices, Dashboard
+from vizd.web.connection_options import ConnectionOptions, DaemonServices
+from vizd.web.dashboard import Dashboard
 from vizd.web.direct_write import direct_writer
 from vizd.web.http_connection import HttpConnection
 from vizd.web.light_autobahn import without_wamp
