@@ -179,6 +179,8 @@ class Cases:
 
     def update_findings(self) -> None:
         """Open, update and close the findings that are due. Fast if there are none."""
+        if not (self._changed or self._schedule or self._waiting):
+            return
         now_ms = self._cluster.now_ms
         touched, self._changed = self._changed, {}
         for case in touched.values():

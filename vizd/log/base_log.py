@@ -10,6 +10,7 @@ clock is the time of the windows.
 from bisect import bisect_left, bisect_right
 from collections import deque
 from collections.abc import Callable, Iterable
+from dataclasses import dataclass
 from operator import attrgetter
 
 from vizd.log.block_head import BlockHead
@@ -52,6 +53,19 @@ SEGMENTS_IN_BOUND = 32
 _start_ms = attrgetter("start_ms")
 
 
+@dataclass(slots=True)
+class _PartialBlock:
+    """The oldest plain windows, as far as they are known not to fill a block. They are not counted at each append.
+
+    :ivar bounds: the seq of the tail and the number of windows until the next segment, for which this holds.
+    """
+
+    bounds: tuple[int, int | None] = (0, None)
+    windows: int = 0
+    events: int = 0
+    memory_bytes: int = 0
+
+
 class BaseLog:
     """The methods of ``ILog`` that do not depend on where blocks are stored."""
 
@@ -80,6 +94,7 @@ class BaseLog:
         self._heads: list[BlockHead] = []
         self._plain: list[Window] = []
         self._plain_bytes = 0
+        self._partial_block = _PartialBlock()
         self._trimmed_latest_ms = 0
         self.head = START
         self.tail = START
@@ -209,12 +224,14 @@ class BaseLog:
         if self._plain_bytes > self._retention.max_bytes // PLAIN_SHARE:
             too_new, too_new_ms = 1, self.head.end_ms or 0
         room = self._boundaries.windows_to_next(self.tail)
-        events = memory_bytes = 0
-        for count, window in enumerate(self._plain[: max(0, len(self._plain) - too_new)], 1):
+        if self._partial_block.bounds != (self.tail.seq, room):
+            self._partial_block = _PartialBlock((self.tail.seq, room))
+        block = self._partial_block
+        for count in range(block.windows + 1, len(self._plain) - too_new + 1):
+            window = self._plain[count - 1]
             if window.end_ms > too_new_ms:
                 return None
-            events += sum(window.counts)
-            memory_bytes += window.memory_bytes
+            events, memory_bytes = block.events + sum(window.counts), block.memory_bytes + window.memory_bytes
             if (
                 count == room
                 or (count >= BLOCK_WINDOWS and events >= BLOCK_EVENTS)
@@ -223,6 +240,7 @@ class BaseLog:
                 or window.end_ms - self._plain[0].start_ms >= self._retention.max_age_ms // BLOCK_AGE_SHARE
             ):
                 return count
+            block.windows, block.events, block.memory_bytes = count, events, memory_bytes
         return None
 
     def _trim(self) -> None:

@@ -172,7 +172,7 @@ class Clients(Service):
 
     def schedule_wake(self) -> None:
         """Let each client send what it can, in the next reactor iteration."""
-        if self._scheduled_wake is None:
+        if self._scheduled_wake is None and self._clients:
             self._scheduled_wake = self._reactor.callLater(0, self._wake_all)
 
     def _wake_all(self) -> None:
