@@ -1,6 +1,7 @@
 """Tests of ``vizd.web.direct_write``, over real sockets."""
 
 import socket
+from collections.abc import Callable
 from typing import Any
 
 from twisted.internet import reactor
@@ -10,9 +11,16 @@ from twisted.internet.testing import StringTransport
 from twisted.internet.threads import deferToThread
 from twisted.trial.unittest import SynchronousTestCase, TestCase
 
-from vizd.web.direct_write import direct_writer
+from vizd.stream.messages_to_clients import Frame
+from vizd.web.direct_write import frame_writer
 
 MANY = 2_000_000
+
+
+def direct_writer(transport: Any) -> Callable[[bytes], None]:
+    """Return a function that writes bytes as a frame without framing."""
+    write = frame_writer(transport, lambda frame: frame.payload)
+    return lambda data: write(Frame(data, is_binary=True))
 
 
 class _Server(Protocol):
@@ -72,6 +80,15 @@ class DirectWriteTests(TestCase):
         direct_writer(transport)(b"second")
         self.assertEqual(await deferToThread(self.received, 12), b"first second")
 
+    async def test_data_does_not_overtake_what_others_write_between_two_frames(self) -> None:
+        transport = await self.connected()
+        write = direct_writer(transport)
+        for write_other in (transport.write, lambda data: transport.writeSequence([data])):
+            write(b"1")
+            write_other(b"2")
+            write(b"3")
+            self.assertEqual(await deferToThread(self.received, 3), b"123")
+
     async def test_a_write_to_a_disconnected_peer_is_ignored(self) -> None:
         transport = await self.connected()
         self.client.close()
@@ -93,4 +110,5 @@ class DirectWriteTests(TestCase):
 class OtherTransportTests(SynchronousTestCase):
     def test_other_transports_use_their_own_write(self) -> None:
         transport = StringTransport()
-        self.assertEqual(direct_writer(transport), transport.write)
+        direct_writer(transport)(b"data")
+        self.assertEqual(transport.value(), b"data")

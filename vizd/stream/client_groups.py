@@ -75,6 +75,7 @@ class ClientGroup:
         self.reader = reader.copy()
         self.sent = SentCounts()
         self._members: dict[GroupMembership, Callable[[Frame], None]] = {}
+        self._senders: tuple[Callable[[Frame], None], ...] | None = None
 
     def __len__(self) -> int:
         return len(self._members)
@@ -86,11 +87,13 @@ class ClientGroup:
         self.reader.merge_reader(reader)
         membership = GroupMembership(self, reader, sent, client)
         self._members[membership] = send
+        self._senders = None
         return membership
 
     def remove_member(self, membership: GroupMembership) -> None:
         """Remove a member that leaves."""
         del self._members[membership]
+        self._senders = None
 
     def send_frames(self, now_ms: float) -> None:
         """Send all available frames to all members."""
@@ -109,11 +112,14 @@ class ClientGroup:
                 membership.client.on_send_failed(error)
 
     def _send_frame(self, frame: Frame) -> None:
-        for membership, send in list(self._members.items()):
+        if self._senders is None:  # A copy, because members leave during the loop if their sockets are full.
+            self._senders = tuple(self._members.values())
+        for send in self._senders:
             try:
                 send(frame)
             except Exception as error:  # An error of one client must not affect the others.
-                membership.client.on_send_failed(error)
+                for membership in [each for each, own in self._members.items() if own is send]:
+                    membership.client.on_send_failed(error)
 
     def _dissolve(self) -> None:
         for membership in list(self._members):

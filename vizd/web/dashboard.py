@@ -33,7 +33,7 @@ TOO_SLOW = 4008
 class Socket(Protocol):
     """A WebSocket, as this module needs it."""
 
-    def send(self, frame: Frame) -> None:
+    def send(self, frame: Frame, /) -> None:
         """Send one message."""
 
     def ping(self) -> None:

@@ -1,4 +1,4 @@
-"""Writes bytes to a socket immediately if no earlier bytes are waiting.
+"""Writes frames to a socket immediately if no earlier bytes are waiting.
 
 ``transport.write`` buffers its data, and the reactor sends it in the next iteration. With a frame to each of a thousand
 clients, this doubles the cost of a client (``python -m bench --only fanout`` measures it). The kernel accepts nearly
@@ -13,31 +13,57 @@ from typing import Any
 
 from twisted.internet.tcp import Server
 
-__all__ = ["direct_writer"]
+from vizd.stream.messages_to_clients import Frame
+
+__all__ = ["frame_writer"]
 
 _REQUIRED_ATTRIBUTES = ("socket", "dataBuffer", "_tempDataBuffer")
 
 
-def direct_writer(transport: Any) -> Callable[[bytes], None]:
-    """Return a replacement for ``transport.write`` that sends the same bytes in the same order."""
+def frame_writer(transport: Any, add_framing: Callable[[Frame], bytes]) -> Callable[[Frame], None]:
+    """Return a function that sends a frame after all that was written to ``transport`` before.
+
+    :param add_framing: sets and returns ``Frame.websocket_bytes``.
+    """
     is_known = (
         type(transport) is Server
         and not transport.TLS
         and all(hasattr(transport, each) for each in _REQUIRED_ATTRIBUTES)
     )
-    if not is_known:
-        return transport.write
-    send = transport.socket.send
+    if is_known:
+        return _DirectWriter(transport, add_framing).write
+    return lambda frame: transport.write(frame.websocket_bytes or add_framing(frame))
 
-    def write(data: bytes) -> None:
-        if transport.dataBuffer or transport._tempDataBuffer:
-            transport.write(data)
-            return
+
+class _DirectWriter:
+    """Reads as few objects as possible for each frame: with many clients, they are not in the processor's cache.
+
+    The buffers of the transport are examined only after it has called ``startWriting``, as it does for all new data.
+    """
+
+    __slots__ = ("_add_framing", "_may_have_buffered", "_socket", "_transport")
+
+    def __init__(self, transport: Any, add_framing: Callable[[Frame], bytes]) -> None:
+        self._transport = transport
+        self._socket = transport.socket
+        self._add_framing = add_framing
+        self._may_have_buffered = True
+        transport.startWriting = self._start_writing
+
+    def _start_writing(self) -> None:
+        self._may_have_buffered = True
+        Server.startWriting(self._transport)
+
+    def write(self, frame: Frame) -> None:
+        data = frame.websocket_bytes or self._add_framing(frame)
+        if self._may_have_buffered:
+            if self._transport.dataBuffer or self._transport._tempDataBuffer:
+                self._transport.write(data)
+                return
+            self._may_have_buffered = False
         try:
-            sent = send(data)
+            sent = self._socket.send(data)
         except OSError:  # The socket is full or closed; ``transport.write`` handles both.
             sent = 0
         if sent < len(data):
-            transport.write(data[sent:])
-
-    return write
+            self._transport.write(data[sent:])

@@ -21,7 +21,7 @@ from vizd.stream.messages_to_clients import Frame
 from vizd.web.admission import Admission, Refused
 from vizd.web.connection_options import ConnectionOptions, DaemonServices
 from vizd.web.dashboard import Dashboard
-from vizd.web.direct_write import direct_writer
+from vizd.web.direct_write import frame_writer
 from vizd.web.http_connection import HttpConnection
 from vizd.web.light_autobahn import without_wamp
 from vizd.web.query import Query
@@ -68,14 +68,7 @@ class _ProtocolSocket:
         self._transport.unregisterProducer()
         self._transport.registerProducer(self, True)
         _limit_unsent_bytes(self._transport)
-        self._write = direct_writer(self._transport)
-
-    def send(self, frame: Frame) -> None:
-        """See ``dashboard.Socket``. The bytes are created once for all clients, without Autobahn's statistics."""
-        if frame.websocket_bytes is None:
-            message = PreparedMessage(frame.payload, frame.is_binary, applyMask=False, doNotCompress=True)
-            frame.websocket_bytes = message.payloadHybi
-        self._write(frame.websocket_bytes)
+        self.send = frame_writer(self._transport, _add_framing)
 
     def ping(self) -> None:
         """See ``dashboard.Socket``."""
@@ -126,6 +119,13 @@ class _ProtocolSocket:
 
     def stopProducing(self) -> None:
         """Do nothing: ``onClose`` follows."""
+
+
+def _add_framing(frame: Frame) -> bytes:
+    """Create the bytes of a frame, once for all clients and without Autobahn's statistics."""
+    data: bytes = PreparedMessage(frame.payload, frame.is_binary, applyMask=False, doNotCompress=True).payloadHybi
+    frame.websocket_bytes = data
+    return data
 
 
 def _limit_unsent_bytes(transport: Any) -> None:
