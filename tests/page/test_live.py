@@ -23,6 +23,10 @@ return [...document.querySelectorAll("a, button, input, [tabindex='0']")]
     .map(each => each.outerHTML)
 """
 """Returns the focusable elements that have no name for a screen reader."""
+_SINCE_COVERAGE_MS = """
+const last = performance.getEntriesByType("resource").findLast(each => each.name.includes("api/coverage"));
+return last ? performance.now() - last.responseEnd : 0
+"""
 
 
 class OpeningTests(PageTestCase):
@@ -73,6 +77,18 @@ class OpeningTests(PageTestCase):
         self.assertIn("stopped.", page.text("[data-part=incident] .step"))
         self.assertTrue(page.find("#marks .number"), "The steps have their numbers in the plots.")
         page.wait_for("its row shows it as dead", lambda: "dead, " in page.part("nodes"))
+
+
+class CalmTests(PageTestCase):
+    """While all is well, the page sends few requests."""
+
+    def test_it_requests_statuses_rarely_and_immediately_when_a_node_connects(self) -> None:
+        self.tell(self.connect(1), alive(1), elected(1, 1))
+        page = self.open()
+        page.first_data_ms()
+        page.wait_for("it waits longer than usual", lambda: page.run(_SINCE_COVERAGE_MS) > 3_000, patience_s=40)
+        self.tell(self.connect(2, "second"), said("Wal.Fsync", node=2))
+        page.wait_for("the node has its name", lambda: "second" in page.part("nodes"), patience_s=6)
 
 
 class ClusterKindTests(PageTestCase):

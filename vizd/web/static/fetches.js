@@ -22,6 +22,16 @@ const COPIES_EVERY_MS = 30_000;
 /** A daemon without such an endpoint may be replaced by a newer one. */
 const MISSING_RETRY_MS = 3_600_000;
 const STATS_EVERY_MS = 3_000;
+/**
+ * While the stream reports no problem and no change, nothing is requested more often than this, except the plots.
+ * Requests are most of what an open page costs the daemon.
+ */
+const CALM_EVERY_MS = 10_000;
+/** The same for the plots of long windows, in which this time is a few pixels. */
+const CALM_TIMELINE_MS = 2_000;
+const LONG_WINDOW_S = 300;
+/** Longer than the daemon needs to notice a silent node. */
+const CALM_AFTER_MS = 10_000;
 /** While it plays, for the summary of the shown time. */
 const PAST_EVERY_MS = 500;
 /** Under a budget, the stream has the measurements of a node rarely. */
@@ -53,6 +63,7 @@ export class Fetches {
   #storages = new Map();
   #due = new Map();
   #retries = new Map();
+  #changedAt = performance.now();
 
   constructor(page) {
     this.page = page;
@@ -86,16 +97,30 @@ export class Fetches {
     const { page } = this;
     const { time } = page;
     if (document.hidden) return;
-    this.#every("coverage", COVERAGE_EVERY_MS, () => this.#coverage());
-    this.#every("cluster", CLUSTER_EVERY_MS, () => this.#cluster());
+    const isCalm = this.#isCalm;
+    if (this.#wasCalm && !isCalm) this.soon();
+    this.#wasCalm = isCalm;
+    const unlessCalm = (everyMs) => (isCalm ? CALM_EVERY_MS : everyMs);
+    this.#every("coverage", unlessCalm(COVERAGE_EVERY_MS), () => this.#coverage());
+    this.#every("cluster", unlessCalm(CLUSTER_EVERY_MS), () => this.#cluster());
     this.#every("incidents", page.isBlocked ? INCIDENTS_BLOCKED_MS : INCIDENTS_EVERY_MS, () => this.#incidents());
-    this.#every("tape", TAPE_EVERY_MS, () => this.#tape());
+    this.#every("tape", unlessCalm(TAPE_EVERY_MS), () => this.#tape());
     this.#every("copies", COPIES_EVERY_MS, () => this.#copies());
-    this.#every("stats", STATS_EVERY_MS, () => this.#stats());
+    this.#every("stats", unlessCalm(STATS_EVERY_MS), () => this.#stats());
     this.#every("storage", STORAGE_EVERY_MS, () => time.isLive && this.details());
     if (time.isLive && page.incident?.sides.length) this.#every("reachability", REACHABILITY_EVERY_MS, () => this.#reachability());
     if (time.isPlaying) this.#every("past", PAST_EVERY_MS, () => this.past());
-    this.#every("timeline", Math.max(TIMELINE_EVERY_MS, page.store.series.stepMs / 2), () => (time.isLive ? this.#newest() : this.#ahead()));
+    const timelineMs = Math.max(TIMELINE_EVERY_MS, page.store.series.stepMs / 2, isCalm && time.seconds >= LONG_WINDOW_S ? CALM_TIMELINE_MS : 0);
+    this.#every("timeline", timelineMs, () => (time.isLive ? this.#newest() : this.#ahead()));
+  }
+
+  #wasCalm = false;
+
+  /** Whether all is well, and the stream would report a change. */
+  get #isCalm() {
+    const { time, connection, store, degraded } = this.page;
+    const isFollowing = time.isLive && connection?.isOpen && !connection.isStale;
+    return isFollowing && store.incidents.summary?.severity === null && !degraded.length && performance.now() - this.#changedAt > CALM_AFTER_MS;
   }
 
   /** One request of each kind at a time, not before it is due. */
@@ -125,6 +150,7 @@ export class Fetches {
 
   /** Something has happened that may have changed a status. */
   changed() {
+    this.#changedAt = performance.now();
     this.#clusterTimer ??= setTimeout(() => {
       this.#clusterTimer = undefined;
       if (this.#due.get("cluster") === Infinity) this.changed();
@@ -133,6 +159,11 @@ export class Fetches {
   }
 
   #clusterTimer;
+
+  /** The daemon can't store events: its health says why. */
+  stalled() {
+    this.#changedAt = performance.now();
+  }
 
   async #cluster() {
     const { page } = this;

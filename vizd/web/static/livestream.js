@@ -8,6 +8,9 @@ import { readTheme } from "./theme.js";
 
 const MAX_KBPS = "150";
 
+/** What changes in a summary with the status of a node or a shard. Its sentences also change with the time. */
+const statusKey = (summary) => JSON.stringify([summary?.severity, summary?.nodes, summary?.shards]);
+
 export class LiveStream {
   constructor(page) {
     this.page = page;
@@ -53,6 +56,7 @@ export class LiveStream {
         store.incidents.update(message);
         break;
       case "summary":
+        if (statusKey(message) !== statusKey(store.incidents.summary)) page.fetches.changed();
         store.incidents.summary = message;
         page.scene.tab.draw();
         break;
@@ -68,6 +72,7 @@ export class LiveStream {
       page.fetches.again();
     }
     page.store.batch(message);
+    if (message.provisional) page.fetches.stalled();
     if (message.data.events.some(({ event }) => event.type === "Raft" || event.type === "Swim")) page.fetches.changed();
   }
 
