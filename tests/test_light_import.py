@@ -6,7 +6,16 @@ import sys
 
 from twisted.trial.unittest import SynchronousTestCase
 
-UNUSED = ("OpenSSL", "cryptography", "autobahn.wamp.auth", "autobahn.twisted.wamp", "vizd.sim", "txredisapi", "rich")
+UNUSED = (
+    "OpenSSL",
+    "cryptography",
+    "autobahn.wamp.auth",
+    "autobahn.twisted.wamp",
+    "vizd.sim",
+    "txredisapi",
+    "rich",
+    "sqlite3",
+)
 
 _SCRIPT = """
 import json, sys

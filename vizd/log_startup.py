@@ -8,7 +8,6 @@ from typing import Any
 from vizd.config import Config
 from vizd.folds import PART_RETENTION_MS, Folds
 from vizd.ingest.registry import KnownPublisher, Registry
-from vizd.log.disk.log import DiskLog
 from vizd.log.interfaces import EPOCH_BYTES, ILog
 from vizd.log.memory import MemoryLog
 from vizd.log.window import Publisher, PublisherMark, WindowDraft
@@ -38,6 +37,8 @@ def open_log(
             epoch=secrets.token_bytes(EPOCH_BYTES),
             keyframe=folds.state_pieces,
         )
+    from vizd.log.disk.log import DiskLog  # With SQLite, it takes memory that other daemons do not need.
+
     log = DiskLog(
         config.data_dir, origin, max_age_ms, max_bytes, reactor, folds.keyframe_parts, PART_RETENTION_MS, monotonic
     )

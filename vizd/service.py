@@ -38,7 +38,7 @@ from vizd.ingest.refusal_log import RefusalLog
 from vizd.ingest.registry import Registry
 from vizd.ingest.service import IngestService
 from vizd.log.coalescer import Coalescer
-from vizd.log.disk.store import UnusableDirectory
+from vizd.log.interfaces import UnusableDirectory
 from vizd.log_startup import open_log, start_log
 from vizd.memory_release import MemoryRelease, free_memory_trimmer
 from vizd.metrics.collector import DaemonCollector
@@ -244,8 +244,8 @@ class Vizd(MultiService):
         root.add_endpoint("/api/copies", with_gzip(CopiesEndpoint(admission, incidents, read_scheduler)))
         exposition = Exposition(DaemonCollector(config, self.status, folds.insight, folds.incidents, tally))
         root.add_endpoint("/metrics", with_gzip(MetricsEndpoint(admission, exposition.response)))
-        root.add_endpoint("/api/openapi.json", with_gzip(DescriptionEndpoint(admission, openapi())))
-        root.add_endpoint("/api/asyncapi.json", with_gzip(DescriptionEndpoint(admission, asyncapi())))
+        root.add_endpoint("/api/openapi.json", with_gzip(DescriptionEndpoint(admission, openapi)))
+        root.add_endpoint("/api/asyncapi.json", with_gzip(DescriptionEndpoint(admission, asyncapi)))
         root.add_endpoint("/ws/events", EventsEndpoint(admission, services))
         # Dashboards have their own limit. What they do not use of it is available to other connections.
         site = make_site(root, reactor, refusals, lambda: SPARE_CONNECTIONS + config.max_clients - len(self._clients))

@@ -8,6 +8,7 @@ import traceback
 from collections.abc import Callable, Sequence
 from contextlib import nullcontext
 from functools import partial
+from importlib import import_module
 from types import TracebackType
 from typing import TYPE_CHECKING, Any
 
@@ -97,14 +98,22 @@ class Options(UsageOptions):
 def makeService(options: Options, reactor: Any = None) -> IService:
     """Return the daemon as a service for ``twistd``.
 
-    All modules of the daemon are imported here, because ``twistd`` drops its privileges later.
+    All modules that this daemon uses are imported here, because ``twistd`` drops its privileges later.
     """
     config = options.config
     with nullcontext() if config.tls_cert or config.redis_url else without_tls():
         from twisted.internet import reactor as running_reactor
 
-        import vizd.service  # noqa: F401
+        import_module("vizd.service")
     from vizd.credentials import Credentials
+
+    for module, is_used in (
+        ("vizd.log.disk.log", config.data_dir),
+        ("vizd.demo", config.demo or config.demo_file),
+        ("vizd.node_handover", config.redis_url),
+    ):
+        if is_used:
+            import_module(module)
 
     if reactor is None:
         reactor = running_reactor

@@ -8,9 +8,13 @@ from zope.interface import Attribute, Interface
 from vizd.log.keyframe import Keyframe
 from vizd.log.window import Page, PageLimits, Position, Summary, Window, WindowDraft
 
-__all__ = ["EPOCH_BYTES", "ILog", "IStalling", "Stall"]
+__all__ = ["EPOCH_BYTES", "ILog", "IStalling", "Stall", "UnusableDirectory"]
 
 EPOCH_BYTES = 8
+
+
+class UnusableDirectory(Exception):
+    """A log on disk can't be opened. The message names the directory, the error and the solution."""
 
 
 class ILog(Interface):

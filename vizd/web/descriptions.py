@@ -1,6 +1,8 @@
 """``GET /api/openapi.json`` and ``/api/asyncapi.json``: machine-readable descriptions of the interfaces."""
 
 import json
+from collections.abc import Callable
+from functools import cached_property
 from typing import Any
 
 from twisted.web.server import Request
@@ -12,11 +14,15 @@ __all__ = ["DescriptionEndpoint"]
 
 
 class DescriptionEndpoint(Endpoint):
-    """Serves one JSON document."""
+    """Serves one JSON document, which is made when it is first requested."""
 
-    def __init__(self, admission: Admission, document: dict[str, Any]) -> None:
+    def __init__(self, admission: Admission, build_document: Callable[[], dict[str, Any]]) -> None:
         super().__init__(admission)
-        self._body = json.dumps(document, ensure_ascii=False, separators=(",", ":")).encode()
+        self._build_document = build_document
+
+    @cached_property
+    def _body(self) -> bytes:
+        return json.dumps(self._build_document(), ensure_ascii=False, separators=(",", ":")).encode()
 
     def get(self, request: Request) -> bytes:
         """See ``Endpoint``."""

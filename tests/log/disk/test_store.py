@@ -10,7 +10,8 @@ from pathlib import Path
 
 from twisted.trial.unittest import SynchronousTestCase
 
-from vizd.log.disk.store import SCHEMA, Store, UnusableDirectory
+from vizd.log.disk.store import SCHEMA, Store
+from vizd.log.interfaces import UnusableDirectory
 
 NOBODY = 65_534
 

@@ -20,10 +20,10 @@ from vizd.log.disk.contents import Contents, read_contents
 from vizd.log.disk.free_space import FreeSpace
 from vizd.log.disk.replacement import Replacement
 from vizd.log.disk.rescue import copy_readable_rows
-from vizd.log.interfaces import EPOCH_BYTES
+from vizd.log.interfaces import EPOCH_BYTES, UnusableDirectory
 from vizd.log.window import Position
 
-__all__ = ["SCHEMA", "DamagedDatabase", "Store", "UnusableDirectory", "is_damage"]
+__all__ = ["SCHEMA", "DamagedDatabase", "Store", "is_damage"]
 
 SCHEMA = 1
 """``user_version`` of the database. Newer versions of the daemon have higher numbers."""
@@ -48,10 +48,6 @@ CREATE TABLE blocks (
 );
 CREATE TABLE keyframes (seq INTEGER, part TEXT, end_ms INTEGER NOT NULL, pieces BLOB NOT NULL, PRIMARY KEY (seq, part));
 """
-
-
-class UnusableDirectory(Exception):
-    """The message names the directory, the error and the solution."""
 
 
 class DamagedDatabase(Exception):
