@@ -34,7 +34,7 @@ def _parsed(arguments: Sequence[str] | None) -> argparse.Namespace:
     parser.add_argument("--rounds", type=int, default=3, help="number of rounds; results are medians (%(default)s)")
     parser.add_argument("--seconds", type=float, default=4.0, help="duration of a single measurement (%(default)s)")
     parser.add_argument("--clients", type=_sizes, default=fanout.SIZES, metavar="N,N", help="sizes of the fan-out")
-    parser.add_argument("--no-peers", action="store_true", help="do not measure websockets, ws and picows")
+    parser.add_argument("--no-peers", action="store_true", help="do not measure websockets, ws, picows and Centrifugo")
     parser.add_argument("--dry", action="store_true", help="do not write the results")
     return parser.parse_args(arguments)
 

@@ -10,6 +10,7 @@ import time
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import ExitStack, contextmanager
 from dataclasses import dataclass, field
+from functools import partial
 from pathlib import Path
 from statistics import mean, median
 from tempfile import TemporaryDirectory
@@ -20,6 +21,7 @@ from bench.measured import spread
 from bench.speed.checked import Checked
 from bench.speed.crowd import Counts, Crowd
 from bench.speed.publisher import Publisher
+from bench.speed.references.centrifugo import centrifugo
 from bench.speed.servers import Server, Unavailable, daemon, node_reference, reference
 from bench.speed.table import Row
 
@@ -40,7 +42,7 @@ LONGER_BELOW = 1_000
 """With fewer clients the load is only a few percent of a core, so they are measured for twice as long."""
 WARM_UP_S = 1.0
 DAEMON, PACKED, RAW = "the daemon", "the daemon, MessagePack", "raw loop"
-WEBSOCKETS, WS, PICOWS = "websockets", "ws (node)", "picows"
+WEBSOCKETS, WS, PICOWS, CENTRIFUGO = "websockets", "ws (node)", "picows", "Centrifugo"
 
 _QUERY = "json=true&state=false&max_lag_ms=0"
 
@@ -94,12 +96,10 @@ def _ratio(ours: Sequence[float], theirs: Sequence[float]) -> float:
 class Servers:
     """The running servers.
 
-    :ivar publisher: publishes to the daemon, only while the daemon is measured.
+    :ivar missing: see ``Fanout``.
     """
 
     all: list[Server]
-    publisher: Publisher
-    rate: float
     missing: dict[str, str]
 
 
@@ -107,7 +107,7 @@ class Servers:
 def serving(*, peers: bool) -> Iterator[Servers]:
     """Start the daemon and the raw loop.
 
-    :param peers: also start ``websockets``, ``ws`` and picows.
+    :param peers: also start ``websockets``, ``ws``, picows and Centrifugo.
     """
     with ExitStack() as stack:
         directory = Path(stack.enter_context(TemporaryDirectory(prefix="vizd-fanout-")))
@@ -116,23 +116,32 @@ def serving(*, peers: bool) -> Iterator[Servers]:
         frame, rate = _captured(running.http_port, publisher)
         (directory / "frame").write_bytes(frame)
         arguments = f"--frame={directory / 'frame'}", f"--per-second={WINDOWS_PER_S}"
+        publishing = partial(_publishing, publisher, rate)
         found = [
-            Server(DAEMON, running.pid, running.http_port, _QUERY),
+            Server(DAEMON, running.pid, running.http_port, _QUERY, publishing),
             stack.enter_context(reference("raw_loop", RAW, *arguments)),
         ]
         missing = {}
         if peers:
-            found.append(Server(PACKED, running.pid, running.http_port, _QUERY.replace("true", "false", 1)))
+            found.append(Server(PACKED, running.pid, running.http_port, _QUERY.replace("true", "false", 1), publishing))
             for name, start in (
                 (WEBSOCKETS, lambda: reference("websockets_broadcast", WEBSOCKETS, *arguments)),
                 (WS, lambda: node_reference(WS, *arguments)),
                 (PICOWS, lambda: reference("picows_server", PICOWS, *arguments)),
+                (CENTRIFUGO, lambda: centrifugo(CENTRIFUGO, directory / "frame", WINDOWS_PER_S)),
             ):
                 try:
                     found.append(stack.enter_context(start()))
                 except Unavailable as why:
                     missing[name] = str(why)
-        yield Servers(found, publisher, rate, missing)
+        yield Servers(found, missing)
+
+
+@contextmanager
+def _publishing(publisher: Publisher, rate: float) -> Iterator[None]:
+    publisher.publish(rate)
+    yield
+    publisher.publish(0)
 
 
 def _captured(port: int, publisher: Publisher) -> tuple[bytes, float]:
@@ -145,7 +154,10 @@ def _captured(port: int, publisher: Publisher) -> tuple[bytes, float]:
             frames = sorted((str(client.recv()).encode() for _ in range(CAPTURED)), key=len)
             used, rate = rate, rate * FRAME_BYTES / mean(map(len, frames))
     publisher.publish(0)
-    return min(frames, key=lambda frame: abs(len(frame) - FRAME_BYTES)), used
+    # Sizes differ by whole messages of the publisher, so no frame may have the mean size. Spaces fill the rest.
+    size_bytes = round(mean(map(len, frames)))
+    frame = max((each for each in frames if len(each) <= size_bytes), key=len)
+    return frame[:-1].ljust(size_bytes - 1) + frame[-1:], used
 
 
 def measure(
@@ -159,12 +171,10 @@ def measure(
     fanout = Fanout(missing=servers.missing)
     with Crowd() as crowd:
         for server in servers.all:
-            _at(servers, server, crowd, max(sizes), WARM_UP_S)  # Fill the caches.
+            _at(server, crowd, max(sizes), WARM_UP_S)  # Fill the caches.
         for number in range(rounds):
             # A single client is measured before and after, and the servers in turn, so that slow phases affect all.
-            loads = [
-                [_at(servers, server, crowd, clients, seconds) for server in servers.all] for clients in (1, *sizes, 1)
-            ]
+            loads = [[_at(server, crowd, clients, seconds) for server in servers.all] for clients in (1, *sizes, 1)]
             alone = zip(loads[0], loads[-1], strict=True)
             for server, both, *own in zip(servers.all, alone, *loads[1:-1], strict=True):
                 for clients, load in zip(sizes, own, strict=True):
@@ -184,16 +194,14 @@ class _Load:
     counts: Counts
 
 
-def _at(servers: Servers, server: Server, crowd: Crowd, clients: int, seconds: float) -> _Load:
-    if server.name in (DAEMON, PACKED):
-        servers.publisher.publish(servers.rate)
-    crowd.connect(server.port, [server.query] * clients)
-    time.sleep(SETTLE_S)
-    began_s, used_s = time.monotonic(), server.cpu_s
-    counts = crowd.over(seconds * (2 if clients < LONGER_BELOW else 1))
-    share = (server.cpu_s - used_s) / (time.monotonic() - began_s)
-    crowd.leave()
-    servers.publisher.publish(0)
+def _at(server: Server, crowd: Crowd, clients: int, seconds: float) -> _Load:
+    with server.publishing():
+        crowd.connect(server.port, [server.query] * clients)
+        time.sleep(min(SETTLE_S, seconds / 2))
+        began_s, used_s = time.monotonic(), server.cpu_s
+        counts = crowd.over(seconds * (2 if clients < LONGER_BELOW else 1))
+        share = (server.cpu_s - used_s) / (time.monotonic() - began_s)
+        crowd.leave()
     if counts.gaps or counts.closed:
         raise RuntimeError(f"{server.name}, {clients} clients: {counts.gaps} gaps, {counts.closed} connections closed")
     return _Load(share, counts)
@@ -212,7 +220,7 @@ def _add(cost: Cost, alone: Sequence[_Load], load: _Load, clients: int) -> None:
     cost.frame_bytes.append(load.counts.size_bytes / sum(load.counts.batches))
 
 
-_REFERENCES = {"raw": RAW, "websockets": WEBSOCKETS, "ws": WS, "picows": PICOWS}
+_REFERENCES = {"raw": RAW, "websockets": WEBSOCKETS, "ws": WS, "picows": PICOWS, "centrifugo": CENTRIFUGO}
 """The names of the references, by their keys in the table."""
 
 

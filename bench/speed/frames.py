@@ -10,7 +10,7 @@ from typing import Literal
 
 __all__ = ["HEAD_BYTES", "PONG", "Stream"]
 
-HEAD_BYTES = 112
+HEAD_BYTES = 128
 """The first bytes of a frame. They contain its header, its type and the end of its window, in both encodings."""
 PONG = b"\x8a\x80\0\0\0\0"
 """An empty pong, masked with zeros."""

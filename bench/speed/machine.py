@@ -28,7 +28,7 @@ def machine() -> str:
 
 
 def versions() -> str:
-    """Return the versions of Python, the relevant packages and node."""
+    """Return the versions of Python, the relevant packages, node and Centrifugo."""
     told = [f"Python {platform.python_version()}"]
     for name in _PACKAGES:
         try:
@@ -38,4 +38,7 @@ def versions() -> str:
     node = shutil.which("node")
     if node is not None:
         told.append(f"node {subprocess.run([node, '--version'], capture_output=True, text=True).stdout.strip()}")
+    centrifugo = shutil.which("centrifugo")
+    if centrifugo is not None:
+        told.append(subprocess.run([centrifugo, "version"], capture_output=True, text=True).stdout.strip())
     return ", ".join(told)

@@ -22,7 +22,7 @@ class Extent:
 
     :ivar seconds: duration of each single measurement.
     :ivar clients: numbers of clients in the fan-out.
-    :ivar peers: whether ``websockets``, ``ws`` and picows are measured, too.
+    :ivar peers: whether ``websockets``, ``ws``, picows and Centrifugo are measured, too.
     """
 
     rounds: int

@@ -4,8 +4,8 @@ import selectors
 import shutil
 import subprocess
 import sys
-from collections.abc import Iterator
-from contextlib import contextmanager
+from collections.abc import Callable, Iterator
+from contextlib import AbstractContextManager, contextmanager, nullcontext
 from dataclasses import dataclass
 from pathlib import Path
 from tempfile import TemporaryDirectory
@@ -29,12 +29,14 @@ class Server:
     """A process that listens on a port.
 
     :ivar query: the query for ``/ws/events`` that its clients use.
+    :ivar publishing: returns a context in which the server receives data for its clients.
     """
 
     name: str
     pid: int
     port: int
     query: str = ""
+    publishing: Callable[[], AbstractContextManager[None]] = nullcontext
 
     @property
     def cpu_s(self) -> float:

@@ -89,7 +89,8 @@ TARGETS = {
     for each in (
         *(
             Target(
-                f"frame-{name}-{clients}", "fanout", f"{_FRAME}, {clients:,} clients", reference, target,
+                f"frame-{name}-{clients}", "fanout", f"{_FRAME}, {clients:,} clients", reference,
+                0.9 if (name, clients) == ("ws", 1_000) else target,
                 guard=2.4 if (name, clients) == ("raw", 100) else None,
             )
             for name, reference, target in (
@@ -97,6 +98,7 @@ TARGETS = {
                 ("websockets", "`websockets` broadcast", 0.8),
                 ("ws", "Node `ws`", 0.75),
                 ("picows", "picows", 1.05),
+                ("centrifugo", "Centrifugo", 1.0),
             )
             for clients in (100, 200, 1_000)
         ),

@@ -12,7 +12,7 @@ import time
 from collections.abc import Callable
 from pathlib import Path
 
-__all__ = ["Stamped", "options"]
+__all__ = ["Stamped", "options", "stamped"]
 
 _WINDOW_END = re.compile(rb'(?<="window_end":)\d+')
 Stamped = Callable[[], bytes]
@@ -24,5 +24,10 @@ def options() -> tuple[Stamped, float]:
     parser.add_argument("--frame", type=Path, required=True, help="file with a batch in JSON")
     parser.add_argument("--per-second", type=float, default=20.0)
     parsed = parser.parse_args()
-    head, tail = _WINDOW_END.split(parsed.frame.read_bytes(), maxsplit=1)
-    return lambda: b"%b%d%b" % (head, time.time_ns() // 1_000_000, tail), 1 / parsed.per_second
+    return stamped(parsed.frame), 1 / parsed.per_second
+
+
+def stamped(frame: Path) -> Stamped:
+    """Return a function that returns the batch in this file, with the current time as its ``window_end``."""
+    head, tail = _WINDOW_END.split(frame.read_bytes(), maxsplit=1)
+    return lambda: b"%b%d%b" % (head, time.time_ns() // 1_000_000, tail)
