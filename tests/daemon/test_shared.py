@@ -233,7 +233,8 @@ class DownTests(SharedCase):
         for daemon in (one, two):
             daemon.wait_for_stats(lambda stats: stats["total_events_received"] >= 30)
             self.assertEqual(self.stored(daemon), list(range(30)))
-            self.assertEqual(daemon.get("/health")[1]["status"], "ok")
+        # The connection that reads can be back before the one that appends.
+        one.wait_until(lambda: all(each.get("/health")[1]["status"] == "ok" for each in (one, two)))
 
     def test_if_redis_is_empty_afterwards_clients_receive_a_gap_and_a_new_log(self) -> None:
         self.redis(keeps=False)

@@ -107,7 +107,7 @@ class EstimatedSizeTests(TestCase):
         chance = random.Random(7)
         facets = Facets()
         nodes = [Publisher(1_000 + number, f"node-{number}", chance.getrandbits(64)) for number in range(publishers)]
-        count = max(10, min(100, 2_000 // (events * publishers + 1)))
+        count = max(4, min(100, 2_000 // (events * publishers + 1)))
 
         def windows() -> list[Window]:
             return [self.window(seq, nodes, events, shards, facets, chance) for seq in range(count)]

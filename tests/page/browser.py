@@ -7,6 +7,7 @@ process share one browser, and each page has its own tab.
 import atexit
 import base64
 import functools
+import os
 import shutil
 import tempfile
 from typing import Any
@@ -21,7 +22,7 @@ __all__ = ["Page", "open_page"]
 
 _FLAGS = (
     "--headless=new",
-    "--no-sandbox",  # Chromium's sandbox does not work in a container.
+    *(["--no-sandbox"] if os.geteuid() == 0 else []),  # Chromium does not start as root with its sandbox.
     "--disable-gpu",
     "--disable-dev-shm-usage",
     "--hide-scrollbars",

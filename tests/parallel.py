@@ -1,0 +1,85 @@
+"""``python -m tests.parallel``: run all tests with trial, in several processes.
+
+``trial --jobs`` distributes single tests. Each of its processes then starts its own browser, and repeats what the tests
+of a module share, such as a simulated hour. This program distributes whole modules.
+
+The last line is ``N passed, N failed``.
+"""
+
+import io
+import multiprocessing
+import os
+import sys
+import tempfile
+import time
+from collections.abc import Sequence
+from concurrent.futures import ProcessPoolExecutor, as_completed
+from dataclasses import dataclass
+from pathlib import Path
+
+from twisted.trial.reporter import Reporter
+from twisted.trial.runner import TestLoader, TrialRunner
+
+PROCESSES_PER_CORE = 3
+"""More than one, because tests also wait for processes, sockets and browsers."""
+FIRST_GROUPS = (
+    ("tests.page.test_live", "tests.page.test_past", "tests.page.test_history", "tests.page.test_token"),
+    ("tests.page.test_incident", "tests.page.test_accessibility", "tests.web.test_proxies",
+     "tests.insight.test_everywhere"),
+    ("tests.daemon.test_invariants",),
+    ("tests.insight.test_scenarios",),
+    ("tests.cli.test_vizctl",),
+)  # fmt: skip
+"""These take longest, so they begin first. The modules of a group share a process, and with it a browser."""
+_ROOT = Path(__file__).parents[1]
+
+
+@dataclass(frozen=True, slots=True)
+class Result:
+    """The result of a group of modules. :ivar report: the output of trial."""
+
+    passed: int
+    failed: int
+    skipped: int
+    seconds: float
+    report: str
+
+
+def module_groups() -> list[tuple[str, ...]]:
+    """Return all test modules: ``FIRST_GROUPS``, then each other one alone, the largest first."""
+    files = sorted(_ROOT.glob("tests/**/test_*.py"), key=lambda file: (-file.stat().st_size, file))
+    names = [".".join(file.relative_to(_ROOT).with_suffix("").parts) for file in files]
+    return [*FIRST_GROUPS, *((name,) for name in names if not any(name in group for group in FIRST_GROUPS))]
+
+
+def _run_group(names: Sequence[str], directory: str) -> Result:
+    began_s, report = time.monotonic(), io.StringIO()
+    runner = TrialRunner(Reporter, stream=report, workingDirectory=f"{directory}/{names[0]}")
+    ran = runner.run(TestLoader().loadByNames(names))
+    failed = len(ran.failures) + len(ran.errors) + len(ran.unexpectedSuccesses)
+    return Result(ran.successes, failed, len(ran.skips), time.monotonic() - began_s, report.getvalue())
+
+
+def main(names: Sequence[str]) -> int:
+    """Run the named modules, or all if there are none, and return the exit status."""
+    groups = [(name,) for name in names] or module_groups()
+    processes = PROCESSES_PER_CORE * len(os.sched_getaffinity(0))
+    results = []
+    with (
+        tempfile.TemporaryDirectory(prefix="vizd-", ignore_cleanup_errors=True) as directory,
+        ProcessPoolExecutor(processes, multiprocessing.get_context("spawn")) as pool,
+    ):
+        running = {pool.submit(_run_group, group, directory): group for group in groups}
+        for future in as_completed(running):
+            result = future.result()
+            results.append(result)
+            verdict = "FAILED" if result.failed else "ok"
+            print(f"{verdict:6} {result.seconds:5.1f} s  {' '.join(running[future])}", flush=True)  # noqa: T201
+    passed, failed = sum(each.passed for each in results), sum(each.failed for each in results)
+    reports = [each.report for each in results if each.failed or each.skipped]
+    print(*reports, f"{passed} passed, {failed} failed", sep="\n")  # noqa: T201
+    return int(failed > 0 or passed == 0)
+
+
+if __name__ == "__main__":
+    sys.exit(main(sys.argv[1:]))
