@@ -240,6 +240,12 @@ class BudgetClients(RuleBasedStateMachine):
             return
         self.leave_group(client)
         client.talk.tell(type="filter", state=with_state, **limits)
+        # The new filter does not apply to windows that the cursor has passed because the old one matched nothing.
+        passed = client.talk.cursor.position.seq
+        assert not any(
+            matches(each, client.limits) for window in self.windows[client.place : passed] for each in window
+        )
+        client.place = max(client.place, passed)
         if limits != client.limits:
             client.is_whole = False
         client.is_whole = client.is_whole or with_state
