@@ -247,6 +247,11 @@ class OtherScenarioTests(SynchronousTestCase):
         led = [len(effect.shards) for effect in earlier.effects]
         self.assertEqual((len(led), sum(led)), (2, 24))
 
+    def test_a_cut_that_has_occurred_often_is_still_named_as_a_cut(self) -> None:
+        summaries = run("partition", 252, 20, 500).summaries
+        self.assertRegex(summaries[230].title, "come and go")
+        self.assertEqual({each.title for each in summaries[9::60]}, {"The cluster is cut in two."})
+
     # With the events that real nodes send today.
 
     def test_no_leader(self) -> None:

@@ -153,12 +153,16 @@ def sentences_of(record: Record, at_ms: int | None = None) -> Sentences:
         explaining = cause_of(problems)
         if rank_of(explaining[0].rule) < rank_of(cause[0].rule):
             cause = explaining
+    unreachable = [each for each in problems if each.rule in _CUT_RULES]
+    nodes = {each.node for each in unreachable}
+    is_cut = sum(not nodes.isdisjoint(side) for side in record.sides) > 1
+    if is_cut and cause[0].rule == "swim-flapping":  # Repeated cuts explain why nodes come and go.
+        cut = [each for each in unreachable if each.is_open(at_ms) or not lasting]
+        cause = cause_of(cut) if cut else cause
     sentences = Sentences(
         cause,
         record.names,
         bool(lasting),
         more=_count_nodes_without_finding(record, cause, at_ms, is_open=bool(lasting)),
     )
-    unreachable = {each.node for each in problems if each.rule in _CUT_RULES}
-    is_cut = sum(not unreachable.isdisjoint(side) for side in record.sides) > 1
     return replace(sentences, sides=record.sides) if is_cut and cause[0].rule in _CUT_RULES else sentences
