@@ -39,6 +39,10 @@ export class HistoryFetch {
   async #fetch(from) {
     const { page } = this;
     const cluster = await get("api/cluster", { from: Math.floor(from) });
+    if (!page.isTold) {
+      page.store.replaceHistory(cluster, [], []); // The moves take longer, and the plots do not need them.
+      page.changed();
+    }
     const batches = [];
     let next = Math.floor(from);
     for (let pages = 0; next !== null && pages < HISTORY_PAGES; pages++) {
@@ -48,7 +52,9 @@ export class HistoryFetch {
     }
     // As of the first of them: earlier, there may be no state any more.
     const state = batches.length ? await get("api/state", { at: batches[0].window_end, types: "shard" }) : { events: [] };
-    page.store.replaceHistory(cluster, state.events, batches);
+    // Without what has changed during these requests, the page would go back to earlier statuses.
+    const since = await get("api/cluster", { after: cluster.change });
+    page.store.replaceHistory({ change: since.change, statuses: [...cluster.statuses, ...since.statuses] }, state.events, batches);
     page.isTold = true;
     page.changed();
   }

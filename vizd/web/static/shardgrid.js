@@ -50,7 +50,7 @@ export class ShardGrid {
     });
     this.#drawRows(model);
     const sides = sidesOf(page);
-    const key = JSON.stringify([shards.map(({ id, leader }) => [id, leader]), nodes.map(({ id, status }) => [id, status]), [...changes.before], place, theme.version, page.pointedNode, selection.node, selection.secondNode, page.store.copies.size, [...sides]]);
+    const key = JSON.stringify([shards.map(({ id, leader }) => [id, leader, page.store.copies.get(id)]), nodes.map(({ id, status }) => [id, status]), [...changes.before], place, theme.version, page.pointedNode, selection.node, selection.secondNode, [...sides]]);
     if (key === this.#painted) return;
     this.#painted = key;
     this.#paint(model, changes, column, height, cutLine(sides, nodes));
