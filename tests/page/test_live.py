@@ -112,6 +112,15 @@ class ClusterKindTests(PageTestCase):
         self.assertTrue(all(each.get_attribute("aria-label") for each in rasters))
         self.assertEqual(page.run(_NAMELESS), [])
 
+    def test_the_wall_names_the_worst_nodes_in_full_and_counts_the_others(self) -> None:
+        suspects = (said("Swim.Suspect", node=node) for node in range(100, 120))
+        self.tell(self.connect(), *suspects, said("Swim.Confirm", node=120))
+        page = self.open("/?wall", width=1920, height=1080)
+        page.wait_for("the others are counted", lambda: "and 13 more" in page.text("#wall .tiles"))
+        self.assertEqual(page.text("#wall .tiles b"), "Node 120")
+        cut = "return [...document.querySelectorAll('#wall .tiles b')].filter(b => b.scrollWidth > b.clientWidth)"
+        self.assertEqual(page.run(cut), [])
+
 
 class UnusualInputTests(PageTestCase):
     """Unusual names, numbers, clocks and window sizes."""

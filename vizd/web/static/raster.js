@@ -9,7 +9,7 @@ import { theme } from "./theme.js";
 const MAX_ROWS = 4;
 /** A row stays so long after its trouble is over, so that rows do not jump. */
 const STAYS_MS = 60_000;
-const MAX_HEIGHT = 200;
+const MAX_HEIGHT = 320;
 const LABEL_EVERY = 14;
 /** Up to so many, as many names as fit; beyond, every twentieth. */
 const FEW_NODES = 40;

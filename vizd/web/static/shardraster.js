@@ -6,8 +6,8 @@ import { frame, prepare } from "./draw.js";
 import { shardLabel } from "./shardlabel.js";
 import { theme } from "./theme.js";
 
-const [LEAST_WIDTH, MOST_WIDTH] = [6, 14];
-const MOST_HEIGHT = 20;
+const [LEAST_WIDTH, MOST_WIDTH] = [6, 30];
+const MOST_HEIGHT = 36;
 const GAP_X = 1;
 const GAP_Y = 1;
 const LABELS = 34;

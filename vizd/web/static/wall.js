@@ -7,7 +7,9 @@ import { formatClock, formatCount } from "./numbers.js";
 import { zoneName } from "./zone.js";
 
 /** More nodes or shards are too small to read: only those with a problem are shown then. */
-const [MAX_NODES, MAX_SHARDS] = [15, 48];
+const [MAX_NODES, MAX_SHARDS] = [9, 48];
+/** In several rows, name and status share a line, which needs wider tiles. */
+const [ONE_ROW, COLUMNS_OF_ROWS] = [5, 3];
 
 export class Wall {
   constructor(page) {
@@ -32,10 +34,11 @@ export class Wall {
     setPieces(picture, [["glyph", symbol]]);
     setText(sentences.children[0], first);
     setText(sentences.children[1], rest ?? "");
-    const shownNodes = nodes.length > MAX_NODES ? nodes.filter((each) => trouble(each) > 2).slice(0, MAX_NODES) : nodes;
+    const wanted = nodes.length > MAX_NODES ? nodes.filter((each) => trouble(each) > 2).sort((one, other) => trouble(other) - trouble(one)) : nodes;
+    const shownNodes = wanted.length > MAX_NODES ? [...wanted.slice(0, MAX_NODES - 1), { title: `and ${formatCount(wanted.length - MAX_NODES + 1)} more`, status: "" }] : wanted;
     const tiles = pool(this.tiles, shownNodes.length, () => element("li", "", [element("b"), element("span")]));
-    this.tiles.style.setProperty("--columns", String(Math.min(5, Math.max(1, shownNodes.length))));
-    setAttribute(this.tiles, "data-many", shownNodes.length > 5);
+    this.tiles.style.setProperty("--columns", String(shownNodes.length > ONE_ROW ? COLUMNS_OF_ROWS : Math.max(1, shownNodes.length)));
+    setAttribute(this.tiles, "data-many", shownNodes.length > ONE_ROW);
     shownNodes.forEach((node, index) => {
       const isBad = trouble(node) > 2;
       setText(tiles[index].children[0], node.title);
