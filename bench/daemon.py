@@ -12,7 +12,7 @@ import time
 from pathlib import Path
 from typing import Any
 
-__all__ = ["Daemon", "busy_cpu_s", "cpu_s", "rss_bytes", "rss_peak_bytes", "twistd"]
+__all__ = ["Daemon", "busy_cpu_s", "cpu_s", "cpu_share", "rss_bytes", "rss_peak_bytes", "twistd"]
 
 START_TIMEOUT_S = 20.0
 STOP_TIMEOUT_S = 30.0
@@ -33,6 +33,13 @@ def cpu_s(pid: int) -> float:
         return time.clock_gettime(~pid << 3 | _CPUCLOCK_SCHED)
     except OSError:
         return 0.0
+
+
+def cpu_share(pid: int, seconds: float) -> float:
+    """Return the share of a core that the process uses in the next ``seconds``."""
+    began_s, used_s = time.monotonic(), cpu_s(pid)
+    time.sleep(seconds)
+    return (cpu_s(pid) - used_s) / (time.monotonic() - began_s)
 
 
 def busy_cpu_s() -> float:

@@ -1,25 +1,39 @@
 """``python -m bench.quiet``: measure what the daemon costs while little happens.
 
-It prints a table with the CPU time, beside that of a gRPC handler that drops the same events, with the memory, and with
-the duration of ``twistd vizd --check``.
+It prints a table with CPU time, memory, the duration of ``twistd vizd --check``, the cost of the page, the delay of
+events, and the memory that remains after a burst.
 """
 
 import argparse
 import os
+import random
 import subprocess
+import sys
 import time
 from collections.abc import Callable, Iterator
 from contextlib import ExitStack
-from pathlib import Path
 from statistics import median
-from tempfile import TemporaryDirectory
 
-from bench.daemon import cpu_s, rss_bytes, twistd
+from websockets.sync.client import connect
+
+from bench.daemon import cpu_share, rss_bytes, rss_peak_bytes, twistd
+from bench.measured import MIB, spread
 from bench.speed.cores import CLIENTS, SERVER, on
-from bench.speed.quiet import IDLE_CLUSTER, SETTLE_S, Cluster, cpu_shares, publishing, wait_connected
-from bench.speed.servers import daemon
+from bench.speed.publisher import Publisher as FastPublisher
+from bench.speed.quiet import (
+    CONNECT_TIMEOUT_S,
+    IDLE_CLUSTER,
+    SETTLE_S,
+    STEADY_AFTER_S,
+    Cluster,
+    cpu_shares,
+    publishing,
+    temporary_daemon,
+    wait_connected,
+)
+from vizd.client.publisher import Publisher
+from vizd.wire.vizd_pb2 import VizEvent
 
-MIB = 1 << 20
 CLUSTERS = (
     ("no nodes", None, 0.004),
     ("3 nodes, 25 events/s", IDLE_CLUSTER, 0.02),
@@ -29,23 +43,48 @@ CLUSTERS = (
 """The name of each row, its cluster, and its target as a share of a core."""
 MEMORY_TARGET_MIB = 60
 CHECK_TARGET_S = 0.8
-PAGE_SETTLE_S = 5.0
-"""Time for the page to request history and draw it."""
+DELAY_TARGET_MS = 70
+DELAY_EVENTS = 300
+BURST_RATE, BURST_EVENTS = 100_000, 1_000_000
+AFTER_BURST_S = 45.0
+"""The newest 40 windows are not compressed, and a cluster without events has one window a second."""
+
+_LIBRARIES = """
+from vizd.light_import import without_tls
+from vizd.web.light_autobahn import without_wamp
+with without_tls(), without_wamp():
+    import twisted.scripts.twistd, twisted.internet.reactor, twisted.web.server, autobahn.twisted.websocket
+import asyncio, grpc, msgpack, msgspec, prometheus_client, vizd.wire.vizd_pb2, zstandard
+async def serve():
+    server = grpc.aio.server()
+    server.add_insecure_port("127.0.0.1:0")
+    await server.start()
+    print(flush=True)
+    await server.wait_for_termination()
+asyncio.run(serve())
+"""
+"""A program that imports the libraries of the daemon, starts a gRPC server without methods, and prints a line."""
 
 
 def _clusters(rounds: int, seconds: float) -> Iterator[str]:
     for name, cluster, target in CLUSTERS:
-        found = cpu_shares(cluster, rounds, seconds)
-        yield f"| {name} | {median(found.daemon):.1%} of a core | {median(found.handler):.1%} | {target:.1%} |"
+        found = cpu_shares(cluster, rounds, seconds, STEADY_AFTER_S if cluster else SETTLE_S)
+        yield f"| {name} | {median(found.daemon):.1%} of a core | handler: {median(found.handler):.1%} | {target:.1%} |"
 
 
 def _memory(rounds: int, seconds: float) -> Iterator[str]:
     with ExitStack() as stack:
-        running = stack.enter_context(daemon(Path(stack.enter_context(TemporaryDirectory(prefix="vizd-quiet-")))))
+        running = stack.enter_context(temporary_daemon())
         stack.enter_context(publishing(IDLE_CLUSTER, running.grpc_port))
         wait_connected(running, IDLE_CLUSTER)
         time.sleep(rounds * seconds)
-        yield f"| memory with 3 nodes | {rss_bytes(running.pid) / MIB:.0f} MiB | | {MEMORY_TARGET_MIB} MiB |"
+        ours = rss_bytes(running.pid) / MIB
+    with subprocess.Popen([sys.executable, "-c", _LIBRARIES], stdout=subprocess.PIPE) as libraries:
+        assert libraries.stdout is not None
+        libraries.stdout.readline()
+        theirs = rss_bytes(libraries.pid) / MIB
+        libraries.kill()
+    yield f"| memory with 3 nodes | {ours:.0f} MiB | the libraries alone: {theirs:.0f} MiB | {MEMORY_TARGET_MIB} MiB |"
 
 
 def _check(rounds: int, _: float) -> Iterator[str]:
@@ -65,27 +104,55 @@ def _page(rounds: int, seconds: float) -> Iterator[str]:
 
     added = []
     with ExitStack() as stack:
-        running = stack.enter_context(daemon(Path(stack.enter_context(TemporaryDirectory(prefix="vizd-quiet-")))))
+        running = stack.enter_context(temporary_daemon())
         stack.enter_context(publishing(IDLE_CLUSTER, running.grpc_port))
         wait_connected(running, IDLE_CLUSTER)
-        time.sleep(SETTLE_S)
+        time.sleep(STEADY_AFTER_S)
         for _round in range(rounds):
-            without = _cpu_share(running.pid, seconds)
+            without = cpu_share(running.pid, seconds)
             with on(CLIENTS):
                 page = open_page(f"http://127.0.0.1:{running.http_port}/")
             try:
                 page.first_data_ms()
-                time.sleep(PAGE_SETTLE_S)
-                added.append(_cpu_share(running.pid, seconds) - without)
+                time.sleep(STEADY_AFTER_S)
+                added.append(cpu_share(running.pid, seconds) - without)
             finally:
                 page.close()
     yield f"| the built-in page, open, with 3 nodes | +{median(added):.1%} of a core | | |"
 
 
-def _cpu_share(pid: int, seconds: float) -> float:
-    began_s, used_s = time.monotonic(), cpu_s(pid)
-    time.sleep(seconds)
-    return (cpu_s(pid) - used_s) / (time.monotonic() - began_s)
+def _delay(_rounds: int, _seconds: float) -> Iterator[str]:
+    """Measure the time from ``emit`` to a client with the query of the page, for single events at random times."""
+    chance, delays_ms = random.Random(1), []
+    with temporary_daemon() as running, on(CLIENTS), ExitStack() as stack:
+        url = f"ws://127.0.0.1:{running.http_port}/ws/events?json=true&max_kbps=150&incidents=true"
+        publisher = Publisher(f"127.0.0.1:{running.grpc_port}", 1, "node-1")
+        publisher.start()
+        stack.callback(publisher.close, 0)
+        with connect(url) as client:
+            for _ in range(1 + DELAY_EVENTS):  # The first one waits for the connection.
+                time.sleep(chance.expovariate(IDLE_CLUSTER.rate))
+                began_s = time.monotonic()
+                publisher.emit(VizEvent(wal={"node": 1, "fsync": {"ms": 2}}))
+                while "Fsync" not in client.recv(CONNECT_TIMEOUT_S):
+                    pass
+                delays_ms.append((time.monotonic() - began_s) * 1000)
+    late = spread(delays_ms[1:])
+    assert late is not None
+    yield f"| from `emit` to a dashboard | p50 {late.p50:.0f} ms, p99 {late.p99:.0f} ms | | {DELAY_TARGET_MS} ms |"
+
+
+def _burst(_rounds: int, _seconds: float) -> Iterator[str]:
+    with temporary_daemon() as running, FastPublisher(running.grpc_port) as publisher:
+        before_bytes = rss_bytes(running.pid)
+        publisher.publish(BURST_RATE)
+        while publisher.sent().sent < BURST_EVENTS:
+            time.sleep(0.1)
+        publisher.finish(CONNECT_TIMEOUT_S)
+        time.sleep(AFTER_BURST_S)
+        kept, peak = ((read(running.pid) - before_bytes) / MIB for read in (rss_bytes, rss_peak_bytes))
+    name = f"memory {AFTER_BURST_S:g} s after a burst of {BURST_EVENTS:,} events"
+    yield f"| {name} | +{kept:.0f} MiB | during the burst: +{peak:.0f} MiB | |"
 
 
 PARTS: dict[str, Callable[[int, float], Iterator[str]]] = {
@@ -93,6 +160,8 @@ PARTS: dict[str, Callable[[int, float], Iterator[str]]] = {
     "memory": _memory,
     "check": _check,
     "page": _page,
+    "delay": _delay,
+    "burst": _burst,
 }
 
 
@@ -102,9 +171,9 @@ def main() -> None:
     parser.add_argument("--only", nargs="+", choices=PARTS, metavar="NAME", default=list(PARTS),
                         help=f"measure only some of {', '.join(PARTS)}")  # fmt: skip
     parser.add_argument("--rounds", type=int, default=3, help="results are medians of the rounds (%(default)s)")
-    parser.add_argument("--seconds", type=float, default=5.0, help="duration of a round (%(default)s)")
+    parser.add_argument("--seconds", type=float, default=10.0, help="duration of a round (%(default)s)")
     options = parser.parse_args()
-    print("| | daemon | gRPC handler that drops | target |\n|---|---|---|---|", flush=True)
+    print("| | daemon | reference | target |\n|---|---|---|---|", flush=True)
     for name in options.only:
         for line in PARTS[name](options.rounds, options.seconds):
             print(line, flush=True)

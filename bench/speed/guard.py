@@ -6,7 +6,7 @@ again, and the better result counts, because a shared machine can be slow for so
 
 from collections.abc import Callable, Iterator
 
-from bench.speed import fanout, history, ingest, memory
+from bench.speed import fanout, history, ingest, memory, quiet
 from bench.speed.checked import check
 from bench.speed.table import Row
 
@@ -16,6 +16,7 @@ CLIENTS = 100
 CHECKED_S = 3.0
 FANOUT_ROUNDS, FANOUT_S = 2, 0.8
 EVENT_RATE, EVENT_ROUNDS, EVENT_S = 50_000, 2, 2.0
+QUIET_ROUNDS, QUIET_S = 3, 1.5
 MEMORY_RATE, MEMORY_MINUTES = 10_000, 4.0
 HISTORY_MINUTES, HISTORY_ROUNDS = 0.6, 5
 
@@ -39,11 +40,15 @@ def _history() -> list[Row]:
     return history.rows(history.read_times(HISTORY_MINUTES, HISTORY_ROUNDS, _silently))
 
 
+def _quiet() -> list[Row]:
+    return [quiet.row(quiet.cpu_shares(quiet.IDLE_CLUSTER, QUIET_ROUNDS, QUIET_S))]
+
+
 def _silently(_: str) -> None:
     pass
 
 
-PARTS: tuple[Callable[[], list[Row]], ...] = (_fanout, _ingest, _memory, _history)
+PARTS: tuple[Callable[[], list[Row]], ...] = (_fanout, _ingest, _memory, _history, _quiet)
 
 
 def guard(parts: tuple[Callable[[], list[Row]], ...] = PARTS) -> Iterator[tuple[Row, bool]]:

@@ -3,7 +3,7 @@
 from collections.abc import Callable, Iterator
 from dataclasses import dataclass
 
-from bench.speed import curves, dashboards, fanout, history, ingest, memory, past
+from bench.speed import curves, dashboards, fanout, history, ingest, memory, past, quiet
 from bench.speed.checked import check
 from bench.speed.curves import Curve
 from bench.speed.table import Row
@@ -43,6 +43,10 @@ def _ingest(extent: Extent, tell: Tell) -> Iterator[Row]:
     yield ingest.saturated_row(ingest.saturate(extent.rounds, extent.seconds, tell))
 
 
+def _quiet(extent: Extent, _: Tell) -> Iterator[Row]:
+    yield quiet.row(quiet.cpu_shares(quiet.IDLE_CLUSTER, extent.rounds, extent.seconds, quiet.STEADY_AFTER_S))
+
+
 def _memory(_: Extent, tell: Tell) -> Iterator[Row]:
     yield memory.row([memory.bytes_per_event(rate, minutes, tell) for rate, minutes in memory.MINUTES.items()])
 
@@ -71,6 +75,7 @@ def _curve(measure: Callable[[], list[Curve]]) -> Callable[[Extent, Tell], Itera
 MEASUREMENTS: dict[str, Callable[[Extent, Tell], Iterator[Row | Curve]]] = {
     "fanout": _fanout,
     "ingest": _ingest,
+    "quiet": _quiet,
     "memory": _memory,
     "history": _history,
     "past": _past,

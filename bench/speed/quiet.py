@@ -20,11 +20,22 @@ from bench.speed.cores import CLIENTS, on
 from bench.speed.servers import Server, daemon, reference
 from bench.speed.table import Row
 
-__all__ = ["IDLE_CLUSTER", "Cluster", "CpuShares", "cpu_shares", "publishing", "row"]
+__all__ = [
+    "IDLE_CLUSTER",
+    "Cluster",
+    "CpuShares",
+    "cpu_shares",
+    "publishing",
+    "row",
+    "temporary_daemon",
+    "wait_connected",
+]
 
 CONNECT_TIMEOUT_S = 30.0
 SETTLE_S = 2.0
 """Time between the first events of all nodes and the measurement. It excludes what happens once, such as imports."""
+STEADY_AFTER_S = 15.0
+"""After this time the log also compresses windows, and the page sends its requests at the rate of a calm cluster."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -62,6 +73,13 @@ class CpuShares:
 
 
 @contextmanager
+def temporary_daemon() -> Iterator[Daemon]:
+    """Run a daemon with the default options."""
+    with TemporaryDirectory(prefix="vizd-quiet-") as directory, daemon(Path(directory)) as running:
+        yield running
+
+
+@contextmanager
 def publishing(cluster: Cluster, port: int) -> Iterator[None]:
     """Run the cluster on the cores of clients."""
     command = [sys.executable, "-m", "vizd.sim", f"--grpc=127.0.0.1:{port}", "--seed=1", *cluster.options]
@@ -74,21 +92,22 @@ def publishing(cluster: Cluster, port: int) -> Iterator[None]:
         process.wait()
 
 
-def cpu_shares(cluster: Cluster | None, rounds: int, seconds: float) -> CpuShares:
+def cpu_shares(cluster: Cluster | None, rounds: int, seconds: float, settle_s: float = SETTLE_S) -> CpuShares:
     """Measure the daemon and the handler.
 
     :param cluster: ``None``: no node is connected.
     :param seconds: duration of a round.
+    :param settle_s: the time before the first round.
     """
     found = CpuShares()
     with ExitStack() as stack:
-        running = stack.enter_context(daemon(Path(stack.enter_context(TemporaryDirectory(prefix="vizd-quiet-")))))
+        running = stack.enter_context(temporary_daemon())
         handler = stack.enter_context(reference("grpc_drop", "gRPC handler"))
         if cluster is not None:
             for port in (running.grpc_port, handler.port):
                 stack.enter_context(publishing(cluster, port))
             wait_connected(running, cluster)
-        time.sleep(SETTLE_S)
+        time.sleep(settle_s)
         ours = Server("the daemon", running.pid, running.grpc_port)
         for _ in range(rounds):
             began_s, *before = time.monotonic(), ours.cpu_s, handler.cpu_s
