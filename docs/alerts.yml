@@ -1,6 +1,5 @@
-# Alert rules for Prometheus. What to do about each is in operations.md, under its name.
-# They expect the job name of docs/metrics.md. `promtool check rules docs/alerts.yml` checks them;
-# tests/docs/alerts_test.yml says when each of them fires.
+# Alert rules for Prometheus. operations.md has a runbook for each alert, under its name.
+# They expect the job name of docs/metrics.md. `promtool check rules docs/alerts.yml` checks them.
 groups:
   - name: norikv-vizd
     rules:
@@ -10,7 +9,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: norikv-vizd on {{ $labels.instance }} has not answered a scrape for a minute
-          description: Nobody sees the cluster. Nodes keep what they can in their own buffers, and give up the rest.
+          description: Dashboards receive no events. Nodes buffer their events, and drop those that do not fit.
           runbook: docs/operations.md#norikvvizddown
 
       - alert: NorikvVizdTickLate
@@ -19,15 +18,15 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: 1 of 100 ticks on {{ $labels.instance }} is {{ $value | humanizeDuration }} late or more
-          description: Dashboards see events so much later. The machine is too busy, or the daemon has more to do than one core can.
+          description: Dashboards receive events with this delay. The machine is too busy, or the daemon's load is too high for one core.
           runbook: docs/operations.md#norikvvizdticklate
 
       - alert: NorikvVizdTickFails
         expr: increase(norikv_vizd_tick_failures_total[10m]) > 0
         labels: {severity: critical}
         annotations:
-          summary: A tick on {{ $labels.instance }} has raised
-          description: The events that it held are not in the log. The daemon's own log has the cause. This is a fault of the daemon.
+          summary: A tick on {{ $labels.instance }} has raised an exception
+          description: The events of this tick are not stored. The daemon has logged the cause. This is a bug in the daemon.
           runbook: docs/operations.md#norikvvizdtickfails
 
       - alert: NorikvVizdInboxFilling
@@ -36,7 +35,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: The inbox on {{ $labels.instance }} is {{ $value | humanizePercentage }} full
-          description: Nodes publish faster than the daemon stores. When it is full, they are not read from, and their buffers fill.
+          description: Nodes publish faster than the daemon stores. When the inbox is full, the daemon stops reading, and the buffers of the nodes fill.
           runbook: docs/operations.md#norikvvizdinboxfilling
 
       - alert: NorikvVizdEventsLost
@@ -44,7 +43,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: Node {{ $labels.node }} has lost {{ $value | humanize }} events within 10 minutes
-          description: They are in no dashboard and in no finding. /api/coverage says from when to when.
+          description: These events are missing from dashboards and findings. /api/coverage reports the time ranges.
           runbook: docs/operations.md#norikvvizdeventslost
 
       - alert: NorikvVizdPublisherMissing
@@ -55,7 +54,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: Only {{ $value }} nodes publish to {{ $labels.instance }}, fewer than within the last hour
-          description: A node is down, can't reach the daemon, or was taken out of the cluster; then this ends by itself after an hour.
+          description: A node is down, cannot reach the daemon, or was removed from the cluster. The alert ends by itself after an hour.
           runbook: docs/operations.md#norikvvizdpublishermissing
 
       # The title is not a label of the alert, because it can change while the incident lasts.
@@ -76,15 +75,15 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} refuses {{ $value | humanize }} requests a second: {{ $labels.reason }}"
-          description: Somebody has a wrong token, a wrong address or a wrong program, or tries to come in.
+          description: A client uses a wrong token, address or program, or attempts unauthorised access.
           runbook: docs/operations.md#norikvvizdrefusalssurge
 
       - alert: NorikvVizdClientsCut
         expr: increase(norikv_vizd_client_closes_total{code="4008"}[10m]) > 5
         labels: {severity: warning}
         annotations:
-          summary: "{{ $value | humanize }} dashboards of {{ $labels.instance }} were cut within 10 minutes"
-          description: They took nothing, or said nothing, for a minute. Their network is too thin, or a proxy between holds everything.
+          summary: "{{ $value | humanize }} dashboards of {{ $labels.instance }} were disconnected within 10 minutes"
+          description: They read nothing, or sent nothing, for a minute. Their network is too slow, or a proxy does not forward the data.
           runbook: docs/operations.md#norikvvizdclientscut
 
       - alert: NorikvVizdMemoryNearBound
@@ -92,8 +91,8 @@ groups:
         for: 10m
         labels: {severity: warning}
         annotations:
-          summary: norikv-vizd on {{ $labels.instance }} takes {{ $value | humanize1024 }}B
-          description: That is 512 MiB more than --buffer-mb allows for the log. Many clients or nodes, or a fault of the daemon.
+          summary: norikv-vizd on {{ $labels.instance }} uses {{ $value | humanize1024 }}B of memory
+          description: This exceeds --buffer-mb by more than 512 MiB. There are many clients or nodes, or the daemon has a bug.
           runbook: docs/operations.md#norikvvizdmemorynearbound
 
       - alert: NorikvVizdStoresNothing
@@ -102,7 +101,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: norikv-vizd on {{ $labels.instance }} has stored nothing for {{ $value | humanizeDuration }}
-          description: Dashboards are shown what waits, nothing is acked, and nodes are held back. /health says why.
+          description: Dashboards receive provisional events, nothing is acked, and nodes have to wait. /health reports the reason.
           runbook: docs/operations.md#norikvvizdstoresnothing
 
       - alert: NorikvVizdLogShortened
@@ -110,6 +109,6 @@ groups:
         for: 10m
         labels: {severity: info}
         annotations:
-          summary: The log on {{ $labels.instance }} does not reach back as far as --buffer-minutes asks
-          description: --buffer-mb bounds it, or the room on the disk of --data-dir. More of that keeps more.
+          summary: The log on {{ $labels.instance }} is shorter than --buffer-minutes
+          description: It is limited by --buffer-mb, or by the free disk space for --data-dir. Increase that limit to keep more history.
           runbook: docs/operations.md#norikvvizdlogshortened

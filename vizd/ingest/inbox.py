@@ -19,7 +19,7 @@ class Inbox:
 
     :ivar on_drained: called after a drain if a caller has set ``is_awaited``.
     :ivar is_awaited: whether a caller waits until the queue is not full. It is set before ``is_full`` is read.
-    :ivar on_appended: called once, in the gRPC thread, after the next message; ``None``: nobody waits for it.
+    :ivar on_appended: called once, in the gRPC thread, after the next message; ``None``: no callback is set.
     :cvar MAX_EVENTS: twenty ticks at 100,000 events/s.
     :cvar MAX_BYTES: size of the JSON of all events.
     """

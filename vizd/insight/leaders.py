@@ -85,7 +85,7 @@ class Leaders:
         if not is_newest:
             self._shards[number] = shard
         elif event.kind == "StepDown":
-            # A process that was replaced says nothing about what its successor leads.
+            # An event of a replaced process does not show which shards its successor leads.
             state, reason = ("unknown", "restarted") if event.is_from_replaced_process else ("none", "stepped-down")
             self._remove_leader(
                 shard,

@@ -1,7 +1,7 @@
-//! What is still to be delivered: the send buffer of one incarnation. No clock, lock or gRPC.
+//! The send buffer of one incarnation. It uses no clock, lock or gRPC.
 //!
 //! An event waits without a sequence number until [`Buffer::take`] gives it one; from then on it is
-//! kept until it is stored, and given out again on the next stream.
+//! kept until it is stored, and sent again on the next stream.
 
 use std::collections::VecDeque;
 
@@ -12,9 +12,9 @@ use crate::event_classes::class_of;
 use crate::transitions::{MAX_KEYS, Transitions};
 use crate::wire::{Events, VizEvent};
 
-/// Longer than any event that the daemon takes: its strings have 256 bytes at most.
+/// Longer than any event that the daemon accepts: its strings have 256 bytes at most.
 const MAX_EVENT_BYTES: usize = 1_000;
-/// More than a message ever adds to its events, and an event to its own length.
+/// An upper bound for the encoding overhead of a message, and of each event in it.
 const MESSAGE_BYTES: usize = 64;
 const FRAME_BYTES: usize = 4;
 
@@ -30,7 +30,7 @@ pub(crate) struct Buffer {
     /// The highest sequence number that is stored.
     pub acked_through: u64,
     max_events: usize,
-    /// By the rank of their class, each with its place among all that were emitted.
+    /// By the rank of their class, each with its index in the order of emission.
     waiting: [VecDeque<(u64, VizEvent)>; Class::RANKS],
     /// Those with a sequence number; the first has `acked_through + 1`.
     unacked: VecDeque<Sent>,
@@ -66,7 +66,7 @@ impl Buffer {
         }
     }
 
-    /// Let `event` wait, and drop one that is worth least if there is no room.
+    /// Queue `event`. If the buffer is full, drop the oldest waiting event of the lowest rank.
     pub fn add(&mut self, event: VizEvent) {
         self.emitted += 1;
         if event.encoded_len() > MAX_EVENT_BYTES {
@@ -112,7 +112,7 @@ impl Buffer {
         self.emitted - self.dropped - self.acked
     }
 
-    /// A Welcome: what it does not cover is given out again. No `max_in_flight` is no bound.
+    /// Handle a Welcome: events after `stored_through` are sent again. A `max_in_flight` of 0 means no limit.
     /// With `restate` the newest transition of each key follows, unless the buffer holds it anyway.
     pub fn begin_stream(&mut self, stored_through: u64, max_in_flight: u32, restate: bool) -> Result<(), String> {
         self.acknowledge(stored_through, stored_through)?;
@@ -128,7 +128,7 @@ impl Buffer {
         Ok(())
     }
 
-    /// An Ack: forget what is stored, and let more be on its way. Lower numbers than before change nothing.
+    /// Handle an Ack: remove stored events, and allow more in flight. Lower numbers than before change nothing.
     pub fn acknowledge(&mut self, stored_through: u64, received_through: u64) -> Result<(), String> {
         let last_seq = self.last_seq();
         if stored_through > last_seq {
@@ -147,8 +147,8 @@ impl Buffer {
         Ok(())
     }
 
-    /// The next events as far as the daemon has room, maybe none: first what was sent on an earlier stream, then
-    /// what is restated, then what waits, in the order in which it was emitted. Restated events have messages of
+    /// The next events that flow control allows, possibly none: first those sent on an earlier stream, then
+    /// restated ones, then waiting ones, in the order of emission. Restated events have messages of
     /// their own.
     pub fn take(&mut self, max_events: usize, max_bytes: usize) -> Events {
         let mut message = Events { first_seq: self.sent_through + 1, dropped: self.dropped, ..Events::default() };
@@ -170,8 +170,8 @@ impl Buffer {
         message
     }
 
-    /// Give the next event the next sequence number. From then on it is no longer dropped, so half of
-    /// the room is kept for those that wait: a transition then finds a gauge to take the place of.
+    /// Give the next event the next sequence number. It cannot be dropped after that, so half of the
+    /// capacity is reserved for waiting events: a new transition can then replace a gauge.
     fn give_seq(&mut self) -> bool {
         if self.unacked.len() >= self.max_events / 2 {
             return false;
@@ -227,7 +227,7 @@ mod tests {
         buffer
     }
 
-    /// First seq and what was emitted when.
+    /// Take a message, and return its first sequence number and the timestamps of its events.
     fn taken(buffer: &mut Buffer, max_events: usize) -> (u64, Vec<u64>) {
         let message = buffer.take(max_events, MIB);
         (message.first_seq, message.events.iter().map(|event| event.ts_ms).collect())
@@ -264,7 +264,7 @@ mod tests {
         buffer.acknowledge(1, 3).unwrap();
         buffer.begin_stream(2, 0, false).unwrap();
         assert_eq!(taken(&mut buffer, 9), (3, vec![3, 4, 5]));
-        buffer.begin_stream(0, 0, false).unwrap(); // A daemon that has forgotten all.
+        buffer.begin_stream(0, 0, false).unwrap(); // A daemon with an empty log.
         assert_eq!(taken(&mut buffer, 9), (3, vec![3, 4, 5]));
         buffer.acknowledge(5, 5).unwrap();
         assert_eq!(buffer.kept(), 0);
@@ -363,7 +363,7 @@ mod tests {
         assert_eq!(restated(&mut buffer), (7, vec![2, 4], true));
         assert_eq!(restated(&mut buffer), (9, vec![6], false));
         buffer.acknowledge(9, 9).unwrap();
-        buffer.begin_stream(0, 0, true).unwrap(); // Another daemon that has forgotten all.
+        buffer.begin_stream(0, 0, true).unwrap(); // Another daemon with an empty log.
         assert_eq!(restated(&mut buffer), (10, vec![1, 2, 4], true));
     }
 

@@ -1,4 +1,4 @@
-//! What NoriKV's engines report, as the daemon expects it.
+//! Adapts the events of NoriKV's engines for the daemon.
 
 use std::sync::Arc;
 
@@ -8,8 +8,8 @@ use crate::publisher::Publisher;
 use crate::wire::raft_evt::{Kind, LeaderElected, VoteGranted, VoteReq};
 use crate::wire::{CompEvt, LsmEvt, RaftEvt, SlotHeatEvt, SwimEvt, VizEvent, WalEvt, viz_event::Event};
 
-/// Adds to the events of one shard's engines what the daemon has to know: the time, the owner shard, and this node's
-/// own number in place of those by which the engines know it.
+/// Completes the events of one shard's engines: adds the time and the owner shard, and replaces the engines'
+/// numbers for this node with its own number.
 #[derive(Clone)]
 pub struct EngineEvents {
     publisher: Arc<Publisher>,

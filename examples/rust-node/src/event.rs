@@ -4,7 +4,7 @@ use std::time::{SystemTime, UNIX_EPOCH};
 
 use crate::event_classes::Key;
 
-/// What an event is worth when there is no room for all.
+/// Decides which events are dropped first when the buffer is full.
 #[derive(Clone, Debug, PartialEq)]
 pub(crate) enum Class {
     Gauge,

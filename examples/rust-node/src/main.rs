@@ -1,7 +1,7 @@
-//! A node that does nothing but say so: `cargo run -- http://127.0.0.1:9091 NUMBER NAME EVENTS_PER_S SECONDS [KEEP]`
+//! A node that sends example events: `cargo run -- http://127.0.0.1:9091 NUMBER NAME EVENTS_PER_S SECONDS [KEEP]`
 //!
-//! `VIZD_TOKEN` in the environment is the token that a daemon asks for, `VIZD_TLS_CA` the PEM file of who signed the
-//! certificate of one at an `https://` address.
+//! The environment variable `VIZD_TOKEN` is the token, if the daemon requires one. `VIZD_TLS_CA` is the PEM file of
+//! the CA for a daemon at an `https://` address.
 
 use std::time::Duration;
 
@@ -10,7 +10,7 @@ use rust_node::{Node, Publisher, Stats, now_ms};
 use tokio::time::{Instant, interval};
 use tonic::transport::{Certificate, ClientTlsConfig, Endpoint};
 
-/// The `index`th event of a node: readings for the most part, and now and then something that matters.
+/// The `index`th event of a node. Most events are measurements.
 fn event(node: u32, index: u64) -> VizEvent {
     let wal = |kind| Event::Wal(WalEvt { node, seg: index, kind: Some(kind) });
     let (owner_shard, event) = match index % 1_000 {

@@ -84,7 +84,7 @@ macro_rules! nori_meter {
                     nori::VizEvent::SlotHeat(nori::SlotHeatEvt { node, level, slot, heat, k }) => {
                         Event::SlotHeat(wire::SlotHeatEvt { node, level: level as u32, slot, heat, k: k as u32 })
                     }
-                    // A type that is newer than this macro. The daemon rejects it, so that it is not lost in silence.
+                    // A type that is newer than this macro. The daemon rejects it, so the loss is reported.
                     _ => return None,
                 })
             }

@@ -1,8 +1,8 @@
-//! Who publishes.
+//! The identity of a node.
 
 use std::hash::{DefaultHasher, Hash, Hasher};
 
-/// Who publishes. The number is the one that events about this node carry.
+/// The identity of a node. The number is the one that events about this node carry.
 #[derive(Clone, Debug)]
 pub struct Node {
     pub number: u32,

@@ -1,4 +1,4 @@
-//! What a node calls.
+//! The API that a node calls.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -25,11 +25,11 @@ pub struct Publisher {
 }
 
 impl Publisher {
-    /// Begin to deliver. The daemon need not be there yet.
+    /// Start to deliver events. The daemon does not have to be running yet.
     ///
     /// At most `max_events` are kept that are not stored; beyond that gauges are dropped first, then log
     /// events, phases, and transitions last. `authorization` is sent when a stream begins: `Bearer TOKEN`,
-    /// for a daemon that asks for one. Must be called within a Tokio runtime.
+    /// for a daemon that requires a token. Must be called within a Tokio runtime.
     pub fn start(
         endpoint: Endpoint,
         authorization: Option<MetadataValue<Ascii>>,
@@ -46,7 +46,7 @@ impl Publisher {
         Self { shared, task: task.abort_handle(), ended }
     }
 
-    /// Call `report` when the daemon rejects events; instead of an earlier one. Set it before the first `emit`.
+    /// Call `report` when the daemon rejects events. Replaces an earlier callback. Set it before the first `emit`.
     ///
     /// It is called once for each Ack that rejects any, with at most 16 events and the number of all. Nothing is
     /// queued for it: the publisher waits until it returns, so it must not block.
@@ -54,8 +54,8 @@ impl Publisher {
         self.shared.set_report(Arc::new(report));
     }
 
-    /// Deliver `event` some time; from any thread. Never waits for the network or the daemon: it takes a
-    /// lock that others hold for as long as it takes to copy a batch, or to forget what an Ack covers.
+    /// Queue `event` for delivery, from any thread. Never waits for the network or the daemon: it takes a
+    /// lock that others hold only to copy a batch or to remove acked events.
     pub fn emit(&self, event: VizEvent) {
         self.shared.emit(event);
     }
@@ -68,8 +68,8 @@ impl Publisher {
         self.shared.stats()
     }
 
-    /// Accept no more events, and end the stream when all are stored; whether they were within `patience`.
-    /// What was not is lost when the publisher is dropped.
+    /// Accept no more events, and end the stream when all are stored. Returns whether they were stored within
+    /// `patience`. Events that are not stored are lost when the publisher is dropped.
     pub async fn close(&self, patience: Duration) -> bool {
         if self.shared.close() {
             // The sender never sends: this returns when the task has ended, or at once if it already has.

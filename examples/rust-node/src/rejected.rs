@@ -1,10 +1,10 @@
-//! What the daemon says about events that it can't accept.
+//! The daemon's reports of rejected events.
 
 use std::fmt;
 
 use crate::wire::{Ack, Rejected};
 
-/// Events that were rejected since the Ack before: mistakes in the node, which are not sent again.
+/// Events that were rejected since the previous Ack. They indicate bugs in the node, and are not sent again.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Rejection {
     pub count: u32,

@@ -1,4 +1,4 @@
-//! What the node's threads and the stream share: the buffer, and what became of the streams.
+//! The state that the node's threads and the stream share: the buffer, and the statistics of the streams.
 
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
@@ -66,7 +66,7 @@ impl Shared {
         Stats { emitted, dropped, acked, restated, kept: state.buffer.kept(), ..state.stats.clone() }
     }
 
-    /// Accept no more events; whether it makes sense to wait for the end of the stream.
+    /// Accept no more events. Returns whether a stream is open or events remain to be delivered.
     pub fn close(&self) -> bool {
         let mut state = self.state();
         state.is_closed = true;
@@ -117,20 +117,20 @@ impl Shared {
             }
             state.report.clone()
         };
-        // Without the lock: it may emit, or ask for the stats.
+        // Called without the lock, because the callback may emit events or read the stats.
         if let Some(report) = report {
             report(rejection);
         }
     }
 
-    /// What to send now; nothing, if nothing is due.
+    /// The message to send now, if one is due.
     pub fn next_message(&self, max_bytes: usize, is_quiet: bool) -> Option<Events> {
         let events = self.state().buffer.take(FULL_BATCH_EVENTS, max_bytes);
         // Without events: a heartbeat.
         (is_quiet || !events.events.is_empty()).then(|| Events { sent_ms: now_ms(), ..events })
     }
 
-    /// A stream has ended; whether it was welcomed.
+    /// Record the end of a stream. Returns whether it had received a Welcome.
     pub fn ended(&self, why: &Status) -> bool {
         let mut state = self.state();
         state.stats.last_error = Some(format!("{:?}: {}", why.code(), why.message()));
@@ -139,12 +139,12 @@ impl Shared {
         std::mem::take(&mut state.stats.connected)
     }
 
-    /// The node has closed the publisher, and the stream has ended well.
+    /// The node has closed the publisher, and the stream has ended without an error.
     pub fn finished(&self) {
         self.state().stats.connected = false;
     }
 
-    /// Whether there is nothing left to deliver, and nothing will come.
+    /// Whether the publisher is closed and no events remain to be delivered.
     pub fn is_done(&self) -> bool {
         let state = self.state();
         state.is_closed && state.buffer.kept() == 0

@@ -1,12 +1,12 @@
-//! How a publisher is doing.
+//! The statistics of a publisher.
 
-/// What became of the events: `emitted = acked + kept + dropped`.
+/// Event counts: `emitted = acked + kept + dropped`.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Stats {
     pub emitted: u64,
-    /// Stored by the daemon, as it says.
+    /// Reported as stored by the daemon.
     pub acked: u64,
-    /// Waiting or on their way.
+    /// Waiting or in flight.
     pub kept: u64,
     pub dropped: u64,
     /// Known state that was sent again because the daemon asked for it; not counted in the others.
@@ -14,7 +14,7 @@ pub struct Stats {
     /// Acked, and refused as invalid; `last_rejection` names one.
     pub rejected: u64,
     pub last_rejection: Option<String>,
-    /// Streams that were welcomed.
+    /// Streams that received a Welcome.
     pub streams: u64,
     pub connected: bool,
     /// Another process has this node's identity: nothing is sent any more.

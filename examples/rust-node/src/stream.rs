@@ -1,4 +1,4 @@
-//! Streams, one after the other: connect, send Hello, send what the buffer gives out, read the Acks.
+//! Runs one stream at a time: connect, send Hello, send the events from the buffer, read the Acks.
 
 use std::error::Error;
 use std::sync::Arc;
@@ -20,19 +20,19 @@ use crate::wire::{PublishRequest, PublishResponse, Welcome, publish_request, pub
 const HEARTBEAT: Duration = Duration::from_millis(900);
 const DEFAULT_MAX_MESSAGE_BYTES: usize = 1 << 20;
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
-/// Messages between the buffer and HTTP/2. Few: what is here has left the buffer's bound.
+/// Messages between the buffer and HTTP/2. Only a few, because the buffer's limit does not include them.
 const QUEUED_MESSAGES: usize = 2;
 
 const FIRST_BACKOFF: Duration = Duration::from_millis(100);
 const LONGEST_BACKOFF: Duration = Duration::from_secs(5);
-/// A stream that lasted so long was a good one: after it, trying again starts with short delays.
+/// After a stream that lasted this long, the backoff starts again with short delays.
 const STEADY_STREAM: Duration = Duration::from_secs(1);
 
 /// Returns when the publisher is closed and all is stored, or when another process has this identity.
 pub(crate) async fn run(endpoint: Endpoint, authorization: Option<MetadataValue<Ascii>>, shared: Arc<Shared>) {
     let endpoint = endpoint
         .connect_timeout(CONNECT_TIMEOUT)
-        .http2_keep_alive_interval(Duration::from_secs(10)) // Finds a daemon that vanished without closing.
+        .http2_keep_alive_interval(Duration::from_secs(10)) // Detects a dead connection.
         .keep_alive_timeout(Duration::from_secs(5));
     let mut backoff = FIRST_BACKOFF;
     while !shared.is_done() {
@@ -42,7 +42,7 @@ pub(crate) async fn run(endpoint: Endpoint, authorization: Option<MetadataValue<
         };
         let was_connected = shared.ended(&why);
         match why.code() {
-            // Another process has taken this identity. Trying again would take it back, and so on without end.
+            // Another process has taken this identity. With retries, the two would replace each other endlessly.
             Code::FailedPrecondition => return,
             code if !may_pass(code) => backoff = LONGEST_BACKOFF,
             _ if was_connected && began.elapsed() >= STEADY_STREAM => backoff = FIRST_BACKOFF,
@@ -53,8 +53,8 @@ pub(crate) async fn run(endpoint: Endpoint, authorization: Option<MetadataValue<
     }
 }
 
-/// Whether trying again may help: the daemon is not there yet or shutting down, the network, or a newer stream
-/// of this process. All other codes say that something has to be put right first.
+/// Whether a retry may help: the daemon is not running yet or is shutting down, the network has failed, or this
+/// process has a newer stream. All other codes mean that something has to be fixed first.
 fn may_pass(code: Code) -> bool {
     use Code::{Aborted, Cancelled, DeadlineExceeded, Internal, Unavailable, Unknown};
     matches!(code, Unavailable | Aborted | Cancelled | DeadlineExceeded | Internal | Unknown)
@@ -85,12 +85,12 @@ async fn stream(
     };
     tokio::select! {
         ended = read(shared, &windows, responses) => ended,
-        // When nothing more is written, the daemon answers the end of our side with that of its own.
+        // After the node closes its side of the stream, the daemon closes the other side.
         () = async { write(shared, &windows, requests, max_bytes).await; std::future::pending().await } => unreachable!(),
     }
 }
 
-/// "Connection refused", where tonic says "transport error".
+/// The root cause, such as "Connection refused", where tonic reports only "transport error".
 fn root_cause(why: &dyn Error) -> String {
     why.source().map_or_else(|| why.to_string(), root_cause)
 }
@@ -121,7 +121,7 @@ async fn read(
     if shared.is_done() { Ok(()) } else { Err(Status::unavailable("the daemon ended the stream")) }
 }
 
-/// Returns when there is nothing more to send, or the stream has ended: then `read` knows why.
+/// Returns when there is nothing more to send, or the stream has ended: then `read` returns the reason.
 async fn write(shared: &Shared, windows: &Windows, requests: mpsc::Sender<PublishRequest>, max_bytes: usize) {
     let mut written = Instant::now();
     loop {
@@ -132,7 +132,7 @@ async fn write(shared: &Shared, windows: &Windows, requests: mpsc::Sender<Publis
         while let Some(events) = shared.next_message(max_bytes, written.elapsed() >= HEARTBEAT) {
             let is_full = events.events.len() == FULL_BATCH_EVENTS;
             let request = PublishRequest { message: Some(publish_request::Message::Events(events)) };
-            // Waits while the daemon does not read; the buffer is what fills then.
+            // Waits while the daemon does not read; new events stay in the buffer.
             if requests.send(request).await.is_err() {
                 return;
             }

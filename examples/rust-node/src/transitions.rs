@@ -10,7 +10,7 @@ use crate::wire::VizEvent;
 /// This many need about 2 MB.
 pub(crate) const MAX_KEYS: usize = 10_000;
 
-/// Events are known by their place among all that were emitted.
+/// An event is identified by its `place`: its index in the order of emission.
 #[derive(Debug)]
 pub(crate) struct Transitions {
     max_keys: usize,

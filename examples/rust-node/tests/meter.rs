@@ -23,7 +23,7 @@ fn hashed() -> u32 {
 }
 
 fn wal() -> Vec<Sample> {
-    // The WAL of a Raft log says node 0.
+    // The WAL of a Raft log reports node 0.
     let event = |node, kind| VizEvent::Wal(WalEvt { node, seg: 7, kind });
     vec![
         (

@@ -6,7 +6,7 @@ import { away, led, leaderless, moved, node } from "./said.mjs";
 
 function told(...statuses) {
   const clusterHistory = new ClusterHistory();
-  statuses.forEach((status) => clusterHistory.tell(status));
+  statuses.forEach((status) => clusterHistory.addStatus(status));
   return clusterHistory;
 }
 
@@ -59,7 +59,7 @@ test("a phase that is reported again does not reopen a move", () => {
 
 test("an endless election storm uses bounded memory", () => {
   const clusterHistory = new ClusterHistory();
-  for (let term = 1; term < 30_000; term++) clusterHistory.tell({ ...led(7, 1 + (term % 2), term, 2 - (term % 2)), term });
+  for (let term = 1; term < 30_000; term++) clusterHistory.addStatus({ ...led(7, 1 + (term % 2), term, 2 - (term % 2)), term });
   assert.ok(clusterHistory.changes.length <= 10_000);
   assert.ok(clusterHistory.shards.get(7).leaders.times.length <= 600);
   assert.equal(clusterHistory.leadership(7, 30_000).value.term, 29_999);

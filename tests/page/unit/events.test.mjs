@@ -88,7 +88,7 @@ test("a URL restores the same page", () => {
 
 test("going to a time moves the window only if the time is outside of it", () => {
   const time = new Time();
-  time.tell(1_000_000_000, performance.now());
+  time.synchronize(1_000_000_000, performance.now());
   const [from, to] = time.range(800);
   time.goTo(from + 10_000);
   assert.ok(Math.abs(time.range(800)[1] - to) < 1_000);
@@ -99,7 +99,7 @@ test("going to a time moves the window only if the time is outside of it", () =>
 
 test("while the past is played, the page becomes live when it reaches the present", () => {
   const time = new Time();
-  time.tell(1_000_000_000, performance.now());
+  time.synchronize(1_000_000_000, performance.now());
   time.goTo(time.now - 600_000);
   time.play();
   assert.ok(time.advance(1_000));
@@ -110,7 +110,7 @@ test("while the past is played, the page becomes live when it reaches the presen
 
 test("an incident is shown in the smallest window that holds it, with a fifth before it", () => {
   const time = new Time();
-  time.tell(1_000_000_000, performance.now());
+  time.synchronize(1_000_000_000, performance.now());
   for (const [lasted, seconds] of [[9_000, 20], [40_000, 60], [50_000, 300], [3_000_000, 3_600]]) {
     const begin = time.now - 7_200_000;
     time.frame(begin, begin + lasted);
@@ -122,7 +122,7 @@ test("an incident is shown in the smallest window that holds it, with a fifth be
 
 test("the daemon's clock is used, even if the browser's is wrong", () => {
   const time = new Time();
-  time.tell(5_000, performance.now());
+  time.synchronize(5_000, performance.now());
   assert.ok(Math.abs(time.now - 5_000) < 1_000);
   time.goTo(9_999_999);
   assert.ok(time.instant <= time.now);

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 
-import { modelAt, trouble } from "../../../vizd/web/static/model.js";
+import { modelAt, severityOf } from "../../../vizd/web/static/model.js";
 import { NodeLabels } from "../../../vizd/web/static/nodelabels.js";
 import { Storage } from "../../../vizd/web/static/storage.js";
 import { Store, placed } from "../../../vizd/web/static/store.js";
@@ -36,7 +36,7 @@ test("an event is shown at its own time, unless its clock is wrong", () => {
 
 test("the number of the newest change is kept, to ask for later ones", () => {
   const of = store();
-  of.judge({ change: 2, statuses: [led(7, 2, BASE + 100, 1)] });
+  of.applyStatuses({ change: 2, statuses: [led(7, 2, BASE + 100, 1)] });
   assert.equal(of.change, 2);
 });
 
@@ -50,7 +50,7 @@ test("the history is rebuilt from the start of the log, and newer moves are kept
 
 test("a node has the status from the daemon, and has no data when its stream is closed", () => {
   const of = store();
-  of.judge({ change: 1, statuses: [node(1, "alive", BASE), node(2, "disconnected", BASE - 4_000), node(3, "connected", BASE)] });
+  of.applyStatuses({ change: 1, statuses: [node(1, "alive", BASE), node(2, "disconnected", BASE - 4_000), node(3, "connected", BASE)] });
   const { byNode } = model(of, BASE + 1_000);
   assert.deepEqual([1, 2, 3].map((id) => byNode.get(id).status), ["alive", "nodata", "connected"]);
   assert.equal(byNode.get(2).since, BASE - 4_000);
@@ -58,7 +58,7 @@ test("a node has the status from the daemon, and has no data when its stream is 
 
 test("each node has the number of its shards, and shards with an unknown leader are not leaderless", () => {
   const of = store();
-  of.judge({ change: 1, statuses: [led(1, 1, BASE), led(2, 1, BASE), leaderless(10, 2, BASE), away(11, 2, BASE)] });
+  of.applyStatuses({ change: 1, statuses: [led(1, 1, BASE), led(2, 1, BASE), leaderless(10, 2, BASE), away(11, 2, BASE)] });
   const { byNode, leaderless: without, shards } = model(of, BASE + 1_000);
   assert.equal(byNode.get(1).leads, 2);
   assert.deepEqual(without.map((each) => each.id), [10]);
@@ -67,17 +67,17 @@ test("each node has the number of its shards, and shards with an unknown leader 
 
 test("high write pressure is a problem only while writes stall", () => {
   const of = store();
-  of.judge({ change: 1, statuses: [node(3, "alive", BASE)] });
+  of.applyStatuses({ change: 1, statuses: [node(3, "alive", BASE)] });
   of.batch(batch(BASE, pressure(3, 0.9, 0.7)));
   of.series.take(timeline(BASE - 2_000, 1_000, Array(3).fill(1), { 3: { pressure: Array(3).fill(0.9) } }));
-  assert.equal(trouble(model(of, BASE).byNode.get(3)), 0);
+  assert.equal(severityOf(model(of, BASE).byNode.get(3)), 0);
   of.batch(batch(BASE, stall(3)));
-  assert.equal(trouble(model(of, BASE).byNode.get(3)), 2);
+  assert.equal(severityOf(model(of, BASE).byNode.get(3)), 2);
 });
 
 test("a shard whose leader is back within a second was never without a leader, unless it is part of an incident", () => {
   const of = store();
-  of.judge({ change: 1, statuses: [leaderless(7, 1, BASE)] });
+  of.applyStatuses({ change: 1, statuses: [leaderless(7, 1, BASE)] });
   assert.deepEqual([500, 1_000].map((by) => model(of, BASE + by).shards[0].leader), [1, null]);
   of.incidents.update({ id: "a", open: true, from_ms: BASE, to_ms: null, steps: [{ at_ms: BASE, over: false }], shards: [7] });
   assert.equal(model(of, BASE + 500).shards[0].leader, null);

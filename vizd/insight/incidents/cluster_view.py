@@ -19,7 +19,7 @@ _SILENT_MS = 6_500
 """A stream that stays open without a message counts as disconnected after 5 to 6 s. An earlier event does not show when
 the node fell silent, because heartbeats are not in the log."""
 PRESENT_STATES = ("alive", "connected")
-"""The states of a node that nobody misses."""
+"""The states in which a node counts as present."""
 
 
 class Streams(msgspec.Struct, array_like=True):
@@ -187,7 +187,7 @@ class ClusterView:
         return self._coverage.has_open_stream(node, at_ms)
 
     def is_up(self, status: NodeStatus, at_ms: int, *, is_reached: bool) -> bool:
-        """Return whether a node is up: nobody misses it, or it is only suspected and still sends data.
+        """Return whether a node is up: it is alive or connected, or it is only suspected and still sends data.
 
         :param is_reached: the cluster is cut, and the node is on one of the sides. Then the other sides report it as
             dead while it works for its own side.

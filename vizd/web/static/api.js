@@ -1,12 +1,12 @@
 /**
- * The daemon's HTTP answers, as JSON; and the token, if it asks for one.
+ * HTTP requests to the daemon, and the token if the daemon requires one.
  */
 
 const TOKEN_KEY = "norikv-viz-token";
-/** Longer than the longest answer takes; a daemon that stands still must not hold requests for ever. */
+/** Longer than the slowest answer takes. Requests to a daemon that hangs fail after this time. */
 const TIMEOUT_MS = 15_000;
 
-/** A refusal: `status` of HTTP (0: no answer), `message` in the daemon's words. */
+/** A failed request: `status` is the HTTP status (0: no answer), `message` is the daemon's error text. */
 export class ApiError extends Error {
   constructor(status, message) {
     super(message);
@@ -30,7 +30,7 @@ export const token = {
     try {
       sessionStorage.setItem(TOKEN_KEY, text);
     } catch {
-      // `ownToken` has it.
+      // The token is still in `ownToken`.
     }
   },
 };
@@ -38,7 +38,7 @@ export const token = {
 /** When the daemon last answered a request, by `performance.now()`, and the time that the answer named, in ms. */
 export const answered = { at: -Infinity, serverMs: NaN };
 
-/** GET `path`, relative to the page, with the parameters that are not undefined. Throws ApiError, or AbortError if `signal` says so. */
+/** GET `path`, relative to the page, with the parameters that are not undefined. Throws ApiError, or AbortError if `signal` aborts. */
 export async function get(path, parameters = {}, signal = undefined) {
   return request(path, (response) => response.json(), parameters, signal);
 }
@@ -75,11 +75,11 @@ async function request(path, read, parameters = {}, signal = undefined) {
   throw new ApiError(status, body.error?.message ?? `HTTP ${response.status}`);
 }
 
-/** Asks for one thing again and again as what is wanted changes: only the newest question counts. */
+/** A series of requests in which each one cancels the previous one. */
 export class Latest {
   #controller;
 
-  /** The answer, or undefined if a newer question came or it could not be had. `failed` is called with an ApiError. */
+  /** The answer, or undefined if the request was cancelled or has failed. `failed` is called with an ApiError. */
   async ask(path, parameters, failed = () => {}) {
     this.#controller?.abort();
     const controller = (this.#controller = new AbortController());

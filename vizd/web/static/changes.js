@@ -1,8 +1,8 @@
 /**
- * What one thing was, and since when: values in order of time, each lasting until the next.
+ * The history of one value: entries in order of time, each valid until the next one.
  */
 
-/** Of one subject; a shard in an election storm for an hour stays below it. */
+/** The limit for one subject. A shard in an election storm of an hour stays below it. */
 const MAX_CHANGES = 600;
 
 export class Changes {
@@ -15,7 +15,7 @@ export class Changes {
     return this.values[this.values.length - 1];
   }
 
-  /** From `at` (ms) on it is `value`; a time before the newest one counts as the newest. */
+  /** Record `value` from `at` (ms) on. A time before the newest one counts as the newest. */
   push(at, value) {
     const newest = this.times[this.times.length - 1] ?? -Infinity;
     this.times.push(Math.max(at, newest));
@@ -27,18 +27,18 @@ export class Changes {
     return this.times[this.times.length - 1];
   }
 
-  /** The place of what it was at `at`; -1 before anything was known. */
+  /** The index of the entry that is valid at `at`; -1 before the first entry. */
   indexAt(at) {
     return lastNotAfter(this.times, at);
   }
 
-  /** `{at, value}` of what it was at `at`, or undefined. */
+  /** The entry `{at, value}` that is valid at `at`, or undefined. */
   at(at) {
     const index = this.indexAt(at);
     return index < 0 ? undefined : { at: this.times[index], value: this.values[index] };
   }
 
-  /** Calls `each(from, to, value)` for every span that has a part in [from, to); what still lasts ends at `to`. */
+  /** Calls `each(from, to, value)` for every span that overlaps [from, to). An open span ends at `to`. */
   between(from, to, each) {
     for (let index = Math.max(0, this.indexAt(from)); index < this.times.length && this.times[index] < to; index++) {
       each(Math.max(from, this.times[index]), Math.min(to, this.times[index + 1] ?? to), this.values[index], this.times[index]);
@@ -46,7 +46,7 @@ export class Changes {
   }
 }
 
-/** The last place in rising `times` that is not after `at`; -1: all are. */
+/** The last index in ascending `times` whose time is not after `at`; -1 if there is none. */
 export function lastNotAfter(times, at) {
   let low = 0;
   let high = times.length;

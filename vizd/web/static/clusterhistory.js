@@ -1,8 +1,8 @@
 /**
  * The status of each node, the leader of each shard, and shard moves, at any time in the buffer.
  *
- * The daemon decides the first two: `tell` takes the statuses of `/api/cluster`, in their order. Moves are folded from
- * Shard events. It asks no clock; `at` is the daemon's time in ms.
+ * The daemon decides the first two: `addStatus` takes the statuses of `/api/cluster`, in their order. Moves are folded
+ * from Shard events. This module reads no clock; `at` is the daemon's time in ms.
  */
 import { Changes } from "./changes.js";
 
@@ -11,7 +11,7 @@ const MAX_CHANGES = 10_000;
 /** States that Swim has reported; the others follow from the node's stream. */
 const BY_SWIM = new Set(["alive", "suspect", "dead", "left"]);
 const FORGOTTEN = "forgotten";
-/** A phase so much older than the newest one is reported again, by a node that had no part in what followed. */
+/** A phase that is this much older than the newest one was restated by a node that had no part in the later phases. */
 const RESTATED_MS = 10_000;
 const PHASES = ["Plan", "SnapshotStart", "SnapshotDone", "Cutover"];
 
@@ -23,12 +23,12 @@ export class ClusterHistory {
     this.gaps = [];
   }
 
-  /** Take the next status of a node or shard. Returns the change that it made, if it made one. */
-  tell(status) {
-    return status.shard === undefined ? this.#tellNode(status) : this.#tellShard(status);
+  /** Add the next status of a node or shard. Returns the resulting change, if there is one. */
+  addStatus(status) {
+    return status.shard === undefined ? this.#addNodeStatus(status) : this.#addShardStatus(status);
   }
 
-  /** Take a Shard event that came at `at`. `isSnapshot`: it says what was at `at`; what is known since then stays. */
+  /** Apply a Shard event that arrived at `at`. `isSnapshot`: it is the state at `at`, and does not replace later phases. */
   fold({ ts, event: { type, data } }, at, isSnapshot = false) {
     if (type !== "Shard") return undefined;
     const shard = this.#shard(data.shard);
@@ -43,7 +43,7 @@ export class ClusterHistory {
     return this.nodes.get(node)?.at(at);
   }
 
-  /** `{at, value: {leader, term, why, before, candidates}}`; leader null: none leads it, undefined: not known who. */
+  /** `{at, value: {leader, term, why, before, candidates}}`; `leader` is null if there is none, undefined if unknown. */
   leadership(shard, at) {
     return this.shards.get(shard)?.leaders.at(at);
   }
@@ -55,7 +55,7 @@ export class ClusterHistory {
 
   #ids;
 
-  /** 1 to 4: how far a move of the shard is; undefined when none goes on. */
+  /** The phase of the shard's move, 1 to 4; undefined if the shard is not moving. */
   moving(shard, at) {
     const phase = this.shards.get(shard)?.moves.at(at);
     return phase && phase.value < PHASES.length ? phase.value : undefined;
@@ -83,7 +83,7 @@ export class ClusterHistory {
     return change;
   }
 
-  #tellNode({ node, state, since_ms: since }) {
+  #addNodeStatus({ node, state, since_ms: since }) {
     if (state === FORGOTTEN) return void this.nodes.delete(node);
     if (!this.nodes.has(node)) this.nodes.set(node, new Changes());
     const liveness = this.nodes.get(node);
@@ -94,7 +94,7 @@ export class ClusterHistory {
     return this.#note({ at, type: "Swim", node, status: state, before });
   }
 
-  #tellShard({ shard: id, state, reason, since_ms: since, leader, last_leader: before, term, candidates }) {
+  #addShardStatus({ shard: id, state, reason, since_ms: since, leader, last_leader: before, term, candidates }) {
     if (state === FORGOTTEN) {
       this.#ids = undefined;
       return void this.shards.delete(id);

@@ -1,16 +1,16 @@
 /**
- * One WebSocket to the daemon that comes back by itself, behind the position at which it was cut.
+ * A WebSocket to the daemon that reconnects automatically and resumes after its last position.
  *
- * It knows nothing of what the messages mean, but for `pong`: a stream whose pings are not answered is stale.
+ * It passes the messages on to its owner. A stream whose pings are not answered with `pong` is stale.
  */
 import { Repeats } from "./repeats.js";
 import { answered, token } from "./api.js";
 
 const PING_EVERY_MS = 1_000;
 const STALE_AFTER_MS = 2_000;
-/** A socket that does not answer for so long is given up: the other end may be gone without a word. */
-const GIVE_UP_AFTER_MS = 10_000;
-/** After so many refusals, a proxy does not pass WebSockets. */
+/** A socket that does not answer for this long is closed: the connection may be broken without an error. */
+const CLOSE_AFTER_MS = 10_000;
+/** After this many refusals, the page assumes that a proxy blocks WebSockets. */
 const BLOCKED_AFTER = 2;
 const RETRY_MS = [300, 1_000, 2_000, 4_000, 8_000];
 
@@ -30,7 +30,7 @@ export class Connection {
     /** Such connections in a row, after each of which the daemon has answered a request. */
     this.refusals = 0;
     this.retryAt = 0;
-    this.heardAt = performance.now();
+    this.receivedAt = performance.now();
     this.position = undefined;
     this.#timer = setInterval(() => this.#tick(), PING_EVERY_MS / 2);
   }
@@ -51,7 +51,7 @@ export class Connection {
     return this.refusedAt > -Infinity && answered.at > this.refusedAt;
   }
 
-  /** Connect now, whatever was waited for. */
+  /** Connect now, without waiting for the next retry. */
   open() {
     this.#drop();
     this.retryAt = 0;
@@ -68,11 +68,11 @@ export class Connection {
       this.refusedAt = -Infinity;
       this.#ping();
     };
-    socket.onmessage = ({ data }) => this.#hear(JSON.parse(data));
+    socket.onmessage = ({ data }) => this.#receive(JSON.parse(data));
     socket.onclose = () => this.#closed();
   }
 
-  /** Forget where the stream was; the next connection begins with the state. */
+  /** Discard the position; the next connection begins with the state. */
   forget() {
     this.position = undefined;
   }
@@ -86,17 +86,17 @@ export class Connection {
     this.#drop();
   }
 
-  #hear(message) {
-    this.heardAt = performance.now();
+  #receive(message) {
+    this.receivedAt = performance.now();
     if (message.position !== undefined) this.position = message.position;
-    if (message.type === "pong") this.roundTripMs = this.heardAt - this.#lastPing;
-    // Only an answered ping proves that what comes is fresh: an old buffer may still drain.
+    if (message.type === "pong") this.roundTripMs = this.receivedAt - this.#lastPing;
+    // Only an answered ping proves that the messages are current: they may come from an old buffer.
     if (message.type === "pong" || !this.#pingedAt) {
       this.#pingedAt = undefined;
       this.tries = 0;
       this.#setStale(false);
     }
-    if (!this.#repeats.has(message)) this.on.message(message, this.heardAt);
+    if (!this.#repeats.has(message)) this.on.message(message, this.receivedAt);
   }
 
   #ping() {
@@ -109,14 +109,14 @@ export class Connection {
   #tick() {
     const now = performance.now();
     if (this.retryAt) {
-      // If the daemon answers requests, it is there again: do not wait.
+      // If the daemon answers requests, it is available again: do not wait.
       if (now >= this.retryAt || (this.#hasAnswered && this.refusals < BLOCKED_AFTER)) this.open();
       this.on.status();
       return;
     }
     const silentMs = now - (this.#pingedAt ?? now);
     if (silentMs >= STALE_AFTER_MS) this.#setStale(true);
-    if (silentMs >= GIVE_UP_AFTER_MS) {
+    if (silentMs >= CLOSE_AFTER_MS) {
       this.#drop();
       this.#retryLater();
     } else if (this.isOpen && now - this.#lastPing >= PING_EVERY_MS - 20) this.#ping();
@@ -135,7 +135,7 @@ export class Connection {
   #retryLater() {
     this.retryAt = performance.now() + RETRY_MS[Math.min(this.tries, RETRY_MS.length - 1)];
     this.tries += 1;
-    if (performance.now() - this.heardAt >= STALE_AFTER_MS || this.tries > 2) this.#setStale(true);
+    if (performance.now() - this.receivedAt >= STALE_AFTER_MS || this.tries > 2) this.#setStale(true);
     this.on.status();
   }
 
@@ -143,7 +143,7 @@ export class Connection {
     if (!this.#socket) return;
     const socket = this.#socket;
     socket.onmessage = socket.onclose = null;
-    // One that is closed before it is open makes browsers write a warning.
+    // Browsers log a warning if a socket is closed before it is open.
     socket.onopen = () => socket.close();
     if (socket.readyState !== WebSocket.CONNECTING) socket.close();
     this.#socket = undefined;

@@ -1,5 +1,5 @@
 /**
- * What the daemon has of each node: its name, whether its stream is open, and where data is missing.
+ * The daemon's coverage of each node: its name, whether its stream is open, and where data is missing.
  */
 
 export class Coverage {
@@ -41,7 +41,7 @@ export class Coverage {
       .map(([begin, end]) => [Math.max(begin, from), Math.min(end, to)]);
   }
 
-  /** `{from_ms, to_ms, events}` lost of a node within [from, to). */
+  /** The losses of a node within [from, to), as `{from_ms, to_ms, events}`. */
   losses(node, from, to) {
     return (this.nodes.get(node)?.lost ?? []).filter((each) => each.to_ms > from && each.from_ms < to);
   }

@@ -8,7 +8,7 @@ import { UNKNOWN, formatBytes, formatMs, formatPercent, formatRatio } from "./nu
 
 /**
  * @param {object} event as the daemon sends it.
- * @param {(node: number, publisher?: number) => string} spoken returns what a sentence calls a node, or of its publisher if the node is not known.
+ * @param {(node: number, publisher?: number) => string} spoken returns a node's name for sentences, or its publisher's if the node is not known.
  * @returns {{type: string, subject: string, text: string, value: string, key: string, node?: number, shard?: number}} Events with the same key are repeats.
  */
 export function describe(event, spoken) {

@@ -1,5 +1,5 @@
 /**
- * The page's few ways to touch the document. Text from the daemon is only ever text: nothing here parses HTML.
+ * Helpers that change the document. Text from the daemon is always set as text: nothing here parses HTML.
  */
 
 const SVG = "http://www.w3.org/2000/svg";
@@ -16,12 +16,12 @@ export function element(tag, className = "", content = undefined, attributes = {
   return made;
 }
 
-/** Set only what is different: what is equal costs no layout. */
+/** Set the text only if it differs, to avoid a new layout. */
 export function setText(node, text) {
   if (node.textContent !== text) node.textContent = text;
 }
 
-/** True is the bare attribute, false none; but for ARIA's, which say both. */
+/** True sets an empty attribute, and false removes it. ARIA attributes are set to "true" or "false". */
 export function setAttribute(node, name, value) {
   if (name.startsWith("aria-") && typeof value === "boolean") value = String(value);
   if (value === undefined || value === false) {

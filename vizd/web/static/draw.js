@@ -1,5 +1,5 @@
 /**
- * Shapes on a canvas: hatches, dotted lines, frames. Pixels are those of CSS; the backing store has the screen's own.
+ * Shapes on a canvas: hatches, dotted lines, frames. Coordinates are CSS pixels; the backing store has device pixels.
  */
 
 /** A 2d context as large as `width` x `height`, cleared. */
@@ -27,7 +27,7 @@ export function hatch(context, x, y, width, height, colour, every = 6, lineWidth
   context.fillRect(x, y, width, height);
 }
 
-/** A tile in the screen's own pixels; a few of them, for a few colours. */
+/** Pattern tiles are in device pixels. There are only a few, because there are few colours. */
 function pattern(context, colour, every, lineWidth) {
   const { a: ratio } = context.getTransform();
   const key = `${colour}/${every}/${lineWidth}/${ratio}`;
@@ -52,7 +52,7 @@ function pattern(context, colour, every, lineWidth) {
   return patterns.get(key);
 }
 
-/** A dotted horizontal line, a pixel on and three off, in step with the page's left edge. */
+/** A dotted horizontal line, one pixel on and three off, aligned with the page's left edge. */
 export function dotted(context, from, to, y, colour, off = 3) {
   context.fillStyle = colour;
   const every = 1 + off;
@@ -66,7 +66,7 @@ export function frame(context, x, y, width, height, colour, lineWidth = 1) {
   context.strokeRect(x + lineWidth / 2, y + lineWidth / 2, width - lineWidth, height - lineWidth);
 }
 
-/** Do it with everything fainter. */
+/** Draw with reduced opacity. */
 export function faintly(context, alpha, paint) {
   context.save();
   context.globalAlpha = alpha;

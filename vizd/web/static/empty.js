@@ -1,5 +1,5 @@
 /**
- * Before the first node: how to connect one, and what the daemon sees.
+ * The page before the first node connects: how to connect one, and the daemon's statistics.
  */
 import { copyText } from "./clipboard.js";
 import { byId, element, setText } from "./dom.js";
@@ -10,7 +10,7 @@ export class Empty {
     this.node = byId("empty");
   }
 
-  /** Show it, or not. @param {object | undefined} stats of `/api/stats` */
+  /** Show or hide this view. @param {object | undefined} stats of `/api/stats` */
   draw(isEmpty, stats) {
     this.node.hidden = !isEmpty;
     if (!isEmpty) return;
@@ -18,7 +18,7 @@ export class Empty {
     const [address, isHere] = grpcAddress(stats?.grpc);
     setText(this.address, address);
     setText(this.simulate, `python -m vizd.sim --grpc ${address} --nodes 5 --shards 24`);
-    if (stats) this.#sees(stats, isHere ? `${address}, for this machine only` : address);
+    if (stats) this.#drawStats(stats, isHere ? `${address}, for this machine only` : address);
   }
 
   #make() {
@@ -31,18 +31,18 @@ export class Empty {
     this.sees = this.node.appendChild(element("dl", "sees"));
   }
 
-  #command(says) {
+  #command(caption) {
     const code = element("code");
     const copy = element("button", "button", "Copy", { type: "button" });
     copy.addEventListener("click", async () => {
       copy.textContent = (await copyText(code.textContent)) ? "Copied" : "Not copied";
       setTimeout(() => (copy.textContent = "Copy"), 1_500);
     });
-    this.node.append(element("p", "", says), element("div", "command", [code, copy]));
+    this.node.append(element("p", "", caption), element("div", "command", [code, copy]));
     return code;
   }
 
-  #sees(stats, address) {
+  #drawStats(stats, address) {
     const refused = Object.entries(stats.refusals ?? {}).reduce((sum, [reason, count]) => (reason === "not_found" ? sum : sum + count), 0);
     const rows = [
       ["gRPC port", address],
@@ -57,7 +57,7 @@ export class Empty {
   }
 }
 
-/** Where nodes publish to, and whether only this machine's can: `[address, isHere]` from `/api/stats`. */
+/** `[address, isHere]` from `/api/stats`: the address for nodes, and whether it accepts only local connections. */
 export function grpcAddress(grpc) {
   const port = grpc?.port ?? 9091;
   const interfaces = grpc?.interfaces ?? [];

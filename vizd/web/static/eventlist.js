@@ -4,7 +4,7 @@
 import { describe } from "./describe.js";
 import { formatCount } from "./numbers.js";
 
-/** What one can scroll back to; more is asked of the daemon by going to the past. */
+/** The user can scroll through this many rows. Older events are requested when the user goes to an earlier time. */
 const MAX_ROWS = 300;
 /** A repeat that comes later than this after the last one is a row of its own. */
 const REPEAT_WITHIN_MS = 10_000;
@@ -23,23 +23,23 @@ export class EventList {
     this.newestAt = -Infinity;
   }
 
-  /** Take an event that came at `at`; what is not newer than what `through` says was there before. */
+  /** Add an event that arrived at `at`, as a new row or as a repeat of an existing one. */
   add(event, at) {
     this.version += 1;
     this.newestAt = Math.max(this.newestAt, at);
-    const said = { ...describe(event, this.short), event };
-    const before = this.byKey.get(said.key);
+    const described = { ...describe(event, this.short), event };
+    const before = this.byKey.get(described.key);
     if (before && at - before.at <= REPEAT_WITHIN_MS) {
       this.rows.splice(this.rows.indexOf(before), 1);
-      this.#insert(Object.assign(before, said, { at: Math.max(at, before.at), count: before.count + 1 }, grants(event, before, this.short)));
+      this.#insert(Object.assign(before, described, { at: Math.max(at, before.at), count: before.count + 1 }, grants(event, before, this.short)));
       return;
     }
-    const row = { ...said, at, count: 1, ...grants(event, undefined, this.short) };
-    this.byKey.set(said.key, row);
+    const row = { ...described, at, count: 1, ...grants(event, undefined, this.short) };
+    this.byKey.set(described.key, row);
     this.#insert(row);
     if (this.rows.length > MAX_ROWS) {
-      const gone = this.rows.pop();
-      if (this.byKey.get(gone.key) === gone) this.byKey.delete(gone.key);
+      const removed = this.rows.pop();
+      if (this.byKey.get(removed.key) === removed) this.byKey.delete(removed.key);
     }
   }
 
@@ -53,7 +53,7 @@ export class EventList {
     } else this.#insert({ isGap: true, at: to, from, count: 1, omitted: count, text: text(count), value: "", key: `gap/${to}` });
   }
 
-  /** Nodes have other names: describe all rows again. */
+  /** Describe all rows again after the names of nodes have changed. */
   renamed() {
     for (const row of this.rows) if (!row.isGap) Object.assign(row, describe(row.event, this.short), row.from && { text: grantedBy(row.from, row.event, this.short) });
     this.version += 1;
@@ -72,7 +72,7 @@ export class EventList {
   }
 }
 
-/** Votes granted to one candidate are one row that names who gave them. */
+/** Votes granted to one candidate are one row that names the voters. */
 function grants(event, before, short) {
   const { data } = event.event;
   if (data.kind?.kind !== "VoteGranted") return {};

@@ -16,7 +16,7 @@ const MARGIN_PX = 12;
 const REFRESH_MS = 250;
 /** The rows below the story of a large page, and those of a phone. */
 const LEAST_ROWS = 12;
-/** One answer: more events do not fit into the list anyway. */
+/** The limit for one answer: more events do not fit into the list anyway. */
 const MAX_EVENTS = 2_000;
 const MAX_KBPS = "100";
 const TYPING_MS = 200;
@@ -83,7 +83,7 @@ export class Events {
   #connect() {
     const query = new URLSearchParams({ json: "true", state: "false", max_kbps: MAX_KBPS });
     for (const [name, values] of Object.entries(this.#fields())) if (name !== "unknown" && values.length) query.set(name, values.join());
-    this.#connection = new Connection(query, { message: (message) => this.#hear(message), status: () => {} });
+    this.#connection = new Connection(query, { message: (message) => this.#receive(message), status: () => {} });
     this.#connection.open();
     this.refill();
   }
@@ -94,7 +94,7 @@ export class Events {
     this.text = this.filter.value = text ?? "";
   }
 
-  /** There are other nodes, or other names: the words of the filter may mean something else. */
+  /** Called when nodes or their names have changed, because the filter may now match other nodes. */
   named() {
     this.list.renamed();
     if (this.text) this.#changed();
@@ -128,7 +128,7 @@ export class Events {
     this.#timer = setTimeout(() => this.refill(), SETTLES_MS);
   }
 
-  /** @param {object} model @param {boolean} isAlone it has the whole story, and not the rest below another part */
+  /** @param {object} model @param {boolean} isAlone the list fills the whole story, not only the space below another part */
   draw(model, isAlone) {
     const { page } = this;
     const { time } = page;
@@ -166,7 +166,7 @@ export class Events {
     return { types: [...this.types], ...parseFilter(this.text, this.page.nodeLabels.nodes) };
   }
 
-  #hear(message) {
+  #receive(message) {
     if (!this.page.time.isLive || this.#fields().unknown.length) return;
     if (message.type === "gap") this.#addGap(message);
     if (message.type !== "batch" || message.snapshot || message.history) return;

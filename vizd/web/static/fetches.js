@@ -1,5 +1,5 @@
 /**
- * What is requested from the daemon over HTTP, and when: now and then while live, at once when the window or the time
+ * Schedules the HTTP requests to the daemon: periodically while live, and immediately when the window or the time
  * changes.
  */
 import { ApiError, get, Latest } from "./api.js";
@@ -13,9 +13,9 @@ const COVERAGE_EVERY_MS = 2_000;
 /** Statuses that have changed; requested sooner when an event of Raft or Swim has come. */
 const CLUSTER_EVERY_MS = 1_000;
 const CLUSTER_SOONEST_MS = 100;
-/** The stream has the open incidents; this is for what was lost on the way. */
+/** The stream reports the open incidents; this request recovers updates that were missed. */
 const INCIDENTS_EVERY_MS = 30_000;
-/** If a proxy blocks the stream. */
+/** The interval if a proxy blocks the stream. */
 const INCIDENTS_BLOCKED_MS = 2_000;
 const REACHABILITY_EVERY_MS = 2_000;
 const COPIES_EVERY_MS = 30_000;
@@ -32,26 +32,26 @@ const CALM_TIMELINE_MS = 2_000;
 const LONG_WINDOW_S = 300;
 /** Longer than the daemon needs to notice a silent node. */
 const CALM_AFTER_MS = 10_000;
-/** While it plays, for the summary of the shown time. */
+/** The interval during playback, for the summary of the shown time. */
 const PAST_EVERY_MS = 500;
 /** Under a budget, the stream has the measurements of a node rarely. */
 const STORAGE_EVERY_MS = 10_000;
 const STORAGE_RETRY_MS = 2_000;
 /** By the window in seconds. The daemon keeps older data less finely, and returns longer steps then. */
 const STEP_MS = { 20: 1_000, 60: 1_000, 300: 1_000, 900: 5_000, 3600: 10_000 };
-/** More nodes have no steps finer than this: a raster has no room for more, and the answer gets long. */
+/** With more nodes, steps have a minimum length: a raster cannot show shorter ones, and the answer gets long. */
 const MANY_NODES = 24;
 const COARSE_STEP_MS = 2_000;
 /** At an earlier time, the steps are computed from events, if the daemon's are longer than these. */
 const FINE_STEP_MS = { ...STEP_MS, 20: 250 };
 /** For this, at most so many events are requested. */
 const MAX_FINE_EVENTS = 30_000;
-/** A node that does not exist: of the whole buffer only the counts are needed. */
+/** A node that does not exist: for the whole buffer, only the counts are needed. */
 const NO_NODE = 4_294_967_294;
 const TAPE_STEPS = 400;
 /** If the window has more storage events, earlier stalls are not looked for. */
 const MAX_STORAGE_EVENTS = 10_000;
-/** At the very begin of the buffer there may be no state. */
+/** At the very beginning of the buffer there may be no state. */
 const MARGIN_MS = 2_000;
 
 export class Fetches {
@@ -70,7 +70,7 @@ export class Fetches {
     this.historyFetch = new HistoryFetch(page);
   }
 
-  /** Begin; `unauthorized` is called when the daemon requires a token. */
+  /** Start the requests; `unauthorized` is called when the daemon requires a token. */
   start(unauthorized) {
     this.unauthorized = unauthorized;
     this.#timer ??= setInterval(() => this.#requestDue(), 250);
@@ -80,7 +80,7 @@ export class Fetches {
 
   #timer;
 
-  /** The stream has a hole, or the daemon is another one: request everything again. */
+  /** Request everything again, after a gap in the stream or a change of the daemon. */
   again() {
     this.windowOf = undefined;
     this.soon();
@@ -160,7 +160,7 @@ export class Fetches {
 
   #clusterTimer;
 
-  /** The daemon can't store events: its health says why. */
+  /** If the daemon cannot store events, its health report has the reason. */
   stalled() {
     this.#changedAt = performance.now();
   }
@@ -171,7 +171,7 @@ export class Fetches {
     const asked = store.change;
     const answer = await get("api/cluster", { after: asked });
     if (store.change !== asked) return; // The whole history was replaced meanwhile.
-    store.judge(answer);
+    store.applyStatuses(answer);
     if (answer.statuses.length || asked === undefined) page.changed();
   }
 
@@ -226,7 +226,7 @@ export class Fetches {
     page.stats = await get("api/stats");
     // The daemon deletes the oldest events all the time.
     if (page.stats.oldest_event_ms !== null) page.oldestAt = page.stats.oldest_event_ms;
-    if (page.isBlocked && !page.isTold) this.historyFetch.start();
+    if (page.isBlocked && !page.hasHistory) this.historyFetch.start();
     const health = await get("health").catch((error) => ({ status: "degraded", reasons: error.status === 503 ? [error.message] : [] }));
     page.degraded = health.status === "degraded" ? health.reasons ?? [] : [];
     page.changed();
@@ -252,7 +252,7 @@ export class Fetches {
     }
   }
 
-  /** While it plays: the steps of the window, before it leaves what is held. */
+  /** During playback, request more steps before the window leaves the loaded range. */
   async #ahead() {
     const { page } = this;
     const { series } = page.store;
@@ -262,7 +262,7 @@ export class Fetches {
     if (this.windowOf !== page.time.seconds || Math.max(from, page.oldestAt ?? 0) < first - series.stepMs || to > behind + series.stepMs * 2) await this.window();
   }
 
-  /** The whole window, at once. */
+  /** Request the whole window immediately. */
   async window() {
     const { page } = this;
     const { time, store } = page;
@@ -338,7 +338,7 @@ export class Fetches {
       store.storages.delete(node);
       return;
     }
-    // What has streamed in is newer than the answer, and stays.
+    // Events from the stream are newer than the answer, so they are kept.
     const held = store.storages.get(node);
     const storage = isLive && held?.at === undefined && held ? held : new Storage(node, isLive ? undefined : instant);
     if (isLive) store.storages.set(node, storage);

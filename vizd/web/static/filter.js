@@ -12,7 +12,7 @@ export const DEFAULT_TYPES = EVENT_GROUPS[0].types;
 export const isKnownType = (type) => EVENT_GROUPS.some(({ types }) => types.includes(type));
 
 /**
- * What the words of a filter ask for.
+ * Parse the text of a filter.
  * @param {string} text such as `node-3 s7`
  * @param {{id: number, name: string, short: string}[]} nodes that are known
  * @returns {{nodes: number[], shards: number[], unknown: string[]}}

@@ -1,5 +1,5 @@
 /**
- * Names of nodes that fit into the space beside the plots, each with another text.
+ * Shortens the names of nodes to fit beside the plots, and keeps them distinct.
  */
 import { cutMiddle } from "./names.js";
 import { theme } from "./theme.js";

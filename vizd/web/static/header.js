@@ -61,8 +61,8 @@ export class Header {
   #staleText(summary) {
     const { page } = this;
     const before = summary ? `Before that: ${summary.title}` : "";
-    const counts = summary ? [["", `At ${formatClock(page.heardAt)}`], ...countsText(summary)] : [];
-    return { symbol: NO_DATA, first: `This page has had no data for ${formatDuration(Math.max(0, page.time.now - page.heardAt))}.`, rest: before, second: counts };
+    const counts = summary ? [["", `At ${formatClock(page.receivedAt)}`], ...countsText(summary)] : [];
+    return { symbol: NO_DATA, first: `This page has had no data for ${formatDuration(Math.max(0, page.time.now - page.receivedAt))}.`, rest: before, second: counts };
   }
 
   #drawClock() {
@@ -71,7 +71,7 @@ export class Header {
     const isPast = !time.isLive;
     const isWithout = page.isRefused || !time.isKnown;
     const clock = byId("clock");
-    const at = isStale && !isPast ? page.heardAt : time.at;
+    const at = isStale && !isPast ? page.receivedAt : time.at;
     setHidden(byId("live-dot"), isPast || isWithout);
     setText(byId("live-word"), isPast || isWithout ? "" : isStale ? "No data since" : "Live");
     setText(clock, isWithout ? "" : formatClock(at));

@@ -3,7 +3,7 @@
  */
 import { ApiError, get } from "./api.js";
 
-/** Events an answer, and answers: an hour of a cluster in trouble. */
+/** Events per answer, and the number of answers: enough for an hour of a cluster with problems. */
 const HISTORY_PAGE = 5_000;
 const HISTORY_PAGES = 8;
 const FETCH_AGAIN_MS = 3_000;
@@ -39,7 +39,7 @@ export class HistoryFetch {
   async #fetch(from) {
     const { page } = this;
     const cluster = await get("api/cluster", { from: Math.floor(from) });
-    if (!page.isTold) {
+    if (!page.hasHistory) {
       page.store.replaceHistory(cluster, [], []); // The moves take longer, and the plots do not need them.
       page.changed();
     }
@@ -55,7 +55,7 @@ export class HistoryFetch {
     // Without what has changed during these requests, the page would go back to earlier statuses.
     const since = await get("api/cluster", { after: cluster.change });
     page.store.replaceHistory({ change: since.change, statuses: [...cluster.statuses, ...since.statuses] }, state.events, batches);
-    page.isTold = true;
+    page.hasHistory = true;
     page.changed();
   }
 }

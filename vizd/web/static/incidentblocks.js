@@ -1,5 +1,5 @@
 /**
- * Where the incidents stand on the time line. Blocks that would overlap become one. Pure.
+ * The positions of the incidents on the time line. Blocks that would overlap are merged. Pure.
  */
 import { endOf } from "./incidents.js";
 

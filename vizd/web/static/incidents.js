@@ -1,5 +1,5 @@
 /**
- * The incidents and the summary that the daemon has made. All sentences are its own. Pure.
+ * The incidents and the summary. All their sentences come from the daemon. Pure.
  */
 
 /** As many as the daemon keeps, with some that are still open. */
@@ -76,7 +76,7 @@ export function worstOf(incidents) {
   return [...incidents].filter(lasts).sort(order)[0];
 }
 
-/** Whether the cluster is known to be well. It is not if no shard has a known leader. */
+/** Whether the cluster is known to be healthy. False if no shard has a known leader. */
 export const isFine = ({ severity, nodes, shards }) => !severity && nodes.up > 0 && (shards.led > 0 || !shards.total);
 
 /** When its problems ended; undefined while they last. */

@@ -118,7 +118,7 @@ export class IncidentStory {
     const effects = then?.effects ?? [];
     const isNow = time.isLive && !isStale;
     setHidden(this.effects.node, !effects.length);
-    setText(this.effects.heading, isNow ? "What it affects now" : `What it affected at ${formatClock(isStale && time.isLive ? this.page.heardAt : time.at)}`);
+    setText(this.effects.heading, isNow ? "What it affects now" : `What it affected at ${formatClock(isStale && time.isLive ? this.page.receivedAt : time.at)}`);
     const missing = new Set(leaderless.map((each) => each.id));
     const rows = effects.map(({ text, shards = [], nodes = [] }) => {
       const isSide = then.sides.some((side) => side.join() === nodes.join());

@@ -1,5 +1,5 @@
 /**
- * The keyboard: what each key does, wherever the focus is but in a field.
+ * Keyboard shortcuts. They work unless the focus is in an input field.
  */
 import { WINDOWS_S } from "./time.js";
 

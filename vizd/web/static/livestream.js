@@ -22,25 +22,25 @@ export class LiveStream {
     const { page } = this;
     const query = new URLSearchParams({ json: "true", max_kbps: MAX_KBPS, incidents: "true" });
     this.connection?.close();
-    this.connection = new Connection(query, { message: (message, heardMs) => this.#hear(message, heardMs), status: () => this.#status() });
+    this.connection = new Connection(query, { message: (message, receivedMs) => this.#receive(message, receivedMs), status: () => this.#status() });
     this.connection.open();
     page.fetches.start(() => this.#refused());
     page.events.start();
   }
 
-  #hear(message, heardMs) {
+  #receive(message, receivedMs) {
     const { page } = this;
     const { time, store } = page;
     switch (message.type) {
       case "connected":
-        time.tell(message.server_time_ms, heardMs);
+        time.synchronize(message.server_time_ms, receivedMs);
         page.oldestAt = message.oldest_timestamp_ms ?? undefined;
         if (!time.isLive) this.connection.send({ type: "pause" });
-        if (!page.isTold) page.fetches.again();
+        if (!page.hasHistory) page.fetches.again();
         if (!time.isLive) page.settle();
         break;
       case "pong":
-        time.tell(message.timestamp_ms + (this.connection.roundTripMs ?? 0) / 2, heardMs);
+        time.synchronize(message.timestamp_ms + (this.connection.roundTripMs ?? 0) / 2, receivedMs);
         break;
       case "batch":
         this.#batch(message);
@@ -48,7 +48,7 @@ export class LiveStream {
       case "gap":
         if (message.reason === "restart") {
           store.forget();
-          page.isTold = false;
+          page.hasHistory = false;
         }
         page.fetches.again();
         break;
@@ -66,7 +66,7 @@ export class LiveStream {
 
   #batch(message) {
     const { page } = this;
-    // The first events of an empty daemon: from here on there is a past to ask for.
+    // The first events of an empty daemon: from now on there is a history to request.
     if (page.oldestAt === undefined && message.data.events.length) {
       page.oldestAt = message.data.window_start;
       page.fetches.again();
@@ -79,8 +79,8 @@ export class LiveStream {
   #status() {
     const { page } = this;
     const { isStale, time } = page;
-    // The stream would have told the time.
-    if (page.isBlocked && !time.isKnown && answered.serverMs) time.tell(answered.serverMs, answered.at);
+    // Without the stream, the daemon's time comes from an HTTP answer.
+    if (page.isBlocked && !time.isKnown && answered.serverMs) time.synchronize(answered.serverMs, answered.at);
     if (isStale !== document.documentElement.hasAttribute("data-stale")) {
       document.documentElement.toggleAttribute("data-stale", isStale);
       readTheme();

@@ -1,5 +1,5 @@
 /**
- * Begins.
+ * The entry point of the page.
  */
 import { listenToKeys } from "./keys.js";
 import { Page } from "./page.js";

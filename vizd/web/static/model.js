@@ -1,5 +1,5 @@
 /**
- * The cluster at one instant, put together from what is held: rows, cells and plots are drawn from it. Pure.
+ * The cluster at one instant, computed from the store. Rows, cells and plots are drawn from it. Pure.
  */
 
 import { isProblem } from "./leadergaps.js";
@@ -9,7 +9,7 @@ export const FSYNC_LIMIT_MS = 100;
 
 /**
  * @param {object} store @param {object} nodeLabels of `nodelabels.js` @param {object} writePressure current or earlier
- * @param {number} at ms @param {number} oldest before it nothing is stored, and nothing known
+ * @param {number} at ms @param {number} oldest the beginning of the stored history
  * @returns {object} `{at, nodes, byNode, shards, leaderless}`
  */
 export function modelAt(store, nodeLabels, writePressure, at, oldest = -Infinity) {
@@ -29,7 +29,7 @@ function shardAt({ clusterHistory, incidents }, id, at) {
   if (!now) return { id, leader: undefined, phase };
   const { term, why, before, candidates } = now.value;
   let { leader } = now.value;
-  // The incident knows why a leader is gone. Until then, the leader of a disconnected node is not known.
+  // An incident has the reason for a lost leader. Until there is one, a leader on a disconnected node is unknown.
   if (leader === undefined && why === "disconnected" && incidents.includes(id, at)) leader = null;
   if (leader === null && !isProblem({ shard: id, from: now.at }, incidents, at)) leader = before;
   const isChange = leader !== undefined && before !== undefined && before !== leader;
@@ -54,8 +54,8 @@ function nodeAt(store, writePressure, label, at, leads, oldest) {
   };
 }
 
-/** How bad a node's state is; 0: nothing is wrong. */
-export function trouble(node) {
+/** The severity of a node's state; 0: no problem. */
+export function severityOf(node) {
   if (node.status === "dead") return 5;
   if (node.status === "suspect") return 4;
   if (node.status === "nodata") return 3;

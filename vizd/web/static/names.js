@@ -1,8 +1,8 @@
 /**
- * Names of nodes: their order, what is short for them, and which colour goes with whom. Pure.
+ * Names of nodes: their order, their short forms, and their colours. Pure.
  *
- * A name is any string that a node says, with markup, control characters or nothing in it, and two nodes may say the
- * same. What comes out of here is text, to be set as text.
+ * A name is any string that a node sends. It can be empty or contain markup or control characters, and two nodes can
+ * have the same name. The results are plain text, and must not be set as HTML.
  */
 
 /** As many nodes as can be told apart by colour: six colours, plain and with a notch. */
@@ -11,25 +11,25 @@ const COLOURS = 6;
 
 const collator = new Intl.Collator("en", { numeric: true });
 
-/** Natural order, `node-2` before `node-10`; names that only look alike keep an order of their own. For `sort`. */
+/** Natural order, `node-2` before `node-10`; different names never compare as equal. For `sort`. */
 export function compareNatural(one, other) {
   return collator.compare(one, other) || (one < other ? -1 : Number(one > other));
 }
 
-/** A name without what would not show or would turn the text around it: control characters and bidi controls. */
+/** A name without control characters and bidi controls, which are invisible or change the direction of the text. */
 export const visible = (name) => name.replace(/[\p{Cc}\u200E\u200F\u202A-\u202E\u2066-\u2069]/gu, "").trim();
 
 /**
- * What is short for each node of a set, in cells and events: the shortest tail of its name that no other name has,
- * beginning where a word or a number begins. A number alone is `N3`, so that nobody takes it for a shard. A domain and
- * port that all names share are left out. A node whose name is missing or not its own goes by its number.
+ * The short name of each node of a set, for cells and events: the shortest suffix of its name that no other name has,
+ * beginning where a word or a number begins. A number alone is written `N3`, to distinguish it from a shard. A domain and
+ * port that all names share are left out. If a name is missing or not unique, the node's number is used.
  *
  * @param {?string[]} names @param {number[]} ids of the same nodes @returns {string[]} one for each, all different
  */
 export function shortNames(names, ids = []) {
   const shown = names.map((name) => visible(name ?? ""));
-  const said = countOf(shown);
-  const own = shown.map((name, index) => (said.get(name) === 1 && name ? name : String(ids[index] ?? name)));
+  const uses = countOf(shown);
+  const own = shown.map((name, index) => (uses.get(name) === 1 && name ? name : String(ids[index] ?? name)));
   const shared = sharedEnd(own);
   const tails = own.map((name) => new Set(tailsOf(name.slice(0, name.length - shared)).map(labelled)));
   const taken = countOf(tails.flatMap((each) => [...each]));
@@ -41,8 +41,8 @@ export function shortNames(names, ids = []) {
 const labelled = (tail) => (/^\d+$/.test(tail) ? `N${tail}` : tail);
 
 /**
- * What sentences call each node of a set, as the daemon does: `node 2` for `node-2`, `node2` and `2`, and for a node
- * without a name; other names as they are. Where two nodes would be called the same, their numbers tell them apart.
+ * The name of each node in sentences, as the daemon writes it: `node 2` for `node-2`, `node2` and `2`, and for a node
+ * without a name; other names are unchanged. If two nodes would have the same name, their numbers are added.
  *
  * @param {?string[]} names @param {number[]} ids of the same nodes @returns {string[]} one for each, all different
  */
@@ -52,14 +52,14 @@ export function spokenNames(names, ids) {
     const numbered = /^(?:node-?)?(\d{1,10})$/.exec(shown);
     return numbered ? `node ${numbered[1]}` : shown || `node ${ids[index]}`;
   });
-  const said = countOf(spoken);
-  return spoken.map((name, index) => (said.get(name) === 1 ? name : `${name} (${ids[index]})`));
+  const uses = countOf(spoken);
+  return spoken.map((name, index) => (uses.get(name) === 1 ? name : `${name} (${ids[index]})`));
 }
 
 /** The same at the beginning of a row or sentence: `Node 2`. */
 export const atBeginning = (spoken) => (/^node \d/.test(spoken) ? `N${spoken.slice(1)}` : spoken);
 
-/** From the shortest: tails that begin behind a separator, or where letters end and a number begins. */
+/** The suffixes that begin after a separator, or where letters end and a number begins; the shortest first. */
 function tailsOf(name) {
   const starts = [...name.matchAll(/(?<=[\s._:/@#-])[^\s._:/@#-]|(?<=\p{L})\d/gu)].map((each) => each.index);
   return [...starts.reverse().map((start) => name.slice(start)), name].filter(Boolean);
@@ -80,9 +80,9 @@ function countOf(texts) {
 }
 
 /**
- * A text cut in its middle, `norikv…-3`, so that it is at most `width` wide; the end keeps the larger half, for names differ there.
+ * Shorten a text in the middle, `norikv…-3`, to at most `width`. The end keeps the larger half, because names differ there.
  *
- * @param {string} text @param {number} width in what `measure` answers @param {(text: string) => number} measure
+ * @param {string} text @param {number} width in the unit of `measure` @param {(text: string) => number} measure
  */
 export function cutMiddle(text, width, measure) {
   if (measure(text) <= width) return text;
@@ -101,7 +101,7 @@ export function cutMiddle(text, width, measure) {
  * The colour of the node at `index` of the order, if the nodes can be told apart by colour at all.
  *
  * @param {number} index from 0 @param {number} count of all nodes
- * @returns {?{index: number, notch: boolean}} 0 to 5, with a notch the second time; null: no identity colour for anyone
+ * @returns {?{index: number, notch: boolean}} 0 to 5, with a notch the second time; null: too many nodes for colours
  */
 export function nodeColour(index, count) {
   return count > MOST_COLOURED ? null : { index: index % COLOURS, notch: index >= COLOURS };

@@ -11,7 +11,7 @@ export class NodeLabels {
     this.byId = new Map();
   }
 
-  /** Look whether there are other nodes, or other names. @param {number[]} ids @param {(id: number) => string} nameOf */
+  /** Update the labels if nodes or names have changed. @param {number[]} ids @param {(id: number) => string} nameOf */
   update(ids, nameOf) {
     const named = [...ids].map((id) => ({ id, name: nameOf(id) })).sort((one, other) => one.id - other.id);
     const key = JSON.stringify(named);
@@ -30,7 +30,7 @@ export class NodeLabels {
     return true;
   }
 
-  /** What a sentence calls a node. @param {number} publisher who goes by its name where nobody knows the node */
+  /** The name of a node in sentences. @param {number} publisher its name is used if the node is not known */
   spoken(id, publisher) {
     return (this.byId.get(id) ?? this.byId.get(publisher))?.spoken ?? `node ${id}`;
   }

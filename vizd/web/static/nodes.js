@@ -1,6 +1,6 @@
 /**
- * The plots of the nodes over the window, below a lane of shards without a leader: what happened at the same time stands
- * in one line.
+ * The plots of the nodes over the window, below a lane of shards without a leader. All of them have the same time
+ * axis.
  */
 import { byId, setHidden, setLabels, setPieces, setStyle, setText } from "./dom.js";
 import { faintly, hatch, prepare } from "./draw.js";
@@ -22,8 +22,8 @@ const LANE_PLOT = 18;
 const LANE_COLUMN = 3;
 /** The selection of a row continues into the margins of the section. */
 const OUTSET = 20;
-/** In a raster, of the nodes with a problem. */
-const TROUBLED_ROW = 44;
+/** The row height of nodes with a problem, if there is a raster. */
+const PROBLEM_ROW = 44;
 const LABEL_WIDTH = 64;
 
 export class Nodes {
@@ -40,7 +40,7 @@ export class Nodes {
   #layout(model) {
     const { place } = this.page;
     if (model.nodes.length <= MAX_ROWS || (place.isPhone && model.nodes.length <= 3 * MAX_ROWS)) return { rows: model.nodes, height: place.row, hasRaster: false };
-    return { rows: this.raster.troubled(model), height: TROUBLED_ROW, hasRaster: true };
+    return { rows: this.raster.problemNodes(model), height: PROBLEM_ROW, hasRaster: true };
   }
 
   draw(model) {
@@ -65,7 +65,7 @@ export class Nodes {
     const sides = sidesOf(page);
     layout.rows.forEach((node, index) => {
       const y = LANE + index * layout.height;
-      this.#paintGround(context, node, y, layout.height);
+      this.#paintBackground(context, node, y, layout.height);
       const row = { x: place.x, y, width: place.width, height: layout.height, from, to, since: page.oldestAt ?? from, until, hasPressure: !place.isPhone, isCut: sides.has(node.id) };
       paintRow(context, row, node, { store: page.store, writePressure: page.writePressure });
     });
@@ -111,7 +111,7 @@ export class Nodes {
     });
   }
 
-  #paintGround(context, node, y, height) {
+  #paintBackground(context, node, y, height) {
     const { page } = this;
     const { place, selection, pointedNode } = page;
     const isOpen = selection.node === node.id || selection.secondNode === node.id;
@@ -127,13 +127,13 @@ export class Nodes {
     context.fillRect(0, y, place.total, 1);
   }
 
-  /** Before the buffer nothing is known, and after the last message nothing yet. */
+  /** There is no data before the buffer and after the last message. */
   #paintBefore(context, scale, bottom) {
     const { page } = this;
     const { place } = page;
     const right = place.x + place.width;
     const spans = [[place.x, Math.min(right, scale(page.oldestAt ?? -Infinity))]];
-    if (page.isStale) spans.push([Math.max(place.x, scale(page.heardAt)), right]);
+    if (page.isStale) spans.push([Math.max(place.x, scale(page.receivedAt)), right]);
     for (const [x, end] of spans) {
       if (end - x <= 1) continue;
       context.fillStyle = theme.bg;
@@ -201,13 +201,13 @@ export class Nodes {
     const edges = [];
     if (time.hover !== undefined) edges.push({ x: scale(time.hover), text: formatClock(time.hover), className: "at" });
     else if (!time.isLive) edges.push({ x: scale(time.instant), text: formatClock(time.instant), className: "at inv" });
-    if (time.isLive && !(edges[0]?.x > right - LABEL_WIDTH)) edges.push({ x: right, text: page.isStale ? formatClock(page.heardAt) : "now", className: "end" });
+    if (time.isLive && !(edges[0]?.x > right - LABEL_WIDTH)) edges.push({ x: right, text: page.isStale ? formatClock(page.receivedAt) : "now", className: "end" });
     const labels = ticks(from, to, place.isPhone ? 2 : 6).map((tick) => ({ x: scale(tick.at), text: tick.text }));
     const isFree = ({ x }) => x > place.x + 24 && x < right - 24 && edges.every((edge) => Math.abs(edge.x - x) > LABEL_WIDTH);
     setLabels(byId("nodes-axis"), [...labels.filter(isFree), ...edges]);
   }
 
-  /** The instant at a horizontal place in the plot, or undefined beside it. */
+  /** The time at a horizontal position, or undefined outside the plot. */
   #instantAt(x) {
     const { place } = this.page;
     if (!this.shown || x < place.x || x > place.x + place.width) return undefined;

@@ -151,7 +151,7 @@ class OneNode {
     rebuild(this.engines.body, rows, () => rows.map(([name, doing, value]) => element("p", "change", [element("span", "", [element("span", "text", name), doing && ` ${doing}`]), element("b", "value", value)])));
   }
 
-  /** The storage events of the last minutes, now and then. */
+  /** Request the storage events of the last minutes periodically. */
   async #request(id) {
     const { page } = this;
     const { time } = page;

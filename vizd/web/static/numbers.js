@@ -1,12 +1,12 @@
 /**
  * Numbers, durations and moments as the page writes them. Pure, except for the time zone of `zone.js`.
  *
- * Every function takes a number, or null, undefined or NaN for what is not known: that is written `–`, never 0.
- * Durations are cut, not rounded: what has not lasted 5 s yet is not said to.
+ * Every function takes a number, or null, undefined or NaN for an unknown value, which is written `–`, never 0.
+ * Durations are truncated, not rounded: `5 s` means at least 5 s.
  */
 import { clockParts } from "./zone.js";
 
-/** What is not known. */
+/** The text for an unknown value. */
 export const UNKNOWN = "–";
 
 const SECOND_MS = 1_000;
@@ -82,7 +82,7 @@ export function formatCount(count) {
   return count < 10_000 ? grouped.format(count) : scaled(count, ["", "k", "M", "G"]).join("");
 }
 
-/** Two digits that count and the unit they stand in: what rounds up to 1000 is 1 of the next. */
+/** `[text, unit]`; scaled values below 10 have one decimal. A value that rounds to 1000 becomes 1 of the next unit. */
 function scaled(value, units) {
   let unit = 0;
   for (; unit < units.length - 1 && Math.round(value) >= 1_000; unit++) value /= 1_000;

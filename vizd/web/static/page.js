@@ -1,5 +1,5 @@
 /**
- * The page: what it knows, which time it shows, and what is selected. Its parts read this, and call it when the user
+ * The page: its data, the shown time, and the selection. Its parts read this state, and call the page when the user
  * does something.
  */
 import { ApiError, answered, download } from "./api.js";
@@ -16,18 +16,18 @@ import { readUrl, writeUrl } from "./url.js";
 import { zone } from "./zone.js";
 
 const HOUR_MS = 3_600_000;
-/** Less of another hour is a buffer that is trimmed in pieces. */
+/** The buffer is trimmed in pieces, so it may exceed whole hours by this share before the time line grows. */
 const PART_OF_HOUR = 0.1;
 const PHONE_WIDTH = 720;
 /** Requests to the daemon wait until the user has stopped moving. */
 const SETTLES_MS = 120;
-/** Browsers allow only so many changes of the address: while dragging, the last one counts. */
+/** Browsers limit the rate of URL changes, so only the last change of a drag is written. */
 const REMEMBERS_MS = 200;
 /** After the first step, so that it has happened at the shown time. */
 const AFTER_BEGIN_MS = 1_000;
-/** While it plays, an answer about the past holds for so long. */
+/** During playback, an answer about an earlier time stays valid for this long. */
 const PAST_HOLDS_MS = 1_500;
-/** If a proxy blocks the stream, requests show whether the daemon is there. There are several each second. */
+/** If a proxy blocks the stream, requests show whether the daemon is available. There are several each second. */
 const ANSWERED_WITHIN_MS = 4_000;
 /** Nothing selected. */
 const NOTHING = { incident: undefined, node: undefined, secondNode: undefined, shard: undefined, span: undefined, hasEvents: false };
@@ -70,9 +70,9 @@ export class Page {
     this.scene.changed();
   }
 
-  // What the parts read.
+  // State that the parts read.
 
-  /** Whether nothing has been heard of the daemon for a while. */
+  /** Whether nothing has been received from the daemon for a while. */
   get isStale() {
     return (this.connection?.isStale ?? false) && !(this.isBlocked && performance.now() - answered.at < ANSWERED_WITHIN_MS);
   }
@@ -90,10 +90,10 @@ export class Page {
     return innerWidth < PHONE_WIDTH;
   }
 
-  /** When the daemon was heard last, by its own time. */
-  get heardAt() {
-    const heardAt = Math.max(this.connection?.heardAt ?? 0, this.isBlocked ? answered.at : 0);
-    return this.time.now - (performance.now() - heardAt);
+  /** When the page last received data, by the daemon's clock. */
+  get receivedAt() {
+    const receivedAt = Math.max(this.connection?.receivedAt ?? 0, this.isBlocked ? answered.at : 0);
+    return this.time.now - (performance.now() - receivedAt);
   }
 
   /** Stalls and limits at the shown time, as far as they are known. */
@@ -122,7 +122,7 @@ export class Page {
 
   /** Whether answers about the shown time have not arrived yet, so that what is drawn is incomplete. */
   get isLoading() {
-    return this.summary === undefined || (!this.time.isLive && !this.isTold);
+    return this.summary === undefined || (!this.time.isLive && !this.hasHistory);
   }
 
   /** The incidents at the shown time, as they were then. */
@@ -130,7 +130,7 @@ export class Page {
     return this.time.isLive ? [...this.store.incidents.byId.values()] : (this.pastThen?.incidents ?? []);
   }
 
-  /** Who can't reach whom at the shown time. */
+  /** The reachability between nodes at the shown time. */
   get reachability() {
     return this.time.isLive ? this.store.reachability : this.pastThen?.reachability;
   }
@@ -144,9 +144,9 @@ export class Page {
     return found && (incidents.get(found.id) ?? found);
   }
 
-  /** Up to when anything is known. */
+  /** The time up to which the page has data. */
   knownUntil() {
-    return this.isStale ? this.heardAt : this.time.now;
+    return this.isStale ? this.receivedAt : this.time.now;
   }
 
   /** [from, to) of the time line: an hour, or as many as the buffer has. */
@@ -157,7 +157,7 @@ export class Page {
     return [to - hours * HOUR_MS, to];
   }
 
-  // What the user does.
+  // User actions.
 
   /** Open a node in the story, or close it. @param {boolean} isSecond beside the one that is open */
   openNode(node, isSecond = false) {
@@ -322,7 +322,7 @@ export class Page {
     this.scene.story.notify((await copyText(location.href)) ? "The link is copied." : "The browser does not allow copying: copy the address of this page.");
   }
 
-  /** Keep what the page shows in its address. */
+  /** Save the current view in the URL. */
   remember(isNow = false) {
     const { time, selection, events } = this;
     const search = writeUrl({ ...selection, at: time.instant, seconds: time.seconds, types: events.types, text: events.text, isUtc: zone.isUtc });
@@ -360,7 +360,7 @@ export class Page {
     this.invalidate();
   }
 
-  /** Request what belongs to the shown time. */
+  /** Request the data for the shown time. */
   settle() {
     this.fetches.window();
     this.fetches.past();
@@ -368,7 +368,7 @@ export class Page {
     this.invalidate();
   }
 
-  /** Let time pass while it plays. */
+  /** Advance the time during playback. */
   advance(ms) {
     if (this.time.advance(ms) && this.time.isLive) this.#moved();
   }

@@ -1,5 +1,5 @@
 /**
- * Asks for the token of a daemon that wants one.
+ * Asks the user for a token if the daemon requires one.
  */
 import { token } from "./api.js";
 import { byId, element } from "./dom.js";

@@ -1,37 +1,37 @@
 /**
- * Many nodes: the few in trouble as rows, and all of them in order as a picture of two pixels a node.
+ * The view for many nodes: rows for a few nodes with problems, and a raster of all nodes in order, two pixels per node.
  */
 import { byId, element, pool, setAttribute, setPieces, setStyle } from "./dom.js";
 import { dotted } from "./draw.js";
-import { FSYNC_LIMIT_MS, statusWord, trouble } from "./model.js";
+import { FSYNC_LIMIT_MS, severityOf, statusWord } from "./model.js";
 import { theme } from "./theme.js";
 
 const MAX_ROWS = 4;
-/** A row stays so long after its trouble is over, so that rows do not jump. */
+/** A row stays for this long after its problem has ended, so that rows do not jump. */
 const STAYS_MS = 60_000;
 const MAX_HEIGHT = 320;
 const LABEL_EVERY = 14;
-/** Up to so many, as many names as fit; beyond, every twentieth. */
+/** Up to this many nodes, all names that fit are shown; with more, every twentieth. */
 const FEW_NODES = 40;
 
 export class Raster {
   constructor(page) {
     this.page = page;
     this.node = byId("raster");
-    this.troubledAt = new Map();
+    this.lastProblemAt = new Map();
     this.heat = document.createElement("canvas");
     this.labels = this.node.appendChild(element("div", "raster-labels", undefined, { "aria-hidden": "true" }));
     this.callouts = this.node.appendChild(element("div", "raster-callouts"));
     this.#listen();
   }
 
-  /** Up to four nodes: worst first, those whose trouble was over less than a minute ago too, and the selected one. */
-  troubled(model) {
+  /** Up to four nodes: those with a problem within the last minute, the worst first, and the selected one. */
+  problemNodes(model) {
     const now = performance.now();
-    for (const node of model.nodes) if (trouble(node)) this.troubledAt.set(node.id, now);
-    for (const [id, at] of this.troubledAt) if (now - at > STAYS_MS || !model.byNode.has(id)) this.troubledAt.delete(id);
+    for (const node of model.nodes) if (severityOf(node)) this.lastProblemAt.set(node.id, now);
+    for (const [id, at] of this.lastProblemAt) if (now - at > STAYS_MS || !model.byNode.has(id)) this.lastProblemAt.delete(id);
     const { node: selected } = this.page.selection;
-    const all = model.nodes.filter((node) => this.troubledAt.has(node.id)).sort((one, other) => trouble(other) - trouble(one));
+    const all = model.nodes.filter((node) => this.lastProblemAt.has(node.id)).sort((one, other) => severityOf(other) - severityOf(one));
     const some = all.slice(0, MAX_ROWS);
     if (model.byNode.has(selected) && !some.some((node) => node.id === selected)) {
       if (some.length === MAX_ROWS) some.pop();
@@ -40,7 +40,7 @@ export class Raster {
     return some;
   }
 
-  /** Nodes a band, and its height: two pixels a node, more where there is room, bands where there is none. */
+  /** The height for `count` nodes. A band is 2 to 8 px high; several nodes share a band if space is short. */
   height(count) {
     const most = Math.max(48, Math.min(MAX_HEIGHT, this.page.place.height / 4));
     this.perBand = Math.ceil(count / Math.floor(most / 2));
@@ -78,7 +78,7 @@ export class Raster {
     return Array.from({ length: Math.ceil(nodes.length / this.perBand) }, (_, index) => nodes.slice(index * this.perBand, (index + 1) * this.perBand));
   }
 
-  /** One pixel a step and band, drawn anew when there are new steps: what moves is only where it is put. */
+  /** One pixel per step and band. The image is redrawn when there are new steps; otherwise it is only moved. */
   #drawHeat(bands, series, model) {
     const [begin, end] = [series.first, series.behind];
     const key = `${series.version}/${theme.version}/${model.nodes.length}/${this.perBand}`;
@@ -153,15 +153,15 @@ export class Raster {
     setAttribute(this.node, "aria-valuenow", String(Math.max(0, this.model.nodes.indexOf(selected))));
   }
 
-  /** The troubled ones by name at the right, 14 px apart. */
+  /** The names of the nodes with problems, at the right, 14 px apart. */
   #callOut(bands, { x, width, height, isPhone }) {
     const named = [];
     bands.forEach((nodes, index) => {
-      const worst = nodes.reduce((one, other) => (trouble(other) > trouble(one) ? other : one));
-      if (trouble(worst)) named.push({ node: worst, y: index * this.bandPx });
+      const worst = nodes.reduce((one, other) => (severityOf(other) > severityOf(one) ? other : one));
+      if (severityOf(worst)) named.push({ node: worst, y: index * this.bandPx });
     });
     const most = isPhone ? 0 : Math.floor(height / LABEL_EVERY);
-    const shown = named.sort((one, other) => trouble(other.node) - trouble(one.node)).slice(0, most).sort((one, other) => one.y - other.y);
+    const shown = named.sort((one, other) => severityOf(other.node) - severityOf(one.node)).slice(0, most).sort((one, other) => one.y - other.y);
     let free = -6;
     shown.forEach((each) => {
       each.top = Math.max(free, each.y - 6);
@@ -186,7 +186,7 @@ export class Raster {
   }
 
   #word(node) {
-    if (trouble(node) > 2) return statusWord(node);
+    if (severityOf(node) > 2) return statusWord(node);
     return node.isPressed ? "pressure" : "fsync";
   }
 
@@ -212,7 +212,7 @@ export class Raster {
   }
 }
 
-/** 1 to 100 ms on a log scale, in steps; undefined: the ground. */
+/** The colour for 1 to 100 ms on a logarithmic scale, in steps; undefined: the background. */
 function heatOf(ms) {
   const level = Math.min(5, Math.floor((Math.log10(Math.max(1, ms)) / 2) * 6));
   return level ? theme.heat[level] : undefined;

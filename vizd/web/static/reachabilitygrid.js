@@ -1,10 +1,10 @@
 /**
- * Who can't reach whom: a row for each node that reports, a column for each node that it reports on. The sides of a cut
- * cluster stand together.
+ * Reachability: a row for each node that reports, a column for each node that it reports on. The nodes of each side of
+ * a partition are adjacent.
  */
 import { element, rebuild } from "./dom.js";
 
-/** More nodes have no room: their sides are in the sentences. */
+/** More nodes do not fit; the sentences name their sides. */
 export const MAX_NODES = 12;
 
 export class ReachabilityGrid {

@@ -1,4 +1,4 @@
-/** What was shown while it was not stored yet (`provisional`) comes again when it is: then it is left out. */
+/** Detects repeated batches: the daemon sends `provisional` events again when they are stored. */
 export class Repeats {
   #shownTo = 0;
 

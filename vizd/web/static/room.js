@@ -1,5 +1,5 @@
 /**
- * Leaves out what has no room in the story, from the end: whole parts, and rows of the last one. The user can scroll to
+ * Hides what does not fit into the story, from the end: whole parts, and rows of the last one. The user can scroll to
  * the rest only if the steps of the incident alone are too long.
  */
 import { setAttribute } from "./dom.js";
@@ -20,7 +20,7 @@ export class Room {
     for (const each of body.querySelectorAll(`[${LEFT_OUT}]`)) each.removeAttribute(LEFT_OUT);
     if (!isLimited || body.scrollHeight <= body.clientHeight) return;
     const end = body.getBoundingClientRect().bottom - Number.parseFloat(getComputedStyle(body).paddingBottom) + body.scrollTop;
-    // Read all places first: each change would make the browser compute the layout again.
+    // Read all positions first: each change would make the browser compute the layout again.
     const places = parts.filter((each) => !each.hidden).map((part) => ({ part, rows: [...part.querySelectorAll("li, .change")].map((row) => ({ row, isOut: row.getBoundingClientRect().bottom > end })) }));
     for (const { part, rows } of places) {
       for (const { row, isOut } of rows) setAttribute(row, LEFT_OUT, isOut);

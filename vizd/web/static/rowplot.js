@@ -6,7 +6,7 @@ import { dotted, hatch, prepare } from "./draw.js";
 import { FSYNC_LIMIT_MS } from "./model.js";
 import { theme } from "./theme.js";
 
-/** Of the row's height: where the curves are. */
+/** The position of the curves, as shares of the row's height. */
 const [FSYNC_TOP, FSYNC_SHARE, PRESSURE_SHARE] = [0.14, 0.5, 0.3];
 const BOTTOM = 5;
 /** In lower rows the limit has no label. */
@@ -36,7 +36,7 @@ export function paintRow(context, place, node, { store, writePressure }) {
   for (const [from, to] of store.coverage.holes(node.id, place.from, place.until)) {
     for (const [begin, end] of without(from, to, silent)) paintHole(context, place, scale(begin), scale(end), true);
   }
-  // The line between the sides says why the nodes suspect each other.
+  // The line between the sides already shows why the nodes suspect each other.
   for (const { status, from, to } of spans) if (!(place.isCut && status === "suspect" && to >= place.until)) paintStatus(context, place, status, scale(from), scale(to));
   for (const { from_ms: from, to_ms: to } of node.losses ?? []) {
     context.fillStyle = theme.mark;

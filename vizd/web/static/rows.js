@@ -8,7 +8,7 @@ import { formatMs, formatPercent, formatShortDuration } from "./numbers.js";
 
 /** Between the symbol and the plot. */
 const NAME_INSET = 24;
-/** In lower rows, the lines stand closer together. */
+/** Lower rows have a smaller line spacing. */
 const LOW_ROW = 60;
 
 export class Rows {
@@ -27,7 +27,7 @@ export class Rows {
   #make() {
     const row = element("button", "row", [element("span", "symbol"), element("b", "name"), element("span", "status"), element("span", "fsync"), element("span", "pressure")], { type: "button" });
     row.addEventListener("click", (event) => {
-      // With the keyboard there is no place in the plot.
+      // Keyboard input has no position in the plot.
       if (event.detail && !event.shiftKey && this.pointer.goTo(event)) return;
       this.page.openNode(row.nodeId, event.shiftKey);
     });
@@ -41,7 +41,7 @@ export class Rows {
     const { place, selection, isLoading } = page;
     const [symbol, name, status, fsync, pressure] = row.children;
     const read = page.readouts?.byNode.get(node.id) ?? node;
-    // In a cut cluster each side suspects the other one.
+    // In a partition, each side suspects the other one.
     const isCut = side !== undefined && read.status === "suspect";
     const word = isLoading ? "loading" : isCut ? "up" : statusWord(read);
     const isUp = isCut || read.status === "alive" || read.status === "connected";

@@ -15,10 +15,10 @@ import { watchTheme } from "./theme.js";
 import { Timeline } from "./timeline.js";
 import { Wall } from "./wall.js";
 
-/** New data is drawn so often; what the user does, at once. */
+/** New data is drawn at this interval; user actions are drawn immediately. */
 const DATA_EVERY_MS = 200;
 const TICK_MS = 100;
-/** A step of playing; a tab that was hidden continues where it was. */
+/** The longest step of playback, so that a tab that was hidden continues where it was. */
 const MAX_STEP_MS = 1_000;
 
 export class Scene {
@@ -48,7 +48,7 @@ export class Scene {
     this.#frame ??= requestAnimationFrame((now) => this.#draw(now));
   }
 
-  /** There is new data: draw it soon, with what else arrives until then. */
+  /** Draw new data soon, together with other data that arrives until then. */
   changed() {
     this.invalidateIn(DATA_EVERY_MS);
     if (document.hidden) this.tab.draw();
@@ -104,7 +104,7 @@ export class Scene {
     this.controls.draw();
   }
 
-  /** One attribute says which state the page is in; styles and tests read it. */
+  /** One attribute has the state of the page; styles and tests read it. */
   #drawMode() {
     const { isRefused, time, isStale, isEmpty, isWall } = this.page;
     const mode = isRefused ? "refused" : !time.isLive ? "past" : isStale ? "stale" : isEmpty ? "empty" : "live";

@@ -1,10 +1,10 @@
 /**
- * What the strips draw curves from: fsyncs, pressure and counts a step, as `/api/timeline` tells them.
+ * The data of the curves: fsyncs, pressure and counts per step, from `/api/timeline`.
  *
- * A ring: a step of time has one place, so the newest seconds can be written again and again and nothing moves.
+ * It is a ring buffer: each step has a fixed index, so the newest steps can be overwritten without moving data.
  */
 
-/** More than the 360 steps of the longest window, with room for what came next. */
+/** The 360 steps of the longest window, plus space for later steps. */
 const STEPS = 512;
 const FIELDS = { p50: "fsync_p50", p99: "fsync_p99", max: "fsync_max", pressure: "pressure" };
 export const TYPES = ["wal", "compaction", "lsm", "raft", "swim", "shard", "cache", "heat"];
@@ -23,12 +23,12 @@ export class Series {
     this.counts = Object.fromEntries(TYPES.map((type) => [type, nothing()]));
   }
 
-  /** [from, to) in ms of what is held. */
+  /** The stored range [from, to), in ms. */
   get range() {
     return [this.first * this.stepMs, this.behind * this.stepMs];
   }
 
-  /** Take an answer. One of other steps, or that does not touch what is held, replaces everything. */
+  /** Merge an answer. It replaces all data if its step length differs, or if it does not touch the stored range. */
   take(answer) {
     const count = answer.counts.wal.length;
     if (answer.from === null || count === 0) return;
@@ -52,7 +52,7 @@ export class Series {
     }
   }
 
-  /** The newest step that is held and not after `at`. */
+  /** The newest stored step that is not after `at`. */
   newest(at) {
     return Math.min(this.behind - 1, Math.floor(at / this.stepMs));
   }

@@ -143,7 +143,7 @@ function frame(context, x, y, width, height, colour, lineWidth, ground) {
   context.stroke();
 }
 
-/** Only marks that are there. */
+/** The legend lists only the marks that are in use. */
 function legendOf({ store }, { before, moved }) {
   const keys = [["leads", "leads"]];
   if (store.copies.size) keys.push(["copy", "has a copy"]);

@@ -10,12 +10,12 @@ import { theme } from "./theme.js";
 
 const MOST_ROW = 27;
 const INSET = 4;
-/** A leader without more room has no name. */
+/** A narrower span is drawn without the leader's name. */
 const NAMED_PX = 60;
 const OUTSET = 20;
 
 export class ShardHistory {
-  /** Shards need so much height each. */
+  /** The height that each shard needs. */
   static LEAST_ROW = 20;
 
   constructor(page, box) {

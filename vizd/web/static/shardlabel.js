@@ -1,5 +1,5 @@
 /**
- * What a screen reader says of a shard.
+ * The label of a shard for screen readers.
  */
 import { formatDuration } from "./numbers.js";
 

@@ -1,5 +1,5 @@
 /**
- * More shards than cells, 64 a row. Colour shows only problems and recent changes.
+ * The view for too many shards to draw as cells, 64 per row. Colour shows only problems and recent changes.
  */
 import { element, pool, setAttribute, setStyle } from "./dom.js";
 import { frame, prepare } from "./draw.js";
@@ -12,7 +12,7 @@ const GAP_X = 1;
 const GAP_Y = 1;
 const LABELS = 34;
 const PER_ROW = 64;
-/** Beyond it a place is a group of shards, and the worst of them shows. */
+/** With more shards, each position represents a group of shards and shows the worst of them. */
 const MAX_PLACES = 2_048;
 const MINUTE_MS = 60_000;
 
@@ -27,7 +27,7 @@ export class ShardRaster {
     this.#listen();
   }
 
-  /** Only marks that are there. */
+  /** The legend lists only the marks that are in use. */
   get legend() {
     const { shards, leaderless, at } = this.model ?? { shards: [], leaderless: [], at: 0 };
     const keys = leaderless.length ? [["none", "no leader"]] : [];
@@ -61,7 +61,7 @@ export class ShardRaster {
     this.#text(shards, rows);
   }
 
-  /** What a place shows of its shards. */
+  /** The state that a position shows for its shards. */
   #worst(shards, place, at) {
     const { selection, pointedNode } = this.page;
     let [age, isLed, mark, isSelected] = [Infinity, false, undefined, false];

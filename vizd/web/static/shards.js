@@ -1,5 +1,5 @@
 /**
- * Who leads which shard. How it is drawn depends on the room: as a grid, over time, as cells, or as a raster.
+ * The leader of each shard. The available space decides the view: a grid, a history, cells, or a raster.
  */
 import { byId, element, setAttribute, setHidden, setPieces } from "./dom.js";
 import { MAX_ROWS, SHARD_COLUMN } from "./measures.js";
@@ -38,7 +38,7 @@ export class Shards {
     return shards.length * SHARD_COLUMN <= place.width ? "grid" : "cells";
   }
 
-  /** How many shards have no leader or a new one, each with the number of the step that says so. */
+  /** How many shards have no leader or a new one, each with the number of the step that reports it. */
   #drawNote({ shards, leaderless }, { moved }, kind) {
     const { page } = this;
     const steps = page.incident?.steps ?? [];

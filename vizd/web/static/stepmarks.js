@@ -42,7 +42,7 @@ function rowOf(subject, { rows, height }, lane, cutAfter) {
   return index < 0 ? undefined : lane + index * height + 8;
 }
 
-/** The first number stands left of its time and the last one right of it, so that they do not hide what is between. */
+/** The first number is left of its time and the last one right of it, so that they do not hide the span between. */
 function beside(row) {
   row.sort((one, other) => one.x - other.x);
   row[0].x -= SIZE / 2;

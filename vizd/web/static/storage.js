@@ -2,10 +2,10 @@
  * The storage of one node: heat of its slots, compactions, caches. The page has it only of the nodes that are open.
  */
 
-/** Slots of one node with their shards; what is beyond is left out, and the hottest of the rest is shown. */
+/** The limit for heat values of one node, by slot and shard. Further ones are ignored; the hottest stored one is shown. */
 const MAX_HEATS = 40_000;
 const COMPACTION_PHASES = { Scheduled: "queued", Start: "running", Progress: "running", Finish: "done" };
-/** A compaction that told nothing for so long is not shown: its end may have been missed. */
+/** A compaction without an event for this long is not shown: its end may have been missed. */
 const FORGOTTEN_AFTER_MS = 120_000;
 
 export class Storage {
@@ -21,7 +21,7 @@ export class Storage {
     this.version = 0;
   }
 
-  /** Take an event; those of other nodes and types are not looked at. */
+  /** Apply an event. Events of other nodes and types are ignored. */
   fold({ event: { type, data }, node, shard = -1 }, at) {
     if (type === "Cache") {
       if (node === this.node) this.caches.set(data.name, data.hit_ratio);
@@ -32,12 +32,12 @@ export class Storage {
     this.version += 1;
   }
 
-  /** The highest level that was ever spoken of. */
+  /** The highest level that was reported. */
   get deepest() {
     return Math.max(0, ...this.levels.keys(), ...[...this.compactions.values()].map((each) => each.level));
   }
 
-  /** The hottest of all shards for each slot of a level; NaN: that slot was not told. */
+  /** For each slot of a level, the highest heat of all shards; NaN: the slot was not reported. */
   heatOf(level) {
     const slots = this.levels.get(level);
     if (!slots) return [];
@@ -51,7 +51,7 @@ export class Storage {
     return all.filter((each) => !Number.isNaN(each.heat)).sort((one, other) => other.heat - one.heat).slice(0, count);
   }
 
-  /** What goes on at a level, the furthest first: `{phase, pct, since}`. */
+  /** The unfinished compactions of a level, the most advanced first: `{phase, pct, since}`. */
   compactionsOf(level, at) {
     return [...this.compactions.values()]
       .filter((each) => each.level === level && each.phase !== "done" && at - each.at < FORGOTTEN_AFTER_MS)
@@ -81,9 +81,9 @@ export class Storage {
     const key = `${shard}/${level}`;
     const before = this.compactions.get(key);
     if (before && before.at > at) return;
-    const goesOn = before && phase === "running" && before.phase === "running";
+    const isContinued = before && phase === "running" && before.phase === "running";
     this.compactions.delete(key);
-    this.compactions.set(key, { level, shard, phase, pct: kind.pct, since: goesOn ? before.since : at, at });
+    this.compactions.set(key, { level, shard, phase, pct: kind.pct, since: isContinued ? before.since : at, at });
     if (this.compactions.size > 4_096) this.compactions.delete(this.compactions.keys().next().value);
   }
 }

@@ -9,7 +9,7 @@ import { WritePressure } from "./writepressure.js";
 
 /** Shard events since the page opened, to add them again when the history of the buffer arrives. */
 const MAX_RECENT = 5_000;
-/** An event whose own time is further from its window was stamped by another clock: the window's time counts. */
+/** If an event's timestamp is further than this from its window, the node's clock differs: the window's time is used. */
 const TRUSTED_MS = 10_000;
 
 export class Store {
@@ -24,7 +24,7 @@ export class Store {
     this.storages = new Map();
     /** By shard, the nodes that have a copy; empty: not known. */
     this.copies = new Map();
-    /** Who can't reach whom now. */
+    /** The current reachability between nodes. */
     this.reachability = undefined;
     this.recent = [];
     /** The newest change of `/api/cluster` that is known; undefined: none is. */
@@ -38,9 +38,9 @@ export class Store {
     this.version += 1;
   }
 
-  /** Take an answer of `/api/cluster` that has what changed after `change`. */
-  judge({ change, statuses }) {
-    for (const status of statuses) this.clusterHistory.tell(status);
+  /** Apply an answer of `/api/cluster` with the statuses that changed after `change`. */
+  applyStatuses({ change, statuses }) {
+    for (const status of statuses) this.clusterHistory.addStatus(status);
     this.change = change;
     if (statuses.length) this.version += 1;
   }
@@ -48,7 +48,7 @@ export class Store {
   /** Replace the history: statuses from `cluster`, moves from `state` and `batches`, then the events received since. */
   replaceHistory(cluster, state, batches) {
     const clusterHistory = new ClusterHistory();
-    for (const status of cluster.statuses) clusterHistory.tell(status);
+    for (const status of cluster.statuses) clusterHistory.addStatus(status);
     for (const event of [...state].sort((one, other) => one.ts - other.ts)) clusterHistory.fold(event, event.ts);
     for (const each of batches) {
       for (const event of each.events) clusterHistory.fold(event, placed(event.ts, each.window_start, each.window_end));
@@ -69,7 +69,7 @@ export class Store {
     return writePressure;
   }
 
-  /** The daemon began anew: nothing that was known of its log holds. */
+  /** Discard the data from the daemon's log, after the daemon has started a new log. */
   forget() {
     this.recent = [];
     this.clusterHistory = new ClusterHistory();
@@ -81,7 +81,7 @@ export class Store {
     this.version += 1;
   }
 
-  /** Ids of all nodes that are spoken of. */
+  /** The ids of all known nodes. */
   nodeIds() {
     return new Set([...this.coverage.nodes.keys(), ...this.clusterHistory.nodes.keys()]);
   }
@@ -104,7 +104,7 @@ export class Store {
   }
 }
 
-/** When an event counts: by its own clock, unless that is too far from the window that brought it. */
+/** The time at which an event is shown: its timestamp, or the end of its window if they are too far apart. */
 export function placed(ts, start, end) {
   return ts >= start - TRUSTED_MS && ts <= end + 1_000 ? Math.min(ts, end) : end;
 }

@@ -26,7 +26,7 @@ export class Story {
     byId("copy-link").addEventListener("click", () => page.copyLink());
   }
 
-  /** Show for a while what has become of a link or a file. */
+  /** Show a temporary notice with the result of copying a link or saving a file. */
   notify(text) {
     setText(byId("notice"), text);
     clearTimeout(this.#noticeTimer);

@@ -39,7 +39,7 @@ export class Tab {
     document.querySelector("link[rel=icon]").href = `data:image/svg+xml,${encodeURIComponent(picture)}`;
   }
 
-  /** One notification for each new problem, if the user has allowed them and looks elsewhere. */
+  /** One notification for each new problem, if the user has allowed them and the page does not have the focus. */
   #notify({ severity, short, rest }) {
     const problem = severity ? short : undefined;
     if (problem === this.#notified) return;

@@ -1,5 +1,5 @@
 /**
- * The one time of the page: live or at an earlier instant, held or playing, the window of the plots, and what is
+ * The time that all parts of the page share: live or earlier, paused or playing, the window of the plots, and what is
  * pointed at.
  *
  * All times are the daemon's, in ms since the Unix epoch: a browser's clock may be an hour off.
@@ -8,11 +8,11 @@
 /** The windows of the plots, in seconds. */
 export const WINDOWS_S = [20, 60, 300, 900, 3_600];
 const USUAL_WINDOW_S = 300;
-/** An instant outside the window moves the window, so that the instant stands here in it. */
+/** Going to a time outside the window moves the window, so that the time is at this share of its width. */
 const PAST_SHARE = 0.8;
 /** Share of the window before an incident. */
 const BEFORE_SHARE = 0.2;
-/** A clock that is further off is set, not led. */
+/** A larger clock error is corrected at once, a smaller one gradually. */
 const SET_BEYOND_MS = 250;
 
 export class Time {
@@ -27,9 +27,9 @@ export class Time {
     this.hover = undefined;
   }
 
-  /** The daemon said that it is `serverMs`, `heardMs` by the page's own steady clock. */
-  tell(serverMs, heardMs) {
-    const offset = serverMs - heardMs;
+  /** Adjust the clock: the daemon's time was `serverMs` at `receivedMs` by `performance.now()`. */
+  synchronize(serverMs, receivedMs) {
+    const offset = serverMs - receivedMs;
     if (this.#offset === undefined || Math.abs(offset - this.#offset) > SET_BEYOND_MS) this.#offset = offset;
     else this.#offset += (offset - this.#offset) / 8;
   }
@@ -103,7 +103,7 @@ export class Time {
     this.isPlaying = false;
   }
 
-  /** Let `ms` pass while it plays; at the present it is live again. Returns whether anything moved. */
+  /** Advance playback by `ms`, and switch to live at the present. Returns whether the time has changed. */
   advance(ms) {
     if (!this.isPlaying) return false;
     this.instant += ms;

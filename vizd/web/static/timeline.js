@@ -14,7 +14,7 @@ const USUAL = { height: 74, rate: [44, 72], block: [10, 24] };
 const PHONE = { height: 42, rate: [26, 42], block: [4, 18] };
 const LEAST_WINDOW_PX = 7;
 const DECADES = 4;
-/** The present is as wide as this. */
+/** The width of the area that represents the present. */
 const LIVE_PX = 3;
 const MAX_WIDTHS = 1_000;
 
@@ -138,7 +138,7 @@ export class Timeline {
     const { time } = page;
     const { from, to } = this.shown;
     const labels = ticks(from, to, page.isPhone ? 2 : 6).filter(({ at }) => scale(at) > 16 && scale(at) < width - 56);
-    const now = page.isStale ? formatClock(page.heardAt) : "now";
+    const now = page.isStale ? formatClock(page.receivedAt) : "now";
     setLabels(byId("timeline-axis"), [...labels.map(({ at, text }) => ({ x: this.left + scale(at), text })), { x: this.left + width, text: now, className: "end" }]);
     const rate = page.isEmpty ? 0 : page.store.rate(time.at);
     if (!Number.isNaN(rate)) this.#lastRate = rate;

@@ -7,7 +7,7 @@ import { WINDOWS_S } from "./time.js";
 const USUAL_WINDOW = "5";
 const MAX_ID = 128;
 
-/** `search` of a location; what is missing or makes no sense is undefined. */
+/** Parse the `search` of a location. Missing and invalid values are undefined. */
 export function readUrl(search) {
   const query = new URLSearchParams(search);
   const number = (name) => (/^\d{1,15}$/.test(query.get(name) ?? "") ? Number(query.get(name)) : undefined);
@@ -29,7 +29,7 @@ export function readUrl(search) {
   };
 }
 
-/** The same the other way round; the usual is left out. */
+/** The inverse of `readUrl`. Default values are left out. */
 export function writeUrl({ at, seconds, incident, node, secondNode, shard, span, hasEvents, types, text, isUtc }) {
   const query = new URLSearchParams();
   const set = (name, value) => value !== undefined && query.set(name, String(value));

@@ -2,7 +2,7 @@
  * The page on a screen on the wall (`?wall`): the summary, each node and each shard, large enough to read from afar.
  */
 import { byId, element, pool, rebuild, setAttribute, setPieces, setText } from "./dom.js";
-import { statusWord, trouble } from "./model.js";
+import { severityOf, statusWord } from "./model.js";
 import { formatClock, formatCount } from "./numbers.js";
 import { zoneName } from "./zone.js";
 
@@ -34,13 +34,13 @@ export class Wall {
     setPieces(picture, [["glyph", symbol]]);
     setText(sentences.children[0], first);
     setText(sentences.children[1], rest ?? "");
-    const wanted = nodes.length > MAX_NODES ? nodes.filter((each) => trouble(each) > 2).sort((one, other) => trouble(other) - trouble(one)) : nodes;
+    const wanted = nodes.length > MAX_NODES ? nodes.filter((each) => severityOf(each) > 2).sort((one, other) => severityOf(other) - severityOf(one)) : nodes;
     const shownNodes = wanted.length > MAX_NODES ? [...wanted.slice(0, MAX_NODES - 1), { title: `and ${formatCount(wanted.length - MAX_NODES + 1)} more`, status: "" }] : wanted;
     const tiles = pool(this.tiles, shownNodes.length, () => element("li", "", [element("b"), element("span")]));
     this.tiles.style.setProperty("--columns", String(shownNodes.length > ONE_ROW ? COLUMNS_OF_ROWS : Math.max(1, shownNodes.length)));
     setAttribute(this.tiles, "data-many", shownNodes.length > ONE_ROW);
     shownNodes.forEach((node, index) => {
-      const isBad = trouble(node) > 2;
+      const isBad = severityOf(node) > 2;
       setText(tiles[index].children[0], node.title);
       setPieces(tiles[index].children[1], [...(isBad ? [["glyph", node.status]] : []), ["", statusWord(node)]]);
       setAttribute(tiles[index], "data-status", node.status);

@@ -17,7 +17,7 @@ export class WritePressure {
     this.open = new Map();
   }
 
-  /** Take an Lsm event; `at` in ms. Others are not looked at. */
+  /** Apply an Lsm event; `at` is in ms. Other events are ignored. */
   fold({ event: { type, data } }, at) {
     if (type === "Lsm") {
       if (data.kind.kind === "WritePressureUpdate") this.limits.set(data.node, data.kind.threshold);
@@ -25,12 +25,12 @@ export class WritePressure {
     }
   }
 
-  /** 0 to 1, the node's own; undefined: it never said. */
+  /** The node's own limit, 0 to 1; undefined: it has not reported one. */
   limit(node) {
     return this.limits.get(node);
   }
 
-  /** `{from, to, files, threshold}` of the stall that goes on at `at`, or undefined. */
+  /** `{from, to, files, threshold}` of the stall that is active at `at`, or undefined. */
   stall(node, at) {
     let found;
     for (let index = this.runs.length - 1; index >= 0; index--) {

@@ -1,4 +1,4 @@
-//! A norikv-vizd on ports of its own, for as long as the value lives.
+//! A norikv-vizd process on its own ports. It is stopped when the value is dropped.
 
 use std::io::{BufRead, BufReader, Read, Write};
 use std::net::{Ipv4Addr, TcpStream};
@@ -20,7 +20,7 @@ impl Daemon {
     pub fn start(grpc_port: u16) -> Self {
         let mut command = Command::new("twistd");
         for (name, _) in std::env::vars().filter(|(name, _)| name.starts_with("VIZD_")) {
-            command.env_remove(name); // Would configure it.
+            command.env_remove(name); // The variable would configure the daemon.
         }
         let process = command
             .args(["-n", "--pidfile=", "vizd", "--port=0", &format!("--grpc-port={grpc_port}")])
@@ -43,7 +43,7 @@ impl Daemon {
         Publisher::start(endpoint, None, node, 1_000)
     }
 
-    /// Ask for `target` until the answer has `expected` in it.
+    /// Request `target` until the answer contains `expected`.
     pub fn wait_for(&self, target: &str, expected: &str) -> String {
         let mut answer = String::new();
         wait_until(&format!("{target} has {expected}"), || {
