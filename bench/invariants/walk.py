@@ -172,15 +172,21 @@ class Walk:
 
     def _live(self, batch: Batch) -> Located:
         first = self.under.first_at(self.stands.first)
-        if self.under.matches(first, batch.ids):
-            return Located(first, first + batch.events)
-        found = self._find(self.under, batch)
-        if found.stray and self._pending is not None:
+        is_next = self.under.matches(first, batch.ids)
+        found = Located(first, first + batch.events) if is_next else self._find(self.under, batch)
+        # Before the pong, a batch may be that of the new filter although its events also pass the old one.
+        if self._pending is not None and not self._is_complete(batch, found):
             other = self._find(self.log.passing(self._pending), batch)
             if not other.stray:
                 self._switch(self._pending)
                 return other
         return found
+
+    def _is_complete(self, batch: Batch, found: Located) -> bool:
+        """Return whether the batch has all events of the current filter, from the client's place to its position."""
+        place = self.log.place_of(batch.position)
+        reaches_position = place is None or place.first <= self.under.index(found.behind)
+        return not found.stray and found.first <= self.under.first_at(self.stands.last) and reaches_position
 
     def _past(self, batch: Batch) -> Located:
         return self._find(self._history_under, batch)

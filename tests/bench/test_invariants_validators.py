@@ -89,6 +89,15 @@ class CorrectTests(SynchronousTestCase):
             ]  # fmt: skip
             self.assertEqual(broken(records), set())
 
+    def test_a_batch_of_a_narrower_filter_before_the_pong(self) -> None:
+        made = windows()
+        first, *others = batches(made, 10, WINDOWS, HEAT)
+        records = [
+            *opened(), *batches(made, 0, 10), note("filter", types=list(HEAT.types)), first,
+            note("pong", behind="filter"), *others, note("finished"),
+        ]  # fmt: skip
+        self.assertEqual(broken(records), set())
+
     def test_pausing_and_catching_up(self) -> None:
         made = windows()
         records = [
