@@ -1,6 +1,7 @@
 """Determines when events leave the state, for kinds that are part of it for a limited time."""
 
 from collections.abc import Iterable, Iterator
+from operator import itemgetter
 
 from vizd.events.facet import Facet
 
@@ -16,7 +17,8 @@ class Expiry:
         """
         self._log_age_ms = log_age_ms
         self._ends_ms: dict[int, dict[bytes, int]] = {}
-        """By duration, then by key; in each dict the oldest first."""
+        """By duration, then by key; in each dict the oldest first, if ``_is_sorted``."""
+        self._is_sorted = True
 
     def duration_ms(self, facet: Facet) -> int | None:
         """Return how long an event is part of the state; ``None``: until another event of its key replaces it."""
@@ -29,18 +31,20 @@ class Expiry:
         ends_ms.pop(key, None)
         ends_ms[key] = end_ms
 
-    def record_older_events(self, keys: Iterable[bytes], facets: Iterable[Facet], ends_ms: Iterable[int]) -> None:
-        """Record events of a keyframe, the newest first. All are older than those recorded before."""
-        older: dict[int, dict[bytes, int]] = {}
+    def restore_events(self, keys: Iterable[bytes], facets: Iterable[Facet], ends_ms: Iterable[int]) -> None:
+        """Record events of a keyframe, in any order: events of different classes can have the same duration."""
+        self._is_sorted = False
         for key, facet, end_ms in zip(keys, facets, ends_ms, strict=True):
             lasts_ms = self.duration_ms(facet)
             if lasts_ms is not None:
-                older.setdefault(lasts_ms, {})[key] = end_ms
-        for lasts_ms, found in older.items():
-            self._ends_ms[lasts_ms] = dict(reversed(found.items())) | self._ends_ms.get(lasts_ms, {})
+                self.record_event(lasts_ms, key, end_ms)
 
     def pop_expired(self, now_ms: int) -> Iterator[tuple[bytes, int]]:
         """Remove and yield the expired keys with their ``end_ms``. They can have newer events of other kinds."""
+        if not self._is_sorted:
+            self._is_sorted = True
+            for lasts_ms, ends_ms in self._ends_ms.items():
+                self._ends_ms[lasts_ms] = dict(sorted(ends_ms.items(), key=itemgetter(1)))
         for lasts_ms, ends_ms in self._ends_ms.items():
             while ends_ms:
                 key = next(iter(ends_ms))

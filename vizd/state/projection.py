@@ -273,7 +273,7 @@ class Projection:
         index = KEYED_CLASSES.index(part.facets[0].kind.event_class)
         keys = list(map(self._keys.key_of, part.facets, part.fragments))
         fitting = self._count_fitting(keys, part.fragments)
-        self._expiry.record_older_events(keys[:fitting], part.facets[:fitting], part.ends_ms[:fitting])
+        self._expiry.restore_events(keys[:fitting], part.facets[:fitting], part.ends_ms[:fitting])
         self._chains[index].prepend_entries(
             keys[:fitting], part.facets[:fitting], part.fragments[:fitting], part.ends_ms[:fitting]
         )
