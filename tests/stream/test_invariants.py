@@ -138,6 +138,9 @@ class AnyClient(RuleBasedStateMachine):
     def expect_postponed_state(self) -> None:
         """Expect a postponed state as of the head or, further behind, as of the end of the next page."""
         is_near = self.cursor >= max(self.log.tail.seq, len(self.windows) - NEAR_WINDOWS)
+        if self.interval_ms and self.cursor >= self.log.tail.seq:
+            behind_ms = self.head_ms - (self.windows[self.cursor - 1].end_ms if self.cursor else 0)
+            is_near |= behind_ms <= self.interval_ms + near_module.NEAR_MS
         has_moved = self.postponed_at is not None and self.cursor > self.postponed_at
         if has_moved and (self.cursor == len(self.windows) or not is_near):
             self.held_up_since_ms = None
