@@ -12,6 +12,8 @@ from tests.insight.test_insight import HASTY, LOUD, SPICES, spiced
 from tests.restored import Keyframes, fold
 from tests.search import examples
 from tests.state.streams import Chronicle, Step, steps
+from tests.stream.made import made
+from tests.stream.made import window as window_of
 from vizd.folds import Folds
 from vizd.insight.cases import Cases
 from vizd.insight.finding_store import FindingStore
@@ -80,6 +82,23 @@ class ReaderTests(SynchronousTestCase):
                 asked.incidents.summary()
                 asked.incidents.at(window.start_ms - 3_000)
         self.assertEqual(answers(asked), answers(other))
+
+
+class TrimmedTests(SynchronousTestCase):
+    def test_a_finding_that_trimming_has_just_closed_ends_as_without_a_restart(self) -> None:
+        original, restored = Folds(3_000, HASTY), Folds(3_000, HASTY)
+        for seq in range(1, 20):
+            events = [made("Raft.StepDown", shard=1, ts=10_000)] if seq == 1 else []
+            window = window_of(events, 10_000 * seq, seq)
+            for folds in (original, restored):
+                fold(folds, window, 30_000)
+            keyframes = Keyframes(alone=True)
+            keyframes.draw(window.position, restored)
+            keyframes.make_all()
+            restored, _ = keyframes.restored(HASTY)
+            self.assertEqual(answers(restored), answers(original))
+        self.assertGreater(original.incidents.change_count, 1)
+        self.assertEqual(original.incidents.open_incidents(), [])
 
 
 class AnyLogTests(SynchronousTestCase):

@@ -8,6 +8,7 @@ from dataclasses import replace
 
 from vizd.insight.finding import SEVERITIES, Finding
 from vizd.insight.finding_store import FindingStore
+from vizd.insight.incidents.cluster_view import StatusChange
 from vizd.insight.incidents.describe import describe
 from vizd.insight.incidents.evidence import Evidence
 from vizd.insight.incidents.grouping import Groups
@@ -80,8 +81,10 @@ class Incidents:
     def fold(self, window: Window) -> None:
         """Process the next window of the log."""
         self._now_ms = max(self._now_ms, window.end_ms)
+        self._process_changes(*self._observed.fold(window))
+
+    def _process_changes(self, changes: list[StatusChange], has_new_reports: bool) -> None:
         self._summary = None
-        changes, has_new_reports = self._observed.fold(window)
         for change in changes:
             self._groups.following.add_change(change)
         if has_new_reports:
@@ -94,6 +97,13 @@ class Incidents:
 
     def trim(self, before_ms: int) -> None:
         """Remove the incidents that ended before ``before_ms``, when the log begins. Fast if there are none."""
+        # Trimming ``insight`` closes findings and removes statuses. A keyframe must not lie between that and this.
+        has_changed = self._observed.has_new_statuses or self._insight.change_count != self._seen_findings
+        if has_changed and self._observed.position.seq:
+            self._process_changes(*self._observed.fold_statuses())
+        self._remove_ended(before_ms)
+
+    def _remove_ended(self, before_ms: int) -> None:
         while self._ended:
             name, ended_ms = next(iter(self._ended.items()))
             if ended_ms >= before_ms and len(self._ended) <= self.MAX_ENDED:
@@ -194,7 +204,7 @@ class Incidents:
         if record.id in self._newest or record.part_of is None:
             self._show(record, "closed")
             self._ended[record.id] = record.ended_ms or 0
-            self.trim(0)
+            self._remove_ended(0)
         else:
             self._groups.remove_record(record.id)
 

@@ -45,16 +45,26 @@ class Observations:
         self.streams.fold(window)
         self.copies.fold(window)
         self.elections.fold(window)
+        changes, has_ended_reports = self.fold_statuses()
+        return changes, self.reports.fold(window, self.view) or has_ended_reports
+
+    @property
+    def has_new_statuses(self) -> bool:
+        """Whether ``fold_statuses`` has something to process."""
+        return self._statuses.change_count != self.seen_statuses
+
+    def fold_statuses(self) -> tuple[list[StatusChange], bool]:
+        """Process the statuses since the last call. Return them, and whether reports of Swim have ended."""
         changes: list[StatusChange] = []
-        has_new_reports = False
-        if self._statuses.change_count != self.seen_statuses:
+        has_ended_reports = False
+        if self.has_new_statuses:
             for status in self._new_statuses():
                 before = self.view.store_status(status)
                 if status != before:
-                    changes.append(StatusChange(status, before, window.position))
-                    has_new_reports |= self._fold_status(status, before, window.position)
+                    changes.append(StatusChange(status, before, self.position))
+                    has_ended_reports |= self._fold_status(status, before, self.position)
                     self.recent.add_change(changes[-1])
-        return changes, self.reports.fold(window, self.view) or has_new_reports
+        return changes, has_ended_reports
 
     @property
     def newest_ms(self) -> int:
