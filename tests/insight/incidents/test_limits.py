@@ -39,6 +39,14 @@ class LimitTests(SynchronousTestCase):
         self.assertEqual(self.watched.incidents.summary().nodes, {"total": 1_000, "up": 1})
         self.assertSmall(incident)
 
+    def test_a_healthy_node_that_steps_down_while_many_others_die_is_not_one_of_them(self) -> None:
+        nodes = range(2, 202)
+        self.happen([], *(mark(node, connected=True) for node in (1, *nodes)))
+        self.happen([elected(1, 1, shard=1)])
+        self.happen([stepped_down(1, 1, shard=1)])
+        self.happen([made("Swim.Confirm", node=node) for node in nodes])
+        self.assertEqual(self.watched.one().title, "200 nodes died.")
+
     def test_dead_nodes_with_open_streams_are_not_up(self) -> None:
         nodes = range(2, 1_001)
         self.happen([], *(mark(node, connected=True) for node in (1, *nodes)))

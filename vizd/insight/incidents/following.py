@@ -135,8 +135,9 @@ class Following:
             status, before = change.status, change.before
             if isinstance(status, NodeStatus):
                 if self._follows_all is not None and status.node not in self._by_node:
-                    nodes[status.node] = status.since_ms
                     self.add_change(change)
+                    if status.node in self._by_node:  # Only nodes that are away are followed.
+                        nodes[status.node] = status.since_ms
                 elif status.since_ms >= nodes.get(status.node, _NEVER_MS):
                     self._add_change(self._records[self._by_node[status.node]], change)
                 continue
