@@ -223,7 +223,8 @@ class BudgetClients(RuleBasedStateMachine):
         new = self.begin(old.loads is msgpack.unpackb, old.limits, old.kbps, old.wish, old.interval_ms, told)
         if told == old.told[-1]:  # The client still has what it has received.
             new.state = old.state | new.state
-            new.is_whole = old.is_whole
+            # With ``state=false``, values that were still waiting are not sent, see ``docs/promises.md``.
+            new.is_whole = old.is_whole and old.wish is not StateRequest.NONE
 
     @rule(which=st.integers(0, 3))
     def leave(self, which: int) -> None:
