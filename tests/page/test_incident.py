@@ -108,6 +108,8 @@ class DetailTests(DeadNodeCase):
         keys.click(names[1]).key_up(Keys.SHIFT).perform()
         page.wait_for("node 2 is open, too", lambda: page.find("[data-part=node][data-two]"))
         self.assertIn("Node 2", page.part("node"))
+        overflows = "return [...document.querySelector('[data-two]').children].map(d => d.scrollWidth - d.clientWidth)"
+        self.assertEqual(page.run(overflows), [0, 0])
         page.press(Keys.ESCAPE)
         page.wait_for("the incident is shown again", lambda: page.find("[data-part=incident]")[0].is_displayed())
 

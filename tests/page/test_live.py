@@ -65,7 +65,9 @@ class OpeningTests(PageTestCase):
         self.assertIn(f"127.0.0.1:{self.daemon.grpc_port}", page.text("main"))
         self.tell(self.connect(1, "node-1"), alive(1), elected(1, 1))
         page.wait_for("the node is shown", lambda: page.mode == "live" and page.leads("1", shard=1))
-        page.wait_for("the summary is of the node", lambda: "Node 1 is up" in page.part("headline"))
+        page.wait_for(
+            "the summary is of the node", lambda: page.part("headline") == "Node 1 is up, the shard has a leader."
+        )
 
     def test_a_failure_is_in_the_headline_the_story_and_the_title(self) -> None:
         self.start_cluster("--nodes=3", "--shards=8", "--rate=200", "--scenario=node-crash")
@@ -114,12 +116,15 @@ class ClusterKindTests(PageTestCase):
 
     def test_the_wall_names_the_worst_nodes_in_full_and_counts_the_others(self) -> None:
         suspects = (said("Swim.Suspect", node=node) for node in range(100, 120))
+        self.tell(self.connect(120, "node-120"), *(elected(shard, 120) for shard in range(100)))
         self.tell(self.connect(), *suspects, said("Swim.Confirm", node=120))
         page = self.open("/?wall", width=1920, height=1080)
-        page.wait_for("the others are counted", lambda: "and 13 more" in page.text("#wall .tiles"))
+        page.wait_for("the others are counted", lambda: "and 16 more" in page.text("#wall .tiles"))
         self.assertEqual(page.text("#wall .tiles b"), "Node 120")
         cut = "return [...document.querySelectorAll('#wall .tiles b')].filter(b => b.scrollWidth > b.clientWidth)"
         self.assertEqual(page.run(cut), [])
+        page.wait_for("shards have no leader", lambda: page.find("#wall .shards .none"))
+        self.assertGreater(page.find("#wall h1")[0].size["height"], 280, "the headline has three lines")
 
 
 class UnusualInputTests(PageTestCase):

@@ -189,7 +189,8 @@ def _make_summary(
         return Summary(None, "No node sends data.", "", _last_text(last, at_ms), "No node sends data", *counts)
     short = _up_text(nodes, up)
     has_all_leaders = view.led_count == len(view.shards) > 0
-    leaders = f", all {view.led_count:,} shards have a leader" if has_all_leaders and up == len(nodes) else ""
+    shards = "the shard has" if view.led_count == 1 else f"all {view.led_count:,} shards have"
+    leaders = f", {shards} a leader" if has_all_leaders and up == len(nodes) else ""
     return Summary(None, f"{short}{leaders}.", _calm_rest(view), _last_text(last, at_ms), short, *counts)
 
 

@@ -7,7 +7,7 @@ import { faintly, hatch, prepare } from "./draw.js";
 import { endOf } from "./incidents.js";
 import { isProblem } from "./leadergaps.js";
 import { MAX_ROWS } from "./measures.js";
-import { formatClock, formatCount } from "./numbers.js";
+import { formatClock, formatCount, formatShards } from "./numbers.js";
 import { PlotPointer } from "./plotpointer.js";
 import { Raster } from "./raster.js";
 import { paintRow } from "./rowplot.js";
@@ -187,7 +187,7 @@ export class Nodes {
     const total = model.shards.length;
     const missing = [model.leaderless.length ? "red" : "text", formatCount(model.leaderless.length)];
     const hasReadouts = place.total > place.x + place.width;
-    setPieces(byId("leaderless"), !total ? [] : hasReadouts ? [missing, ["", ` of ${formatCount(total)} shards`]] : [missing]);
+    setPieces(byId("leaderless"), !total ? [] : hasReadouts ? [missing, ["", ` of ${formatShards(total)}`]] : [missing]);
     const note = hasReadouts ? "" : "fsync p99, below it write pressure";
     const compared = this.pointer.span ? "Release to compare this time with the time before it." : "";
     setText(byId("plots-note"), compared || (time.hover === undefined ? note : `at ${formatClock(time.hover)}`));

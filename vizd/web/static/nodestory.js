@@ -8,7 +8,7 @@ import { readEngines, writeAmplification } from "./engines.js";
 import { drawIncidentRows } from "./incidentrows.js";
 import { FSYNC_LIMIT_MS, statusWord } from "./model.js";
 import { newestPage } from "./newestpage.js";
-import { formatBytes, formatDuration, formatMs, formatPercent } from "./numbers.js";
+import { formatBytes, formatDuration, formatMs, formatPercent, formatShards } from "./numbers.js";
 import { panelHeading } from "./panel.js";
 import { paintSpark } from "./rowplot.js";
 import { heatColour, theme } from "./theme.js";
@@ -75,7 +75,7 @@ class OneNode {
     }
     const copies = [...page.store.copies].filter(([shard, nodes]) => nodes.includes(id) && model.shards.find((each) => each.id === shard)?.leader !== id).length;
     const since = node.since === undefined ? "" : ` for ${formatDuration(Math.max(0, model.at - node.since))}`;
-    setText(this.heading.second, `${statusWord(node)}${since}, leads ${node.leads} shards${copies ? `, has copies of ${copies} more` : ""}`);
+    setText(this.heading.second, `${statusWord(node)}${since}, leads ${formatShards(node.leads)}${copies ? `, has copies of ${copies} more` : ""}`);
     this.#drawDisk(node, model.at);
     this.#drawLevels(node, storage, model.at);
     this.#drawCaches(storage);

@@ -89,3 +89,6 @@ function scaled(value, units) {
   const text = unit > 0 && value < 9.95 ? value.toFixed(1).replace(/\.0$/, "") : grouped.format(value);
   return [text, units[unit]];
 }
+
+/** "1 shard", "24 shards". */
+export const formatShards = (count) => `${formatCount(count)} ${count === 1 ? "shard" : "shards"}`;

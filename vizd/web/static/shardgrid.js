@@ -4,6 +4,7 @@
 import { element, pool, setAttribute, setStyle, setText } from "./dom.js";
 import { hatch, prepare } from "./draw.js";
 import { fittedNames } from "./fittednames.js";
+import { formatShards } from "./numbers.js";
 import { shardLabel } from "./shardlabel.js";
 import { cutLine, sidesOf } from "./sides.js";
 import { theme } from "./theme.js";
@@ -72,7 +73,7 @@ export class ShardGrid {
       setStyle(rows[index], "lineHeight", `${place.cell}px`);
       setText(name, names.get(node.id));
       setAttribute(name, "title", node.name);
-      setText(leads, place.total > place.x + place.width ? `leads ${node.leads} ${node.leads === 1 ? "shard" : "shards"}` : "");
+      setText(leads, place.total > place.x + place.width ? `leads ${formatShards(node.leads)}` : "");
     });
   }
 

@@ -6,8 +6,8 @@ import { severityOf, statusWord } from "./model.js";
 import { formatClock, formatCount } from "./numbers.js";
 import { zoneName } from "./zone.js";
 
-/** More nodes or shards are too small to read: only those with a problem are shown then. */
-const [MAX_NODES, MAX_SHARDS] = [9, 48];
+/** More nodes or shards leave no room for the headline: only those with a problem are shown then. */
+const [MAX_NODES, MAX_SHARDS] = [6, 24];
 /** In several rows, name and status share a line, which needs wider tiles. */
 const [ONE_ROW, COLUMNS_OF_ROWS] = [5, 3];
 
