@@ -6,9 +6,11 @@ of a module share, such as a simulated hour. This program distributes whole modu
 The last line is ``N passed, N failed``.
 """
 
+import faulthandler
 import io
 import multiprocessing
 import os
+import signal
 import sys
 import tempfile
 import time
@@ -29,14 +31,17 @@ FIRST_GROUPS = (
     ("tests.daemon.test_invariants",),
     ("tests.insight.test_scenarios",),
     ("tests.cli.test_vizctl",),
+    ("tests.bench.test_durability", "tests.log.redis.test_log", "tests.daemon.test_paused"),
 )  # fmt: skip
 """These take longest, so they begin first. The modules of a group share a process, and with it a browser."""
+GROUP_TIMEOUT_S = 600
+"""After this time, the stacks of a group are printed and the run fails."""
 _ROOT = Path(__file__).parents[1]
 
 
 @dataclass(frozen=True, slots=True)
 class Result:
-    """The result of a group of modules. :ivar report: the output of trial."""
+    """The result of a group of modules. :ivar report: the output of trial, then the standard error."""
 
     passed: int
     failed: int
@@ -53,9 +58,19 @@ def module_groups() -> list[tuple[str, ...]]:
 
 
 def _run_group(names: Sequence[str], directory: str) -> Result:
+    # A shell ignores these in background jobs, and the programs that tests start would inherit that.
+    for number in (signal.SIGINT, signal.SIGQUIT, signal.SIGHUP):
+        signal.signal(number, signal.SIG_DFL)
     began_s, report = time.monotonic(), io.StringIO()
     runner = TrialRunner(Reporter, stream=report, workingDirectory=f"{directory}/{names[0]}")
-    ran = runner.run(TestLoader().loadByNames(names))
+    with tempfile.TemporaryFile("a+", errors="replace") as errors, os.fdopen(os.dup(2), "w") as terminal:
+        faulthandler.dump_traceback_later(GROUP_TIMEOUT_S, file=terminal, exit=True)
+        os.dup2(errors.fileno(), 2)  # gRPC prints a line for each connection that a test breaks.
+        ran = runner.run(TestLoader().loadByNames(names))
+        os.dup2(terminal.fileno(), 2)
+        faulthandler.cancel_dump_traceback_later()
+        errors.seek(0)
+        report.write(errors.read())
     failed = len(ran.failures) + len(ran.errors) + len(ran.unexpectedSuccesses)
     return Result(ran.successes, failed, len(ran.skips), time.monotonic() - began_s, report.getvalue())
 
