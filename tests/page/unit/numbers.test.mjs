@@ -124,6 +124,6 @@ table("the count", numbers.formatCount, [
 
 test("all formats show an unknown value as a dash, never as 0", () => {
   const formats = Object.entries(numbers).filter(([, each]) => typeof each === "function");
-  assert.equal(formats.length, 11);
+  assert.equal(formats.length, 12);
   for (const [name, format] of formats) for (const unknown of [null, undefined, NaN, Infinity]) assert.equal(format(unknown), "–", `${name} of ${unknown}`);
 });

@@ -91,4 +91,4 @@ function scaled(value, units) {
 }
 
 /** "1 shard", "24 shards". */
-export const formatShards = (count) => `${formatCount(count)} ${count === 1 ? "shard" : "shards"}`;
+export const formatShards = (count) => (Number.isFinite(count) ? `${formatCount(count)} ${count === 1 ? "shard" : "shards"}` : formatCount(count));
