@@ -299,8 +299,9 @@ class Client:
             self.say({"type": "history_cancel"})
             await self.take(FINISH_TIMEOUT_S, until=lambda: not self.is_history_open, to_the_end=True)
         pongs = self._pongs.get(_NOTHING, 0)
-        self.say({"type": "ping"})
-        await self.take(FINISH_TIMEOUT_S, until=lambda: self._pongs.get(_NOTHING, 0) > pongs, to_the_end=True)
+        while self._pongs.get(_NOTHING, 0) == pongs and self.wire is not None and time.monotonic() < give_up_s:
+            self.say({"type": "ping"})  # Again after a reconnect, which empties ``_pings``.
+            await self.take(FINISH_TIMEOUT_S, until=lambda: not self._pings, to_the_end=True)
         before = self._positions
         left_s = give_up_s - time.monotonic()
         await self.take(left_s, until=lambda: self._positions > before, to_the_end=True)

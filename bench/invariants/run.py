@@ -247,8 +247,8 @@ def _publish(publishers: Publishers, lives: Lives | SharedLives, ran: Ran) -> No
 
 
 def _look(daemon: Daemon, ran: Ran) -> None:
+    asked_us = time.time_ns() // 1000  # What was trimmed before this time is missing in the answer.
     stats = daemon.stats()
     ran.samples.append(Sample(time.monotonic(), rss_bytes(daemon.pid), cpu_s(daemon.pid)))
     if stats["oldest_event_ms"] is not None:
-        # The time is taken after the answer, so the answer describes an earlier state.
-        ran.oldest.append((time.time_ns() // 1000, stats["oldest_event_ms"]))
+        ran.oldest.append((asked_us, stats["oldest_event_ms"]))
