@@ -405,11 +405,11 @@ class BudgetClients(RuleBasedStateMachine):
                 assert sum(span) <= client.kbps * 250, (client.kbps, client.quiet_bytes)
 
     def is_followed(self, client: Client, text: str) -> bool:
-        """Return whether an event came while the client was connected, and passed its filter at that time."""
+        """Return whether an event came while the client was connected, and has passed all its filters since."""
         event = self.by_text[text]
         seq = next(at for at, window in enumerate(self.windows, 1) if event in window)
         before = [limits for began, limits in client.followed if began < seq]
-        return bool(before) and matches(event, before[-1])
+        return bool(before) and all(matches(event, limits) for _, limits in client.followed[len(before) - 1 :])
 
     def teardown(self) -> None:
         """Check that each client has the newest event of each key after a time without events."""
