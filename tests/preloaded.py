@@ -28,7 +28,7 @@ __all__ = ["PreloadedProcess", "can_run", "run"]
 
 MODULES = (
     "twisted.scripts.twistd", "twisted.plugins.vizd_plugin", "vizd.twistd_command", "vizd.service",
-    "vizd.log.disk.log", "vizd.shared_daemon", "vizd.cli.main",
+    "vizd.log.disk.log", "vizd.cli.main",
     "vizd.cli.top.screen", "vizd.client.api", "vizd.client.subscriber", "rich.table", "rich.progress",
 )  # fmt: skip
 PROGRAMS = {"twistd": ("twisted.scripts.twistd", "run"), "vizctl": ("vizd.cli.main", "main")}
@@ -159,6 +159,7 @@ def _serve(connection: socket.socket) -> None:
     os.environ.setdefault("GRPC_VERBOSITY", "ERROR")  # As in ``vizd.twistd_command``, which sets it after this import.
     for name in MODULES:
         importlib.import_module(name)
+    assert "twisted.internet.reactor" not in sys.modules, "the programs would share its epoll descriptor"
     gc.set_threshold(700)  # The default, which ``tests`` has changed.
     gc.freeze()  # Otherwise each program copies the memory of these modules when it collects garbage.
     while True:
