@@ -2,6 +2,7 @@
 
 import asyncio
 import logging
+import threading
 import time
 from random import Random
 from typing import Any
@@ -91,17 +92,19 @@ class StreamTests(PeerTestCase):
         self.assertEqual([len(message.events) for message in peer.conversations[0].messages], [1_000])
 
     def test_events_are_sent_shortly_before_the_window_of_the_daemon_ends(self) -> None:
+        emitted = threading.Event()
+
         async def script(talk: Conversation) -> None:
-            await talk.welcome(window_ms=60_000, window_left_ms=300)
+            await asyncio.to_thread(emitted.wait, PATIENCE_S)
+            await talk.welcome(window_ms=1_000, window_left_ms=300)
             await talk.store_all()
 
-        peer = self.converse(script)
-        publisher = self.publish_to(peer)
-        peer.until(lambda: publisher.connected)
-        connected_s = time.monotonic()
+        publisher = self.publish_to(self.converse(script))
         publisher.emit(alive(1))
+        emitted_s = time.monotonic()
+        emitted.set()
         self.assertTrue(publisher.flush(PATIENCE_S))
-        self.assertGreater(time.monotonic() - connected_s, 0.2)
+        self.assertGreater(time.monotonic() - emitted_s, 0.2)
 
     def test_a_silent_node_sends_heartbeats_with_the_next_number(self) -> None:
         peer = self.converse()
