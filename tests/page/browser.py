@@ -26,6 +26,8 @@ _FLAGS = (
     "--disable-gpu",
     "--disable-dev-shm-usage",
     "--hide-scrollbars",
+    "--disable-extensions",
+    "--disable-features=SpareRendererForSitePerProcess,PreloadTopChromeWebUI",  # Processes that no test uses.
     # The browser must connect to the daemon only.
     "--disable-quic",
     "--no-first-run",

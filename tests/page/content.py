@@ -11,7 +11,7 @@ Found = TypeVar("Found")
 
 PATIENCE_S = 20
 """The timeout for conditions that must become true at all. Tests measure shorter times themselves."""
-POLL_S = 0.05
+POLL_S = 0.1
 
 NOTE_FIRST_DATA = """
 requestAnimationFrame(function look() {

@@ -171,11 +171,13 @@ class Model:
         return is_new_term or publisher in (known.elected, known.elected_by)
 
     def expire(self) -> None:
-        self.kept = {
-            key: kept
+        fresh_ms, latest_ms = self.latest_ms - self.max_age_ms, self.latest_ms
+        for key in [
+            key
             for key, kept in self.kept.items()
-            if kept.lasts_ms is None or kept.end_ms >= self.latest_ms - min(kept.lasts_ms, self.max_age_ms)
-        }
+            if kept.lasts_ms is not None and (kept.end_ms < fresh_ms or kept.end_ms + kept.lasts_ms < latest_ms)
+        ]:
+            del self.kept[key]
 
     def keep_bounds(self) -> None:
         while len(self.kept) > self.max_keys:

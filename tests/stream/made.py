@@ -1,6 +1,7 @@
 """Make events and windows as a daemon does, for tests of what reads the log."""
 
 from collections.abc import Sequence
+from functools import lru_cache
 from typing import Any
 
 from tests.events.build import event_of
@@ -44,9 +45,14 @@ def said(name: str, /, publisher: int = 1, owner: int | None = None, ts: int = 1
     return event
 
 
+@lru_cache(maxsize=64)
+def _decoder(publisher: int) -> Decoder:
+    return Decoder(publisher, _FACETS)
+
+
 def made(name: str, /, publisher: int = 1, owner: int | None = None, ts: int = 1, **values: Any) -> Made:
     """Return the event of ``said`` as a window has it, decoded from what a node sends."""
-    decoded = Decoder(publisher, _FACETS).decode([event_of(said(name, publisher, owner, ts, **values))], now_ms=1)
+    decoded = _decoder(publisher).decode([event_of(said(name, publisher, owner, ts, **values))], now_ms=1)
     assert not decoded.rejections
     return decoded.facets[0], decoded.fragments[0]
 
