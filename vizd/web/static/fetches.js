@@ -150,7 +150,6 @@ export class Fetches {
 
   /** Something has happened that may have changed a status. */
   changed() {
-    this.#changedAt = performance.now();
     this.#clusterTimer ??= setTimeout(() => {
       this.#clusterTimer = undefined;
       if (this.#due.get("cluster") === Infinity) this.changed();
@@ -160,8 +159,8 @@ export class Fetches {
 
   #clusterTimer;
 
-  /** If the daemon cannot store events, its health report has the reason. */
-  stalled() {
+  /** Request at the usual intervals again: nodes have changed, or the daemon cannot store events. */
+  endCalm() {
     this.#changedAt = performance.now();
   }
 

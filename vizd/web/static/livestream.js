@@ -8,8 +8,7 @@ import { readTheme } from "./theme.js";
 
 const MAX_KBPS = "150";
 
-/** What changes in a summary with the status of a node or a shard. Its sentences also change with the time. */
-const statusKey = (summary) => JSON.stringify([summary?.severity, summary?.nodes, summary?.shards]);
+const differs = (one, other) => JSON.stringify(one) !== JSON.stringify(other);
 
 export class LiveStream {
   constructor(page) {
@@ -56,7 +55,8 @@ export class LiveStream {
         store.incidents.update(message);
         break;
       case "summary":
-        if (statusKey(message) !== statusKey(store.incidents.summary)) page.fetches.changed();
+        if (message.severity !== null || differs(message.nodes, store.incidents.summary?.nodes)) page.fetches.endCalm();
+        if (differs(message.shards, store.incidents.summary?.shards)) page.fetches.changed();
         store.incidents.summary = message;
         page.scene.tab.draw();
         break;
@@ -72,7 +72,7 @@ export class LiveStream {
       page.fetches.again();
     }
     page.store.batch(message);
-    if (message.provisional) page.fetches.stalled();
+    if (message.provisional) page.fetches.endCalm();
     if (message.data.events.some(({ event }) => event.type === "Raft" || event.type === "Swim")) page.fetches.changed();
   }
 
