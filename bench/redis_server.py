@@ -1,20 +1,28 @@
 """A Redis server with its own port and directory, which tests can kill and restart."""
 
 import contextlib
+import random
 import shutil
 import socket
 import subprocess
 import tempfile
 import time
+from contextlib import suppress
 from pathlib import Path
 
 TIMEOUT_S = 20
 
 
 def free_port() -> int:
-    with socket.socket() as probe:
-        probe.bind(("127.0.0.1", 0))
-        return int(probe.getsockname()[1])
+    """Return a free port below those that Linux assigns, so that no connection takes it before it is used.
+
+    :raises OSError: none was found.
+    """
+    for port in random.SystemRandom().sample(range(10_000, 32_768), 100):
+        with socket.socket() as probe, suppress(OSError):
+            probe.bind(("127.0.0.1", port))
+            return port
+    raise OSError("100 random ports between 10,000 and 32,767 are all in use")
 
 
 def wait_for_port(port: int) -> None:

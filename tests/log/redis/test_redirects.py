@@ -14,6 +14,13 @@ from vizd.log.redis.redirects import moved_address
 from vizd.log.redis.scripts import STREAM
 
 
+def has_role(server: RedisServer, role: str) -> bool:
+    try:
+        return f"role:{role}" in server.ask("INFO", "replication")
+    except subprocess.CalledProcessError:  # A Sentinel disconnects all clients when it changes the role.
+        return False
+
+
 class ClusterTests(Logs):
     def node(self) -> RedisServer:
         server = RedisServer("--cluster-enabled", "yes", "--cluster-port", str(free_port()), keeps=False)
@@ -95,8 +102,8 @@ class SentinelTests(Logs):
         await self.until(lambda: second.ask("XLEN", STREAM) == "1\n")
         # The Sentinel refuses until it knows the replica.
         await self.until(lambda: self.command(port, "FAILOVER", "one").startswith("OK"))
-        await self.until(lambda: "role:master" in second.ask("INFO", "replication"))
-        await self.until(lambda: "role:slave" in first.ask("INFO", "replication"))
+        await self.until(lambda: has_role(second, "master"))
+        await self.until(lambda: has_role(first, "slave"))
         log.append(draft(1_000, 3))
         await self.until(lambda: log.head.seq == 2 and log.stall is None)
         self.assertEqual((second.ask("XLEN", STREAM), ended), ("2\n", []))
