@@ -35,7 +35,11 @@ class Secured:
         )
 
     def client(self, query: str = "", **options: Any) -> Any:
-        return super().client(query, **{"ssl": self.trust} | options)
+        # This client reads and writes one TLS connection in two threads, which OpenSSL does not support. With TLS 1.3
+        # it would read session tickets while it writes its request.
+        context = ssl.create_default_context(cafile=str(self.authority.path))
+        context.maximum_version = ssl.TLSVersion.TLSv1_2
+        return super().client(query, **{"ssl": context} | options)
 
     def dial(self, receive_buffer_bytes: int | None = None) -> socket.socket:
         return self.trust.wrap_socket(super().dial(receive_buffer_bytes), server_hostname="127.0.0.1")
