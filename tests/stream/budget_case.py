@@ -11,7 +11,6 @@ from vizd.stream.conflated_streams import ConflatedStreams
 from vizd.stream.conflation_source import ConflationSource
 from vizd.stream.encoding import JSON
 from vizd.stream.messages_to_clients import FrameCache
-from vizd.stream.snapshot import StateRequest
 
 _HEAT, _ = made("SlotHeat")
 _SUSPECT, _ = made("Swim.Suspect")
@@ -46,14 +45,18 @@ class StreamCase(SynchronousTestCase):
         self.now_ms = 0.0
         self.clients: list[Conversation] = []
 
-    def client(self, kbps: int = 20, encoder: Any = JSON, **wish: Any) -> Conversation:
+    def client(self, kbps: int = 20, encoder: Any = JSON, position: str | None = None, **wish: Any) -> Conversation:
         """Connect a client that has joined its stream."""
-        wish = {"state": StateRequest.NONE, **wish}
+        client = self.reconnect_at(position, kbps, encoder, **wish)
+        client.hear_all()
+        return client
+
+    def reconnect_at(self, position: str | None, kbps: int = 20, encoder: Any = JSON, **wish: Any) -> Conversation:
+        """Connect a client that has received only ``connected``."""
         client = Conversation(
             self.log, encoder, projection=self.projection, max_kbps=kbps, streams=self.streams, now_ms=self.now_ms,
-            **wish,
+            position=position, **wish,
         )  # fmt: skip
-        client.hear_all()
         self.clients.append(client)
         return client
 

@@ -41,27 +41,19 @@ class BudgetCursorCase(StreamCase):
     def text(self) -> str:
         return position_to_text(self.log.epoch, self.log.head)
 
-    def reconnect(self, position: str | None, kbps: int = 20, **wish: Any) -> Conversation:
-        client = Conversation(
-            self.log, wish.pop("encoder", JSON), projection=self.projection, max_kbps=kbps, streams=self.streams,
-            now_ms=self.now_ms, position=position, **wish,
-        )  # fmt: skip
-        self.clients.append(client)
-        return client
-
 
 class BeginTests(BudgetCursorCase):
     """The beginning of a connection."""
 
     def test_without_a_position_and_state_it_begins_at_the_head(self) -> None:
         self.window(*swims(3))
-        client = self.reconnect(None)
+        client = self.reconnect_at(None)
         self.assertEqual(client.connected["position"], self.text())
         self.assertEqual(client.hear_all(), [])
 
     def test_the_state_comes_first_and_has_the_position(self) -> None:
         self.window(*swims(1), *heats(range(2)))
-        client = self.reconnect(None, state=StateRequest.NEWEST)
+        client = self.reconnect_at(None, state=StateRequest.NEWEST)
         self.assertNotIn("position", client.connected)
         [state] = client.hear_all()
         self.assertEqual((state["snapshot"], state["position"]), (True, self.text()))
@@ -69,7 +61,7 @@ class BeginTests(BudgetCursorCase):
 
     def test_the_rest_of_a_large_state_is_sent_beside_the_stream(self) -> None:
         self.window(*heats(range(100)))
-        client = self.client(50, state=StateRequest.NEWEST)
+        client = self.client(100, state=StateRequest.NEWEST)
         heard: list[dict[str, Any]] = []
         for turn in range(400):
             self.window(*swims(1, turn))
@@ -94,7 +86,7 @@ class BeginTests(BudgetCursorCase):
 
     def test_with_a_small_budget_the_state_is_truncated_and_the_rest_is_not_sent(self) -> None:
         self.window(*swims(1), *heats(range(100)))
-        client = self.reconnect(None, 8, state=StateRequest.NEWEST)
+        client = self.reconnect_at(None, 8, state=StateRequest.NEWEST)
         [state] = client.hear_all()
         self.assertTrue(state["truncated"])
         self.assertEqual(batches(self.silence(60, client)[0]), [])
@@ -103,7 +95,7 @@ class BeginTests(BudgetCursorCase):
         position = self.text()
         for turn in range(10):
             self.window(*swims(2, 2 * turn), *heats(range(5), ts=turn + 1))
-        client = self.reconnect(position, state=StateRequest.NEWEST)
+        client = self.reconnect_at(position, state=StateRequest.NEWEST)
         self.assertEqual(client.connected["position"], position)
         since, state, *_ = client.hear_all()
         self.assertEqual((times([since]), since["sent"], since["of"]), (list(range(1, 21)), 20, 70))
@@ -113,19 +105,20 @@ class BeginTests(BudgetCursorCase):
         position = self.text()
         for turn in range(10):
             self.window(*swims(2, 2 * turn), *heats(range(5)))
-        [since] = self.reconnect(position).hear_all()
+        [since] = self.reconnect_at(position).hear_all()
         self.assertEqual((since["sent"], since["of"]), (20, 70))
 
     def test_gauges_without_transitions_are_counted_at_the_head(self) -> None:
         position = self.text()
         for _ in range(10):
             self.window(*heats(range(5)))
-        [since] = self.reconnect(position).hear_all()
-        self.assertEqual((since["sent"], since["of"], since["position"]), (0, 50, self.text()))
+        [since] = self.reconnect_at(position).hear_all()
+        self.assertEqual((since["sent"], since["of"]), (0, 50))
+        self.assertEqual(position_from_text(self.log.epoch, since["position"]), self.log.head)
 
     def test_after_an_invalid_position_it_receives_a_gap_and_the_state(self) -> None:
         self.window(*swims(1))
-        client = self.reconnect("nonsense", state=StateRequest.NEWEST)
+        client = self.reconnect_at("nonsense", state=StateRequest.NEWEST)
         self.assertNotIn("position", client.connected)
         gap, state = client.hear_all()
         self.assertEqual((gap["reason"], gap["windows"]), ("restart", None))
@@ -141,7 +134,7 @@ class BehindTests(BudgetCursorCase):
             position, first = self.text(), self.log.head.total_events
             for turn in range(150):
                 self.window(*swims(2, 2 * turn), *heats(range(3)))
-            client = self.reconnect(position, encoder=encoder)
+            client = self.reconnect_at(position, encoder=encoder)
             self.assertIsNotNone(client.wants())
             heard = client.hear_all()
             self.assertEqual(times(heard), list(range(1, 301)))
@@ -153,7 +146,7 @@ class BehindTests(BudgetCursorCase):
         position = self.text()
         for turn in range(15):
             self.window(*swims(10, 10 * turn), *heats(range(1)))
-        heard = self.reconnect(position).hear_all()
+        heard = self.reconnect_at(position).hear_all()
         self.assertEqual([(each["sent"], each["of"]) for each in heard], [(30, 33)] * 5)
         self.assertEqual(times(heard), list(range(1, 151)))
 
@@ -161,7 +154,7 @@ class BehindTests(BudgetCursorCase):
         position = self.text()
         for turn in range(10):
             self.window(*swims(1, turn), made("Raft.LeaderElected", shard=turn, node=1, term=1), *heats(range(9)))
-        [since] = self.reconnect(position, by=Filter.of(["raft", "heat"])).hear_all()
+        [since] = self.reconnect_at(position, by=Filter.of(["raft", "heat"])).hear_all()
         self.assertEqual((since["sent"], since["of"], since["data"]["summary"]["swim_count"]), (10, 100, 0))
 
     def test_trimmed_windows_are_a_gap_before_the_rest_and_the_state(self) -> None:
@@ -170,7 +163,7 @@ class BehindTests(BudgetCursorCase):
         position = self.text()
         for turn in range(300):
             self.window(*swims(1, turn + 1))
-        client = self.reconnect(position, state=StateRequest.NEWEST)
+        client = self.reconnect_at(position, state=StateRequest.NEWEST)
         heard = client.hear_all()
         gap = heard[0]
         self.assertEqual((gap["type"], gap["reason"]), ("gap", "budget"))
@@ -323,7 +316,7 @@ class ResumeTests(BudgetCursorCase):
     def test_its_positions_never_decrease(self) -> None:
         for catch_up in (False, True):
             self.window(*heats(range(5)))
-            client = self.reconnect(None, state=StateRequest.NEWEST)
+            client = self.reconnect_at(None, state=StateRequest.NEWEST)
             self.assertIsNone(client.hear(), "the state has begun, and needs to be scanned")
             client.tell(type="pause")
             for turn in range(3):
@@ -343,7 +336,7 @@ class PositionTests(BudgetCursorCase):
         client = self.client(20, by=Filter.of(["cache"]))
         [heard] = self.silence(11, client)
         self.assertEqual([each["type"] for each in heard], ["position"] * 2)
-        self.assertEqual(self.reconnect(heard[-1]["position"]).connected["position"], heard[-1]["position"])
+        self.assertEqual(self.reconnect_at(heard[-1]["position"]).connected["position"], heard[-1]["position"])
 
     def test_positions_are_sent_even_if_the_budget_only_allows_counts(self) -> None:
         for kbps in (1, 2, 4, 8):

@@ -45,12 +45,16 @@ NAMES = {
     "Raft.VoteReq": ("shard", "from"),
 }
 """Some kinds of each class, with the fields that make their keys."""
-LIMITS = st.fixed_dictionaries({
+ANY_LIMITS = st.fixed_dictionaries({
     "nodes": st.lists(st.integers(1, 4), max_size=2),
     "types": st.lists(st.sampled_from(["wal", "Raft", "heat", "swim"]), max_size=2),
     "shards": st.lists(st.integers(0, 3), max_size=1),
 })  # fmt: skip
+COMMON_LIMITS = st.sampled_from([{"nodes": nodes, "types": [], "shards": []} for nodes in ([], [1], [1, 2, 3])])
+"""Few filters that overlap, so that a client changes to the stream of another one."""
+LIMITS = COMMON_LIMITS | ANY_LIMITS
 EVENTS = st.lists(st.tuples(st.sampled_from(sorted(NAMES)), st.integers(1, 4), st.integers(0, 3)), max_size=30)
+MANY_VALUES = [("SlotHeat", 1 + slot % 4, slot) for slot in range(60)]
 QUIET_MS = 1_000
 QUIET = 60
 """After so many seconds, a client with 20 kbit/s has received all events that were made here."""
@@ -71,11 +75,12 @@ class Client:
 
     :ivar place: how many windows of the log are accounted for.
     :ivar state: the newest event that the client has received of each key.
-    :ivar sent: the events that were sent outside of snapshots.
+    :ivar sent: the events that were sent. Only a snapshot may repeat them.
     :ivar is_whole: the client has received a whole state, and has to have the newest event of each key.
     :ivar followed: from which window on the client has had which filter. It has to have the newest event of each key
         that has changed since then.
-    :ivar quiet_bytes: the times and sizes of messages without transitions.
+    :ivar quiet_bytes: the times and sizes of batches without transitions.
+    :ivar requested_ms: when it last sent ``filter`` or ``resume``. The counts in the answer may exceed the budget.
     """
 
     talk: Conversation
@@ -89,6 +94,7 @@ class Client:
     sent: Counter[str] = field(default_factory=Counter)
     is_whole: bool = True
     followed: list[tuple[int, dict[str, Any]]] = field(default_factory=list)
+    requested_ms: float | None = None
     stalls: bool = False
     is_seated: bool = False
     quiet_bytes: list[tuple[float, int]] = field(default_factory=list)
@@ -115,9 +121,17 @@ class BudgetClients(RuleBasedStateMachine):
         self.clients: list[Client] = []
         self.by_text: dict[str, Made] = {}
 
-    @initialize(events=EVENTS)
-    def append_earlier_events(self, events: list[tuple[str, int, int]]) -> None:
+    @initialize(
+        events=EVENTS,
+        kbps=st.sampled_from([20, 50, 150]),
+        clients=st.lists(st.tuples(COMMON_LIMITS, st.sampled_from(StateRequest)), min_size=1, max_size=3),
+    )
+    def begin_with_equal_budgets(
+        self, events: list[tuple[str, int, int]], kbps: int, clients: list[tuple[dict[str, Any], StateRequest]]
+    ) -> None:
         self.append(events)
+        for limits, wish in clients:
+            self.hear(self.begin(False, limits, kbps, wish, 0, None))
 
     # The log.
 
@@ -130,8 +144,18 @@ class BudgetClients(RuleBasedStateMachine):
     @rule(which=st.integers(0, 3), limits=LIMITS)
     def filter_while_values_wait(self, which: int, limits: dict[str, Any]) -> None:
         """Change the filter while more events wait than most budgets allow at once."""
-        self.append([("SlotHeat", 1 + slot % 4, slot) for slot in range(60)])
+        self.append(MANY_VALUES)
         self.filter(which, limits, False)
+
+    @rule(steps=st.integers(0, 12), with_transitions=st.booleans())
+    def use_up_the_budgets(self, steps: int, with_transitions: bool) -> None:
+        """Change more values than most budgets allow, for up to three seconds."""
+        self.append(MANY_VALUES)
+        for step in range(steps):
+            self.move(250)
+            self.append(
+                MANY_VALUES[step % 2 : 40 : 2] + [("Swim.Suspect", 1, 0)] * (with_transitions and step % 3 == 1)
+            )
 
     def append_window(self, events: list[tuple[str, int, int]]) -> None:
         window = []
@@ -173,7 +197,7 @@ class BudgetClients(RuleBasedStateMachine):
         if again and self.clients:
             limits, kbps, wish = self.clients[0].limits, self.clients[0].kbps, self.clients[0].wish
             interval_ms = self.clients[0].interval_ms
-        self.begin(is_binary, limits, kbps, wish, interval_ms, None)
+        self.hear(self.begin(is_binary, limits, kbps, wish, interval_ms, None))
 
     def begin(
         self,
@@ -201,7 +225,6 @@ class BudgetClients(RuleBasedStateMachine):
         client.is_whole = wish is not StateRequest.NONE
         client.followed = [(place, limits)]
         self.clients.append(client)
-        self.hear(client)
         return client
 
     @rule(which=st.integers(0, 3))
@@ -210,9 +233,24 @@ class BudgetClients(RuleBasedStateMachine):
             self.leave_group(self.clients[which])
             self.clients[which].stalls = not self.clients[which].stalls
             self.hear_all()
+            self.clients[which].quiet_bytes.clear()  # What has waited for the socket arrives at once.
+
+    @rule(which=st.integers(0, 3), away=EVENTS, messages=st.lists(st.integers(1, 4), max_size=3), asks=st.booleans())
+    def the_connection_breaks(
+        self, which: int, away: list[tuple[str, int, int]], messages: list[int], asks: bool
+    ) -> None:
+        """Reconnect with the last position. The first connections end after these numbers of messages."""
+        if which >= len(self.clients) or not self.clients[which].told:
+            return
+        self.clients.append(self.clients.pop(which))
+        if asks:
+            self.filter(len(self.clients) - 1, self.clients[-1].limits, True)
+        for count in [*messages, None]:
+            self.append_window(away)
+            self.reconnect(len(self.clients) - 1, 0, count)
 
     @rule(which=st.integers(0, 3), at=st.integers(0, 30))
-    def reconnect(self, which: int, at: int) -> None:
+    def reconnect(self, which: int, at: int, max_messages: int | None = None) -> None:
         """Reconnect with any position that the client has received."""
         if which >= len(self.clients) or not self.clients[which].told:
             return
@@ -221,10 +259,11 @@ class BudgetClients(RuleBasedStateMachine):
         old.talk.session.close()
         told = old.told[-1 - at % len(old.told)]
         new = self.begin(old.loads is msgpack.unpackb, old.limits, old.kbps, old.wish, old.interval_ms, told)
-        if told == old.told[-1]:  # The client still has what it has received.
-            new.state = old.state | new.state
-            # With ``state=false``, values that were still waiting are not sent, see ``docs/promises.md``.
-            new.is_whole = old.is_whole and old.wish is not StateRequest.NONE
+        new.told.append(told)
+        if at == 0:  # The client still has what it has received, and is still owed the rest.
+            new.state, new.sent, new.followed = old.state, old.sent, old.followed
+            new.is_whole |= old.is_whole
+        self.hear(new, max_messages)
 
     @rule(which=st.integers(0, 3))
     def leave(self, which: int) -> None:
@@ -240,6 +279,7 @@ class BudgetClients(RuleBasedStateMachine):
         if client.stalls:
             return
         self.leave_group(client)
+        client.requested_ms = self.now_ms
         client.talk.tell(type="filter", state=with_state, **limits)
         # The new filter does not apply to windows that the cursor has passed because the old one matched nothing.
         passed = client.talk.cursor.position.seq
@@ -261,6 +301,7 @@ class BudgetClients(RuleBasedStateMachine):
             return
         client = self.clients[which]
         self.leave_group(client)
+        client.requested_ms = self.now_ms
         if asks:
             client.talk.tell(type="filter", state=True, **client.limits)
             self.hear_one(client)
@@ -290,9 +331,13 @@ class BudgetClients(RuleBasedStateMachine):
             self.check(client, client.loads(frame.payload), len(frame.payload))
         return frame is not None
 
-    def hear(self, client: Client) -> None:
+    def hear(self, client: Client, max_messages: int | None = None) -> None:
+        messages = 0
         for _ in range(10_000):
+            if messages == max_messages:
+                return
             if self.hear_one(client):
+                messages += 1
                 continue
             if client.talk.session.due_in_ms(self.now_ms) != 0 and not client.talk.feed():
                 self.join_group(client)
@@ -317,7 +362,7 @@ class BudgetClients(RuleBasedStateMachine):
             raise error
 
     def check(self, client: Client, message: dict[str, Any], size_bytes: int) -> None:
-        if "position" in message and message["type"] != "connected":
+        if "position" in message:
             client.told.append(message["position"])
         match message["type"]:
             case "gap":
@@ -326,7 +371,8 @@ class BudgetClients(RuleBasedStateMachine):
                 self.check_counts(client, message, [0] * len(TYPES), [])
             case "batch":
                 events = [canonical(json.dumps(each).encode()) for each in message["data"]["events"]]
-                if not any(class_of(self.by_text[each]) is EventClass.TRANSITION for each in events):
+                is_answer = not events and client.requested_ms == self.now_ms
+                if not is_answer and not any(class_of(self.by_text[each]) is EventClass.TRANSITION for each in events):
                     client.quiet_bytes.append((self.now_ms, size_bytes))
                 if "snapshot" in message:
                     self.check_snapshot(client, message, events)
@@ -381,6 +427,7 @@ class BudgetClients(RuleBasedStateMachine):
             event = self.by_text[text]
             assert matches(event, client.limits), text
             assert class_of(event) is not EventClass.LOG, text
+            client.sent[text] = 1
             self.record_event(client, event, text)
         if "position" in message:
             self.check_counts(client, message, [0] * len(TYPES), [])
@@ -413,11 +460,12 @@ class BudgetClients(RuleBasedStateMachine):
 
     def teardown(self) -> None:
         """Check that each client has the newest event of each key after a time without events."""
-        for client in self.clients:
-            client.stalls = False
-        self.hear_all()
+        for which, client in enumerate(self.clients):
+            if client.stalls:
+                self.stall(which)
         for _ in range(QUIET):
             self.move(QUIET_MS)
+        self.the_budget_is_kept()
         for client in self.clients:
             if client.kbps >= 20:
                 right = {}

@@ -10,6 +10,7 @@ from vizd.stream.catch_up_reader import CatchUpReader
 from vizd.stream.encoding import JSON
 from vizd.stream.filter import Filter
 from vizd.stream.messages_to_clients import Frame
+from vizd.stream.unsent_state import UnsentState
 
 OPEN = Filter.of()
 
@@ -28,7 +29,7 @@ class CatchUpReaderTests(StreamCase):
     def setUp(self) -> None:
         super().setUp()
         self.begin = self.log.head
-        self.passing = CatchUpReader(self.source, JSON)
+        self.passing = CatchUpReader(self.source, JSON, UnsentState(self.log.epoch, is_in_positions=False))
 
     def set_page(self, left: Position, windows: int) -> None:
         """Set a page of the next windows after ``left``."""

@@ -282,9 +282,10 @@ class SharingTests(StreamCase):
         self.assertEqual(after["data"]["summary"]["wal_count"], 7)
         self.assertEqual(after["data"]["window_start"], joined_ms)
         self.assertEqual(after["data"]["events"], before["data"]["events"])
+        self.silence(60, early, late)
         self.window(*swims(1))
         [ours], [theirs] = frames_of(early), frames_of(late)
-        self.assertIs(ours, theirs, "from the next batch on")
+        self.assertIs(ours, theirs, "as soon as no earlier event waits")
 
     def test_200_budgets_share_the_digest_of_a_window(self) -> None:
         clients = [self.client(10 + number) for number in range(200)]
@@ -339,6 +340,7 @@ class StallTests(StreamCase):
             self.assertEqual(transitions, list(range(1, KEPT_FRAMES * 2 + 1)))
             self.assertEqual(sum(batch["of"] for batch in batches(each)), KEPT_FRAMES * 2 * 5)
         self.assertLess(len(late), 5)
+        self.silence(30, ours, theirs)
         self.window(*swims(1))
         [one], [other] = frames_of(ours), frames_of(theirs)
         self.assertIs(one, other, "it has joined again")

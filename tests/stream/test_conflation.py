@@ -48,7 +48,7 @@ class WaitingEvents:
     def take(self, events: int, largest: int = PLENTY, max_events: int = 10**6) -> list[str]:
         """Return the names of what is sent if ``events`` events fit."""
         taken = self.waiting.take_events(events * (EVENT_BYTES + 1), largest, max_events, lambda event: event)
-        return [event.decode().split("@")[0] for event in taken]
+        return [event.decode().split("@")[0] for _, event in taken]
 
 
 class NewestOfEachKeyTests(SynchronousTestCase):
@@ -59,7 +59,7 @@ class NewestOfEachKeyTests(SynchronousTestCase):
         for _ in range(3):
             line.window(gauges=["a", "b"])
         taken = line.waiting.take_events(PLENTY, PLENTY, 99, lambda event: event.strip())
-        self.assertEqual(taken, [b"a@5", b"b@6"])
+        self.assertEqual(taken, [(4, b"a@5"), (5, b"b@6")])
         self.assertEqual((len(line.waiting), line.take(99)), (0, []))
 
     def test_a_key_that_changes_keeps_its_place_in_the_queue(self) -> None:
@@ -81,12 +81,14 @@ class NewestOfEachKeyTests(SynchronousTestCase):
                 self.assertLess(turn - since.pop(key), 10, "1,000 keys at 100 a batch")
         self.assertLess(max(200 - turn for turn in since.values()), 11)
 
-    def test_it_contains_the_keys_that_wait(self) -> None:
+    def test_the_oldest_place_is_that_of_an_event_that_still_waits(self) -> None:
         line = WaitingEvents()
-        line.window(gauges=["a"], phases=["b"])
-        self.assertEqual((b"a" in line.waiting, b"b" in line.waiting, b"c" in line.waiting), (True, True, False))
+        line.window(gauges=["a", "b"], logs=["c"])
+        self.assertEqual(line.waiting.oldest_place(), 0)
+        line.window(gauges=["a"])
+        self.assertEqual(line.waiting.oldest_place(), 1)
         line.take(2)
-        self.assertEqual((b"a" in line.waiting, b"b" in line.waiting), (False, False))
+        self.assertEqual((line.waiting.oldest_place(), line.waiting.has_values), (2, False))
 
     @given(st.lists(st.tuples(st.sets(st.integers(0, 12)), st.sets(st.integers(20, 25)), st.integers(0, 6))))
     def test_the_last_event_that_is_sent_of_a_key_is_its_newest(
@@ -98,7 +100,7 @@ class NewestOfEachKeyTests(SynchronousTestCase):
             line.window(gauges=gauges, phases=phases)
             newest |= {str(key): f"{key}@{before + 1 + at}" for at, key in enumerate([*phases, *gauges])}
             taken = line.waiting.take_events(room * (EVENT_BYTES + 1), PLENTY, 99, lambda event: event.strip())
-            went += [event.decode() for event in taken]
+            went += [event.decode() for _, event in taken]
         self.assertEqual(len(went), len(set(went)), "no event is sent twice")
         self.assertEqual({text.split("@")[0]: text for text in went}, newest)
 
@@ -139,7 +141,7 @@ class OrderTests(SynchronousTestCase):
         line = WaitingEvents()
         line.window(gauges=["a", "b", "c"])
         taken = line.waiting.take_events(8, PLENTY, 99, lambda event: event[:3])
-        self.assertEqual(taken, [b"a@1", b"b@2"])
+        self.assertEqual(taken, [(0, b"a@1"), (1, b"b@2")])
 
     def test_if_nothing_fits_all_events_continue_to_wait(self) -> None:
         line = WaitingEvents()
@@ -167,14 +169,14 @@ class BoundTests(SynchronousTestCase):
     def test_a_key_beyond_the_limit_is_counted_and_does_not_wait(self) -> None:
         line = WaitingEvents(max_keys=3)
         line.window(gauges=["a", "b", "c", "d"])
-        self.assertEqual((len(line.waiting), b"d" in line.waiting, line.waiting.events), (3, False, 4))
+        self.assertEqual((line.take(99), line.waiting.events), (["a", "b", "c"], 4))
 
     def test_keys_that_wait_are_updated_even_if_no_others_may_wait(self) -> None:
         line = WaitingEvents(max_keys=2)
         line.window(gauges=["a", "b"])
         line.window(gauges=["c", "a"])
         taken = line.waiting.take_events(PLENTY, PLENTY, 99, lambda event: event.strip())
-        self.assertEqual(taken, [b"b@2", b"a@4"])
+        self.assertEqual(taken, [(1, b"b@2"), (3, b"a@4")])
 
     def test_it_may_wait_when_it_changes_below_the_limit(self) -> None:
         line = WaitingEvents(max_keys=1)
@@ -189,7 +191,7 @@ class BoundTests(SynchronousTestCase):
         self.assertEqual(len(line.waiting), 4)
         line.max_keys = 1
         line.window(gauges=range(3), phases=["new"])
-        self.assertEqual((len(line.waiting), b"new" in line.waiting), (4, False))
+        self.assertEqual((len(line.waiting), "new" in line.take(99)), (4, False))
 
     def test_a_phase_replaces_the_gauge_that_came_last(self) -> None:
         line = WaitingEvents(max_keys=3)

@@ -5,12 +5,15 @@ from typing import Any
 
 from tests.stream.budget_case import StreamCase, heats, swims
 from tests.stream.made import Made, made
-from vizd.stream.byte_budget import ByteBudget
+from vizd.log.window import Position
+from vizd.stream.client_budget import ClientBudget
+from vizd.stream.conflated_stream import STATE_BUDGET_SHARE
 from vizd.stream.encoding import JSON, MESSAGEPACK
 from vizd.stream.filter import Filter
 from vizd.stream.initial_state import InitialState, RemainingState
 from vizd.stream.messages_to_clients import Frame
 from vizd.stream.position import position_to_text
+from vizd.stream.unsent_state import UnsentState
 
 ALL = 2**63
 
@@ -34,9 +37,10 @@ class InitialStateTests(StreamCase):
     """The part of the state that is sent before the live stream."""
 
     def first(self, kbps: int = 20, most: int = ALL, encoder: Any = JSON, **limits: list[int]) -> InitialState:
-        self.line = ByteBudget(kbps, 0)
+        self.budget = ClientBudget(kbps / STATE_BUDGET_SHARE, 0)
+        self.unsent = UnsentState(self.log.epoch, is_in_positions=False)
         view = self.projection.view()
-        return InitialState(view, Filter.of(**limits), most, encoder, self.source.frames, self.line)
+        return InitialState(view, Filter.of(**limits), most, encoder, self.budget, self.unsent)
 
     def all_of(self, first: InitialState) -> list[dict[str, Any]]:
         heard = []
@@ -69,30 +73,30 @@ class InitialStateTests(StreamCase):
         heard = self.all_of(first)
         self.assertEqual([len(each["data"]["events"]) for each in heard], [1_000, 1_000, 500])
         self.assertEqual(["position" in each for each in heard], [False, False, True])
-        self.assertEqual((heard[-1]["truncated"], first.is_partial, first.sent), (True, True, frozenset()))
-        self.assertLess(self.line.available_bytes(0), -100_000)
+        self.assertEqual((heard[-1]["truncated"], self.unsent.is_partial, self.unsent.sent), (True, True, frozenset()))
+        self.assertLess(self.budget.state_bytes(0), -100_000)
 
     def test_other_events_are_sent_as_far_as_the_budget_allows(self) -> None:
         self.window(*suspects(1), *heats(range(500)))
         first = self.first()
         [batch] = self.all_of(first)
-        self.assertGreater(len(first.sent), 5)
-        self.assertEqual(len(first.sent), len(batch["data"]["events"]) - 1)
-        self.assertTrue(first.is_partial and batch["truncated"])
-        self.assertGreaterEqual(self.line.available_bytes(0), -len(swims(1)[0][1]), "only the transition is a debt")
+        self.assertGreater(len(self.unsent.sent), 5)
+        self.assertEqual(len(self.unsent.sent), len(batch["data"]["events"]) - 1)
+        self.assertTrue(self.unsent.is_partial and batch["truncated"])
+        self.assertGreaterEqual(self.budget.state_bytes(0), -len(swims(1)[0][1]), "only the transition is a debt")
 
     def test_an_empty_state_is_a_position(self) -> None:
         for limits in ({}, {"nodes": [99]}):
             first = self.first(**limits)
             self.assertEqual(self.all_of(first), [{"type": "position", "position": self.head}])
-            self.assertFalse(first.is_partial)
+            self.assertFalse(self.unsent.is_partial)
             self.window(*heats(range(3)))
 
     def test_if_the_budget_allows_no_event_a_position_is_sent_and_the_rest_follows(self) -> None:
         self.window(*heats(range(3)))
         first = self.first(kbps=1)
         self.assertEqual([each["type"] for each in self.all_of(first)], ["position"])
-        self.assertTrue(first.is_partial)
+        self.assertTrue(self.unsent.is_partial)
 
     def test_no_more_events_are_sent_than_requested(self) -> None:
         self.window(*heats(range(10)))
@@ -109,24 +113,27 @@ class InitialStateTests(StreamCase):
             frame = first.pull(0)
             assert frame is not None
             sizes.append(frame.events)
-            self.assertGreaterEqual(self.line.available_bytes(0), 0)
+            self.assertGreaterEqual(self.budget.state_bytes(0), 0)
         self.assertGreater(sizes[1], sizes[0])
 
 
 class RemainingStateTests(StreamCase):
     """The part of the state that is sent beside the live stream."""
 
-    def rest(self, kbps: int = 20, worth_bytes: int = 1_000, **more: Any) -> RemainingState:
-        now_ms = self.now_ms
-        self.line = ByteBudget(kbps, now_ms)
-        self.stream = self.streams.get_stream(Filter.of(), JSON, 20, now_ms)
-        self.position = self.stream.add_reader(now_ms).position
-        return RemainingState(self.source, self.stream, Filter.of(), ALL, JSON, self.line, worth_bytes, **more)
+    def rest(self, kbps: int = 20, since: Position | None = None) -> RemainingState:
+        """Return the rest of the whole state, or the changes after ``since``."""
+        budget = ClientBudget(kbps / STATE_BUDGET_SHARE, self.now_ms)
+        self.position = self.log.head
+        self.unsent = UnsentState(self.log.epoch, is_in_positions=True)
+        self.unsent.is_partial = since is None
+        if since:
+            self.unsent.add_values_after(since)
+        return RemainingState(self.source, Filter.of(), ALL, JSON, budget, self.unsent)
 
     def pull(self, rest: RemainingState) -> dict[str, Any] | None:
         while rest.next_request():
             rest.scan_entries()
-        frame = rest.pull(self.position, self.now_ms)
+        frame = rest.pull(self.position, None, self.now_ms)
         return message(frame) if frame else None
 
     def through(self, rest: RemainingState, most_s: int = 100) -> list[dict[str, Any]]:
@@ -161,14 +168,15 @@ class RemainingStateTests(StreamCase):
 
     def test_a_batch_waits_until_it_has_a_useful_size(self) -> None:
         self.window(*heats(range(100)))
-        heard = self.through(self.rest(20, worth_bytes=1_500))
+        heard = self.through(self.rest(20))
         sizes = [len(json.dumps(each, separators=(",", ":"))) for each in heard]
         self.assertGreater(min(sizes[:-1]), 1_300)
 
     def test_events_that_were_sent_before_are_not_sent_again(self) -> None:
         self.window(*heats(range(20)))
-        sent = frozenset(text for _, text in heats(range(0, 20, 2)))
-        self.assertEqual(self.slots(self.through(self.rest(sent=sent))), list(range(19, 0, -2)))
+        rest = self.rest()
+        self.unsent.add_sent(text for _, text in heats(range(0, 20, 2)))
+        self.assertEqual(self.slots(self.through(rest)), list(range(19, 0, -2)))
 
     def test_keys_that_have_changed_meanwhile_are_left_to_the_stream(self) -> None:
         self.window(*heats(range(200)))
@@ -176,32 +184,19 @@ class RemainingStateTests(StreamCase):
         first = self.pull(rest)
         assert first is not None
         self.window(*heats(range(100), ts=2))
-        self.stream.read_windows(self.now_ms)
         heard = self.through(rest)
         self.assertEqual(sorted(self.slots([first, *heard])), list(range(100, 200)))
 
-    def test_keys_that_wait_in_the_stream_are_left_to_it(self) -> None:
-        self.window(*suspects(1))
-        self.rest()
-        self.window(*heats(range(300)))
-        self.stream.read_windows(self.now_ms)
-        waiting = RemainingState(self.source, self.stream, Filter.of(), ALL, JSON, self.line, 100)
-        sent = self.slots(self.through(waiting))
-        said = self.stream.get_batch(0)
-        assert said is not None
-        self.assertEqual(sorted(sent), sorted(self.slots([message(said.frame)])), "the keys that no longer wait")
-        self.assertTrue(0 < len(sent) < 100)
-
     def test_an_event_that_is_larger_than_the_budget_allows_is_sent_too(self) -> None:
         self.window(made("Cache", name="x" * 250))
-        heard = self.through(self.rest(2, worth_bytes=100))
+        heard = self.through(self.rest(2))
         self.assertEqual([len(each["data"]["events"]) for each in heard], [1])
 
     def test_changes_since_a_position_are_part_of_the_stream_and_count_nothing(self) -> None:
         self.window(*heats(range(10)))
         since = self.log.head
         self.window(*heats(range(3), ts=2), *swims(2))
-        [batch] = self.through(self.rest(newer_than=since, is_snapshot=False))
+        [batch] = self.through(self.rest(since=since))
         self.assertEqual(self.slots([batch]), [2, 1, 0])
         self.assertEqual((batch["sent"], batch["of"], "snapshot" in batch), (3, 0, False))
         self.assertEqual(batch["position"], position_to_text(self.log.epoch, self.position))

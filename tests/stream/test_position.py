@@ -7,7 +7,7 @@ from hypothesis import strategies as st
 from twisted.trial.unittest import SynchronousTestCase
 
 from vizd.log.window import START, Position
-from vizd.stream.position import is_before_state, position_from_text, position_to_text
+from vizd.stream.position import is_before_state, position_from_text, position_to_text, unsent_after_ms
 
 EPOCH, OTHER = bytes(range(8)), bytes(8)
 U64 = st.integers(0, 2**64 - 1)
@@ -28,6 +28,13 @@ class PositionTextTests(SynchronousTestCase):
     def test_the_text_has_whether_the_state_was_still_to_be_sent(self, position: Position, expected: bool) -> None:
         text = position_to_text(EPOCH, position, is_before_state=expected)
         self.assertEqual((is_before_state(text), position_from_text(EPOCH, text)), (expected, position))
+
+    @given(POSITIONS, st.booleans(), st.none() | st.integers(0, 2**48 - 1))
+    def test_the_text_has_since_when_values_were_unsent(self, position: Position, state: bool, ms: int | None) -> None:
+        text = position_to_text(EPOCH, position, is_before_state=state, unsent_after_ms=ms)
+        self.assertRegex(text, r"^[A-Za-z0-9_-]{48,56}$")
+        self.assertEqual((unsent_after_ms(text), is_before_state(text)), (ms, state))
+        self.assertEqual(position_from_text(EPOCH, text), position)
 
     def test_a_position_of_an_earlier_release_is_still_valid(self) -> None:
         text = "AAECAwQFBgcAAAAAAAAABwAAAAAAAAPoAAABmvIysgD1Yp4u"

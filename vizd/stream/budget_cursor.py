@@ -7,14 +7,14 @@ The cursor is in one of these states:
     joined         it reads the conflated stream that it shares with equal clients, and sends the rest of the state
     held           the client has paused it
 
-A cursor that is too far behind its conflated stream leaves it, and catches up in the same way.
+A cursor that is too far behind its conflated stream leaves it, and catches up in the same way. ``UnsentState``
+records what it has counted and not sent, and ``ClientBudget`` what it has sent.
 
 Invariants: each event is counted, and each transition is sent. A ``gap`` is sent only if transitions are missing: they
 were trimmed or damaged, or the client chose to skip them.
 """
 
 from collections import Counter
-from collections.abc import Set
 from typing import Any
 
 from zope.interface import implementer
@@ -22,9 +22,8 @@ from zope.interface import implementer
 from vizd.log.interfaces import ILog
 from vizd.log.window import END, Gap, Page, PageLimits, Position
 from vizd.stream.budget_reader import BudgetReader
-from vizd.stream.byte_budget import ByteBudget
 from vizd.stream.catch_up_reader import CatchUpReader
-from vizd.stream.conflated_stream import STATE_BUDGET_SHARE, ConflatedStream, JoinPoint, min_batch_bytes
+from vizd.stream.client_budget import ClientBudget
 from vizd.stream.conflated_streams import ConflatedStreams
 from vizd.stream.filter import Filter
 from vizd.stream.gaps import skipped_gap
@@ -34,16 +33,14 @@ from vizd.stream.initial_state import InitialState, RemainingState
 from vizd.stream.interfaces import ICursor, IEncoder, TooFarBehind
 from vizd.stream.live_cursor import CATCH_UP_WINDOWS
 from vizd.stream.messages_to_clients import Frame
-from vizd.stream.position import is_before_state, parse_position_of
+from vizd.stream.position import parse_position_of
 from vizd.stream.snapshot import ScanStep, StateRequest
+from vizd.stream.unsent_state import UnsentState
 
 __all__ = ["BudgetCursor"]
 
 PAGE_LIMITS = PageLimits(CATCH_UP_WINDOWS, memory_bytes=384 << 10)
 """The limits of a page behind the head. Only the transitions of a page are sent."""
-MIN_KBPS_FOR_REMAINING_STATE = 4
-"""With less than this for the rest of the state, sending it would never finish. It is not sent, and the state is marked
-as truncated."""
 
 
 @implementer(ICursor)
@@ -78,22 +75,16 @@ class BudgetCursor:
         self.is_paused = False
         self.gaps: Counter[str] = Counter()
         self._position_sent_ms = 0.0
-        self._state_budget = ByteBudget(kbps * STATE_BUDGET_SHARE, 0)
-        self._previous_budget: ByteBudget | None = None
-        self._catch_up_reader = CatchUpReader(streams.source, encoder)
-        # The state.
-        self._is_state_due = state_request is not StateRequest.NONE
-        self._initial_state: InitialState | None = None
+        self._budget = ClientBudget(kbps, 0)
+        self._unsent = UnsentState(log.epoch, is_in_positions=state_request is StateRequest.NONE)
+        self._request_state()
+        # Behind the head.
+        self._catch_up_reader = CatchUpReader(streams.source, encoder, self._unsent)
         self._after_damage: Position | None = None
-        self._initial_events: frozenset[bytes] | None = None
-        self._changed_since: Position | None = None
-        self._may_resend = False
-        self._remaining_events: Set[bytes] = frozenset()
-        self._remaining_state: RemainingState | None = None
-        self._is_catching_up = False
         # At the head.
+        self._initial_state: InitialState | None = None
         self._stream_reader: BudgetReader | None = None
-        self._join_point: JoinPoint | None = None
+        self._remaining_state: RemainingState | None = None
 
     @property
     def position(self) -> Position:
@@ -106,28 +97,28 @@ class BudgetCursor:
         """See ``ICursor``."""
         gap = None
         self._position_sent_ms = now_ms
-        self._state_budget = ByteBudget(self.kbps * STATE_BUDGET_SHARE, now_ms)
+        self._budget = ClientBudget(self.kbps, now_ms)
         if text is None:
-            return (None if self._is_state_due else self._position_text()), None
+            return (None if self._unsent.is_due else self._unsent.position_text(self.position)), None
         try:
             self._position = parse_position_of(self._log, text)
         except ValueError:
             gap = self._make_gap(Gap(None, self._log.head.end_ms, None, None, "restart"))
         else:
-            self._request_state()
-            self._is_state_due |= is_before_state(text)
+            self._unsent.restore(text)
+            self._unsent.use_snapshots_until(self.position)
             if self.position.seq < self._log.oldest.seq:
                 gap = self._skip_to(self._log.oldest, "budget")
         return (None if gap else text), gap
 
     def set_filter(self, event_filter: Filter, *, with_state: bool) -> None:
         """See ``ICursor``."""
-        self._is_state_due |= with_state or self._initial_state is not None
         self._leave_stream()
-        self._initial_state = self._initial_events = None
-        self._position = (
-            self._catch_up_reader.unreported_since or self.position
-        )  # Events that were not reported yet are counted again.
+        self._unsent.is_due |= with_state or self._unsent.is_partial
+        self._initial_state = None
+        # Events that were not reported yet are counted again.
+        self._position = self._catch_up_reader.unreported_since or self.position
+        self._unsent.use_snapshots_until(self.position)
         self._catch_up_reader.reset()
         self.filter = event_filter
 
@@ -147,8 +138,7 @@ class BudgetCursor:
         if not self.is_paused:
             return None
         self.is_paused = False
-        if self._initial_state:  # It is as of the position of the pause, and the stream continues at another one.
-            self._initial_state, self._is_state_due = None, True
+        self._initial_state = None  # It is as of the position of the pause, and the stream continues at another one.
         self._request_state()
         if not catch_up:
             return self._skip_to(self._log.head, "paused")
@@ -198,15 +188,8 @@ class BudgetCursor:
 
     def shared_reader(self) -> BudgetReader | None:
         """See ``ICursor``."""
-        following = self._stream_reader
-        if (
-            self._join_point
-            or self._remaining_state
-            or self._is_catching_up
-            or not (following and following.has_read_all)
-        ):
-            return None
-        return following
+        reader = self._stream_reader
+        return reader if reader and reader.can_be_shared and self._budget.is_kept_by_stream else None
 
     def next_request(self) -> PageRequest | ScanStep | None:
         """See ``ICursor``."""
@@ -239,10 +222,8 @@ class BudgetCursor:
     # Behind the head.
 
     def _request_state(self) -> None:
-        """Make the state, or what has changed since this position, due when the cursor reaches the head."""
-        self._is_state_due |= self.state_request is not StateRequest.NONE
-        self._initial_events = None
-        self._changed_since = self._changed_since or self.position
+        """Send the state at the head, unless the client has connected without it."""
+        self._unsent.is_due |= self.state_request is not StateRequest.NONE
 
     def _pull_behind_head(self, now_ms: float) -> Frame | None:
         if self.position.seq < self._log.oldest.seq:
@@ -255,16 +236,13 @@ class BudgetCursor:
             self._catch_up_reader.set_page(self._page_to_head())
         self._position, frame = self._catch_up_reader.read_message(self.position, self.filter, self._log.head)
         if frame:
-            self._state_budget.spend(len(frame.payload), now_ms)
-            if self._previous_budget:
-                self._previous_budget.spend(len(frame.payload), now_ms)
+            self._budget.spend_on_catching_up(len(frame.payload), now_ms)
         if frame or self.position.seq < self._log.head.seq:
             return frame
-        if self._is_state_due:
-            self._is_state_due = False
-            source = self._streams.source
+        if self._unsent.is_due:
+            view = self._streams.source.view()
             self._initial_state = InitialState(
-                source.view(), self.filter, self._max_state_events, self._encoder, source.frames, self._state_budget
+                view, self.filter, self._max_state_events, self._encoder, self._budget, self._unsent
             )
             return self._pull_initial_state(self._initial_state, now_ms)
         return self._pull_from_stream(self._join_stream(now_ms), now_ms)
@@ -281,93 +259,59 @@ class BudgetCursor:
             position = window.position
         return Page(None, windows, position)
 
-    # The state.
+    # At the head.
 
     def _pull_initial_state(self, initial_state: InitialState, now_ms: float) -> Frame | None:
         frame = initial_state.pull(now_ms)
         if initial_state.ended:
             self._initial_state = None
-            self._initial_events = initial_state.sent if initial_state.is_partial else None
-            self._changed_since, self._may_resend = self.position, False
         return frame
 
-    # At the head.
-
     def _join_stream(self, now_ms: float) -> BudgetReader:
+        source, encoder, budget, unsent = self._streams.source, self._encoder, self._budget, self._unsent
         stream = self._streams.get_stream(
-            self.filter, self._encoder, self.kbps, now_ms, self._previous_budget, self._interval_ms
+            self.filter, encoder, self.kbps, now_ms, budget.of_previous_stream, self._interval_ms
         )
-        self._join_point = join_point = stream.add_reader(now_ms)
-        frames = self._streams.source.frames
-        self._stream_reader = BudgetReader(
-            stream, frames, self._encoder, join_point.number, self._position, self._position_sent_ms
-        )
-        stream.change_catching_up(1)
-        self._is_catching_up = True
-        sent, since, is_resent = self._initial_events, self._changed_since, self._may_resend
-        self._initial_events = self._changed_since = None
-        self._may_resend = False
-        sent_beside, self._remaining_events = self._remaining_events, frozenset()
-        has_changed = since is not None and since.seq < self.position.seq
-        kbps = self.kbps * STATE_BUDGET_SHARE
-        if kbps >= MIN_KBPS_FOR_REMAINING_STATE and (sent is not None or has_changed):
-            self._remaining_state = RemainingState(
-                self._streams.source,
-                stream,
-                self.filter,
-                self._max_state_events if sent is not None else StateRequest.ALL.max_events,
-                self._encoder,
-                self._state_budget,
-                min_batch_bytes(kbps),
-                sent_beside if sent is None else sent,
-                since if sent is None else None,
-                is_snapshot=sent is not None or is_resent,
-            )
+        join_point = stream.add_reader(now_ms)
+        self._stream_reader = BudgetReader(stream, source, encoder, join_point, unsent, self._position_sent_ms)
+        budget.join_stream(stream, now_ms)
+        if unsent.has_values and budget.allows_remaining_state:
+            self._remaining_state = RemainingState(source, self.filter, self._max_state_events, encoder, budget, unsent)
+        else:
+            unsent.clear()
         return self._stream_reader
 
     def _leave_stream(self) -> None:
-        """Leave the stream, and remember what was still to be sent in it and beside it."""
-        following, self._stream_reader, self._join_point = self._stream_reader, None, None
-        rest, self._remaining_state = self._remaining_state, None
-        if following:
-            self._position, self._position_sent_ms = following.position, following.position_sent_ms
-            self._changed_since = following.unsent_since
-            self._may_resend = following.unsent_since.seq < following.position.seq
-            if rest and rest.newer_than is None:
-                self._is_state_due = True
-            elif rest and rest.newer_than and rest.newer_than.seq < self._changed_since.seq:
-                self._changed_since, self._may_resend = rest.newer_than, True
-            self._remaining_events = rest.sent if rest else frozenset()
-            self._end_catching_up(following.stream)
-            self._previous_budget = following.stream.copy_budget()
-            following.stream.remove_reader()
-
-    def _end_catching_up(self, stream: ConflatedStream) -> None:
-        if self._is_catching_up:
-            self._is_catching_up = False
-            stream.change_catching_up(-1)
+        """Leave the stream, and record what was still to be sent in it."""
+        reader, self._stream_reader, self._remaining_state = self._stream_reader, None, None
+        if reader:
+            self._position, self._position_sent_ms = reader.position, reader.position_sent_ms
+            if reader.waiting_since:
+                self._unsent.add_values_after(reader.waiting_since)
+            self._unsent.use_snapshots_until(reader.position)
+            self._budget.leave_stream(reader.stream)
+            reader.stream.remove_reader()
 
     def _pull_from_stream(self, reader: BudgetReader, now_ms: float) -> Frame | None:
         try:
-            batch = reader.read_batch(now_ms)
+            frame = reader.pull_batch(now_ms, self._budget)
         except TooFarBehind:
             self._leave_stream()
-            self._request_state()
+            if not reader.is_delayed:  # Another state would use up the budget again.
+                self._request_state()
             return self._pull_behind_head(now_ms)
-        if batch and batch.is_provisional:
-            return batch.frame
-        if batch:
-            join_point, self._join_point = self._join_point, None
-            return reader.stream.first_frame_for(join_point, batch) if join_point else batch.frame
+        if reader.is_delayed and reader.has_unread_transitions:  # They must not wait, so they are read from the log.
+            self._leave_stream()
+            return self._pull_behind_head(now_ms)
+        if frame or reader.is_delayed:
+            return frame
         if self._remaining_state:
-            frame = self._remaining_state.pull(self.position, now_ms)
+            frame = self._remaining_state.pull(reader.position, reader.waiting_since, now_ms)
             if self._remaining_state.ended:
                 self._remaining_state = None
-            if frame:  # It may have no position, so a ``position`` message stays due.
-                return frame
-        elif self._is_catching_up and self._state_budget.is_unused(now_ms):
-            self._end_catching_up(reader.stream)
-        return reader.pull_position(now_ms)
+        else:
+            self._budget.release_share(reader.stream, now_ms)
+        return frame or reader.pull_position(now_ms)
 
     # Lag.
 
@@ -390,9 +334,8 @@ class BudgetCursor:
     # Gaps.
 
     def _skip_to(self, position: Position, reason: str) -> Frame | None:
-        left = (
-            self._catch_up_reader.unreported_since or self.position
-        )  # The gap includes events that were counted but not reported.
+        # The gap includes events that were counted but not reported.
+        left = self._catch_up_reader.unreported_since or self.position
         gap = skipped_gap(self._log, left, position, reason)
         self._position = position
         self._after_damage = None
@@ -402,10 +345,12 @@ class BudgetCursor:
     def _make_gap(self, gap: Gap) -> Frame:
         self.gaps[gap.reason] += 1
         self._request_state()
-        self._changed_since = None
+        unsent = self._unsent
+        unsent.use_snapshots_until(self.position)
         return self._streams.source.frames.gap_message(
-            gap, self.position, self._encoder, is_before_state=self._is_state_due
+            gap,
+            self.position,
+            self._encoder,
+            is_before_state=unsent.is_due or unsent.is_partial,
+            unsent_after_ms=None if unsent.is_due else unsent.after_ms,
         )
-
-    def _position_text(self) -> str:
-        return self._streams.source.frames.position_text(self.position)

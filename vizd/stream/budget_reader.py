@@ -1,17 +1,28 @@
-"""A reader of one conflated stream, for one client with a budget or for several equal ones."""
+"""A reader of one conflated stream, for one client with a budget or for several equal ones.
+
+A reader passes on only the events that came after it joined. Its client may have received earlier ones from another
+stream, on another connection or in a state. While such events wait in the stream, the reader makes frames of its own.
+"""
 
 from collections.abc import Hashable
 from copy import copy
+from operator import attrgetter
 
 from zope.interface import implementer
 
 from vizd.log.window import Position
-from vizd.stream.conflated_stream import ConflatedBatch, ConflatedStream
+from vizd.stream.client_budget import ClientBudget
+from vizd.stream.conflated_batch import ConflatedBatch, JoinPoint
+from vizd.stream.conflated_stream import ConflatedStream
+from vizd.stream.conflation_source import ConflationSource
 from vizd.stream.head_reader import POSITION_INTERVAL_MS
 from vizd.stream.interfaces import IEncoder, IReader
-from vizd.stream.messages_to_clients import Frame, FrameCache
+from vizd.stream.messages_to_clients import Frame, make_position_message
+from vizd.stream.unsent_state import UnsentState
 
 __all__ = ["BudgetReader"]
+
+_seq = attrgetter("seq")
 
 
 @implementer(IReader)
@@ -19,38 +30,51 @@ class BudgetReader:
     """See the module docstring and ``IReader``. The owner joins and leaves the stream.
 
     :ivar stream: the stream that it reads.
-    :ivar position: the position after the last batch that was sent.
-    :ivar unsent_since: phases and gauges after this position may not have been sent.
+    :ivar position: the last position that was sent.
+    :ivar waiting_since: phases or gauges after this position were counted and not sent; ``None``: all were sent.
+    :ivar is_delayed: the next batch waits for the client's budget.
     """
 
     def __init__(
         self,
         stream: ConflatedStream,
-        frames: FrameCache,
+        source: ConflationSource,
         encoder: IEncoder,
-        next_number: int,
-        position: Position,
+        join_point: JoinPoint,
+        unsent: UnsentState,
         position_sent_ms: float,
     ) -> None:
         """
-        :param next_number: the number of the next batch.
         :param position_sent_ms: when the client last received its position.
         """
         self.stream = stream
-        self._frames = frames
+        self._source = source
         self._encoder = encoder
-        self._next_number = next_number
-        self.position = self.unsent_since = position
+        self._unsent = unsent
+        self._join_point = join_point if stream.has_unsent_events else None
+        self._next_number = join_point.number
+        self.position = join_point.position
+        self.waiting_since: Position | None = None
         self.position_sent_ms = position_sent_ms
+        self.is_delayed = False
+
+    # Groups.
+
+    @property
+    def can_be_shared(self) -> bool:
+        """Whether its next frames do not depend on when it has joined."""
+        return self._join_point is None and self.has_read_all
 
     @property
     def key(self) -> Hashable:
         """See ``IReader``."""
-        return self.stream
+        return self.stream, self._unsent.is_in_positions
 
     def copy(self) -> "BudgetReader":
         """See ``IReader``."""
-        return copy(self)
+        twin = copy(self)
+        twin._unsent = copy(self._unsent)  # The client's own changes after it has left the group.
+        return twin
 
     def is_at_position_of(self, other: "BudgetReader") -> bool:
         """See ``IReader``."""
@@ -58,50 +82,75 @@ class BudgetReader:
 
     def merge_reader(self, other: "BudgetReader") -> None:
         """See ``IReader``. No event between the two positions is for these clients."""
-        self.position = max(self.position, other.position, key=lambda each: each.seq)
-        self.unsent_since = min(self.unsent_since, other.unsent_since, key=lambda each: each.seq)
+        self.position = max(self.position, other.position, key=_seq)
+        self.waiting_since = min(filter(None, (self.waiting_since, other.waiting_since)), key=_seq, default=None)
         self.position_sent_ms = min(self.position_sent_ms, other.position_sent_ms)
 
     def move_to(self, other: "BudgetReader") -> None:
         """See ``IReader``."""
-        self._next_number, self.position, self.position_sent_ms = (
-            other._next_number,
-            other.position,
-            other.position_sent_ms,
-        )
-        self.unsent_since = other.unsent_since
-
-    @property
-    def is_due(self) -> bool:
-        """Whether ``pull`` may have a message."""
-        return self.stream.has_windows_to_read() or self.stream.has_made_batch(self._next_number)
-
-    @property
-    def has_read_all(self) -> bool:
-        """Whether it has read all batches of the stream."""
-        return not self.stream.has_made_batch(self._next_number)
-
-    def read_batch(self, now_ms: float) -> ConflatedBatch | None:
-        """Return the next batch, and advance; ``None``: there is none yet.
-
-        :raises TooFarBehind: the stream no longer has this batch.
-        """
-        self.stream.read_windows(now_ms)
-        batch = self.stream.get_batch(self._next_number)
-        if batch:
-            self._next_number += 1
-            self.position, self.unsent_since = batch.position, batch.unsent_since
-            if not batch.is_provisional:  # A provisional batch has no position.
-                self.position_sent_ms = now_ms
-        return batch
+        self._next_number, self.waiting_since = other._next_number, other.waiting_since
+        self.position, self.position_sent_ms = other.position, other.position_sent_ms
 
     def due_in_ms(self, now_ms: float) -> None:
         """See ``IReader``. ``BudgetWaker`` wakes these readers."""
 
     def pull(self, now_ms: float) -> Frame | None:
         """See ``IReader``."""
-        batch = self.read_batch(now_ms)
-        return batch.frame if batch else self.pull_position(now_ms)
+        return self.pull_batch(now_ms) or self.pull_position(now_ms)
+
+    # Reading.
+
+    @property
+    def is_due(self) -> bool:
+        """Whether ``pull`` may have a message."""
+        return self.stream.has_windows_to_read() or not (self.has_read_all or self.is_delayed)
+
+    @property
+    def has_read_all(self) -> bool:
+        """Whether it has read all batches of the stream."""
+        return not self.stream.has_made_batch(self._next_number)
+
+    @property
+    def has_unread_transitions(self) -> bool:
+        """Whether a batch that it has not read has a transition."""
+        return self._next_number <= self.stream.last_transition_batch
+
+    def pull_batch(self, now_ms: float, budget: ClientBudget | None = None) -> Frame | None:
+        """Return the next batch, and advance; ``None``: there is none yet, or ``budget`` delays it.
+
+        :raises TooFarBehind: the stream no longer has this batch.
+        """
+        self.stream.read_windows(now_ms)
+        while shared := self.stream.get_batch(self._next_number):
+            batch = shared.without_events_before(self._join_point) if self._join_point else shared
+            frame = None if batch.is_empty else self._make_frame(batch)
+            can_wait = bool(batch.others) or not batch.transitions
+            if frame and budget and not budget.spend_on_stream(len(frame.payload), now_ms, can_wait=can_wait):
+                self.is_delayed = True
+                return None
+            self._next_number += 1
+            self.is_delayed = False
+            if self._join_point:
+                self._join_point = self._join_point.after_batch(shared)
+            if frame and not batch.is_provisional:  # A provisional batch has no position.
+                self.position, self.position_sent_ms = batch.position, now_ms
+                self.waiting_since = batch.values_since
+            if frame:
+                return frame
+        return None
+
+    def _make_frame(self, batch: ConflatedBatch) -> Frame:
+        unsent = self._unsent
+        has_own_position = unsent.is_in_positions and (unsent.has_values or batch.values_since)
+        if batch.frame and (batch.is_provisional or not has_own_position):
+            return batch.frame
+        text = unsent.position_text(batch.position, batch.values_since)
+        frame = batch.frames_by_position.get(text) or self._source.make_batch(
+            batch.start_ms, batch.position, batch.events, batch.counts, self._encoder, text
+        )
+        if not unsent.has_values:  # Then all readers have the same text, so a batch keeps at most one.
+            batch.frames_by_position[text] = frame
+        return frame
 
     def pull_position(self, now_ms: float) -> Frame | None:
         """Return a ``position`` message if one is due and no event since the last batch was for this client."""
@@ -109,4 +158,4 @@ class BudgetReader:
         if not is_time or self.stream.has_unreported_events or self.stream.position.seq == self.position.seq:
             return None
         self.position, self.position_sent_ms = self.stream.position, now_ms
-        return self._frames.position_message(self.position, self._encoder)
+        return make_position_message(self._unsent.position_text(self.position, self.waiting_since), self._encoder)

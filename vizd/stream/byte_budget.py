@@ -12,7 +12,7 @@ the stream would become uneven.
 from collections import deque
 from copy import copy
 
-__all__ = ["MAX_KBPS", "MIN_KBPS", "ByteBudget", "max_credit_bytes"]
+__all__ = ["MAX_KBPS", "MIN_KBPS", "REMEMBERED_MS", "ByteBudget", "max_credit_bytes"]
 
 MIN_KBPS = 1
 """Below about 8, only transitions are sent: a batch takes 300 bytes without its events."""
@@ -31,6 +31,8 @@ _MAX_CREDIT_BYTES = 2_400
 small budget, that is enough for one useful batch."""
 _ENTRY_MS = 10
 """What is spent within this time is one entry, so there are at most 231 entries."""
+REMEMBERED_MS = _SPAN_MS + _MARGIN_MS + _ENTRY_MS
+"""For how long bytes that were sent count towards the two seconds."""
 
 
 def max_credit_bytes(kbps: float) -> float:
@@ -66,13 +68,21 @@ class ByteBudget:
 
     def available_bytes(self, now_ms: float) -> int:
         """Return how many bytes may be sent now; 0 or less: none."""
+        return min(self.bytes_left_in_span(now_ms), int(self._credit_bytes))
+
+    def bytes_left_in_span(self, now_ms: float) -> int:
+        """Return how many bytes fit beside those of the last two seconds, whatever the credit."""
         self._advance_to(now_ms)
-        return int(min(self._credit_bytes, self._bytes_per_ms * _SPAN_MS - self._recent_bytes))
+        return int(self._bytes_per_ms * _SPAN_MS - self._recent_bytes)
+
+    def has_recent_sends(self, now_ms: float) -> bool:
+        """Return whether something was sent in the last two seconds."""
+        self._advance_to(now_ms)
+        return bool(self._recent_sends)
 
     def is_unused(self, now_ms: float) -> bool:
         """Return whether nothing was sent in the last two seconds, and there is no debt."""
-        self._advance_to(now_ms)
-        return not self._recent_sends and self._credit_bytes >= 0
+        return not self.has_recent_sends(now_ms) and self._credit_bytes >= 0
 
     def spend(self, size_bytes: int, now_ms: float) -> None:
         """Record that ``size_bytes`` are sent, whether the budget allows them or not."""
@@ -89,5 +99,5 @@ class ByteBudget:
         gained = _CREDITED_SHARE * self._bytes_per_ms * max(0.0, now_ms - self._as_of_ms)
         self._as_of_ms = now_ms
         self._credit_bytes = min(self._max_credit_bytes, self._credit_bytes + gained)
-        while self._recent_sends and now_ms - self._recent_sends[0][0] > _SPAN_MS + _MARGIN_MS + _ENTRY_MS:
+        while self._recent_sends and now_ms - self._recent_sends[0][0] > REMEMBERED_MS:
             self._recent_bytes -= self._recent_sends.popleft()[1]

@@ -8,6 +8,7 @@ from vizd.stream.conflation_source import ConflationSource
 from vizd.stream.filter import Filter
 from vizd.stream.interfaces import IEncoder
 from vizd.stream.messages_to_clients import MAX_BYTES, MAX_EVENTS, Frame
+from vizd.stream.unsent_state import UnsentState
 
 __all__ = ["CatchUpReader"]
 
@@ -19,7 +20,11 @@ class CatchUpReader:
     :ivar unreported_since: events after this position were counted and not reported yet; ``None``: all were reported.
     """
 
-    def __init__(self, source: ConflationSource, encoder: IEncoder) -> None:
+    def __init__(self, source: ConflationSource, encoder: IEncoder, unsent: UnsentState) -> None:
+        """
+        :param unsent: records the events that are counted and not sent.
+        """
+        self._unsent = unsent
         self._source = source
         self._encoder = encoder
         self._windows: Sequence[Window] = ()
@@ -63,6 +68,8 @@ class CatchUpReader:
                 break
         if any(self._counts) and self.unreported_since is None:
             self.unreported_since = start
+        if sum(self._counts) > len(transitions):
+            self._unsent.add_values_after(start)
         is_told = bool(transitions) or (any(self._counts) and position.seq == head.seq)
         return position, self._make_batch(transitions, position) if is_told else None
 
@@ -79,4 +86,6 @@ class CatchUpReader:
     def _make_batch(self, transitions: Sequence[bytes], position: Position) -> Frame:
         events, counts, from_ms = self._encoder.events(transitions), self._counts, self._counts_from_ms or 0
         self._counts, self._counts_from_ms, self.unreported_since = [0] * len(TYPES), None, None
-        return self._source.make_batch(from_ms, position, events, counts, self._encoder)
+        return self._source.make_batch(
+            from_ms, position, events, counts, self._encoder, self._unsent.position_text(position)
+        )

@@ -9,20 +9,20 @@ Invariants (``docs/protocol.md``, "Budgets"): each event is counted, and each tr
 """
 
 from collections import deque
-from collections.abc import Callable, Sequence
-from dataclasses import dataclass
+from collections.abc import Callable
 
 from vizd.events.catalogue import TYPES
-from vizd.events.facet import Facet
 from vizd.log.window import Position, Window
 from vizd.stream.byte_budget import ByteBudget, max_credit_bytes
+from vizd.stream.conflated_batch import ConflatedBatch, JoinPoint
 from vizd.stream.conflation import Conflation
 from vizd.stream.conflation_source import ConflationSource
 from vizd.stream.filter import Filter
 from vizd.stream.interfaces import IEncoder, TooFarBehind
-from vizd.stream.messages_to_clients import MAX_BYTES, MAX_EVENTS, Frame
+from vizd.stream.messages_to_clients import MAX_BYTES, MAX_EVENTS
+from vizd.stream.position import UNSENT_CHARACTERS
 
-__all__ = ["ConflatedStream", "JoinPoint", "ConflatedBatch", "min_batch_bytes"]
+__all__ = ["ConflatedStream", "min_batch_bytes"]
 
 MIN_BATCH_BYTES = 2_000
 """A batch without transitions waits until it can be this large, or hold all waiting events: it takes 300 bytes without
@@ -54,53 +54,19 @@ def min_batch_bytes(kbps: float) -> int:
     return min(MIN_BATCH_BYTES, int(max_credit_bytes(kbps) * MIN_BATCH_CREDIT_SHARE))
 
 
-@dataclass(frozen=True, slots=True, eq=False)
-class ConflatedBatch:
-    """One batch of a stream, and what it is made of.
-
-    :ivar events: encoded.
-    :ivar counts: the events since the previous batch, by type.
-    :ivar start_ms: the start of the first window since the previous batch.
-    :ivar position: the position after the last window.
-    :ivar is_provisional: the windows are not in the log yet; ``position`` is before them.
-    :ivar unsent_since: events that are counted and still to be sent came after this position.
-    """
-
-    frame: Frame
-    events: Sequence[bytes]
-    counts: Sequence[int]
-    start_ms: int
-    position: Position
-    is_provisional: bool
-    unsent_since: Position
-
-
-@dataclass(frozen=True, slots=True)
-class JoinPoint:
-    """Where a reader has joined a stream.
-
-    :ivar number: the number of its first batch.
-    :ivar counts: the events in that batch that came before the reader joined, by type.
-    :ivar position: the position of the stream at that time.
-    """
-
-    number: int
-    counts: Sequence[int]
-    position: Position
-
-
 class _UnsentEvents:
     """Events that were read and not sent yet.
 
     :ivar start_ms: the start of the first window since the last batch; ``None``: none had events.
     :ivar position: the position after the last window that was read.
-    :ivar unsent_since: all waiting events came after this position.
+    :ivar waiting_since: all waiting events came after this position.
     """
 
     def __init__(self, position: Position, *, is_provisional: bool = False) -> None:
         self.conflation = Conflation()
         self.start_ms: int | None = None
-        self.position = self.unsent_since = position
+        self.position = self.waiting_since = self._next_waiting_since = position
+        self._events_since_check = 0
         self.is_provisional = is_provisional
 
     @property
@@ -113,12 +79,23 @@ class _UnsentEvents:
         """The size of the transitions."""
         return sum(map(len, self.conflation.transitions))
 
-    def reset_counts(self) -> None:
-        """Begin new counts after a batch has reported the old ones."""
+    def move_to(self, position: Position) -> None:
+        """Continue with the window before ``position``. Its events are added afterwards."""
+        if not len(self.conflation):
+            self.waiting_since, self._next_waiting_since = self.position, position
+        self.position = position
+
+    def end_batch(self, sent_count: int) -> None:
+        """Begin new counts after a batch has reported the old ones, and advance ``waiting_since``."""
+        self._events_since_check += self.conflation.events + sent_count
         self.conflation.reset_counts()
         self.start_ms = None
         if not len(self.conflation):
-            self.unsent_since = self.position
+            self.waiting_since = self.position
+        elif self._events_since_check >= len(self.conflation):  # So the check costs one step for each event.
+            self._events_since_check = 0
+            if self.conflation.oldest_place() >= self._next_waiting_since.total_events:
+                self.waiting_since, self._next_waiting_since = self._next_waiting_since, self.position
 
 
 class ConflatedStream:
@@ -126,6 +103,7 @@ class ConflatedStream:
 
     :ivar reader_count: how many have joined and not left.
     :ivar catching_up_count: how many of them receive the state beside the stream.
+    :ivar last_transition_batch: the number of the newest batch with a transition; -1: there is none.
     """
 
     def __init__(
@@ -156,7 +134,14 @@ class ConflatedStream:
         self._budget = previous_budget.copy() if previous_budget else ByteBudget(kbps, now_ms)
         self._min_batch_bytes = min_batch_bytes(kbps)
         self._empty_batch_bytes = len(
-            source.make_batch(_LONGEST_MS, Position(0, 0, _LONGEST_MS), [], _LONGEST_COUNTS, encoder).payload
+            source.make_batch(
+                _LONGEST_MS,
+                Position(0, 0, _LONGEST_MS),
+                [],
+                _LONGEST_COUNTS,
+                encoder,
+                source.frames.position_text(source.log.head),
+            ).payload
         )
         self._unsent = _UnsentEvents(source.log.head)
         self._provisional = _UnsentEvents(source.log.head, is_provisional=True)
@@ -165,6 +150,7 @@ class ConflatedStream:
         self._batches: deque[ConflatedBatch] = deque()
         self._batch_bytes = 0
         self._next_number = 0
+        self.last_transition_batch = -1
         self.reader_count = 0
         self.catching_up_count = 0
 
@@ -173,9 +159,10 @@ class ConflatedStream:
         """The position after the last window that was read."""
         return self._unsent.position
 
-    def is_key_waiting(self, facet: Facet, event: bytes) -> bool:
-        """Return whether an event with the key of ``event`` waits to be sent."""
-        return self._source.key_of(facet, event) in self._unsent.conflation
+    @property
+    def has_unsent_events(self) -> bool:
+        """Whether the next batches may have or count events that were read by now."""
+        return self.has_unreported_events or bool(len(self._unsent.conflation))
 
     @property
     def is_waiting(self) -> bool:
@@ -273,7 +260,7 @@ class ConflatedStream:
         self._unsent = _UnsentEvents(self._source.log.head)
 
     def _add_window(self, unsent: _UnsentEvents, window: Window, now_ms: float) -> None:
-        unsent.position = window.position
+        unsent.move_to(window.position)
         found = self._source.get_digest(window, self._filter)
         if found is None:
             return
@@ -303,38 +290,32 @@ class ConflatedStream:
 
     def _make_batch(self, unsent: _UnsentEvents, now_ms: float) -> None:
         conflation, encoder, is_provisional = unsent.conflation, self._encoder, unsent.is_provisional
-        events = list(encoder.events(conflation.transitions))
-        room = self._budget.available_bytes(now_ms) - self._empty_batch_bytes - sum(map(len, events)) - len(events)
+        transitions = encoder.events(conflation.transitions)
+        transition_bytes = sum(map(len, transitions)) + len(transitions)
+        room = self._budget.available_bytes(now_ms) - self._empty_batch_bytes - transition_bytes
         largest = self._min_batch_bytes - self._empty_batch_bytes
-        events += conflation.take_events(
-            min(room, MAX_BYTES), largest, MAX_EVENTS - len(events), lambda event: encoder.events([event])[0]
+        others = conflation.take_events(
+            min(room, MAX_BYTES), largest, MAX_EVENTS - len(transitions), lambda event: encoder.events([event])[0]
         )
-        frame = self._source.make_batch(
-            unsent.batch_start_ms,
-            unsent.position,
-            events,
-            conflation.counts,
-            encoder,
-            is_provisional=is_provisional,
-        )
-        self._budget.spend(len(frame.payload), now_ms)
+        counts, start_ms, position = conflation.counts, unsent.batch_start_ms, unsent.position
+        text = None if is_provisional else self._source.frames.position_text(position)
+        events = [*transitions, *(event for _, event in others)]
+        frame = self._source.make_batch(start_ms, position, events, counts, encoder, text)
+        self._budget.spend(len(frame.payload) + UNSENT_CHARACTERS * conflation.has_values, now_ms)
         self._batch_made_ms = now_ms
-        counts, began_ms = conflation.counts, unsent.batch_start_ms
-        unsent.reset_counts()
+        unsent.end_batch(len(others))
         if not is_provisional:
             self._reported_ms = now_ms
-        self._batches.append(
-            ConflatedBatch(frame, events, counts, began_ms, self.position, is_provisional, self._unsent.unsent_since)
+        since, has_values = unsent.waiting_since, conflation.has_values
+        self._keep_batch(
+            ConflatedBatch(frame, transitions, others, counts, start_ms, position, is_provisional, since, has_values)
         )
-        self._next_number += 1
-        self._batch_bytes += len(frame.payload)
-        while len(self._batches) > 1 and (len(self._batches) > KEPT_FRAMES or self._batch_bytes > KEPT_BYTES):
-            self._batch_bytes -= len(self._batches.popleft().frame.payload)
 
-    def first_frame_for(self, join_point: JoinPoint, batch: ConflatedBatch) -> Frame:
-        """Return the first batch for a reader. Its counts leave out the events from before the reader joined."""
-        if not any(join_point.counts):
-            return batch.frame
-        counts = [all_of_it - before for all_of_it, before in zip(batch.counts, join_point.counts, strict=True)]
-        start_ms = max(batch.start_ms, join_point.position.end_ms or 0)
-        return self._source.make_batch(start_ms, batch.position, batch.events, counts, self._encoder)
+    def _keep_batch(self, batch: ConflatedBatch) -> None:
+        if batch.transitions:
+            self.last_transition_batch = self._next_number
+        self._batches.append(batch)
+        self._next_number += 1
+        self._batch_bytes += batch.size_bytes
+        while len(self._batches) > 1 and (len(self._batches) > KEPT_FRAMES or self._batch_bytes > KEPT_BYTES):
+            self._batch_bytes -= self._batches.popleft().size_bytes

@@ -11,7 +11,8 @@ they are sent or not.
 """
 
 from collections.abc import Callable, Mapping, Sequence
-from itertools import islice
+from itertools import chain, islice
+from operator import itemgetter
 from typing import Any
 
 from vizd.events.catalogue import TYPES
@@ -54,9 +55,14 @@ class Conflation:
         """Return how many phases, gauges and logs wait."""
         return len(self._phases) + len(self._gauges) + len(self._logs)
 
-    def __contains__(self, key: bytes) -> bool:
-        """Return whether an event of this key waits."""
-        return key in self._phases or key in self._gauges
+    @property
+    def has_values(self) -> bool:
+        """Whether phases or gauges wait."""
+        return bool(self._phases or self._gauges)
+
+    def oldest_place(self) -> int:
+        """Return the place in the log of the oldest waiting event. It reads each event, and at least one must wait."""
+        return min(map(itemgetter(0), chain(self._phases.values(), self._gauges.values(), self._logs.values())))
 
     def add_digest(self, digest: WindowDigest, max_keys: int) -> None:
         """Add the events of the next window.
@@ -86,14 +92,14 @@ class Conflation:
 
     def take_events(
         self, available_bytes: int, max_available_bytes: int, max_events: int, encode: Callable[[bytes], bytes]
-    ) -> list[bytes]:
+    ) -> list[PlacedEvent]:
         """Remove as many waiting events as fit, and return them encoded, in order of arrival.
 
         :param available_bytes: an event needs one byte more than its size.
         :param max_available_bytes: the most that ``available_bytes`` can ever be. A larger event is dropped.
         """
         lines: Sequence[dict[Any, PlacedEvent]] = (self._phases, self._gauges, self._logs)
-        taken: list[tuple[int, bytes]] = []
+        taken: list[PlacedEvent] = []
         for turn in range(len(lines)):
             line = lines[(self._first_class + turn) % len(lines)]
             served = []
@@ -110,7 +116,7 @@ class Conflation:
             for key in served:
                 del line[key]
         self._first_class += 1
-        return [event for _, event in sorted(taken)]
+        return sorted(taken)
 
     def reset_counts(self) -> None:
         """Begin new counts after a batch has reported the old ones. Waiting events stay."""

@@ -59,13 +59,9 @@ class ConflationSource:
             found = found if found.events else None
         return self._digests.store(key, found, found.memory_bytes if found else 0)
 
-    def key_of(self, facet: Facet, event: bytes) -> bytes:
-        """Return the key of a phase or a gauge. The state has the newest event of each key."""
-        return self._keys.key_of(facet, event)
-
     def is_current(self, facet: Facet, event: bytes) -> bool:
         """Return whether the state has nothing newer of the key than this event."""
-        return self._is_newest(self.key_of(facet, event), event)
+        return self._is_newest(self._keys.key_of(facet, event), event)
 
     def make_batch(
         self,
@@ -74,19 +70,17 @@ class ConflationSource:
         events: Sequence[bytes],
         counts: Sequence[int],
         encoder: IEncoder,
-        *,
-        is_provisional: bool = False,
+        position_text: str | None,
     ) -> Frame:
         """Return a batch for clients with a budget.
 
-        :param position: the position after the last window. A provisional batch does not contain it.
+        :param position: the position after the last window.
         :param events: encoded.
         :param counts: all events that have passed the filter, by type, whether they are sent or not.
+        :param position_text: ``position`` as the client receives it; ``None``: the batch is provisional.
         """
         end_ms = position.end_ms or start_ms
-        place: dict[str, Any] = (
-            {"provisional": True} if is_provisional else {"position": self.frames.position_text(position)}
-        )
+        place: dict[str, Any] = {"provisional": True} if position_text is None else {"position": position_text}
         data = encoder.data(start_ms, end_ms, events, counts)
         return Frame(
             encoder.batch(data, place | {"sent": len(events), "of": sum(counts)}), encoder.is_binary, len(events)

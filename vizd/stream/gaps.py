@@ -5,18 +5,10 @@ from typing import Any
 from vizd.log.interfaces import ILog
 from vizd.log.window import Gap, Position
 
-__all__ = ["GAP_REASONS", "changed_after_ms", "gap_fields", "skipped_gap", "trimmed_gap"]
+__all__ = ["GAP_REASONS", "gap_fields", "skipped_gap", "trimmed_gap"]
 
 GAP_REASONS = ("trimmed", "paused", "slow", "restart", "corrupt", "budget")
 """All reasons in ``docs/protocol.md``, "Gaps"."""
-
-
-def changed_after_ms(log: ILog, position: Position) -> int | None:
-    """Return the time after which all windows behind ``position`` have ended; ``None`` before the first window.
-
-    If daemons share a log, the next window can end at the same time as the last one before ``position``.
-    """
-    return None if position.end_ms is None else position.end_ms - (log.peer_lag_s > 0)
 
 
 def gap_fields(gap: Gap) -> dict[str, Any]:

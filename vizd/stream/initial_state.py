@@ -7,33 +7,31 @@ So live transitions never wait for old gauges, and the client has the newest eve
 """
 
 from collections import Counter
-from collections.abc import Sequence, Set
+from collections.abc import Sequence
+from itertools import groupby
 from typing import Any
 
 from vizd.events.catalogue import EventClass
 from vizd.events.facet import Facet
 from vizd.log.window import Position, count_by_type
 from vizd.state.view import View
-from vizd.stream.byte_budget import ByteBudget
-from vizd.stream.conflated_stream import MAX_MEASURED_EVENTS, ConflatedStream
+from vizd.stream.client_budget import ClientBudget
+from vizd.stream.conflated_stream import MAX_MEASURED_EVENTS
 from vizd.stream.conflation_source import ConflationSource
 from vizd.stream.filter import Filter
 from vizd.stream.interfaces import IEncoder
-from vizd.stream.messages_to_clients import Frame, FrameCache
-from vizd.stream.snapshot import BATCH_EVENTS, ScanStep
+from vizd.stream.messages_to_clients import Frame, make_position_message
+from vizd.stream.snapshot import BATCH_EVENTS, ScanStep, StateRequest
 from vizd.stream.state_scan import StateScan
+from vizd.stream.unsent_state import UnsentState
 
 __all__ = ["InitialState", "RemainingState"]
 
-MAX_REMEMBERED = 5_000
-"""How many events a ``RemainingState`` remembers as sent. After another filter message, the next one continues with
-other events."""
 PREPARED_EVENTS = 200
 """How many events are prepared: more than most budgets allow at once."""
 
 
 def _make_state_batch(
-    frames: FrameCache,
     encoder: IEncoder,
     as_of_ms: int,
     facets: Sequence[Facet],
@@ -61,9 +59,7 @@ def _count_fitting(events: Sequence[bytes], room: int) -> int:
 class InitialState:
     """The part of the state that is sent before the live stream.
 
-    :ivar sent: the phases and gauges that were sent.
     :ivar ended: all messages were pulled.
-    :ivar is_partial: the state has more events.
     """
 
     def __init__(
@@ -72,21 +68,19 @@ class InitialState:
         event_filter: Filter,
         max_events: int,
         encoder: IEncoder,
-        frames: FrameCache,
-        budget: ByteBudget,
+        budget: ClientBudget,
+        unsent: UnsentState,
     ) -> None:
         """
         :param max_events: the maximum number of events, together with those of ``RemainingState``.
-        :param budget: the budget for what is sent beside the stream.
+        :param unsent: records what is left after the last message.
         """
         self._budget = budget
+        self._unsent = unsent
         self._position = view.position
         self._scan = StateScan(view, event_filter, max_events)
         self._encoder = encoder
-        self._frames = frames
-        self.sent: frozenset[bytes] = frozenset()
         self.ended = False
-        self.is_partial = False
 
     def next_request(self) -> ScanStep | None:
         """Return a ``ScanStep`` if the next message needs one."""
@@ -110,67 +104,60 @@ class InitialState:
             facets, events = scan.take_events(BATCH_EVENTS)
             frame = self._make_batch(facets, self._encoder.events(events), {})
         else:
-            frame = self._make_last_frame(transitions, self._budget.available_bytes(now_ms))
-        self._budget.spend(len(frame.payload), now_ms)
+            frame = self._make_last_frame(transitions, self._budget.state_bytes(now_ms))
+        self._budget.spend_on_state(len(frame.payload), now_ms)
         return frame
 
     def _make_last_frame(self, transitions: int, room: int) -> Frame:
-        scan = self._scan
-        position = {"position": self._frames.position_text(self._position)}
+        scan, unsent = self._scan, self._unsent
+        unsent.clear()
         others = self._encoder.events(scan.fragments[transitions:BATCH_EVENTS])
-        surrounding = len(self._make_batch([], [], {**position, "truncated": True}).payload)
+        empty = self._make_batch([], [], {"position": unsent.position_text(self._position), "truncated": True})
         urgent = sum(map(len, scan.fragments[:transitions])) + transitions
-        facets, events = scan.take_events(transitions + _count_fitting(others, room - surrounding - urgent))
-        self.sent = frozenset(events[transitions:])
+        facets, events = scan.take_events(transitions + _count_fitting(others, room - len(empty.payload) - urgent))
         self.ended = True
-        self.is_partial = bool(len(scan)) or not scan.is_complete
+        unsent.is_partial = bool(len(scan)) or not scan.is_complete
+        unsent.add_sent(events[transitions:])
+        unsent.use_snapshots_until(self._position)
+        text = unsent.position_text(self._position)
         if not facets:
-            return self._frames.position_message(self._position, self._encoder)
-        truncated = {"truncated": True} if self.is_partial or scan.is_truncated else {}
-        return self._make_batch(facets, self._encoder.events(events), {**position, **truncated})
+            return make_position_message(text, self._encoder)
+        truncated = {"truncated": True} if unsent.is_partial or scan.is_truncated else {}
+        return self._make_batch(facets, self._encoder.events(events), {"position": text, **truncated})
 
     def _make_batch(self, facets: Sequence[Facet], events: Sequence[bytes], extras: dict[str, Any]) -> Frame:
-        return _make_state_batch(self._frames, self._encoder, self._position.end_ms or 0, facets, events, extras)
+        return _make_state_batch(self._encoder, self._position.end_ms or 0, facets, events, extras)
 
 
 class RemainingState:
     """The phases and gauges that are sent beside the live stream, as of the position where the reader joined it.
 
-    :ivar newer_than: only events after this position are sent; ``None``: the whole state.
-    :ivar sent: events that are not sent again.
     :ivar ended: there is nothing left to send.
     """
 
     def __init__(
         self,
         source: ConflationSource,
-        stream: ConflatedStream,
         event_filter: Filter,
         max_events: int,
         encoder: IEncoder,
-        budget: ByteBudget,
-        min_batch_bytes: int,
-        sent: Set[bytes] = frozenset(),
-        newer_than: Position | None = None,
-        *,
-        is_snapshot: bool = True,
+        budget: ClientBudget,
+        unsent: UnsentState,
     ) -> None:
         """
-        :param budget: the budget for what is sent beside the stream.
-        :param min_batch_bytes: how much the budget must allow for a batch that does not hold all remaining events.
-        :param sent: events that are not sent again.
-        :param is_snapshot: some events may have been sent before, so they are sent as state, not as part of the stream.
+        :param max_events: the maximum number of events of a whole state. Changed keys have no maximum.
+        :param unsent: what is to be sent; it is cleared at the end.
         """
         self._source = source
-        self._stream = stream
         self._encoder = encoder
-        self._view = source.view()
-        self.newer_than = newer_than
-        self._is_snapshot = is_snapshot
-        self._scan = StateScan(self._view, event_filter, max_events, newer_than.end_ms if newer_than else None)
-        self.sent = set(sent)
         self._budget = budget
-        self._min_batch_bytes = min_batch_bytes
+        self._unsent = unsent
+        view = source.view()
+        self._as_of_ms = view.as_of_ms or 0
+        if unsent.is_partial:
+            self._scan = StateScan(view, event_filter, max_events)
+        else:
+            self._scan = StateScan(view, event_filter, StateRequest.ALL.max_events, unsent.after_ms)
         self.ended = False
 
     def next_request(self) -> ScanStep | None:
@@ -181,45 +168,59 @@ class RemainingState:
         """Scan the next entries of the state."""
         self._scan.scan_entries(PREPARED_EVENTS)
 
-    def pull(self, position: Position, now_ms: float) -> Frame | None:
+    def pull(self, position: Position, waiting_since: Position | None, now_ms: float) -> Frame | None:
         """Return a batch of the events that the budget allows; ``None``: none now.
 
-        :param position: the position after the last batch that the reader was sent.
+        :param position: see ``BudgetReader``.
+        :param waiting_since: see ``BudgetReader``.
         """
-        scan, room = self._scan, self._budget.available_bytes(now_ms)
-        is_roomy = room >= self._min_batch_bytes
+        scan, room = self._scan, self._budget.state_bytes(now_ms)
+        is_roomy = room >= self._budget.min_state_batch_bytes
         if self.next_request() or not (is_roomy or len(scan) <= MAX_MEASURED_EVENTS):
             return None
         self._drop_outdated()
         if not len(scan):
-            self.ended = scan.is_complete
+            self._end_if_complete()
             return None
-        events = self._encoder.events(scan.fragments)
-        fitting = _count_fitting(events, room - len(self._make_batch([], [], position).payload))
-        if not is_roomy and fitting < len(events):
+        is_snapshot, similar = next(groupby(scan.ends_ms, self._needs_snapshot))
+        events = self._encoder.events(scan.fragments[: len(list(similar))])
+
+        def make_batch(facets: Sequence[Facet], events: Sequence[bytes]) -> Frame:
+            if is_snapshot:
+                return _make_state_batch(self._encoder, self._as_of_ms, facets, events, {})
+            text = self._unsent.position_text(position, waiting_since)
+            return self._source.make_batch(
+                position.end_ms or 0, position, events, count_by_type(()), self._encoder, text
+            )
+
+        fitting = _count_fitting(events, room - len(make_batch(scan.facets, []).payload))
+        if is_roomy and self._budget.is_state_unused(now_ms):
+            fitting = max(1, fitting)  # An event that never fits must not block the others.
+        if not fitting or (not is_roomy and fitting < len(events)):
             return None
-        fitting = max(1, fitting)  # An event that never fits must not block the others.
         facets, fragments = scan.take_events(fitting)
-        if len(self.sent) < MAX_REMEMBERED:
-            self.sent.update(fragments)
-        frame = self._make_batch(facets, events[:fitting], position)
-        self._budget.spend(len(frame.payload), now_ms)
+        self._unsent.add_sent(fragments)
+        self._end_if_complete()
+        frame = make_batch(facets, events[:fitting])
+        self._budget.spend_on_state(len(frame.payload), now_ms)
         return frame
+
+    def _needs_snapshot(self, end_ms: int) -> bool:
+        """Return whether an event of the window with this end is sent as state, and not as a part of the stream."""
+        return self._unsent.is_partial or end_ms <= self._unsent.snapshot_until_ms
+
+    def _end_if_complete(self) -> None:
+        if self._scan.is_complete and not len(self._scan):
+            self.ended = True
+            self._unsent.clear()
 
     def _drop_outdated(self) -> None:
         """Drop transitions, events that were sent, and keys of which the stream sends or has sent a newer event."""
-        scan, source, stream, sent = self._scan, self._source, self._stream, self.sent
-        scan.keep_matching(
+        source, sent = self._source, self._unsent.sent
+        self._scan.keep_matching(
             lambda facet, event: (
                 facet.kind.event_class is not EventClass.TRANSITION
                 and event not in sent
                 and source.is_current(facet, event)
-                and not stream.is_key_waiting(facet, event)
             )
         )
-
-    def _make_batch(self, facets: Sequence[Facet], events: Sequence[bytes], position: Position) -> Frame:
-        source, encoder = self._source, self._encoder
-        if self._is_snapshot:
-            return _make_state_batch(source.frames, encoder, self._view.as_of_ms or 0, facets, events, {})
-        return source.make_batch(position.end_ms or 0, position, events, count_by_type(()), encoder)

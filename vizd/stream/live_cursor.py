@@ -23,7 +23,7 @@ from vizd.log.stall import as_stalling
 from vizd.log.window import END, Gap, Page, PageLimits, Position
 from vizd.state.view import View
 from vizd.stream.filter import Filter
-from vizd.stream.gaps import changed_after_ms, skipped_gap
+from vizd.stream.gaps import skipped_gap
 from vizd.stream.head_reader import HeadReader
 from vizd.stream.history_cursor import PageRequest
 from vizd.stream.interfaces import ICursor, IEncoder
@@ -354,7 +354,7 @@ class LiveCursor:
     def _skip_to(self, position: Position, reason: str) -> Frame | None:
         """Continue at ``position``. Return the ``gap`` frame if events are missing."""
         gap = skipped_gap(self._log, self.position, position, reason)
-        after_ms = changed_after_ms(self._log, self.position)
+        after_ms = self.position.end_ms
         self._head_reader.position = position
         self._unsent_page = self._after_damage = None
         is_missed = gap is not None and (gap.events or reason == "trimmed")

@@ -4,11 +4,12 @@
     8 bytes   seq
     8 bytes   number of events up to here, so that the size of a gap is known after its windows were deleted
     8 bytes   end of the window in ms; 0 before the first window
+    6 bytes   only for a client with a budget: phases and gauges after this time, in ms, were still to be sent
     4 bytes   CRC-32 of these, so that a text with a wrong character is not taken for another position; its initial
               value also says whether the state as of the position was still to be sent
 
-They are encoded in base64 with the URL-safe alphabet: 48 characters, of the 64 that ``docs/protocol.md``, "Positions",
-allows.
+They are encoded in base64 with the URL-safe alphabet: 48 or 56 characters, of the 64 that ``docs/protocol.md``,
+"Positions", allows.
 """
 
 import base64
@@ -20,23 +21,40 @@ import zlib
 from vizd.log.interfaces import EPOCH_BYTES, ILog
 from vizd.log.window import Position
 
-__all__ = ["is_after_head", "is_before_state", "position_from_text", "parse_position_of", "position_to_text"]
+__all__ = [
+    "UNSENT_CHARACTERS",
+    "is_after_head",
+    "is_before_state",
+    "position_from_text",
+    "parse_position_of",
+    "position_to_text",
+    "unsent_after_ms",
+]
 
 _FIELDS = struct.Struct(f">{EPOCH_BYTES}sQQQ")
 _CHECK = struct.Struct(">I")
 _BEFORE_STATE = 1
 """The initial value of the CRC for a position that was sent before the state; it is 0 for all others."""
-_TEXT = re.compile(r"[A-Za-z0-9_-]{48}")
+_TEXT = re.compile(r"[A-Za-z0-9_-]{48}(?:[A-Za-z0-9_-]{8})?")
+_UNSENT_BYTES = 6
+_MAX_UNSENT_MS = 256**_UNSENT_BYTES - 1
+UNSENT_CHARACTERS = 8
+"""How much longer a position with ``unsent_after_ms`` is."""
 
 
-def position_to_text(epoch: bytes, position: Position, *, is_before_state: bool = False) -> str:
+def position_to_text(
+    epoch: bytes, position: Position, *, is_before_state: bool = False, unsent_after_ms: int | None = None
+) -> str:
     """Encode ``position`` for a client.
 
     :param epoch: the epoch of the log, ``EPOCH_BYTES`` long.
     :param is_before_state: the client has not received the state as of this position. If it reconnects with the text,
         it receives the state.
+    :param unsent_after_ms: the client has not received all phases and gauges of the windows that ended later.
     """
     fields = _FIELDS.pack(epoch, position.seq, position.total_events, position.end_ms or 0)
+    if unsent_after_ms is not None:
+        fields += min(unsent_after_ms, _MAX_UNSENT_MS).to_bytes(_UNSENT_BYTES)
     check = zlib.crc32(fields, _BEFORE_STATE if is_before_state else 0)
     return base64.urlsafe_b64encode(fields + _CHECK.pack(check)).decode()
 
@@ -46,7 +64,7 @@ def position_from_text(epoch: bytes, text: str) -> Position:
 
     :raises ValueError: it is malformed, or belongs to another log.
     """
-    (theirs, seq, total_events, end_ms), _ = _parse_text(text)
+    theirs, seq, total_events, end_ms = _FIELDS.unpack_from(_parse_text(text)[0])
     if theirs != epoch:
         raise ValueError("it belongs to another log")
     return Position(seq, total_events, end_ms or None)
@@ -60,19 +78,28 @@ def is_before_state(text: str) -> bool:
     return _parse_text(text)[1]
 
 
-def _parse_text(text: str) -> tuple[tuple[bytes, int, int, int], bool]:
-    """Return the fields, and whether the state was still to be sent."""
+def unsent_after_ms(text: str) -> int | None:
+    """Return the ``unsent_after_ms`` with which this position was encoded.
+
+    :raises ValueError: it is malformed.
+    """
+    field = _parse_text(text)[0][_FIELDS.size :]
+    return int.from_bytes(field) if field else None
+
+
+def _parse_text(text: str) -> tuple[bytes, bool]:
+    """Return the packed fields, and whether the state was still to be sent."""
     if not _TEXT.fullmatch(text):
         raise ValueError("malformed: use one that this daemon has sent")
     try:
         packed = base64.b64decode(text, altchars=b"-_", validate=True)
     except binascii.Error as why:
         raise ValueError(f"malformed: {why}") from None
-    fields = packed[: _FIELDS.size]
-    (check,) = _CHECK.unpack(packed[_FIELDS.size :])
+    fields = packed[: -_CHECK.size]
+    (check,) = _CHECK.unpack(packed[-_CHECK.size :])
     if check not in (zlib.crc32(fields), zlib.crc32(fields, _BEFORE_STATE)):
         raise ValueError("malformed: its checksum is wrong")
-    return _FIELDS.unpack(fields), check != zlib.crc32(fields)
+    return fields, check != zlib.crc32(fields)
 
 
 def is_after_head(log: ILog, text: str) -> bool:

@@ -1,0 +1,72 @@
+"""Tests of ``vizd.stream.client_budget``: the budget holds for a client that changes between shared streams."""
+
+import json
+
+from tests.stream.budget_case import StreamCase, events_of, heats, swims
+from tests.stream.conversation import Conversation
+from vizd.stream.filter import Filter
+
+KBPS = 64
+NODES = range(2, 7)
+"""Each gives another filter that passes all events."""
+
+
+class ChangingStreamsTests(StreamCase):
+    """Five busy streams, which make their batches in different windows."""
+
+    def setUp(self) -> None:
+        super().setUp()
+        self.others: dict[int, Conversation] = {}
+        for node in NODES:
+            self.others[node] = self.client(KBPS, by=Filter.of(nodes=[0, node]))
+            self.change_all_values()
+        self.ours = self.client(KBPS)
+
+    def change_all_values(self) -> int | None:
+        """Append a window, and return the node of a stream that has made a batch of it."""
+        self.window(*heats(range(100), ts=self.log.head.seq + 1))
+        return max([node for node, other in self.others.items() if other.hear_all()], default=None)
+
+    def follow_the_batches(self) -> list[int]:
+        """Change to the next stream after each batch. Return the bytes of batches with events, for each window."""
+        sizes = []
+        for _ in range(200):
+            sender = self.change_all_values()
+            heard = self.ours.hear_all()
+            if sender and events_of(heard):
+                node = NODES[(NODES.index(sender) + 1) % len(NODES)]
+                self.ours.tell(type="filter", nodes=[0, node])
+                heard += self.ours.hear_all()
+            sizes.append(sum(len(json.dumps(each, separators=(",", ":"))) for each in heard if events_of([each])))
+        return sizes
+
+    def wait_for_the_budget(self) -> None:
+        """Request states that are larger than the budget, so that the next batch of the stream has to wait."""
+        self.window(*swims(1))
+        for _ in range(60):
+            self.ours.tell(type="filter", nodes=[0, NODES[0]], state=True)
+            self.ours.hear_all()
+        for _ in range(15):
+            self.change_all_values()
+            self.assertEqual(events_of(self.ours.hear_all()), [])
+
+    def test_it_receives_no_more_than_its_budget_in_any_two_seconds(self) -> None:
+        sizes = self.follow_the_batches()
+        most = max(sum(sizes[at : at + 40]) for at in range(len(sizes)))
+        self.assertTrue(KBPS * 125 < most <= KBPS * 250, most)
+
+    def test_a_transition_does_not_wait_behind_a_delayed_batch(self) -> None:
+        self.wait_for_the_budget()
+        self.window(*swims(1, 7))
+        self.assertEqual([each["ts"] for each in events_of(self.ours.hear_all())], [8])
+
+    def test_a_delayed_batch_is_not_due(self) -> None:
+        self.wait_for_the_budget()
+        self.assertIsNone(self.ours.session.due_in_ms(self.now_ms))
+
+    def test_it_shares_its_reader_again_while_the_stream_stays_busy(self) -> None:
+        self.follow_the_batches()
+        for _ in range(200):
+            self.change_all_values()
+            self.ours.hear_all()
+        self.assertIsNotNone(self.ours.cursor.shared_reader())

@@ -1,0 +1,89 @@
+"""What a client with a budget still has to receive of the state: all of it, its rest, or the keys that have changed.
+
+A conflated stream sends a client only the events that came after the client joined it. Earlier phases and gauges that
+were counted and not sent are recorded here as one time. ``RemainingState`` takes them from the state at the head.
+
+A client with ``state=false`` receives no state when it resumes. So its positions also say what is unsent, and the next
+connection continues with it, at any daemon of the log.
+"""
+
+from collections.abc import Iterable
+
+from vizd.log.window import Position
+from vizd.stream.position import is_before_state, position_to_text, unsent_after_ms
+
+__all__ = ["UnsentState"]
+
+MAX_REMEMBERED = 5_000
+"""How many events are remembered as sent. Further ones are sent again if the client changes to another stream."""
+
+
+class UnsentState:
+    """See the module docstring.
+
+    :ivar is_in_positions: the positions of the client say what is unsent.
+    :ivar is_due: the client needs the whole state.
+    :ivar is_partial: the client has the transitions of the state, and needs its phases and gauges.
+    :ivar after_ms: the client needs the phases and gauges of windows that ended later; ``None``: it needs none.
+    :ivar snapshot_until_ms: the client may have the events of windows that ended by this time, so only a snapshot may
+        contain them.
+    :ivar sent: events that are not sent again.
+    """
+
+    def __init__(self, epoch: bytes, *, is_in_positions: bool) -> None:
+        """
+        :param epoch: the epoch of the log.
+        """
+        self._epoch = epoch
+        self.is_in_positions = is_in_positions
+        self.is_due = self.is_partial = False
+        self.after_ms: int | None = None
+        self.snapshot_until_ms = 0
+        self.sent: set[bytes] = set()
+
+    @property
+    def has_values(self) -> bool:
+        """Whether phases or gauges may have to be sent beside the stream."""
+        return self.is_partial or self.after_ms is not None
+
+    def add_values_after(self, position: Position) -> None:
+        """Record that phases and gauges after ``position`` were not sent."""
+        self.after_ms = self._earliest_ms(position)
+
+    def _earliest_ms(self, position: Position) -> int:
+        after_ms = position.end_ms or 0
+        return after_ms if self.after_ms is None else min(after_ms, self.after_ms)
+
+    def use_snapshots_until(self, position: Position) -> None:
+        """Record that the client has received or skipped events up to ``position``."""
+        self.snapshot_until_ms = max(self.snapshot_until_ms, position.end_ms or 0)
+
+    def add_sent(self, events: Iterable[bytes]) -> None:
+        """Record phases and gauges that were sent beside the stream."""
+        if len(self.sent) < MAX_REMEMBERED:
+            self.sent.update(events)
+
+    def clear(self) -> None:
+        """Record that nothing is unsent."""
+        self.is_due = self.is_partial = False
+        self.after_ms = None
+        self.sent = set()
+
+    def position_text(self, position: Position, waiting_since: Position | None = None) -> str:
+        """Encode ``position`` for the client.
+
+        :param waiting_since: phases or gauges after this position wait in the client's stream; ``None``: none do.
+        """
+        if not self.is_in_positions:
+            return position_to_text(self._epoch, position)
+        return position_to_text(
+            self._epoch,
+            position,
+            is_before_state=self.is_due or self.is_partial,
+            unsent_after_ms=self._earliest_ms(waiting_since) if waiting_since else self.after_ms,
+        )
+
+    def restore(self, position_text: str) -> None:
+        """Continue with what was unsent when the client received this position."""
+        self.is_due |= is_before_state(position_text)
+        self.after_ms = unsent_after_ms(position_text)
