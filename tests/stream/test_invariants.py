@@ -309,6 +309,8 @@ class AnyClient(RuleBasedStateMachine):
             self.replies.append(self.gap(left, self.cursor, "paused"))
             self.held_up_since_ms = None
             self.expect_state(self.cursor, missed_from=left)
+        elif self.state and self.cursor > left:
+            self.expect_state(self.cursor, asked=True)
 
     def events_between(self, left: int, right: int) -> int:
         return sum(len(window.fragments) for window in self.windows[left:right])
@@ -350,12 +352,12 @@ class AnyClient(RuleBasedStateMachine):
         if position not in ("", "nonsense"):
             seq = len(self.windows) if position is None else position_from_text(self.log.epoch, position).seq
             oldest = self.log.oldest.seq
+            if position and is_before_state(position):
+                self.expect_state(seq, asked=True)
             if seq < oldest:
                 self.replies.append(self.gap(seq, oldest, "trimmed"))
             if seq < oldest or position is None:
                 self.expect_state(max(seq, oldest), missed_from=seq if seq < oldest else None)
-            elif is_before_state(position):
-                self.expect_state(seq, asked=True)
             if seq < oldest or self.state:
                 assert "position" not in self.client.connected
             else:

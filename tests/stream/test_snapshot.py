@@ -290,6 +290,27 @@ class AfterAGapTests(SynchronousTestCase):
         again = Conversation(self.log, position="old", state=StateRequest.ONCE, projection=self.projection)
         self.assertEqual(len(events_of(again.hear_all())), 8, "the daemon does not know what the client has")
 
+    def test_a_state_that_was_not_complete_is_sent_whole_although_its_position_was_trimmed(self) -> None:
+        self.log = memory_log(max_age_ms=2_000)
+        self.projection = followed(self.log)
+        self.fill(3)
+        position = position_to_text(self.log.epoch, self.log.head, is_before_state=True)
+        while self.log.oldest.seq <= 3:
+            self.log.append(draft(self.log.head.end_ms))
+        for state in StateRequest:
+            gap, *rest = Conversation(self.log, position=position, state=state, projection=self.projection).hear_all()
+            self.assertEqual((gap["reason"], len(events_of(rest))), ("trimmed", 3), state)
+
+    def test_a_requested_state_is_as_of_the_head_after_empty_windows_were_skipped(self) -> None:
+        self.fill(3)
+        conversation = Conversation(self.log, projection=self.projection)
+        conversation.tell(type="pause")
+        self.log.append(draft(self.log.head.end_ms))
+        conversation.tell(type="filter", state=True)
+        conversation.tell(type="resume")
+        [batch] = conversation.hear_all()
+        self.assertEqual((len(events_of([batch])), self.place(batch)), (3, self.log.head))
+
     def test_a_client_that_disconnects_after_the_gap_receives_the_state_when_it_reconnects(self) -> None:
         self.fill(1)
         for budget in (None, 1_000):

@@ -115,10 +115,10 @@ class LiveCursor:
         else:
             try:
                 self._head_reader.position = parse_position_of(self._log, text)
+                if is_before_state(text):
+                    self._start_state(self.explicit_state_request)
                 if self.position.seq < self._log.oldest.seq:
                     gap = self._skip_to(self._log.oldest, "trimmed")
-                elif is_before_state(text):
-                    self._start_state(self.explicit_state_request)
                 self._lag_limit.start_catching_up(self.lag_ms())
             except ValueError:
                 gap = self._make_gap(Gap(None, self._log.head.end_ms, None, None, "restart"))
@@ -357,8 +357,11 @@ class LiveCursor:
         after_ms = self.position.end_ms
         self._head_reader.position = position
         self._unsent_page = self._after_damage = None
-        is_missed = gap is not None and (gap.events or reason == "trimmed")
-        return self._make_gap(gap, after_ms) if gap and is_missed else None
+        if gap and (gap.events or reason == "trimmed"):
+            return self._make_gap(gap, after_ms)
+        if gap and self._snapshot:  # It is as of the previous position, for which the log may have no state.
+            self._start_state(*self._pending_state)
+        return None
 
     def _make_gap(self, gap: Gap, after_ms: int | None = None) -> Frame:
         """
