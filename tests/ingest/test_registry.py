@@ -443,6 +443,7 @@ class Life:
     """One run of the daemon, and what its log contains about one incarnation.
 
     :ivar given_up: events without a seq that were counted as lost before this run.
+    :ivar jumped: the same for events with a seq.
     """
 
     registry: Registry = field(default_factory=Registry)
@@ -450,6 +451,7 @@ class Life:
     stored: list[int] = field(default_factory=list)
     base: int | None = None
     given_up: int = 0
+    jumped: int = 0
 
 
 class NodeMachine(RuleBasedStateMachine):
@@ -462,7 +464,7 @@ class NodeMachine(RuleBasedStateMachine):
     def __init__(self) -> None:
         super().__init__()
         self.life = Life()
-        self.copy: tuple[KnownPublisher, list[int]] | None = None
+        self.copy: tuple[KnownPublisher, list[int], int] | None = None
         self.stream: Stream | None = None
         self.made = 0
         self.oldest_kept = 1
@@ -547,16 +549,17 @@ class NodeMachine(RuleBasedStateMachine):
         """Copy the log while it contains everything that was received."""
         assert self.stream is not None
         known = self.stream.known
-        self.copy = replace(known, received=0, duplicates=0, lost=0), list(self.life.stored)
+        self.copy = replace(known, received=0, duplicates=0, lost=0), list(self.life.stored), self.life.base
 
     @precondition(lambda self: self.copy is not None)
     @rule()
     def restore_the_copy(self) -> None:
         """Restart the daemon with the copy, which lacks what was acked later."""
         assert self.copy is not None
-        known, stored = self.copy
+        known, stored, base = self.copy
+        jumped = known.accounted_through - base - len(stored)
         through = known.stored_through
-        self.life = Life(stored=list(stored), base=known.accounted_through - len(stored), given_up=known.given_up)
+        self.life = Life(stored=list(stored), base=base, given_up=known.given_up, jumped=jumped)
         self.life.registry.add_stored_publisher(replace(known, received_through=through))
         self.stream = None
 
@@ -571,7 +574,7 @@ class NodeMachine(RuleBasedStateMachine):
         held = self.life.stored + [seq for _mark, seqs in self.life.inbox for seq in seqs]
         assert held == sorted(set(held)), "in order, each once"
         assert self.life.base is not None
-        jumped = known.lost - (known.given_up - self.life.given_up)
+        jumped = self.life.jumped + known.lost - (known.given_up - self.life.given_up)
         assert known.accounted_through - self.life.base == len(held) + jumped
         assert all(self.life.base < seq <= known.received_through for seq in held)
 
