@@ -2,41 +2,35 @@
 
 import json
 
-from tests.stream.budget_case import StreamCase, events_of, heats, swims
-from tests.stream.conversation import Conversation
+from tests.stream.budget_case import StreamCase, events_of, swims
+from tests.stream.made import made
 from vizd.stream.filter import Filter
 
 KBPS = 64
 NODES = range(2, 7)
-"""Each gives another filter that passes all events."""
 
 
 class ChangingStreamsTests(StreamCase):
-    """Five busy streams, which make their batches in different windows."""
+    """Five streams of other clients, one for each node."""
 
     def setUp(self) -> None:
         super().setUp()
-        self.others: dict[int, Conversation] = {}
-        for node in NODES:
-            self.others[node] = self.client(KBPS, by=Filter.of(nodes=[0, node]))
-            self.change_all_values()
+        self.others = [self.client(KBPS, by=Filter.of(nodes=[0, node])) for node in NODES]
         self.ours = self.client(KBPS)
 
-    def change_all_values(self) -> int | None:
-        """Append a window, and return the node of a stream that has made a batch of it."""
-        self.window(*heats(range(100), ts=self.log.head.seq + 1))
-        return max([node for node, other in self.others.items() if other.hear_all()], default=None)
+    def change_all_values(self, node: int = NODES[0]) -> None:
+        self.window(*(made("SlotHeat", node=node, slot=slot, ts=self.log.head.seq + 1) for slot in range(15)))
+        for other in self.others:
+            other.hear_all()
 
     def follow_the_batches(self) -> list[int]:
-        """Change to the next stream after each batch. Return the bytes of batches with events, for each window."""
+        """Always change to the stream that has the next batch. Return the bytes of batches with events, by window."""
         sizes = []
-        for _ in range(200):
-            sender = self.change_all_values()
+        for node in [*NODES] * 20:
+            self.ours.tell(type="filter", nodes=[0, node])
             heard = self.ours.hear_all()
-            if sender and events_of(heard):
-                node = NODES[(NODES.index(sender) + 1) % len(NODES)]
-                self.ours.tell(type="filter", nodes=[0, node])
-                heard += self.ours.hear_all()
+            self.change_all_values(node)
+            heard += self.ours.hear_all()
             sizes.append(sum(len(json.dumps(each, separators=(",", ":"))) for each in heard if events_of([each])))
         return sizes
 
@@ -67,6 +61,6 @@ class ChangingStreamsTests(StreamCase):
     def test_it_shares_its_reader_again_while_the_stream_stays_busy(self) -> None:
         self.follow_the_batches()
         for _ in range(200):
-            self.change_all_values()
+            self.change_all_values(NODES[-1])
             self.ours.hear_all()
         self.assertIsNotNone(self.ours.cursor.shared_reader())
