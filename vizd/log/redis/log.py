@@ -322,7 +322,7 @@ class RedisLog(MemoryLog):
             self.late_through_seq = window.seq
         self._append_window(window)
         self._trim_points.add_entry(window.end_ms, entry_id)
-        self.nodes.fold(window)
+        self.nodes.fold(window, self._monotonic())
         if is_own:
             self._stall_detector.note_progress()
             if not self._waiting:

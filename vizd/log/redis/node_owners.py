@@ -1,5 +1,7 @@
 """Find out from the log to which daemon each node belongs, and which daemons are silent."""
 
+from typing import NamedTuple
+
 from vizd.log.listening_time import ListeningTime
 from vizd.log.window import Publisher, PublisherMark, Window
 
@@ -15,26 +17,35 @@ MAX_DAEMONS = 1_024
 """Daemons that are remembered. Beyond it, the one that has been silent the longest is forgotten."""
 
 
+class _LastWindow(NamedTuple):
+    """When the last window of a daemon was read: by the monotonic clock, and by the listening time."""
+
+    at_s: float
+    listened_s: float
+
+
 class NodeOwners:
     """A fold over the log that also uses the time at which windows are read.
 
     The silence of other daemons is measured only while the stream is read to its end. A daemon that was paused has not
-    yet read what the others appended in the meantime.
+    yet read what the others appended in the meantime. The time that a slow read took is no silence of the daemons
+    whose windows it brought.
     """
 
     def __init__(self, now_s: float) -> None:
         """:param now_s: the time of a monotonic clock."""
         self._listened = ListeningTime(now_s, MAX_STEP_S)
-        self._began_s = 0.0
-        self._heard_s: dict[str, float] = {}
+        self._read_until_s = now_s
+        self._began = _LastWindow(now_s, 0.0)
+        self._last_windows: dict[str, _LastWindow] = {}
         self._owners: dict[int, tuple[Publisher, str]] = {}
 
-    def fold(self, window: Window) -> None:
-        """Process the next window of the log."""
-        self._heard_s.pop(window.origin, None)
-        self._heard_s[window.origin] = self._listened.seconds
-        if len(self._heard_s) > MAX_DAEMONS:
-            del self._heard_s[next(iter(self._heard_s))]
+    def fold(self, window: Window, now_s: float) -> None:
+        """Process the next window of the log, which was read at ``now_s``."""
+        self._last_windows.pop(window.origin, None)
+        self._last_windows[window.origin] = _LastWindow(now_s, self._listened.seconds)
+        if len(self._last_windows) > MAX_DAEMONS:
+            del self._last_windows[next(iter(self._last_windows))]
         for mark in window.marks:
             if not mark.refused:
                 self._process_mark(mark, window.origin)
@@ -54,6 +65,7 @@ class NodeOwners:
         :param until_s: by the same clock as ``now_s``.
         """
         self._listened.count_until(until_s)
+        self._read_until_s = until_s
 
     def add_owner(self, publisher: Publisher, origin: str) -> None:
         """Add the daemon of a publisher that the log does not contain any more."""
@@ -64,14 +76,13 @@ class NodeOwners:
 
     def start_listening(self) -> None:
         """Start to measure the silence of daemons. The log must have been read to its end."""
-        self._began_s = self._listened.seconds
-        self._heard_s.clear()
+        self._began = _LastWindow(self._read_until_s, self._listened.seconds)
+        self._last_windows.clear()
 
     def orphaned_publishers(self) -> dict[Publisher, str]:
         """Return the publishers that are connected to a silent daemon, and the name of that daemon."""
-        now_s = self._listened.seconds
-        return {
-            publisher: origin
-            for publisher, origin in self._owners.values()
-            if now_s - self._heard_s.get(origin, self._began_s) >= SILENT_AFTER_S
-        }
+        return {publisher: origin for publisher, origin in self._owners.values() if self._is_silent(origin)}
+
+    def _is_silent(self, origin: str) -> bool:
+        last = self._last_windows.get(origin, self._began)
+        return min(self._read_until_s - last.at_s, self._listened.seconds - last.listened_s) >= SILENT_AFTER_S

@@ -40,9 +40,9 @@ class NodeTakeover:
         self.claims = Claims(origin)
         self.owners = NodeOwners(now_s)
 
-    def fold(self, window: Window) -> None:
-        """Process the next window of the log."""
-        self.owners.fold(window)
+    def fold(self, window: Window, now_s: float) -> None:
+        """Process the next window of the log, which was read at ``now_s``."""
+        self.owners.fold(window, now_s)
         self.claims.process_window(window)
 
     async def claim(self, node: int) -> None:
