@@ -302,8 +302,7 @@ class AnyClient(RuleBasedStateMachine):
             assert self.cursor == left
             return
         self.held = False
-        if catch_up:
-            self.least_lag_ms = self.lag_ms
+        self.least_lag_ms = self.lag_ms
         assert self.cursor == (max(left, self.log.oldest.seq) if catch_up else len(self.windows))
         if self.events_between(left, self.cursor):
             self.replies.append(self.gap(left, self.cursor, "paused"))

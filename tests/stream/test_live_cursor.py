@@ -439,3 +439,20 @@ class PauseTests(SynchronousTestCase):
         self.conversation.tell(type="pause")
         self.conversation.tell(type="resume", catch_up=True)
         self.assertEqual(numbers(self.conversation.hear_all()), [1])
+
+
+class LagAfterResumeTests(SynchronousTestCase):
+    def test_a_client_that_stops_catching_up_and_skips_to_the_head_has_its_usual_limit(self) -> None:
+        log = memory_log()
+        client = Conversation(log, max_lag_ms=200)
+
+        def append(windows: int) -> None:
+            for _ in range(windows):
+                log.append(draft(log.head.end_ms or 1_000, [made("Wal.Fsync")]))
+
+        for catch_up in (True, False):
+            client.tell(type="pause")
+            append(40)
+            client.tell(type="resume", catch_up=catch_up)
+        append(10)
+        self.assertEqual([each.get("reason") for each in client.hear_all()], ["paused", "slow"])

@@ -187,9 +187,8 @@ class LiveCursor:
         if not self.is_paused:
             return None
         self.is_paused = False
-        if not catch_up:
-            return self._skip_to(self._log.head, "paused")
-        gap = self._skip_to(self._log.oldest, "paused") if self.position.seq < self._log.oldest.seq else None
+        first = self._log.oldest if catch_up else self._log.head
+        gap = self._skip_to(first, "paused") if self.position.seq < first.seq else None
         self._lag_limit.start_catching_up(self.lag_ms())
         return gap
 
