@@ -61,7 +61,7 @@ class Authority:
     def signed(
         self, *names: str, common_name: str = "", begins_days: float = -1, ends_days: float = 5
     ) -> tuple[Path, Path]:
-        """Create a certificate for DNS names and IP addresses; return the paths of its chain and of its key.
+        """Create a certificate for DNS names, IP or e-mail addresses; return the paths of its chain and its key.
 
         :param begins_days: days from now. :param ends_days: days from now.
         """
@@ -95,4 +95,4 @@ def _general(name: str) -> x509.GeneralName:
     try:
         return x509.IPAddress(ip_address(name))
     except ValueError:
-        return x509.DNSName(name)
+        return x509.RFC822Name(name) if "@" in name else x509.DNSName(name)
