@@ -170,6 +170,16 @@ class BudgetTests(ProvisionalCase):
         self.assertFalse(any("provisional" in each for each in stored))
         self.assertEqual(sum(each["of"] for each in stored), 800)
 
+    def test_events_from_before_a_stall_are_counted_although_the_filter_changes_during_it(self) -> None:
+        client = self.client(max_kbps=4)
+        self.hear(client)
+        self.log.append(draft(999_000, heats(range(100))))
+        self.store()
+        self.windows(4)
+        self.assertEqual({each.get("provisional") for each in self.hear(client)}, {True})
+        client.tell(type="filter", types=["heat"])
+        self.assertEqual(sum(each["of"] for each in self.hear(client)), 100)
+
     def test_a_client_that_joins_during_a_stall_receives_later_windows_and_counts_all(self) -> None:
         self.hear(self.client(max_kbps=1_000))
         self.windows(4)
