@@ -5,7 +5,7 @@ The cursor is in one of these states:
     behind         it sends the transitions after its position, and counts all other events
     at the head    it sends as much of the state as the budget allows, see ``initial_state``
     joined         it reads the conflated stream that it shares with equal clients, and sends the rest of the state
-    held           the client has paused it
+    paused         the client has paused it
 
 A cursor that is too far behind its conflated stream leaves it, and catches up in the same way. ``UnsentState``
 records what it has counted and not sent, and ``ClientBudget`` what it has sent.

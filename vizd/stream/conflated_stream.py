@@ -59,7 +59,8 @@ class _UnsentEvents:
 
     :ivar start_ms: the start of the first window since the last batch; ``None``: none had events.
     :ivar position: the position after the last window that was read.
-    :ivar waiting_since: all waiting events came after this position.
+    :ivar waiting_since: all waiting events came after this position. Events do not have their positions, so it
+        advances in steps: to one remembered position, as soon as no event before that one waits.
     """
 
     def __init__(self, position: Position, *, is_provisional: bool = False) -> None:
@@ -133,16 +134,10 @@ class ConflatedStream:
         self._interval_ms = interval_ms
         self._budget = previous_budget.copy() if previous_budget else ByteBudget(kbps, now_ms)
         self._min_batch_bytes = min_batch_bytes(kbps)
-        self._empty_batch_bytes = len(
-            source.make_batch(
-                _LONGEST_MS,
-                Position(0, 0, _LONGEST_MS),
-                [],
-                _LONGEST_COUNTS,
-                encoder,
-                source.frames.position_text(source.log.head),
-            ).payload
-        )
+        longest = Position(0, 0, _LONGEST_MS)
+        text = source.frames.position_text(longest)
+        empty_batch = source.make_batch(_LONGEST_MS, longest, [], _LONGEST_COUNTS, encoder, text)
+        self._empty_batch_bytes = len(empty_batch.payload)
         self._unsent = _UnsentEvents(source.log.head)
         self._provisional = _UnsentEvents(source.log.head, is_provisional=True)
         self._checked_ms = self._reported_ms = now_ms
