@@ -231,6 +231,15 @@ class DueTests(SynchronousTestCase):
             fold(restored, window, 60_000)
         self.assertEqual([each.rule for each in restored.insight.findings()], [])
 
+    def test_nodes_are_forgotten_in_the_same_order(self) -> None:
+        self.happen(10_000, made("Swim.Suspect", node=2), made("Swim.Leave", node=3))
+        self.happen(10_100, made("Swim.Leave", node=2))
+        self.draw()
+        self.keyframes.make_all()
+        restored, _ = self.keyframes.restored()
+        fold(restored, self.happen(500_000), 5_000)
+        self.assertEqual(answers(restored), answers(self.folds))
+
     def test_nodes_leave_the_timeline_at_the_same_time(self) -> None:
         self.happen(10_000, *(event for node in range(1, 8) for event in fsyncs(1, node=node)))
         for second in range(11, 16):

@@ -45,7 +45,7 @@ class Members:
 
     def trim(self, before_ms: int) -> None:
         """Remove nodes that are disconnected, dead or have left, and do not occur in the log since ``before_ms``."""
-        for node, status in list(self._statuses.items()):
+        for node, status in sorted(self._statuses.items()):  # A restored dict has another order.
             is_here = status.state in ("alive", "connected", "suspect")
             if not is_here and self._cluster.is_absent({"node": node}, before_ms):
                 del self._statuses[node]
