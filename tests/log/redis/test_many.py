@@ -297,6 +297,9 @@ class MovingNodeTests(Logs):
         await self.until(lambda: paused._read_s == clock[0])
         self.assertEqual(await paused.adopt_orphans(), [], "the other may have been paused, too")
         await self.listen(clock, [paused], 5.0)
+        clock[0] += 60.0
+        self.assertEqual(await paused.adopt_orphans(), [], "the other may have returned during this second pause")
+        await self.listen(clock, [paused], 0.5)
         self.assertEqual(await paused.adopt_orphans(), [PUBLISHER])
 
 

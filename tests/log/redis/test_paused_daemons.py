@@ -35,6 +35,7 @@ class Daemon:
 
     :ivar windows: all that it has read.
     :ivar since_s: when it was last paused or continued.
+    :ivar silent_at_s: the last time at which it had been paused for long enough to lose its nodes.
     """
 
     log: RedisLog
@@ -42,6 +43,7 @@ class Daemon:
     windows: list[Window]
     is_paused: bool = False
     since_s: float = 0.0
+    silent_at_s: float = float("-inf")
 
     def seqs_of(self, publisher: Publisher) -> list[int]:
         events = [json.loads(text) for window in self.windows for text in window.fragments]
@@ -141,12 +143,15 @@ class PausedDaemons(RuleBasedStateMachine):
         if daemon.is_paused:
             daemon.proxy.heal()
             daemon.is_paused, daemon.since_s = False, self.now_s
-            await self.adopt_orphans(daemon)
+            await self.adopt_orphans(daemon, max_age_s=SILENT_AFTER_S)
             await self.append_and_read()
 
     async def pass_time(self, seconds: int) -> None:
         for _ in range(seconds):
             self.now_s += 1
+            for daemon in self.daemons:
+                if daemon.is_paused and self.now_s - daemon.since_s >= SILENT_AFTER_S:
+                    daemon.silent_at_s = self.now_s
             await self.append_and_read()
             for daemon in self.running:
                 await self.adopt_orphans(daemon)
@@ -165,12 +170,13 @@ class PausedDaemons(RuleBasedStateMachine):
             if all(daemon.log._read_s == self.now_s for daemon in self.running):
                 return
 
-    async def adopt_orphans(self, daemon: Daemon) -> None:
+    async def adopt_orphans(self, daemon: Daemon, max_age_s: float = 0) -> None:
+        """Take over nodes, and check that their daemon was silent at most ``max_age_s`` ago."""
         for publisher in await daemon.log.adopt_orphans():
             owner = self.owners.pop(publisher)
-            assert owner.is_paused, f"{publisher} was taken from a running daemon"
-            silent_s = self.now_s - owner.since_s
-            assert silent_s >= SILENT_AFTER_S, f"{publisher} was taken after {silent_s} s"
+            assert self.now_s - owner.silent_at_s <= max_age_s, (
+                f"{publisher} was taken from a daemon that is not silent"
+            )
             await self.mark(daemon, publisher, connected=False)
 
     @in_reactor

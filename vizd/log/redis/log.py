@@ -349,6 +349,8 @@ class RedisLog(MemoryLog):
         """See ``NodeTakeover``. A daemon that can't read the log does not take over any nodes."""
         if self.stall is not None or self._monotonic() - self._connections.working_since_s < SILENT_AFTER_S:
             return []
+        if self._monotonic() - self._read_s > SILENT_AFTER_S:  # It was paused, and silent daemons may have returned.
+            return []
         return await self.nodes.adopt_orphans()
 
     def _command_connection(self) -> Connection:
