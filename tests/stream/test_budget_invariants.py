@@ -80,7 +80,7 @@ class Client:
     :ivar followed: from which window on the client has had which filter. It has to have the newest event of each key
         that has changed since then.
     :ivar quiet_bytes: the times and sizes of batches without transitions.
-    :ivar requested_ms: when it last sent ``filter`` or ``resume``. The counts in the answer may exceed the budget.
+    :ivar caught_up_ms: when it last had to catch up. The batch with the counts may then exceed the budget.
     """
 
     talk: Conversation
@@ -94,7 +94,7 @@ class Client:
     sent: Counter[str] = field(default_factory=Counter)
     is_whole: bool = True
     followed: list[tuple[int, dict[str, Any]]] = field(default_factory=list)
-    requested_ms: float | None = None
+    caught_up_ms: float | None = None
     stalls: bool = False
     is_seated: bool = False
     quiet_bytes: list[tuple[float, int]] = field(default_factory=list)
@@ -156,6 +156,12 @@ class BudgetClients(RuleBasedStateMachine):
             self.append(
                 MANY_VALUES[step % 2 : 40 : 2] + [("Swim.Suspect", 1, 0)] * (with_transitions and step % 3 == 1)
             )
+
+    def append_unread(self, events: list[tuple[str, int, int]]) -> None:
+        """Append a window before any client reads, so that all of them can fall behind their streams."""
+        self.append_window(events)
+        for client in self.clients:
+            client.caught_up_ms = self.now_ms
 
     def append_window(self, events: list[tuple[str, int, int]]) -> None:
         window = []
@@ -246,7 +252,7 @@ class BudgetClients(RuleBasedStateMachine):
         if asks:
             self.filter(len(self.clients) - 1, self.clients[-1].limits, True)
         for count in [*messages, None]:
-            self.append_window(away)
+            self.append_unread(away)
             self.reconnect(len(self.clients) - 1, 0, count)
 
     @rule(which=st.integers(0, 3), at=st.integers(0, 30))
@@ -279,7 +285,7 @@ class BudgetClients(RuleBasedStateMachine):
         if client.stalls:
             return
         self.leave_group(client)
-        client.requested_ms = self.now_ms
+        client.caught_up_ms = self.now_ms
         client.talk.tell(type="filter", state=with_state, **limits)
         # The new filter does not apply to windows that the cursor has passed because the old one matched nothing.
         passed = client.talk.cursor.position.seq
@@ -301,13 +307,13 @@ class BudgetClients(RuleBasedStateMachine):
             return
         client = self.clients[which]
         self.leave_group(client)
-        client.requested_ms = self.now_ms
+        client.caught_up_ms = self.now_ms
         if asks:
             client.talk.tell(type="filter", state=True, **client.limits)
             self.hear_one(client)
         client.talk.tell(type="pause")
         for events in away:
-            self.append_window(events)
+            self.append_unread(events)
         client.talk.tell(type="resume", catch_up=catch_up)
         if client.wish is StateRequest.NONE and not catch_up:
             client.is_whole = False
@@ -371,8 +377,8 @@ class BudgetClients(RuleBasedStateMachine):
                 self.check_counts(client, message, [0] * len(TYPES), [])
             case "batch":
                 events = [canonical(json.dumps(each).encode()) for each in message["data"]["events"]]
-                is_answer = not events and client.requested_ms == self.now_ms
-                if not is_answer and not any(class_of(self.by_text[each]) is EventClass.TRANSITION for each in events):
+                is_exempt = not events and client.caught_up_ms == self.now_ms
+                if not is_exempt and not any(class_of(self.by_text[each]) is EventClass.TRANSITION for each in events):
                     client.quiet_bytes.append((self.now_ms, size_bytes))
                 if "snapshot" in message:
                     self.check_snapshot(client, message, events)
