@@ -79,8 +79,9 @@ class Client:
     :ivar is_whole: the client has received a whole state, and has to have the newest event of each key.
     :ivar followed: from which window on the client has had which filter. It has to have the newest event of each key
         that has changed since then.
+    :ivar awaits_answer: it has requested the state, and has received no position since. It can't know whether the
+        request has arrived, so it repeats it on its next connection.
     :ivar quiet_bytes: the times and sizes of batches without transitions.
-    :ivar caught_up_ms: when it last had to catch up. The batch with the counts may then exceed the budget.
     """
 
     talk: Conversation
@@ -94,7 +95,7 @@ class Client:
     sent: Counter[str] = field(default_factory=Counter)
     is_whole: bool = True
     followed: list[tuple[int, dict[str, Any]]] = field(default_factory=list)
-    caught_up_ms: float | None = None
+    awaits_answer: bool = False
     stalls: bool = False
     is_seated: bool = False
     quiet_bytes: list[tuple[float, int]] = field(default_factory=list)
@@ -156,12 +157,6 @@ class BudgetClients(RuleBasedStateMachine):
             self.append(
                 MANY_VALUES[step % 2 : 40 : 2] + [("Swim.Suspect", 1, 0)] * (with_transitions and step % 3 == 1)
             )
-
-    def append_unread(self, events: list[tuple[str, int, int]]) -> None:
-        """Append a window before any client reads, so that all of them can fall behind their streams."""
-        self.append_window(events)
-        for client in self.clients:
-            client.caught_up_ms = self.now_ms
 
     def append_window(self, events: list[tuple[str, int, int]]) -> None:
         window = []
@@ -252,7 +247,7 @@ class BudgetClients(RuleBasedStateMachine):
         if asks:
             self.filter(len(self.clients) - 1, self.clients[-1].limits, True)
         for count in [*messages, None]:
-            self.append_unread(away)
+            self.append_window(away)
             self.reconnect(len(self.clients) - 1, 0, count)
 
     @rule(which=st.integers(0, 3), at=st.integers(0, 30))
@@ -269,6 +264,9 @@ class BudgetClients(RuleBasedStateMachine):
         if at == 0:  # The client still has what it has received, and is still owed the rest.
             new.state, new.sent, new.followed = old.state, old.sent, old.followed
             new.is_whole |= old.is_whole
+            if old.awaits_answer:
+                new.talk.tell(type="filter", state=True, **new.limits)
+                new.awaits_answer = True
         self.hear(new, max_messages)
 
     @rule(which=st.integers(0, 3))
@@ -285,8 +283,11 @@ class BudgetClients(RuleBasedStateMachine):
         if client.stalls:
             return
         self.leave_group(client)
-        client.caught_up_ms = self.now_ms
         client.talk.tell(type="filter", state=with_state, **limits)
+        if not with_state and Filter.of(**limits) == Filter.of(**client.limits):  # The message has no effect.
+            self.hear_all()
+            return
+        client.awaits_answer |= with_state
         # The new filter does not apply to windows that the cursor has passed because the old one matched nothing.
         passed = client.talk.cursor.position.seq
         assert not any(
@@ -307,13 +308,12 @@ class BudgetClients(RuleBasedStateMachine):
             return
         client = self.clients[which]
         self.leave_group(client)
-        client.caught_up_ms = self.now_ms
         if asks:
             client.talk.tell(type="filter", state=True, **client.limits)
             self.hear_one(client)
         client.talk.tell(type="pause")
         for events in away:
-            self.append_unread(events)
+            self.append_window(events)
         client.talk.tell(type="resume", catch_up=catch_up)
         if client.wish is StateRequest.NONE and not catch_up:
             client.is_whole = False
@@ -370,6 +370,7 @@ class BudgetClients(RuleBasedStateMachine):
     def check(self, client: Client, message: dict[str, Any], size_bytes: int) -> None:
         if "position" in message:
             client.told.append(message["position"])
+            client.awaits_answer = False
         match message["type"]:
             case "gap":
                 self.check_gap(client, message)
@@ -377,8 +378,7 @@ class BudgetClients(RuleBasedStateMachine):
                 self.check_counts(client, message, [0] * len(TYPES), [])
             case "batch":
                 events = [canonical(json.dumps(each).encode()) for each in message["data"]["events"]]
-                is_exempt = not events and client.caught_up_ms == self.now_ms
-                if not is_exempt and not any(class_of(self.by_text[each]) is EventClass.TRANSITION for each in events):
+                if not any(class_of(self.by_text[each]) is EventClass.TRANSITION for each in events):
                     client.quiet_bytes.append((self.now_ms, size_bytes))
                 if "snapshot" in message:
                     self.check_snapshot(client, message, events)

@@ -46,7 +46,7 @@ class CatchUpReaderTests(StreamCase):
         self.window(*swims(1, 2), *heats(range(4)))
         self.set_page(self.begin, 2)
         self.assertEqual(self.passing.page_end, self.log.head)
-        position, frame = self.passing.read_message(self.begin, OPEN, self.log.head)
+        position, frame = self.passing.read_message(self.begin, OPEN)
         self.assertEqual((position, content_of(frame)), (self.log.head, ([1, 2, 3], 12, 1_000_000)))
         self.assertEqual((self.passing.page_end, self.passing.unreported_since), (None, None))
 
@@ -56,23 +56,25 @@ class CatchUpReaderTests(StreamCase):
         self.window(*swims(1))
         self.window()
         self.set_page(self.begin, 2)
-        position, frame = self.passing.read_message(self.begin, OPEN, self.log.head)
+        position, frame = self.passing.read_message(self.begin, OPEN)
         self.assertEqual((frame, self.passing.unreported_since), (None, self.begin))
         self.set_page(position, 1)
-        position, frame = self.passing.read_message(position, OPEN, self.log.head)
+        position, frame = self.passing.read_message(position, OPEN)
         self.assertEqual(content_of(frame), ([1], 10, 1_000_000))
         self.assertIsNone(self.passing.unreported_since)
 
-    def test_counts_are_reported_at_the_head(self) -> None:
+    def test_counts_are_reported_once_when_they_fit(self) -> None:
         self.window(*heats(range(5)))
         self.set_page(self.begin, 1)
-        _, frame = self.passing.read_message(self.begin, OPEN, self.log.head)
-        self.assertEqual(content_of(frame), ([], 5, 1_000_000))
+        position, _ = self.passing.read_message(self.begin, OPEN)
+        self.assertIsNone(self.passing.pull_counts(position, 100))
+        self.assertEqual(content_of(self.passing.pull_counts(position, 400)), ([], 5, 1_000_000))
+        self.assertIsNone(self.passing.pull_counts(position, 400))
 
     def test_there_is_no_message_if_no_event_passes(self) -> None:
         self.window(*heats(range(5)))
         self.set_page(self.begin, 1)
-        position, frame = self.passing.read_message(self.begin, Filter.of(["raft"]), self.log.head)
+        position, frame = self.passing.read_message(self.begin, Filter.of(["raft"]))
         self.assertEqual((position, frame, self.passing.unreported_since), (self.log.head, None, None))
 
     def test_a_message_ends_at_the_window_that_fills_it_and_the_page_keeps_the_rest(self) -> None:
@@ -84,7 +86,7 @@ class CatchUpReaderTests(StreamCase):
             self.set_page(begin, 3)
             position, frames = begin, []
             while self.passing.page_end:
-                position, frame = self.passing.read_message(position, OPEN, self.log.head)
+                position, frame = self.passing.read_message(position, OPEN)
                 frames += [content_of(frame)[0]] if frame else []
             right = [[1, 2, 3, 4, 5, 6], [7, 8, 9]] if name == "MAX_EVENTS" else [[1, 2, 3], [4, 5, 6], [7, 8, 9]]
             self.assertEqual((position, frames), (self.log.head, right))
@@ -94,25 +96,25 @@ class CatchUpReaderTests(StreamCase):
         self.window(*heats(range(5)))
         self.window(*swims(1))
         self.set_page(self.begin, 1)
-        position, _ = self.passing.read_message(self.begin, OPEN, self.log.head)
+        position, _ = self.passing.read_message(self.begin, OPEN)
         self.set_page(position, 1)
         self.passing.drop_page()
         self.assertIsNone(self.passing.page_end)
         self.set_page(position, 1)
-        _, frame = self.passing.read_message(position, OPEN, self.log.head)
+        _, frame = self.passing.read_message(position, OPEN)
         self.assertEqual(content_of(frame)[:2], ([1], 6))
 
     def test_counts_start_again_at_another_position(self) -> None:
         self.window(*heats(range(5)))
         self.window(*swims(1))
         self.set_page(self.begin, 1)
-        position, _ = self.passing.read_message(self.begin, OPEN, self.log.head)
+        position, _ = self.passing.read_message(self.begin, OPEN)
         self.passing.reset()
         self.assertIsNone(self.passing.unreported_since)
         self.set_page(position, 1)
-        _, frame = self.passing.read_message(position, OPEN, self.log.head)
+        _, frame = self.passing.read_message(position, OPEN)
         self.assertEqual(content_of(frame), ([1], 1, 1_000_050))
 
     def test_without_a_page_there_is_an_error(self) -> None:
         with self.assertRaisesRegex(ValueError, "no page to read"):
-            self.passing.read_message(self.begin, OPEN, self.log.head)
+            self.passing.read_message(self.begin, OPEN)

@@ -3,7 +3,7 @@
 The cursor is in one of these states:
 
     behind         it sends the transitions after its position, and counts all other events
-    at the head    it sends as much of the state as the budget allows, see ``initial_state``
+    at the head    it sends the counts when they fit the budget, then as much of the state as fits, see ``initial_state``
     joined         it reads the conflated stream that it shares with equal clients, and sends the rest of the state
     paused         the client has paused it
 
@@ -24,6 +24,7 @@ from vizd.log.window import END, Gap, Page, PageLimits, Position
 from vizd.stream.budget_reader import BudgetReader
 from vizd.stream.catch_up_reader import CatchUpReader
 from vizd.stream.client_budget import ClientBudget
+from vizd.stream.conflated_stream import CHECK_INTERVAL_MS
 from vizd.stream.conflated_streams import ConflatedStreams
 from vizd.stream.filter import Filter
 from vizd.stream.gaps import skipped_gap
@@ -72,7 +73,7 @@ class BudgetCursor:
         self.kbps = kbps
         self.state_request = state_request
         self._position = log.head
-        self.is_paused = False
+        self.is_paused = self._is_shutting_down = False
         self.gaps: Counter[str] = Counter()
         self._position_sent_ms = 0.0
         self._budget = ClientBudget(kbps, 0)
@@ -148,10 +149,13 @@ class BudgetCursor:
 
     def due_in_ms(self, now_ms: float) -> float | None:
         """See ``ICursor``."""
+        if self._catch_up_reader.unreported_since and self.position.seq == self._log.head.seq:  # The counts wait.
+            return None if self.is_paused or self._is_shutting_down else CHECK_INTERVAL_MS
         return 0 if self._is_due() else None
 
     def send_immediately(self) -> None:
-        """See ``ICursor``. The budget still holds."""
+        """See ``ICursor``. The budget still holds: the client receives what waits for it when it reconnects."""
+        self._is_shutting_down = True
 
     def _is_due(self) -> bool:
         if self._initial_state:
@@ -230,14 +234,18 @@ class BudgetCursor:
             return self._skip_to(self._log.oldest, "budget")
         if self._after_damage and self._after_damage.seq > self.position.seq:
             return self._skip_to(self._after_damage, "corrupt")
-        if self._catch_up_reader.page_end is None and not self._is_near:
+        reader = self._catch_up_reader
+        if reader.page_end is None and not self._is_near:
             return None
-        if self._catch_up_reader.page_end is None:
-            self._catch_up_reader.set_page(self._page_to_head())
-        self._position, frame = self._catch_up_reader.read_message(self.position, self.filter, self._log.head)
+        if reader.page_end is None:
+            reader.set_page(self._page_to_head())
+        self._position, frame = reader.read_message(self.position, self.filter)
+        is_at_head = self.position.seq >= self._log.head.seq
+        if is_at_head and not frame:
+            frame = reader.pull_counts(self.position, self._budget.max_frame_bytes(now_ms))
         if frame:
             self._budget.spend_on_catching_up(len(frame.payload), now_ms)
-        if frame or self.position.seq < self._log.head.seq:
+        if frame or reader.unreported_since or not is_at_head:
             return frame
         if self._unsent.is_due:
             view = self._streams.source.view()

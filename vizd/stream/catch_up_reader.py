@@ -33,10 +33,13 @@ class CatchUpReader:
 
     def reset(self) -> None:
         """Drop the page and all counts, to continue at another position."""
+        self.drop_page()
+        self._reset_counts()
+
+    def _reset_counts(self) -> None:
         self._counts: Sequence[int] = [0] * len(TYPES)
         self._counts_from_ms: int | None = None
         self.unreported_since: Position | None = None
-        self.drop_page()
 
     def drop_page(self) -> None:
         """Drop the page; it can be read again."""
@@ -46,13 +49,11 @@ class CatchUpReader:
         """Set the next page."""
         self._windows, self.page_end = page.windows, page.position
 
-    def read_message(self, start: Position, event_filter: Filter, head: Position) -> tuple[Position, Frame | None]:
+    def read_message(self, start: Position, event_filter: Filter) -> tuple[Position, Frame | None]:
         """Read the page up to the end of one message.
 
         :param start: the position before the page.
-        :param head: the head of the log.
-        :returns: the position after the windows that were read; and a message if they have transitions, or if the head
-            is reached and there are events to report.
+        :returns: the position after the windows that were read, and a message if they have transitions.
         :raises ValueError: there is no page.
         """
         if self.page_end is None:
@@ -70,8 +71,21 @@ class CatchUpReader:
             self.unreported_since = start
         if sum(self._counts) > len(transitions):
             self._unsent.add_values_after(start)
-        is_told = bool(transitions) or (any(self._counts) and position.seq == head.seq)
-        return position, self._make_batch(transitions, position) if is_told else None
+        if not transitions:
+            return position, None
+        frame = self._make_batch(transitions, position)
+        self._reset_counts()
+        return position, frame
+
+    def pull_counts(self, position: Position, max_bytes: float) -> Frame | None:
+        """Return a batch with the counts up to ``position``; ``None``: all were reported, or it is too large."""
+        if self.unreported_since is None:
+            return None
+        frame = self._make_batch([], position)
+        if len(frame.payload) > max_bytes:
+            return None
+        self._reset_counts()
+        return frame
 
     def _read_window(self, window: Window, event_filter: Filter) -> Sequence[bytes]:
         """Count all events of the window that pass, and return the transitions."""
@@ -84,8 +98,5 @@ class CatchUpReader:
         return window.select_events(event_filter.transition_matches)[0]
 
     def _make_batch(self, transitions: Sequence[bytes], position: Position) -> Frame:
-        events, counts, from_ms = self._encoder.events(transitions), self._counts, self._counts_from_ms or 0
-        self._counts, self._counts_from_ms, self.unreported_since = [0] * len(TYPES), None, None
-        return self._source.make_batch(
-            from_ms, position, events, counts, self._encoder, self._unsent.position_text(position)
-        )
+        events, text = self._encoder.events(transitions), self._unsent.position_text(position)
+        return self._source.make_batch(self._counts_from_ms or 0, position, events, self._counts, self._encoder, text)

@@ -5,6 +5,8 @@ receives the state, and for two seconds after it came from another stream. In th
 and has to fit beside the other frames of the last two seconds.
 """
 
+import math
+
 from vizd.stream.byte_budget import REMEMBERED_MS, ByteBudget
 from vizd.stream.conflated_stream import STATE_BUDGET_SHARE, ConflatedStream, min_batch_bytes
 
@@ -32,6 +34,10 @@ class ClientBudget:
         self._state = ByteBudget(state_kbps, now_ms)
         self._total = ByteBudget(kbps, now_ms)
         self._record_until_ms = now_ms
+
+    def max_frame_bytes(self, now_ms: float) -> float:
+        """Return the size of the largest frame that need not wait. After two seconds without a frame, none waits."""
+        return self._total.bytes_left_in_span(now_ms) if self._total.has_recent_sends(now_ms) else math.inf
 
     # Beside the stream.
 
@@ -66,7 +72,7 @@ class ClientBudget:
         """Record a frame of the stream, unless it has to wait; return whether it may be sent now."""
         if self.is_kept_by_stream:
             return True
-        if can_wait and self._total.has_recent_sends(now_ms) and size_bytes > self._total.bytes_left_in_span(now_ms):
+        if can_wait and size_bytes > self.max_frame_bytes(now_ms):
             # It is sent within one span, and then is closer to the next batches than the stream assumes.
             self._record_until_ms = now_ms + 2 * REMEMBERED_MS
             return False
