@@ -32,7 +32,6 @@ class BudgetReader:
     :ivar stream: the stream that it reads.
     :ivar position: the last position that was sent.
     :ivar waiting_since: phases or gauges after this position were counted and not sent; ``None``: all were sent.
-    :ivar is_delayed: the next batch waits for the client's budget.
     """
 
     def __init__(
@@ -56,7 +55,7 @@ class BudgetReader:
         self.position = join_point.position
         self.waiting_since: Position | None = None
         self.position_sent_ms = position_sent_ms
-        self.is_delayed = False
+        self._delayed: tuple[ConflatedBatch, Frame] | None = None
 
     # Groups.
 
@@ -101,6 +100,11 @@ class BudgetReader:
     # Reading.
 
     @property
+    def is_delayed(self) -> bool:
+        """Whether the next batch waits for the client's budget."""
+        return self._delayed is not None
+
+    @property
     def is_due(self) -> bool:
         """Whether ``pull`` may have a message."""
         return self.stream.has_windows_to_read() or not (self.has_read_all or self.is_delayed)
@@ -122,14 +126,13 @@ class BudgetReader:
         """
         self.stream.read_windows(now_ms)
         while shared := self.stream.get_batch(self._next_number):
-            batch = shared.without_events_before(self._join_point) if self._join_point else shared
-            frame = None if batch.is_empty else self._make_frame(batch)
+            batch, frame = self._delayed or self._select_own_part(shared)
             can_wait = bool(batch.others) or not batch.transitions
             if frame and budget and not budget.spend_on_stream(len(frame.payload), now_ms, can_wait=can_wait):
-                self.is_delayed = True
+                self._delayed = batch, frame
                 return None
             self._next_number += 1
-            self.is_delayed = False
+            self._delayed = None
             if self._join_point:
                 self._join_point = self._join_point.after_batch(shared)
             if frame and not batch.is_provisional:  # A provisional batch has no position.
@@ -138,6 +141,10 @@ class BudgetReader:
             if frame:
                 return frame
         return None
+
+    def _select_own_part(self, shared: ConflatedBatch) -> tuple[ConflatedBatch, Frame | None]:
+        batch = shared.without_events_before(self._join_point) if self._join_point else shared
+        return batch, None if batch.is_empty else self._make_frame(batch)
 
     def _make_frame(self, batch: ConflatedBatch) -> Frame:
         unsent = self._unsent

@@ -34,7 +34,8 @@ MAX_MEASURED_EVENTS = 16
 """Up to this number of waiting events, their sizes are added up to see whether all of them fit."""
 KEPT_FRAMES = 64
 KEPT_BYTES = 1 << 20
-"""Limits of the newest batches, which are kept for slow readers. The last batch is always kept."""
+"""Limits of the newest batches, which are kept for slow readers. The last batch is always kept. The bytes are those
+of the messages. A batch also holds its events, and at most one copy of its message with another position."""
 CHECK_INTERVAL_MS = 50
 """While the log does not grow, the stream checks this often whether waiting events fit, however many readers there
 are."""
