@@ -1,6 +1,5 @@
 """A Redis server with its own port and directory, which tests can kill and restart."""
 
-import contextlib
 import random
 import shutil
 import socket
@@ -29,7 +28,7 @@ def wait_for_port(port: int) -> None:
     """Wait until a server listens on ``port``."""
     give_up_s = time.monotonic() + TIMEOUT_S
     while True:
-        with contextlib.suppress(OSError), socket.create_connection(("127.0.0.1", port), TIMEOUT_S):
+        with suppress(OSError), socket.create_connection(("127.0.0.1", port), TIMEOUT_S):
             return
         if time.monotonic() > give_up_s:
             raise AssertionError(f"no server listens on port {port}")
@@ -79,7 +78,7 @@ class RedisServer:
             self._process = subprocess.Popen(self._command, stdout=log, stderr=log)
         give_up_s = time.monotonic() + TIMEOUT_S
         while True:
-            with contextlib.suppress(OSError), socket.create_connection(("127.0.0.1", self.port), TIMEOUT_S) as probe:
+            with suppress(OSError), socket.create_connection(("127.0.0.1", self.port), TIMEOUT_S) as probe:
                 if self._tls:
                     return
                 probe.sendall(b"PING\r\n")

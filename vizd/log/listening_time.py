@@ -10,6 +10,7 @@ class ListeningTime:
     Therefore at most ``max_step_s`` counts between two calls of ``count_until``.
 
     :ivar seconds: the total at the last call.
+    :ivar counted_until_s: the time of the last call.
     """
 
     def __init__(self, now_s: float, max_step_s: float) -> None:
@@ -17,11 +18,11 @@ class ListeningTime:
         :param now_s: a clock that does not jump.
         :param max_step_s: a little more than the usual time between two calls of ``count_until``.
         """
-        self._counted_until_s = now_s
+        self.counted_until_s = now_s
         self._max_step_s = max_step_s
         self.seconds = 0.0
 
     def count_until(self, now_s: float) -> None:
         """Count the time until ``now_s``. Everything that was sent until then must have been received."""
-        self.seconds += max(0.0, min(now_s - self._counted_until_s, self._max_step_s))
-        self._counted_until_s = now_s
+        self.seconds += max(0.0, min(now_s - self.counted_until_s, self._max_step_s))
+        self.counted_until_s = now_s

@@ -33,7 +33,7 @@ from vizd.stream.history_cursor import PageRequest
 from vizd.stream.initial_state import InitialState, RemainingState
 from vizd.stream.interfaces import ICursor, IEncoder, TooFarBehind
 from vizd.stream.live_cursor import CATCH_UP_WINDOWS
-from vizd.stream.messages_to_clients import Frame
+from vizd.stream.messages_to_clients import Frame, make_gap_message
 from vizd.stream.position import parse_position_of
 from vizd.stream.snapshot import ScanStep, StateRequest
 from vizd.stream.unsent_state import UnsentState
@@ -353,12 +353,5 @@ class BudgetCursor:
     def _make_gap(self, gap: Gap) -> Frame:
         self.gaps[gap.reason] += 1
         self._request_state()
-        unsent = self._unsent
-        unsent.use_snapshots_until(self.position)
-        return self._streams.source.frames.gap_message(
-            gap,
-            self.position,
-            self._encoder,
-            is_before_state=unsent.is_due or unsent.is_partial,
-            unsent_after_ms=None if unsent.is_due else unsent.after_ms,
-        )
+        self._unsent.use_snapshots_until(self.position)
+        return make_gap_message(gap, self._unsent.gap_position_text(self.position), self._encoder)

@@ -28,7 +28,7 @@ from vizd.stream.head_reader import HeadReader
 from vizd.stream.history_cursor import PageRequest
 from vizd.stream.interfaces import ICursor, IEncoder
 from vizd.stream.lag_limit import LagLimit
-from vizd.stream.messages_to_clients import EncodedPage, Frame, FrameCache
+from vizd.stream.messages_to_clients import EncodedPage, Frame, FrameCache, make_gap_message
 from vizd.stream.position import is_before_state, parse_position_of
 from vizd.stream.snapshot import ScanStep, Snapshot, StateRequest, ViewRequest
 
@@ -373,7 +373,8 @@ class LiveCursor:
             self._start_state(*self._pending_state)
         else:
             self._start_state(self.state_request, after_ms if self.state_request is StateRequest.ONCE else None)
-        return self._frames.gap_message(gap, self.position, self._encoder, is_before_state=self._snapshot is not None)
+        text = self._frames.position_text(self.position, is_before_state=self._snapshot is not None)
+        return make_gap_message(gap, text, self._encoder)
 
     def _position_text(self) -> str:
         return self._frames.position_text(self.position)

@@ -25,6 +25,7 @@ __all__ = [
     "SelectedEvents",
     "EncodedPage",
     "make_batch",
+    "make_gap_message",
     "make_position_message",
     "select_events",
 ]
@@ -105,6 +106,11 @@ def make_batch(
     counts = parts[0].counts if len(parts) == 1 else list(map(sum, zip(*(part.counts for part in parts), strict=True)))
     data = encoder.data(parts[0].start_ms, parts[-1].end_ms, events, counts)
     return Frame(encoder.batch(data, extras), encoder.is_binary, sum(counts))
+
+
+def make_gap_message(gap: Gap, text: str, encoder: IEncoder) -> Frame:
+    """Return a ``gap`` message of a live stream that continues at this encoded position."""
+    return Frame(encoder.message({"type": "gap", **gap_fields(gap), "position": text}), encoder.is_binary)
 
 
 def make_position_message(text: str, encoder: IEncoder) -> Frame:
@@ -267,25 +273,6 @@ class FrameCache:
             return self._updates[key]
         frame = Frame(encoder.message({"type": kind, **fields()}), encoder.is_binary)
         return self._updates.store(key, frame, len(frame.payload))
-
-    def gap_message(
-        self,
-        gap: Gap,
-        position: Position,
-        encoder: IEncoder,
-        *,
-        is_before_state: bool,
-        unsent_after_ms: int | None = None,
-    ) -> Frame:
-        """Return a ``gap`` message of a live stream.
-
-        :param position: where the stream continues.
-        :param is_before_state: the state as of ``position`` follows.
-        :param unsent_after_ms: see ``position_to_text``.
-        """
-        text = position_to_text(self._epoch, position, is_before_state=is_before_state, unsent_after_ms=unsent_after_ms)
-        fields = {"type": "gap", **gap_fields(gap), "position": text}
-        return Frame(encoder.message(fields), encoder.is_binary)
 
     def position_message(self, position: Position, encoder: IEncoder, *, is_before_state: bool = False) -> Frame:
         """Return a ``position`` message."""

@@ -83,6 +83,12 @@ class UnsentState:
             unsent_after_ms=self._earliest_ms(waiting_since) if waiting_since else self.after_ms,
         )
 
+    def gap_position_text(self, position: Position) -> str:
+        """Encode the position of a ``gap``. It says to each client whether the state follows."""
+        if self.is_due:
+            return position_to_text(self._epoch, position, is_before_state=True)
+        return self.position_text(position)
+
     def restore(self, position_text: str) -> None:
         """Continue with what was unsent when the client received this position."""
         self.is_due |= is_before_state(position_text)

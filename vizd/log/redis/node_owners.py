@@ -35,7 +35,6 @@ class NodeOwners:
     def __init__(self, now_s: float) -> None:
         """:param now_s: the time of a monotonic clock."""
         self._listened = ListeningTime(now_s, MAX_STEP_S)
-        self._read_until_s = now_s
         self._began = _LastWindow(now_s, 0.0)
         self._last_windows: dict[str, _LastWindow] = {}
         self._owners: dict[int, tuple[Publisher, str]] = {}
@@ -65,7 +64,6 @@ class NodeOwners:
         :param until_s: by the same clock as ``now_s``.
         """
         self._listened.count_until(until_s)
-        self._read_until_s = until_s
 
     def add_owner(self, publisher: Publisher, origin: str) -> None:
         """Add the daemon of a publisher that the log does not contain any more."""
@@ -76,7 +74,7 @@ class NodeOwners:
 
     def start_listening(self) -> None:
         """Start to measure the silence of daemons. The log must have been read to its end."""
-        self._began = _LastWindow(self._read_until_s, self._listened.seconds)
+        self._began = _LastWindow(self._listened.counted_until_s, self._listened.seconds)
         self._last_windows.clear()
 
     def orphaned_publishers(self) -> dict[Publisher, str]:
@@ -84,5 +82,5 @@ class NodeOwners:
         return {publisher: origin for publisher, origin in self._owners.values() if self._is_silent(origin)}
 
     def _is_silent(self, origin: str) -> bool:
-        last = self._last_windows.get(origin, self._began)
-        return min(self._read_until_s - last.at_s, self._listened.seconds - last.listened_s) >= SILENT_AFTER_S
+        last, listened = self._last_windows.get(origin, self._began), self._listened
+        return min(listened.counted_until_s - last.at_s, listened.seconds - last.listened_s) >= SILENT_AFTER_S
