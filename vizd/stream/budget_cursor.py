@@ -3,7 +3,7 @@
 The cursor is in one of these states:
 
     behind         it sends the transitions after its position, and counts all other events
-    at the head    it sends the counts when they fit the budget, then as much of the state as fits, see ``initial_state``
+    at the head    it sends the counts, then the state, as far as the budget allows; see ``initial_state``
     joined         it reads the conflated stream that it shares with equal clients, and sends the rest of the state
     paused         the client has paused it
 
