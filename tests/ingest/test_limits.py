@@ -161,7 +161,7 @@ class Calls(LimitsTests):
 class Floods(ServerTests):
     """A node publishes during a flood, and its events are stored without a long delay."""
 
-    def flood(self, say: Callable[[Peer], None], peers: int = 4, *, reads: bool = True) -> list[Peer]:
+    def flood(self, say: Callable[[Peer], None], peers: int = 4, *, reads: bool = True) -> None:
         node = self.connected()
         node.stored_through(node.send(1))
         before_bytes, slowest_s = memory_bytes(), 0.0
@@ -185,7 +185,6 @@ class Floods(ServerTests):
         assert calls is not None
         self.daemon.until(lambda: len(calls._calls) == 1, "only the node is left")
         node.stored_through(node.send(1))
-        return flooding
 
     @staticmethod
     def reset_rapidly(peer: Peer) -> None:
@@ -215,8 +214,15 @@ class Floods(ServerTests):
                 if not peer.say(frame(PING, 0, 0, b"12345678") * 100):
                     return
 
-        # The GOAWAY can be lost: a connection is reset if the peer continues to write after it was closed.
-        self.assertTrue(any(b"too_many_pings" in peer.heard for peer in self.flood(ping)), "no peer received a GOAWAY")
+        self.flood(ping)
+
+    def test_a_peer_that_sends_too_many_pings_is_closed_with_the_reason(self) -> None:
+        # One small write. If a peer writes after the daemon has closed, the reset can discard the GOAWAY.
+        peer = Peer(self.daemon.port)
+        self.addCleanup(peer.close)
+        peer.say(frame(PING, 0, 0, b"12345678") * 10)
+        peer.until_closed()
+        self.assertIn(b"too_many_pings", peer.heard)
 
     def test_settings(self) -> None:
         def settle(peer: Peer) -> None:
