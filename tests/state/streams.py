@@ -9,7 +9,7 @@ from typing import Any
 from hypothesis import strategies as st
 
 from tests.stream.made import Made, made
-from vizd.events.catalogue import KINDS, OWNER_SHARD, Kind
+from vizd.events.catalogue import KINDS, OWNER_SHARD, TYPES, Kind
 from vizd.events.facet import Facet
 from vizd.log.block import Block, FacetTable
 from vizd.log.sealed_window import SealedWindow, UnpackedCache
@@ -54,7 +54,17 @@ def all_of(kind: Kind) -> list[tuple[str, dict[str, Any]]]:
 def steps(kinds: Sequence[Kind] = KINDS, max_size: int = 12) -> st.SearchStrategy[list[Step]]:
     """Return a strategy for logs with events of these kinds."""
     event = st.one_of([st.sampled_from(all_of(kind)) for kind in kinds])
-    what = st.sampled_from(["message"] * 4 + ["restate", "late", "connect", "restart", "disconnect"])
+    return _steps(event, ["message"] * 4 + ["restate", "late", "connect", "restart", "disconnect"], max_size)
+
+
+def steps_of_one_subject() -> st.SearchStrategy[list[Step]]:
+    """Return a strategy for logs whose events have the same type and values, so that most replace each other."""
+    events = ([all_of(kind)[0] for kind in KINDS if kind.type is each] for each in TYPES)
+    return st.one_of([_steps(st.sampled_from(each), ["message", "restate"], 12) for each in events])
+
+
+def _steps(event: st.SearchStrategy[Any], actions: Sequence[str], max_size: int) -> st.SearchStrategy[list[Step]]:
+    what = st.sampled_from(actions)
     happening = st.tuples(st.sampled_from(NODES), what, st.lists(event, max_size=6))
     moves, lengths = st.sampled_from([0, 1, 50, 50, 50, 1_000, 5_000, -500]), st.sampled_from([1, 50, 1_000])
     return st.lists(st.tuples(moves, lengths, st.lists(happening, max_size=3)), max_size=max_size)

@@ -9,7 +9,7 @@ from twisted.trial.unittest import TestCase
 from tests.insight.watched import restated
 from tests.search import examples
 from tests.state.model import Model, walked
-from tests.state.streams import RAFT, Chronicle, Step, sealed, steps
+from tests.state.streams import RAFT, Chronicle, Step, sealed, steps, steps_of_one_subject
 from tests.state.windows import Windows
 from tests.stream.made import Made, fsyncs, made
 from vizd.events.catalogue import KINDS
@@ -92,6 +92,10 @@ class ComparisonWithTheModel(TestCase):
     @given(steps(RAFT, max_size=20))
     def test_elections_in_a_cluster_whose_nodes_restart(self, given_steps: list[Step]) -> None:
         self.check(list(Chronicle().windows(given_steps)))
+
+    @given(steps_of_one_subject())
+    def test_events_of_one_subject_replace_each_other_and_expire(self, given_steps: list[Step]) -> None:
+        self.check(sealed(list(Chronicle().windows([*given_steps, (2 * MAX_AGE_MS, 50, [])]))))
 
     @given(steps(max_size=20), st.integers(0, 6))
     def test_a_bounded_number_of_keys(self, given_steps: list[Step], max_keys: int) -> None:
@@ -231,6 +235,14 @@ class Expiry(TestCase):
         log.add([made("Swim.Confirm", node=1), made("Swim.Leave", node=2), made("Swim.Confirm", node=3)])
         log.add([made("Swim.Alive", node=3)])
         self.assertEqual(len(log.add(after_ms=MAX_AGE_MS + 1)), 1)
+
+    def test_a_report_expires_although_an_older_one_is_restated_after_it(self) -> None:
+        projection, windows = Projection(MAX_AGE_MS), Windows()
+        dead, alive = made("Swim.Confirm", 1, ts=90, node=3), made("Swim.Alive", 1, ts=50, node=3)
+        projection.fold(windows.make(1_000, [alive, dead, alive], [restated(1, events=3)]))
+        self.assertEqual(holds(projection.view()), [dead[1]])
+        projection.fold(windows.make(1_001 + MAX_AGE_MS))
+        self.assertEqual(holds(projection.view()), [])
 
     def test_expired_gauges_are_not_visible_although_each_window_deletes_only_some(self) -> None:
         log = Log(Projection(MAX_AGE_MS))

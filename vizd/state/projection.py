@@ -143,7 +143,7 @@ class Projection:
         facets, fragments = window.facets, window.fragments
         newest: tuple[dict[bytes, int], ...] = tuple({} for _ in KEYED_CLASSES)
         looked_into: dict[Facet, Key] = {}
-        passing: list[tuple[int, bytes]] = []
+        may_expire: list[tuple[int, bytes]] = []
         # ``dict`` and ``zip`` process each event in C. The loop runs once per facet, and most events share few facets.
         for facet, at in dict(zip(facets, range(len(facets)), strict=True)).items():
             key = self._keys[facet]
@@ -154,7 +154,7 @@ class Projection:
             elif newest[key.rank].get(key.prefix, -1) < at:  # Equal facets, or two kinds, can share a key.
                 newest[key.rank][key.prefix] = at
                 if facet.kind.expires_after_ms is not None:
-                    passing.append((key.rank, key.prefix))
+                    may_expire.append((key.rank, key.prefix))
         marks = _Marks(window.marks, self._nodes, self._latest_ms)
         if looked_into:
             for at in compress(range(len(facets)), map(looked_into.__contains__, facets)):
@@ -164,7 +164,7 @@ class Projection:
                     whole = prefix + cut(fragments[at])
                     newest[rank][whole] = at
                     if facet.kind.expires_after_ms is not None:
-                        passing.append((rank, whole))
+                        may_expire.append((rank, whole))
                     continue
                 marks.fold_marks_until(at)
                 if self._leadership.fold_event(prefix, facet, term_of(fragments[at])):
@@ -172,7 +172,8 @@ class Projection:
         marks.fold_remaining_marks()
         if any(mark.restated for mark in window.marks):
             self._order_restated(window, newest[_TRANSITIONS])
-        for rank, whole in passing:
+            may_expire += [(_TRANSITIONS, whole) for whole in newest[_TRANSITIONS]]  # Their kinds may have changed.
+        for rank, whole in may_expire:
             place = newest[rank].get(whole)
             lasts_ms = None if place is None else self._expiry.duration_ms(facets[place])
             if lasts_ms is not None:
