@@ -57,7 +57,8 @@ EVENTS = st.lists(st.tuples(st.sampled_from(sorted(NAMES)), st.integers(1, 4), s
 MANY_VALUES = [("SlotHeat", 1 + slot % 4, slot) for slot in range(60)]
 QUIET_MS = 1_000
 QUIET = 60
-"""After so many seconds, a client with 20 kbit/s has received all events that were made here."""
+"""Seconds in which a client with 20 kbit/s pays its debt and empties its stream. Beside the stream, it needs one more
+second for each key: a quarter of this budget is one batch with one event a second."""
 _KEYS = Keys()
 
 
@@ -469,7 +470,7 @@ class BudgetClients(RuleBasedStateMachine):
         for which, client in enumerate(self.clients):
             if client.stalls:
                 self.stall(which)
-        for _ in range(QUIET):
+        for _ in range(QUIET + len(self.projection)):
             self.move(QUIET_MS)
         self.the_budget_is_kept()
         for client in self.clients:
