@@ -1,10 +1,8 @@
 """SIGHUP: from logrotate, and from a terminal that is closed."""
 
-import fcntl
 import os
 import signal
 import subprocess
-import termios
 from pathlib import Path
 
 from twisted.trial.unittest import SynchronousTestCase
@@ -38,14 +36,10 @@ class HangupTests(SynchronousTestCase):
 
     def test_the_end_of_its_terminal_starts_a_drain(self) -> None:
         terminal, its_input = os.openpty()
-
-        def use_terminal() -> None:
-            os.setsid()
-            fcntl.ioctl(0, termios.TIOCSCTTY, 0)
-
+        # Not ``preexec_fn``: it forks this process, which is not safe beside threads of gRPC.
         process = subprocess.Popen(
-            [*TWISTD, "vizd", "--port=0", "--grpc-port=0"],
-            env=environment(), stdin=its_input, stdout=subprocess.PIPE, text=True, preexec_fn=use_terminal,
+            ["setsid", "--ctty", *TWISTD, "vizd", "--port=0", "--grpc-port=0"],
+            env=environment(), stdin=its_input, stdout=subprocess.PIPE, text=True,
         )  # fmt: skip
         self.addCleanup(process.wait)
         self.addCleanup(process.kill)

@@ -1,26 +1,25 @@
 """Tests with damaged files. The log can be opened, and readers receive the original data or a gap."""
 
-import os
 import random
 import shutil
 import sqlite3
+import subprocess
 import sys
 from contextlib import closing
 from pathlib import Path
-from types import FrameType
-from typing import Any
 
 from twisted.internet.task import Clock
 from twisted.trial.unittest import SynchronousTestCase
 
+from tests.log.disk import killed_store
 from tests.log.disk.directories import opened_here
 from tests.log.machine import Wanted, now
 from tests.log.test_memory import made, seal_early
 from vizd.log.disk.log import DiskLog
-from vizd.log.disk.store import Store
 from vizd.log.segment import Segment
 from vizd.log.window import Gap, PageLimits, Position, Window, WindowDraft
 
+ROOT = Path(__file__).parents[3]
 WINDOWS = 120
 ROUNDS = 60
 everything = Wanted(empty=True)
@@ -243,28 +242,11 @@ class KilledDuringRepairTests(DamageCase):
         self.assertGreater(lines, 100)
 
     def killed_after(self, lines: int) -> bool:
-        """Open the log in another process, which ends after ``lines`` lines of the modules that replace a database.
-        Return whether it ended early.
-        """
-        child = os.fork()
-        if child:
-            return os.waitstatus_to_exitcode(os.waitpid(child, 0)[1]) == 9
-        left = lines
-
-        def trace(frame: FrameType, event: str, _: object) -> Any:
-            nonlocal left
-            if Path(frame.f_code.co_filename).name not in ("store.py", "rescue.py", "replacement.py"):
-                return None
-            left -= event == "line"
-            if left < 0:
-                os._exit(9)
-            return trace
-
-        try:
-            sys.settrace(trace)
-            Store(self.directory)
-        finally:
-            os._exit(0)
+        """Open the log in another process that ends after ``lines`` lines. Return whether it ended early."""
+        command = [sys.executable, "-m", killed_store.__name__, str(self.directory.absolute()), str(lines)]
+        child = subprocess.run(command, cwd=ROOT, capture_output=True, text=True, timeout=60, check=False)
+        self.assertIn(child.returncode, (0, killed_store.KILLED), child.stderr)
+        return child.returncode == killed_store.KILLED
 
 
 class PositionTests(DamageCase):
