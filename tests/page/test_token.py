@@ -7,6 +7,7 @@ from selenium.webdriver.common.keys import Keys
 from tests.daemon.process import Daemon
 from tests.page.browser import Page
 from tests.page.case import PageTestCase
+from tests.page.late_answers import deliver_answers, reload_and_hold_answers
 
 TOKEN = "Viewers-token_0123456789"
 
@@ -39,3 +40,11 @@ class TokenTests(PageTestCase):
         page.driver.refresh()
         page.wait_for("the tab has kept the token", lambda: page.mode == "live")
         self.assertNotIn(TOKEN, "\n".join(self.daemon.lines))
+
+    def test_the_late_refusal_of_a_request_without_the_token_does_not_ask_again(self) -> None:
+        page = self.open()
+        reload_and_hold_answers(page, "api/copies")
+        self.enter(page, TOKEN)
+        page.wait_for("it is connected", lambda: page.mode == "empty")
+        deliver_answers(page)
+        self.assertEqual(page.find("#token[open]"), [])

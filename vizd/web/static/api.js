@@ -54,7 +54,8 @@ export async function download(path, fileName) {
 async function request(path, read, parameters = {}, signal = undefined) {
   const query = new URLSearchParams(Object.entries(parameters).filter(([, value]) => value !== undefined && value !== ""));
   const timeout = AbortSignal.timeout(TIMEOUT_MS);
-  const headers = token.get() ? { "Vizd-Token": token.get() } : {};
+  const sentToken = token.get();
+  const headers = sentToken ? { "Vizd-Token": sentToken } : {};
   const url = new URL(path, document.baseURI);
   url.search = query;
   url.username = url.password = ""; // If the page was opened with them. fetch() refuses such URLs.
@@ -71,6 +72,8 @@ async function request(path, read, parameters = {}, signal = undefined) {
   const body = await response.json().catch(() => ({}));
   // Behind a proxy with a password, the daemon refuses a token with 403. A 401 without its error is from the proxy.
   const needsToken = body.error?.code === "UNAUTHENTICATED";
+  // The refusal says nothing about a token that was entered meanwhile. So there is one retry for each entered token.
+  if (needsToken && token.get() !== sentToken) return request(path, read, parameters, signal);
   const status = needsToken ? 401 : response.status === 401 ? 0 : response.status;
   throw new ApiError(status, body.error?.message ?? `HTTP ${response.status}`);
 }
