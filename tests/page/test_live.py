@@ -7,6 +7,7 @@ from datetime import datetime
 from selenium.webdriver.common.keys import Keys
 
 from tests.page.case import PageTestCase, alive, elected
+from tests.page.late_answers import deliver_answers, reload_and_hold_answers
 from tests.page.proxy import Proxy
 from tests.stream.made import said
 
@@ -45,6 +46,18 @@ class OpeningTests(PageTestCase):
         page.wait_for("the summary", lambda: page.part("headline") == "All 3 nodes are up, all 3 shards have a leader.")
         self.assertEqual(page.mode, "live")
         self.assertEqual(len(page.find("[data-part=nodes] [data-node]")), 3)
+
+    def test_a_late_answer_does_not_replace_the_summary_of_the_stream(self) -> None:
+        node = self.connect()
+        self.tell(node, alive(1), elected(1, 1), elected(2, 1))
+        page = self.open()
+        reload_and_hold_answers(page, "api/incidents")
+        self.tell(node, elected(3, 1))
+        page.wait_for("the new summary", lambda: "3 shards" in page.part("headline"))
+        deliver_answers(page)
+        clock = page.text("#clock")
+        page.wait_for("the header is drawn again", lambda: page.text("#clock") != clock)
+        self.assertIn("3 shards", page.part("headline"))
 
     def test_over_a_slow_line_it_shows_data_after_a_few_round_trips(self) -> None:
         self.tell(self.connect(), alive(1), elected(1, 1))

@@ -23,12 +23,29 @@ test("an open incident without unfinished steps does not last: the daemon keeps 
   assert.equal(endOf(open("a", 5)), undefined);
 });
 
-test("a newer version replaces an incident, and one that is part of another is removed", () => {
+test("a newer version replaces an incident, and one that is part of another is removed", async () => {
   const incidents = new Incidents();
-  incidents.take({ summary: {}, incidents: [open("a", 5), open("b", 6)] });
+  await incidents.load(Promise.resolve({ summary: {}, incidents: [open("a", 5), open("b", 6)] }), () => true);
   incidents.update(incident("a", 5));
   incidents.update(open("b", 6, { part_of: "a" }));
   assert.deepEqual(incidents.newestFirst().map((each) => [each.id, each.open]), [["a", false]]);
+});
+
+test("an answer does not undo the updates that came while it was requested", async () => {
+  const incidents = new Incidents();
+  incidents.update(open("missed", 1));
+  const loaded = incidents.load(Promise.resolve({ summary: {}, incidents: [incident("missed", 1), open("ended", 5), open("merged", 6)] }), () => true);
+  for (const each of [incident("ended", 5), open("merged", 6, { part_of: "ended" }), open("new", 7)]) incidents.update(each);
+  await loaded;
+  assert.deepEqual(incidents.newestFirst().map((each) => [each.id, each.open]), [["new", true], ["ended", false], ["missed", false]]);
+});
+
+test("the summary of an answer is used if there is none yet, or no stream", async () => {
+  const incidents = new Incidents();
+  for (const [title, isStreaming, shown] of [["a", true, "a"], ["b", true, "a"], ["c", false, "c"]]) {
+    await incidents.load(Promise.resolve({ summary: { title }, incidents: [] }), () => isStreaming);
+    assert.equal(incidents.summary.title, shown);
+  }
 });
 
 test("the next and previous incidents are the nearest ones", () => {

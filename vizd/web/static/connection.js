@@ -41,6 +41,11 @@ export class Connection {
   #pingedAt;
   #lastPing = 0;
 
+  /** Whether messages of the daemon arrive without a long delay. */
+  get isCurrent() {
+    return this.isOpen && !this.isStale;
+  }
+
   /** Whether the daemon answers requests, but no WebSocket reaches it. */
   get isBlocked() {
     return this.refusals >= BLOCKED_AFTER;

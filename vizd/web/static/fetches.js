@@ -119,7 +119,7 @@ export class Fetches {
   /** Whether all is well, and the stream would report a change. */
   get #isCalm() {
     const { time, connection, store, degraded } = this.page;
-    const isFollowing = time.isLive && connection?.isOpen && !connection.isStale;
+    const isFollowing = time.isLive && connection?.isCurrent;
     return isFollowing && store.incidents.summary?.severity === null && !degraded.length && performance.now() - this.#changedAt > CALM_AFTER_MS;
   }
 
@@ -176,7 +176,7 @@ export class Fetches {
 
   async #incidents() {
     const { page } = this;
-    page.store.incidents.take(await get("api/incidents"));
+    await page.store.incidents.load(get("api/incidents"), () => page.connection?.isCurrent);
     page.restoreWindow();
     page.changed();
   }

@@ -19,15 +19,26 @@ export class Incidents {
     this.version = (this.version ?? 0) + 1;
   }
 
-  /** Take an answer of `/api/incidents` for now. */
-  take({ summary, incidents }) {
+  /** For each request that waits for its answer: the incidents that were updated meanwhile, by id. */
+  #updatesByRequest = new Set();
+
+  /**
+   * Take the answer of `request`, a promise of `/api/incidents` for now. It does not replace what the stream has sent
+   * meanwhile, nor the summary while `isStreaming()`: the stream sends only changes, so it would not correct them.
+   */
+  async load(request, isStreaming) {
+    const updates = new Map();
+    this.#updatesByRequest.add(updates);
+    const { summary, incidents } = await request.finally(() => this.#updatesByRequest.delete(updates));
     this.byId = new Map(incidents.filter((each) => !each.part_of).map((each) => [each.id, each]));
-    this.summary = summary;
+    for (const incident of updates.values()) this.update(incident);
+    if (!this.summary || !isStreaming()) this.summary = summary;
     this.version += 1;
   }
 
   /** Take one incident, or a newer version of it. */
   update(incident) {
+    for (const updates of this.#updatesByRequest) updates.set(incident.id, incident);
     if (incident.part_of) this.byId.delete(incident.id);
     else this.byId.set(incident.id, incident);
     if (this.byId.size > MAX_INCIDENTS) this.byId.delete(this.byId.keys().next().value);
