@@ -4,6 +4,7 @@ import asyncio
 import io
 import json
 import threading
+from concurrent.futures import wait
 from pathlib import Path
 from typing import Any
 
@@ -77,7 +78,12 @@ class Case(SynchronousTestCase):
     def replay(self, file: io.BytesIO, daemon: Daemon, **options: Any) -> Replay:
         player = Replay(IncidentReader(file), f"127.0.0.1:{daemon.grpc_port}", **({"speed": None} | options))
         self.addCleanup(player.close)
-        player.start().result(60)
+        # Each change of the node takes a round trip, so the total time depends on how busy the machine is.
+        ended, events = player.start(), 0
+        while wait([ended], TIMEOUT_S).not_done:
+            self.assertGreater(player.result.events, events, f"no event was replayed for {TIMEOUT_S} s")
+            events = player.result.events
+        ended.result()
         return player
 
 
