@@ -126,8 +126,9 @@ class Projection:
             self._nodes.trim(self._fresh_ms)
         for chain, places in zip(self._chains, newest, strict=True):
             keys, order = sorted(places, key=places.__getitem__), sorted(places.values())
-            facets, fragments = map(window.facets.__getitem__, order), map(window.fragments.__getitem__, order)
-            chain.append_entries(window.seq, self._latest_ms, keys, list(facets), list(fragments))
+            facets, fragments = list(map(window.facets.__getitem__, order)), map(window.fragments.__getitem__, order)
+            self._record_expiry(keys, facets)
+            chain.append_entries(window.seq, self._latest_ms, keys, facets, list(fragments))
         self._delete_expired_kinds()
         self._delete_expired_gauges(len(newest[_GAUGES]) + self.EXPIRED_PER_FOLD)
         self._enforce_bounds()
@@ -143,7 +144,6 @@ class Projection:
         facets, fragments = window.facets, window.fragments
         newest: tuple[dict[bytes, int], ...] = tuple({} for _ in KEYED_CLASSES)
         looked_into: dict[Facet, Key] = {}
-        may_expire: list[tuple[int, bytes]] = []
         # ``dict`` and ``zip`` process each event in C. The loop runs once per facet, and most events share few facets.
         for facet, at in dict(zip(facets, range(len(facets)), strict=True)).items():
             key = self._keys[facet]
@@ -153,18 +153,13 @@ class Projection:
                 looked_into[facet] = key
             elif newest[key.rank].get(key.prefix, -1) < at:  # Equal facets, or two kinds, can share a key.
                 newest[key.rank][key.prefix] = at
-                if facet.kind.expires_after_ms is not None:
-                    may_expire.append((key.rank, key.prefix))
         marks = _Marks(window.marks, self._nodes, self._latest_ms)
         if looked_into:
             for at in compress(range(len(facets)), map(looked_into.__contains__, facets)):
                 facet = facets[at]
                 rank, prefix, cut, _ = looked_into[facet]
                 if cut:
-                    whole = prefix + cut(fragments[at])
-                    newest[rank][whole] = at
-                    if facet.kind.expires_after_ms is not None:
-                        may_expire.append((rank, whole))
+                    newest[rank][prefix + cut(fragments[at])] = at
                     continue
                 marks.fold_marks_until(at)
                 if self._leadership.fold_event(prefix, facet, term_of(fragments[at])):
@@ -172,12 +167,6 @@ class Projection:
         marks.fold_remaining_marks()
         if any(mark.restated for mark in window.marks):
             self._order_restated(window, newest[_TRANSITIONS])
-            may_expire += [(_TRANSITIONS, whole) for whole in newest[_TRANSITIONS]]  # Their kinds may have changed.
-        for rank, whole in may_expire:
-            place = newest[rank].get(whole)
-            lasts_ms = None if place is None else self._expiry.duration_ms(facets[place])
-            if lasts_ms is not None:
-                self._expiry.record_event(lasts_ms, whole, self._latest_ms)
         return newest
 
     def _order_restated(self, window: Window, newest: dict[bytes, int]) -> None:
@@ -206,6 +195,13 @@ class Projection:
             if at not in restated or before is None or ts_of(before) <= ts_of(fragment):
                 found[whole] = at
         newest |= found
+
+    def _record_expiry(self, keys: Sequence[bytes], facets: Sequence[Facet]) -> None:
+        """Record when the new entries expire, for kinds with ``Kind.expires_after_ms``."""
+        for key, facet in zip(keys, facets, strict=True):
+            lasts_ms = self._expiry.duration_ms(facet)
+            if lasts_ms is not None:
+                self._expiry.record_event(lasts_ms, key, self._latest_ms)
 
     def _delete_expired_kinds(self) -> None:
         """Delete the events whose ``Kind.expires_after_ms`` is over, unless newer events have replaced them."""
