@@ -59,7 +59,7 @@ def steps(kinds: Sequence[Kind] = KINDS, max_size: int = 12) -> st.SearchStrateg
 
 def steps_of_one_subject() -> st.SearchStrategy[list[Step]]:
     """Return a strategy for logs whose events have the same type and values, so that most replace each other."""
-    events = ([all_of(kind)[0] for kind in KINDS if kind.type is each] for each in TYPES)
+    events = ([all_of(kind)[0] for kind in each.kinds] for each in TYPES)
     return st.one_of([_steps(st.sampled_from(each), ["message", "restate"], 12) for each in events])
 
 
