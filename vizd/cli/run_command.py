@@ -5,7 +5,7 @@ import os
 import signal
 import sys
 from collections.abc import Coroutine
-from typing import Any, NoReturn
+from typing import Any, NoReturn, cast
 
 import click
 
@@ -18,6 +18,8 @@ INTERRUPTED = 130
 PIPE_CLOSED = 141
 TERMINATED = 143
 """The exit status that a shell reports for a process that was ended by SIGINT, SIGPIPE or SIGTERM."""
+CANCEL_TIMEOUT_S = 2
+"""After SIGTERM, a command has this long to end. It cannot be cancelled while it writes to a full pipe."""
 
 
 def exit_with_error(text: str, status: int = 1) -> NoReturn:
@@ -31,14 +33,15 @@ def run_to_end(work: Coroutine[Any, Any, None], is_endless: bool = False) -> Non
 
     :param is_endless: whether the command runs until Ctrl-C, so that Ctrl-C is not an error.
     """
-    signal.signal(signal.SIGTERM, _terminate)
     try:
-        asyncio.run(work)
+        asyncio.run(_cancel_on_sigterm(work))
         sys.stdout.flush()
     except (DaemonError, ValueError) as why:
         exit_with_error(str(why))
     except KeyboardInterrupt:
         sys.exit(0 if is_endless else INTERRUPTED)
+    except asyncio.CancelledError:
+        sys.exit(TERMINATED)
     except BrokenPipeError:
         _discard_output()
         sys.exit(PIPE_CLOSED)
@@ -47,8 +50,29 @@ def run_to_end(work: Coroutine[Any, Any, None], is_endless: bool = False) -> Non
         exit_with_error(f"standard output: {why.strerror or why}")
 
 
-def _terminate(*_: object) -> NoReturn:
-    """Exit as after Ctrl-C, so that temporary files are deleted."""
+async def _cancel_on_sigterm(work: Coroutine[Any, Any, None]) -> None:
+    """Run ``work``. SIGTERM cancels it at an ``await``, as Ctrl-C does, so that it deletes its temporary files.
+
+    An exception from the signal handler could interrupt any statement, and Python ignores it in a finalizer.
+    """
+    task = cast(asyncio.Task[None], asyncio.current_task())
+
+    def cancel(*_: object) -> None:
+        signal.signal(signal.SIGTERM, signal.SIG_IGN)
+        signal.signal(signal.SIGALRM, _exit_without_waiting)
+        signal.alarm(CANCEL_TIMEOUT_S)
+        task.get_loop().call_soon_threadsafe(task.cancel)
+
+    signal.signal(signal.SIGTERM, cancel)
+    try:
+        await work
+    finally:
+        signal.alarm(0)
+        signal.signal(signal.SIGTERM, _exit_without_waiting)
+
+
+def _exit_without_waiting(*_: object) -> NoReturn:
+    _discard_output()
     sys.exit(TERMINATED)
 
 

@@ -1,0 +1,81 @@
+"""Tests of ``vizd.cli.run_command``: SIGTERM at the moments where an exception would do harm."""
+
+import signal
+import subprocess
+import sys
+import textwrap
+from pathlib import Path
+
+from twisted.trial.unittest import SynchronousTestCase
+
+from tests.daemon.process import TIMEOUT_S
+
+PROGRAM = """
+import asyncio, pathlib, signal, weakref
+from vizd.cli.run_command import run_to_end
+
+async def work():
+{body}
+
+run_to_end(work())
+"""
+
+
+class SigtermTests(SynchronousTestCase):
+    def start(self, body: str) -> subprocess.Popen[bytes]:
+        """Start a command with this body, in a new directory."""
+        self.folder = Path(self.mktemp())
+        self.folder.mkdir()
+        program = PROGRAM.format(body=textwrap.indent(textwrap.dedent(body), "    "))
+        process = subprocess.Popen(
+            [sys.executable, "-c", program], cwd=self.folder, stdout=subprocess.PIPE, stderr=subprocess.PIPE
+        )
+        self.addCleanup(process.communicate)
+        self.addCleanup(process.kill)
+        return process
+
+    def assert_terminated(self, process: subprocess.Popen[bytes]) -> None:
+        self.assertEqual((process.wait(TIMEOUT_S), process.stderr.read()), (143, b""))
+
+    def test_a_file_that_was_just_created_is_deleted(self) -> None:
+        process = self.start("""
+            file = pathlib.Path("part")
+            file.touch()
+            signal.raise_signal(signal.SIGTERM)
+            try:
+                await asyncio.Event().wait()
+            finally:
+                file.unlink()
+        """)
+        self.assert_terminated(process)
+        self.assertEqual(list(self.folder.iterdir()), [])
+
+    def test_a_signal_during_a_finalizer_ends_the_command(self) -> None:
+        """Python ignores exceptions in finalizers, and each import runs one."""
+        process = self.start("""
+            weakref.finalize(set(), signal.raise_signal, signal.SIGTERM)
+            await asyncio.Event().wait()
+        """)
+        self.assert_terminated(process)
+
+    def test_a_second_signal_does_not_interrupt_the_cleanup(self) -> None:
+        process = self.start("""
+            try:
+                signal.raise_signal(signal.SIGTERM)
+                await asyncio.Event().wait()
+            finally:
+                signal.raise_signal(signal.SIGTERM)
+                await asyncio.sleep(0)
+                print("done")
+        """)
+        self.assert_terminated(process)
+        self.assertEqual(process.stdout.read(), b"done\n")
+
+    def test_a_command_ends_although_its_output_is_not_read(self) -> None:
+        process = self.start("""
+            while True:
+                print("line", flush=True)
+        """)
+        process.stdout.readline()
+        process.send_signal(signal.SIGTERM)
+        self.assert_terminated(process)
