@@ -91,6 +91,18 @@ test("a stall ends after five seconds without a stall event", () => {
   assert.equal(of.writePressure.stall(2, BASE + 9_000), undefined);
 });
 
+test("a late answer does not remove the stalls that the stream has sent meanwhile", () => {
+  const of = store();
+  const answer = [batch(BASE - 60_000, stall(1)), batch(BASE, stall(1), stall(2), stall(3))];
+  of.batch(answer[1]);
+  of.batch(batch(BASE + 1_000, stall(2, 20), stall(4)));
+  of.batch(batch(BASE + 8_000, stall(3)));
+  of.replaceWritePressure(answer.map((each) => each.data));
+  const spans = (node) => of.writePressure.runs.filter((each) => each.node === node).map((each) => [each.from - BASE, each.to - BASE]);
+  assert.deepEqual([1, 2, 3, 4].map(spans), [[[-60_000, -60_000], [0, 0]], [[0, 1_000]], [[0, 0], [8_000, 8_000]], [[1_000, 1_000]]]);
+  assert.equal(of.writePressure.stall(2, BASE + 1_000).files, 20);
+});
+
 test("the storage details are those of an open node", () => {
   const of = store();
   const storage = opened(of, 2);

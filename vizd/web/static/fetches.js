@@ -314,9 +314,8 @@ export class Fetches {
     const isLive = page.time.isLive;
     const answer = await this.#writePressure.ask("api/history", { types: "lsm", from: Math.floor(from), to: Math.ceil(to) });
     if (!answer) return;
-    const writePressure = store.writePressureOf(answer.batches);
-    if (isLive) store.writePressure = writePressure;
-    else page.pastWritePressure = writePressure;
+    if (isLive) store.replaceWritePressure(answer.batches);
+    else page.pastWritePressure = store.writePressureOf(answer.batches);
     page.changed();
   }
 

@@ -69,6 +69,13 @@ export class Store {
     return writePressure;
   }
 
+  /** Replace the stalls by those in `batches`. Newer ones from the stream are kept. */
+  replaceWritePressure(batches) {
+    const writePressure = this.writePressureOf(batches);
+    writePressure.addNewerStalls(this.writePressure);
+    this.writePressure = writePressure;
+  }
+
   /** Discard the data from the daemon's log, after the daemon has started a new log. */
   forget() {
     this.recent = [];

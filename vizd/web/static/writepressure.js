@@ -10,7 +10,6 @@ const RUN_MS = 2_000;
 const MAX_RUNS = 2_000;
 
 export class WritePressure {
-  /** `since` is the instant from which on all stalls are known. */
   constructor() {
     this.limits = new Map();
     this.runs = [];
@@ -22,6 +21,16 @@ export class WritePressure {
     if (type === "Lsm") {
       if (data.kind.kind === "WritePressureUpdate") this.limits.set(data.node, data.kind.threshold);
       else if (data.kind.kind === "L0Stall") this.#stall(data.node, data.kind, at);
+    }
+  }
+
+  /** Add the stalls of `other` that end after the last known stall of their node. */
+  addNewerStalls(other) {
+    for (const { node, from, to, files, threshold } of other.runs) {
+      const knownTo = this.open.get(node)?.to ?? -Infinity;
+      if (to <= knownTo) continue;
+      this.#stall(node, { file_count: files, threshold }, Math.max(from, knownTo));
+      this.open.get(node).to = to;
     }
   }
 
@@ -49,14 +58,13 @@ export class WritePressure {
       run.to = Math.max(run.to, at);
       run.files = files;
       run.threshold = threshold;
-      run.count += 1;
       return;
     }
     if (run && at < run.from) {
       if (at >= run.from - RUN_MS) run.from = at;
       return;
     }
-    run = { node, from: at, to: at, files, threshold, count: 1 };
+    run = { node, from: at, to: at, files, threshold };
     this.open.set(node, run);
     this.runs.push(run);
     if (this.runs.length > MAX_RUNS) this.runs.splice(0, MAX_RUNS / 10);
