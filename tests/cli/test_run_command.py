@@ -1,4 +1,4 @@
-"""Tests of ``vizd.cli.run_command``: SIGTERM at the moments where an exception would do harm."""
+"""Tests of ``vizd.cli.run_command``: signals at the moments where they could be lost or do harm."""
 
 import signal
 import subprocess
@@ -9,6 +9,7 @@ from pathlib import Path
 from twisted.trial.unittest import SynchronousTestCase
 
 from tests.daemon.process import TIMEOUT_S
+from tests.signals import signal_other_thread
 
 PROGRAM = """
 import asyncio, pathlib, signal, weakref
@@ -21,7 +22,7 @@ run_to_end(work())
 """
 
 
-class SigtermTests(SynchronousTestCase):
+class SignalTests(SynchronousTestCase):
     def start(self, body: str) -> subprocess.Popen[bytes]:
         """Start a command with this body, in a new directory."""
         self.folder = Path(self.mktemp())
@@ -70,6 +71,17 @@ class SigtermTests(SynchronousTestCase):
         """)
         self.assert_terminated(process)
         self.assertEqual(process.stdout.read(), b"done\n")
+
+    def test_a_signal_that_another_thread_receives_ends_an_idle_command(self) -> None:
+        for number, status in ((signal.SIGTERM, 143), (signal.SIGINT, 130)):
+            process = self.start("""
+                await asyncio.to_thread(int)
+                print("idle", flush=True)
+                await asyncio.Event().wait()
+            """)
+            process.stdout.readline()
+            signal_other_thread(process.pid, number)
+            self.assertEqual(process.wait(TIMEOUT_S), status)
 
     def test_a_command_ends_although_its_output_is_not_read(self) -> None:
         process = self.start("""

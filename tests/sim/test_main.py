@@ -5,11 +5,13 @@ import os
 import signal
 import subprocess
 import sys
+from collections.abc import Callable
 
 import grpc
 
 from tests.client.peer import PATIENCE_S, PeerTestCase, store_all
 from tests.client.test_publisher import aborting
+from tests.signals import signal_other_thread
 from vizd.sim.scenarios import SCENARIOS, possible_scenarios
 from vizd.sim.today import node_number
 from vizd.sim.today_scenarios import TODAYS_SCENARIOS
@@ -56,7 +58,7 @@ class CommandTests(PeerTestCase):
         for name, scenario in (*SCENARIOS.items(), *TODAYS_SCENARIOS.items()):
             self.assertIn(f"{name} {scenario.description}", told)
 
-    def end_with(self, signal_number: int) -> None:
+    def end_with(self, signal_number: int, send: Callable[[int, int], None] = os.kill) -> None:
         peer = self.converse(store_all)
         process = subprocess.Popen(
             [*COMMAND, "--grpc", peer.target],
@@ -65,8 +67,9 @@ class CommandTests(PeerTestCase):
             stderr=subprocess.PIPE,
             text=True,
         )
+        self.addCleanup(process.kill)
         peer.until(lambda: len(peer.logs) == 5 and all(peer.logs.values()))
-        process.send_signal(signal_number)
+        send(process.pid, signal_number)
         said, complained = process.communicate(timeout=PATIENCE_S)
         self.assertEqual(process.returncode, 0, complained)
         self.assertRegex(
@@ -79,6 +82,9 @@ class CommandTests(PeerTestCase):
 
     def test_sigterm_ends_it_cleanly(self) -> None:
         self.end_with(signal.SIGTERM)
+
+    def test_a_signal_that_another_thread_receives_ends_it(self) -> None:
+        self.end_with(signal.SIGINT, signal_other_thread)
 
     def test_without_a_daemon_it_reports_this_and_fails(self) -> None:
         ended = run("--grpc", "127.0.0.1:1", "--seconds", "0.3")

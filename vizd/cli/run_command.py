@@ -56,19 +56,20 @@ async def _cancel_on_sigterm(work: Coroutine[Any, Any, None]) -> None:
     An exception from the signal handler could interrupt any statement, and Python ignores it in a finalizer.
     """
     task = cast(asyncio.Task[None], asyncio.current_task())
-
-    def cancel(*_: object) -> None:
-        signal.signal(signal.SIGTERM, signal.SIG_IGN)
-        signal.signal(signal.SIGALRM, _exit_without_waiting)
-        signal.alarm(CANCEL_TIMEOUT_S)
-        task.get_loop().call_soon_threadsafe(task.cancel)
-
-    signal.signal(signal.SIGTERM, cancel)
+    # From now on each signal wakes the loop, also a Ctrl-C that another thread receives.
+    task.get_loop().add_signal_handler(signal.SIGTERM, task.cancel)
+    signal.signal(signal.SIGTERM, _start_cancel_timeout)  # In addition, because this runs while the loop is blocked.
     try:
         await work
     finally:
         signal.alarm(0)
         signal.signal(signal.SIGTERM, _exit_without_waiting)
+
+
+def _start_cancel_timeout(*_: object) -> None:
+    signal.signal(signal.SIGTERM, signal.SIG_IGN)
+    signal.signal(signal.SIGALRM, _exit_without_waiting)
+    signal.alarm(CANCEL_TIMEOUT_S)
 
 
 def _exit_without_waiting(*_: object) -> NoReturn:

@@ -7,11 +7,12 @@ import argparse
 import gc
 import json
 import logging
+import math
 import random
 import signal
 import sys
 import textwrap
-import threading
+import time
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from functools import partial
 from pathlib import Path
@@ -33,6 +34,8 @@ DEFAULT_RATE = 1_000
 STOP_TIMEOUT_S = 5.0
 STOP_DISCONNECTED_TIMEOUT_S = 0.5
 """The timeout if no node is connected, so that Ctrl-C does not wait for a daemon that is not there."""
+_SIGNAL_POLL_S = 0.1
+"""A signal does not end a wait if it arrives just before it, or in another thread. So no wait is longer than this."""
 _GC_THRESHOLDS = 100_000, 20, 20
 """Events are in no reference cycles. With Python's default thresholds, garbage collection took a third of the time."""
 
@@ -61,7 +64,7 @@ def _seconds(text: str) -> float:
         value = float(text)
     except ValueError:
         value = 0.0
-    if not 0 < value <= threading.TIMEOUT_MAX:
+    if not 0 < value < math.inf:
         raise argparse.ArgumentTypeError(f"{text!r} is not a number of seconds above 0")
     return value
 
@@ -184,16 +187,18 @@ def main(arguments: Sequence[str] | None = None, name: str = "python -m vizd.sim
     options = parse_options(arguments, name)
     gc.set_threshold(*_GC_THRESHOLDS)
     seed = random.randrange(2**32) if options.seed is None else options.seed  # noqa: S311
-    stop = threading.Event()
+    received: set[int] = set()
     for each in (signal.SIGINT, signal.SIGTERM):
-        signal.signal(each, lambda *_: stop.set())
+        signal.signal(each, lambda number, _: received.add(number))
     logging.basicConfig(format="%(message)s", level=logging.INFO)
     cluster = SimulatedCluster(
         options.nodes, options.shards, options.rate, seed, wall_ms(), options.scenario, options.as_of_today
     )
     runner = SimulationRunner(cluster, options.grpc, token=options.token, credentials=options.credentials)
     runner.start()
-    stop.wait(options.seconds)
+    end_s = math.inf if options.seconds is None else time.monotonic() + options.seconds
+    while not received and (left_s := end_s - time.monotonic()) > 0:
+        time.sleep(min(left_s, _SIGNAL_POLL_S))
     accounting = runner.stop(STOP_TIMEOUT_S if runner.connected_count else STOP_DISCONNECTED_TIMEOUT_S)
     print(json.dumps(accounting.as_dict()) if options.json else accounting.as_text())  # noqa: T201
     return _status(accounting, options.grpc, name)
