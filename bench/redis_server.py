@@ -9,6 +9,8 @@ import time
 from contextlib import suppress
 from pathlib import Path
 
+from bench.programs import program
+
 TIMEOUT_S = 20
 
 
@@ -43,13 +45,14 @@ class RedisServer:
         :param keeps: keep the data in an append-only file, which is synced after each command.
         :param tls: paths of certificate and key. The server then accepts only TLS.
         """
+        server = program("redis-server")
         self.port = free_port()
         self._place = Path(tempfile.mkdtemp())
         self._password = password
         self._tls = tls
         plain, secure = (0, self.port) if tls else (self.port, 0)
         self._command = [
-            "redis-server", "--port", str(plain), "--bind", "127.0.0.1", "--dir", str(self._place), "--save", "",
+            server, "--port", str(plain), "--bind", "127.0.0.1", "--dir", str(self._place), "--save", "",
             "--appendonly", "yes" if keeps else "no", "--appendfsync", "always", "--daemonize", "no",
             *(["--requirepass", password] if password else []),
             *(["--tls-port", str(secure), "--tls-cert-file", str(tls[0]), "--tls-key-file", str(tls[1]),
@@ -97,7 +100,7 @@ class RedisServer:
 
     def ask(self, *words: str) -> str:
         """Run redis-cli with these arguments and return its output."""
-        given = ["redis-cli", "-p", str(self.port), "--no-auth-warning", "--raw"]
+        given = [program("redis-cli"), "-p", str(self.port), "--no-auth-warning", "--raw"]
         if self._password:
             given += ["-a", self._password]
         return subprocess.run([*given, *words], capture_output=True, timeout=TIMEOUT_S, check=True).stdout.decode(

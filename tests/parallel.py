@@ -3,9 +3,11 @@
 ``trial --jobs`` distributes single tests. Each of its processes then starts its own browser, and repeats what the tests
 of a module share, such as a simulated hour. This program distributes whole modules.
 
-The last line is ``N passed, N failed``.
+The last line is ``N passed, N failed``. With ``--require-programs``, a test that is skipped because a program is not
+installed counts as failed.
 """
 
+import argparse
 import faulthandler
 import io
 import multiprocessing
@@ -21,6 +23,8 @@ from pathlib import Path
 
 from twisted.trial.reporter import Reporter
 from twisted.trial.runner import TestLoader, TrialRunner
+
+from bench.programs import MissingProgramError
 
 PROCESSES_PER_CORE = 3
 """More than one, because tests also wait for processes, sockets and browsers."""
@@ -42,11 +46,16 @@ _ROOT = Path(__file__).parents[1]
 
 @dataclass(frozen=True, slots=True)
 class Result:
-    """The result of a group of modules. :ivar report: the output of trial, then the standard error."""
+    """The result of a group of modules.
+
+    :ivar without_program: the number of tests that were skipped because a program is not installed.
+    :ivar report: the output of trial, then the standard error.
+    """
 
     passed: int
     failed: int
     skipped: int
+    without_program: int
     seconds: float
     report: str
 
@@ -73,12 +82,17 @@ def _run_group(names: Sequence[str], directory: str) -> Result:
         errors.seek(0)
         report.write(errors.read())
     failed = len(ran.failures) + len(ran.errors) + len(ran.unexpectedSuccesses)
-    return Result(ran.successes, failed, len(ran.skips), time.monotonic() - began_s, report.getvalue())
+    without_program = sum(str(reason).startswith(MissingProgramError.PREFIX) for _, reason in ran.skips)
+    return Result(ran.successes, failed, len(ran.skips), without_program, time.monotonic() - began_s, report.getvalue())
 
 
-def main(names: Sequence[str]) -> int:
-    """Run the named modules, or all if there are none, and return the exit status."""
-    groups = [(name,) for name in names] or module_groups()
+def main(arguments: Sequence[str]) -> int:
+    """Run the tests, and return the exit status."""
+    parser = argparse.ArgumentParser(prog="python -m tests.parallel", description="Run tests in several processes.")
+    parser.add_argument("names", nargs="*", metavar="MODULE", help="default: all modules")
+    parser.add_argument("--require-programs", action="store_true", help="fail if a test needs a missing program")
+    options = parser.parse_args(arguments)
+    groups = [(name,) for name in options.names] or module_groups()
     processes = PROCESSES_PER_CORE * len(os.sched_getaffinity(0))
     results = []
     with (
@@ -92,6 +106,8 @@ def main(names: Sequence[str]) -> int:
             verdict = "FAILED" if result.failed else "ok"
             print(f"{verdict:6} {result.seconds:5.1f} s  {' '.join(running[future])}", flush=True)  # noqa: T201
     passed, failed = sum(each.passed for each in results), sum(each.failed for each in results)
+    if options.require_programs:
+        failed += sum(each.without_program for each in results)
     reports = [each.report for each in results if each.failed or each.skipped]
     print(*reports, f"{passed} passed, {failed} failed", sep="\n")  # noqa: T201
     return int(failed > 0 or passed == 0)

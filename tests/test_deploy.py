@@ -12,6 +12,7 @@ from pathlib import Path
 import yaml
 from twisted.trial.unittest import SynchronousTestCase
 
+from bench.programs import program
 from vizd.config import OPTIONS
 from vizd.health import MAX_LATE_S
 from vizd.service import DRAIN_TIMEOUT_S
@@ -30,7 +31,7 @@ OLD_SPECIFIERS = set("aAbBCEfgGhHiIjJlLmMnNopPsStTuUvVwW%")
 def analyze(*arguments: str | Path, **variables: str) -> tuple[int, str]:
     """Run systemd-analyze, and return its exit status and output."""
     done = subprocess.run(
-        ["systemd-analyze", *map(str, arguments)],
+        [program("systemd-analyze"), *map(str, arguments)],
         env=os.environ | variables, capture_output=True, text=True, timeout=60, check=False,
     )  # fmt: skip
     return done.returncode, done.stdout + done.stderr

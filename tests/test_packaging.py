@@ -13,6 +13,7 @@ from pathlib import Path
 from twisted.trial.unittest import TestCase
 from uv import find_uv_bin
 
+from bench.programs import program
 from vizd import __version__
 
 ROOT = Path(__file__).parents[1]
@@ -51,7 +52,7 @@ def run(*command: str | Path) -> str:
 def files() -> tuple[str, ...]:
     """Return the files of the tree, including those that are not committed yet."""
     listed = [
-        "git",
+        program("git"),
         "-c",
         "safe.directory=*",
         "-C",

@@ -19,6 +19,21 @@ class Tests(unittest.TestCase):
     def test_wrong(self):
         self.assertEqual(1, 2)
 """
+_SKIPPED_TESTS = """
+import os, unittest
+from bench.redis_server import RedisServer
+
+class Tests(unittest.TestCase):
+    def test_right(self):
+        self.assertEqual(1, 1)
+
+    def test_other_reason(self):
+        self.skipTest("only root can do this")
+
+    def test_with_redis(self):
+        os.environ["PATH"] = os.getcwd()
+        RedisServer()
+"""
 
 
 class ParallelTests(SynchronousTestCase):
@@ -26,13 +41,25 @@ class ParallelTests(SynchronousTestCase):
         found = [each.name for each in getModule("tests").walkModules() if ".test_" in each.name]
         self.assertCountEqual([name for group in module_groups() for name in group], found)
 
-    def test_failed_tests_and_modules_that_cannot_be_imported_fail_the_run(self) -> None:
+    def run_modules(self, *options: str, **modules: str) -> subprocess.CompletedProcess[str]:
         place = Path(self.mktemp())
         place.mkdir()
-        (place / "test_two.py").write_text(_TESTS)
-        (place / "test_broken.py").write_text("import what_is_missing")
-        command = [sys.executable, "-m", "tests.parallel", "test_two", "test_broken"]
-        ran = subprocess.run(command, cwd=place, capture_output=True, text=True, timeout=60, check=False)
+        for name, source in modules.items():
+            (place / f"{name}.py").write_text(source)
+        command = [sys.executable, "-m", "tests.parallel", *options, *modules]
+        return subprocess.run(command, cwd=place, capture_output=True, text=True, timeout=60, check=False)
+
+    def test_a_missing_program_skips_a_test_and_fails_the_run_only_if_programs_are_required(self) -> None:
+        for options, expected in (
+            ((), (0, "1 passed, 0 failed")),
+            (("--require-programs",), (1, "1 passed, 1 failed")),
+        ):
+            ran = self.run_modules(*options, test_three=_SKIPPED_TESTS)
+            self.assertEqual((ran.returncode, ran.stdout.splitlines()[-1]), expected)
+            self.assertIn("not installed: redis-server (apt-get install redis-server)", ran.stdout)
+
+    def test_failed_tests_and_modules_that_cannot_be_imported_fail_the_run(self) -> None:
+        ran = self.run_modules(test_two=_TESTS, test_broken="import what_is_missing")
         self.assertEqual((ran.returncode, ran.stdout.splitlines()[-1]), (1, "1 passed, 2 failed"))
         self.assertIn("1 != 2", ran.stdout)
         self.assertIn("what_is_missing", ran.stdout)

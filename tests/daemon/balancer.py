@@ -6,6 +6,7 @@ import tempfile
 from collections.abc import Sequence
 from pathlib import Path
 
+from bench.programs import program
 from bench.redis_server import free_port, wait_for_port
 from tests.daemon.process import Daemon
 
@@ -35,7 +36,7 @@ class Balancer:
             assert address in text
             text = text.replace(address, f"127.0.0.1:@{port}")
         file.write_text(f"global\n    maxconn 200\n{text.replace('@', '')}", encoding="utf-8")
-        self._process = subprocess.Popen(["haproxy", "-db", "-f", str(file)], stderr=subprocess.DEVNULL)
+        self._process = subprocess.Popen([program("haproxy"), "-db", "-f", str(file)], stderr=subprocess.DEVNULL)
         for port in (self.http_port, self.grpc_port):
             wait_for_port(port)
 

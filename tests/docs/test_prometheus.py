@@ -2,7 +2,6 @@
 
 import json
 import re
-import shutil
 import subprocess
 import tempfile
 import urllib.error
@@ -13,6 +12,7 @@ from typing import Any
 
 from twisted.trial.unittest import SynchronousTestCase
 
+from bench.programs import program
 from tests.daemon.process import Daemon, hear, hear_events
 from tests.docs import DOCS
 from tests.events.build import event_of
@@ -31,10 +31,8 @@ _OF_THE_LIBRARY = {
 
 
 def promtool(*arguments: str | Path, stdin: str | None = None) -> subprocess.CompletedProcess[str]:
-    """Run ``promtool``, which is in Debian's package ``prometheus``. ``.ci/run`` installs it."""
-    found = shutil.which("promtool")
-    assert found, "there is no promtool: install Debian's package prometheus"
-    command = [found, *map(str, arguments)]
+    """Run ``promtool``."""
+    command = [program("promtool"), *map(str, arguments)]
     return subprocess.run(command, input=stdin, capture_output=True, text=True, timeout=60, check=False)
 
 

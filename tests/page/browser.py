@@ -8,7 +8,6 @@ import atexit
 import base64
 import functools
 import os
-import shutil
 import tempfile
 from typing import Any
 
@@ -16,6 +15,7 @@ from selenium import webdriver
 from selenium.webdriver.chrome.service import Service
 from selenium.webdriver.remote.webelement import WebElement
 
+from bench.programs import program
 from tests.page.content import NOTE_FIRST_DATA, PageContent
 
 __all__ = ["Page", "open_page"]
@@ -38,20 +38,13 @@ _FLAGS = (
 )
 
 
-def _executable(names: tuple[str, ...], package: str) -> str:
-    found = next(filter(None, map(shutil.which, names)), None)
-    if found is None:
-        raise FileNotFoundError(f"there is no {names[0]} on the path: apt-get install {package}")
-    return found
-
-
 @functools.cache
 def _driver() -> webdriver.Chrome:
     """Start the browser that all tests share. It ends with this process."""
     options = webdriver.ChromeOptions()
     # With both paths given, selenium does not search for or download anything.
-    options.binary_location = _executable(("chromium", "chromium-browser", "google-chrome"), "chromium")
-    service = Service(_executable(("chromedriver",), "chromium-driver"))
+    options.binary_location = program("chromium")
+    service = Service(program("chromedriver"))
     profile = tempfile.TemporaryDirectory(prefix="vizd-chromium-")
     atexit.register(profile.cleanup)
     for flag in (*_FLAGS, f"--user-data-dir={profile.name}"):

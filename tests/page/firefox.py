@@ -11,7 +11,6 @@ import itertools
 import json
 import os
 import re
-import shutil
 import subprocess
 import tempfile
 import threading
@@ -20,6 +19,7 @@ from typing import Any
 
 from websockets.sync.client import connect
 
+from bench.programs import program
 from tests.page.content import NOTE_FIRST_DATA, PATIENCE_S, PageContent
 
 __all__ = ["FirefoxPage", "open_in_firefox"]
@@ -79,9 +79,7 @@ class Firefox:
 
     def __init__(self, scheme: str) -> None:
         """:param scheme: the colour scheme of all pages, ``dark`` or ``light``."""
-        program = shutil.which("firefox-esr") or shutil.which("firefox")
-        if program is None:
-            raise FileNotFoundError("there is no firefox-esr on the path: apt-get install firefox-esr")
+        path = program("firefox-esr")
         self._profile = tempfile.TemporaryDirectory(prefix="vizd-firefox-", ignore_cleanup_errors=True)
         self.downloads = Path(self._profile.name, "downloads")
         preferences = _PREFERENCES | {
@@ -92,7 +90,7 @@ class Firefox:
         lines = [f"user_pref({json.dumps(name)}, {json.dumps(value)});\n" for name, value in preferences.items()]
         Path(self._profile.name, "user.js").write_text("".join(lines))
         self._process = subprocess.Popen(
-            [program, "--headless", "--remote-debugging-port=0", "--profile", self._profile.name],
+            [path, "--headless", "--remote-debugging-port=0", "--profile", self._profile.name],
             env=os.environ | _ENVIRONMENT, stdout=subprocess.DEVNULL, stderr=subprocess.PIPE, text=True,
         )  # fmt: skip
         atexit.register(self.close)

@@ -2,6 +2,7 @@
 
 from pathlib import Path
 
+from bench.programs import installed_file
 from tests.page.browser import Page
 from tests.page.test_incident import DeadNodeCase
 
@@ -20,10 +21,9 @@ class AccessibilityTests(DeadNodeCase):
 
     def assert_accessible(self, page: Page, what: str) -> None:
         """Run axe-core in the page."""
-        if not AXE.exists():
-            self.fail("axe-core is not installed: npm ci --prefix tests/page")
+        axe = installed_file(AXE, "axe-core", "npm ci --prefix tests/page")
         if not page.run("return 'axe' in window"):
-            page.command("Runtime.evaluate", expression=AXE.read_text())
+            page.command("Runtime.evaluate", expression=axe.read_text())
         self.assertEqual(page.driver.execute_async_script(_CHECK), [], what)
 
     def check_sizes(self, scheme: str) -> None:

@@ -1,11 +1,12 @@
 """Runs the unit tests of the page's pure modules under Node.js."""
 
 import re
-import shutil
 import subprocess
 from pathlib import Path
 
 from twisted.trial.unittest import SynchronousTestCase
+
+from bench.programs import program
 
 TESTS = Path(__file__).parent / "unit"
 TIMEOUT_S = 120
@@ -14,9 +15,7 @@ TIMEOUT_S = 120
 
 class PureModuleTests(SynchronousTestCase):
     def test_their_tests_pass(self) -> None:
-        node = shutil.which("node")
-        if node is None:
-            self.fail("`node` is not on the PATH. These tests need Node.js 18 or newer.")
+        node = program("node")
         files = sorted(TESTS.glob("*.test.mjs"))
         self.assertTrue(files, f"No *.test.mjs in {TESTS}.")
         ran = subprocess.run(

@@ -6,6 +6,8 @@ import subprocess
 import sys
 from pathlib import Path
 
+from bench.programs import program
+
 __all__ = ["CopiedTree"]
 
 ROOT = Path(__file__).parents[2]
@@ -15,7 +17,7 @@ TIMEOUT_S = 120
 
 def _copy_tree(destination: Path) -> None:
     """Copy the files that git knows, and new ones that it does not ignore, to ``destination``, without ``.git``."""
-    listing = ["git", "-c", "safe.directory=*", "ls-files", "-z", "--cached", "--others", "--exclude-standard"]
+    listing = [program("git"), "-c", "safe.directory=*", "ls-files", "-z", "--cached", "--others", "--exclude-standard"]
     names = subprocess.run(listing, cwd=ROOT, capture_output=True, check=True, text=True, timeout=60).stdout
     for name in names.split("\0"):
         if name and (ROOT / name).is_file():

@@ -5,6 +5,7 @@ import tempfile
 from collections.abc import Mapping
 from pathlib import Path
 
+from bench.programs import program
 from bench.redis_server import free_port, wait_for_port
 
 __all__ = ["EXAMPLES", "HAProxy", "Nginx"]
@@ -41,7 +42,8 @@ class _Proxy:
         self._directory = tempfile.TemporaryDirectory()
         self.place = Path(self._directory.name)
 
-    def start(self, *command: str) -> None:
+    def start(self, name: str, *arguments: str) -> None:
+        command = [program(name), *arguments]
         self._process = subprocess.Popen(command, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
         try:
             for port in self.ports:

@@ -1,12 +1,12 @@
 """Tests of ``vizd.web.page_bundle``. The tests of the page run the result in a browser."""
 
 import json
-import shutil
 import subprocess
 from pathlib import Path
 
 from twisted.trial.unittest import SynchronousTestCase
 
+from bench.programs import program
 from vizd.web.page_bundle import bundle_modules, bundle_styles
 
 
@@ -20,9 +20,7 @@ class BundleTests(SynchronousTestCase):
         return folder / "main.js"
 
     def run_script(self, script: str) -> object:
-        node = shutil.which("node")
-        if node is None:
-            self.fail("`node` is not on the PATH")
+        node = program("node")
         return json.loads(subprocess.run([node, "-e", script], capture_output=True, check=True, timeout=60).stdout)
 
     def test_the_script_does_the_same_as_the_modules(self) -> None:

@@ -5,6 +5,7 @@ from pathlib import Path
 
 from twisted.internet.defer import ensureDeferred
 
+from bench.programs import program
 from bench.redis_server import RedisServer, free_port, wait_for_port
 from tests.log.drafts import draft
 from tests.log.redis.logs import Logs, reactor
@@ -56,7 +57,7 @@ class SentinelTests(Logs):
         place.mkdir()
         file = place / "sentinel.conf"
         file.write_text(f"port {port}\nbind 127.0.0.1\ndir {place}\n")
-        process = subprocess.Popen(["redis-server", str(file), "--sentinel"], stdout=subprocess.DEVNULL)
+        process = subprocess.Popen([program("redis-server"), str(file), "--sentinel"], stdout=subprocess.DEVNULL)
         self.addCleanup(process.wait)
         self.addCleanup(process.kill)
         wait_for_port(port)
@@ -68,7 +69,7 @@ class SentinelTests(Logs):
     @staticmethod
     def command(port: int, *words: str) -> str:
         """Send a command to a Sentinel and return its answer."""
-        arguments = ["redis-cli", "-p", str(port), "SENTINEL", *words]
+        arguments = [program("redis-cli"), "-p", str(port), "SENTINEL", *words]
         return subprocess.run(arguments, check=True, capture_output=True, text=True).stdout
 
     async def test_the_log_is_on_the_primary_that_the_sentinel_names(self) -> None:
