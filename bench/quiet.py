@@ -50,10 +50,7 @@ AFTER_BURST_S = 45.0
 """The newest 40 windows are not compressed, and a cluster without events has one window a second."""
 
 _LIBRARIES = """
-from vizd.light_import import without_tls
-from vizd.web.light_autobahn import without_wamp
-with without_tls(), without_wamp():
-    import twisted.scripts.twistd, twisted.internet.reactor, twisted.web.server, autobahn.twisted.websocket
+import twisted.scripts.twistd, twisted.internet.reactor, twisted.web.server, autobahn.twisted.websocket
 import asyncio, grpc, msgpack, msgspec, prometheus_client, vizd.wire.vizd_pb2, zstandard
 async def serve():
     server = grpc.aio.server()

@@ -69,6 +69,12 @@ class TickerTests(SynchronousTestCase):
         # A millisecond more or less is the rounding of this clock.
         self.assertEqual([round(each, -1) for each in ticks_ms], [1_000_050, 1_000_100, 1_000_150, 1_000_200])
 
+    def test_a_late_first_tick_does_not_shift_the_later_ones(self) -> None:
+        self.ticker.startService()
+        self.clock.advance(0.07)
+        [next_tick] = self.clock.getDelayedCalls()
+        self.assertAlmostEqual(next_tick.getTime(), 0.1)
+
     def test_a_failing_tick_is_logged_and_counted_and_the_next_one_ticks(self) -> None:
         self.ticker.startService()
 

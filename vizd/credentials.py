@@ -4,16 +4,16 @@ from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
 from dataclasses import dataclass
 from pathlib import Path
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
+from cryptography import x509
+from OpenSSL.crypto import X509
+
+from vizd.access.certificates import host_name_of, read_certificates
 from vizd.access.tokens import TokenFile
 from vizd.config import Config
-
-if TYPE_CHECKING:  # Without TLS, a daemon does not need these modules and their 14 MiB of memory.
-    from OpenSSL.crypto import X509
-
-    from vizd.ingest.credentials import ServerTls
-    from vizd.web.tls import TlsConnectionCreator
+from vizd.ingest.credentials import ServerTls
+from vizd.web.tls import TlsConnectionCreator
 
 __all__ = ["Credentials", "PublisherAccess"]
 
@@ -27,17 +27,13 @@ class PublisherAccess:
     """
 
     tokens: TokenFile | None = None
-    tls: "ServerTls | None" = None
+    tls: ServerTls | None = None
 
     def publisher_arguments(self) -> dict[str, Any]:
         """Return the arguments for a publisher."""
         token = self.tokens.issue_token() if self.tokens else None
         if self.tls is None:
             return {"token": token, "credentials": None, "tls_name": None}
-        from cryptography import x509
-
-        from vizd.access.certificates import host_name_of
-
         tls_name = host_name_of(x509.load_pem_x509_certificate(self.tls.cert))
         return {"token": token, "credentials": self.tls.client_credentials(), "tls_name": tls_name}
 
@@ -60,9 +56,9 @@ class Credentials:
 
     viewers: TokenFile | None
     publishers: TokenFile | None
-    grpc: "ServerTls | None"
-    http: "TlsConnectionCreator | None"
-    redis_ca: "Sequence[X509] | None"
+    grpc: ServerTls | None
+    http: TlsConnectionCreator | None
+    redis_ca: Sequence[X509] | None
     warnings: Sequence[str]
 
     @classmethod
@@ -77,18 +73,11 @@ class Credentials:
             publishers = _read_tokens(config.publish_token_file)
         grpc = http = None
         if config.tls_cert and config.tls_key:
-            from vizd.ingest.credentials import ServerTls
-            from vizd.web.tls import TlsConnectionCreator
-
             with _naming(config.tls_cert, config.tls_key, config.tls_client_ca):
                 grpc = ServerTls.read(config.tls_cert, config.tls_key, config.tls_client_ca)
                 http = TlsConnectionCreator(config.tls_cert, config.tls_key)
         redis_ca = None
         if config.redis_ca:
-            from OpenSSL.crypto import X509
-
-            from vizd.access.certificates import read_certificates
-
             with _naming(config.redis_ca):
                 redis_ca = [X509.from_cryptography(each) for each in read_certificates(config.redis_ca)]
         return cls(viewers, publishers, grpc, http, redis_ca, config.warnings())

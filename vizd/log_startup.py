@@ -1,9 +1,12 @@
-"""Creates the log of the daemon, and continues what an earlier daemon has stored."""
+"""The log as a service: creates it, continues what an earlier daemon has stored, and closes it."""
 
 import secrets
 import time
 from collections.abc import Callable, Iterator
 from typing import Any
+
+from twisted.application.service import Service
+from twisted.internet.defer import Deferred, ensureDeferred
 
 from vizd.config import Config
 from vizd.folds import PART_RETENTION_MS, Folds
@@ -13,7 +16,7 @@ from vizd.log.memory import MemoryLog
 from vizd.log.window import Publisher, PublisherMark, WindowDraft
 from vizd.state.stored_publishers import StoredPublisher
 
-__all__ = ["start_log", "disconnect_mark", "stored_publishers", "open_log"]
+__all__ = ["LogService", "disconnect_mark", "stored_publishers", "open_log"]
 
 
 def open_log(
@@ -75,9 +78,31 @@ def disconnect_mark(publisher: Publisher, stored: StoredPublisher) -> PublisherM
     return PublisherMark(publisher, through + 1, through, connected=False, given_up=stored.given_up)
 
 
-def start_log(log: ILog, folds: Folds) -> None:
-    """Start the log, and mark publishers as disconnected that were connected when an earlier daemon stopped."""
-    marks = [disconnect_mark(publisher, place) for publisher, place in folds.positions if place.connected]
-    log.start()
-    if marks:
-        log.append(WindowDraft(log.head.end_ms or 0, 0, [], [], marks))
+class LogService(Service):
+    """Starts and closes the log.
+
+    :ivar folds: the folds over the whole log.
+    """
+
+    name = "log"
+
+    def __init__(self, log: ILog, folds: Folds, is_shared: bool) -> None:
+        """:param is_shared: other daemons also write to the log. It has been started, in order to read it."""
+        self.log = log
+        self.folds = folds
+        self._is_shared = is_shared
+
+    def startService(self) -> None:
+        """Start the log, and mark publishers as disconnected that were connected when an earlier daemon stopped."""
+        super().startService()
+        if self._is_shared:
+            return
+        marks = [disconnect_mark(publisher, place) for publisher, place in self.folds.positions if place.connected]
+        self.log.start()
+        if marks:
+            self.log.append(WindowDraft(self.log.head.end_ms or 0, 0, [], [], marks))
+
+    def stopService(self) -> Deferred[None]:
+        """Close the log."""
+        super().stopService()
+        return ensureDeferred(self.log.close())

@@ -1,28 +1,28 @@
-"""Creates the parts of the daemon, and starts and stops them in order.
+"""The daemon as a tree of Twisted services.
 
     vizd
-    ├─ log        opens first, closes last
-    ├─ sessions   the dashboards
-    ├─ ticker     from the inbox to the log
-    ├─ ingest     gRPC
-    └─ http       the listening port
+    ├─ log             the windows, and the folds over them
+    ├─ sessions        the WebSocket clients
+    ├─ budget waker    wakes the clients with a budget
+    ├─ ticker          a LoopingCall: from the inbox to the log
+    ├─ memory release  after a burst of events
+    ├─ adoption        only with a shared log: the nodes of a daemon that has died
+    ├─ ingest          the gRPC port, in a thread
+    └─ http            the HTTP port: twisted.web and Autobahn
 
-They start in this order. Before they stop, all received events are stored, acknowledged and sent to the dashboards.
+They start in this order and stop in the opposite order. Before they stop, all received events are stored, acknowledged
+and sent to the dashboards.
 """
 
 import time
 from collections import Counter
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Mapping
 from typing import TYPE_CHECKING, Any
 
-from twisted.application.service import MultiService
+from twisted.application.service import MultiService, Service
 from twisted.internet.defer import Deferred, ensureDeferred, maybeDeferred
-from twisted.internet.error import CannotListenError
-from twisted.internet.interfaces import IListeningPort, IProtocolFactory
 from twisted.logger import Logger
 
-from vizd.api.asyncapi import build_document as asyncapi
-from vizd.api.openapi import build_document as openapi
 from vizd.config import Config
 from vizd.credentials import Credentials
 from vizd.file_limit import raise_file_limit
@@ -38,12 +38,11 @@ from vizd.ingest.refusal_log import RefusalLog
 from vizd.ingest.registry import Registry
 from vizd.ingest.service import IngestService
 from vizd.log.coalescer import Coalescer
-from vizd.log.interfaces import UnusableDirectory
-from vizd.log_startup import open_log, start_log
+from vizd.log.interfaces import ILog, UnusableDirectory
+from vizd.log_startup import LogService, open_log
 from vizd.memory_release import MemoryRelease, free_memory_trimmer
-from vizd.metrics.collector import DaemonCollector
-from vizd.metrics.exposition import Exposition
 from vizd.metrics.tally import Tally
+from vizd.routes import create_root
 from vizd.short_history_warning import ShortHistoryWarning
 from vizd.stream.cluster_updates import ClusterUpdates
 from vizd.stream.conflated_streams import ConflatedStreams
@@ -55,24 +54,13 @@ from vizd.ticker import Ticker
 from vizd.web.admission import Admission
 from vizd.web.budget_waker import BudgetWaker
 from vizd.web.clients import Clients
-from vizd.web.cluster import ClusterEndpoint
 from vizd.web.connection_options import DaemonServices
 from vizd.web.connections import SPARE_CONNECTIONS
-from vizd.web.coverage import CoverageEndpoint
-from vizd.web.descriptions import DescriptionEndpoint
-from vizd.web.history import HistoryEndpoint
-from vizd.web.incident_file import IncidentFileEndpoint
-from vizd.web.incidents import CopiesEndpoint, IncidentsEndpoint, ReachabilityEndpoint
-from vizd.web.insight import InsightEndpoint
-from vizd.web.metrics import MetricsEndpoint
 from vizd.web.past_states import PastStates
 from vizd.web.read_scheduler import ReadScheduler
-from vizd.web.site import Root, make_site, with_gzip
-from vizd.web.state import StateEndpoint
-from vizd.web.static_files import page_files
-from vizd.web.status_endpoints import HealthEndpoint, StatsEndpoint
-from vizd.web.timeline import TimelineEndpoint
-from vizd.web.websocket import EventsEndpoint
+from vizd.web.service import HttpService
+from vizd.web.site import make_site
+from vizd.web.tls import tls_site
 
 if TYPE_CHECKING:  # Imported only when they are used, so that a daemon without them starts sooner.
     from vizd.demo import Demo, DemoFile
@@ -82,9 +70,6 @@ __all__ = ["CannotStart", "Vizd"]
 
 DRAIN_TIMEOUT_S = 20.0
 """Maximum duration of the drain. What has not been sent by then is lost, and an error is logged."""
-BACKLOG = 1_024
-"""Connections that the kernel holds during one iteration of the reactor. With Twisted's default of 50, a client that
-opens many connections at once delays all others for a second, until the kernel tries again."""
 
 
 class CannotStart(Exception):
@@ -127,149 +112,138 @@ class Vizd(MultiService):
         """
         super().__init__()
         self._config = config
-        self._credentials = credentials = credentials or Credentials.read(config)
+        self._credentials = credentials or Credentials.read(config)
         self._reactor = reactor
+        self._monotonic = monotonic
+        self._wall_ms = wall_ms if shared is None else shared.log.now_ms  # Daemons that share a log use one clock.
         self._supervisor = supervisor or SupervisorNotifier(environment or {}, reactor)
         self.is_replaced = False
-        self._ports: list[IListeningPort] = []
-        self._drained: Deferred[None] | None = None
-
+        self._stopped: Deferred[None] | None = None
         self._inbox = Inbox()
-        registry = Registry()
-        self._is_shared = shared is not None
-        if shared is None:
-            self._folds = folds = Folds(
-                config.buffer_minutes * 60_000, config.insight_config, config.incident_end_s * 1_000
-            )
+        self._registry = Registry()
+        self._refusals: Counter[str] = Counter()
+
+        # The log calls its listeners in the order in which they are created here.
+        self._storage = self._create_log(shared)
+        self._sessions = self._create_sessions()
+        self._ticker = self._create_ticker()
+        self._ingest = self._create_ingest(shared)
+        self.status = self._create_status()
+        self._http = self._create_http()
+        self._demo = self._create_demo()
+        log, sessions = self._storage.log, self._sessions
+        for service in (
+            self._storage,
+            sessions.clients,
+            BudgetWaker(log, sessions.conflated_streams, sessions.clients.schedule_wake, reactor),
+            self._ticker,
+            MemoryRelease(log, reactor, free_memory_trimmer()),
+            *([self._create_adoption(shared)] if shared is not None else []),
+            self._ingest,
+            self._http,
+        ):
+            service.setServiceParent(self)
+
+    def _create_log(self, shared: "SharedLog | None") -> LogService:
+        config = self._config
+        log: ILog
+        if shared is not None:
+            log, folds = shared.log, shared.folds
+        else:
+            folds = Folds(config.buffer_minutes * 60_000, config.insight_config, config.incident_end_s * 1_000)
             try:
-                self._event_log = log = open_log(config, folds, registry, reactor, monotonic)
+                log = open_log(config, folds, self._registry, self._reactor, self._monotonic)
             except UnusableDirectory as why:
                 raise CannotStart(str(why)) from None
             folds.subscribe_to(log)
-        else:
-            self._event_log, self._folds = log, folds = shared.log, shared.folds
-        if shared is not None:
-            wall_ms = shared.log.now_ms  # All daemons that share a log use the same clock.
         folds.insight.listen(FindingsLogger())
         folds.incidents.listen(IncidentsLogger())
-        coalescer = Coalescer(log, wall_ms(), int(monotonic() * 1000))
+        log.listen(ShortHistoryWarning(log, config.buffer_minutes))
+        return LogService(log, folds, is_shared=shared is not None)
+
+    def _create_sessions(self) -> DaemonServices:
+        """Return the clients, and what they share."""
+        log, folds = self._storage.log, self._storage.folds
         frames = FrameCache(log.epoch)
         updates = ClusterUpdates(folds.insight, folds.incidents, log, frames)
-        self._clients = Clients(log, config.max_clients, reactor, monotonic, updates.change_count)
-        self._ticker = Ticker(
-            self._inbox,
-            coalescer,
-            config.coalesce_ms,
-            reactor,
-            monotonic,
-            wall_ms,
-            lambda: log.can_append,
-            reactor.callFromThread,
-        )
-        refusals: Counter[str] = Counter()
+        clients = Clients(log, self._config.max_clients, self._reactor, self._monotonic, updates.change_count)
+        read_scheduler = ReadScheduler(self._reactor)
+        past_states = PastStates(log, folds.projection, folds.new_projection, read_scheduler)
+        streams = ConflatedStreams(ConflationSource(log, frames, past_states.current_view, folds.projection.is_newest))
+        return DaemonServices(
+            log, frames, streams, ReadSlots(), read_scheduler, past_states, updates, clients,
+            self._reactor, self._monotonic, self._wall_ms, self._config.coalesce_ms,
+        )  # fmt: skip
+
+    def _create_ticker(self) -> Ticker:
+        log = self._storage.log
+        coalescer = Coalescer(log, self._wall_ms(), int(self._monotonic() * 1000))
+        return Ticker(
+            self._inbox, coalescer, self._config.coalesce_ms, self._reactor, self._monotonic, self._wall_ms,
+            lambda: log.can_append, self._reactor.callFromThread,
+        )  # fmt: skip
+
+    def _create_ingest(self, shared: "SharedLog | None") -> IngestService:
+        config, credentials = self._config, self._credentials
         node_handover = None
         if shared is not None:
-            from vizd.node_handover import NodeAdoption, NodeHandover
+            from vizd.node_handover import NodeHandover
 
-            node_handover = NodeHandover(shared.log, folds, self._ticker.tick, reactor)
-        self._ingest = IngestService(
-            registry, self._inbox, config.grpc_interface, config.grpc_port, reactor, wall_ms,
+            node_handover = NodeHandover(shared.log, shared.folds, self._ticker.tick, self._reactor)
+        ingest = IngestService(
+            self._registry, self._inbox, config.grpc_interface, config.grpc_port, self._reactor, self._wall_ms,
             AccessRules(credentials.publishers, credentials.grpc, trusted_proxies=config.trusted_proxies),
-            RefusalLog(refusals, monotonic), node_handover,
+            RefusalLog(self._refusals, self._monotonic), node_handover,
             WindowTimes(config.coalesce_ms, lambda: self._ticker.seconds_to_next_tick),
         )  # fmt: skip
         if shared is not None:
-            shared.log.nodes.claims.on_lost = self._ingest.release_node
-            NodeAdoption(shared.log, folds, wall_ms, reactor).setServiceParent(self)
-        log.listen(self._ingest.acknowledge_window)
-        log.listen(ShortHistoryWarning(log, config.buffer_minutes))
-        MemoryRelease(log, reactor, free_memory_trimmer()).setServiceParent(self)
-        tally = Tally()
-        log.listen(tally.count_window)
-        folds.insight.listen(tally.count_finding)
-        for part in (self._clients, self._ticker, self._ingest):
-            part.setServiceParent(self)
+            shared.log.nodes.claims.on_lost = ingest.release_node
+        self._storage.log.listen(ingest.acknowledge_window)
+        return ingest
 
+    def _create_adoption(self, shared: "SharedLog") -> Service:
+        from vizd.node_handover import NodeAdoption
+
+        return NodeAdoption(shared.log, shared.folds, self._wall_ms, self._reactor)
+
+    def _create_status(self) -> DaemonStatus:
+        config = self._config
         admission = Admission(
-            config.interface,
-            config.allowed_hosts,
-            config.allowed_origins,
-            credentials.viewers,
-            config.trusted_proxies,
-            refusals,
-        )
-        self.status = DaemonStatus(
-            log, self._clients, self._ticker, self._ingest, self._inbox, registry, admission, monotonic, monotonic()
-        )
-        slots = ReadSlots()
-        read_scheduler = ReadScheduler(reactor)
-        past_states = PastStates(log, folds.projection, folds.new_projection, read_scheduler)
-        streams = ConflatedStreams(ConflationSource(log, frames, past_states.current_view, folds.projection.is_newest))
-        BudgetWaker(log, streams, self._clients.schedule_wake, reactor).setServiceParent(self)
-        services = DaemonServices(
-            log, frames, streams, slots, read_scheduler, past_states, updates, self._clients, reactor, monotonic,
-            wall_ms, config.coalesce_ms,
+            config.interface, config.allowed_hosts, config.allowed_origins, self._credentials.viewers,
+            config.trusted_proxies, self._refusals,
         )  # fmt: skip
-        root = Root(admission)
-        for path, file in page_files(admission).items():
-            root.add_endpoint(path, file)
-        root.add_endpoint("/health", HealthEndpoint(admission, self.status.health))
-        root.add_endpoint("/ready", HealthEndpoint(admission, self.status.ready))
-        root.add_endpoint("/api/stats", StatsEndpoint(admission, self.status.stats))
-        root.add_endpoint("/api/history", with_gzip(HistoryEndpoint(admission, log, slots, read_scheduler)))
-        root.add_endpoint(
-            "/api/state",
-            with_gzip(StateEndpoint(admission, log, past_states, folds.insight.statuses, read_scheduler, wall_ms)),
-        )
-        root.add_endpoint("/api/cluster", with_gzip(ClusterEndpoint(admission, folds.insight.statuses, read_scheduler)))
-        root.add_endpoint("/api/coverage", with_gzip(CoverageEndpoint(admission, folds.coverage, read_scheduler)))
-        root.add_endpoint("/api/timeline", with_gzip(TimelineEndpoint(admission, folds.timeline, read_scheduler)))
-        root.add_endpoint(
-            "/api/insight", with_gzip(InsightEndpoint(admission, folds.insight, frames.position_text, read_scheduler))
-        )
-        incidents = folds.incidents
-        root.add_endpoint(
-            "/api/incidents",
-            with_gzip(IncidentsEndpoint(admission, incidents, log, frames.position_text, read_scheduler)),
-        )
-        root.add_endpoint(
-            "/api/incidents/{id}/file",
-            IncidentFileEndpoint(
-                admission, incidents, log, past_states, folds.coverage, slots, read_scheduler, wall_ms
-            ),
-        )
-        root.add_endpoint(
-            "/api/reachability", with_gzip(ReachabilityEndpoint(admission, incidents, log, read_scheduler))
-        )
-        root.add_endpoint("/api/copies", with_gzip(CopiesEndpoint(admission, incidents, read_scheduler)))
-        exposition = Exposition(DaemonCollector(config, self.status, folds.insight, folds.incidents, tally))
-        root.add_endpoint("/metrics", with_gzip(MetricsEndpoint(admission, exposition.response)))
-        root.add_endpoint("/api/openapi.json", with_gzip(DescriptionEndpoint(admission, openapi)))
-        root.add_endpoint("/api/asyncapi.json", with_gzip(DescriptionEndpoint(admission, asyncapi)))
-        root.add_endpoint("/ws/events", EventsEndpoint(admission, services))
+        return DaemonStatus(
+            self._storage.log, self._sessions.clients, self._ticker, self._ingest, self._inbox, self._registry,
+            admission, self._monotonic, self._monotonic(),
+        )  # fmt: skip
+
+    def _create_http(self) -> HttpService:
+        config, clients = self._config, self._sessions.clients
+        tally = Tally()
+        self._storage.log.listen(tally.count_window)
+        self._storage.folds.insight.listen(tally.count_finding)
+        root = create_root(config, self._sessions, self._storage.folds, self.status, tally)
         # Dashboards have their own limit. What they do not use of it is available to other connections.
-        site = make_site(root, reactor, refusals, lambda: SPARE_CONNECTIONS + config.max_clients - len(self._clients))
-        self._factory: IProtocolFactory = site
-        if credentials.http is not None:
-            from vizd.web.tls import tls_site
+        site = make_site(
+            root, self._reactor, self._refusals, lambda: SPARE_CONNECTIONS + config.max_clients - len(clients)
+        )
+        tls = self._credentials.http
+        factory = site if tls is None else tls_site(site, tls, self._refusals, self._reactor)
+        return HttpService(factory, config.interface, config.port, self._reactor)
 
-            self._factory = tls_site(site, credentials.http, refusals, reactor)
-        self._demo = self._create_demo(config, reactor, credentials)
-
-    @staticmethod
-    def _create_demo(config: Config, reactor: Any, credentials: Credentials) -> "Demo | DemoFile | None":
-        if not config.demo and config.demo_file is None:
+    def _create_demo(self) -> "Demo | DemoFile | None":
+        if not self._config.demo and self._config.demo_file is None:
             return None
         from vizd.demo import Demo, DemoFile
 
-        if config.demo_file is not None:
-            return DemoFile(reactor, credentials.publisher_access(), config.demo_file)
-        return Demo(reactor, credentials.publisher_access())
+        if self._config.demo_file is not None:
+            return DemoFile(self._reactor, self._credentials.publisher_access(), self._config.demo_file)
+        return Demo(self._reactor, self._credentials.publisher_access())
 
     @property
     def http_port(self) -> int:
         """The actual port for HTTP, after the start."""
-        return int(self._ports[0].getHost().port)  # type: ignore[attr-defined]
+        return self._http.port
 
     @property
     def grpc_port(self) -> int:
@@ -277,22 +251,17 @@ class Vizd(MultiService):
         return self._ingest.port
 
     def startService(self) -> None:
-        """Start all parts.
+        """Start all services.
 
         :raises CannotStart: a port cannot be opened.
         """
         crowded = raise_file_limit(SPARE_CONNECTIONS + self._config.max_clients, Limits().connections)
         if crowded is not None:
             self._log.warn("{text}", text=crowded)
-        if not self._is_shared:
-            start_log(self._event_log, self._folds)
         try:
             super().startService()
-            self._ports = _listen(self._reactor, self._config.interface, self._config.port, self._factory)
         except OSError as why:
             raise CannotStart(why.strerror or str(why)) from None
-        except CannotListenError as why:
-            raise CannotStart(f"can't listen on {why.interface}:{why.port} for HTTP: {why.socketError}") from None
         self.status.is_http_listening = True
         # Before the reactor runs, SIGTERM would end the process without a drain.
         self._reactor.callWhenRunning(self._report_ready)
@@ -315,47 +284,48 @@ class Vizd(MultiService):
             self._demo.start(_grpc_target(self._config.grpc_interface[0], self.grpc_port))
 
     def stopService(self) -> Deferred[None]:
-        """Drain for at most ``DRAIN_TIMEOUT_S``, then stop all parts."""
-        if self._drained is None:
-            self._drained = ensureDeferred(self._drain())
-            self._drained.addTimeout(DRAIN_TIMEOUT_S, self._reactor)
-            self._drained.addErrback(lambda failure: self._log.failure("the drain did not finish", failure))
-            self._drained.addCallback(lambda _: maybeDeferred(MultiService.stopService, self))
-            self._drained.addCallback(lambda _: self._log.info("stopped"))
-        return self._drained
+        """Drain, and stop all services. After ``DRAIN_TIMEOUT_S``, nothing is waited for any more."""
+        if self._stopped is None:
+            self._stopped = ensureDeferred(self._stop())
+        return self._stopped
+
+    async def _stop(self) -> None:
+        remaining = list(self)
+
+        async def stop_in_order() -> None:
+            await self._drain()
+            self.status.is_http_listening = False
+            while remaining:  # ``MultiService`` would not wait for one service before it stops the next.
+                await maybeDeferred(remaining.pop().stopService)
+
+        try:
+            await ensureDeferred(stop_in_order()).addTimeout(DRAIN_TIMEOUT_S, self._reactor)
+        except Exception:
+            self._log.failure("the drain did not finish")
+            for service in reversed(remaining):
+                service.stopService()
+        Service.stopService(self)
+        self._log.info("stopped")
 
     async def _drain(self) -> None:
+        log, clients = self._storage.log, self._sessions.clients
         self.status.is_draining = True
         nodes = len(self.status.registry.streams)
-        self._log.info("draining: {clients} dashboards, {nodes} nodes", clients=len(self._clients), nodes=nodes)
+        self._log.info("draining: {clients} dashboards, {nodes} nodes", clients=len(clients), nodes=nodes)
         if not self.is_replaced:
             self._supervisor.report_stopping()
-        self._clients.is_accepting = False
+        clients.is_accepting = False
         if self._demo is not None:
             await self._demo.stop()
         await self._ingest.stop_reading()
         self._ticker.stopService()
-        await self._event_log.flush()
+        await log.flush()
         self._ticker.tick()
-        await self._event_log.flush()
+        await log.flush()
         await self._ingest.end_streams()
         self._ticker.tick()  # Stores that the nodes have disconnected. Otherwise other daemons notice it seconds later.
-        await self._event_log.flush()
-        await self._clients.drain()
-        for port in self._ports:
-            await maybeDeferred(port.stopListening)
-        self.status.is_http_listening = False
-        await self._event_log.close()
-
-
-def _listen(reactor: Any, interfaces: Sequence[str], port: int, site: Any) -> list[IListeningPort]:
-    """Listen on each interface. 0 selects a free port, which is the same on all of them."""
-    ports: list[IListeningPort] = []
-    for interface in interfaces:
-        listening = reactor.listenTCP(port, site, backlog=BACKLOG, interface=interface)
-        port = listening.getHost().port
-        ports.append(listening)
-    return ports
+        await log.flush()
+        await clients.drain()
 
 
 def _grpc_target(interface: str, port: int) -> str:

@@ -6,6 +6,7 @@ from math import ceil
 
 from twisted.application.service import Service
 from twisted.internet.interfaces import IDelayedCall, IReactorTime
+from twisted.internet.task import LoopingCall
 from twisted.logger import Logger
 
 from vizd.ingest.inbox import Inbox
@@ -17,16 +18,18 @@ __all__ = ["Ticker"]
 FAILURE_REPORTED_S = 60.0
 """How long ``/health`` reports a failed tick."""
 TICKS_BEFORE_SLEEP = 4
-"""Ticks without messages before the timer sleeps. To wake it costs more than a few ticks."""
+"""Ticks without messages before the loop sleeps. To wake it costs more than a few ticks."""
 ROUNDING_S = 1e-9
 """A tick can be early by this much, because of the rounding of times."""
 
 
 class Ticker(Service):
-    """Moves events from the inbox to the log with a timer.
+    """Moves events from the inbox to the log with a ``LoopingCall``.
 
-    While no messages arrive, it sleeps until the coalescer needs an empty window, or until a message wakes it.
+    While no messages arrive, the loop sleeps: it is stopped until the coalescer needs an empty window, or until a
+    message arrives.
 
+    :ivar loop: calls ``tick`` every ``coalesce_ms``.
     :ivar failures: the number of ticks that raised an exception. Their events are lost, and the cause is logged.
     :ivar lateness: how long after its time each tick began.
     :ivar durations: how long each tick took.
@@ -50,7 +53,7 @@ class Ticker(Service):
         :param monotonic: a monotonic clock, in seconds.
         :param wall_ms: a wall clock, in milliseconds since the Unix epoch.
         :param can_append: see ``ILog``. While it is false, received events stay in the inbox, and nodes have to wait.
-        :param call_from_thread: calls a function in the reactor's thread, from any thread; ``None``: the timer never
+        :param call_from_thread: calls a function in the reactor's thread, from any thread; ``None``: the loop never
             sleeps.
         """
         self._inbox = inbox
@@ -64,7 +67,9 @@ class Ticker(Service):
         self._call_from_thread = call_from_thread
         self._grid_s = monotonic()
         self._due_s = self._grid_s + self._coalesce_s
-        self._timer: IDelayedCall | None = None
+        self.loop = LoopingCall(self._run)
+        self.loop.clock = reactor
+        self._loop_start: IDelayedCall | None = None
         self._empty_ticks = 0
         self.failures = 0
         self._failed_s = float("-inf")
@@ -73,55 +78,60 @@ class Ticker(Service):
         self.durations = Histogram()
 
     def startService(self) -> None:
-        """Start the timer.
+        """Start the loop.
 
         It ticks at multiples of ``coalesce_ms``, so that daemons that share a log append at the same time, and each of
         them reads all new windows at once.
         """
         super().startService()
         self._grid_s = self._monotonic() - self._wall_ms() % self._coalesce_ms / 1000
-        self._schedule(self.seconds_to_next_tick)
+        self._start_loop_after(self.seconds_to_next_tick)
 
     def stopService(self) -> None:
-        """Stop the timer. ``tick`` can still be called."""
+        """Stop the loop. ``tick`` can still be called."""
         super().stopService()
         self._inbox.on_appended = None
-        if self._timer is not None:
-            self._timer.cancel()
-            self._timer = None
+        self._stop_loop()
 
     @property
     def seconds_to_next_tick(self) -> float:
-        """How long the current window still lasts, in seconds; from any thread. The timer may sleep then."""
+        """How long the current window still lasts, in seconds; from any thread. The loop may sleep then."""
         passed_s = (self._monotonic() - self._grid_s + ROUNDING_S) % self._coalesce_s
         return self._coalesce_s - passed_s
 
-    def _schedule(self, after_s: float) -> None:
+    def _stop_loop(self) -> None:
+        if self.loop.running:
+            self.loop.stop()
+        if self._loop_start is not None and self._loop_start.active():
+            self._loop_start.cancel()
+
+    def _start_loop_after(self, after_s: float) -> None:
+        self._stop_loop()
         self._due_s = self._monotonic() + after_s
-        self._timer = self._reactor.callLater(after_s, self._run)
+        self._loop_start = self._reactor.callLater(after_s, self.loop.start, self._coalesce_s)
 
     def _run(self) -> None:
-        self._timer = None
         self.tick()
-        if not self.running or self._timer is not None:
+        if not self.running:
             return
         after_s = self.seconds_to_next_tick
+        self._due_s = self._monotonic() + after_s
+        # The loop counts its intervals from this time. If it has been started late, all its ticks would be late.
+        self.loop.starttime = self._reactor.seconds() - (self._coalesce_s - after_s)
         if self._call_from_thread is not None and self._empty_ticks >= TICKS_BEFORE_SLEEP:
-            quiet_s = self._coalescer.quiet_until_ms / 1000 - self._monotonic()
-            after_s += max(0, ceil((quiet_s - after_s) / self._coalesce_s)) * self._coalesce_s
             self._inbox.on_appended = partial(self._call_from_thread, self._wake)
             if self._inbox.event_count:  # They may have arrived just before.
                 self._inbox.on_appended = None
-                after_s = self.seconds_to_next_tick
-        self._schedule(after_s)
+                return
+            quiet_s = self._coalescer.quiet_until_ms / 1000 - self._monotonic()
+            self._start_loop_after(after_s + max(0, ceil((quiet_s - after_s) / self._coalesce_s)) * self._coalesce_s)
 
     def _wake(self) -> None:
-        """Tick at the end of the current window, since a message has arrived."""
-        if self.running and self._timer is not None:
-            self._timer.cancel()
+        """Start the loop at the end of the current window, since a message has arrived."""
+        if self.running and not self.loop.running:
             self._empty_ticks = 0
+            self._start_loop_after(self.seconds_to_next_tick)
             self._coalescer.tick((), self._wall_ms(), int(self._monotonic() * 1000))  # The window begins now.
-            self._schedule(self.seconds_to_next_tick)
 
     @property
     def late_s(self) -> float:
@@ -137,7 +147,7 @@ class Ticker(Service):
     def tick(self) -> None:
         """Append the received events to the log.
 
-        Never raises: an exception would end the timer, so that nothing is stored any more, or interrupt the drain.
+        Never raises: an exception would end the loop, so that nothing is stored any more, or interrupt the drain.
         """
         began_s = self._monotonic()
         self.lateness.observe(max(0.0, began_s - self._due_s))

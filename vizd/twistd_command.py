@@ -6,7 +6,6 @@ import sys
 import time
 import traceback
 from collections.abc import Callable, Sequence
-from contextlib import nullcontext
 from functools import partial
 from importlib import import_module
 from types import TracebackType
@@ -22,7 +21,6 @@ from vizd.config import OPTIONS, Config, ConfigError
 from vizd.daemon_log.observer import create_observer
 from vizd.environment import service_links, unknown_variables
 from vizd.hangup import handle_hangup
-from vizd.light_import import without_tls
 from vizd.supervisor import SupervisorNotifier
 
 if TYPE_CHECKING:  # ``makeService`` imports the daemon, so that ``--check`` and ``--help`` do not have to wait for it.
@@ -100,14 +98,13 @@ def makeService(options: Options, reactor: Any = None) -> IService:
 
     All modules that this daemon uses are imported here, because ``twistd`` drops its privileges later.
     """
-    config = options.config
-    with nullcontext() if config.tls_cert or config.redis_url else without_tls():
-        from twisted.internet import reactor as running_reactor
+    from twisted.internet import reactor as running_reactor
 
-        import_module("vizd.service")
     from vizd.credentials import Credentials
 
+    config = options.config
     for module, is_used in (
+        ("vizd.service", True),
         ("vizd.log.disk.log", config.data_dir),
         ("vizd.demo", config.demo or config.demo_file),
         ("vizd.node_handover", config.redis_url),

@@ -24,7 +24,7 @@ class BudgetWaker(Service):
     Its timer runs only while clients have a budget.
     """
 
-    name = "budget_waker"
+    name = "budget waker"
 
     def __init__(self, log: ILog, streams: ConflatedStreams, wake: Callable[[], None], reactor: IReactorTime) -> None:
         self._log = log

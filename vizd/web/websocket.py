@@ -5,6 +5,8 @@ import socket
 from collections import Counter
 from typing import Any, cast
 
+from autobahn.twisted.resource import WebSocketResource
+from autobahn.twisted.websocket import WebSocketServerFactory, WebSocketServerProtocol
 from autobahn.websocket.protocol import PreparedMessage
 from autobahn.websocket.types import ConnectionRequest
 from twisted.internet.interfaces import IPushProducer
@@ -23,14 +25,9 @@ from vizd.web.connection_options import ConnectionOptions, DaemonServices
 from vizd.web.dashboard import Dashboard
 from vizd.web.direct_write import frame_writer
 from vizd.web.http_connection import HttpConnection
-from vizd.web.light_autobahn import without_wamp
 from vizd.web.query import Query
 from vizd.web.site import Endpoint, header, headers, list_header
 from vizd.web.tcp_progress import acknowledged_bytes, socket_of
-
-with without_wamp():
-    from autobahn.twisted.resource import WebSocketResource
-    from autobahn.twisted.websocket import WebSocketServerFactory, WebSocketServerProtocol
 
 __all__ = ["EventsEndpoint"]
 

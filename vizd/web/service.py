@@ -1,0 +1,54 @@
+"""The HTTP port as a Twisted service."""
+
+from collections.abc import Sequence
+from typing import Any
+
+from twisted.application.service import Service
+from twisted.internet.defer import Deferred, gatherResults, maybeDeferred
+from twisted.internet.error import CannotListenError
+from twisted.internet.interfaces import IListeningPort, IProtocolFactory
+
+__all__ = ["HttpService"]
+
+BACKLOG = 1_024
+"""Connections that the kernel holds during one iteration of the reactor. With Twisted's default of 50, a client that
+opens many connections at once delays all others for a second, until the kernel tries again."""
+
+
+class HttpService(Service):
+    """Listens for HTTP and WebSocket clients while it runs.
+
+    :ivar factory: the site, or the factory that adds TLS to it.
+    :ivar hosts: the addresses to listen on.
+    :ivar port: the configured port; after the start, the actual one. 0 selects a free port, the same on all addresses.
+    """
+
+    name = "http"
+
+    def __init__(self, factory: IProtocolFactory, hosts: Sequence[str], port: int, reactor: Any) -> None:
+        """:param reactor: provides IReactorTCP."""
+        self.factory = factory
+        self.hosts = hosts
+        self.port = port
+        self._reactor = reactor
+        self._listening: list[IListeningPort] = []
+
+    def startService(self) -> None:
+        """Open the port.
+
+        :raises OSError: the port cannot be opened; the message names it.
+        """
+        for host in self.hosts:
+            try:
+                listening = self._reactor.listenTCP(self.port, self.factory, backlog=BACKLOG, interface=host)
+            except CannotListenError as why:
+                raise OSError(f"can't listen on {host}:{self.port} for HTTP: {why.socketError}") from None
+            self.port = listening.getHost().port
+            self._listening.append(listening)
+        super().startService()
+
+    def stopService(self) -> Deferred[Any]:
+        """Close the port. Open connections continue."""
+        super().stopService()
+        listening, self._listening = self._listening, []
+        return gatherResults([maybeDeferred(each.stopListening) for each in listening])
