@@ -9,6 +9,7 @@ import pkgutil
 import re
 import textwrap
 from collections.abc import Callable, Iterator
+from pathlib import Path
 from typing import Any
 
 import click
@@ -22,12 +23,13 @@ from vizd.metrics.catalogue import METRICS
 from vizd.twistd_command import Options
 from vizd.wire.vizd_pb2 import DESCRIPTOR
 
-__all__ = ["Names", "public_names"]
+__all__ = ["Names", "documented", "public_names"]
 
 Names = dict[str, dict[str, str]]
 """By subject, then by name."""
 Named = Iterator[tuple[str, str]]
 
+CLIENT_PAGES = [Path(__file__).parents[2] / "docs" / name for name in ("client.md", "connecting-a-node.md")]
 _VARIABLE = re.compile(r"\[(VIZD_\w+)\](?: \[default: (.+)\])?$")
 _THRESHOLD = re.compile(r"^\| `([\w-]+)` \| `(\w+)` \| (\d+) \|", re.MULTILINE)
 _SCALARS = {
@@ -156,6 +158,21 @@ def _metrics() -> Named:
 
 
 # The client library.
+
+
+def documented(client: dict[str, str]) -> dict[str, str]:
+    """Return the names of ``vizd.client`` that its pages mention, with the parameters of these callables."""
+    page = "".join(each.read_text(encoding="utf-8") for each in CLIENT_PAGES)
+    code = " ".join(re.findall(r"(?s)```.*?```|`[^`]+`|\n### \w+", page))
+    words, modules = set(re.findall(r"\w+", code)), set(re.findall(r"vizd\.client[\w.]*\w", code))
+
+    def is_documented(name: str) -> bool:
+        module = name = name.partition("(")[0]
+        while client.get(module) != "module":
+            module = module.rpartition(".")[0]
+        return module in modules and words.issuperset(name.removeprefix(module).split(".")[1:])
+
+    return {name: detail for name, detail in client.items() if is_documented(name)}
 
 
 def _client() -> Named:

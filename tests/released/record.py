@@ -1,9 +1,10 @@
 """``python -m tests.released.record VERSION``: record the names and files of the installed version.
 
-It runs two daemons for about a minute, one with a data directory and one with a Redis server, and writes the folder
-``tests/released/VERSION``:
+It runs two daemons for about three minutes, one with a data directory and one with a Redis server, and writes the
+folder ``tests/released/VERSION``:
 
     names.json           all public names, see ``names``
+    log-sources.json     the sources of log lines, see ``log_sources``
     data-directory.zip   the data directory
     redis-log.aof.gz     the commands that create the log in Redis
     incident.viz         the file that ``vizctl export`` has written
@@ -27,15 +28,21 @@ from typing import Any
 from bench.redis_server import RedisServer
 from tests.daemon.process import Daemon, hear
 from tests.released.events import events_of_all_kinds
-from tests.released.names import public_names
+from tests.released.log_sources import log_sources
+from tests.released.names import documented, public_names
 
 FOLDER = Path(__file__).parent
 NODES = {1: "node-1", 2: "node-2"}
 LOST_EVENTS = 3
-KEYFRAME_TIMEOUT_S = 120
-"""A log has its first keyframe after a minute."""
+SEALED_SEGMENTS = 2
+SEGMENT_TIMEOUT_S = 150
+"""A segment lasts a minute."""
+RARE_TYPE = "heat"
+"""A type that blocks also store separately, and by which readers skip blocks."""
 POLL_S = 0.5
 FINDING_KEYS = ("id", "rule", "severity", "subject", "first_ms")
+INCIDENT_KEYS = ("id", "cause", "severity", "open", "from_ms", "to_ms", "nodes", "shards")
+"""Later versions may describe findings and incidents in other words."""
 VIZCTL = str(Path(sysconfig.get_path("scripts"), "vizctl"))
 
 
@@ -58,33 +65,43 @@ def newest_position(daemon: Daemon) -> str:
         return str(hear(ws)["position"])
 
 
-def fill(daemons: dict[str, Daemon], have_keyframes: Callable[[], bool]) -> dict[str, Any]:
-    """Publish events before and after the first keyframe of each log, then stop the daemons.
+def wait_until(is_so: Callable[[], bool], what: str) -> None:
+    """Return when the logs have grown so far that ``is_so`` returns true."""
+    give_up_s = time.monotonic() + SEGMENT_TIMEOUT_S
+    while not is_so():
+        assert time.monotonic() < give_up_s, f"a log has no {what}"
+        time.sleep(POLL_S)
 
-    Return for each log the last position before the keyframe, the number of events after it, and the stored seqs.
+
+def fill(daemons: dict[str, Daemon], directory: Path, server: RedisServer) -> dict[str, Any]:
+    """Publish events in three segments of each log, then stop the daemons. The first two segments are sealed.
+
+    Return for each log the last position in the first segment, the number of events after it, and the stored seqs.
     """
-    positions = {}
+    positions, before = {}, {}
     stored = {name: dict.fromkeys(NODES, 0) for name in daemons}
     for name, daemon in daemons.items():
         publish(daemon, stored[name], 1)
         stored[name][2] += LOST_EVENTS
         publish(daemon, stored[name], 2)
-        positions[name] = newest_position(daemon)
-    give_up_s = time.monotonic() + KEYFRAME_TIMEOUT_S
-    while not have_keyframes():
-        assert time.monotonic() < give_up_s, "a log has no keyframe"
-        time.sleep(POLL_S)
-    recorded = {}
-    for name, daemon in daemons.items():
-        before = sum(stored[name].values())
-        publish(daemon, stored[name], 3)
+        positions[name], before[name] = newest_position(daemon), sum(stored[name].values())
+    for count in range(1, SEALED_SEGMENTS + 1):
+        wait_until(
+            lambda count=count: min(sealed_segments(directory), keyframes_in_redis(server)) >= count,
+            f"sealed segment {count}",
+        )
+        for name, daemon in daemons.items():
+            publish(daemon, stored[name], 2 + count)
+    for daemon in daemons.values():
         daemon.end()
-        recorded[name] = {
+    return {
+        name: {
             "position": positions[name],
-            "events_after_position": sum(stored[name].values()) - before,
+            "events_after_position": sum(stored[name].values()) - before[name],
             "stored_through": stored[name],
         }
-    return recorded
+        for name in daemons
+    }
 
 
 def ask(daemon: Daemon) -> dict[str, Any]:
@@ -93,10 +110,13 @@ def ask(daemon: Daemon) -> dict[str, Any]:
     from_ms, to_ms = batches[0]["window_start"], batches[-1]["window_end"]
     span = f"from={from_ms}&to={to_ms}"
     paths = [f"/api/{each}?{span}" for each in ("history", "coverage", "timeline")]
-    answers = {path: daemon.get(path)[1] for path in (*paths, f"/api/state?at={to_ms}")}
-    # Later rules may close a finding or describe it in other words.
-    findings = daemon.get("/api/insight")[1]["findings"]
-    answers["/api/insight"] = {"findings": [{key: each[key] for key in FINDING_KEYS} for each in findings]}
+    paths += [f"/api/history?{span}&types={RARE_TYPE}", f"/api/state?at={to_ms}"]
+    answers = {path: daemon.get(path)[1] for path in paths}
+    for path, name, keys in (
+        ("/api/insight", "findings", FINDING_KEYS),
+        (f"/api/incidents?at={to_ms}", "incidents", INCIDENT_KEYS),
+    ):
+        answers[path] = {name: [{key: each[key] for key in keys} for each in daemon.get(path)[1][name]]}
     return answers
 
 
@@ -108,7 +128,9 @@ def record(version: str) -> None:
         place = Path(stack.enter_context(tempfile.TemporaryDirectory()))
         directory, folder = place / "data", place / "recorded"
         folder.mkdir()
-        _write_json(folder / "names.json", public_names(), indent=1)
+        names = public_names()
+        _write_json(folder / "names.json", names | {"client": documented(names["client"])}, indent=1)
+        _write_json(folder / "log-sources.json", log_sources(), indent=1)
         server = RedisServer("--aof-use-rdb-preamble", "no")
         stack.callback(server.close)
 
@@ -118,10 +140,7 @@ def record(version: str) -> None:
             return daemon
 
         on_disk, in_redis = f"--data-dir={directory}", f"--redis-url={server.url}"
-        expected = fill(
-            {"data_directory": start(on_disk), "redis_log": start(in_redis)},
-            lambda: _count_keyframes(directory) > 0 and server.ask("HLEN", "{norikv-vizd}:folds").strip() != "0",
-        )
+        expected = fill({"data_directory": start(on_disk), "redis_log": start(in_redis)}, directory, server)
         shutil.make_archive(str(folder / "data-directory"), "zip", directory)
         files = sorted(Path(server.ask("CONFIG", "GET", "dir").splitlines()[1]).rglob("*.aof"))
         commands = b"".join(each.read_bytes() for each in files)
@@ -142,13 +161,23 @@ def refuse_windows(server: RedisServer) -> None:
     server.ask("ACL", "SETUSER", "default", "-xadd")
 
 
-def _count_keyframes(directory: Path) -> int:
+def sealed_segments(directory: Path) -> int:
+    """Return the number of segments in a data directory that consist of sealed blocks only."""
+    query = """SELECT count(DISTINCT seq) FROM keyframes
+        WHERE seq > 0 AND seq < (SELECT min(seq) FROM blocks WHERE NOT is_sealed)"""
     with contextlib.closing(sqlite3.connect(f"file:{directory}/log.sqlite3?mode=ro", uri=True)) as database:
-        return int(database.execute("SELECT count(*) FROM keyframes").fetchone()[0])
+        return int(database.execute(query).fetchone()[0])
+
+
+def keyframes_in_redis(server: RedisServer) -> int:
+    """Return the number of complete keyframes. A daemon that starts makes a segment of blocks before each."""
+    return int(server.ask("HLEN", "{norikv-vizd}:folds"))
 
 
 def _write_json(path: Path, value: Any, indent: int | None = None) -> None:
-    path.write_text(json.dumps(value, indent=indent) + "\n", encoding="utf-8")
+    path.write_text(
+        json.dumps(value, indent=indent, separators=None if indent else (",", ":")) + "\n", encoding="utf-8"
+    )
 
 
 if __name__ == "__main__":

@@ -15,12 +15,22 @@ from twisted.trial.unittest import SynchronousTestCase
 
 from bench.redis_server import RedisServer
 from tests.daemon.process import TIMEOUT_S, Daemon, hear_events
+from tests.released.log_sources import log_sources
 from tests.released.names import public_names
-from tests.released.record import FOLDER, NODES, refuse_windows
+from tests.released.record import (
+    FOLDER,
+    NODES,
+    SEALED_SEGMENTS,
+    keyframes_in_redis,
+    refuse_windows,
+    sealed_segments,
+)
 from vizd.events.parse import event_from_json
 from vizd.incident_file.reader import IncidentReader
 
 VERSIONS = sorted(path.parent for path in FOLDER.glob("*/names.json"))
+FIRST_VERSION = "e5ddee8"
+"""Its recording has only windows that are not sealed, no incidents, and no sources of log lines."""
 AT_TIME = """
 import time
 passed_ns = time.time_ns() - {ms} * 1_000_000
@@ -33,7 +43,12 @@ run()
 
 
 def differences(recorded: Any, current: Any, path: str = "") -> Iterator[str]:
-    """Yield where ``current`` lacks something of ``recorded``. Objects may have further keys."""
+    """Yield where ``current`` lacks something of ``recorded``. Objects may have further keys.
+
+    Findings and incidents are compared by their ids. There may be further ones, because time passes during a test.
+    """
+    if path.endswith((".findings", ".incidents")) and isinstance(current, list):
+        recorded, current = ({each["id"]: each for each in items} for items in (recorded, current))
     if isinstance(recorded, dict) and isinstance(current, dict):
         for key, value in recorded.items():
             yield from differences(value, current.get(key, "missing"), f"{path}.{key}")
@@ -46,7 +61,7 @@ def differences(recorded: Any, current: Any, path: str = "") -> Iterator[str]:
 
 def events_of(answers: dict[str, Any]) -> list[Any]:
     """Return the events in the answer of ``/api/history``."""
-    [history] = (answer for path, answer in answers.items() if path.startswith("/api/history"))
+    [history] = (answer for path, answer in answers.items() if path.startswith("/api/history") and "types" not in path)
     return [event for batch in history["batches"] for event in batch["events"]]
 
 
@@ -72,6 +87,18 @@ class NamesTests(SynchronousTestCase):
                 lines = "\n  ".join([f"public names of {folder.name} are missing or have changed:", *changed])
                 self.fail(f"{lines}\nA public thing that is renamed keeps its old name as an alias.")
 
+    def test_log_lines_keep_their_source(self) -> None:
+        current = log_sources()
+        formats = {each for of_source in current.values() for each in of_source}
+        for folder in VERSIONS:
+            if folder.name != FIRST_VERSION:
+                recorded = json.loads((folder / "log-sources.json").read_text())
+                advice = "see SOURCES in vizd/daemon_log/formats.py"
+                self.assertEqual(recorded.keys() - current.keys(), set(), f"sources are missing: {advice}")
+                for source, of_source in recorded.items():
+                    moved = formats.intersection(of_source).difference(current[source])
+                    self.assertEqual(moved, set(), f"these lines had the source {source}: {advice}")
+
 
 class FilesTests(SynchronousTestCase):
     """Daemons with the files of released versions."""
@@ -83,6 +110,16 @@ class FilesTests(SynchronousTestCase):
         daemon = Daemon(*options, **arguments)
         self.addCleanup(daemon.kill)
         return daemon
+
+    def check_recording(self, folder: Path, recorded: Any, segments: int) -> None:
+        """Check that a recorded log has all forms in which data is stored.
+
+        :param segments: the number of its segments that consist of sealed blocks.
+        """
+        if folder.name != FIRST_VERSION:
+            self.assertGreaterEqual(segments, SEALED_SEGMENTS)
+            [incidents] = (answer["incidents"] for answer in recorded["answers"].values() if "incidents" in answer)
+            self.assertIn(True, [each["open"] for each in incidents])
 
     def check(self, daemon: Daemon, recorded: Any) -> None:
         """Check that a daemon gives the recorded answers, and that clients and nodes can continue."""
@@ -102,6 +139,7 @@ class FilesTests(SynchronousTestCase):
             recorded = expected(folder)["data_directory"]
             directory = Path(self.mktemp()).absolute()
             shutil.unpack_archive(folder / "data-directory.zip", directory)
+            self.check_recording(folder, recorded, sealed_segments(directory))
             [at_ms] = (answer["at"] for answer in recorded["answers"].values() if "at" in answer)
             at_time = [sys.executable, "-c", AT_TIME.format(ms=at_ms), "-n", "--pidfile="]
             self.check(self.daemon(f"--data-dir={directory}", twistd=at_time), recorded)
@@ -113,6 +151,7 @@ class FilesTests(SynchronousTestCase):
             commands = gzip.decompress((folder / "redis-log.aof.gz").read_bytes())
             load = ["redis-cli", "-p", str(server.port), "--pipe"]
             subprocess.run(load, input=commands, capture_output=True, timeout=TIMEOUT_S, check=True)
+            self.check_recording(folder, expected(folder)["redis_log"], keyframes_in_redis(server))
             refuse_windows(server)
             self.check(self.daemon(f"--redis-url={server.url}"), expected(folder)["redis_log"])
 
