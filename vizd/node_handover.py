@@ -40,6 +40,10 @@ class NodeHandover:
         """See ``INodeOwnership``."""
         return node in self._log.nodes.claims
 
+    def connected_publishers(self) -> list[Publisher]:
+        """See ``INodeOwnership``."""
+        return [each for each, place in self._folds.positions if place.connected and not place.fenced]
+
     def claim_node(self, publisher: Publisher) -> Deferred[Iterable[KnownPublisher]]:
         """See ``INodeOwnership``."""
         coming = ensureDeferred(self._claim(publisher))
@@ -47,8 +51,8 @@ class NodeHandover:
         return coming.addErrback(self._raise_timeout)
 
     async def _claim(self, publisher: Publisher) -> Iterable[KnownPublisher]:
-        for other, place in self._folds.positions:
-            if other.node == publisher.node and other.name != publisher.name and place.connected and not place.fenced:
+        for other in self.connected_publishers():
+            if other.node == publisher.node and other.name != publisher.name:
                 raise IdentityTaken(
                     "ALREADY_EXISTS",
                     f"node {publisher.node} is connected to this log as {other.name!r}, so {publisher.name!r}"

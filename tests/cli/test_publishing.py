@@ -4,10 +4,13 @@ from pathlib import Path
 
 from tests.access.authority import Authority
 from tests.cli.test_vizctl import NAME, Case
+from tests.client.peer import ScriptedPeer, store_all
 from tests.daemon.process import Daemon
+from tests.sim.test_main import run as simulate
 from vizd.cli import publishing_options
 from vizd.cli.common_options import CommonOptions
-from vizd.cli.publishing_options import ConnectedNodes
+from vizd.cli.publishing_options import connected_nodes_over_http
+from vizd.client.publisher import Publisher
 from vizd.wire.vizd_pb2 import SWIM_KIND_ALIVE, SwimEvt, VizEvent
 
 
@@ -18,7 +21,7 @@ class ConnectedNodesTests(Case):
         super().setUp()
         self.node = self.publish()
         self.target = f"127.0.0.1:{self.daemon.grpc_port}"
-        self.options = ("--url", self.url, "--grpc", self.target)
+        self.options = ("--grpc", self.target)
 
     def check_connected(self) -> None:
         """Check that the first stream of the node is still open."""
@@ -55,24 +58,69 @@ class ConnectedNodesTests(Case):
         self.check_connected()
 
     def test_a_simulation_is_refused_while_one_of_its_nodes_is_connected(self) -> None:
-        line = self.trouble("simulate", *self.options, "--seconds", "1")
+        [line] = self.vizctl("simulate", *self.options, "--seconds", "1", status=1).stderr.splitlines()
         self.assertIn("(1)", line)
         self.check_connected()
         self.vizctl("simulate", *self.options, "--seconds", "0.5", "--as-of-today")  # It has other node numbers.
         self.check_connected()
 
-    def test_without_an_answer_about_connected_nodes_nothing_is_published(self) -> None:
-        options = ("--url", f"http://{self.closed_port()}", "--grpc", self.target)
-        for command in (("replay", self.exported()), ("simulate", "--seconds", "1")):
-            line = self.trouble(*command, *options)
-            self.assertIn("no daemon at", line)
-            self.assertIn("--url", line)
-        self.check_connected()
+    def test_the_url_is_not_needed(self) -> None:
+        file = self.exported()
+        options = (*self.options, "--url", f"http://{self.closed_port()}")
+        self.assertIn("(1)", self.trouble("replay", file, *options))
+        self.vizctl("simulate", *options, "--seconds", "0.3", "--as-of-today")
 
-    def test_without_a_url_the_host_of_the_grpc_port_is_asked(self) -> None:
+    def test_the_simulation_without_vizctl_is_refused_too_unless_it_has_force(self) -> None:
+        refused = simulate(*self.options, "--seconds", "0.3")
+        self.assertEqual((refused.returncode, refused.stdout), (1, ""))
+        self.assertIn("no\\x1b[31mde (1)", refused.stderr)
+        self.check_connected()
+        self.node.close()
+        self.node = self.daemon.publisher(1, "node-1")
+        self.addCleanup(self.node.close)
+        self.assertEqual(simulate(*self.options, "--seconds", "1", "--force").returncode, 0)
+        self.assertEqual(self.node.wait_end()[1].name, "ABORTED")
+
+    def test_a_simulation_that_has_waited_for_the_daemon_is_refused_too(self) -> None:
+        token = Path(self.mktemp()).absolute()
+        token.write_text("wrong")
+        right = token.with_name("right")
+        right.write_text("right")
+        daemon = Daemon("--publish-token-file", str(right))
+        self.addCleanup(daemon.kill)
+        target = f"127.0.0.1:{daemon.grpc_port}"
+        process = self.start("simulate", "--grpc", target, "--token-file", str(token), "--seconds", "15")
+        daemon.wait_for_stats(lambda stats: "grpc_token" in stats["refusals"])
+        node = Publisher(target, 1, "node-1", token="right")
+        self.addCleanup(node.close, 0)
+        node.start()
+        daemon.wait_until(lambda: node.connected)
+        token.write_text("right")
+        status, messages = process.end(0)  # 0 is no signal.
+        self.assertIn("node-1 (1)", messages)
+        self.assertEqual((status, node.stats.streams), (1, 1))
+
+    def earlier_grpc_port(self) -> str:
+        """Return the address of a gRPC server that has only ``Publish``, as the daemons of earlier releases."""
+        peer = ScriptedPeer(store_all).__enter__()
+        self.addCleanup(peer.__exit__)
+        return peer.target
+
+    def test_an_earlier_daemon_is_asked_at_the_url(self) -> None:
+        options = ("--grpc", self.earlier_grpc_port(), "--url", self.url)
+        for command in (("replay", self.exported()), ("simulate", "--seconds", "1")):
+            [line] = self.vizctl(*command, *options, status=1).stderr.splitlines()
+            self.assertIn("(1)", line)
+
+    def test_if_an_earlier_daemon_cannot_be_asked_there_is_a_warning(self) -> None:
+        options = ("--grpc", self.earlier_grpc_port(), "--url", f"http://{self.closed_port()}")
+        for command in (("replay", self.exported(), "--speed", "max"), ("simulate", "--seconds", "0.3")):
+            self.assertIn("a connected one may be replaced", self.vizctl(*command, *options).stderr)
+
+    def test_without_a_url_only_the_daemon_of_the_grpc_port_is_asked(self) -> None:
         self.patch(publishing_options, "HTTP_PORT", self.daemon.http_port)
-        connected = ConnectedNodes.request(CommonOptions(), self.target, force=False)
-        self.assertEqual((connected.url, connected.names), (self.url, {1: NAME}))
+        self.assertEqual(connected_nodes_over_http(CommonOptions(), self.target), {1: NAME})
+        self.assertIsNone(connected_nodes_over_http(CommonOptions(), self.closed_port()))
 
 
 class ConnectionOptionsTests(Case):
@@ -94,4 +142,5 @@ class ConnectionOptionsTests(Case):
         options = ("--url", url, *tokens, "--ca", str(authority.path), "--json", "--no-color")
         simulation = ("--grpc", target, "--seconds", "1", "--nodes", "2")
         self.assertIn('"acked"', self.vizctl("simulate", *simulation, *options).stdout)
-        self.assertIn("401", self.trouble("simulate", *simulation, "--url", url, "--ca", str(authority.path)))
+        refused = self.vizctl("simulate", *simulation, "--ca", str(authority.path), status=1)
+        self.assertIn("UNAUTHENTICATED", refused.stderr)

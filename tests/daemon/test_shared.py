@@ -6,6 +6,7 @@ import json
 import re
 import ssl
 import time
+from functools import partial
 from pathlib import Path
 from typing import Any
 
@@ -21,6 +22,7 @@ from tests.daemon.process import LISTENING, TIMEOUT_S, Daemon, Publisher, hear, 
 from tests.events.build import event_of
 from tests.faults.case import numbered, numbers
 from tests.stream.made import said
+from vizd.client.connected_nodes import request_connected_nodes
 from vizd.client.publisher import Publisher as Client
 from vizd.log.redis.node_owners import SILENT_AFTER_S
 from vizd.wire.vizd_pb2 import Hello, PublishRequest
@@ -76,6 +78,18 @@ class SharedCase(SynchronousTestCase):
 
 class SameTests(SharedCase):
     """All daemons and Redis are available."""
+
+    def test_a_daemon_also_lists_the_nodes_of_other_daemons(self) -> None:
+        self.redis()
+        one, two = self.daemon(), self.daemon()
+        there = self.publisher(one, 7, "seven")
+        self.publisher(two, 8, "eight")
+        connected = partial(request_connected_nodes, f"127.0.0.1:{two.grpc_port}", None, None)
+        two.wait_until(lambda: len(two.get("/api/coverage")[1]["nodes"]) == 2)
+        self.assertEqual(connected(), {7: "seven", 8: "eight"})
+        there.close()
+        two.wait_until(lambda: not two.get("/api/coverage")[1]["nodes"][0]["connected"])
+        self.assertEqual(connected(), {8: "eight"})
 
     def test_a_node_moves_and_all_daemons_have_the_same_events(self) -> None:
         self.redis()

@@ -136,7 +136,9 @@ class Reflection(ServerTests):
             FileDescriptorProto.FromString(each) for each in answer.file_descriptor_response.file_descriptor_proto
         ]
         self.assertEqual(file.package, "norikv.viz.v1")
-        self.assertEqual([method.name for service in file.service for method in service.method], ["Publish"])
+        self.assertEqual(
+            [method.name for service in file.service for method in service.method], ["Publish", "ListConnectedNodes"]
+        )
 
 
 class Stopping(ServerTests):

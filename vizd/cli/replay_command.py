@@ -13,11 +13,14 @@ import click
 from vizd.cli.common_options import CommonOptions
 from vizd.cli.output import Output
 from vizd.cli.progress import progress_bar
-from vizd.cli.publishing_options import ConnectedNodes
+from vizd.cli.publishing_options import connected_nodes_over_http
 from vizd.cli.run_command import INTERRUPTED, exit_with_error
 from vizd.cli.times import duration_text
+from vizd.client.address import Token
+from vizd.client.connected_nodes import NotListed, conflict_message, request_connected_nodes
 from vizd.client.credentials import first_token, tls_credentials
-from vizd.incident_file.chunks import NotAnIncident
+from vizd.client.errors import DaemonError
+from vizd.incident_file.chunks import NotAnIncident, read_chunks
 from vizd.incident_file.reader import IncidentReader
 from vizd.incident_file.replay import CannotReplay, Replay, ReplayResult
 
@@ -30,8 +33,10 @@ _MAX_WAIT_S = 0.2
 class _CheckedIncident(IncidentReader):
     """An incident file whose nodes must not be connected. They are checked before anything is published."""
 
-    def __init__(self, file: BinaryIO, connected: ConnectedNodes) -> None:
+    def __init__(self, file: BinaryIO, target: str, connected: dict[int, str]) -> None:
+        """:param connected: the nodes that are connected to ``target``."""
         super().__init__(file)
+        self._target = target
         self._connected = connected
 
     def items(self) -> Iterator[tuple[str, Any]]:
@@ -49,7 +54,7 @@ class _CheckedIncident(IncidentReader):
             yield kind, item
 
     def _check(self, nodes: set[int]) -> None:
-        if conflict := self._connected.conflict(nodes):
+        if conflict := conflict_message(self._target, self._connected, nodes):
             raise CannotReplay(conflict)
 
 
@@ -73,7 +78,10 @@ def replay_file(
         token = partial(first_token, publish_token_file) if publish_token_file else options.token()
         credentials = None if options.ca is None else tls_credentials(options.ca)
         with file.open("rb") as source:
-            incident = _CheckedIncident(source, ConnectedNodes.request(options, target, force))
+            next(read_chunks(source), None)  # A wrong file is reported first, also if there is no daemon.
+            source.seek(0)
+            connected = {} if force else _connected_nodes(options, target, token, credentials)
+            incident = _CheckedIncident(source, target, connected)
             with progress_bar() as tell:
 
                 def progress(at_ms: int) -> None:
@@ -85,6 +93,8 @@ def replay_file(
                     progress=progress,
                 )  # fmt: skip
                 status = _run_replay(player)
+    except KeyboardInterrupt:
+        raise SystemExit(INTERRUPTED) from None
     except OSError as why:
         exit_with_error(f"{str(file)!r} cannot be read: {why.strerror or why}")
     except NotAnIncident as why:
@@ -95,6 +105,22 @@ def replay_file(
     for each in incident.damage:
         click.echo(f"vizctl: {str(file)!r}: {each}", err=True)
     raise SystemExit(status or (1 if incident.damage or not player.result.stored else 0))
+
+
+def _connected_nodes(options: CommonOptions, target: str, token: Token | None, credentials: Any) -> dict[int, str]:
+    """Return the names of the connected nodes by their numbers.
+
+    :raises CannotReplay: no daemon answers at ``target``.
+    """
+    try:
+        return request_connected_nodes(target, token, credentials)
+    except DaemonError as why:
+        raise CannotReplay(f"no daemon at {target} accepted a stream ({why})") from None
+    except NotListed as why:
+        connected = connected_nodes_over_http(options, target)
+        if connected is None:
+            click.echo(f"vizctl: warning: {why}", err=True)
+        return connected or {}
 
 
 def _run_replay(player: Replay) -> int:

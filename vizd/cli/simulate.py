@@ -1,4 +1,4 @@
-"""The command ``simulate``: ``python -m vizd.sim`` with the common options and a check for connected nodes."""
+"""The command ``simulate``: ``python -m vizd.sim`` with the common options."""
 
 import sys
 from dataclasses import replace
@@ -7,8 +7,8 @@ from pathlib import Path
 import click
 
 from vizd.cli.common_options import CommonOptions, with_common_options
-from vizd.cli.publishing_options import ConnectedNodes, with_publishing_options
-from vizd.cli.run_command import PIPE_CLOSED, exit_with_error
+from vizd.cli.publishing_options import connected_nodes_over_http, with_publishing_options
+from vizd.cli.run_command import PIPE_CLOSED
 
 __all__ = ["simulate"]
 
@@ -22,11 +22,11 @@ _NAME = "vizctl simulate"
 def simulate(options: CommonOptions, arguments: tuple[str, ...], force: bool, publish_token_file: Path | None) -> None:
     """Publish the events of a simulated cluster, until Ctrl-C. Its --help lists the scenarios."""
     from vizd.sim.__main__ import main, parse_options  # Imported here because it loads gRPC, which is slow.
-    from vizd.sim.cluster import SimulatedCluster
 
     files = {"--token-file": publish_token_file or options.token_file, "--tls-ca": options.ca}
     given = [f"{name}={value}" for name, value in files.items() if value is not None]
     given += [*arguments, *(["--json"] if options.is_json else [])]  # The last value of an option is used.
+    given += ["--force"] if force else []
     try:
         try:
             simulation = parse_options(given, _NAME)
@@ -34,13 +34,8 @@ def simulate(options: CommonOptions, arguments: tuple[str, ...], force: bool, pu
             if not ended.code:
                 _print_options()  # The help of the simulation has been printed, without the options of this command.
             raise
-        nodes = SimulatedCluster(
-            simulation.nodes, 1, simulation.rate, 0, 0, simulation.scenario, simulation.as_of_today
-        ).names
         options = replace(options, ca=simulation.tls_ca)
-        if conflict := ConnectedNodes.request(options, simulation.grpc, force).conflict(nodes):
-            exit_with_error(conflict)
-        sys.exit(main(given, _NAME))
+        sys.exit(main(given, _NAME, lambda: connected_nodes_over_http(options, simulation.grpc)))
     except BrokenPipeError:
         sys.exit(PIPE_CLOSED)
 
@@ -49,6 +44,6 @@ def _print_options() -> None:
     context = click.get_current_context()
     formatter = context.make_formatter()
     with formatter.section("\nOptions of vizctl"):
-        options = (each for each in context.command.params if isinstance(each, click.Option))
+        options = (each for each in context.command.params if isinstance(each, click.Option) and each.name != "force")
         formatter.write_dl([each for option in options if (each := option.get_help_record(context))])
     click.echo(formatter.getvalue())

@@ -22,6 +22,9 @@ class INodeOwnership(Protocol):
     def owns_node(self, node: int) -> bool:
         """Return whether the node belongs to this daemon. Can be called in any thread."""
 
+    def connected_publishers(self) -> list[Publisher]:
+        """Return the publishers that are connected to any daemon of the log. Called in the reactor's thread."""
+
     def claim_node(self, publisher: Publisher) -> "Deferred[Iterable[KnownPublisher]]":
         """Claim the node of ``publisher`` for this daemon. Called in the reactor's thread.
 

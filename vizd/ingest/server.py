@@ -49,6 +49,7 @@ class GrpcServer:
         windows: WindowTimes | None = None,
         owns_node: Callable[[int], bool] = lambda node: True,
         claim_node: Callable[[Publisher], Awaitable[Iterable[KnownPublisher]]] | None = None,
+        connected_to_log: Callable[[], Awaitable[Iterable[Publisher]]] | None = None,
     ) -> None:
         """
         :param now_ms: a wall clock, in milliseconds since the Unix epoch.
@@ -58,6 +59,8 @@ class GrpcServer:
         :param windows: see ``PublishCalls``; ``None``: unknown.
         :param owns_node: see ``PublishCalls``.
         :param claim_node: see ``PublishCalls``; called and awaited in the gRPC thread.
+        :param connected_to_log: returns the publishers that are connected according to a shared log; called
+            and awaited in the gRPC thread.
         """
         self._windows = windows or WindowTimes()
         self._registry = registry
@@ -70,6 +73,7 @@ class GrpcServer:
         self._health = health.aio.HealthServicer()
         self._owns_node = owns_node
         self._claim_node = claim_node
+        self._connected_to_log = connected_to_log
         self._refusal_counter = RefusalCounter(self._loop.call_later, on_refused)
         self._server: Any = None
         self._silence_task: asyncio.Task[None] | None = None
@@ -122,6 +126,10 @@ class GrpcServer:
         publish = grpc.stream_stream_rpc_method_handler(
             access_control.guard_publish(calls.publish), response_serializer=vizd_pb2.PublishResponse.SerializeToString
         )
+        list_nodes = grpc.unary_unary_rpc_method_handler(
+            access_control.guard_auxiliary(self._list_connected_nodes, needs_token=True),
+            response_serializer=vizd_pb2.ListConnectedNodesResponse.SerializeToString,
+        )
         ask, answer = health_pb2.HealthCheckRequest.FromString, health_pb2.HealthCheckResponse.SerializeToString
         check = grpc.unary_unary_rpc_method_handler(
             access_control.guard_auxiliary(self._health.Check, needs_token=False), ask, answer
@@ -135,9 +143,21 @@ class GrpcServer:
             Reflection.request_from_bytes,
             Reflection.answer_to_bytes,
         )
-        methods = {SERVICE: {"Publish": publish}, health.SERVICE_NAME: {"Check": check, "Watch": watch}}
+        methods = {
+            SERVICE: {"Publish": publish, "ListConnectedNodes": list_nodes},
+            health.SERVICE_NAME: {"Check": check, "Watch": watch},
+        }
         methods |= {name: {"ServerReflectionInfo": reflect} for name in REFLECTION_SERVICES}
         return tuple(grpc.method_handlers_generic_handler(name, each) for name, each in methods.items())
+
+    async def _list_connected_nodes(self, _request: bytes, _context: Any) -> vizd_pb2.ListConnectedNodesResponse:
+        """The handler of ``VizIngestService.ListConnectedNodes``."""
+        publishers = list(await self._connected_to_log()) if self._connected_to_log else []
+        publishers += (stream.known.publisher for stream in self._registry.streams.values() if not stream.silent)
+        response = vizd_pb2.ListConnectedNodesResponse()
+        for node, name in sorted({each.node: each.name for each in publishers}.items()):
+            response.nodes.add(node=node, node_name=name)
+        return response
 
     def acknowledge_marks(self, marks: Sequence[PublisherMark]) -> None:
         """Acknowledge events that the log has stored. Called in the reactor's thread."""

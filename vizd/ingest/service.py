@@ -4,10 +4,10 @@ import asyncio
 from collections import Counter
 from collections.abc import Callable, Iterable, Sequence
 from concurrent.futures import Future
-from typing import Any
+from typing import Any, TypeVar
 
 from twisted.application.service import Service
-from twisted.internet.defer import Deferred
+from twisted.internet.defer import Deferred, succeed
 from twisted.internet.interfaces import IDelayedCall
 
 from vizd.ingest.access import AccessRules
@@ -27,6 +27,8 @@ ACK_INTERVAL_S = 0.25
 MAX_UNACKED_EVENTS = 250
 """Of all nodes together. With more stored events than this, the next ack does not wait, so that no buffer of a node
 fills up."""
+
+_T = TypeVar("_T")
 
 
 class IngestService(Service):
@@ -84,7 +86,7 @@ class IngestService(Service):
         moves = self._node_ownership
         self._server = GrpcServer(
             self._registry, self._inbox, self._wall_ms, self._access, self._refused, self._windows,
-            *((moves.owns_node, self._claim_node) if moves is not None else ()),
+            *((moves.owns_node, self._claim_node, self._connected_to_log) if moves is not None else ()),
         )  # fmt: skip
         self.port = self._server.start(self.hosts, self.port)
         self.is_listening = True
@@ -131,14 +133,22 @@ class IngestService(Service):
             self._server.release_node(node)
 
     async def _claim_node(self, publisher: Publisher) -> Iterable[KnownPublisher]:
-        """Claim a node. Called in the gRPC thread; ``INodeOwnership`` is called in the reactor's thread."""
-        future: Future[Iterable[KnownPublisher]] = Future()
+        """Claim a node. Called in the gRPC thread."""
+        return await self._ask_ownership(lambda ownership: ownership.claim_node(publisher))
+
+    async def _connected_to_log(self) -> Iterable[Publisher]:
+        """Return the publishers that are connected according to the shared log. Called in the gRPC thread."""
+        return await self._ask_ownership(lambda ownership: succeed(ownership.connected_publishers()))
+
+    async def _ask_ownership(self, question: Callable[[INodeOwnership], Deferred[_T]]) -> _T:
+        """Call ``question`` in the reactor's thread, and return its result in the gRPC thread."""
+        future: Future[_T] = Future()
 
         def ask() -> None:
             assert self._node_ownership is not None  # noqa: S101
             if not future.set_running_or_notify_cancel():
-                return  # The node has disconnected. From here on, a disconnect does not cancel the claim.
-            self._node_ownership.claim_node(publisher).addCallbacks(
+                return  # The caller has disconnected. From here on, a disconnect does not cancel the question.
+            question(self._node_ownership).addCallbacks(
                 future.set_result, lambda failure: future.set_exception(failure.value)
             )
 

@@ -1,6 +1,7 @@
 """``python -m vizd.sim``: publish the events of a simulated cluster to a daemon until Ctrl-C, SIGTERM or ``--seconds``.
 
-Exit status: 0; 1 if no daemon accepted a stream or another process publishes as these nodes; 2 for an invalid option.
+Exit status: 0; 1 if no daemon accepted a stream, or another process publishes as one of these nodes; 2 for an invalid
+option.
 """
 
 import argparse
@@ -19,7 +20,9 @@ from pathlib import Path
 from typing import NoReturn
 
 from vizd.client.address import Token
+from vizd.client.connected_nodes import NotListed, conflict_message, request_connected_nodes
 from vizd.client.credentials import first_token, tls_credentials
+from vizd.client.errors import DaemonError
 from vizd.sim.accounting import Accounting
 from vizd.sim.cluster import MAX_NODES, MAX_RATE, MAX_SHARDS, MIN_RATE, SimulatedCluster
 from vizd.sim.runner import SimulationRunner, wall_ms
@@ -34,10 +37,14 @@ DEFAULT_RATE = 1_000
 STOP_TIMEOUT_S = 5.0
 STOP_DISCONNECTED_TIMEOUT_S = 0.5
 """The timeout if no node is connected, so that Ctrl-C does not wait for a daemon that is not there."""
+RETRY_S = 0.5
+"""Between two attempts to reach a daemon that is not running yet."""
 _SIGNAL_POLL_S = 0.1
 """A signal does not end a wait if it arrives just before it, or in another thread. So no wait is longer than this."""
 _GC_THRESHOLDS = 100_000, 20, 20
 """Events are in no reference cycles. With Python's default thresholds, garbage collection took a third of the time."""
+
+_log = logging.getLogger("vizd.sim")
 
 
 class _Parser(argparse.ArgumentParser):
@@ -152,6 +159,9 @@ def parse_options(arguments: Sequence[str] | None, name: str) -> argparse.Namesp
     )
     parser.add_argument("--tls-key", type=Path, metavar="FILE", help="PEM file with the key of --tls-cert")
     parser.add_argument("--json", action="store_true", help="print the final event counts as one line of JSON")
+    parser.add_argument(
+        "--force", action="store_true", help="publish even if the same nodes are connected, and replace them"
+    )
     options = parser.parse_args(arguments)
     scenario = _scenario(parser, options.scenario, options.as_of_today)
     if options.nodes < scenario.min_nodes:
@@ -178,11 +188,17 @@ def _scenario(parser: argparse.ArgumentParser, name: str, as_of_today: bool) -> 
     return scenarios[name]
 
 
-def main(arguments: Sequence[str] | None = None, name: str = "python -m vizd.sim") -> int:
+def main(
+    arguments: Sequence[str] | None = None,
+    name: str = "python -m vizd.sim",
+    ask_elsewhere: Callable[[], dict[int, str] | None] = lambda: None,
+) -> int:
     """Publish until a signal or ``--seconds``, print the event counts, and return the exit status.
 
     :param arguments: command-line arguments; ``None`` uses those of the process.
     :param name: command name for usage and error messages.
+    :param ask_elsewhere: returns the names of the connected nodes by their numbers, or ``None``, if the gRPC port does
+        not list them.
     """
     options = parse_options(arguments, name)
     gc.set_threshold(*_GC_THRESHOLDS)
@@ -190,29 +206,76 @@ def main(arguments: Sequence[str] | None = None, name: str = "python -m vizd.sim
     received: set[int] = set()
     for each in (signal.SIGINT, signal.SIGTERM):
         signal.signal(each, lambda number, _: received.add(number))
-    logging.basicConfig(format="%(message)s", level=logging.INFO)
+    logging.basicConfig(format="%(message)s")
+    _log.setLevel(logging.INFO)
+    end_s = time.monotonic() + (options.seconds or math.inf)
+    connected: dict[int, str] = {}
+    unreachable: list[str] = []
+    if not options.force:
+        try:
+            connected, end_s = _wait_for_daemon(options, ask_elsewhere, end_s, received)
+        except DaemonError as why:
+            unreachable.append(str(why))
     cluster = SimulatedCluster(
         options.nodes, options.shards, options.rate, seed, wall_ms(), options.scenario, options.as_of_today
     )
+    if conflict := conflict_message(options.grpc, connected, cluster.names):
+        print(f"{name}: {conflict}", file=sys.stderr)  # noqa: T201
+        return 1
     runner = SimulationRunner(cluster, options.grpc, token=options.token, credentials=options.credentials)
-    runner.start()
-    end_s = math.inf if options.seconds is None else time.monotonic() + options.seconds
-    while not received and (left_s := end_s - time.monotonic()) > 0:
-        time.sleep(min(left_s, _SIGNAL_POLL_S))
+    if not unreachable:
+        runner.start()
+        _sleep_until(end_s, received)
     accounting = runner.stop(STOP_TIMEOUT_S if runner.connected_count else STOP_DISCONNECTED_TIMEOUT_S)
     print(json.dumps(accounting.as_dict()) if options.json else accounting.as_text())  # noqa: T201
-    return _status(accounting, options.grpc, name)
+    return _status(accounting, unreachable or accounting.last_errors, options.grpc, name)
 
 
-def _status(accounting: Accounting, target: str, name: str) -> int:
+def _wait_for_daemon(
+    options: argparse.Namespace, ask_elsewhere: Callable[[], dict[int, str] | None], end_s: float, signals: set[int]
+) -> tuple[dict[int, str], float]:
+    """Return the nodes that are connected as soon as a daemon answers, and ``end_s`` plus the time of this answer.
+
+    :raises DaemonError: none has answered until ``end_s`` or a signal.
+    """
+    logged = ""
+    while True:
+        began_s = time.monotonic()
+        try:
+            connected = request_connected_nodes(
+                options.grpc,
+                options.token,
+                options.credentials,
+                lambda: bool(signals) or time.monotonic() > end_s + STOP_TIMEOUT_S,
+            )
+        except NotListed as why:
+            found = ask_elsewhere()
+            if found is None:
+                _log.warning("warning: %s", why)
+            connected = found or {}
+        except DaemonError as why:
+            if not _sleep_until(min(end_s, began_s + RETRY_S), signals) or time.monotonic() >= end_s:
+                raise
+            if str(why) != logged:
+                logged = str(why)
+                _log.warning("waiting for a daemon at %s (%s)", options.grpc, logged)
+            continue
+        return connected, end_s + time.monotonic() - began_s
+
+
+def _sleep_until(end_s: float, signals: set[int]) -> bool:
+    """Return true at ``end_s``, or false as soon as a signal has been received."""
+    while not signals and (left_s := end_s - time.monotonic()) > 0:
+        time.sleep(min(left_s, _SIGNAL_POLL_S))
+    return not signals
+
+
+def _status(accounting: Accounting, errors: Sequence[str], target: str, name: str) -> int:
     problem = ""
     if any(node.fenced for node in accounting.nodes):
         problem = "another process publishes as these nodes"
     elif not accounting.total("streams"):
-        problem = (
-            f"no daemon at {target} accepted a stream "
-            f"({'; '.join(accounting.last_errors) or 'stopped before a stream was open'})"
-        )
+        problem = f"no daemon at {target} accepted a stream ({'; '.join(errors) or 'stopped before a stream was open'})"
     if problem:
         print(f"{name}: {problem}", file=sys.stderr)  # noqa: T201
     return 1 if problem else 0

@@ -44,6 +44,23 @@ SHARD_KIND_SNAPSHOT_START: ShardKind
 SHARD_KIND_SNAPSHOT_DONE: ShardKind
 SHARD_KIND_CUTOVER: ShardKind
 
+class ListConnectedNodesRequest(_message.Message):
+    __slots__ = ()
+    def __init__(self) -> None: ...
+
+class ListConnectedNodesResponse(_message.Message):
+    __slots__ = ("nodes",)
+    class Node(_message.Message):
+        __slots__ = ("node", "node_name")
+        NODE_FIELD_NUMBER: _ClassVar[int]
+        NODE_NAME_FIELD_NUMBER: _ClassVar[int]
+        node: int
+        node_name: str
+        def __init__(self, node: _Optional[int] = ..., node_name: _Optional[str] = ...) -> None: ...
+    NODES_FIELD_NUMBER: _ClassVar[int]
+    nodes: _containers.RepeatedCompositeFieldContainer[ListConnectedNodesResponse.Node]
+    def __init__(self, nodes: _Optional[_Iterable[_Union[ListConnectedNodesResponse.Node, _Mapping]]] = ...) -> None: ...
+
 class PublishRequest(_message.Message):
     __slots__ = ("hello", "events")
     HELLO_FIELD_NUMBER: _ClassVar[int]

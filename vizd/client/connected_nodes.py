@@ -1,0 +1,84 @@
+"""Which nodes are connected to a daemon, for programs that publish as nodes and must not replace running ones.
+
+If a program publishes as a node that is connected, the daemon treats it as a newer process of this node. It ends the
+stream of the running node and refuses it until that node is restarted.
+"""
+
+from collections.abc import Callable, Collection, Mapping
+
+import grpc
+
+from vizd.client.address import Token
+from vizd.client.errors import DaemonError
+from vizd.wire.vizd_pb2 import ListConnectedNodesRequest, ListConnectedNodesResponse
+
+__all__ = ["NotListed", "conflict_message", "request_connected_nodes"]
+
+METHOD = "/norikv.viz.v1.VizIngestService/ListConnectedNodes"
+TIMEOUT_S = 10.0
+"""As long as a publisher waits for its Welcome."""
+MAX_NAMES = 5
+"""Nodes that an error message names."""
+_POLL_S = 0.1
+_NOT_OFFERED = (grpc.StatusCode.UNIMPLEMENTED, grpc.StatusCode.PERMISSION_DENIED)
+"""The answers of an earlier daemon, and of a proxy that passes on only ``Publish``."""
+_CHANNEL_OPTIONS = (("grpc.use_local_subchannel_pool", 1), ("grpc.enable_http_proxy", 0))  # As in ``Publisher``.
+
+
+class NotListed(Exception):
+    """The gRPC port answers, but does not list its nodes. The text is a warning for the user."""
+
+
+def request_connected_nodes(
+    target: str,
+    token: Token | None,
+    credentials: grpc.ChannelCredentials | None,
+    is_cancelled: Callable[[], bool] = lambda: False,
+) -> dict[int, str]:
+    """Return the names of the connected nodes by their numbers. See ``Publisher`` for the first parameters.
+
+    :param is_cancelled: called regularly; if it returns true, the answer is not waited for.
+    :raises DaemonError: no daemon has answered, or it has refused the call.
+    :raises NotListed: see there.
+    """
+    try:
+        text = token() if callable(token) else token
+    except ValueError as why:
+        raise DaemonError(f"UNAUTHENTICATED: {why}") from None
+    with (
+        grpc.insecure_channel(target, _CHANNEL_OPTIONS)
+        if credentials is None
+        else grpc.secure_channel(target, credentials, _CHANNEL_OPTIONS)
+    ) as channel:
+        call = channel.unary_unary(
+            METHOD, ListConnectedNodesRequest.SerializeToString, ListConnectedNodesResponse.FromString
+        ).future(ListConnectedNodesRequest(), TIMEOUT_S, (("authorization", f"Bearer {text}"),) if text else ())
+        while True:
+            try:
+                return {each.node: each.node_name for each in call.result(_POLL_S).nodes}
+            except grpc.FutureTimeoutError:
+                if is_cancelled():
+                    raise DaemonError("stopped before a stream was open") from None
+            except grpc.RpcError:
+                if call.code() in _NOT_OFFERED:
+                    raise NotListed(
+                        f"the daemon at {target} does not list its nodes, so a connected one may be replaced:"
+                        " update the daemon, or give vizctl its --url"
+                    ) from None
+                raise DaemonError(f"{call.code().name}: {call.details()}") from None
+
+
+def conflict_message(target: str, connected: Mapping[int, str], nodes: Collection[int]) -> str | None:
+    """Return an error message if one of ``nodes`` is among those that are connected to ``target``, else ``None``."""
+    found = [f"{_printable(connected[node])} ({node})" for node in sorted(nodes) if node in connected]
+    if not found:
+        return None
+    more = f" and {len(found) - MAX_NAMES} more" if len(found) > MAX_NAMES else ""
+    return (
+        f"connected to {target}: {', '.join(found[:MAX_NAMES])}{more}. Publishing as a connected node disconnects"
+        " it until it is restarted: use another daemon, or --force"
+    )
+
+
+def _printable(name: str) -> str:
+    return name if name.isprintable() else repr(name)[1:-1]
