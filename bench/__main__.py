@@ -1,19 +1,21 @@
 """``python -m bench``: compare the daemon with reference servers that do the same work in the same run.
 
-Print each row of the table when it is measured, and update ``docs/performance.md``. ``--guard`` runs the short version
-for CI, which writes nothing and exits with status 1 if a ratio exceeds its limit.
+Print each row of the table when it is measured, and update ``docs/performance.md``. ``--guard`` compares some ratios
+with limits, and ``--durations`` the durations of steps in tests. They write nothing, and exit with status 1 if a limit
+is exceeded.
 """
 
 import argparse
 import sys
 import time
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
 from datetime import UTC, datetime
 from pathlib import Path
 
 from bench.speed import fanout, guard, plots, record
 from bench.speed.curves import Curve
 from bench.speed.document import with_measured
+from bench.speed.durations import check_durations
 from bench.speed.machine import machine, versions
 from bench.speed.measurements import MEASUREMENTS, Extent
 from bench.speed.record import Measured
@@ -26,7 +28,8 @@ _DOCS = Path(__file__).parents[1] / "docs"
 
 def _parsed(arguments: Sequence[str] | None) -> argparse.Namespace:
     parser = argparse.ArgumentParser(prog="python -m bench", description=(__doc__ or "").partition("\n")[0])
-    parser.add_argument("--guard", action="store_true", help="run the short version for CI")
+    parser.add_argument("--guard", action="store_true", help="compare some ratios with their limits")
+    parser.add_argument("--durations", action="store_true", help="compare steps of the tests with their time limits")
     parser.add_argument(
         "--only", nargs="+", choices=MEASUREMENTS, metavar="NAME", default=list(MEASUREMENTS),
         help=f"run only some of {', '.join(MEASUREMENTS)}, and keep the other results",
@@ -69,14 +72,21 @@ def _write(measured: dict[str, Measured]) -> None:
         plots.draw(curves, path.parent)
 
 
+def _checked(options: argparse.Namespace) -> Iterator[tuple[str, bool]]:
+    if options.guard:
+        yield from ((guard.line(row, is_kept), is_kept) for row, is_kept in guard.guard())
+    if options.durations:
+        yield from check_durations()
+
+
 def main(arguments: Sequence[str] | None = None) -> int:
     """Run the measurements and return the exit status."""
     options = _parsed(arguments)
-    if options.guard:
+    if options.guard or options.durations:
         kept = []
-        for row, is_kept in guard.guard():
+        for line, is_kept in _checked(options):
             kept.append(is_kept)
-            print(guard.line(row, is_kept), flush=True)
+            print(line, flush=True)
         return 0 if all(kept) else 1
     extent = Extent(options.rounds, options.seconds, options.clients, not options.no_peers)
     measured = {}

@@ -14,7 +14,7 @@ from typing import Any
 
 __all__ = ["Daemon", "busy_cpu_s", "cpu_s", "cpu_share", "rss_bytes", "rss_peak_bytes", "twistd"]
 
-START_TIMEOUT_S = 20.0
+START_TIMEOUT_S = 60.0
 STOP_TIMEOUT_S = 30.0
 REQUEST_TIMEOUT_S = 30.0
 _LISTENING = re.compile(r"listening: http://\S+:(\d+) and gRPC on \S+:(\d+)")

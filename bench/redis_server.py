@@ -11,7 +11,7 @@ from pathlib import Path
 
 from bench.programs import program
 
-TIMEOUT_S = 20
+TIMEOUT_S = 60
 
 
 def free_port() -> int:

@@ -40,7 +40,7 @@ class RaiseFileLimitTests(TestCase):
 
 
 class DaemonTests(TestCase):
-    timeout = 60
+    timeout = 120
 
     def test_the_daemon_logs_at_its_start_that_the_limit_is_too_low(self) -> None:
         command = ["sh", "-c", 'ulimit -n 700; exec "$@"', "sh", *TWISTD, "vizd", "--port=0", "--grpc-port=0"]

@@ -23,7 +23,7 @@ HOUR_MS = 3_600_000
 class ServiceTests(TestCase):
     """A daemon whose clocks are set by the test."""
 
-    timeout = 30
+    timeout = 120
 
     def setUp(self) -> None:
         self.wall_ms = 1_765_000_000_000
@@ -42,7 +42,7 @@ class ServiceTests(TestCase):
         return self.wall_ms
 
     def watch(self) -> Any:
-        return connect(f"ws://127.0.0.1:{self.vizd.http_port}/ws/events?json=true&state=false", open_timeout=10)
+        return connect(f"ws://127.0.0.1:{self.vizd.http_port}/ws/events?json=true&state=false", open_timeout=60)
 
     async def in_thread(self, do: Callable[[], Any]) -> Any:
         return await deferToThread(do)
@@ -103,7 +103,7 @@ class ServiceTests(TestCase):
                 closing = threading.Thread(target=lambda: heard.update(ws=close_of(ws)))
                 closing.start()
                 heard["node"] = node.wait_end()
-                closing.join(10)
+                closing.join(60)
                 node.close()
 
         await self.in_thread(run)

@@ -25,7 +25,7 @@ NODE = Publisher(1, "one", 7)
 class LateTests(TestCase):
     """The log keeps two minutes, and was written for ten."""
 
-    timeout = 60
+    timeout = 120
 
     def setUp(self) -> None:
         self.server = RedisServer(keeps=False)
@@ -84,7 +84,7 @@ class LateTests(TestCase):
 class WrongClockTests(TestCase):
     """A daemon whose clock is an hour behind the clock of Redis, which is right."""
 
-    timeout = 30
+    timeout = 120
 
     async def test_clock_differences_of_nodes_refer_to_the_time_of_the_log(self) -> None:
         server = RedisServer(keeps=False)
@@ -95,10 +95,12 @@ class WrongClockTests(TestCase):
         daemon = Vizd(config, reactor, wall_ms=lambda: time.time_ns() // 1_000_000 - 3_600_000, shared=shared)
         daemon.startService()
         self.addCleanup(daemon.stopService)
+        began_s = time.monotonic()
         node = Client(f"127.0.0.1:{daemon.grpc_port}", 1, "one")
         node.start()
         self.addCleanup(deferToThread, node.close, 0)
         streams = daemon.status.registry.streams
         while not streams or streams[1].known.skew_ms is None:
             await deferLater(reactor, 0.01)
-        self.assertLess(abs(streams[1].known.skew_ms), 1_000)
+        longest_transfer_ms = (time.monotonic() - began_s) * 1_000  # The difference includes that of a message.
+        self.assertLess(abs(streams[1].known.skew_ms), longest_transfer_ms + 1_000)

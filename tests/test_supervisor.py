@@ -18,7 +18,7 @@ from tests.daemon.process import Daemon
 from vizd import supervisor as supervisor_module
 from vizd.supervisor import SupervisorNotifier
 
-PATIENCE_S = 20
+PATIENCE_S = 60
 LINES = "READY=1\nSTATUS=HTTP on {http}, gRPC on {grpc}"
 
 

@@ -1,4 +1,4 @@
-"""The short version for CI: it compares some of the ratios with limits that are looser than the targets.
+"""The short version: it compares some of the ratios with limits that are looser than the targets.
 
 It needs no network, no npm and no packages besides those of the tests. A ratio that exceeds its limit is measured
 again, and the better result counts, because a shared machine can be slow for some seconds.

@@ -1,6 +1,6 @@
-"""The rows of the results table: what is measured, the reference, the target of the ratio, and the limit for CI.
+"""The rows of the results table: what is measured, the reference, the target of the ratio, and its limit.
 
-The targets are those of the project. The limits for the short run in CI are looser, because its machine can be busy.
+The targets are those of the project. The limits for the short run are looser, because it has fewer samples.
 """
 
 from dataclasses import dataclass

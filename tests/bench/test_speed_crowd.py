@@ -1,5 +1,6 @@
 """``Crowd`` and the raw loop in their own processes: the crowd counts what the loop sends."""
 
+import time
 from pathlib import Path
 
 from twisted.trial.unittest import SynchronousTestCase
@@ -20,6 +21,7 @@ class CrowdTests(SynchronousTestCase):
         frame.write_bytes(PAYLOAD)
         crowd = Crowd()
         self.addCleanup(crowd.kill)
+        began_ms = time.time() * 1_000
         with reference("raw_loop", "raw loop", f"--frame={frame}", "--per-second=50") as server:
             crowd.connect(server.port, [""] * 7)
             counts = crowd.over(0.5)
@@ -28,7 +30,7 @@ class CrowdTests(SynchronousTestCase):
             self.assertEqual(counts.size_bytes, sum(counts.batches) * SENT_BYTES)
             self.assertLessEqual(max(counts.batches) - min(counts.batches), 1)
             self.assertEqual((counts.gaps, counts.closed), (0, 0))
-            self.assertTrue(all(-1 <= each < 5_000 for each in counts.late_ms))
+            self.assertTrue(all(-1 <= each <= time.time() * 1_000 - began_ms for each in counts.late_ms))
             self.assertGreater(server.cpu_s, 0)
             crowd.leave()
 

@@ -1,4 +1,4 @@
-"""Which results break the limits for CI."""
+"""Which results break the limits of the short run."""
 
 from twisted.trial.unittest import SynchronousTestCase
 

@@ -18,6 +18,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 from twisted.trial.unittest import SynchronousTestCase
 
+from bench.speed.durations import timed
 from tests.cli.test_vizctl import NAME, VIZCTL, Case, environment
 from tests.daemon.process import TIMEOUT_S, Daemon
 from vizd.cli.top.model import RATES_KEPT_S, Model
@@ -185,12 +186,12 @@ class ScreenTests(SynchronousTestCase):
             self.assertTrue(has_unicode or line.plain.isascii(), line.plain)
         self.assertIn(lines[0].plain[:1], ("!", "o", "?"))
 
-    def test_ten_thousand_shards_and_nodes_are_drawn_quickly(self) -> None:
+    def test_ten_thousand_shards_and_nodes_fit_on_the_screen(self) -> None:
         model = Model()
         model.update_statuses(cluster(*map(node_is, range(10_000)), *(shard_is(each, each) for each in range(10_000))))
-        began_s = time.process_time()
-        draw(model, NOW_MS, 200, 50)
-        self.assertLess(time.process_time() - began_s, 5, "drawing is too slow")
+        with timed("top", time.process_time):
+            lines = draw(model, NOW_MS, 200, 50)
+        self.assertLessEqual(len(lines), 50)
 
 
 class Terminal:

@@ -14,7 +14,7 @@ from twisted.trial.unittest import TestCase
 from vizd.client.thread import PublisherThread
 from vizd.wire.vizd_pb2 import Ack, Events, PublishRequest, PublishResponse, VizEvent, Welcome
 
-PATIENCE_S = 10.0
+PATIENCE_S = 60.0
 """The maximum time that a test waits."""
 
 

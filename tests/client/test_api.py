@@ -18,7 +18,7 @@ from vizd.client.errors import DaemonError
 
 
 class ApiTests(TestCase):
-    timeout = 60
+    timeout = 120
 
     def daemon(self, *options: str) -> Daemon:
         daemon = Daemon(*options)

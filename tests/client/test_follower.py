@@ -8,6 +8,7 @@ from urllib.parse import parse_qs
 import msgspec
 from twisted.trial.unittest import SynchronousTestCase
 
+from tests.client.peer import PATIENCE_S
 from vizd.client import follower as follower_module
 from vizd.client.backoff import Backoff
 from vizd.client.errors import DaemonError
@@ -129,7 +130,7 @@ class FollowerTests(SynchronousTestCase):
             await client.close()
             await task
 
-        asyncio.run(asyncio.wait_for(end(), 5))
+        asyncio.run(asyncio.wait_for(end(), PATIENCE_S))
         self.assertEqual([each.get("types") for each in client.queries], [None, ["raft"]])
 
     def test_a_paused_stream_is_paused_from_the_beginning_of_its_next_connection(self) -> None:

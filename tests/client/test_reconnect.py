@@ -2,16 +2,17 @@
 
 import asyncio
 import socket
-import time
 from random import Random
 
 import grpc
 from twisted.trial.unittest import TestCase
 
+from bench.speed.durations import timed
+from tests.client.peer import PATIENCE_S
 from vizd.client.backoff import Backoff
 from vizd.client.reconnect import PORT_CHECK_S, Reconnect
 
-LONG_S = 30.0
+LONG_S = 3_600.0
 """Longer than any test waits."""
 UNAVAILABLE = grpc.StatusCode.UNAVAILABLE
 
@@ -31,17 +32,15 @@ async def is_done_within(wait: "asyncio.Future[None]", timeout_s: float) -> bool
 
 class ReconnectTests(TestCase):
     def test_a_long_delay_ends_when_the_port_accepts_connections_again(self) -> None:
-        async def scenario() -> float:
+        async def scenario() -> bool:
             port = closed_port()
             reconnect = Reconnect(f"127.0.0.1:{port}", Backoff(LONG_S, LONG_S, Random(1)))
             wait = asyncio.ensure_future(reconnect.wait(UNAVAILABLE, 0))
             self.assertFalse((await asyncio.wait([wait], timeout=2 * PORT_CHECK_S))[0])
-            opened_s = time.monotonic()
-            with socket.create_server(("127.0.0.1", port)):
-                await asyncio.wait_for(wait, LONG_S / 2)
-            return time.monotonic() - opened_s
+            with timed("reconnect"), socket.create_server(("127.0.0.1", port)):
+                return await is_done_within(wait, PATIENCE_S)
 
-        self.assertLess(asyncio.run(scenario()), 2 * PORT_CHECK_S)
+        self.assertTrue(asyncio.run(scenario()))
 
     def test_the_whole_delay_passes_if_a_running_daemon_has_refused_the_stream(self) -> None:
         async def scenario() -> bool:
@@ -57,6 +56,6 @@ class ReconnectTests(TestCase):
             await reconnect.wait(UNAVAILABLE, 0)
             refused = asyncio.ensure_future(reconnect.wait(grpc.StatusCode.UNAUTHENTICATED, 60))
             steady = asyncio.ensure_future(reconnect.wait(UNAVAILABLE, 60))
-            return [await is_done_within(refused, 0.1), await is_done_within(steady, LONG_S / 2)]
+            return [await is_done_within(refused, 0.1), await is_done_within(steady, PATIENCE_S)]
 
         self.assertEqual(asyncio.run(scenario()), [False, True])

@@ -24,7 +24,7 @@ from vizd.wire.vizd_pb2 import (
     VizEvent,
 )
 
-QUICK = StreamTiming(linger_s=0.005, heartbeat_s=0.05, welcome_s=0.5)
+QUICK = StreamTiming(linger_s=0.005, heartbeat_s=0.05, welcome_s=PATIENCE_S)
 SILENT = logging.Logger("silent")
 SILENT.addHandler(logging.NullHandler())
 

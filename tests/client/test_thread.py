@@ -5,7 +5,7 @@ from twisted.trial.unittest import TestCase
 
 from vizd.client.thread import PublisherThread
 
-PATIENCE_S = 10.0
+PATIENCE_S = 60.0
 
 
 class PublisherThreadTests(TestCase):

@@ -24,7 +24,7 @@ from tests.channels import close_channel
 from tests.preloaded import PreloadedProcess
 from vizd.wire.vizd_pb2 import Events, Hello, PublishRequest, PublishResponse, VizEvent
 
-TIMEOUT_S = 20
+TIMEOUT_S = 60
 LISTENING = r"listening: https?://\S+:(\d+) and gRPC on \S+:(\d+)"
 TWISTD_OPTIONS = ["-n", "--pidfile="]
 TWISTD = [sys.executable, "-c", "from twisted.scripts.twistd import run; run()", *TWISTD_OPTIONS]

@@ -17,7 +17,6 @@ from tests.daemon.process import TIMEOUT_S, Daemon, close_of, run_to_end
 from tests.events.build import event_of
 from tests.stream.made import said
 from vizd.config import OPTIONS
-from vizd.service import DRAIN_TIMEOUT_S
 from vizd.wire.vizd_pb2 import Events, Hello, PublishRequest, PublishResponse
 
 TOKENS = {"token": "a-token-of-a-viewer", "publish-token": "a-token-of-a-node"}
@@ -68,7 +67,7 @@ class GuardedTests(SynchronousTestCase):
             self.assertTrue(any(each.ack.stored_through == 100 for each in responses))
             daemon.process.send_signal(signal.SIGTERM)
             messages, code, _ = close_of(ws)
-        self.assertEqual(daemon.process.wait(DRAIN_TIMEOUT_S), 0)
+        self.assertEqual(daemon.process.wait(TIMEOUT_S), 0)
         self.assertEqual(code, 1001)
         self.assertEqual(sum(len(each["data"]["events"]) for each in messages if each["type"] == "batch"), 100)
         with self.assertRaises(grpc.RpcError) as raised:

@@ -22,7 +22,7 @@ THROUGH = (sys.executable, without_executable_memory.__file__)
 
 
 class HardenedTests(TestCase):
-    timeout = 60
+    timeout = 120
 
     def test_writable_and_executable_memory_is_refused(self) -> None:
         """Without this, the next test would prove nothing."""

@@ -13,7 +13,7 @@ from twisted.trial.unittest import SynchronousTestCase
 
 from tests.daemon.process import environment
 
-TIMEOUT_S = 90
+TIMEOUT_S = 240
 ROOT = Path(__file__).parents[2]
 
 

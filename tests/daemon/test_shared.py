@@ -24,7 +24,6 @@ from tests.faults.case import numbered, numbers
 from tests.stream.made import said
 from vizd.client.connected_nodes import request_connected_nodes
 from vizd.client.publisher import Publisher as Client
-from vizd.log.redis.node_owners import SILENT_AFTER_S
 from vizd.wire.vizd_pb2 import Hello, PublishRequest
 
 MIN_REPLICAS = ("min-replicas-to-write", "1")
@@ -138,9 +137,11 @@ class SameTests(SharedCase):
         self.publisher(one)
         two.wait_until(lambda: two.get("/api/coverage")[1]["nodes"] != [])
         self.assertEqual(one.end(), 0)
-        ended_s = time.monotonic()
-        two.wait_until(lambda: not two.get("/api/coverage")[1]["nodes"][0]["connected"])
-        self.assertLess(time.monotonic() - ended_s, SILENT_AFTER_S / 2)
+        other = self.publisher(two, 2, "two")
+        other.send(numbered(0, 1))
+        other.wait_stored()  # So the daemon has read all windows of the stopped one.
+        connected = {node["name"]: node["connected"] for node in two.get("/api/coverage")[1]["nodes"]}
+        self.assertEqual(connected, {"one": False, "two": True})
 
     def test_a_dashboard_can_continue_at_another_daemon(self) -> None:
         self.redis()
@@ -164,7 +165,7 @@ class SameTests(SharedCase):
         two = Daemon(f"--redis-url=redis://127.0.0.1:{proxy.port}")
         self.addCleanup(two.kill)
         node, ws = self.publisher(one), self.watch(one)
-        proxy.slow(proxy.down, delay_s=0.7)
+        proxy.stall(proxy.down)
         node.send(numbered(0, 10))
         node.wait_stored()
         position = hear(ws)["position"]
@@ -172,34 +173,29 @@ class SameTests(SharedCase):
         self.addCleanup(ahead.close)
         ahead.send('{"type":"ping"}')
         self.assertEqual(two.get("/api/stats")[1]["total_events_received"], 0)
+        proxy.heal()
         connected = hear(ahead)
         self.assertEqual((connected["type"], connected.get("position")), ("connected", position))
         self.assertEqual(hear(ahead)["type"], "pong")
         node.send(numbered(10, 10))
         self.assertEqual(numbers(hear_events(ahead, 10)), list(range(10, 20)))
-        proxy.heal()
 
     def test_a_client_receives_one_batch_per_tick_from_several_daemons(self) -> None:
         self.redis()
         daemons = [self.daemon("--coalesce-ms=100") for _ in range(3)]
         nodes = [self.publisher(daemon, number, f"n{number}") for number, daemon in enumerate(daemons, 1)]
         ws = self.watch(daemons[0])
-        begins: list[float] = []
-        heard = 0
-        sent = 0
-        began_s = time.monotonic()
-        while time.monotonic() - began_s < 3:
+        batches = heard = 0
+        first_tick = int(time.time() * 10)
+        for sent in range(0, 500, 5):
             for node in nodes:
                 node.send(numbered(sent, 5))
-            sent += 5
-            with contextlib.suppress(TimeoutError):
-                while True:
-                    message = json.loads(ws.recv(0.01))
-                    begins.append(time.monotonic() - began_s)
-                    heard += len(message["data"]["events"])
-        self.assertGreater(heard, 1_000)
-        self.assertGreater(len(begins), 10)
-        self.assertLess(len(begins), 33, "ten a second, and a few where a tick is early")
+            time.sleep(0.02)  # Each daemon has a window in each tick.
+        while heard < 1_500:
+            heard += len(hear(ws)["data"]["events"])
+            batches += 1
+        ticks = int(time.time() * 10) - first_tick
+        self.assertLessEqual(batches, ticks + 3, "one for each tick, and a few where a tick is early")
 
     def test_a_node_number_can_only_be_connected_once_at_all_daemons(self) -> None:
         self.redis()
@@ -596,9 +592,7 @@ class KilledTests(SharedCase):
         node.wait_stored()
         one.kill()
         said_gone = lambda: two.get("/api/coverage")[1]["nodes"][0]["disconnected"]  # noqa: E731
-        began_s = time.monotonic()
-        two.wait_until(lambda: bool(said_gone()))
-        self.assertGreater(time.monotonic() - began_s, 3.5)
+        two.wait_until(lambda: bool(said_gone()))  # ``tests.log.redis.test_many`` checks when, in simulated time.
         # The node can still reconnect, and stored events are not stored again.
         again = self.publisher(two)
         self.assertEqual(again.welcome.stored_through, 10)

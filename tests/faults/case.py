@@ -8,12 +8,11 @@ from twisted.trial.unittest import SynchronousTestCase
 
 from bench.proxy import Proxy
 from bench.soak import unexplained
+from bench.speed.durations import record_duration
 from tests.daemon.process import Daemon
 from tests.web.test_limits import Steady, descriptors, rss_mb
 from vizd.wire.vizd_pb2 import VizEvent
 
-LATE_S = 1.0
-"""Maximum time of a pong to the other client on a busy machine. Without load it is a millisecond."""
 MORE_MB = 60.0
 """Additional memory: for what a test publishes itself, and for the buffers of gRPC."""
 SPARE_DESCRIPTORS = 3
@@ -33,7 +32,7 @@ def numbers(events: Sequence[Any]) -> list[int]:
 class FaultCase(SynchronousTestCase):
     """Each test has a daemon, and creates the proxies that it needs.
 
-    At the end, the other client must have received its answers in time, no connection may have been left open, and
+    At the end, the other client must have received all its answers, no connection may have been left open, and
     every line of the daemon's log must be an expected one.
     """
 
@@ -60,7 +59,7 @@ class FaultCase(SynchronousTestCase):
         """Check the daemon after the clients behind the proxies have disconnected."""
         self._steady.end()
         self.assertGreater(self._steady.pongs, 0)
-        self.assertLess(self._steady.slowest_s, LATE_S)
+        record_duration("bad-network", self._steady.slowest_s)
         most = self._descriptors + SPARE_DESCRIPTORS
         self.daemon.wait_until(lambda: descriptors(self.daemon) <= most)
         self.assertLess(rss_mb(self.daemon) - self._rss_mb, MORE_MB)

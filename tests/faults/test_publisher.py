@@ -3,13 +3,13 @@
 from collections.abc import Callable
 
 from bench.proxy import Proxy
+from tests.daemon.process import TIMEOUT_S
 from tests.faults.case import FaultCase, numbered
 from vizd.client.publisher import Publisher
 
 PART = 500
 PARTS = 6
 """Published while the network is bad, in addition to one part before and one after."""
-HEALED_TIMEOUT_S = 30.0
 BITES_S = 0.5
 """For this time nothing may be acked during a fault."""
 
@@ -27,7 +27,7 @@ class PublisherTests(FaultCase):
         self.addCleanup(publisher.close, 1)
         publisher.start()
         publisher.emit_all(numbered(0, PART))
-        self.assertTrue(publisher.flush(HEALED_TIMEOUT_S))
+        self.assertTrue(publisher.flush(TIMEOUT_S))
         spoil(proxy)
         for part in range(1, PARTS + 1):
             publisher.emit_all(numbered(part * PART, PART))
@@ -37,7 +37,7 @@ class PublisherTests(FaultCase):
             self.assertFalse(publisher.flush(BITES_S), "events were acked during the fault")
         proxy.heal()
         publisher.emit_all(numbered((PARTS + 1) * PART, PART))
-        self.assertTrue(publisher.flush(HEALED_TIMEOUT_S), publisher.stats)
+        self.assertTrue(publisher.flush(TIMEOUT_S), publisher.stats)
         self.assertEqual(publisher.stats.reconnects > 0, cuts)
         return publisher
 
@@ -47,7 +47,7 @@ class PublisherTests(FaultCase):
         ingest = self.daemon.get("/api/stats")[1]["ingest"]
         self.assertEqual((ingest["lost"], ingest["invalid"]), (0, 0))
         self.assertEqual(self.stored(), list(range((PARTS + 2) * PART)))
-        publisher.close(1)
+        publisher.close(TIMEOUT_S)
         self.assert_unharmed()
 
     def test_delayed_events_are_stored_later(self) -> None:
@@ -85,7 +85,7 @@ class PublisherTests(FaultCase):
         self.addCleanup(publisher.close, 1)
         publisher.start()
         publisher.emit_all(numbered(0, PART))
-        self.assertTrue(publisher.flush(HEALED_TIMEOUT_S))
+        self.assertTrue(publisher.flush(TIMEOUT_S))
         proxy.stall(proxy.down)
         publisher.emit_all(numbered(PART, PARTS * PART))
         self.daemon.wait_for_stats(lambda stats: stats["total_events_received"] == (PARTS + 1) * PART)
@@ -93,5 +93,5 @@ class PublisherTests(FaultCase):
         proxy.reset()
         proxy.heal()
         publisher.emit_all(numbered((PARTS + 1) * PART, PART))
-        self.assertTrue(publisher.flush(HEALED_TIMEOUT_S), publisher.stats)
+        self.assertTrue(publisher.flush(TIMEOUT_S), publisher.stats)
         self.assert_all_once(publisher)

@@ -1,4 +1,4 @@
-"""Reproducible random input: a seed, a time limit, and changes to valid bytes."""
+"""Reproducible random input: a seed, a number of rounds, and changes to valid bytes."""
 
 import os
 import random
@@ -7,17 +7,16 @@ from collections.abc import Iterator
 
 __all__ = ["SEED", "mutated", "rounds"]
 
-SECONDS = float(os.environ.get("VIZD_FUZZ_SECONDS", "2"))
+SECONDS = float(os.environ.get("VIZD_FUZZ_SECONDS", "0"))
+"""If this is set, each test continues until it has run for this time."""
 SEED = int(os.environ.get("VIZD_FUZZ_SEED", "9"))
-FEWEST = 200
-"""Minimum number of rounds on a slow machine."""
 
 
-def rounds() -> Iterator[tuple[str, random.Random]]:
-    """Yield rounds until the time is over: a label for error messages, and random numbers."""
+def rounds(count: int) -> Iterator[tuple[str, random.Random]]:
+    """Yield at least ``count`` rounds: a label for error messages, and random numbers."""
     ends_s = time.monotonic() + SECONDS
     number = 0
-    while time.monotonic() < ends_s or number < FEWEST:
+    while time.monotonic() < ends_s or number < count:
         yield f"VIZD_FUZZ_SEED={SEED}, round {number}", random.Random(SEED * 1_000_003 + number)
         number += 1
 

@@ -47,7 +47,7 @@ class DecoderTests(SynchronousTestCase):
     def test_every_event_is_json_or_rejected_or_unknown(self) -> None:
         decoder = Decoder(1, Facets())
         decoded_once = 0
-        for where, choose in rounds():
+        for where, choose in rounds(10_000):
             raw = mutated(events_message(choose).SerializeToString(), choose)
             try:
                 events = Events.FromString(raw).events
@@ -64,7 +64,7 @@ class DecoderTests(SynchronousTestCase):
         self.assertGreater(decoded_once, 10)
 
     def test_a_client_message_is_valid_or_an_error_with_a_text(self) -> None:
-        for where, choose in rounds():
+        for where, choose in rounds(10_000):
             said, is_binary = choose.choice(SAID), choose.random() < 0.5
             good: bytes = msgpack.packb(said) if is_binary else json.dumps(said).encode()
             for raw in (good, mutated(good, choose), choose.randbytes(choose.randint(0, 200))):
@@ -86,7 +86,7 @@ class PublishTests(SynchronousTestCase):
         channel = grpc.insecure_channel(f"127.0.0.1:{daemon.grpc_port}")
         self.addCleanup(close_channel, channel)
         publish = channel.stream_stream("/norikv.viz.v1.VizIngestService/Publish")
-        for number, (where, choose) in enumerate(rounds()):
+        for number, (where, choose) in enumerate(rounds(200)):
             hello = PublishRequest(hello=Hello(node=1, node_name="one", incarnation=number + 1, next_seq=1))
             messages = [
                 hello.SerializeToString(),

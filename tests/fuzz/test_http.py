@@ -110,7 +110,7 @@ class HttpTests(SynchronousTestCase):
 
     def test_every_request_is_answered_or_closed_and_none_is_a_500(self) -> None:
         statuses: set[bytes] = set()
-        for where, choose in rounds():
+        for where, choose in rounds(500):
             raw = request(choose)
             heard = self.said_to(mutated(raw, choose) if choose.random() < 0.5 else raw)
             self.assertTrue(not heard or heard.startswith((b"HTTP/1.1 ", b"HTTP/1.0 ")), f"{where}: {heard[:200]!r}")
@@ -121,7 +121,7 @@ class HttpTests(SynchronousTestCase):
 
     def test_frames_of_any_shape_are_answered_or_the_connection_is_closed(self) -> None:
         connected = 0
-        for where, choose in rounds():
+        for where, choose in rounds(500):
             raw = frames(choose)
             heard = self.said_to(HANDSHAKE, mutated(raw, choose) if choose.random() < 0.8 else raw)
             self.assertTrue(heard.startswith(b"HTTP/1.1 101 "), f"{where}: {heard[:200]!r}")

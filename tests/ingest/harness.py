@@ -25,7 +25,7 @@ from vizd.log.memory import MemoryLog
 from vizd.log.window import PublisherMark, Window
 from vizd.wire.vizd_pb2 import Ack, Events, Hello, PublishRequest, PublishResponse, VizEvent, Welcome
 
-PATIENCE_S = 20.0
+PATIENCE_S = 60.0
 """Timeout of everything that a test waits for."""
 PUBLISH = f"/{SERVICE}/Publish"
 Metadata = Sequence[tuple[str, str]]

@@ -4,7 +4,6 @@ import contextlib
 import socket
 import struct
 import threading
-import time
 
 from tests.ingest.harness import PATIENCE_S, PUBLISH
 
@@ -75,13 +74,14 @@ class Peer:
         self._reading = threading.Thread(target=self.until_closed, daemon=True)
         self._reading.start()
 
-    def until_closed(self) -> float:
-        """Read until the daemon closes the connection, and return how long that took, in seconds."""
-        began_s = time.monotonic()
+    def until_closed(self) -> None:
+        """Read until the daemon closes the connection.
+
+        :raises TimeoutError: it has sent nothing for ``PATIENCE_S``.
+        """
         with contextlib.suppress(ConnectionError):
             while some := self._socket.recv(65_536):
                 self.heard += some
-        return time.monotonic() - began_s
 
     def frames(self) -> list[tuple[int, int, int, bytes]]:
         """Return kind, flags, stream and payload of each complete frame that was read."""

@@ -3,12 +3,14 @@
 import resource
 import threading
 import time
-from collections.abc import Callable
+from collections.abc import Callable, Iterable
+from itertools import islice, repeat
 from pathlib import Path
 
 from twisted.trial.unittest import TestCase
 
-from tests.ingest.harness import PATIENCE_S, Node, ServerTests
+from bench.speed.durations import record_duration, timed
+from tests.ingest.harness import PATIENCE_S, Daemon, Node, ServerTests
 from tests.ingest.http2 import (
     ACK,
     CONTINUATION,
@@ -26,23 +28,16 @@ from tests.ingest.http2 import (
 from vizd.ingest.access import AccessRules
 from vizd.ingest.limits import Limits
 
-HANDSHAKE_S, IDLE_S, PING_S, PONG_S = 0.5, 0.8, 1.0, 0.5
-SLACK_S = 5.0
-"""Additional time for a busy machine."""
+SHORT_S = 0.5
+"""The timeout that a test checks."""
+NEVER_S = 3_600.0
+"""All other timeouts, so that only the checked one can close a connection."""
 CONNECTIONS = 40
-SLOWEST_S = 3.0
-"""Maximum time until an event of another node is stored during a flood. It takes a few milliseconds if the flood comes
-from another process. Here both use the same interpreter."""
 MOST_MORE_BYTES = 64 << 20
 """Additional memory of the process, for the clients and the daemon together."""
 
 
 class LimitsTests(ServerTests):
-    def access(self) -> AccessRules:
-        return AccessRules(
-            limits=Limits(connections=CONNECTIONS, handshake_s=HANDSHAKE_S, idle_s=IDLE_S, ping_s=PING_S, pong_s=PONG_S)
-        )
-
     def peer(self, *, speaks: bool = True) -> Peer:
         peer = Peer(self.daemon.port, speaks=speaks)
         self.addCleanup(peer.close)
@@ -50,66 +45,86 @@ class LimitsTests(ServerTests):
 
 
 class Silence(LimitsTests):
-    def test_a_connection_that_sends_nothing_is_closed(self) -> None:
-        self.assertLess(self.peer(speaks=False).until_closed(), HANDSHAKE_S + SLACK_S)
+    def setUp(self) -> None:
+        """Each test starts its daemon."""
 
-    def test_sending_the_preface_byte_by_byte_does_not_extend_the_timeout(self) -> None:
-        peer = self.peer(speaks=False)
+    def start(self, **timeouts_s: float) -> None:
+        never = dict.fromkeys(("handshake_s", "idle_s", "ping_s", "pong_s"), NEVER_S)
+        self.daemon = Daemon(AccessRules(limits=Limits(**never | timeouts_s))).start()
+        self.addCleanup(self.daemon.stop)
+        self._timeout_s = sum(timeouts_s.values())
+
+    def assert_closed(self, peer: Peer, pieces: Iterable[bytes] = ()) -> None:
+        """Check that the daemon closes the connection, although the peer slowly sends ``pieces``."""
         began_s = time.monotonic()
-        for byte in PREFACE * 1000:
-            if not peer.say(bytes([byte])) or time.monotonic() - began_s > PATIENCE_S:
-                break
-            time.sleep(HANDSHAKE_S / 10)  # The client is slow; the test waits for nothing here.
-        self.assertLess(time.monotonic() - began_s, HANDSHAKE_S + SLACK_S)
+        if pieces:
+            peer.begin_to_read()
+            for piece in islice(pieces, round(PATIENCE_S / (SHORT_S / 10))):
+                if not peer.say(piece):
+                    break
+                time.sleep(SHORT_S / 10)  # The client is slow; the test waits for nothing here.
+            else:
+                self.fail("the connection is still open")
+        else:
+            peer.until_closed()
+        record_duration("grpc-timeouts", time.monotonic() - began_s - self._timeout_s)
+
+    def test_a_connection_that_sends_nothing_is_closed(self) -> None:
+        self.start(handshake_s=SHORT_S)
+        self.assert_closed(self.peer(speaks=False))
+
+    def test_sending_the_handshake_byte_by_byte_does_not_extend_the_timeout(self) -> None:
+        self.start(handshake_s=SHORT_S)
+        handshake = PREFACE + frame(SETTINGS, 0, 0, b"\0\x04\0\0\xff\xff" * 1_000)
+        self.assert_closed(self.peer(speaks=False), (bytes([byte]) for byte in handshake))
 
     def test_a_connection_without_a_call_is_closed_after_the_idle_time(self) -> None:
-        self.assertLess(self.peer().until_closed(), IDLE_S + SLACK_S)
+        self.start(idle_s=SHORT_S)
+        self.assert_closed(self.peer())
 
     def test_frames_without_a_call_do_not_keep_a_connection_open(self) -> None:
+        self.start(idle_s=SHORT_S)
         for words in (frame(0x77, 0, 0, b"x" * 100), frame(PING, ACK, 0, bytes(8)), frame(CONTINUATION, 0, 1)):
             peer = self.peer()
             if words[3] == CONTINUATION:
                 peer.say(frame(HEADERS, 0, 1, header_block()))
-            peer.begin_to_read()
-            began_s = time.monotonic()
-            while peer.say(words) and time.monotonic() - began_s < PATIENCE_S:
-                time.sleep(IDLE_S / 20)  # As above.
-            self.assertLess(time.monotonic() - began_s, IDLE_S + SLACK_S)
+            self.assert_closed(peer, repeat(words))
 
     def test_a_connection_is_closed_during_a_call_if_a_ping_is_not_answered(self) -> None:
+        self.start(ping_s=SHORT_S, pong_s=SHORT_S)
         peer = self.peer()
         peer.say(frame(HEADERS, END_HEADERS, 1, header_block()))
-        self.assertLess(peer.until_closed(), PING_S + PONG_S + SLACK_S)
+        self.assert_closed(peer)
         self.assertIn(PING, [kind for kind, *_ in peer.frames()])
 
     def test_a_silent_node_keeps_its_stream(self) -> None:
-        node = Node(self.daemon.port)
-        self.addCleanup(node.close)
-        node.hello()
-        self.assertLess(self.peer().until_closed(), IDLE_S + SLACK_S)  # The node stays connected for longer than this.
+        self.start(idle_s=SHORT_S)
+        node = self.connected()
+        self.assert_closed(self.peer())  # The node has been silent for longer than this connection.
         node.stored_through(node.send(1))
 
 
 class Connections(LimitsTests):
-    KEPT_S = 4.0
-    """Enough time to open all connections on a busy machine."""
-
     def access(self) -> AccessRules:
-        return AccessRules(limits=Limits(connections=CONNECTIONS, handshake_s=self.KEPT_S, idle_s=self.KEPT_S))
+        limits = Limits(connections=CONNECTIONS, handshake_s=NEVER_S, idle_s=NEVER_S, ping_s=NEVER_S, pong_s=NEVER_S)
+        return AccessRules(limits=limits)
 
-    def test_connections_above_the_limit_are_closed_at_once_and_earlier_ones_stay_open(self) -> None:
-        node = Node(self.daemon.port)
-        self.addCleanup(node.close)
-        node.hello()
+    def test_connections_above_the_limit_are_closed_and_earlier_ones_stay_open(self) -> None:
+        node = self.connected()
+        before = open_files()
         peers = [self.peer() for _ in range(CONNECTIONS - 1)]
         one_more = self.peer()
-        self.assertLess(one_more.until_closed(), self.KEPT_S / 2)
+        one_more.until_closed()
         self.assertEqual(one_more.heard, b"")
         node.stored_through(node.send(1))
-        self.assertLess(max(each.until_closed() for each in peers), self.KEPT_S + SLACK_S)
-        another = Node(self.daemon.port)
-        self.addCleanup(another.close)
-        another.hello(node=2, node_name="two")
+        for peer in peers:
+            peer.begin_to_read()
+            peer.say(frame(PING, 0, 0, b"is open?"))
+        self.daemon.until(lambda: all((PING, ACK, 0, b"is open?") in each.frames() for each in peers), "all answer")
+        for peer in peers:
+            peer.close()
+        self.daemon.until(lambda: open_files() <= before + 10, "the daemon has closed them")
+        self.connected(node=2, node_name="two")
 
     def test_thousands_of_idle_sockets_stay_within_the_limit_and_leave_no_open_files(self) -> None:
         sockets = 4_000
@@ -159,12 +174,12 @@ class Calls(LimitsTests):
 
 
 class Floods(ServerTests):
-    """A node publishes during a flood, and its events are stored without a long delay."""
+    """A node publishes during a flood, and its events are stored."""
 
     def flood(self, say: Callable[[Peer], None], peers: int = 4, *, reads: bool = True) -> None:
         node = self.connected()
         node.stored_through(node.send(1))
-        before_bytes, slowest_s = memory_bytes(), 0.0
+        before_bytes = memory_bytes()
         flooding = [Peer(self.daemon.port) for _ in range(peers)]
         for peer in flooding:
             self.addCleanup(peer.close)
@@ -174,10 +189,8 @@ class Floods(ServerTests):
         for thread in threads:
             thread.start()
         while any(thread.is_alive() for thread in threads):
-            began_s = time.monotonic()
-            node.stored_through(node.send(1))
-            slowest_s = max(slowest_s, time.monotonic() - began_s)
-        self.assertLess(slowest_s, SLOWEST_S)
+            with timed("grpc-flood"):
+                node.stored_through(node.send(1))
         self.assertLess(memory_bytes() - before_bytes, MOST_MORE_BYTES)
         for peer in flooding:
             peer.close()

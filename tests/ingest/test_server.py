@@ -2,7 +2,6 @@
 
 import logging
 import socket
-import time
 from collections.abc import Iterator
 
 import grpc
@@ -12,7 +11,8 @@ from grpc_health.v1 import health_pb2, health_pb2_grpc
 from grpc_reflection.v1alpha import reflection_pb2, reflection_pb2_grpc
 from twisted.trial.unittest import TestCase
 
-from tests.ingest.harness import PATIENCE_S, Daemon, RawNode, ServerTests
+from bench.speed.durations import timed
+from tests.ingest.harness import PATIENCE_S, RawNode, ServerTests
 from vizd.ingest.inbox import Inbox
 from vizd.ingest.registry import Registry
 from vizd.ingest.server import SERVICE, GrpcServer
@@ -211,9 +211,8 @@ class Stopping(ServerTests):
         watched: Iterator[health_pb2.HealthCheckResponse] = stub.Watch(health_pb2.HealthCheckRequest())
         self.assertEqual(next(watched).status, SERVING)
         node = self.connected()
-        started = time.monotonic()
-        self.stop(grace_s=10.0)
-        self.assertLess(time.monotonic() - started, 5.0)
+        with timed("grpc-stop"):
+            self.stop(grace_s=3_600.0)
         self.assertEqual(node.ended()[0], grpc.StatusCode.UNAVAILABLE)
         self.assertEqual(next(watched).status, NOT_SERVING)
 
@@ -222,17 +221,16 @@ class Stopping(ServerTests):
         self.addCleanup(raw.close)
         raw.say(PublishRequest(hello=Hello(node=1, node_name="one", incarnation=0xA, next_seq=1)))
         self.daemon.until(lambda: self.daemon.comings_and_goings() == [True], "it is connected")
-        started = time.monotonic()
-        self.stop(grace_s=0.5)
-        self.assertLess(time.monotonic() - started, 5.0)
+        with timed("grpc-stop"):
+            self.stop(grace_s=0.5)
+        self.assertEqual(len(self.daemon.server._calls._calls), 0)
 
     def test_the_port_is_closed_afterwards(self) -> None:
         self.connected()
         self.stop()
         self.assertRaises(OSError, socket.create_connection, ("127.0.0.1", self.daemon.port), PATIENCE_S)
 
-    def test_a_server_without_streams_stops_at_once(self) -> None:
-        daemon = Daemon().start()
-        started = time.monotonic()
-        daemon.stop()
-        self.assertLess(time.monotonic() - started, 5.0)
+    def test_a_server_without_streams_does_not_wait_for_the_timeout(self) -> None:
+        with timed("grpc-stop"):
+            self.stop(grace_s=3_600.0)
+        self.assertRaises(ConnectionRefusedError, socket.create_connection, ("127.0.0.1", self.daemon.port))

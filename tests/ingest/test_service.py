@@ -9,10 +9,13 @@ from twisted.trial.unittest import TestCase
 
 from tests.ingest.harness import NOW_MS, PATIENCE_S, Node
 from tests.log.drafts import draft, mark
+from vizd.ingest import service as service_module
 from vizd.ingest.inbox import Inbox
 from vizd.ingest.registry import Registry
-from vizd.ingest.service import ACK_INTERVAL_S, IngestService
+from vizd.ingest.service import IngestService
 from vizd.log.window import Publisher, Window
+
+HOUR_S = 3_600
 
 
 def can_connect(port: int) -> bool:
@@ -25,7 +28,7 @@ def can_connect(port: int) -> bool:
 
 
 class IngestTests(TestCase):
-    timeout = PATIENCE_S
+    timeout = 2 * PATIENCE_S
 
     def ingest(self, port: int = 0) -> IngestService:
         self.inbox = Inbox()
@@ -62,6 +65,7 @@ class IngestTests(TestCase):
             await self.end(ingest)
 
     async def test_the_events_of_stored_windows_are_acked_at_intervals(self) -> None:
+        self.patch(service_module, "ACK_INTERVAL_S", HOUR_S)
         ingest = self.ingest()
         ingest.startService()
         node = Node(ingest.port)
@@ -73,11 +77,12 @@ class IngestTests(TestCase):
         ingest.acknowledge_window(Window(1, 0, "here", draft(marks=[mark(3, 3, Publisher(1, "one", 0xA))]), 0))
         await deferLater(reactor, 0)
         self.assertEqual(node.ack().stored_through, 3)
-        began_s = reactor.seconds()
         ingest.acknowledge_window(Window(2, 50, "here", draft(marks=[mark(4, 4, Publisher(1, "one", 0xA))]), 3))
+        [next_ack] = (call for call in reactor.getDelayedCalls() if call.getTime() > reactor.seconds() + HOUR_S / 2)
+        self.assertFalse(node.has_answer)
+        next_ack.reset(0)
         while not node.has_answer:
             await deferLater(reactor, 0.005)
         self.assertEqual(node.ack().stored_through, 4)
-        self.assertGreater(reactor.seconds() - began_s, ACK_INTERVAL_S / 2)
         node.no_more()
         await self.end(ingest)

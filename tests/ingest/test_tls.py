@@ -1,8 +1,8 @@
 """TLS on the gRPC port, and client certificates. All certificates are created by the tests and valid for minutes."""
 
+import contextlib
 import socket
 import ssl
-import time
 from pathlib import Path
 
 import grpc
@@ -18,20 +18,19 @@ from vizd.ingest.limits import Limits
 from vizd.ingest.registry import StreamError
 
 UNAVAILABLE = grpc.StatusCode.UNAVAILABLE
-HANDSHAKE_S = 0.5
 
 
 class TlsTests(ServerTests):
     """The certificate of the daemon is for 127.0.0.1."""
 
     client_ca: Path | None = None
+    limits = Limits()
 
     def access(self) -> AccessRules:
         self.place = Path(self.mktemp())
         self.authority = Authority(self.place)
         cert, key = self.authority.signed("127.0.0.1", "vizd.example")
-        limits = Limits(handshake_s=HANDSHAKE_S)
-        return AccessRules(tls=ServerTls.read(cert, key, self.client_ca), limits=limits)
+        return AccessRules(tls=ServerTls.read(cert, key, self.client_ca), limits=self.limits)
 
     def node_with(self, credentials: grpc.ChannelCredentials | None) -> Node:
         node = Node(self.daemon.port, credentials=credentials)
@@ -88,13 +87,6 @@ class OneSided(TlsTests):
         for old in (b"\x03\x02", b"\x03\x01", b"\x03\x00"):
             self.assertEqual(self.answer_to_hello(old), b"", "closed")
 
-    def test_an_incomplete_handshake_is_closed_after_the_timeout(self) -> None:
-        began_s = time.monotonic()
-        with socket.create_connection(("127.0.0.1", self.daemon.port), PATIENCE_S) as raw:
-            raw.sendall(b"\x16\x03\x01\x02\x00\x01")  # The beginning of a ClientHello.
-            self.assertEqual(raw.recv(64), b"")
-        self.assertLess(time.monotonic() - began_s, HANDSHAKE_S + 5)
-
     def test_bytes_that_are_not_tls_do_not_affect_other_nodes(self) -> None:
         for words in (
             b"GET / HTTP/1.1\r\n\r\n",
@@ -107,6 +99,16 @@ class OneSided(TlsTests):
                 while raw.recv(4096):
                     pass
         self.node_with(tls_credentials(self.authority.path)).hello()
+
+
+class Timeouts(TlsTests):
+    limits = Limits(handshake_s=0.5, idle_s=3_600)
+
+    def test_an_incomplete_handshake_is_closed_after_the_timeout(self) -> None:
+        with socket.create_connection(("127.0.0.1", self.daemon.port), PATIENCE_S) as raw:
+            raw.sendall(b"\x16\x03\x01\x02\x00\x01")  # The beginning of a ClientHello.
+            with contextlib.suppress(ConnectionResetError):
+                self.assertEqual(raw.recv(64), b"")
 
 
 class Mutual(TlsTests):

@@ -5,6 +5,7 @@ import time
 from twisted.internet.task import Clock
 from twisted.trial.unittest import SynchronousTestCase
 
+from bench.speed.durations import timed
 from tests.insight.test_leaderless import elected, stepped_down
 from tests.metrics.scrape import Scrape
 from tests.state.windows import mark
@@ -219,17 +220,16 @@ class CollectorTests(SynchronousTestCase):
             (len(reasons), reasons["other"], sum(reasons.values())), (MAX_REASONS + 1, 10, MAX_REASONS + 12)
         )
 
-    def test_a_scrape_with_a_thousand_clients_takes_less_than_a_tick(self) -> None:
+    def test_a_scrape_with_a_thousand_clients_has_all_of_them(self) -> None:
         for _ in range(1_000):
             Person(self.house)
         for number in range(Tally.MAX_NODES):
             self.tally.lost_events[f"node-{number}"] = number
-        took_s = []
-        for _ in range(5):
-            began_s = time.process_time()
+        scrape = self.scrape()
+        self.assertEqual(sum(scrape.by("clients", "encoding").values()), 1_000)
+        self.assertEqual(len(scrape.by("events_lost_total", "node")), Tally.MAX_NODES)
+        with timed("scrape", time.process_time):
             self.exposition.response("")
-            took_s.append(time.process_time() - began_s)
-        self.assertLess(min(took_s), 0.05)
 
 
 def _window_with(mark: PublisherMark) -> Window:

@@ -9,7 +9,7 @@ __all__ = ["NOTE_FIRST_DATA", "PATIENCE_S", "PageContent"]
 
 Found = TypeVar("Found")
 
-PATIENCE_S = 20
+PATIENCE_S = 60
 """The timeout for conditions that must become true at all. Tests measure shorter times themselves."""
 POLL_S = 0.1
 

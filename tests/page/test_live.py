@@ -6,17 +6,15 @@ from datetime import datetime
 
 from selenium.webdriver.common.keys import Keys
 
+from bench.speed.durations import is_recording, record_duration
+from tests.page.browser import Page
 from tests.page.case import PageTestCase, alive, elected
 from tests.page.late_answers import deliver_answers, reload_and_hold_answers
 from tests.page.proxy import Proxy
 from tests.stream.made import said
 
-FIRST_DATA_MS = 1_000
-"""The time within which the page has to show data."""
-SLOW_LINE_MS = 1_500
-"""The same over a line with a round trip of 100 ms."""
 VISITS = 5
-"""Only one visit has to be that fast, because the machine may be busy with other work during the others."""
+"""For ``python -m bench --durations``, the fastest of so many visits counts."""
 
 _NAMELESS = """
 return [...document.querySelectorAll("a, button, input, [tabindex='0']")]
@@ -30,18 +28,31 @@ return last ? performance.now() - last.responseEnd : 0
 """
 
 
+_FILES_BEFORE_DATA = """
+return performance.getEntriesByType("resource")
+    .filter(each => each.startTime < window.firstDataMs && /[.](js|css)\\b/.test(each.name)).map(each => each.name)
+"""
+_STOP_THE_CLOCK = "const now = performance.now(); performance.now = () => now"
+
+
+def first_data_s(page: Page) -> float:
+    """Wait until the page shows data, and return how long that took."""
+    took_ms = [page.first_data_ms()]
+    while is_recording() and len(took_ms) < VISITS:
+        page.command("Network.clearBrowserCache")
+        page.visit(page.driver.current_url)
+        took_ms.append(page.first_data_ms())
+    return min(took_ms) / 1_000
+
+
 class OpeningTests(PageTestCase):
     """The first data on the page."""
 
-    def test_a_quiet_cluster_is_shown_within_a_second(self) -> None:
+    def test_a_quiet_cluster_is_shown(self) -> None:
         for node in (1, 2, 3):
             self.tell(self.connect(node, f"node-{node}"), alive(node), elected(node, node))
         page = self.open()
-        took_ms = [page.first_data_ms()]
-        while min(took_ms) >= FIRST_DATA_MS and len(took_ms) < VISITS:
-            page.visit(page.driver.current_url)
-            took_ms.append(page.first_data_ms())
-        self.assertLess(min(took_ms), FIRST_DATA_MS, took_ms)
+        record_duration("first-data", first_data_s(page))
         page.wait_for("every leader is shown", lambda: all(page.leads(str(node), shard=node) for node in (1, 2, 3)))
         page.wait_for("the summary", lambda: page.part("headline") == "All 3 nodes are up, all 3 shards have a leader.")
         self.assertEqual(page.mode, "live")
@@ -64,12 +75,9 @@ class OpeningTests(PageTestCase):
         proxy = Proxy(self.daemon.http_port, delay_s=0.05)
         self.addCleanup(proxy.close)
         page = self.open(port=proxy.port)
-        took_ms = [page.first_data_ms()]
-        while min(took_ms) >= SLOW_LINE_MS and len(took_ms) < VISITS:
-            page.command("Network.clearBrowserCache")
-            page.visit(page.driver.current_url)
-            took_ms.append(page.first_data_ms())
-        self.assertLess(min(took_ms), SLOW_LINE_MS, took_ms)
+        record_duration("first-data-slow", first_data_s(page))
+        files = page.run(_FILES_BEFORE_DATA)
+        self.assertLessEqual(len(files), 2, f"each further file can cost a round trip: {files}")
 
     def test_without_nodes_the_page_explains_how_to_connect_one_and_then_shows_it(self) -> None:
         page = self.open()
@@ -101,9 +109,10 @@ class CalmTests(PageTestCase):
         self.tell(self.connect(1), alive(1), elected(1, 1))
         page = self.open()
         page.first_data_ms()
-        page.wait_for("it waits longer than usual", lambda: page.run(_SINCE_COVERAGE_MS) > 3_000, patience_s=40)
+        page.wait_for("it waits longer than usual", lambda: page.run(_SINCE_COVERAGE_MS) > 3_000)
+        page.run(_STOP_THE_CLOCK)  # No request becomes due by time.
         self.tell(self.connect(2, "second"), said("Wal.Fsync", node=2))
-        page.wait_for("the node has its name", lambda: "second" in page.part("nodes"), patience_s=6)
+        page.wait_for("the node has its name", lambda: "second" in page.part("nodes"))
 
 
 class ClusterKindTests(PageTestCase):

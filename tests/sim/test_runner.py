@@ -1,7 +1,7 @@
 import asyncio
 import logging
-import time
 
+from bench.speed.durations import timed
 from tests.client.peer import PATIENCE_S, Conversation, PeerTestCase
 from tests.sim.daemon import store_each_life
 from tests.sim.fast_cluster import FastCluster
@@ -63,24 +63,23 @@ class SimulationRunnerTests(PeerTestCase):
             self.assertEqual({node.streams for node in accounting.nodes}, {1})
             self.assertTrue(accounting.delivered)
 
-    def test_it_stops_immediately_without_a_daemon(self) -> None:
+    def test_it_stops_without_a_daemon(self) -> None:
         runner = self.run_against("127.0.0.1:1")
-        began_s = time.monotonic()
-        accounting = runner.stop(0)
-        self.assertLess(time.monotonic() - began_s, 1)
+        with timed("simulator-stop"):
+            accounting = runner.stop(0)
         self.assertFalse(accounting.delivered)
         self.assertEqual(accounting.total("undelivered"), accounting.total("emitted"))
 
-    def test_it_stops_in_time_when_the_daemon_has_stopped(self) -> None:
+    def test_it_stops_when_the_daemon_has_stopped(self) -> None:
         peer = self.converse()
         runner = self.run_against(peer.target)
         peer.until(lambda: len(peer.logs) == 5)
         peer.stop()
-        began_s = time.monotonic()
-        runner.stop(0.2)
-        self.assertLess(time.monotonic() - began_s, 3)
+        with timed("simulator-stop-hung"):
+            runner.stop(0.2)
+        self.assertEqual(runner.connected_count, 0)
 
-    def test_it_stops_in_time_when_the_daemon_hangs(self) -> None:
+    def test_it_stops_when_the_daemon_hangs(self) -> None:
         async def hang(talk: Conversation) -> None:
             await talk.welcome()
             peer.changed()
@@ -89,9 +88,9 @@ class SimulationRunnerTests(PeerTestCase):
         peer = self.converse(hang)
         runner = self.run_against(peer.target)
         peer.until(lambda: len(peer.conversations) == 5)
-        began_s = time.monotonic()
-        runner.stop(0.2)
-        self.assertLess(time.monotonic() - began_s, 4)
+        with timed("simulator-stop-hung"):
+            runner.stop(0.2)
+        self.assertEqual(runner.connected_count, 0)
 
     def test_a_runner_that_never_started_has_no_events(self) -> None:
         runner = SimulationRunner(SimulatedCluster(5, 24, 1_000, 1, wall_ms()), "127.0.0.1:1")

@@ -23,7 +23,7 @@ THIN = "?json=true&max_kbps=20"
 class BudgetCase(Case):
     """A log with a fake clock, and clients in threads."""
 
-    timeout = 60
+    timeout = 120
     max_clients = 250
 
     def setUp(self) -> None:

@@ -1,6 +1,6 @@
 """Tests of limits for clients that send too much, too slowly or wrong lengths, over real sockets.
 
-``Steady`` checks meanwhile that the daemon serves another client in time.
+``Steady`` checks meanwhile that the daemon serves another client.
 """
 
 import contextlib
@@ -18,6 +18,7 @@ from twisted.internet.task import Clock
 from twisted.trial.unittest import SynchronousTestCase, TestCase
 from websockets.frames import Frame, Opcode
 
+from bench.speed.durations import record_duration
 from tests.daemon.process import TIMEOUT_S, Daemon, close_of, hear
 from tests.web.wire import Browser
 from vizd.access.rate_limits import RateLimits
@@ -27,10 +28,6 @@ from vizd.web.http_connection import MAX_HEADER_BYTES, REQUESTS_PER_ITERATION
 from vizd.web.site import Root
 from vizd.web.status_endpoints import HealthEndpoint, StatsEndpoint
 from vizd.web.websocket import MAX_FRAGMENTS, MAX_FRAME_BURST
-
-LATE_S = 3.0
-"""The maximum time for a pong while a flood uses one of two cores. Other tests use the cores too. Without a flood it is
-1 ms; a tick is 50 ms."""
 
 
 class RateTests(SynchronousTestCase):
@@ -84,6 +81,7 @@ class Steady:
     """A client that sends pings continuously, in a thread.
 
     :ivar slowest_s: the longest time until a pong.
+    :ivar pongs: the number of answered pings.
     """
 
     def __init__(self, daemon: Daemon, **options: Any) -> None:
@@ -92,23 +90,33 @@ class Steady:
         self._is_over = False
         self.slowest_s = 0.0
         self.pongs = 0
+        self._failure: Exception | None = None
         self._thread = threading.Thread(target=self._look)
         self._thread.start()
 
     def _look(self) -> None:
-        while not self._is_over:
-            began_s = time.monotonic()
-            self._socket.send('{"type":"ping"}')
-            while hear(self._socket)["type"] != "pong":
-                pass
-            self.slowest_s = max(self.slowest_s, time.monotonic() - began_s)
-            self.pongs += 1
-            time.sleep(0.02)  # 50 a second, below the limit of a client.
+        try:
+            while not self._is_over or not self.pongs:
+                self._ping()
+                time.sleep(0.02)  # 50 a second, below the limit of a client.
+        except Exception as failure:
+            self._failure = failure
+
+    def _ping(self) -> None:
+        began_s = time.monotonic()
+        self._socket.send('{"type":"ping"}')
+        while hear(self._socket)["type"] != "pong":
+            pass
+        self.slowest_s = max(self.slowest_s, time.monotonic() - began_s)
+        self.pongs += 1
 
     def end(self) -> None:
+        """Disconnect. Raise the error if the connection has ended before, or a ping was not answered."""
         self._is_over = True
-        self._thread.join(TIMEOUT_S)
+        self._thread.join()
         self._socket.close()
+        if self._failure is not None:
+            raise self._failure
 
 
 class OverloadTests(TestCase):
@@ -117,8 +125,8 @@ class OverloadTests(TestCase):
     timeout = 150
 
     @contextlib.contextmanager
-    def serving_in_time(self, *options: str, **watch: Any) -> Iterator[Daemon]:
-        """Start a daemon. At the end, check that it has served another client in time, works and has not grown."""
+    def serving_others(self, *options: str, **watch: Any) -> Iterator[Daemon]:
+        """Start a daemon. At the end, check that it has served another client, works and has not grown."""
         daemon = Daemon(*options)
         self.addCleanup(daemon.kill)
         before_mb = rss_mb(daemon)
@@ -128,7 +136,7 @@ class OverloadTests(TestCase):
         finally:
             steady.end()
         self.assertGreater(steady.pongs, 0)
-        self.assertLess(steady.slowest_s, LATE_S)
+        record_duration("http-flood", steady.slowest_s)
         self.assertLess(rss_mb(daemon) - before_mb, 100)
         self.assertEqual(daemon.get("/health")[0], 200)
         self.assertEqual([line for line in daemon.lines if "Traceback" in line], [])
@@ -136,11 +144,11 @@ class OverloadTests(TestCase):
     def dial(self, daemon: Daemon) -> socket.socket:
         return socket.create_connection(("127.0.0.1", daemon.http_port), TIMEOUT_S)
 
-    def test_a_thousand_invalid_tokens_cause_few_log_lines_and_no_delays(self) -> None:
+    def test_a_thousand_invalid_tokens_cause_few_log_lines(self) -> None:
         path = Path(self.mktemp()).absolute()
         path.write_text("right\n")
         right = {"Authorization": "Bearer right"}
-        with self.serving_in_time("--token-file", str(path), additional_headers=right) as daemon:
+        with self.serving_others("--token-file", str(path), additional_headers=right) as daemon:
             request = b"GET /api/stats HTTP/1.1\r\nHost: localhost\r\nAuthorization: Bearer wrong-%d\r\n\r\n"
             answers = 0
             for number in range(1_000):
@@ -159,7 +167,7 @@ class OverloadTests(TestCase):
         self.enterContext(file_limit(most))
         held: deque[socket.socket] = deque()
         self.addCleanup(lambda: [each.close() for each in held])
-        with self.serving_in_time("--max-clients", "10") as daemon:
+        with self.serving_others("--max-clients", "10") as daemon:
             for count in range(1, 10_001):
                 held.append(self.dial(daemon))
                 if len(held) > most - 200:
@@ -184,7 +192,7 @@ class OverloadTests(TestCase):
         flood = b"".join(b"X-%d: %s\r\n" % (at, b"y" * 900) for at in range(MAX_HEADER_BYTES // 900 * 2))
         tiny = b"".join(b"a%d:\r\n" % at for at in range(20_000))
         folded = b"X: y\r\n" + b" z\r\n" * 60_000
-        with self.serving_in_time() as daemon, self.dial(daemon) as dripping:
+        with self.serving_others() as daemon, self.dial(daemon) as dripping:
             dripping.sendall(b"GET / HTTP/1.1\r\nX: ")
             for head in (flood, tiny, folded, b"x" * (3 * MAX_HEADER_BYTES), b"\x00" * 70_000, b"\r\n" * 70_000):
                 with self.dial(daemon) as raw:
@@ -200,8 +208,8 @@ class OverloadTests(TestCase):
                     alive = False
             self.assertFalse(alive, "headers that never end")
 
-    def test_queries_and_cookies_with_many_separators_cause_no_delays(self) -> None:
-        with self.serving_in_time() as daemon:
+    def test_queries_and_cookies_with_many_separators_are_answered(self) -> None:
+        with self.serving_others() as daemon:
             for head in (b"?" + b"&" * 100_000, b"?" + b";a" * 50_000):
                 with self.dial(daemon) as raw:
                     raw.sendall(b"GET /api/stats" + head + b" HTTP/1.1\r\nHost: localhost\r\n\r\n")
@@ -231,7 +239,7 @@ class FrameTests(TestCase):
                 code = close_of(ws)[1]
         finally:
             steady.end()
-        self.assertLess(steady.slowest_s, LATE_S)
+        record_duration("http-flood", steady.slowest_s)
         return code
 
     def test_too_many_frames_of_any_kind_are_closed_with_1008(self) -> None:

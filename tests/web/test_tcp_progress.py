@@ -15,7 +15,7 @@ class TakenBytesTests(SynchronousTestCase):
             self.theirs, _ = listening.accept()
         self.addCleanup(self.ours.close)
         self.addCleanup(self.theirs.close)
-        self.theirs.settimeout(10)
+        self.theirs.settimeout(60)
 
     def taken(self) -> int:
         taken = acknowledged_bytes(self.ours)

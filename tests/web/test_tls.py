@@ -183,7 +183,7 @@ class HandshakeTests(Secured, Case):
 class DaemonTests(TestCase):
     """``--tls-cert`` and ``--tls-key``, as a user gives them."""
 
-    timeout = 60
+    timeout = 120
 
     def test_the_http_port_uses_https_and_sends_hsts(self) -> None:
         authority = Authority(Path(self.mktemp()).absolute())

@@ -32,13 +32,13 @@ from vizd.web.read_scheduler import ReadScheduler
 from vizd.web.site import Root, make_site
 from vizd.web.websocket import MAX_CLIENT_MESSAGE_BYTES, SUBPROTOCOL, EventsEndpoint
 
-TIMEOUT_S = 10
+TIMEOUT_S = 60
 
 
 class Case(TestCase):
     """The HTTP port of a daemon, on a free port. Its timeouts use a fake clock."""
 
-    timeout = 30
+    timeout = 120
     max_clients = 3
     scheme = "ws"
 

@@ -6,7 +6,6 @@ mod daemon;
 mod nori_observe;
 
 use std::sync::Arc;
-use std::time::Duration;
 
 use daemon::Daemon;
 use nori_observe::*;
@@ -172,7 +171,7 @@ async fn every_kind_arrives_with_the_nodes_own_number_and_the_owner_shard() {
     let (events, expected): (Vec<_>, Vec<_>) =
         [wal(), compaction(), lsm(), raft(), others()].into_iter().flatten().unzip();
     events.into_iter().for_each(|event| meter.emit(event));
-    assert!(publisher.close(Duration::from_secs(20)).await, "{:?}", publisher.stats());
+    assert!(publisher.close(daemon::TIMEOUT).await, "{:?}", publisher.stats());
 
     let history = daemon.wait_for("/api/history", "SlotHeat");
     for each in expected {
@@ -187,7 +186,7 @@ async fn an_event_of_a_type_that_is_newer_than_the_crate_is_rejected_by_name() {
     let daemon = Daemon::start(0);
     let publisher = Arc::new(daemon.publisher(Node::named("node-1", "0.4.2")));
     VizMeter::new(&publisher, None).emit(VizEvent::Newer);
-    assert!(publisher.close(Duration::from_secs(20)).await);
+    assert!(publisher.close(daemon::TIMEOUT).await);
     let last_rejection = publisher.stats().last_rejection.unwrap();
     assert!(last_rejection.starts_with("seq 1, event: "), "{last_rejection}");
 }

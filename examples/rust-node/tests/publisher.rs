@@ -3,9 +3,8 @@
 mod daemon;
 
 use std::sync::mpsc;
-use std::time::Duration;
 
-use daemon::{Daemon, wait_until};
+use daemon::{Daemon, TIMEOUT, wait_until};
 use rust_node::wire::{RaftEvt, VizEvent, raft_evt, viz_event::Event};
 use rust_node::{Node, now_ms};
 
@@ -36,7 +35,7 @@ async fn a_daemon_that_has_lost_its_log_knows_the_leaders_again() {
     let daemon = Daemon::start(port);
     let state = daemon.wait_for("/api/state?types=raft", r#""shard":4"#);
     assert!(state.contains(r#"{"shard":3,"term":7,"kind":{"kind":"LeaderElected","node":1}}"#), "{state}");
-    assert!(publisher.close(Duration::from_secs(5)).await);
+    assert!(publisher.close(TIMEOUT).await);
     let stats = publisher.stats();
     assert_eq!((stats.emitted, stats.acked, stats.restated, stats.streams), (2, 2, 2, 2));
 }
@@ -51,7 +50,7 @@ async fn a_node_is_told_which_events_are_rejected() {
     publisher.emit(elected(3));
     publisher.emit(raft(3, None));
 
-    let rejection = rejections.recv_timeout(Duration::from_secs(20)).unwrap();
+    let rejection = rejections.recv_timeout(TIMEOUT).unwrap();
     assert_eq!((rejection.count, rejection.events[0].seq, &*rejection.events[0].field), (1, 2, "raft.kind"));
     assert!(rejection.to_string().starts_with("events rejected: 1 (seq 2, raft.kind: "), "{rejection}");
 }

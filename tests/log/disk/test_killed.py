@@ -20,7 +20,7 @@ from vizd.log.disk.log import DiskLog
 from vizd.log.window import Window
 
 ROUNDS = max(5, round(5 * SEARCH))
-TIMEOUT_S = 30
+TIMEOUT_S = 60
 
 
 class KilledTests(SynchronousTestCase):

@@ -27,7 +27,7 @@ class Logs(TestCase):
 
     beginning: StartingPoint
 
-    timeout = 30
+    timeout = 120
     KEEPS = True
 
     def redis(self, **options: Any) -> RedisServer:

@@ -49,6 +49,7 @@ class WrongClockTests(Logs):
         await self.until(lambda: logs[1].head.seq == 30)
         window = logs[1].window_after(logs[1].oldest)
         assert window is not None
-        self.assertLess(abs(window.start_ms - began_ms), 1_000)
+        ended_ms = int(time.time() * 1_000)
+        self.assertTrue(began_ms - 1_000 < window.start_ms < ended_ms + 1_000, (began_ms, window.start_ms, ended_ms))
         # Each window is 50 ms long and begins at the end of the one before.
-        self.assertLess((logs[1].head.end_ms or 0) - began_ms, 30 * 50 + 1_000)
+        self.assertLess((logs[1].head.end_ms or 0), ended_ms + 30 * 50)

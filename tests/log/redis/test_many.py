@@ -78,13 +78,14 @@ class SeveralDaemonsTests(Logs):
             turns[-1] += 1
 
         reader.listen(hear)
-        # Shortly after a read, and long before the next one.
-        await self.until(lambda: 0.05 < time.time() % 1 < 0.2)
+        first_tick = int(time.time())
         for number in range(50):
             for node, log in enumerate(logs, 1):
                 log.append(said(number + 1, 1, Publisher(node, "n", 1)))
+            await logs[-1].flush()
         await self.until(lambda: reader.head.seq == 100)
-        self.assertEqual([count for count in turns if count], [100])
+        ticks = int(time.time()) - first_tick + 1
+        self.assertLessEqual(len([count for count in turns if count]), ticks + 1, "and a read that was waiting")
 
     async def test_the_stream_is_trimmed_to_the_windows_that_are_kept(self) -> None:
         server = self.redis()
@@ -330,7 +331,8 @@ class BrokenConnectionTests(Logs):
         server = self.redis()
         proxy = Proxy(server.port)
         self.addCleanup(proxy.close)
-        log = await self.opened(f"redis://127.0.0.1:{proxy.port}")
+        clock = [1_000.0]
+        log = await self.opened(f"redis://127.0.0.1:{proxy.port}", monotonic=lambda: clock[0])
         log.append(said(1, 1))
         await log.flush()
         self.assertIsNone(log.stall)
@@ -339,9 +341,10 @@ class BrokenConnectionTests(Logs):
         log.listen_stalled(lambda: stalled.append(log.waiting_count))
         proxy.stall(proxy.up, proxy.down)
         log.append(said(2, 1))
-        began_s = log._monotonic()
-        await self.until(lambda: log.stall is not None)
-        self.assertGreater(log._monotonic() - began_s, STALLED_AFTER_S * 0.9)
+        clock[0] += STALLED_AFTER_S * 0.9
+        self.assertIsNone(log.stall)
+        clock[0] += STALLED_AFTER_S * 0.2
+        self.assertIsNotNone(log.stall)
         log.append(said(3, 1))
         self.assertEqual(stalled[-1], 2)
         shown: list[Window] = []

@@ -26,7 +26,7 @@ from vizd.log.window import Publisher, PublisherMark, Window, WindowDraft
 
 DAEMONS = st.integers(0, 2)
 PUBLISHERS = [Publisher(node, f"node-{node}", 1) for node in (1, 2, 3)]
-STEP_TIMEOUT_S = 30
+STEP_TIMEOUT_S = 60
 
 
 @dataclass(eq=False)

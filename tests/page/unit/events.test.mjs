@@ -9,6 +9,9 @@ import { Time } from "../../../vizd/web/static/time.js";
 import { readUrl, writeUrl } from "../../../vizd/web/static/url.js";
 import { asked, compaction, elected, granted, lsm, moved, stall, steppedDown, swim } from "./said.mjs";
 
+// The time stands still in this process.
+Object.defineProperty(performance, "now", { value: () => 1_234 });
+
 const spoken = (node) => `node ${node}`;
 
 test("events have a short description", () => {
@@ -91,7 +94,7 @@ test("going to a time moves the window only if the time is outside of it", () =>
   time.synchronize(1_000_000_000, performance.now());
   const [from, to] = time.range(800);
   time.goTo(from + 10_000);
-  assert.ok(Math.abs(time.range(800)[1] - to) < 1_000);
+  assert.equal(time.range(800)[1], to);
   time.goTo(from - 600_000);
   const [begin, end] = time.range(800);
   assert.ok(Math.abs((time.instant - begin) / (end - begin) - 0.8) < 0.01);
@@ -123,7 +126,7 @@ test("an incident is shown in the smallest window that holds it, with a fifth be
 test("the daemon's clock is used, even if the browser's is wrong", () => {
   const time = new Time();
   time.synchronize(5_000, performance.now());
-  assert.ok(Math.abs(time.now - 5_000) < 1_000);
+  assert.equal(time.now, 5_000);
   time.goTo(9_999_999);
   assert.ok(time.instant <= time.now);
 });

@@ -7,7 +7,8 @@ use std::time::{Duration, Instant};
 
 use rust_node::{Node, Publisher};
 
-const TIMEOUT: Duration = Duration::from_secs(20);
+/// Only ends a test that hangs.
+pub const TIMEOUT: Duration = Duration::from_secs(60);
 
 pub struct Daemon {
     process: Child,
