@@ -3,20 +3,25 @@
 import asyncio
 import logging
 import threading
-import time
+from dataclasses import replace
 from random import Random
 from typing import Any
 
 import grpc
 
 from tests.client.peer import PATIENCE_S, Conversation, PeerTestCase, ScriptedPeer, store_all
+from tests.client.stepped_loop import SteppedLoop, run_stepped
 from vizd.client.backoff import Backoff
+from vizd.client.buffer import SendBuffer
+from vizd.client.encode import event_class_of, framed_event
+from vizd.client.outbox import Outbox
 from vizd.client.publisher import Publisher
-from vizd.client.stream import StreamTiming
+from vizd.client.stream import PublishStream, StreamEnded, StreamTiming
 from vizd.client.thread import PublisherThread
 from vizd.wire.vizd_pb2 import (
     SWIM_KIND_ALIVE,
     CacheEvt,
+    Hello,
     PublishRequest,
     PublishResponse,
     Rejected,
@@ -37,6 +42,13 @@ def alive(number: int) -> VizEvent:
 def reading(number: int) -> VizEvent:
     """A gauge."""
     return VizEvent(ts_ms=number, cache=CacheEvt(name="block", hit_ratio=0.5))
+
+
+def outbox_with(*events: VizEvent) -> Outbox:
+    """Return an outbox with these events, for a stream that runs in the thread of the test."""
+    outbox = Outbox(SendBuffer(100, 10_000), lambda function: function())
+    outbox.add((framed_event(event), event_class_of(event)) for event in events)
+    return outbox
 
 
 class StreamTests(PeerTestCase):
@@ -84,27 +96,46 @@ class StreamTests(PeerTestCase):
 
     def test_a_thousand_events_are_sent_immediately_and_fewer_are_collected(self) -> None:
         peer = self.converse()
-        publisher = self.publish_to(peer, timing=StreamTiming(linger_s=60, heartbeat_s=60))
+        publisher = self.publish_to(peer, timing=StreamTiming(linger_s=3_600, heartbeat_s=3_600, welcome_s=PATIENCE_S))
         peer.until(lambda: peer.conversations and peer.conversations[0].hello)
         publisher.emit_all(alive(number) for number in range(400))
         publisher.emit_all(alive(number) for number in range(600))
         self.assertTrue(publisher.flush(PATIENCE_S))
         self.assertEqual([len(message.events) for message in peer.conversations[0].messages], [1_000])
 
-    def test_events_are_sent_shortly_before_the_window_of_the_daemon_ends(self) -> None:
-        emitted = threading.Event()
+    def test_events_arrive_shortly_before_the_window_of_the_daemon_ends(self) -> None:
+        may_answer = threading.Event()
 
         async def script(talk: Conversation) -> None:
-            await asyncio.to_thread(emitted.wait, PATIENCE_S)
+            await asyncio.to_thread(may_answer.wait, PATIENCE_S)
             await talk.welcome(window_ms=1_000, window_left_ms=300)
-            await talk.store_all()
+            await asyncio.Event().wait()
 
-        publisher = self.publish_to(self.converse(script))
-        publisher.emit(alive(1))
-        emitted_s = time.monotonic()
-        emitted.set()
-        self.assertTrue(publisher.flush(PATIENCE_S))
-        self.assertGreater(time.monotonic() - emitted_s, 0.2)
+        peer = self.converse(script)
+
+        async def send_after_welcome_ms(loop: SteppedLoop) -> int:
+            welcomed, is_sending = asyncio.Event(), asyncio.Event()
+
+            async def cleared() -> None:
+                is_sending.set()
+
+            async with grpc.aio.insecure_channel(peer.target) as channel:
+                stream = PublishStream(channel, outbox_with(alive(1)), StreamTiming(), lambda: 1, SILENT, (), cleared)
+                running = asyncio.create_task(stream.run(Hello(node=1, next_seq=1), lambda _: welcomed.set()))
+                await loop.until(lambda: peer.conversations and peer.conversations[0].hello)
+                await loop.advance(0.04)  # The round trip.
+                may_answer.set()
+                await welcomed.wait()
+                await loop.advance(0)
+                waited_ms = 0
+                while not is_sending.is_set():
+                    await loop.advance(0.001)
+                    waited_ms += 1
+                running.cancel()
+                await asyncio.wait([running])
+                return waited_ms
+
+        self.assertAlmostEqual(run_stepped(send_after_welcome_ms), 300 - 40 - 10, delta=1)
 
     def test_a_silent_node_sends_heartbeats_with_the_next_number(self) -> None:
         peer = self.converse()
@@ -217,10 +248,10 @@ class StreamTests(PeerTestCase):
         self.assertTrue(publisher.flush(PATIENCE_S))
         self.assertEqual(publisher.stats.streams, 1)
 
-    def assert_recovers_from(self, script: Any, error: str) -> None:
+    def assert_recovers_from(self, script: Any, error: str, **options: Any) -> None:
         """Check that all events are delivered over a second stream, after ``script`` has handled the first one."""
         peer = self.converse(script, store_all)
-        publisher = self.publish_to(peer)
+        publisher = self.publish_to(peer, **options)
         publisher.emit_all([alive(1), alive(2)])
         self.assertTrue(publisher.flush(PATIENCE_S))
         self.assertEqual(peer.stored, [alive(1), alive(2)])
@@ -230,7 +261,9 @@ class StreamTests(PeerTestCase):
         async def mute(talk: Conversation) -> None:
             await asyncio.Event().wait()
 
-        self.assert_recovers_from(mute, "DEADLINE_EXCEEDED: no Welcome within 0.5 s")
+        self.assert_recovers_from(
+            mute, "DEADLINE_EXCEEDED: no Welcome within 0.5 s", timing=replace(QUICK, welcome_s=0.5)
+        )
 
     def test_a_stream_ends_if_the_answer_to_hello_is_not_a_welcome(self) -> None:
         async def confused(talk: Conversation) -> None:
@@ -256,6 +289,30 @@ class StreamTests(PeerTestCase):
             await talk.welcome()
 
         self.assert_recovers_from(curt, "UNAVAILABLE: the daemon ended the stream")
+
+    def test_a_write_that_meets_the_end_of_the_stream_does_not_change_its_status(self) -> None:
+        """The publisher writes continuously, so most of these streams end during a write."""
+
+        async def ends(talk: Conversation) -> None:
+            await talk.welcome()
+            await talk.read()
+            if talk.hello.node == 2:
+                await talk.abort(grpc.StatusCode.FAILED_PRECONDITION, "replaced")
+
+        peer = self.converse(ends)
+
+        async def errors(node: int) -> set[str]:
+            found = set()
+            async with grpc.aio.insecure_channel(peer.target) as channel:
+                for _ in range(50):
+                    stream = PublishStream(channel, outbox_with(), replace(QUICK, heartbeat_s=0), lambda: 1, SILENT)
+                    with self.assertRaises(StreamEnded) as raised:
+                        await stream.run(Hello(node=node, next_seq=1), lambda _: None)
+                    found.add(str(raised.exception))
+            return found
+
+        self.assertEqual(asyncio.run(errors(1)), {"UNAVAILABLE: the daemon ended the stream"})
+        self.assertEqual(asyncio.run(errors(2)), {"FAILED_PRECONDITION: replaced"})
 
     def test_a_status_is_kept_as_the_last_error(self) -> None:
         async def busy(talk: Conversation) -> None:

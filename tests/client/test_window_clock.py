@@ -22,6 +22,11 @@ class WindowClockTests(SynchronousTestCase):
         self.assert_next(103.05, 103.08)
         self.assert_next(99.99, 100.03)
 
+    def test_messages_are_sent_earlier_by_the_round_trip(self) -> None:
+        for round_trip_s in (0.014, 0.114):
+            self.clock.start(50, round_trip_s)
+            self.assert_next(100.0, 100.016)
+
     def test_each_message_of_the_daemon_corrects_the_times(self) -> None:
         self.clock.synchronize(35, 200.0)
         self.assert_next(200.0, 200.035)

@@ -5,9 +5,10 @@
 """
 
 import asyncio
+import contextlib
 import logging
 import time
-from collections.abc import Awaitable, Callable
+from collections.abc import Awaitable, Callable, Coroutine
 from dataclasses import dataclass
 from typing import Any
 
@@ -28,6 +29,10 @@ MAX_BATCH_EVENTS = 10_000
 REJECTIONS_LOGGED_EVERY_S = 10
 END_OF_STREAM_TIMEOUT_S = 1.0
 """The maximum time to wait until the daemon ends its side of the stream. No event depends on it."""
+
+_ENDED_BY_THE_DAEMON = (grpc.StatusCode.UNAVAILABLE, "the daemon ended the stream")
+_FAILED_WRITE = (grpc.StatusCode.INTERNAL, "Internal error from Core")
+"""The status that grpcio makes up for a call if a write fails."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -99,6 +104,7 @@ class PublishStream:
             response_deserializer=PublishResponse.FromString,
         )
         self._call = publish(metadata=metadata)
+        self._status = _ReceivedStatus(self._call)
 
     def close(self) -> None:
         """Send no more messages and end the stream, so that ``run`` returns."""
@@ -113,23 +119,22 @@ class PublishStream:
         self._node_name = hello.node_name
         try:
             await self._exchange_messages(hello, on_welcome)
-        except grpc.aio.AioRpcError as error:
-            raise StreamEnded(error.code(), error.details() or "") from None
-        except asyncio.InvalidStateError:  # The call ended before the write.
-            raise StreamEnded(await self._call.code(), await self._call.details() or "") from None
+        except (grpc.aio.AioRpcError, asyncio.InvalidStateError):  # The second: the call ended before a write.
+            code, details = await self._status.wait()
+            raise StreamEnded(*_ENDED_BY_THE_DAEMON if code is grpc.StatusCode.OK else (code, details)) from None
         except _ProtocolError as error:
             raise StreamEnded(grpc.StatusCode.INTERNAL, f"invalid message from the daemon: {error}") from None
         finally:
             self._call.cancel()
 
     async def _exchange_messages(self, hello: Hello, on_welcome: Callable[[Welcome], object]) -> None:
-        welcome = await self._send_hello(hello)
+        welcome, round_trip_s = await self._send_hello(hello)
         try:
             self._outbox.process_welcome(welcome)
         except ValueError as error:
             raise _ProtocolError(str(error)) from None
         if not self._timing.confirms:
-            self._windows.start(welcome.window_ms)
+            self._windows.start(welcome.window_ms, round_trip_s)
             self._windows.synchronize(welcome.window_left_ms, asyncio.get_running_loop().time())
         on_welcome(welcome)
         tasks = [
@@ -141,7 +146,7 @@ class PublishStream:
             for task in done:
                 task.result()
             if not self._closing:
-                raise StreamEnded(grpc.StatusCode.UNAVAILABLE, "the daemon ended the stream")
+                raise StreamEnded(*_ENDED_BY_THE_DAEMON)
             await self._call.done_writing()
             await asyncio.wait(tasks)
         finally:
@@ -149,9 +154,13 @@ class PublishStream:
                 task.cancel()
             await asyncio.gather(*tasks, return_exceptions=True)
 
-    async def _send_hello(self, hello: Hello) -> Welcome:
+    async def _send_hello(self, hello: Hello) -> tuple[Welcome, float]:
+        """Return the ``Welcome``, and the seconds from ``Hello`` until it arrived."""
+        loop = asyncio.get_running_loop()
         try:
             async with asyncio.timeout(self._timing.welcome_s):
+                await self._call.wait_for_connection()
+                sent_s = loop.time()
                 await self._call.write(hello_message(hello))
                 response = await self._call.read()
         except TimeoutError:
@@ -162,7 +171,7 @@ class PublishStream:
             raise StreamEnded(grpc.StatusCode.UNAVAILABLE, "the daemon ended the stream without a Welcome")
         if response.WhichOneof("message") != "welcome":
             raise _ProtocolError(f"{response.WhichOneof('message')} instead of a Welcome")
-        return response.welcome
+        return response.welcome, loop.time() - sent_s
 
     async def _read_acks(self) -> None:
         loop = asyncio.get_running_loop()
@@ -238,6 +247,41 @@ class PublishStream:
         # Half of the time is enough: the next window would be later than ``linger_s`` after the message.
         due_s = self._windows.next_send_s(max(now_s, written_s + linger_s / 2))
         return written_s + linger_s if due_s is None else due_s
+
+
+class _ReceivedStatus:
+    """The status with which the daemon or the network has ended a call.
+
+    If a write meets the end of the call, grpcio sets ``_FAILED_WRITE`` before or after the received status. The call
+    keeps only the later one, but it runs its callbacks for both.
+    """
+
+    def __init__(self, call: Any) -> None:
+        self._status = _FAILED_WRITE
+        self._is_received = asyncio.Event()
+        call.add_done_callback(self._read)
+
+    async def wait(self) -> tuple[grpc.StatusCode, str]:
+        """Return the code and the details, after the call has ended."""
+        with contextlib.suppress(TimeoutError):
+            async with asyncio.timeout(END_OF_STREAM_TIMEOUT_S):
+                await self._is_received.wait()
+        return self._status
+
+    def _read(self, call: Any) -> None:
+        status = _result_now(call.code()), _result_now(call.details()) or ""
+        if status != _FAILED_WRITE and not self._is_received.is_set():
+            self._status = status
+            self._is_received.set()
+
+
+def _result_now(coroutine: Coroutine[Any, Any, Any]) -> Any:
+    """Return the result of a coroutine that has nothing to wait for."""
+    try:
+        coroutine.send(None)
+    except StopIteration as end:
+        return end.value
+    raise RuntimeError(f"{coroutine!r} has no result yet")
 
 
 class _ProtocolError(Exception):

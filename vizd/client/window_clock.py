@@ -7,7 +7,7 @@ together, so the daemon has to wake up only once for them.
 __all__ = ["WindowClock"]
 
 LEAD_S = 0.01
-"""How long before the end of a window a message is sent. It is for the network and for the messages of other nodes."""
+"""How long before the end of a window a message arrives. It is for jitter and for the messages of other nodes."""
 MIN_WINDOW_S = 0.03
 """In a shorter window the lead would be too large a part of it."""
 
@@ -17,10 +17,16 @@ class WindowClock:
 
     def __init__(self) -> None:
         self._window_s = 0.0
+        self._round_trip_s = 0.0
         self._end_s = 0.0
 
-    def start(self, window_ms: int) -> None:
-        """Set the length of the windows, from ``Welcome.window_ms``; 0: unknown."""
+    def start(self, window_ms: int, round_trip_s: float = 0.0) -> None:
+        """Set the length of the windows, from ``Welcome.window_ms``; 0: unknown.
+
+        :param round_trip_s: the time from ``Hello`` to ``Welcome``. Messages are sent so much earlier: the end of a
+            window is known half of it too late, and a message needs the other half.
+        """
+        self._round_trip_s = round_trip_s
         self._window_s = window_ms / 1000 if window_ms / 1000 >= MIN_WINDOW_S else 0.0
 
     def synchronize(self, window_left_ms: int, now_s: float) -> None:
@@ -31,4 +37,4 @@ class WindowClock:
         """Return the next time to send a message, not before ``earliest_s``; ``None``: the windows are unknown."""
         if not self._window_s:
             return None
-        return earliest_s + (self._end_s - LEAD_S - earliest_s) % self._window_s
+        return earliest_s + (self._end_s - self._round_trip_s - LEAD_S - earliest_s) % self._window_s

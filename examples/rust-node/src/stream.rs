@@ -74,11 +74,12 @@ async fn stream(
     if let Some(authorization) = authorization {
         request.metadata_mut().insert("authorization", authorization.clone());
     }
+    let hello_sent = Instant::now();
     let (welcome, responses) = timeout(CONNECT_TIMEOUT, send_hello(channel, request))
         .await
         .map_err(|_| Status::deadline_exceeded("no Welcome came"))??;
     shared.welcomed(&welcome)?;
-    let windows = Windows::new(welcome.window_ms, welcome.window_left_ms);
+    let windows = Windows::new(welcome.window_ms, welcome.window_left_ms, hello_sent.elapsed());
     let max_bytes = match welcome.max_message_bytes as usize {
         0 => DEFAULT_MAX_MESSAGE_BYTES,
         bound => bound,

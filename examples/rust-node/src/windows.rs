@@ -10,7 +10,7 @@ use tokio::time::Instant;
 
 /// Between two batches, if the daemon does not report its windows.
 const LINGER: Duration = Duration::from_millis(20);
-/// How long before the end of a window a message is sent: for the network and for the messages of other nodes.
+/// How long before the end of a window a message arrives: for jitter and for the messages of other nodes.
 const LEAD: Duration = Duration::from_millis(10);
 /// In a shorter window the lead would be too large a part of it.
 const SHORTEST: Duration = Duration::from_millis(30);
@@ -18,14 +18,16 @@ const SHORTEST: Duration = Duration::from_millis(30);
 /// The windows of the daemon, on the clock of the node.
 pub(crate) struct Windows {
     length: Duration,
+    /// The end of a window is known half of this too late, and a message needs the other half.
+    round_trip: Duration,
     end: Mutex<Instant>,
 }
 
 impl Windows {
-    /// From `Welcome`, when it arrives. A length of 0 is unknown.
-    pub(crate) fn new(length_ms: u32, left_ms: u32) -> Self {
+    /// From `Welcome`, when it arrives `round_trip` after `Hello`. A length of 0 is unknown.
+    pub(crate) fn new(length_ms: u32, left_ms: u32, round_trip: Duration) -> Self {
         let end = Instant::now() + Duration::from_millis(left_ms.into());
-        Self { length: Duration::from_millis(length_ms.into()), end: Mutex::new(end) }
+        Self { length: Duration::from_millis(length_ms.into()), round_trip, end: Mutex::new(end) }
     }
 
     /// From an `Ack`, when it arrives.
@@ -39,10 +41,11 @@ impl Windows {
             return now + LINGER;
         }
         let end = *self.end.lock().unwrap();
-        let earliest = now + LINGER / 2 + LEAD;
+        let lead = LEAD + self.round_trip;
+        let earliest = now + LINGER / 2 + lead;
         let since_end = earliest.saturating_duration_since(end);
         let windows = since_end.as_nanos().div_ceil(self.length.as_nanos());
-        end.max(end + self.length * u32::try_from(windows).unwrap_or(0)).max(earliest) - LEAD
+        end.max(end + self.length * u32::try_from(windows).unwrap_or(0)).max(earliest) - lead
     }
 }
 
@@ -56,7 +59,7 @@ mod tests {
 
     #[test]
     fn messages_are_sent_shortly_before_a_window_ends() {
-        let windows = Windows::new(50, 0);
+        let windows = Windows::new(50, 0, ms(0));
         let end = *windows.end.lock().unwrap();
         assert_eq!(windows.next_send(end), end + ms(40));
         assert_eq!(windows.next_send(end + ms(40)), end + ms(90));
@@ -64,8 +67,18 @@ mod tests {
     }
 
     #[test]
+    fn messages_are_sent_earlier_by_the_round_trip() {
+        for round_trip in [ms(14), ms(114)] {
+            let windows = Windows::new(50, 0, round_trip);
+            let end = *windows.end.lock().unwrap();
+            assert_eq!(windows.next_send(end), end + ms(26));
+            assert_eq!(windows.next_send(end + ms(26)), end + ms(76));
+        }
+    }
+
+    #[test]
     fn without_the_length_of_windows_messages_are_sent_every_20_ms() {
         let now = Instant::now();
-        assert_eq!(Windows::new(0, 0).next_send(now), now + ms(20));
+        assert_eq!(Windows::new(0, 0, ms(0)).next_send(now), now + ms(20));
     }
 }
