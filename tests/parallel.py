@@ -39,8 +39,8 @@ FIRST_GROUPS = (
     ("tests.incident_file.test_recorded", "tests.web.test_schemathesis", "tests.log.disk.test_log"),
 )  # fmt: skip
 """These take longest, so they begin first. The modules of a group share a process, and with it a browser."""
-GROUP_TIMEOUT_S = 600
-"""After this time, the stacks of a group are printed and the run fails."""
+TEST_TIMEOUT_S = 600
+"""If a test or an import hangs for this time, the stacks of its process are printed and the run fails."""
 _ROOT = Path(__file__).parents[1]
 
 
@@ -72,9 +72,15 @@ def _run_group(names: Sequence[str], directory: str) -> Result:
     for number in (signal.SIGINT, signal.SIGQUIT, signal.SIGHUP):
         signal.signal(number, signal.SIG_DFL)
     began_s, report = time.monotonic(), io.StringIO()
-    runner = TrialRunner(Reporter, stream=report, workingDirectory=f"{directory}/{names[0]}")
     with tempfile.TemporaryFile("a+", errors="replace") as errors, os.fdopen(os.dup(2), "w") as terminal:
-        faulthandler.dump_traceback_later(GROUP_TIMEOUT_S, file=terminal, exit=True)
+
+        class WatchedReporter(Reporter):
+            def startTest(self, test: object) -> None:
+                faulthandler.dump_traceback_later(TEST_TIMEOUT_S, file=terminal, exit=True)
+                super().startTest(test)
+
+        runner = TrialRunner(WatchedReporter, stream=report, workingDirectory=f"{directory}/{names[0]}")
+        faulthandler.dump_traceback_later(TEST_TIMEOUT_S, file=terminal, exit=True)
         os.dup2(errors.fileno(), 2)  # gRPC prints a line for each connection that a test breaks.
         ran = runner.run(TestLoader().loadByNames(names))
         os.dup2(terminal.fileno(), 2)

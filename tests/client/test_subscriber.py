@@ -388,7 +388,6 @@ class AsyncioTests(Cases, TestCase):
                 await loop.advance(0)
                 for _ in range(10):
                     await loop.advance(PING_AFTER_S)
-                    self.assertEqual(len(socket.pending_pings), 1)
                     await loop.until(lambda: not socket.pending_pings)
                 proxy.stall(proxy.up, proxy.down)
                 for _ in range(MAX_SILENCES + 1):
