@@ -22,7 +22,9 @@ groups:
           runbook: docs/operations.md#norikvvizdticklate
 
       - alert: NorikvVizdTickFails
-        expr: increase(norikv_vizd_tick_failures_total[10m]) > 0
+        expr: >-
+          increase(norikv_vizd_tick_failures_total[10m]) > 0
+          or norikv_vizd_tick_failures_total > 0 and on (job, instance) time() - process_start_time_seconds < 600
         labels: {severity: critical}
         annotations:
           summary: A tick on {{ $labels.instance }} has raised an exception
@@ -38,8 +40,15 @@ groups:
           description: Nodes publish faster than the daemon stores. When the inbox is full, the daemon stops reading, and the buffers of the nodes fill.
           runbook: docs/operations.md#norikvvizdinboxfilling
 
+      # increase() does not see the first value of a new series, such as the loss during an outage of the daemon.
+      # A series is new if the daemon has just started, or if the scrape of 10 minutes ago succeeded without it.
       - alert: NorikvVizdEventsLost
-        expr: sum by (job, instance, node) (increase(norikv_vizd_events_lost_total[10m])) > 0
+        expr: >-
+          sum by (job, instance, node) (
+            (norikv_vizd_events_lost_total > 0 unless norikv_vizd_events_lost_total offset 10m)
+            and on (job, instance) (time() - process_start_time_seconds < 900 or process_start_time_seconds offset 10m)
+            or increase(norikv_vizd_events_lost_total[10m])
+          ) > 0
         labels: {severity: warning}
         annotations:
           summary: Node {{ $labels.node }} has lost {{ $value | humanize }} events within 10 minutes
@@ -87,12 +96,12 @@ groups:
           runbook: docs/operations.md#norikvvizdclientscut
 
       - alert: NorikvVizdMemoryNearBound
-        expr: process_resident_memory_bytes{job="norikv-vizd"} > norikv_vizd_log_limit_bytes + 512 * 1024 * 1024
-        for: 10m
+        expr: process_resident_memory_bytes{job="norikv-vizd"} > norikv_vizd_log_limit_bytes + 384 * 1024 * 1024
+        for: 1m
         labels: {severity: warning}
         annotations:
           summary: norikv-vizd on {{ $labels.instance }} uses {{ $value | humanize1024 }}B of memory
-          description: This exceeds --buffer-mb by more than 512 MiB. There are many clients or nodes, or the daemon has a bug.
+          description: This exceeds --buffer-mb by more than 384 MiB; the recommended memory limit is 512 MiB above it. There are many clients or nodes, or the daemon has a bug.
           runbook: docs/operations.md#norikvvizdmemorynearbound
 
       - alert: NorikvVizdStoresNothing

@@ -31,6 +31,7 @@ CASES: dict[str, tuple[Any, list[tuple[str, Any]], list[str]]] = {
     "grpc-interface": (None, [("10.1.2.3", ("10.1.2.3",))], ["", "x"]),
     "buffer-minutes": (60, [("1", 1), ("1440", 1440)], ["0", "1441", "1.5", ""]),
     "buffer-mb": (512, [("16", 16), ("1000000", 1_000_000)], ["15", "1000001", "1G"]),
+    "default-data-dir": (None, [(str(FILES), FILES)], ["", __file__]),
     "data-dir": (None, [(str(FILES), FILES), ("/no/such/directory", Path("/no/such/directory"))],
                  ["", __file__, "a\0b"]),
     "redis-url": (None, [("redis://localhost", RedisAddress("localhost")),

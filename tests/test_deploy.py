@@ -13,7 +13,7 @@ import yaml
 from twisted.trial.unittest import SynchronousTestCase
 
 from bench.programs import program
-from vizd.config import OPTIONS
+from vizd.config import OPTIONS, Config
 from vizd.health import MAX_LATE_S
 from vizd.service import DRAIN_TIMEOUT_S
 from vizd.supervisor import MESSAGES_PER_WATCHDOG
@@ -71,6 +71,18 @@ class Unit(SynchronousTestCase):
         self.assertGreater(self.seconds("TimeoutStopSec"), DRAIN_TIMEOUT_S)
         watchdog_s = self.seconds("WatchdogSec")
         self.assertGreater(watchdog_s - watchdog_s / MESSAGES_PER_WATCHDOG, MAX_LATE_S)
+
+    def test_the_history_is_in_the_state_directory_unless_the_settings_choose_another_place(self) -> None:
+        state = self.unit.parent
+        output = analyze("verify", self.unit, SYSTEMD_LOG_LEVEL="debug")[1].replace("=/var/lib/", f"={state}/")
+        of_the_unit = dict(re.findall(r"^\s*Environment: (VIZD_\w*DIR)=(.+)$", output, re.MULTILINE))
+        for settings, data_dir in (
+            ({}, state / "norikv-vizd"),
+            ({"VIZD_DATA_DIR": str(state / "other")}, state / "other"),
+            ({"VIZD_DATA_DIR": ""}, None),
+            ({"VIZD_REDIS_URL": "redis://127.0.0.1"}, None),
+        ):
+            self.assertEqual(Config.read({}, of_the_unit | settings).data_dir, data_dir, settings)
 
     def test_every_credential_belongs_to_an_option(self) -> None:
         access = (DEPLOY / "access.conf").read_text()
@@ -169,6 +181,16 @@ class Container(SynchronousTestCase):
         self.assertLessEqual(variables, {option.variable for option in OPTIONS})
         ports = [option.default for option in OPTIONS if option.name in ("port", "grpc-port")]
         self.assertEqual(" ".join(self.values("EXPOSE")).split(), ports)
+
+    def test_the_context_of_each_build_has_only_the_files_of_the_wheel(self) -> None:
+        build = yaml.safe_load((EXAMPLES / "compose.yaml").read_text())["services"]["vizd"]["build"]
+        context = EXAMPLES / build["context"]
+        text = (context / ".dockerignore").read_text()
+        first, *others = (line for line in text.splitlines() if not line.startswith("#"))
+        included = {line[1:] for line in others if line.startswith("!")}
+        self.assertEqual(first, "*")
+        self.assertEqual(included, {"vizd", "twisted", "setup.cfg", "pyproject.toml", "README.md", "LICENSE"})
+        self.assertEqual((DEPLOY / ".containerignore").read_text(), text, "for --ignorefile of earlier instructions")
 
     def test_its_health_check_exists(self) -> None:
         [check] = self.values("HEALTHCHECK")

@@ -172,6 +172,8 @@ OPTIONS = (
            "maximum size of the log in MiB, in memory or on disk; the limit that is reached first applies"),
     Option("data-dir", None, _parse_directory,
            "directory for the log, which then survives restarts; created if necessary [default: in memory]"),
+    Option("default-data-dir", None, _parse_directory,
+           "for service files: the --data-dir, unless --data-dir or --redis-url is given or VIZD_DATA_DIR is empty"),
     Option("redis-url", None, parse_address,
            "Redis server, 6.2 or newer, for a log that several daemons share:"
            " redis://[[user]:password@]host[:port][/database], or rediss:// for TLS;"
@@ -220,6 +222,7 @@ class Config:
     buffer_minutes: int
     buffer_mb: int
     data_dir: Path | None
+    default_data_dir: Path | None
     redis_url: RedisAddress | None
     redis_ca: Path | None
     coalesce_ms: int
@@ -270,6 +273,8 @@ class Config:
         values["insight_config"] = values["insight_config"] or Thresholds()
         if values["port"] and values["port"] == values["grpc_port"]:
             raise ConfigError(f"--port and --grpc-port are both {values['port']}: use two different ports")
+        if not (values["data_dir"] or values["redis_url"] or "VIZD_DATA_DIR" in environment):
+            values["data_dir"] = values["default_data_dir"]
         if values["redis_url"] and values["data_dir"]:
             raise ConfigError("--redis-url and --data-dir cannot be combined: use one of them")
         if values["redis_ca"] and not (values["redis_url"] and values["redis_url"].is_tls):

@@ -51,7 +51,7 @@ tests:
       - {series: 'norikv_vizd_incident_info{job="norikv-vizd", instance="a", id="node-dead.node-2.77", severity="critical", title="Node 2 died."}', values: _x20 1x100}
       - {series: 'norikv_vizd_refusals_total{job="norikv-vizd", instance="a", reason="host"}', values: 0x20 0+60x100}
       - {series: 'norikv_vizd_client_closes_total{job="norikv-vizd", instance="a", code="4008"}', values: 0x20 20x100}
-      - {series: 'process_resident_memory_bytes{job="norikv-vizd", instance="a"}', values: 2000000000x120}
+      - {series: 'process_resident_memory_bytes{job="norikv-vizd", instance="a"}', values: 700000000x20 960000000x100}
       - {series: 'norikv_vizd_log_limit_bytes{job="norikv-vizd", instance="a"}', values: 536870912x120}
       - {series: 'norikv_vizd_log_stalled_seconds{job="norikv-vizd", instance="a"}', values: 0x20 30+15x100}
       - {series: 'norikv_vizd_log_shortened{job="norikv-vizd", instance="a"}', values: 0x20 1x100}
@@ -74,6 +74,40 @@ tests:
       - expr: 'count by (alertname) (ALERTS{alertname="NorikvVizdLogShortened", alertstate="firing"})'
         eval_time: 16m
         exp_samples: [{labels: '{alertname="NorikvVizdLogShortened"}', value: 1}]
+
+  - interval: 1m
+    name: the first value of a counter counts only if the series is new
+    input_series:
+      # The daemon is down from minute 6 to 16.
+      - {series: 'process_start_time_seconds{job="norikv-vizd", instance="restarted"}', values: 0x5 stale _x10 1010x30}
+      - {series: 'norikv_vizd_events_lost_total{job="norikv-vizd", instance="restarted", node="one"}', values: 0x5 stale _x10 900x30}
+      - {series: 'norikv_vizd_tick_failures_total{job="norikv-vizd", instance="restarted"}', values: 0x5 stale _x10 1x30}
+      # A node moves to a daemon that has run for a day.
+      - {series: 'process_start_time_seconds{job="norikv-vizd", instance="running"}', values: -86400x47}
+      - {series: 'norikv_vizd_events_lost_total{job="norikv-vizd", instance="running", node="one"}', values: _x17 900x30}
+      # The loss is old. The scrapes of minutes 8 and 9 have failed.
+      - {series: 'process_start_time_seconds{job="norikv-vizd", instance="missed"}', values: -86400x7 stale _ -86400x37}
+      - {series: 'norikv_vizd_events_lost_total{job="norikv-vizd", instance="missed", node="one"}', values: 900x7 stale _ 900x37}
+      - {series: 'norikv_vizd_tick_failures_total{job="norikv-vizd", instance="missed"}', values: 1x7 stale _ 1x37}
+    promql_expr_test:
+      - {expr: 'count(ALERTS)', eval_time: 4m, exp_samples: []}
+      - expr: 'count by (alertname, instance) (ALERTS{alertstate="firing"})'
+        eval_time: 18m30s
+        exp_samples:
+          - {labels: '{alertname="NorikvVizdEventsLost", instance="restarted"}', value: 1}
+          - {labels: '{alertname="NorikvVizdEventsLost", instance="running"}', value: 1}
+          - {labels: '{alertname="NorikvVizdTickFails", instance="restarted"}', value: 1}
+      - {expr: 'count(ALERTS)', eval_time: 28m, exp_samples: []}
+
+  - interval: 15s
+    name: the memory alert fires before a process that grows by 32 MiB a minute reaches the recommended limit of 1 GiB
+    input_series:
+      - {series: 'process_resident_memory_bytes{job="norikv-vizd", instance="a"}', values: 805306368+8388608x32}
+      - {series: 'norikv_vizd_log_limit_bytes{job="norikv-vizd", instance="a"}', values: 536870912x32}
+    promql_expr_test:
+      - expr: 'count by (alertname) (ALERTS{alertstate="firing"})'
+        eval_time: 6m
+        exp_samples: [{labels: '{alertname="NorikvVizdMemoryNearBound"}', value: 1}]
 
   - interval: 15s
     name: the alert for an incident has its newest title

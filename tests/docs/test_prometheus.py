@@ -26,7 +26,7 @@ ALERTS_TEST = Path(__file__).with_name("alerts_test.yml")
 _NAME = re.compile(r"\b(?:norikv_vizd|process|python)_\w+")
 _OF_THE_LIBRARY = {
     "process_resident_memory_bytes", "process_cpu_seconds_total", "process_open_fds", "process_max_fds",
-    "python_gc_collections_total",
+    "process_start_time_seconds", "python_gc_collections_total",
 }  # fmt: skip
 
 
