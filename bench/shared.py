@@ -55,7 +55,7 @@ def _log(pipe: Connection, asked: Asked) -> None:
     from vizd.events.catalogue import KINDS
     from vizd.events.facet import Facets
     from vizd.log.redis.address import parse_address
-    from vizd.log.redis.connection import Connector
+    from vizd.log.redis.connector import Connector
     from vizd.log.redis.log import RedisLog
     from vizd.log.redis.startup import find_starting_point
     from vizd.log.window import Publisher, PublisherMark, Window, WindowDraft

@@ -19,7 +19,7 @@ ALLOWED_PACKAGES = {
     "events": ("wire",),
     "log": ("events",),
     "log/disk": ("events", "log"),
-    "log/redis": ("events", "log"),
+    "log/redis": ("events", "log", "tcp_client"),
     "state": ("events", "log.window"),
     "insight": ("events", "log.window", "state"),
     "insight/incidents": ("events", "log.window", "state", "insight"),
@@ -31,7 +31,7 @@ ALLOWED_PACKAGES = {
     "daemon_log": (),
     "metrics": ("events", "ingest", "insight", "log", "stream", "config", "health"),
     "client": ("wire", "events", "text_file"),
-    "client/tx": ("client",),
+    "client/tx": ("client", "tcp_client"),
     "sim": ("client", "events", "wire"),
     "incident_file": ("client", "events", "wire"),
     "cli": ("client", "events", "incident_file", "sim"),
@@ -56,7 +56,7 @@ ALLOWED_DEPENDENCIES = {
     "daemon_log": ("twisted", "zope.interface"),
     "metrics": ("prometheus_client",),
     "client": ("grpc", "google.protobuf", "httpx", "msgspec", "websockets"),
-    "client/tx": ("OpenSSL", "twisted", "websockets"),
+    "client/tx": ("OpenSSL", "service_identity", "twisted", "websockets", "zope.interface"),
     "incident_file": ("grpc", "msgspec", "zstandard"),  # gRPC only for the type of a channel's credentials.
     "cli": ("click", "msgspec", "rich"),
     "sim": ("grpc",),  # As above.

@@ -7,11 +7,10 @@ stored history, and shows the events of its own nodes until Redis is available.
 
 import secrets
 import time
-from collections.abc import Callable, Iterable, Mapping, Sequence
+from collections.abc import Callable, Iterable, Mapping
 from dataclasses import dataclass, replace
 from typing import Any
 
-from OpenSSL.crypto import X509
 from twisted.application.service import MultiService
 from twisted.internet.defer import CancelledError, Deferred, ensureDeferred, maybeDeferred
 from twisted.internet.task import deferLater
@@ -23,7 +22,8 @@ from vizd.credentials import Credentials
 from vizd.folds import Folds
 from vizd.log.interfaces import EPOCH_BYTES
 from vizd.log.multipart_keyframe import STATE
-from vizd.log.redis.connection import Connector, RedisError
+from vizd.log.redis.connection import RedisError
+from vizd.log.redis.connector import Connector
 from vizd.log.redis.log import RedisLog
 from vizd.log.redis.reconnecting import RETRY_S
 from vizd.log.redis.startup import StartingPoint, find_starting_point
@@ -52,16 +52,16 @@ async def open_shared_log(
     config: Config,
     reactor: Any,
     monotonic: Callable[[], float] = time.monotonic,
-    redis_ca: Sequence[X509] | None = None,
+    connector: Connector | None = None,
 ) -> SharedLog:
     """Return the log in Redis, after reading it to its end.
 
     If Redis is not available, return an empty log. Its ``replaced`` fires as soon as Redis is available.
 
-    :param redis_ca: see ``Credentials``.
+    :param connector: by default, a new one that trusts the certificates that the machine trusts.
     """
     assert config.redis_url is not None  # noqa: S101
-    connector = Connector(config.redis_url, redis_ca, reactor)
+    connector = connector or Connector(config.redis_url, None, reactor)
     while True:
         try:
             starting_point = await _read_starting_point(connector, config.buffer_mb << 20, reactor)
@@ -156,6 +156,9 @@ class SharedLogDaemon(MultiService):
         self._config = config
         self._reactor = reactor
         self._credentials = credentials
+        assert config.redis_url is not None  # noqa: S101
+        # One for all logs, because it remembers the nodes of a Redis Cluster.
+        self._connector = Connector(config.redis_url, credentials.redis_ca, reactor)
         self._create_daemon = create_daemon
         self._supervisor = SupervisorNotifier(environment, reactor)
         self._on_failure = on_failure
@@ -187,7 +190,7 @@ class SharedLogDaemon(MultiService):
     async def _open_log(self, config: Config) -> SharedLog:
         loading = self._supervisor.report_loading(LOADING_INTERVAL_S)
         try:
-            return await open_shared_log(config, self._reactor, redis_ca=self._credentials.redis_ca)
+            return await open_shared_log(config, self._reactor, connector=self._connector)
         finally:
             loading()
 

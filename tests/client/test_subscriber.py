@@ -17,6 +17,7 @@ from bench.speed.durations import timed
 from tests.access.authority import Authority
 from tests.client.stepped_loop import SteppedLoop, run_stepped
 from tests.daemon.process import Daemon
+from tests.host_names import install_hosts
 from vizd.client.errors import DaemonError
 from vizd.client.follower import Follower
 from vizd.client.handshake import CLOSE_WITHIN_S, MAX_WAITING_MESSAGES
@@ -413,3 +414,14 @@ class TwistedTests(Cases, TestCase):
 
     def run_with(self, coroutine: Coroutine[Any, Any, None]) -> "Deferred[None]":
         return ensureDeferred(coroutine)
+
+    async def test_a_host_name_may_contain_an_underscore(self) -> None:
+        authority = Authority(Path.cwd() / self.mktemp())
+        cert, key = authority.signed("vizd_1")
+        daemon = self.daemon("--tls-cert", str(cert), "--tls-key", str(key), "--allowed-hosts", "vizd_1")
+        install_hosts(self, vizd_1=[daemon.http_port], vizd_2=[daemon.http_port])
+        async with self.make("https://vizd_1", ca=authority.path) as stream:
+            self.assertIsInstance(await anext(aiter(stream)), Connected)
+        with self.assertRaisesRegex(DaemonError, "not valid for this host"):
+            async with self.make("https://vizd_2", ca=authority.path):
+                self.fail("the certificate was accepted")

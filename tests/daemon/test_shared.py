@@ -591,8 +591,8 @@ class KilledTests(SharedCase):
         node.send(numbered(0, 10))
         node.wait_stored()
         one.kill()
-        said_gone = lambda: two.get("/api/coverage")[1]["nodes"][0]["disconnected"]  # noqa: E731
-        two.wait_until(lambda: bool(said_gone()))  # ``tests.log.redis.test_many`` checks when, in simulated time.
+        # ``tests.log.redis.test_many`` checks when, in simulated time.
+        two.wait_until(lambda: any(each["disconnected"] for each in two.get("/api/coverage")[1]["nodes"]))
         # The node can still reconnect, and stored events are not stored again.
         again = self.publisher(two)
         self.assertEqual(again.welcome.stored_through, 10)

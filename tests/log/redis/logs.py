@@ -6,13 +6,15 @@ from collections.abc import Callable
 from typing import Any, cast
 
 from twisted.internet import reactor as global_reactor
+from twisted.internet.defer import ensureDeferred
 from twisted.internet.task import deferLater
 from twisted.trial.unittest import TestCase
 
 from bench.redis_server import RedisServer
 from tests.log.drafts import PUBLISHER
 from vizd.log.redis.address import parse_address
-from vizd.log.redis.connection import Connector
+from vizd.log.redis.connection import RedisError
+from vizd.log.redis.connector import Connector
 from vizd.log.redis.log import RedisLog
 from vizd.log.redis.startup import StartingPoint, find_starting_point
 
@@ -30,10 +32,23 @@ class Logs(TestCase):
     timeout = 120
     KEEPS = True
 
-    def redis(self, **options: Any) -> RedisServer:
-        server = RedisServer(keeps=self.KEEPS, **options)
+    def redis(self, *arguments: str, **options: Any) -> RedisServer:
+        server = RedisServer(*arguments, keeps=self.KEEPS, **options)
         self.addCleanup(server.close)
         return server
+
+    async def replica_of(self, primary: RedisServer) -> RedisServer:
+        """Return a new server that has copied ``primary``."""
+        # Without a disk, the primary would send new commands only after up to a second.
+        primary.ask("CONFIG", "SET", "repl-diskless-sync", "no")
+        replica = self.redis("--replicaof", "127.0.0.1", str(primary.port))
+        await self.until(lambda: "master_link_status:up" in replica.ask("INFO", "replication"))
+        return replica
+
+    async def connect_error(self, url: str) -> str:
+        """Return the error with which a connection to ``url`` fails."""
+        connector = Connector(parse_address(url), None, reactor)
+        return str(await self.assertFailure(ensureDeferred(connector.connect()), RedisError))
 
     async def opened(
         self,

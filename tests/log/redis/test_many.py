@@ -117,7 +117,7 @@ class SeveralDaemonsTests(Logs):
         log.append(said(1, 1))
         await log.flush()
         entry_id = server.ask("XADD", "{norikv-vizd}:stream", "*", "w", "somebody else's").strip()
-        await self.until(lambda: log._entry_id == entry_id)
+        await self.until(lambda: log._read_point.entry_id == entry_id)
         log.append(said(2, 1))
         await log.flush()
         self.assertEqual(events_of(log), list(said(1, 2).fragments))

@@ -7,10 +7,13 @@ from twisted.internet.defer import ensureDeferred
 
 from bench.programs import program
 from bench.redis_server import RedisServer, free_port, wait_for_port
+from tests.docs import DOCS
 from tests.log.drafts import draft
 from tests.log.redis.logs import Logs, reactor
+from vizd.log.redis import sentinel
 from vizd.log.redis.address import RedisAddress, parse_address
-from vizd.log.redis.connection import Connector, RedisError
+from vizd.log.redis.connection import RedisError
+from vizd.log.redis.connector import SENTINEL_RIGHTS, Connector
 from vizd.log.redis.redirects import moved_address
 from vizd.log.redis.scripts import STREAM
 
@@ -28,7 +31,7 @@ class ClusterTests(Logs):
         self.addCleanup(server.close)
         return server
 
-    async def test_the_log_is_on_the_node_to_which_the_cluster_refers(self) -> None:
+    async def test_the_log_is_on_the_node_to_which_the_cluster_refers_also_when_the_first_is_gone(self) -> None:
         empty, owner = self.node(), self.node()
         owner.ask("CLUSTER", "ADDSLOTSRANGE", "0", "16383")
         bus = owner.ask("CONFIG", "GET", "cluster-port").split()[1]
@@ -38,6 +41,13 @@ class ClusterTests(Logs):
         log.append(draft(0, 3))
         await log.flush()
         self.assertEqual(owner.ask("XLEN", STREAM), "1\n")
+        empty.kill()
+        owner.ask("CLIENT", "KILL", "TYPE", "normal")
+        log.append(draft(1_000, 3))
+        await self.until(lambda: log.head.seq == 2)
+
+    async def test_a_database_other_than_0_is_refused_with_advice(self) -> None:
+        self.assertIn("only database 0: remove the number", await self.connect_error(f"{self.node().url}/1"))
 
     def test_a_redirect_without_a_host_leads_to_the_same_host(self) -> None:
         address = parse_address("rediss://me:secret@redis.example:7000")
@@ -51,12 +61,12 @@ class SentinelTests(Logs):
     timeout = 60  # A failover takes several seconds.
     KEEPS = False
 
-    def sentinel(self) -> int:
+    def sentinel(self, configuration: str = "") -> int:
         """Start a Sentinel and return its port."""
         place, port = Path(self.mktemp()).absolute(), free_port()
         place.mkdir()
         file = place / "sentinel.conf"
-        file.write_text(f"port {port}\nbind 127.0.0.1\ndir {place}\n")
+        file.write_text(f"port {port}\nbind 127.0.0.1\ndir {place}\n{configuration}\n")
         process = subprocess.Popen([program("redis-server"), str(file), "--sentinel"], stdout=subprocess.DEVNULL)
         self.addCleanup(process.wait)
         self.addCleanup(process.kill)
@@ -67,9 +77,9 @@ class SentinelTests(Logs):
         return port
 
     @staticmethod
-    def command(port: int, *words: str) -> str:
+    def command(port: int, *words: str, group: str = "SENTINEL") -> str:
         """Send a command to a Sentinel and return its answer."""
-        arguments = [program("redis-cli"), "-p", str(port), "SENTINEL", *words]
+        arguments = [program("redis-cli"), "-p", str(port), group, *words]
         return subprocess.run(arguments, check=True, capture_output=True, text=True).stdout
 
     async def test_the_log_is_on_the_primary_that_the_sentinel_names(self) -> None:
@@ -89,11 +99,10 @@ class SentinelTests(Logs):
         self.assertNotIn("s3cret", str(why))
 
     async def test_after_a_failover_the_log_continues_on_the_new_primary(self) -> None:
+        """The old primary still stores windows. None of them is lost, and the epoch stays."""
+        self.patch(sentinel, "FAILOVER_WAIT_S", self.timeout)
         first, port = self.redis(), self.sentinel()
-        first.ask("CONFIG", "SET", "repl-diskless-sync-delay", "0")
-        second = self.redis()
-        second.ask("REPLICAOF", "127.0.0.1", str(first.port))
-        await self.until(lambda: "master_link_status:up" in second.ask("INFO", "replication"))
+        second = await self.replica_of(first)
         self.command(port, "MONITOR", "one", "127.0.0.1", str(first.port), "1")
         log = await self.opened(f"redis://127.0.0.1:{port}")
         ended: list[str] = []
@@ -104,7 +113,27 @@ class SentinelTests(Logs):
         # The Sentinel refuses until it knows the replica.
         await self.until(lambda: self.command(port, "FAILOVER", "one").startswith("OK"))
         await self.until(lambda: has_role(second, "master"))
-        await self.until(lambda: has_role(first, "slave"))
         log.append(draft(1_000, 3))
         await self.until(lambda: log.head.seq == 2 and log.stall is None)
         self.assertEqual((second.ask("XLEN", STREAM), ended), ("2\n", []))
+
+    async def test_if_a_replica_fails_the_log_continues_on_the_primary(self) -> None:
+        self.patch(sentinel, "FAILOVER_WAIT_S", 0.1)
+        primary, port = self.redis(), self.sentinel()
+        replica = await self.replica_of(primary)
+        self.command(port, "MONITOR", "one", "127.0.0.1", str(primary.port), "1")
+        log = await self.opened(f"redis://127.0.0.1:{port}")
+        replica.kill()
+        log.append(draft(0, 3))
+        await log.flush()
+        self.assertEqual((log.head.seq, log.stall), (1, None))
+
+    async def test_a_user_without_rights_at_the_sentinel_is_told_those_of_the_guide(self) -> None:
+        server, port = self.redis(), self.sentinel("user vizd on >pw +@connection")
+        server.ask("ACL", "SETUSER", "vizd", "on", ">pw", "+@all", "~*")
+        self.command(port, "MONITOR", "one", "127.0.0.1", str(server.port), "1")
+        url = f"redis://vizd:pw@127.0.0.1:{port}"
+        self.assertIn(f"needs the rights {SENTINEL_RIGHTS}", await self.connect_error(url))
+        self.assertIn(f"`{SENTINEL_RIGHTS}`", (DOCS / "scale-out.md").read_text(encoding="utf-8"))
+        self.command(port, "SETUSER", "vizd", *SENTINEL_RIGHTS.split(), group="ACL")
+        self.assertIsNone((await self.opened(url)).stall)

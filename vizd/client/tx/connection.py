@@ -159,7 +159,7 @@ def _opening_error(error: BaseException | None) -> OSError:
         return ssl.SSLCertVerificationError(1, text) if is_untrusted else ssl.SSLError(1, text)
     if isinstance(error, ConnectionClosed | OSError):
         return OSError(text)
-    # Twisted closes the connection with an error of its own if the certificate has another name.
+    # The connection is closed with an error of ``service_identity`` if the certificate has another name.
     return ssl.SSLCertVerificationError(1, f"certificate verify failed: it is not valid for this host ({text})")
 
 

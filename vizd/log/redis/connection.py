@@ -1,23 +1,22 @@
 """Connections to a Redis server over txredisapi, with readable errors and a time limit for each answer."""
 
+import re
 from collections.abc import Sequence
 from typing import Any
 
 import txredisapi
 from OpenSSL import SSL, crypto
 from twisted.internet.defer import CancelledError, Deferred
-from twisted.internet.endpoints import HostnameEndpoint, wrapClientTLS
+from twisted.internet.endpoints import wrapClientTLS
 from twisted.internet.interfaces import IHandshakeListener
 from twisted.internet.protocol import Factory, connectionDone
 from twisted.python.failure import Failure
 from zope.interface import implementer
 
 from vizd.log.redis.address import RedisAddress
-from vizd.log.redis.redirects import MAX_REDIRECTS, moved_address, sentinel_primaries
-from vizd.log.redis.scripts import LOG
 from vizd.log.redis.tls import TlsToRedis
 
-__all__ = ["Connection", "Connector", "RedisRefusal", "RedisError"]
+__all__ = ["CONNECT_TIMEOUT_S", "Connection", "RedisRefusal", "RedisError", "open_connection", "refusal_text"]
 
 CONNECT_TIMEOUT_S = 5.0
 REPLY_TIMEOUT_S = 5.0
@@ -25,8 +24,11 @@ REPLY_TIMEOUT_S = 5.0
 _ADVICE = {
     "OOM ": "the memory of Redis is full: increase its maxmemory",
     "READONLY ": "--redis-url leads to a read-only replica: use the address of the primary",
+    "SELECT is not allowed in cluster mode": "a Redis Cluster has only database 0: remove the number from --redis-url",
 }
-"""What would be right, by the code in the answer of Redis."""
+"""What would be right, by a part of the answer of Redis."""
+_CREDENTIALS = re.compile(r"(?<=\bUser) \S+(?= has no permissions)|, with args beginning with.*", re.DOTALL)
+"""Redis 7.2 and newer name the user who lacks a right. Redis repeats the arguments of an unknown command, also AUTH."""
 
 
 class RedisError(Exception):
@@ -86,10 +88,16 @@ class _Factory(Factory):
 
 
 class Connection:
-    """An open connection. Commands are answered in order."""
+    """An open connection. Commands are answered in order.
 
-    def __init__(self, protocol: Any) -> None:
+    :ivar address: of the server.
+    :ivar is_from_sentinel: a Sentinel has named this server as the primary.
+    """
+
+    def __init__(self, protocol: Any, address: RedisAddress) -> None:
         self._protocol = protocol
+        self.address = address
+        self.is_from_sentinel = False
 
     async def call(self, *words: str | bytes | int) -> Any:
         """Send a command and return the answer.
@@ -103,123 +111,62 @@ class Connection:
         """Run a Lua script and return its result. Raises the same errors as ``call``."""
         return await self._answer(lambda: self._protocol.eval(script, keys, words))
 
+    async def read_info(self, section: str) -> dict[str, str]:
+        """Return the values of a section of INFO by their names. Raises the same errors as ``call``."""
+        lines = (await self.call("INFO", section)).decode(errors="replace").splitlines()
+        return dict(line.split(":", 1) for line in lines if ":" in line)
+
     async def _answer(self, send: Any) -> Any:
         try:
             return await send()
         except txredisapi.ResponseError as why:
-            advice = "".join(f"{text} (" for code, text in _ADVICE.items() if code in str(why))
-            raise RedisRefusal(f"{advice}Redis answered with an error: {why}{')' if advice else ''}") from None
+            raise RedisRefusal(refusal_text(str(why))) from None
         except txredisapi.TimeoutError:
             raise RedisError(f"Redis has not answered for {REPLY_TIMEOUT_S:g} s") from None
         except txredisapi.RedisError:
             raise RedisError("the connection to Redis is lost") from None
 
-    async def close(self) -> None:
+    def abort(self) -> None:
         """Close the connection immediately. Commands without an answer fail."""
         self._protocol.transport.abortConnection()
+
+    async def close(self) -> None:
+        """The same as ``abort``, but return when the connection is closed."""
+        self.abort()
         await self._protocol.disconnected
 
 
-class Connector:
-    """Opens connections to one Redis server."""
+async def open_connection(
+    endpoint: Any, address: RedisAddress, ca: Sequence[crypto.X509] | None, reactor: Any
+) -> Connection:
+    """Return a connection, after the TLS handshake if ``address`` requires one.
 
-    def __init__(self, address: RedisAddress, ca: Sequence[crypto.X509] | None, reactor: Any) -> None:
-        """
-        :param ca: trusted certificates for TLS; ``None``: those that the machine trusts.
-        :param reactor: provides IReactorTime and IReactorPluggableNameResolver.
-        """
-        self.address = address
-        self._ca = ca
-        self._reactor = reactor
-
-    async def connect(self) -> Connection:
-        """Return a new connection to the server that stores the log, after the login. The address can also lead to
-        another node of a Redis Cluster, or to a Sentinel.
-
-        :raises RedisError: the connection or the login failed.
-        """
-        address = self.address
-        for _ in range(MAX_REDIRECTS + 1):
-            connection = await self._open_connection(address)
-            try:
-                redirect = await self._log_in(connection, address)
-            except BaseException:
-                await connection.close()
-                raise
-            if redirect is None:
-                return connection
-            await connection.close()
-            address = redirect
-        raise RedisError(f"{self.address}: more than {MAX_REDIRECTS} redirects, the last one to {address}")
-
-    async def _open_connection(self, address: RedisAddress) -> Connection:
-        endpoint: Any = HostnameEndpoint(
-            self._reactor, address.host.encode("idna"), address.port, timeout=CONNECT_TIMEOUT_S
-        )
-        secured = TlsToRedis(address.host, self._ca) if address.is_tls else None
-        if secured is not None:
-            endpoint = wrapClientTLS(secured, endpoint)
-        try:
-            protocol = await endpoint.connect(_Factory())
-        except CancelledError:
+    :param endpoint: leads to one IP address of the host.
+    :param ca: trusted certificates for TLS; ``None``: those that the machine trusts.
+    :raises ConnectError: the server can't be reached.
+    :raises RedisError: TLS failed.
+    """
+    if not address.is_tls:
+        return Connection(await endpoint.connect(_Factory()), address)
+    tls = TlsToRedis(address.host, ca)
+    protocol: Any = await wrapClientTLS(tls, endpoint).connect(_Factory())
+    connection = Connection(protocol, address)
+    try:
+        await protocol.secured.addTimeout(CONNECT_TIMEOUT_S, reactor)
+        tls.check_host()
+    except Exception as why:
+        await connection.close()
+        if isinstance(why, CancelledError):
             raise
-        except Exception as why:
-            raise RedisError(f"{address} can't be reached: {str(why).rstrip('.')}") from None
-        connection = Connection(protocol)
-        try:
-            if secured is not None:
-                await self._check_tls(protocol, secured, address)
-        except BaseException:
-            await connection.close()
-            raise
-        return connection
+        raise RedisError(f"{address}: TLS failed: {_error_text(why)}") from None
+    return connection
 
-    async def _check_tls(self, protocol: _Protocol, tls: TlsToRedis, address: RedisAddress) -> None:
-        protocol.secured.addTimeout(CONNECT_TIMEOUT_S, self._reactor)
-        try:
-            await protocol.secured
-            tls.check_host()
-        except CancelledError:
-            raise
-        except Exception as why:
-            raise RedisError(f"{address}: TLS failed: {_error_text(why)}") from None
 
-    async def _log_in(self, connection: Connection, address: RedisAddress) -> RedisAddress | None:
-        """Log in. Return the address of the server that stores the log if it is another one."""
-        step = "login failed"
-        try:
-            if address.password is not None:
-                await connection.call("AUTH", *filter(None, (address.username, address.password)))
-            if address.database:
-                await connection.call("SELECT", address.database)
-            step = "the log can't be read"
-            await connection.call("HLEN", LOG)
-        except RedisRefusal as why:
-            redirect = moved_address(str(why), address) or await self._find_primary(connection, address)
-            if redirect is None:
-                raise RedisRefusal(f"{address}: {step}: {why}") from None
-            return redirect
-        return None
-
-    @staticmethod
-    async def _find_primary(connection: Connection, address: RedisAddress) -> RedisAddress | None:
-        """Return the primary if this is a Sentinel, and ``None`` if it is not.
-
-        :raises RedisError: the Sentinel does not monitor exactly one primary.
-        """
-        try:
-            primaries = await sentinel_primaries(connection.call, address)
-        except RedisRefusal:
-            return None  # Another server, at which the login failed.
-        if primaries is None:
-            return None
-        if len(primaries) != 1:
-            found = ", ".join(f"{each} ({name})" for name, each in primaries.items()) or "none"
-            raise RedisError(
-                f"{address} is a Redis Sentinel that does not monitor exactly one primary: set --redis-url to the"
-                f" address of the right one; it monitors {found}"
-            )
-        return next(iter(primaries.values()))
+def refusal_text(answer: str) -> str:
+    """Return the text for an error that Redis has answered: with advice, and without the user and the password."""
+    said = f"Redis answered with an error: {_CREDENTIALS.sub('', answer)}"
+    advice = next((text for code, text in _ADVICE.items() if code in answer), None)
+    return f"{advice} ({said})" if advice else said
 
 
 def _error_text(why: Exception) -> str:

@@ -5,11 +5,12 @@
                           other daemons ───────────────┘
 
 Redis assigns the position of a window. The window is at the head when it has been read back from the stream, like the
-windows of the other daemons, so the log is the same everywhere. Appending and reading have separate connections.
+windows of the other daemons, so the log is the same everywhere. Appending and reading share one connection.
 """
 
 import time
 from collections.abc import Callable, Iterable
+from dataclasses import replace
 from itertools import chain
 from typing import Any
 
@@ -26,13 +27,15 @@ from vizd.log.mark_limits import limit_marks
 from vizd.log.memory import MemoryLog
 from vizd.log.multipart_keyframe import STATE, MultipartKeyframe
 from vizd.log.redis.clock import RedisClock
-from vizd.log.redis.connection import Connection, Connector, RedisError
+from vizd.log.redis.connection import Connection, RedisError
+from vizd.log.redis.connector import Connector
 from vizd.log.redis.entry import EntryDecoder, StoredEntry
 from vizd.log.redis.keyframes import KeyframeUploader, longest_interval_ms
 from vizd.log.redis.node_owners import SILENT_AFTER_S
 from vizd.log.redis.node_takeover import NodeTakeover
-from vizd.log.redis.reconnecting import ReconnectingConnections
+from vizd.log.redis.reconnecting import ReconnectingConnection
 from vizd.log.redis.scripts import CHANGE_EPOCH, FOLDS, KEYFRAMES, LOG
+from vizd.log.redis.sentinel import SentinelWatch
 from vizd.log.redis.startup import StartingPoint, open_epoch
 from vizd.log.redis.stream_reader import PAGE_ENTRIES, LogReplaced, check_position, read_entries
 from vizd.log.redis.stream_writer import StreamWriter
@@ -98,7 +101,8 @@ class RedisLog(MemoryLog):
         self._pace_s = pace_s
         self._wall_s = wall_s
         self._entry_decoder = EntryDecoder()
-        self._connections = ReconnectingConnections(connector, reactor, monotonic, self._handle_error, self._end)
+        self._connection = ReconnectingConnection(connector, reactor, monotonic, self._handle_error, self._end)
+        self._sentinel = SentinelWatch(connector, reactor)
         self.nodes = NodeTakeover(self.epoch, origin, monotonic(), self._command_connection, self._wait_for_seq)
         self._clock = RedisClock()
         self._stream_writer = StreamWriter(
@@ -107,7 +111,7 @@ class RedisLog(MemoryLog):
             self.nodes.claims,
             self._check_position,
             self._handle_connected,
-            lambda: self._connections.clear_error("append"),
+            lambda: self._connection.clear_error("append"),
             self._stream_limits,
             self._clock,
             self._wall_ms,
@@ -115,7 +119,7 @@ class RedisLog(MemoryLog):
         self._waiting = self._stream_writer.pending
         self.on_replaced: Callable[[str], object] = lambda why: None
         self._is_over = False
-        self._entry_id = starting_point.entry_id
+        self._read_point = replace(starting_point.read_point)
         self._trim_points = starting_point.trim_points
         self._stall_detector = StallDetector(monotonic, "Redis is slow")
         self._read_s = monotonic()  # Everything until then has been read.
@@ -135,21 +139,25 @@ class RedisLog(MemoryLog):
 
         :raises LogReplaced: Redis contains another log in the meantime.
         """
-        self._connections.keep_running("read", self._read_stream)
+        self._start_reading()
         await self._caught_up
         self.nodes.owners.start_listening()
 
     def start(self) -> None:
         """See ``ILog``."""
-        self._connections.keep_running("append", self._stream_writer.send_windows)
+        self._connection.keep_running("append", self._stream_writer.send_windows)
 
     def start_without_redis(self) -> None:
         """Start without Redis, instead of ``catch_up`` and ``start``. Nothing is stored in this log. It is replaced by
         the log in Redis as soon as Redis is available, see ``on_replaced``.
         """
         self._has_caught_up = self._has_connected = True
-        self._connections.keep_running("read", self._read_stream)
+        self._start_reading()
         self.start()
+
+    def _start_reading(self) -> None:
+        self._connection.keep_running("read", self._read_stream)
+        self._connection.keep_running("read", self._sentinel.watch)
 
     async def wait_connected(self) -> None:
         """Return when Redis answers the commands that store windows. Call this after ``start``.
@@ -160,14 +168,14 @@ class RedisLog(MemoryLog):
 
     async def flush(self) -> None:
         """See ``ILog``."""
-        if self._waiting and self._connections.error is None:
+        if self._waiting and self._connection.error is None:
             idle: Deferred[None] = Deferred()
             self._flush_waiters.append(idle)
             await idle
 
     async def close(self) -> None:
         """See ``ILog``."""
-        await self._connections.close()
+        await self._connection.close()
         self._finish_flush()
 
     async def _end(self, connection: Connection, why: LogReplaced) -> None:
@@ -176,13 +184,19 @@ class RedisLog(MemoryLog):
 
         :raises RedisError: Redis can't be reached, or refuses to begin a new log. This log then continues.
         """
-        if why.is_behind:
-            await connection.run_script(
-                CHANGE_EPOCH, [LOG, KEYFRAMES, FOLDS], [self.epoch.hex(), _next_epoch(self.epoch)]
-            )
-        else:
+        if self._is_over:
+            return
+        epoch = why.lacking_epoch
+        if epoch is None:
+            try:
+                await self._check_position(connection)  # The server behind the connection may be another one now.
+            except LogReplaced as checked:
+                epoch = checked.lacking_epoch
+        if epoch is None:
             await open_epoch(connection)
-        if self._is_over:  # The other connection has noticed it, too.
+        else:
+            await connection.run_script(CHANGE_EPOCH, [LOG, KEYFRAMES, FOLDS], [epoch.hex(), _next_epoch(epoch)])
+        if self._is_over:  # Another task has noticed it, too.
             return
         self._is_over = True
         if self._has_caught_up and self._has_connected:
@@ -196,7 +210,7 @@ class RedisLog(MemoryLog):
     @property
     def stall(self) -> Stall | None:
         """See ``IStalling``."""
-        return self._stall_detector.current_stall(self._connections.error, is_waiting=bool(self._waiting))
+        return self._stall_detector.current_stall(self._connection.error, is_waiting=bool(self._waiting))
 
     @property
     def waiting_count(self) -> int:
@@ -261,7 +275,7 @@ class RedisLog(MemoryLog):
 
     async def _check_position(self, connection: Connection) -> int:
         asked_ms = self._wall_ms()
-        seq, time_ms = await check_position(connection, self.epoch.hex(), self.head.seq, self._entry_id)
+        seq, time_ms = await check_position(connection, self.epoch, self._origin, self.head.seq, self._read_point)
         self._clock.process_time(time_ms, asked_ms, self._wall_ms())
         return seq
 
@@ -276,13 +290,16 @@ class RedisLog(MemoryLog):
 
     async def _read_stream(self, connection: Connection) -> None:
         seq = await self._check_position(connection)
-        self._connections.clear_error("read")
+        self._connection.clear_error("read")
+        await self._sentinel.confirm_primary(connection)
         while True:
             if not self._has_caught_up and self.head.seq >= seq:
                 self._has_caught_up = True
                 self._fire_later([self._caught_up])
             asked_s = self._monotonic()
-            page = await read_entries(connection, self._entry_id)
+            page = await read_entries(connection, self._read_point.entry_id)
+            if page:
+                await self._sentinel.confirm_primary(connection)
             for entry_id, entry in page:
                 self._process_entry(entry_id, entry)
             if self._monotonic() - self._read_s > self._pace_s + STALLED_AFTER_S:
@@ -300,20 +317,21 @@ class RedisLog(MemoryLog):
         return self._pace_s - (self.now_ms() / 1000 - after_s) % self._pace_s
 
     def _process_entry(self, entry_id: str, entry: bytes) -> None:
-        self._entry_id = entry_id
         try:
             stored = StoredEntry.parse(entry)
         except ValueError as why:
             self._log.error("entry {entry} of the stream is ignored: {why}", entry=entry_id, why=why)
+            self._read_point.advance(entry_id, entry)
             return
         if not self._has_caught_up and stored.before.seq > self.head.seq:
             self._skip_missing_windows(stored.before)
         if stored.before.seq != self.head.seq:
             raise LogReplaced(
                 f"window {stored.before.seq + 1} follows window {self.head.seq} in Redis",
-                is_behind=stored.before.seq < self.head.seq,
+                self.epoch if stored.before.seq < self.head.seq else None,
             )
         is_own = stored.origin == self._origin
+        self._read_point.advance(entry_id, entry, stored.number if is_own else None)
         draft = self._waiting.remove_stored(stored.number) if is_own else None
         if draft is None:
             draft = self._entry_decoder.decode_draft(stored)
@@ -347,7 +365,7 @@ class RedisLog(MemoryLog):
 
     async def adopt_orphans(self) -> list[Publisher]:
         """See ``NodeTakeover``. A daemon that can't read the log does not take over any nodes."""
-        if self.stall is not None or self._monotonic() - self._connections.working_since_s < SILENT_AFTER_S:
+        if self.stall is not None or self._monotonic() - self._connection.working_since_s < SILENT_AFTER_S:
             return []
         if self._monotonic() - self._read_s > SILENT_AFTER_S:  # It was paused, and silent daemons may have returned.
             return []
@@ -355,7 +373,7 @@ class RedisLog(MemoryLog):
 
     def _command_connection(self) -> Connection:
         if self._stream_writer.connection is None:
-            raise RedisError(self._connections.error or "there is no connection to Redis yet")
+            raise RedisError(self._connection.error or "there is no connection to Redis yet")
         return self._stream_writer.connection
 
     def _wait_for_seq(self, seq: int) -> Deferred[None]:

@@ -101,6 +101,10 @@ class PendingWindows:
         """Note that Redis has stored ``window``."""
         self._sent = window.number
 
+    def mark_all_unsent(self) -> None:
+        """Note that the windows may not be in the stream: another server may have stored them."""
+        self._sent = 0
+
     def remove_stored(self, number: int) -> WindowDraft | None:
         """Remove the window that was read from the stream, and return its draft; ``None`` if it was not pending."""
         if not self._windows or self._windows[0].number != number:

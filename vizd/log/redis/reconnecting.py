@@ -1,4 +1,7 @@
-"""The connections of a log to Redis. They are opened again after each error, and the current error is known."""
+"""The connection of a log to Redis. It is opened again after each error, and the current error is known.
+
+All tasks of the log share one connection. With several, they could use different servers after a failover.
+"""
 
 from collections.abc import Callable, Coroutine
 from typing import Any
@@ -7,19 +10,22 @@ from twisted.internet.defer import CancelledError, Deferred, ensureDeferred
 from twisted.internet.task import deferLater
 from twisted.logger import Logger
 
-from vizd.log.redis.connection import Connection, Connector, RedisError
+from vizd.log.redis.connection import Connection, RedisError
+from vizd.log.redis.connector import Connector
 from vizd.log.redis.stream_reader import LogReplaced
 
-__all__ = ["RETRY_S", "ReconnectingConnections"]
+__all__ = ["RETRY_S", "ReconnectingConnection"]
 
 RETRY_S = 0.5
-"""Time from a failed connection to the next attempt."""
+"""Time from an error to the next connection. The other tasks continue meanwhile, so a daemon still reads while Redis
+refuses its windows.
+"""
 
 Work = Callable[[Connection], Coroutine[Any, Any, None]]
 
 
-class ReconnectingConnections:
-    """Keeps connections open and opens them again after errors.
+class ReconnectingConnection:
+    """Runs tasks on a connection. When one of them fails, all begin again on a new connection.
 
     :ivar working_since_s: the time since which there has been no error, in seconds by ``monotonic``.
     """
@@ -43,7 +49,11 @@ class ReconnectingConnections:
         self._monotonic = monotonic
         self._on_error = on_error
         self._on_replaced = on_replaced
-        self._loops: list[Deferred[None]] = []
+        self._works: list[tuple[str, Work]] = []
+        self._loop: Deferred[None] | None = None
+        self._connection: Connection | None = None
+        self._tasks: list[Deferred[None]] = []
+        self._failed: Deferred[None] = Deferred()
         self._errors: dict[str, str] = {}
         self.working_since_s = monotonic()
         self._is_over = False
@@ -56,55 +66,83 @@ class ReconnectingConnections:
     def keep_running(self, name: str, work: Work) -> None:
         """Run ``work`` with one connection after the other, until ``close``.
 
-        :param name: of the connection. ``work`` has to call ``clear_error`` with it when its task succeeds. An answer
-            to another command is not enough: Redis can answer and refuse all writes.
+        :param name: of its error, which lasts until ``clear_error`` is called with this name. An answer to another
+            command is not enough: Redis can answer and refuse all writes.
         """
-        self._loops.append(ensureDeferred(self._run_until_closed(name, work)))
+        self._works.append((name, work))
+        if self._connection is not None:
+            self._tasks.append(ensureDeferred(self._run_task(name, work, self._connection)))
+        elif self._loop is None:
+            self._loop = ensureDeferred(self._run_until_closed())
 
     def clear_error(self, name: str) -> None:
-        """Note that the work of this connection succeeds again."""
+        """Note that the task with this name succeeds again."""
         if self._errors.pop(name, None) and not self._errors:
             self._log.info("the log in Redis is available again")
             self.working_since_s = self._monotonic()
 
     async def close(self) -> None:
-        """Close all connections."""
+        """End all tasks and close the connection."""
         self._is_over = True
-        loops, self._loops = self._loops, []
-        for loop in loops:
+        loop, self._loop = self._loop, None
+        if loop is not None:
             loop.cancel()
             await loop
 
-    async def _run_until_closed(self, name: str, work: Work) -> None:
+    async def _run_until_closed(self) -> None:
         while not self._is_over:
             try:
-                await self._run_once(name, work)
-                await deferLater(self._reactor, RETRY_S)
+                await self._run_once()
             except CancelledError:
                 return
 
-    async def _run_once(self, name: str, work: Work) -> None:
-        connection: Connection | None = None
+    async def _run_once(self) -> None:
+        self._failed = Deferred()
         try:
-            connection = await self._connector.connect()
+            try:
+                connection = self._connection = await self._connector.connect()
+            except CancelledError:
+                raise
+            except Exception as why:
+                self._fail([name for name, _ in self._works], why)
+            else:
+                self._tasks = [ensureDeferred(self._run_task(name, work, connection)) for name, work in self._works]
+            await self._failed
+            await deferLater(self._reactor, RETRY_S)
+        finally:
+            await self._end_connection()
+
+    async def _end_connection(self) -> None:
+        connection, self._connection = self._connection, None
+        tasks, self._tasks = self._tasks, []
+        for task in tasks:
+            task.cancel()
+        for task in tasks:
+            await task
+        if connection is not None:
+            await connection.close()
+
+    async def _run_task(self, name: str, work: Work, connection: Connection) -> None:
+        try:
             try:
                 await work(connection)
             except LogReplaced as why:
                 await self._on_replaced(connection, why)
-                self._set_error(name, str(why))
-        except RedisError as why:
-            self._set_error(name, str(why))
+                raise
         except CancelledError:
-            raise
+            return
         except Exception as why:
-            self._log.failure("unexpected error with the log in Redis")
-            self._set_error(name, f"{type(why).__name__}: {why}")
-        finally:
-            if connection is not None:
-                await connection.close()
+            self._fail([name], why)
 
-    def _set_error(self, name: str, error: str) -> None:
+    def _fail(self, names: list[str], why: Exception) -> None:
+        """Note the error that is being handled."""
+        error = str(why)
+        if not isinstance(why, RedisError | LogReplaced):
+            self._log.failure("unexpected error with the log in Redis")
+            error = f"{type(why).__name__}: {why}"
         if not self._errors:
             self._log.error("the log in Redis is unavailable: {why}; no events are acked", why=error)
-        self._errors[name] = error
+        self._errors |= dict.fromkeys(names, error)
+        if not self._failed.called:
+            self._failed.callback(None)
         self._on_error()

@@ -7,7 +7,7 @@ from typing import Any
 
 from vizd.log.redis.address import RedisAddress
 
-__all__ = ["MAX_REDIRECTS", "moved_address", "sentinel_primaries"]
+__all__ = ["MAX_REDIRECTS", "cluster_nodes", "moved_address", "sentinel_primaries"]
 
 MAX_REDIRECTS = 5
 """Redirects of one connection. Two are normal: from a Sentinel to a server, or from a node of a cluster to another one.
@@ -15,6 +15,8 @@ More can only be necessary while a cluster changes, and then the next attempt to
 """
 MAX_PRIMARIES = 10
 """Primaries of one Sentinel that are read. The log needs exactly one."""
+MAX_CLUSTER_NODES = 16
+"""Nodes of a cluster that are remembered. Any one of them that works leads to the log."""
 _MOVED = re.compile(r"\bMOVED \d+ (\S*):(\d+)")
 _UNKNOWN_HOSTS = ("", "?")
 """What a node of a cluster answers if it does not know the host of the other node: the same host."""
@@ -29,7 +31,21 @@ def moved_address(refusal: str, address: RedisAddress) -> RedisAddress | None:
     if moved is None:
         return None
     host, port = moved.groups()
-    return replace(address, host=address.host if host in _UNKNOWN_HOSTS else host, port=int(port))
+    return _node_address(host, int(port), address)
+
+
+async def cluster_nodes(call: Callable[..., Awaitable[Any]], address: RedisAddress) -> list[RedisAddress]:
+    """Return primaries and replicas of a cluster.
+
+    :param call: sends a command to the node with this address, and returns the answer.
+    """
+    nodes = (node for _, _, *of_slots in await call("CLUSTER", "SLOTS") for node in of_slots)
+    addresses = dict.fromkeys(_node_address((host or b"").decode(), port, address) for host, port, *_ in nodes)
+    return list(addresses)[:MAX_CLUSTER_NODES]
+
+
+def _node_address(host: str, port: int, named_by: RedisAddress) -> RedisAddress:
+    return replace(named_by, host=named_by.host if host in _UNKNOWN_HOSTS else host, port=port)
 
 
 async def sentinel_primaries(

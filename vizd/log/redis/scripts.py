@@ -2,7 +2,7 @@
 none.
 
     {norikv-vizd}:stream           the windows, in field w of each entry, see ``entry``
-    {norikv-vizd}:log              epoch; seq, end and total events of the newest window; the number of issued tokens
+    {norikv-vizd}:log              epoch and since when; seq, end and total events of the newest window; issued tokens
     {norikv-vizd}:nodes            node -> token:origin, the daemon that may append its events
     {norikv-vizd}:keyframes        epoch seq events end -> the state at this position
     {norikv-vizd}:folds            the same -> the other parts of the newest keyframes
@@ -42,16 +42,6 @@ def daemon_key(origin: str) -> str:
     return f"{{norikv-vizd}}:daemon:{origin}"
 
 
-OPEN = """
--- KEYS log stream; ARGV epoch. Create a log with this epoch if there is none. Return the epoch of the log. If there is
--- one, this writes nothing, so that a daemon can also start while Redis refuses writes.
-local epoch = redis.call('HGET', KEYS[1], 'epoch')
-if epoch then return epoch end
-redis.call('HSET', KEYS[1], 'epoch', ARGV[1])
-redis.call('DEL', KEYS[2])
-return ARGV[1]
-"""
-
 TIME = """
 local function now()
   local time = redis.call('TIME')
@@ -59,14 +49,31 @@ local function now()
 end
 """
 
+OPEN = f"""{TIME}
+-- KEYS log stream; ARGV epoch. Create a log with this epoch if there is none. Return the epoch of the log. If there is
+-- one, this writes nothing, so that a daemon can also start while Redis refuses writes.
+local epoch = redis.call('HGET', KEYS[1], 'epoch')
+if epoch then return epoch end
+redis.call('HSET', KEYS[1], 'epoch', ARGV[1], 'since', now())
+redis.call('DEL', KEYS[2])
+return ARGV[1]
+"""
+
 CHECK_POSITION = f"""{TIME}
--- KEYS log stream; ARGV epoch, seq of the head, id of its entry. Check that a reader can continue there. Return the
--- newest seq and the time.
-local log = redis.call('HMGET', KEYS[1], 'epoch', 'seq')
-if log[1] ~= ARGV[1] then return {{'epoch'}} end
+-- KEYS log stream daemon; ARGV epoch, seq of the head, id and first bytes of its entry, number and time of the newest
+-- window of this daemon that it has read. Check that a reader can continue there. Return the newest seq and the time.
+-- After a failover, two servers can have the same epoch, the same seq and the same ids for different windows.
+local log = redis.call('HMGET', KEYS[1], 'epoch', 'seq', 'since')
+if log[1] ~= ARGV[1] then
+  if log[3] and tonumber(log[3]) < tonumber(ARGV[6]) then return {{'elsewhere', log[1]}} end
+  return {{'epoch'}}
+end
 local seq = log[2] or '0'
-if tonumber(seq) < tonumber(ARGV[2]) then return {{'behind', seq}} end
-if ARGV[3] ~= '0-0' and #redis.call('XRANGE', KEYS[2], ARGV[3], ARGV[3]) == 0 then
+local last = redis.call('GET', KEYS[3])
+if tonumber(seq) < tonumber(ARGV[2]) or (last and tonumber(last) < tonumber(ARGV[5])) then return {{'behind', seq}} end
+local mine = redis.call('XRANGE', KEYS[2], ARGV[3], ARGV[3])[1]
+if mine and string.sub(mine[2][2], 1, #ARGV[4]) ~= ARGV[4] then return {{'behind', seq}} end
+if not mine and ARGV[3] ~= '0-0' then
   local first = redis.call('XRANGE', KEYS[2], '-', '+', 'COUNT', 1)[1]
   local function parts(id) return string.match(id, '^(%d+)-(%d+)$') end
   if first then
@@ -80,11 +87,11 @@ end
 return {{'ok', seq, now()}}
 """
 
-CHANGE_EPOCH = """
+CHANGE_EPOCH = f"""{TIME}
 -- KEYS log keyframes folds; ARGV old epoch, new epoch. The log has lost its newest windows and needs another epoch. The
 -- keyframes before its end are still valid.
 if redis.call('HGET', KEYS[1], 'epoch') ~= ARGV[1] then return 'ok' end
-redis.call('HSET', KEYS[1], 'epoch', ARGV[2])
+redis.call('HSET', KEYS[1], 'epoch', ARGV[2], 'since', now())
 local last = tonumber(redis.call('HGET', KEYS[1], 'seq') or '0')
 for at = 2, 3 do
   for _, name in ipairs(redis.call('HKEYS', KEYS[at])) do
@@ -106,6 +113,7 @@ local log = redis.call('HMGET', KEYS[1], 'epoch', 'seq', 'end', 'events')
 if log[1] ~= ARGV[1] then return {{'epoch'}} end
 local last = redis.call('GET', KEYS[4])
 if last and tonumber(last) >= tonumber(ARGV[3]) then return {{'again'}} end
+if last and tonumber(last) + 1 < tonumber(ARGV[3]) then return {{'lacks'}} end
 local stale = {{'stale'}}
 for at = 10, #ARGV, 2 do
   if redis.call('HGET', KEYS[3], ARGV[at]) ~= ARGV[at + 1] .. ':' .. ARGV[2] then

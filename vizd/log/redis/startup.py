@@ -17,7 +17,7 @@ from vizd.log.redis.connection import Connection, RedisRefusal
 from vizd.log.redis.entry import EntryDecoder, StoredEntry
 from vizd.log.redis.keyframes import KeyframeName, read_names, read_parts
 from vizd.log.redis.scripts import FOLDS, KEYFRAMES, LOG, OPEN, STREAM
-from vizd.log.redis.stream_reader import FIRST_ID, read_entries, read_first_position
+from vizd.log.redis.stream_reader import ReadPoint, read_entries, read_first_position
 from vizd.log.redis.trimming import TrimPoints
 from vizd.log.redis.unread_blocks import UnreadHistory
 from vizd.log.segment import Segment
@@ -38,7 +38,7 @@ class StartingPoint:
     :ivar position: the position of the keyframe.
     :ivar parts: the compressed pieces of the keyframe by part; empty if there is no keyframe.
     :ivar segments: the windows before the position.
-    :ivar entry_id: the entry of the last of these windows in the stream.
+    :ivar read_point: the end of these windows in the stream.
     :ivar trim_points: the trim points of these windows.
     """
 
@@ -46,7 +46,7 @@ class StartingPoint:
     position: Position = START
     parts: Mapping[str, Sequence[bytes]] = field(default_factory=dict)
     segments: Sequence[Segment] = ()
-    entry_id: str = FIRST_ID
+    read_point: ReadPoint = field(default_factory=ReadPoint)
     trim_points: TrimPoints = field(default_factory=TrimPoints)
 
     @property
@@ -78,9 +78,9 @@ async def find_starting_point(connection: Connection, max_bytes: int) -> Startin
         if state and others:
             past = UnreadHistory(await _keyframes(connection, states, name.position), max_bytes, EntryDecoder())
             trim_points = TrimPoints()
-            entry_id = await _read_past(connection, past, trim_points, name.position)
+            read_point = await _read_past(connection, past, trim_points, name.position)
             if past.end_position.seq == name.position.seq:
-                return StartingPoint(epoch, name.position, state | others, past.segments, entry_id, trim_points)
+                return StartingPoint(epoch, name.position, state | others, past.segments, read_point, trim_points)
     return StartingPoint(epoch, first)
 
 
@@ -104,20 +104,22 @@ async def _keyframes(connection: Connection, names: Iterable[KeyframeName], befo
     return found
 
 
-async def _read_past(connection: Connection, history: UnreadHistory, trim_points: TrimPoints, through: Position) -> str:
-    """Read all windows up to ``through``. Return the id of the last entry."""
-    entry_id = FIRST_ID
-    while history.end_position.seq < through.seq and (page := await read_entries(connection, entry_id)):
-        for next_id, entry in page:
-            entry_id = next_id
+async def _read_past(
+    connection: Connection, history: UnreadHistory, trim_points: TrimPoints, through: Position
+) -> ReadPoint:
+    """Read all windows up to ``through``. Return the point after them."""
+    point = ReadPoint()
+    while history.end_position.seq < through.seq and (page := await read_entries(connection, point.entry_id)):
+        for entry_id, entry in page:
+            point.advance(entry_id, entry)
             with suppress(ValueError):  # Not a window. The daemons that read it live have logged this.
                 stored = StoredEntry.parse(entry)
                 history.add_entry(stored)
-                trim_points.add_entry(stored.end_ms, next_id)
+                trim_points.add_entry(stored.end_ms, entry_id)
             if history.end_position.seq >= through.seq:
                 break
     history.finish_block()
-    return entry_id
+    return point
 
 
 async def _check_version(connection: Connection) -> None:

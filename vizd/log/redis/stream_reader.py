@@ -1,11 +1,21 @@
 """Read the entries of the stream."""
 
+from dataclasses import dataclass
+
 from vizd.log.redis.connection import Connection
 from vizd.log.redis.entry import StoredEntry
-from vizd.log.redis.scripts import CHECK_POSITION, LOG, STREAM
+from vizd.log.redis.scripts import CHECK_POSITION, LOG, STREAM, daemon_key
 from vizd.log.window import Position
 
-__all__ = ["FIRST_ID", "PAGE_ENTRIES", "LogReplaced", "check_position", "read_first_position", "read_entries"]
+__all__ = [
+    "FIRST_ID",
+    "PAGE_ENTRIES",
+    "LogReplaced",
+    "ReadPoint",
+    "check_position",
+    "read_first_position",
+    "read_entries",
+]
 
 PAGE_ENTRIES = 120
 """Entries of one read. This is more than all daemons of one Redis append in a tick, so that dashboards receive them as
@@ -13,31 +23,68 @@ one batch. Each entry may have 1 MiB of events before compression, and takes som
 """
 FIRST_ID = "0-0"
 """The id before all entries."""
+_HEADER_BYTES = 128
+"""The first bytes of an entry contain its header, by which it differs from all other windows."""
 
 
 class LogReplaced(Exception):
     """Redis does not contain the log of this daemon any more. The message contains the reason.
 
-    :ivar is_behind: the log in Redis has the same epoch, but lacks windows that this daemon has.
+    :ivar lacking_epoch: the epoch of the log in Redis, if its clients do not know yet that it lacks windows. This epoch
+        has to be changed.
     """
 
-    def __init__(self, why: str, *, is_behind: bool = False) -> None:
+    def __init__(self, why: str, lacking_epoch: bytes | None = None) -> None:
         super().__init__(why)
-        self.is_behind = is_behind
+        self.lacking_epoch = lacking_epoch
 
 
-async def check_position(connection: Connection, epoch: str, seq: int, entry_id: str) -> tuple[int, int]:
-    """Check that a reader can continue after the window ``seq``, whose entry is ``entry_id``. Return the newest seq of
-    the log and the time of Redis in ms.
+@dataclass(slots=True)
+class ReadPoint:
+    """How far a daemon has read the stream.
 
-    :raises LogReplaced: the reader can't continue.
+    :ivar entry_id: of the last entry. :ivar entry_start: its first bytes.
+    :ivar own_number: of the last window of this daemon. :ivar own_ms: when Redis has stored it.
     """
-    word, *rest = await connection.run_script(CHECK_POSITION, [LOG, STREAM], [epoch, seq, entry_id])
+
+    entry_id: str = FIRST_ID
+    entry_start: bytes = b""
+    own_number: int = 0
+    own_ms: int = 0
+
+    def advance(self, entry_id: str, entry: bytes, own_number: int | None = None) -> None:
+        """Move behind this entry.
+
+        :param own_number: the number of its window, if this daemon has appended it.
+        """
+        self.entry_id, self.entry_start = entry_id, entry[:_HEADER_BYTES]
+        if own_number is not None:
+            self.own_number, self.own_ms = own_number, int(entry_id.partition("-")[0])
+
+
+async def check_position(
+    connection: Connection, epoch: bytes, origin: str, seq: int, point: ReadPoint
+) -> tuple[int, int]:
+    """Check that the log in Redis contains everything that the daemon ``origin`` has read, up to the window ``seq``.
+    Return the newest seq of the log and the time of Redis in ms.
+
+    :raises LogReplaced: the daemon can't continue.
+    """
+    word, *rest = await connection.run_script(
+        CHECK_POSITION,
+        [LOG, STREAM, daemon_key(origin)],
+        [epoch.hex(), seq, point.entry_id, point.entry_start, point.own_number, point.own_ms],
+    )
     match word:
         case b"ok":
             return int(rest[0]), int(rest[1])
         case b"behind":
-            raise LogReplaced(f"the log in Redis lacks windows that it had: it ends at {int(rest[0])}", is_behind=True)
+            raise LogReplaced(f"the log in Redis lacks windows that it had: it ends at {int(rest[0])}", epoch)
+        case b"elsewhere":
+            raise LogReplaced(
+                "there is another log in Redis, which lacks windows that were stored on another server since it began",
+                bytes.fromhex(rest[0].decode()),
+            )
         case b"trimmed":
             raise LogReplaced(f"the windows before {seq + 1} have been trimmed from the log in Redis")
         case _:

@@ -8,7 +8,7 @@ from twisted.logger import Logger
 
 from vizd.log.redis.claims import Claims
 from vizd.log.redis.clock import RedisClock
-from vizd.log.redis.connection import Connection, RedisRefusal
+from vizd.log.redis.connection import Connection, RedisError, RedisRefusal
 from vizd.log.redis.pending_windows import PendingWindow, PendingWindows
 from vizd.log.redis.scripts import APPEND, LOG, NODES, STREAM, TRIM, daemon_key
 from vizd.log.redis.stream_reader import LogReplaced
@@ -76,6 +76,7 @@ class StreamWriter:
         :raises RedisError: Redis does not answer.
         """
         await self._check_position(connection)
+        self.pending.mark_all_unsent()
         self.connection = connection
         self._on_connected()
         try:
@@ -125,6 +126,8 @@ class StreamWriter:
                 self._clock.process_time(int(rest[0]), asked_ms, self._wall_ms())
             case b"again":
                 self.pending.mark_sent(window)
+            case b"lacks":  # A proxy can change the server behind an open connection.
+                raise RedisError("the log in Redis lacks the previous window of this daemon")
             case b"stale":
                 stale = {int(node) for node in rest}
                 window.remove_nodes(stale)

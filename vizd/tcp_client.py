@@ -1,0 +1,88 @@
+"""Connect to a host that may have several addresses, with Twisted.
+
+``HostnameEndpoint`` is not used for two reasons. It refuses names with ``_``, which resolvers accept and services of
+Docker Compose often have. And it keeps the first server that accepts the connection, even if that never answers.
+"""
+
+from collections.abc import Callable, Coroutine
+from typing import Any, TypeVar
+
+from twisted.internet import error
+from twisted.internet.address import IPv6Address
+from twisted.internet.defer import CancelledError, Deferred, DeferredList, ensureDeferred
+from twisted.internet.endpoints import TCP4ClientEndpoint, TCP6ClientEndpoint
+from twisted.internet.interfaces import IResolutionReceiver
+from twisted.internet.task import deferLater
+from zope.interface import implementer
+
+__all__ = ["connect_to_host"]
+
+MAX_ADDRESSES = 16
+"""Addresses of one host that are tried: more than a name for several servers usually has."""
+NEXT_ATTEMPT_S = 0.3
+"""The time from one attempt to the next, as RFC 8305 suggests. Earlier attempts continue."""
+
+T = TypeVar("T")
+
+
+async def connect_to_host(
+    reactor: Any, host: str, port: int, timeout_s: float, attempt: Callable[[Any], Coroutine[Any, Any, T]]
+) -> T:
+    """Run ``attempt`` with an endpoint for each address of ``host``. Return the first result and cancel the others.
+
+    :param timeout_s: the time for resolving the name, and for each TCP connection.
+    :raises DNSLookupError: the host has no address.
+    :raises Exception: all attempts have failed. The error of a server that was reached is preferred to a
+        ``ConnectError``.
+    """
+    attempts = []
+    for index, address in enumerate((await _resolve(reactor, host, port, timeout_s))[:MAX_ADDRESSES]):
+        kind = TCP6ClientEndpoint if isinstance(address, IPv6Address) else TCP4ClientEndpoint
+        endpoint = kind(reactor, address.host, address.port, timeout_s)
+        attempts.append(
+            deferLater(reactor, index * NEXT_ATTEMPT_S, lambda each: ensureDeferred(attempt(each)), endpoint)
+        )
+    outcome: Any = await DeferredList(attempts, fireOnOneCallback=True, consumeErrors=True)
+    if isinstance(outcome, tuple):
+        for each in attempts:
+            each.cancel()
+        result: T = outcome[0]
+        return result
+    errors = [failure.value for _, failure in outcome]
+    if any(isinstance(each, CancelledError | error.ConnectingCancelledError) for each in errors):
+        raise CancelledError
+    raise min(errors, key=lambda each: isinstance(each, error.ConnectError))
+
+
+@implementer(IResolutionReceiver)
+class _Addresses:
+    """Collects the addresses of a host.
+
+    :ivar complete: fires with all of them.
+    """
+
+    def __init__(self) -> None:
+        self.complete: Deferred[list[Any]] = Deferred()
+        self._found: list[Any] = []
+
+    def resolutionBegan(self, resolutionInProgress: object) -> None:
+        pass
+
+    def addressResolved(self, address: object) -> None:
+        self._found.append(address)
+
+    def resolutionComplete(self) -> None:
+        self.complete.callback(self._found)
+
+
+async def _resolve(reactor: Any, host: str, port: int, timeout_s: float) -> list[Any]:
+    try:
+        host.encode("idna")  # With this error, Twisted's resolver would never answer.
+    except UnicodeError:
+        raise error.DNSLookupError(f"invalid host name: {host}") from None
+    addresses = _Addresses()
+    reactor.nameResolver.resolveHostName(addresses, host, port)
+    found = await addresses.complete.addTimeout(timeout_s, reactor, lambda *_: [])
+    if not found:
+        raise error.DNSLookupError(f"no address was found for {host}")
+    return found
