@@ -124,7 +124,7 @@ TYPES = (
         _kind("", "", GAUGE, "node shard level slot", "heat", text="L{level} slot {slot} heat [{heat}]"),
     )),
 )  # fmt: skip
-"""All types, in the order of the counts in a summary."""
+"""All types, in the order of the counts in a summary and in stored data. Add a new type at the end."""
 
 for _index, _type in enumerate(TYPES):
     _type.index = _index

@@ -6,8 +6,7 @@ Headers are small and stay in memory, wherever their blocks are stored.
 from array import array
 from collections.abc import Sequence
 
-from vizd.events.catalogue import TYPES
-from vizd.log.window import Position, Summary
+from vizd.log.window import Position, Summary, known_counts
 
 __all__ = ["BlockHead"]
 
@@ -23,7 +22,8 @@ class BlockHead:
     :ivar origins: ``origin`` of each window.
     :ivar starts: ``start_ms`` of each window.
     :ivar ends: ``end_ms`` of each window.
-    :ivar counts_by_type: the number of events of each type, for one window after the other.
+    :ivar counts_by_type: the number of events of each type, for one window after the other. A stored block has
+        the types of the version that wrote it.
     :ivar everything: the summary of all events.
     :ivar common: the summary of the events that are not rare.
     :ivar memory_bytes: the estimated size of the block, where it is stored.
@@ -71,17 +71,23 @@ class BlockHead:
     def __len__(self) -> int:
         return len(self.starts)
 
+    @property
+    def _width(self) -> int:
+        """The number of counts of one window."""
+        return len(self.counts_by_type) // len(self.starts)
+
     def bounds(self, window: int) -> tuple[int, int]:
         """Return ``start_ms`` and ``end_ms`` of the window with this index."""
         return self.starts[window], self.ends[window]
 
     def counts(self, window: int) -> Sequence[int]:
         """Return the number of events of each type in the window with this index."""
-        return self.counts_by_type[window * len(TYPES) : (window + 1) * len(TYPES)]
+        width = self._width
+        return known_counts(self.counts_by_type[window * width : (window + 1) * width])
 
     def position(self, window: int) -> Position:
         """Return the position after the window with this index; -1: the position before the first window."""
         if window < 0:
             return self.before
-        events = sum(self.counts_by_type[: (window + 1) * len(TYPES)])
+        events = sum(self.counts_by_type[: (window + 1) * self._width])
         return Position(self.before.seq + window + 1, self.before.total_events + events, self.ends[window])

@@ -26,6 +26,7 @@ __all__ = [
     "Summary",
     "Window",
     "count_by_type",
+    "known_counts",
     "split_events",
 ]
 
@@ -85,6 +86,14 @@ class PublisherMark:
     restated: bool = False
     refused: bool = False
     given_up: int = 0
+
+
+def known_counts(stored: Sequence[int]) -> Sequence[int]:
+    """Return one count for each type of this version. New types are added at the end of the catalogue, so data of
+    another version can have fewer or more counts.
+    """
+    missing = len(TYPES) - len(stored)
+    return [*stored[: len(TYPES)], *[0] * missing] if missing else stored
 
 
 def count_by_type(numbers: Iterable[tuple[Facet, int]]) -> list[int]:

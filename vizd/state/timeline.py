@@ -7,10 +7,10 @@ window count in the second in which the window starts.
 import re
 import struct
 from collections import deque
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterable, Iterator, Sequence
 
 from vizd.events.catalogue import TYPES
-from vizd.log.window import Window
+from vizd.log.window import Window, known_counts
 from vizd.state.coverage import Coverage
 from vizd.state.fsync_tally import FsyncTally
 from vizd.state.series import Series, finest_width_s
@@ -19,7 +19,7 @@ from vizd.state.timeline_keyframe import COUNTS_INDEX, Place, decode_timeline, e
 from vizd.state.timeline_node import LIVENESS, TimelineNode
 from vizd.state.timeline_steps import Steps, steps_of
 
-__all__ = ["COUNTS", "LIVENESS", "TimelineNode", "Timeline"]
+__all__ = ["LIVENESS", "TimelineNode", "Timeline", "unpack_counts"]
 
 COUNTS = struct.Struct(f"<{len(TYPES)}Q")
 """The format of a record with the number of events of each type, in the order of the catalogue."""
@@ -38,8 +38,15 @@ _NODE_BYTES = 2_000
 """The approximate memory size of a node without records."""
 
 
+def unpack_counts(record: bytes) -> Sequence[int]:
+    """Return the counts of a record. One from a keyframe has the types of the version that wrote it."""
+    if len(record) == COUNTS.size:
+        return COUNTS.unpack(record)
+    return known_counts([count for (count,) in struct.iter_unpack("<Q", record)])
+
+
 def _sum_counts(records: Iterable[bytes]) -> bytes:
-    return COUNTS.pack(*map(sum, zip(*map(COUNTS.unpack, records), strict=True)))
+    return COUNTS.pack(*map(sum, zip(*map(unpack_counts, records), strict=True)))
 
 
 class Timeline:
@@ -87,7 +94,7 @@ class Timeline:
 
     @property
     def counts(self) -> Series:
-        """The number of events by type, as ``COUNTS`` records."""
+        """The number of events by type, as records for ``unpack_counts``."""
         return self._counts
 
     @property

@@ -22,7 +22,7 @@ from typing import Any
 from vizd.events.catalogue import TYPES
 from vizd.events.numbers import f32_text
 from vizd.state.storage_reading import StorageReading
-from vizd.state.timeline import COUNTS, LIVENESS, Timeline, TimelineNode
+from vizd.state.timeline import LIVENESS, Timeline, TimelineNode, unpack_counts
 from vizd.state.timeline_steps import Steps
 
 __all__ = ["timeline_json"]
@@ -85,7 +85,7 @@ class _TimelineJson:
     def _add_counts(self) -> Iterator[_Part]:
         steps, counts = self._steps, self._counts
         for number, (second, record) in enumerate(self._timeline.counts.read(steps.from_s, steps.to_s, steps.step_s)):
-            index, row = steps.index(second), COUNTS.unpack(record)
+            index, row = steps.index(second), tuple(unpack_counts(record))
             before = counts[index]
             counts[index] = row if before is None else tuple(map(add, before, row))
             if number % _RECORDS_PER_PART == 0:

@@ -3,16 +3,21 @@
 import random
 from typing import Any
 
+from twisted.trial.unittest import SynchronousTestCase
+
 from tests.log.contract import LogContract, nothing, with_events
 from tests.log.drafts import mark
 from tests.log.machine import ALIVE, FSYNC, HEAT, Wanted
 from tests.log.redis.logs import Logs, lose_newest
+from vizd.events.catalogue import TYPES
 from vizd.events.facet import Facets
+from vizd.log.block import FacetTable
 from vizd.log.redis import unread_blocks
+from vizd.log.redis.entry import EntryDecoder, StoredEntry
 from vizd.log.redis.log import RedisLog
 from vizd.log.redis.scripts import FOLDS, KEYFRAMES
 from vizd.log.redis.unread_blocks import UnreadBlock
-from vizd.log.window import START, WindowDraft
+from vizd.log.window import START, Position, WindowDraft
 
 FILTERS = (
     Wanted(empty=True), with_events, nothing, Wanted(types=1 << ALIVE.type.index), Wanted(nodes=frozenset([2])),
@@ -138,3 +143,17 @@ class UnreadTests(Logs):
         self.assertLess(sum(segment.memory_bytes for segment in self.beginning.segments), 40_000)
         self.assertGreater(late.oldest.seq, whole.oldest.seq + 100)
         self.assertEqual((late.head, whole.head), (log.head, log.head))
+
+
+class OtherVersionsTests(SynchronousTestCase):
+    def test_windows_with_fewer_and_more_types_keep_their_counts_and_positions(self) -> None:
+        known = len(TYPES)
+        stored, before = [], START
+        for number, counts in enumerate(([1] * (known - 1), [2] * (known + 1), [3] * known), 1):
+            stored.append(StoredEntry(before, number, number + 1, "origin", number, counts, b""))
+            before = Position(number, before.total_events + sum(counts), number + 1)
+        block = UnreadBlock(stored, FacetTable(), EntryDecoder())
+        counts = [list(block.counts(window)) for window in range(3)]
+        self.assertEqual(counts, [[*[1] * (known - 1), 0], [2] * known, [3] * known])
+        positions = [block.position(window) for window in range(3)]
+        self.assertEqual(positions, [stored[1].before, stored[2].before, before])

@@ -17,6 +17,7 @@ from zlib import crc32
 
 import msgspec
 
+from vizd.events.catalogue import TYPES
 from vizd.events.facet import FacetRow, Facets
 from vizd.log.block import Block, FacetTable, PackedEvents
 from vizd.log.block_head import BlockHead
@@ -38,7 +39,7 @@ __all__ = [
 _CRC_BYTES = 4
 _HEAD_BYTES = 1_000
 """The objects and arrays of a header in memory, without their content: measured as about 900."""
-_WINDOW_BYTES = 24 + 4 * 8
+_WINDOW_BYTES = 24 + 4 * len(TYPES)
 """The content of these arrays for one window."""
 
 T = TypeVar("T")

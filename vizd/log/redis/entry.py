@@ -45,7 +45,7 @@ class StoredEntry:
     :ivar before: the position before the window.
     :ivar origin: the daemon that appended the window.
     :ivar number: see the module.
-    :ivar counts: see ``Window``.
+    :ivar counts: see ``Window``; for the types of the version that wrote the entry.
     """
 
     before: Position

@@ -83,8 +83,9 @@ class UnreadBlock(BlockHead):
     def __init__(self, stored: Sequence[StoredEntry], table: FacetTable, decoder: EntryDecoder) -> None:
         """:param table: the facets of the segment."""
         lazy_block = self._lazy_block = _LazyBlock(stored, table, decoder)
-        counts = array("I", [count for each in stored for count in each.counts])
-        types = sum(1 << index for index in range(len(TYPES)) if any(counts[index :: len(TYPES)]))
+        width = max(len(each.counts) for each in stored)  # Daemons of several versions may have written them.
+        counts = array("I", [count for each in stored for count in (*each.counts, *[0] * (width - len(each.counts)))])
+        types = sum(1 << index for index in range(width) if any(counts[index::width]))
         summary = _Summary(types, lazy_block)
         super().__init__(
             lazy_block.before, lazy_block.before.end_ms or 0, lazy_block.origins, lazy_block.starts, lazy_block.ends,
