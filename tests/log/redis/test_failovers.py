@@ -4,7 +4,7 @@ from tests.host_names import install_hosts
 from tests.log.redis.logs import Logs
 from tests.log.redis.test_many import OTHER, events_of, said
 from vizd.log.redis.log import RedisLog
-from vizd.log.redis.scripts import CHANGE_EPOCH, FOLDS, KEYFRAMES, LOG, STREAM
+from vizd.log.redis.scripts import CHANGE_EPOCH, FOLDS, KEYFRAMES, LOG, STREAM, daemon_key
 
 URL = "redis://primary"
 
@@ -102,3 +102,12 @@ class FailoverTests(Logs):
         self.log.append(said(3, 1))
         await self.until(lambda: self.ended)
         self.assertNotEqual(bytes.fromhex(self.old.ask("HGET", LOG, "epoch")), self.log.epoch)
+
+    async def test_no_window_is_stored_on_a_server_that_lacks_the_previous_one(self) -> None:
+        """A proxy can change the server behind an open connection. The window would hide the missing events."""
+        await self.store(self.log, 2)
+        [key] = self.old.ask("KEYS", daemon_key("*")).split()
+        self.old.ask("DECR", key)
+        self.log.append(said(3, 1))
+        await self.until(lambda: self.ended or not self.log.waiting_count)
+        self.assertEqual((self.old.ask("XLEN", STREAM), len(self.ended)), ("2\n", 1))
