@@ -49,7 +49,7 @@ class CollectorTests(SynchronousTestCase):
         self.exposition = Exposition(collector)
 
     def scrape(self) -> Scrape:
-        return Scrape(self.exposition.response("")[1].decode())
+        return Scrape(self.exposition.response()[1].decode())
 
     def test_it_has_each_metric_of_the_catalogue_with_its_type_and_labels_and_no_other(self) -> None:
         self.tally.lost_events["one"] = 0
@@ -72,7 +72,7 @@ class CollectorTests(SynchronousTestCase):
 
     def test_both_formats_have_the_same_values(self) -> None:
         self.log.append(draft(1_000, fsyncs(3)))
-        content_type, body = self.exposition.response("application/openmetrics-text; version=1.0.0, text/plain;q=0.5")
+        content_type, body = self.exposition.response(is_openmetrics=True)
         self.assertTrue(content_type.startswith("application/openmetrics-text"), content_type)
         openmetrics = Scrape(body.decode(), is_openmetrics=True)
         text = self.scrape()
@@ -81,12 +81,6 @@ class CollectorTests(SynchronousTestCase):
             return {key: value for key, value in scrape.series.items() if key[0].startswith("norikv")}
 
         self.assertEqual(own(openmetrics), own(text))
-
-    def test_the_response_contains_nothing_of_the_accept_header(self) -> None:
-        for accept in ("application/openmetrics-text; version=zzz; escaping=zzz", "text/plain; version=zzz", "zzz"):
-            content_type, body = self.exposition.response(accept)
-            self.assertNotIn("zzz", content_type)
-            self.assertNotIn(b"zzz", body)
 
     def test_two_daemons_in_one_process_have_separate_metrics(self) -> None:
         other = CollectorTests()
@@ -229,7 +223,7 @@ class CollectorTests(SynchronousTestCase):
         self.assertEqual(sum(scrape.by("clients", "encoding").values()), 1_000)
         self.assertEqual(len(scrape.by("events_lost_total", "node")), Tally.MAX_NODES)
         with timed("scrape", time.process_time):
-            self.exposition.response("")
+            self.exposition.response()
 
 
 def _window_with(mark: PublisherMark) -> Window:

@@ -15,14 +15,14 @@ BODY = b"# HELP a A metric.\n# TYPE a gauge\na 1.0\n" * 100
 
 class MetricsEndpointTests(SynchronousTestCase):
     def setUp(self) -> None:
-        self.accepted: list[str] = []
+        self.accepted: list[bool] = []
         self.clock = Clock()
         admission = Admission()
         self.root = Root(admission)
         self.root.add_endpoint("/metrics", with_gzip(MetricsEndpoint(admission, self.answer)))
 
-    def answer(self, accept: str) -> tuple[str, bytes]:
-        self.accepted.append(accept)
+    def answer(self, is_openmetrics: bool) -> tuple[str, bytes]:
+        self.accepted.append(is_openmetrics)
         return "text/plain; version=0.0.4", BODY
 
     def get(self, method: str = "GET", **headers: str) -> Answer:
@@ -36,7 +36,22 @@ class MetricsEndpointTests(SynchronousTestCase):
         self.assertEqual(answer.headers["content-type"], "text/plain; version=0.0.4")
         self.assertEqual(answer.headers["cache-control"], "no-store")
         self.get()
-        self.assertEqual(self.accepted, ["application/openmetrics-text", ""])
+        self.assertEqual(self.accepted, [True, False])
+
+    def test_the_weights_of_the_accept_header_count(self) -> None:
+        for accept, is_openmetrics in (
+            ("OM;q=0,text/plain", False),
+            ("OM;q=0", False),
+            ("OM;q=0.3,text/plain;q=0.4", False),
+            ("OM;q=0.3,*/*", False),
+            ("OM;q=0.3,text/plain;q=0.2,*/*", True),
+            ("text/plain,OM", True),
+            ("OM" + ",a/b" * 1_000, True),
+            ("a/b," * 1_000 + "OM", False),
+            ("OM;version=1.0.0;q=0.5,text/plain;version=0.0.4;q=0.4,OM;version=0.0.1;q=0.3,*/*;q=0.1", True),
+        ):
+            self.get(Accept=accept.replace("OM", "application/openmetrics-text"))
+            self.assertIs(self.accepted.pop(), is_openmetrics, accept)
 
     def test_the_answer_is_compressed_on_request(self) -> None:
         answer = self.get(**{"Accept-Encoding": "gzip"})

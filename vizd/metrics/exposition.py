@@ -20,11 +20,8 @@ class Exposition:
         ProcessCollector(registry=self._registry)
         GCCollector(registry=self._registry)
 
-    def response(self, accept: str) -> tuple[str, bytes]:
-        """Return a content type and a body.
-
-        :param accept: the ``Accept`` header. No part of it is copied to the content type.
-        """
-        if "application/openmetrics-text" in accept:
+    def response(self, is_openmetrics: bool = False) -> tuple[str, bytes]:
+        """Return a content type and a body."""
+        if is_openmetrics:
             return openmetrics.CONTENT_TYPE_LATEST, openmetrics.generate_latest(self._registry)
         return exposition.CONTENT_TYPE_PLAIN_0_0_4, exposition.generate_latest(self._registry)

@@ -4,17 +4,26 @@ from collections.abc import Sequence
 
 __all__ = ["accepts_gzip", "parse_weights"]
 
+MAX_READ_BYTES = 2_048
+"""Browsers and Prometheus send less than 400. Entries after these bytes are ignored: 128 KiB would take 0.1 s."""
+
 
 def parse_weights(values: Sequence[bytes]) -> dict[bytes, float]:
     """Return the weight of each entry, in lower case. 0 means that the client does not accept it.
 
+    Entries that differ only in their parameters, such as a version, have the highest of their weights.
+
     :param values: all values of the header.
     """
-    weights = {}
-    for entry in b",".join(values).split(b","):
+    weights: dict[bytes, float] = {}
+    text = b",".join(values)
+    if len(text) > MAX_READ_BYTES:
+        text = text[:MAX_READ_BYTES].rpartition(b",")[0]
+    for entry in text.split(b","):
         name, *parameters = (part.strip().lower() for part in entry.split(b";"))
         if name:
-            weights[name] = next((_parse_weight(each) for each in parameters if each.startswith(b"q=")), 1.0)
+            weight = next((_parse_weight(each) for each in parameters if each.startswith(b"q=")), 1.0)
+            weights[name] = max(weights.get(name, 0.0), weight)
     return weights
 
 
