@@ -4,7 +4,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 from twisted.trial.unittest import SynchronousTestCase
 
-from vizd.access.forwarded import MAX_PROXIES, Client, find_client, parse_network
+from vizd.access.forwarded import MAX_PROXIES, MAX_READ_CHARS, Client, find_client, parse_network
 
 TRUSTED = frozenset(map(parse_network, ("127.0.0.1", "10.0.0.0/8", "fd00::/8")))
 
@@ -64,6 +64,22 @@ class ForwardedTests(SynchronousTestCase):
 
     def test_a_long_list_is_read_only_at_its_end(self) -> None:
         self.assertEqual(client(x_forwarded_for="192.0.2.1" + ", 10.0.0.1" * MAX_PROXIES).address, "10.0.0.1")
+
+    def test_a_client_cannot_change_the_element_of_the_proxy(self) -> None:
+        proxy = 'proto=http;for="[2001:db8::1]"'
+        for sent in ('for=192.0.2.66;x="', 'for=192.0.2.66;x="\\', '"', 'x="a", for=192.0.2.66', "a" * 128_000):
+            for lines in ([sent, proxy], [f"{sent}, {proxy}"]):
+                self.assertEqual(client(forwarded=lines), Client("2001:db8::1", is_proxied=True, scheme="http"))
+
+    def test_a_quoted_value_can_contain_quotes_and_separators(self) -> None:
+        for host in (r'"a\";for=192.0.2.66,b"', r'"a\\"', '""'):
+            self.assertEqual(client(forwarded=f"for=203.0.113.7;host={host}").address, "203.0.113.7", host)
+
+    def test_only_the_end_of_a_long_header_is_read(self) -> None:
+        padding = " " * (MAX_READ_CHARS - len("for=92.0.2.1,for=10.0.0.1"))
+        self.assertEqual(client(forwarded=f"xfor=92.0.2.1,{padding}for=10.0.0.1").address, "10.0.0.1")
+        padding = " " * (MAX_READ_CHARS - len("92.0.2.1,10.0.0.1"))
+        self.assertEqual(client(x_forwarded_for=f"192.0.2.1,{padding}10.0.0.1").address, "10.0.0.1")
 
     @given(st.text(max_size=60), st.text(max_size=60))
     def test_any_text_has_a_result(self, one: str, other: str) -> None:

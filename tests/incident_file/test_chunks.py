@@ -114,18 +114,33 @@ class IncidentFileTests(SynchronousTestCase):
             with self.assertRaisesRegex(NotAnIncident, "not an incident"):
                 windows_of(other)
 
-    def test_a_chunk_that_is_too_large_when_unpacked_is_rejected(self) -> None:
+    def test_the_search_for_markers_does_not_read_the_rest_of_the_file_for_each_one(self) -> None:
+        class CountingFile(io.BytesIO):
+            read_bytes = 0
+
+            def read(self, size: int | None = -1) -> bytes:
+                data = super().read(size)
+                self.read_bytes += len(data)
+                return data
+
+        small, large = (CountingFile(FILE[:12] + FILE[12:20] * count) for count in (2_000, 8_000))
+        self.assertEqual([len(list(read_chunks(file))) for file in (small, large)], [2_000, 8_000])
+        self.assertLess(large.read_bytes, 5 * small.read_bytes)
+
+    def test_a_chunk_that_is_too_large_too_deep_or_not_utf_8_is_rejected(self) -> None:
         file = io.BytesIO()
         write_file_header(file)
         packed_head = msgspec.msgpack.encode(Head(number=0, kind="windows"))
         for body in (
             zstandard.ZstdCompressor().compress(bytes(MAX_BODY_BYTES + 1)),
             zstandard.ZstdCompressor(write_content_size=False).compress(bytes(4 * MAX_BODY_BYTES)),
+            zstandard.ZstdCompressor().compress(b"\x91" * 1_000_000),
+            zstandard.ZstdCompressor().compress(b"\x91\xa1\xff"),
         ):
             said = struct.pack(">III", len(packed_head), len(body), zlib.crc32(body))
             sums = zlib.crc32(said + packed_head), zlib.crc32(body)
             file.write(struct.pack(">8sIIII", FILE[12:20], len(packed_head), len(body), *sums) + packed_head + body)
         file.seek(0)
         found = list(read_chunks(file))
-        self.assertEqual(len(found), 2)
+        self.assertEqual(len(found), 4)
         self.assertFalse(any(isinstance(each, Chunk) for each in found))

@@ -1,6 +1,7 @@
 """Tests of ``vizd.stream.messages_from_clients``."""
 
 import json
+import tracemalloc
 from typing import Any
 
 import msgpack
@@ -180,6 +181,12 @@ class MalformedTests(SynchronousTestCase):
     def test_invalid_messagepack_is_refused(self) -> None:
         for payload in WRONG_MESSAGEPACK:
             self.assertIn(self.refusal(payload, True).code, ("malformed", "unknown_type"), payload[:40])
+
+    def test_no_memory_is_allocated_for_items_that_are_only_announced(self) -> None:
+        tracemalloc.start()
+        self.addCleanup(tracemalloc.stop)
+        self.assertEqual(self.refusal(b"\xdc\x80\x00" * 20_000, True).code, "malformed")
+        self.assertLess(tracemalloc.get_traced_memory()[1], 5_000_000)
 
     def test_numbers_that_only_messagepack_has_are_refused(self) -> None:
         for value in (float("nan"), float("inf"), float("-inf"), b"1", msgpack.Timestamp(1)):

@@ -8,7 +8,13 @@ from twisted.web.server import Request
 
 from tests.web.wire import Browser
 from vizd.web.admission import Admission, Refused
-from vizd.web.http_connection import HEADERS_TIMEOUT_S, MAX_HEADER_BYTES, MAX_PARAMETERS, REQUEST_TIMEOUT_S
+from vizd.web.http_connection import (
+    HEADERS_TIMEOUT_S,
+    MAX_HEADER_BYTES,
+    MAX_INVALID_ESCAPES,
+    MAX_PARAMETERS,
+    REQUEST_TIMEOUT_S,
+)
 from vizd.web.site import Endpoint, Root, with_gzip
 from vizd.web.status_endpoints import HealthEndpoint, StatsEndpoint
 
@@ -283,6 +289,10 @@ class SiteTests(SynchronousTestCase):
             answer = self.browser.get("/api/stats?" + mark.join(["a=1"] * (MAX_PARAMETERS + 1)))
             self.assertEqual((answer.status, answer.json["error"]["code"]), (400, "parameter"))
             self.assertIn(f"over {MAX_PARAMETERS} parameters", answer.json["error"]["message"])
+
+    def test_too_many_invalid_escapes_are_400(self) -> None:
+        self.assertEqual(self.browser.get("/api/stats?a=" + "%2C" * 10_000 + "%" * MAX_INVALID_ESCAPES).status, 200)
+        self.assertEqual(self.browser.get("/api/stats?a=" + "%" * (MAX_INVALID_ESCAPES + 1)).status, 400)
 
     def test_data_that_is_not_http_is_answered_with_400_and_the_connection_is_closed(self) -> None:
         for raw in (b"hello\r\n\r\n", b"\x16\x03\x01\x02\x00\x01\r\n\r\n", b"GET / HTTP/9\r\n\r\n", b"GET\r\n\r\n"):

@@ -35,7 +35,9 @@ _PREFIX = struct.Struct(">8sIIII")
 MAX_HEAD_BYTES = 4 * 1024
 MAX_BODY_BYTES = 16 * 1024 * 1024
 """The maximum size, packed and unpacked. The writer ends a chunk at 256 KiB, and a window has at most 2 MiB."""
-_PIECE_BYTES = 1 << 20
+_PIECE_BYTES = 4 * 1024
+"""Read at a time in the search for a marker. At least one piece is read for each damaged part, however small it is."""
+_DECODE_ERRORS = (msgspec.DecodeError, RecursionError, UnicodeDecodeError)
 
 _encode = msgspec.msgpack.Encoder().encode
 _decode = msgspec.msgpack.Decoder().decode
@@ -155,7 +157,7 @@ def _read_chunk(file: BinaryIO, offset: int, prefix: bytes) -> Chunk | DamagedPa
         )
     try:
         head = msgspec.msgpack.decode(packed_head, type=Head)
-    except msgspec.DecodeError as error:
+    except _DECODE_ERRORS as error:
         return DamagedPart(offset, f"the head of a chunk is invalid ({error})")
     if body_bytes > MAX_BODY_BYTES:
         return DamagedPart(offset, "the length of a chunk is invalid")
@@ -168,7 +170,7 @@ def _read_chunk(file: BinaryIO, offset: int, prefix: bytes) -> Chunk | DamagedPa
         if zstandard.frame_content_size(body) > MAX_BODY_BYTES:
             return DamagedPart(offset, "the chunk is too large", head)
         items = _decode(zstandard.ZstdDecompressor().decompress(body, max_output_size=MAX_BODY_BYTES))
-    except (zstandard.ZstdError, msgspec.DecodeError) as error:
+    except (zstandard.ZstdError, *_DECODE_ERRORS) as error:
         return DamagedPart(offset, f"the chunk cannot be unpacked ({error})", head)
     return Chunk(head, items) if isinstance(items, list) else DamagedPart(offset, "the chunk has no items", head)
 

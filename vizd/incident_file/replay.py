@@ -142,7 +142,9 @@ class Replay:
     def _store_coverage(self, coverage: Any) -> None:
         for node in coverage["nodes"]:
             self._node_names[node["node"]] = node["name"]
-            self._disconnects[node["node"]] = [(each["from_ms"], each["to_ms"]) for each in node["disconnected"]]
+            self._disconnects[node["node"]] = sorted(
+                ((each["from_ms"], each["to_ms"]) for each in node["disconnected"]), reverse=True
+            )
 
     async def _wait_until(self, at_ms: int) -> None:
         if self._speed is None:
@@ -153,9 +155,12 @@ class Replay:
             await asyncio.sleep(left_s)
 
     async def _end_disconnected(self, at_ms: int) -> None:
-        """End the streams of the nodes that were disconnected at this time."""
+        """End the streams of the nodes that were disconnected at this time. The times of the calls increase."""
         for node in list(self._publishers):
-            if any(from_ms < at_ms <= to_ms for from_ms, to_ms in self._disconnects.get(node, ())):
+            spans = self._disconnects.get(node, [])  # The earliest one is last.
+            while spans and spans[-1][1] < at_ms:
+                spans.pop()
+            if spans and spans[-1][0] < at_ms:
                 await self._publishers.pop(node).wait_closed(FLUSH_TIMEOUT_S)
 
     async def _publish(self, events: list[dict[str, Any]]) -> None:

@@ -91,7 +91,7 @@ def parse_message(payload: bytes, is_binary: bool) -> ClientMessage:
     """
     encoding = "MessagePack" if is_binary else "JSON"
     try:
-        fields = msgpack.unpackb(payload) if is_binary else msgspec.json.decode(payload)
+        fields = _unpack(payload) if is_binary else msgspec.json.decode(payload)
     except (ValueError, RecursionError) as why:
         # Many errors of msgpack have an empty text.
         raise InvalidMessage("malformed", f"not {encoding}: {str(why) or type(why).__name__}") from None
@@ -108,6 +108,21 @@ def parse_message(payload: bytes, is_binary: bool) -> ClientMessage:
     if isinstance(message, HistoryMessage):
         _check_history(message)
     return message
+
+
+def _unpack(payload: bytes) -> Any:
+    """Parse MessagePack, after checking that it is complete.
+
+    ``unpackb`` allocates each array with the length that it announces. For a thousand nested arrays that announce items
+    which do not follow, this would take 500 MB and 0.2 s.
+    """
+    skipping = msgpack.Unpacker()
+    skipping.feed(payload)
+    try:
+        skipping.skip()
+    except msgpack.OutOfData:
+        raise ValueError("the message ends within a value") from None
+    return msgpack.unpackb(payload)
 
 
 def _type_name(value: Any) -> str:

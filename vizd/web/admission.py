@@ -28,6 +28,8 @@ LOOPBACK_FACTOR = 10
 """Loopback addresses have higher limits, because a local proxy sends the requests of all clients. With
 ``trusted_proxies`` the clients are known."""
 _HOST = re.compile(r"(?:\[([0-9A-Fa-f:.]+)\]|([\w.-]*[\w-]\.?))(?::([0-9]{0,5}))?", re.ASCII)
+_MAX_HOST_CHARS = 1_024
+"""Four times the longest name in DNS. The pattern takes 25 ms to refuse 128 KiB."""
 _DEFAULT_PORTS = {"http": 80, "https": 443}
 _WILDCARDS = frozenset({"0.0.0.0", "::", ""})  # noqa: S104 -- compared, not bound
 
@@ -79,7 +81,7 @@ def parse_origin(text: str) -> tuple[str, str, int]:
 def _host_and_port(text: str) -> tuple[str, int | None]:
     if not text.isascii():
         raise ValueError(f"{text[:80]!r} is not ASCII: use the form that browsers send, xn--...")
-    found = _HOST.fullmatch(text)
+    found = _HOST.fullmatch(text) if len(text) <= _MAX_HOST_CHARS else None
     port = int(found[3]) if found and found[3] else None
     if not found or (port or 0) > 65535:
         raise ValueError(f"{text[:80]!r} is not a valid host: use a name or an IP address")

@@ -2,6 +2,7 @@
 
 import re
 from io import BytesIO
+from itertools import islice
 from typing import Any
 
 from twisted.internet.protocol import connectionDone
@@ -20,11 +21,14 @@ MAX_HEADER_BYTES = 128 * 1024
 """For the request line and all headers together. A filter by 10,000 nodes fits in the request line."""
 MAX_PARAMETERS = 64
 """Of a query. No endpoint has a dozen, and each one takes time to parse."""
+MAX_INVALID_ESCAPES = 1_024
+"""Percent signs in a request target that no two hexadecimal digits follow. Twisted needs 0.1 s for 128 KiB of them."""
 REQUESTS_PER_ITERATION = 16
 """Started in one reactor iteration, for all connections together: at most about 5 ms of small answers."""
 
 _TLS_HANDSHAKE = b"\x16"
 """The first byte of a client that uses TLS."""
+_INVALID_ESCAPE = re.compile(rb"%(?![0-9A-Fa-f]{2})")
 _ABSOLUTE_TARGET = re.compile(rb"https?://([^/?#]*)([^#]*)(?:#.*)?", re.IGNORECASE | re.DOTALL)
 """The form of a request target that clients of HTTP proxies send."""
 
@@ -148,6 +152,9 @@ class BoundedRequest(Request):
 
     def requestReceived(self, command: bytes, path: bytes, version: bytes) -> None:
         """Start the request when the iteration limit allows it."""
+        if next(islice(_INVALID_ESCAPE.finditer(path), MAX_INVALID_ESCAPES, None), None):
+            self.channel._respondToBadRequestAndDisconnect()
+            return
         absolute = _ABSOLUTE_TARGET.fullmatch(path)
         if absolute:  # Its host replaces the Host header (RFC 9112, 3.2.2).
             self.requestHeaders.setRawHeaders(b"Host", [absolute[1]])

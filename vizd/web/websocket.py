@@ -312,6 +312,8 @@ class EventsEndpoint(Endpoint):
         is_tls = request.isSecure() if client.scheme is None else client.scheme == "https"
         _check_upgrade(request, f"{'wss' if is_tls else 'ws'}://{header(request, 'host')}/ws/events")
         self._services.clients.check_capacity()
+        # The daemon has no extensions, and Autobahn would need 0.3 s to parse a long list of them.
+        request.requestHeaders.removeHeader(b"Sec-WebSocket-Extensions")
         protocol = _Protocol(self._services, options, self._admission.refusals, client)
         cast(HttpConnection, request.channel).release_to_websocket()
         return WebSocketResource(_SingleConnectionFactory(self._factory, protocol)).render(request)
