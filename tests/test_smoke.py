@@ -68,6 +68,8 @@ class SmokeTests(TestCase):
         answer = httpx.get(f"{self.url}/metrics", verify=context, trust_env=False)
         names = {family.name for family in text_string_to_metric_families(answer.text)}
         self.assertIn("norikv_vizd_clients", names)
+        # With older versions of OpenSSL the daemon sends session tickets in TLS 1.3, at which this client can hang.
+        context.maximum_version = ssl.TLSVersion.TLSv1_2
         with connect(f"wss{self.url.removeprefix('https')}/ws/events?json=true&state=false", ssl=context) as ws:
             ws.send("{")
             while hear(ws)["type"] != "error":

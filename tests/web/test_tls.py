@@ -9,6 +9,7 @@ import threading
 from pathlib import Path
 from typing import Any
 
+from OpenSSL import SSL
 from twisted.internet import reactor
 from twisted.internet.defer import Deferred
 from twisted.internet.task import deferLater
@@ -185,7 +186,7 @@ class DaemonTests(TestCase):
 
     timeout = 120
 
-    def test_the_http_port_uses_https_and_sends_hsts(self) -> None:
+    def test_the_http_port_uses_https_without_session_tickets_and_sends_hsts(self) -> None:
         authority = Authority(Path(self.mktemp()).absolute())
         cert, key = authority.signed("localhost", "127.0.0.1")
         daemon = Daemon("--tls-cert", str(cert), "--tls-key", str(key), "--allowed-hosts", "vizd.example")
@@ -198,6 +199,8 @@ class DaemonTests(TestCase):
             with contextlib.closing(connection):
                 connection.request("GET", path, headers={"Host": host})
                 response = connection.getresponse()
+                if SSL.OPENSSL_VERSION_NUMBER >= 0x4010_0000:
+                    self.assertFalse(connection.sock.session.has_ticket)
                 return response.status, response.headers, response.read()
 
         status, headers, body = get("/api/stats", "vizd.example")

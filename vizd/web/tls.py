@@ -42,6 +42,9 @@ class TlsConnectionCreator:
         context = SSL.Context(SSL.TLS_SERVER_METHOD)
         context.set_min_proto_version(SSL.TLS1_2_VERSION)
         context.set_options(SSL.OP_NO_COMPRESSION | SSL.OP_NO_RENEGOTIATION)
+        # Session tickets arrive while the client writes its request. Clients that read in another thread, such as
+        # ``websockets.sync``, then sometimes lose the request. OpenSSL before 4.1 still sends tickets in TLS 1.3.
+        context.set_options(SSL.OP_NO_TICKET)
         context.set_mode(SSL.MODE_RELEASE_BUFFERS)  # An idle connection keeps no buffer.
         context.set_session_cache_mode(SSL.SESS_CACHE_OFF)
         context.set_cipher_list(_TLS_1_2_CIPHERS)
