@@ -109,6 +109,7 @@ class Store:
     def _connect(path: Path) -> sqlite3.Connection:
         connection = sqlite3.connect(path, timeout=BUSY_S, isolation_level=None, check_same_thread=False)
         connection.execute("PRAGMA synchronous = FULL")
+        connection.execute("PRAGMA fullfsync = ON")  # On macOS, fsync leaves the data in the cache of the disk.
         connection.text_factory = bytes  # Damaged text must not raise an error.
         return connection
 
