@@ -147,7 +147,7 @@ class ConfigTests(SynchronousTestCase):
 
     def test_the_default_interface_is_loopback_with_ipv6_if_the_machine_has_it(self) -> None:
         for has, right in ((True, ("127.0.0.1", "::1")), (False, ("127.0.0.1",))):
-            self.patch(config_module, "_has_ipv6_loopback", lambda has=has: has)
+            self.patch(config_module, "has_ipv6_loopback", lambda has=has: has)
             for options in ({}, {"interface": "localhost"}):
                 config = Config.read(options, {})
                 self.assertEqual((config.interface, config.grpc_interface), (right, right))

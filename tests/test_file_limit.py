@@ -1,12 +1,15 @@
 """Tests of ``vizd.file_limit``. Each uses its own process, because a limit can't be raised again."""
 
+import resource
+import socket
 import subprocess
 import sys
 from pathlib import Path
 
 from twisted.trial.unittest import TestCase
 
-from tests.daemon.process import TWISTD, environment
+from tests.daemon.process import TIMEOUT_S, TWISTD, Daemon, environment
+from vizd.file_limit import SELECT_CLIENTS
 
 _MADE = """
 import resource
@@ -15,6 +18,11 @@ resource.setrlimit(resource.RLIMIT_NOFILE, ({soft}, {hard}))
 print(raise_file_limit({dashboards}, {nodes}))
 print(resource.getrlimit(resource.RLIMIT_NOFILE)[0])
 """
+
+_UPGRADE = (
+    b"GET /ws/events HTTP/1.1\r\nHost: localhost\r\nUpgrade: websocket\r\nConnection: Upgrade\r\n"
+    b"Sec-WebSocket-Version: 13\r\nSec-WebSocket-Key: AAAAAAAAAAAAAAAAAAAAAA==\r\n\r\n"
+)
 
 
 def made(soft: int, hard: int, dashboards: int, nodes: int) -> tuple[str, int]:
@@ -53,3 +61,28 @@ class DaemonTests(TestCase):
         self.addCleanup(daemon.kill)
         said = next(line for line in daemon.stdout if "open files" in line or "listening" in line)
         self.assertIn("700 open files is enough for 286 HTTP and WebSocket connections, but 1256 are", said)
+
+    def test_with_the_select_reactor_it_names_its_limit_and_keeps_to_it(self) -> None:
+        limits = resource.getrlimit(resource.RLIMIT_NOFILE)
+        self.addCleanup(resource.setrlimit, resource.RLIMIT_NOFILE, limits)
+        resource.setrlimit(resource.RLIMIT_NOFILE, (max(limits[0], 2_048), limits[1]))
+        daemon = Daemon(f"--data-dir={Path(self.mktemp()).absolute()}", twistd=[*TWISTD, "--reactor=select"])
+        self.addCleanup(daemon.kill)
+        self.assertTrue(daemon.has_said(f"limits this daemon to {SELECT_CLIENTS} WebSocket clients and nodes"))
+        self.addCleanup(daemon.publisher().close)
+
+        def connect() -> socket.socket:
+            client = socket.create_connection(("127.0.0.1", daemon.http_port), TIMEOUT_S)
+            self.addCleanup(client.close)
+            return client
+
+        statuses = []
+        for _ in range(SELECT_CLIENTS // 16):
+            clients = [connect() for _ in range(16)]
+            for client in clients:
+                client.sendall(_UPGRADE)
+            statuses += [client.recv(12)[-3:] for client in clients]
+        self.assertEqual((statuses.count(b"101"), statuses.count(b"503")), (SELECT_CLIENTS - 1, 1))
+        for _ in range(100):  # They send nothing, and displace each other.
+            connect()
+            self.assertEqual(daemon.get("/health")[0], 200)

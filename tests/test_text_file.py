@@ -29,6 +29,7 @@ def saved(text: str) -> Iterator[bytes]:
     yield windows.encode()
     for encoding, mark in MARKS.items():
         yield mark + windows.encode(encoding)
+    yield from (windows.encode("utf-16-le"), windows.encode("utf-16-be"))
 
 
 class TextFiles(SynchronousTestCase):

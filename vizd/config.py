@@ -20,7 +20,7 @@ from vizd.log.redis.address import RedisAddress, parse_address
 from vizd.text_file import to_utf8
 from vizd.web.admission import parse_host, parse_origin
 
-__all__ = ["OPTIONS", "Config", "ConfigError", "Option"]
+__all__ = ["OPTIONS", "Config", "ConfigError", "Option", "has_ipv6_loopback"]
 
 
 _MAX_THRESHOLDS_BYTES = 65_536
@@ -319,6 +319,14 @@ class Config:
                 found.append(f"{trouble}: clients that check it cannot connect")
         return found
 
+    def grpc_problem(self) -> str | None:
+        """Return why nodes cannot connect, or ``None``. The daemon can still serve HTTP, such as a shared log."""
+        if self.tls_cert is None:
+            return None
+        from vizd.access.certificates import grpc_key_problem
+
+        return grpc_key_problem(self.tls_cert)
+
 
 def _check_tls(cert: Path | None, key: Path | None, client_ca: Path | None) -> None:
     for given, missing, name in ((cert, key, "--tls-cert"), (key, cert, "--tls-key")):
@@ -343,11 +351,12 @@ def _is_exposed(interface: tuple[str, ...]) -> bool:
 
 def _listen_addresses(given: str | None) -> tuple[str, ...]:
     if given is None or given == "localhost":
-        return ("127.0.0.1", "::1") if _has_ipv6_loopback() else ("127.0.0.1",)
+        return ("127.0.0.1", "::1") if has_ipv6_loopback() else ("127.0.0.1",)
     return (given,)
 
 
-def _has_ipv6_loopback() -> bool:
+def has_ipv6_loopback() -> bool:
+    """Return whether this machine has the address ``::1``."""
     try:
         with socket.socket(socket.AF_INET6) as probe:
             probe.bind(("::1", 0))

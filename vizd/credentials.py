@@ -52,6 +52,7 @@ class Credentials:
     :ivar http: TLS settings of the HTTP port; ``None``: no TLS.
     :ivar redis_ca: CA certificates for Redis; ``None``: those that the machine trusts.
     :ivar warnings: see ``Config.warnings``.
+    :ivar grpc_problem: see ``Config.grpc_problem``.
     """
 
     viewers: TokenFile | None
@@ -60,6 +61,7 @@ class Credentials:
     http: TlsConnectionCreator | None
     redis_ca: Sequence[X509] | None
     warnings: Sequence[str]
+    grpc_problem: str | None
 
     @classmethod
     def read(cls, config: Config) -> "Credentials":
@@ -80,7 +82,7 @@ class Credentials:
         if config.redis_ca:
             with _naming(config.redis_ca):
                 redis_ca = [X509.from_cryptography(each) for each in read_certificates(config.redis_ca)]
-        return cls(viewers, publishers, grpc, http, redis_ca, config.warnings())
+        return cls(viewers, publishers, grpc, http, redis_ca, config.warnings(), config.grpc_problem())
 
     def publisher_access(self) -> PublisherAccess:
         """Return the credentials for a publisher in this process."""

@@ -1,11 +1,23 @@
-"""Raises the limit of open files, since each connection needs a file descriptor."""
+"""The limits of open files and of the reactor, since each connection needs a file descriptor."""
 
 import resource
 
-__all__ = ["raise_file_limit"]
+from twisted.internet.selectreactor import SelectReactor
+
+__all__ = ["SELECT_CLIENTS", "SELECT_CONNECTIONS", "raise_file_limit", "uses_select"]
 
 RESERVED_FILES = 64
 """File descriptors that are not for connections: ports, libraries, gRPC itself."""
+SELECT_CONNECTIONS = 1_024 - 40
+"""Connections of both ports together, because ``select`` cannot watch a descriptor above 1,023. A daemon has about 20
+other descriptors, and 30 with a log on disk."""
+SELECT_CLIENTS = SELECT_CONNECTIONS - 24
+"""WebSocket clients and nodes among them. The rest is for HTTP requests, such as health checks."""
+
+
+def uses_select(reactor: object) -> bool:
+    """Return whether this is the select reactor, which is Twisted's default on macOS."""
+    return isinstance(reactor, SelectReactor)
 
 
 def raise_file_limit(dashboards: int, nodes: int) -> str | None:

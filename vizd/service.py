@@ -14,6 +14,7 @@ They start in this order and stop in the opposite order. Before they stop, all r
 and sent to the dashboards.
 """
 
+import math
 import time
 from collections import Counter
 from collections.abc import Callable, Mapping
@@ -23,9 +24,10 @@ from twisted.application.service import MultiService, Service
 from twisted.internet.defer import Deferred, ensureDeferred, maybeDeferred
 from twisted.logger import Logger
 
-from vizd.config import Config
+from vizd.access.forwarded import join_address
+from vizd.config import Config, has_ipv6_loopback
 from vizd.credentials import Credentials
-from vizd.file_limit import raise_file_limit
+from vizd.file_limit import SELECT_CLIENTS, SELECT_CONNECTIONS, raise_file_limit, uses_select
 from vizd.findings_logger import FindingsLogger
 from vizd.folds import Folds
 from vizd.health import DaemonStatus
@@ -70,6 +72,7 @@ __all__ = ["CannotStart", "Vizd"]
 
 DRAIN_TIMEOUT_S = 20.0
 """Maximum duration of the drain. What has not been sent by then is lost, and an error is logged."""
+_ALL_IPV4 = "0.0.0.0"  # noqa: S104 -- compared, not bound
 
 
 class CannotStart(Exception):
@@ -166,7 +169,14 @@ class Vizd(MultiService):
         log, folds = self._storage.log, self._storage.folds
         frames = FrameCache(log.epoch)
         updates = ClusterUpdates(folds.insight, folds.incidents, log, frames)
-        clients = Clients(log, self._config.max_clients, self._reactor, self._monotonic, updates.change_count)
+        clients = Clients(
+            log,
+            self._config.max_clients,
+            self._reactor,
+            self._monotonic,
+            updates.change_count,
+            lambda: self._left_by_nodes(SELECT_CLIENTS),
+        )
         read_scheduler = ReadScheduler(self._reactor)
         past_states = PastStates(log, folds.projection, folds.new_projection, read_scheduler)
         streams = ConflatedStreams(ConflationSource(log, frames, past_states.current_view, folds.projection.is_newest))
@@ -223,13 +233,20 @@ class Vizd(MultiService):
         self._storage.log.listen(tally.count_window)
         self._storage.folds.insight.listen(tally.count_finding)
         root = create_root(config, self._sessions, self._storage.folds, self.status, tally)
-        # Dashboards have their own limit. What they do not use of it is available to other connections.
-        site = make_site(
-            root, self._reactor, self._refusals, lambda: SPARE_CONNECTIONS + config.max_clients - len(clients)
-        )
+
+        def max_connections() -> int:
+            # Dashboards have their own limit. What they do not use of it is available to other connections.
+            total = min(SPARE_CONNECTIONS + config.max_clients, self._left_by_nodes(SELECT_CONNECTIONS))
+            return max(1, int(total) - len(clients))
+
+        site = make_site(root, self._reactor, self._refusals, max_connections)
         tls = self._credentials.http
         factory = site if tls is None else tls_site(site, tls, self._refusals, self._reactor)
         return HttpService(factory, config.interface, config.port, self._reactor)
+
+    def _left_by_nodes(self, select_limit: int) -> float:
+        """Return what the nodes leave of a limit of the select reactor; infinity with any other reactor."""
+        return select_limit - len(self._registry.streams) if uses_select(self._reactor) else math.inf
 
     def _create_demo(self) -> "Demo | DemoFile | None":
         if not self._config.demo and self._config.demo_file is None:
@@ -258,6 +275,14 @@ class Vizd(MultiService):
         crowded = raise_file_limit(SPARE_CONNECTIONS + self._config.max_clients, Limits().connections)
         if crowded is not None:
             self._log.warn("{text}", text=crowded)
+        if uses_select(self._reactor):
+            self._log.warn(
+                "the select reactor limits this daemon to {limit} WebSocket clients and nodes together;"
+                " twistd --help-reactors lists other reactors",
+                limit=SELECT_CLIENTS,
+            )
+        if self._credentials.grpc_problem is not None:
+            self._log.warn("{text}", text=self._credentials.grpc_problem)
         try:
             super().startService()
         except OSError as why:
@@ -267,9 +292,14 @@ class Vizd(MultiService):
         self._reactor.callWhenRunning(self._report_ready)
 
     def _report_ready(self) -> None:
+        scheme, grpc_hosts = "https" if self._config.tls_cert else "http", self._config.grpc_interface
+        if grpc_hosts == (_ALL_IPV4,) and has_ipv6_loopback():
+            grpc_hosts += ("::",)  # gRPC opens a wildcard address for both versions of IP.
         self._log.info(
-            "listening: {scheme}://{interfaces}:{http} and gRPC on {grpc_interfaces}:{grpc}",
-            scheme="https" if self._config.tls_cert else "http",
+            "listening: {urls} and gRPC on {grpc_addresses}",
+            urls=",".join(f"{scheme}://{join_address(host, self.http_port)}" for host in self._config.interface),
+            grpc_addresses=",".join(join_address(host, self.grpc_port) for host in grpc_hosts),
+            scheme=scheme,
             interfaces=",".join(self._config.interface),
             http=self.http_port,
             grpc_interfaces=",".join(self._config.grpc_interface),
@@ -330,5 +360,4 @@ class Vizd(MultiService):
 
 def _grpc_target(interface: str, port: int) -> str:
     """Return the gRPC target for a port that listens on ``interface``."""
-    host = {"0.0.0.0": "127.0.0.1", "::": "::1"}.get(interface, interface)  # noqa: S104 -- compared, not bound
-    return f"[{host}]:{port}" if ":" in host else f"{host}:{port}"
+    return join_address({_ALL_IPV4: "127.0.0.1", "::": "::1"}.get(interface, interface), port)

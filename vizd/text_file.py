@@ -8,10 +8,13 @@ __all__ = ["to_utf8"]
 def to_utf8(content: bytes) -> bytes:
     """Return the content of a text file in UTF-8 and without a byte-order mark.
 
-    Files in UTF-16 are recognised by their byte-order mark. Invalid characters in them are replaced.
+    Files in UTF-16 are recognised by their byte-order mark, or by a zero byte in their first character, which is
+    ASCII in all files that are read with this. Invalid characters in them are replaced.
     """
     if content.startswith(codecs.BOM_UTF8):
         return content.removeprefix(codecs.BOM_UTF8)
     if content.startswith((codecs.BOM_UTF16_LE, codecs.BOM_UTF16_BE)):
         return content.decode("utf-16", errors="replace").encode()
+    if len(content) >= 2 and content[:2].count(0) == 1:
+        return content.decode("utf-16-le" if content[0] else "utf-16-be", errors="replace").encode()
     return content

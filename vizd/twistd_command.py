@@ -87,6 +87,8 @@ class Options(UsageOptions):
         if self["check"]:
             for text in (*unknown_variables(os.environ, _VARIABLES), *self.config.warnings()):
                 print(f"vizd: warning: {text}", file=sys.stderr)  # noqa: T201
+            if problem := self.config.grpc_problem():
+                raise SystemExit(f"vizd: --tls-cert: {problem}")
             print("vizd: the configuration is valid")  # noqa: T201 -- the output of --check
             raise SystemExit(0)
         if self.parent is not None and self.parent.get("nodaemon") and not _has_pid_file_option(sys.argv):

@@ -3,6 +3,7 @@
 from datetime import UTC, datetime, timedelta
 from ipaddress import ip_address
 from pathlib import Path
+from typing import Any
 
 from cryptography import x509
 from cryptography.hazmat.primitives import hashes, serialization
@@ -59,13 +60,13 @@ class Authority:
         self.path = _written(place / f"{name.replace(' ', '-')}.pem", self.certificate.public_bytes(PEM))
 
     def signed(
-        self, *names: str, common_name: str = "", begins_days: float = -1, ends_days: float = 5
+        self, *names: str, common_name: str = "", begins_days: float = -1, ends_days: float = 5, key: Any = None
     ) -> tuple[Path, Path]:
         """Create a certificate for DNS names, IP or e-mail addresses; return the paths of its chain and its key.
 
-        :param begins_days: days from now. :param ends_days: days from now.
+        :param begins_days: days from now. :param ends_days: days from now. :param key: ``None``: a new one, on P-256.
         """
-        key, now = ec.generate_private_key(ec.SECP256R1()), datetime.now(UTC)
+        key, now = key or ec.generate_private_key(ec.SECP256R1()), datetime.now(UTC)
         subject = _name(common_name or (names[0] if names else "nobody"))
         draft = self._draft(subject, key, now + timedelta(days=begins_days), now + timedelta(days=ends_days))
         if names:

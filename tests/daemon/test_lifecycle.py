@@ -15,7 +15,7 @@ from tests.daemon.process import TWISTD, Daemon, close_of, hear, hear_events, ru
 from tests.events.build import event_of
 from tests.stream.made import said
 from vizd import __version__
-from vizd.config import OPTIONS
+from vizd.config import OPTIONS, has_ipv6_loopback
 
 
 def some(count: int, first: int = 0) -> list[dict]:
@@ -307,6 +307,9 @@ class StartTests(SynchronousTestCase):
         daemon = Daemon("--interface", "0.0.0.0")
         self.addCleanup(daemon.kill)
         daemon.wait_for("neither a token nor TLS")
+        if has_ipv6_loopback():  # gRPC also opens IPv6, and the log says so.
+            socket.create_connection(("::1", daemon.grpc_port)).close()
+            daemon.wait_for(r"http://0\.0\.0\.0:\d+ and gRPC on 0\.0\.0\.0:\d+,\[::\]:\d+")
         self.assertEqual(daemon.get("/api/stats")[0], 200)
         self.assertEqual(daemon.end(), 0)
         self.assertTrue(any(re.search("listening", line) for line in daemon.lines))

@@ -1,21 +1,35 @@
 """Read and check the certificates and private keys in PEM files, before a port is opened with them."""
 
+import re
 from datetime import UTC, datetime
 from pathlib import Path
 
 from cryptography import x509
 from cryptography.hazmat.primitives import serialization
+from cryptography.hazmat.primitives.asymmetric import ec, rsa
 from cryptography.hazmat.primitives.asymmetric.types import PrivateKeyTypes
-from cryptography.x509.oid import NameOID
+from cryptography.x509.oid import NameOID, PublicKeyAlgorithmOID
 
 from vizd.text_file import to_utf8
 
-__all__ = ["check_key_matches", "host_name_of", "read_certificates", "read_key", "read_pem", "validity_warning"]
+__all__ = [
+    "certificates_pem",
+    "check_key_matches",
+    "grpc_key_problem",
+    "host_name_of",
+    "key_pem",
+    "read_certificates",
+    "read_key",
+    "validity_warning",
+]
 
 MAX_PEM_BYTES = 1 << 20
 """A bundle of all public CAs has a quarter of that."""
 _CERTIFICATE_ADVICE = "use a file with certificates in PEM format"
 _KEY_ADVICE = "use a file with a private key in PEM format, without a passphrase"
+_GRPC_CURVES = (ec.SECP256R1, ec.SECP384R1)
+_TRUSTED_CERTIFICATE = re.compile(rb"-----BEGIN TRUSTED CERTIFICATE-----[^-]*-----END TRUSTED CERTIFICATE-----")
+"""A form of OpenSSL, which gRPC reads and ``cryptography`` skips."""
 
 
 def read_certificates(path: Path) -> list[x509.Certificate]:
@@ -23,7 +37,7 @@ def read_certificates(path: Path) -> list[x509.Certificate]:
 
     :raises ValueError: the file cannot be used; the message contains the reason and what to use instead.
     """
-    content = read_pem(path, _CERTIFICATE_ADVICE)
+    content = _read_pem(path, _CERTIFICATE_ADVICE)
     try:
         return x509.load_pem_x509_certificates(content)
     except ValueError:
@@ -36,13 +50,47 @@ def read_key(path: Path) -> PrivateKeyTypes:
     :raises ValueError: the file cannot be used; the message contains the reason and what to use instead, but
         nothing of the key.
     """
-    content = read_pem(path, _KEY_ADVICE)
+    content = _read_pem(path, _KEY_ADVICE)
     try:
         return serialization.load_pem_private_key(content, None)
     except TypeError:
         raise ValueError(f"the key is protected by a passphrase; {_KEY_ADVICE}") from None
     except Exception:  # ValueError or UnsupportedAlgorithm.
         raise ValueError(f"it contains no private key, or a damaged one; {_KEY_ADVICE}") from None
+
+
+def certificates_pem(path: Path) -> bytes:
+    """Return the certificates in the file in the standard form of PEM. gRPC cannot read indented lines, for example.
+
+    :raises ValueError: see ``read_certificates``.
+    """
+    standard = [each.public_bytes(serialization.Encoding.PEM) for each in read_certificates(path)]
+    return b"\n".join(standard + _TRUSTED_CERTIFICATE.findall(_read_pem(path, _CERTIFICATE_ADVICE)))
+
+
+def key_pem(path: Path) -> bytes:
+    """Return the private key in the file in the standard form of PEM.
+
+    :raises ValueError: see ``read_key``.
+    """
+    form = serialization.PrivateFormat.PKCS8
+    return read_key(path).private_bytes(serialization.Encoding.PEM, form, serialization.NoEncryption())
+
+
+def grpc_key_problem(path: Path) -> str | None:
+    """Return a message if gRPC cannot use the kind of key of the first certificate in the file, else ``None``."""
+    certificate = read_certificates(path)[0]
+    key = certificate.public_key()
+    if isinstance(key, ec.EllipticCurvePublicKey):
+        kind = None if isinstance(key.curve, _GRPC_CURVES) else f"ECDSA on {key.curve.name}"
+    elif isinstance(key, rsa.RSAPublicKey):
+        kind = "RSA-PSS" if certificate.public_key_algorithm_oid == PublicKeyAlgorithmOID.RSASSA_PSS else None
+    else:
+        kind = type(key).__name__.removesuffix("PublicKey")
+    return kind and (
+        f"{path}: the key of the certificate is {kind}, with which nodes cannot connect over gRPC:"
+        " use RSA, or ECDSA on P-256 or P-384"
+    )
 
 
 def check_key_matches(certificates: Path, key: Path) -> None:
@@ -90,7 +138,7 @@ def _public_key_bytes(key: object) -> bytes:
     return key.public_bytes(serialization.Encoding.DER, form)  # type: ignore[attr-defined]
 
 
-def read_pem(path: Path, advice: str = "use a file in PEM format") -> bytes:
+def _read_pem(path: Path, advice: str) -> bytes:
     """Return the content of a file in PEM format, without a byte-order mark, which OpenSSL cannot read.
 
     :param advice: what to use instead if the file cannot be read.

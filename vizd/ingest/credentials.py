@@ -6,6 +6,7 @@ from pathlib import Path
 
 import grpc
 
+from vizd.access.certificates import certificates_pem, key_pem
 from vizd.ingest.registry import StreamError
 
 __all__ = ["ServerTls", "check_certificate_name"]
@@ -28,9 +29,7 @@ class ServerTls:
 
         :raises ValueError: one of them cannot be read.
         """
-        from vizd.access.certificates import read_pem  # A port without TLS does not need it.
-
-        return cls(read_pem(cert), read_pem(key), read_pem(client_ca) if client_ca else None)
+        return cls(certificates_pem(cert), key_pem(key), certificates_pem(client_ca) if client_ca else None)
 
     def client_credentials(self) -> grpc.ChannelCredentials:
         """Return credentials for a client that trusts only this certificate, whichever CA has signed it."""

@@ -15,6 +15,7 @@ from typing import Any
 import grpc
 from grpc_health.v1 import health, health_pb2
 
+from vizd.access.forwarded import join_address
 from vizd.ingest.access import AccessControl, AccessRules
 from vizd.ingest.inbox import Inbox
 from vizd.ingest.publish import PublishCalls
@@ -213,7 +214,7 @@ def _bind(server: Any, host: str, port: int, credentials: grpc.ServerCredentials
     :raises OSError: the port cannot be opened.
     """
     family = socket.AF_INET6 if ":" in host else socket.AF_INET
-    address = f"[{host}]:{port}" if ":" in host else f"{host}:{port}"
+    address = join_address(host, port)
     try:
         with socket.socket(family) as probe:
             probe.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)

@@ -1,5 +1,6 @@
 """The connected WebSocket clients: waking, pings, statistics and shutdown."""
 
+import math
 from collections import Counter
 from collections.abc import Callable, Iterable, Iterator
 from typing import Any, Protocol
@@ -75,12 +76,15 @@ class Clients(Service):
         reactor: IReactorTime,
         monotonic: Callable[[], float],
         count_updates: Callable[[], int] = lambda: 0,
+        reactor_limit: Callable[[], float] = lambda: math.inf,
     ) -> None:
         """
         :param monotonic: a monotonic clock, in seconds.
         :param count_updates: see ``ClusterUpdates.change_count``.
+        :param reactor_limit: returns how many clients the reactor can serve at present.
         """
         self._max_clients = max_clients
+        self._reactor_limit = reactor_limit
         self._reactor = reactor
         self._monotonic = monotonic
         self._clients: dict[Client, None] = {}
@@ -136,6 +140,9 @@ class Clients(Service):
             raise Refused(
                 503, "max_clients", f"{self._max_clients} clients are connected (--max-clients)", RETRY_AFTER_S
             )
+        if len(self._clients) >= self._reactor_limit():
+            text = f"{len(self._clients)} clients are connected, the limit of the daemon's reactor (twistd --reactor)"
+            raise Refused(503, "max_clients", text, RETRY_AFTER_S)
 
     def add_client(self, client: Client) -> None:
         """Add a client that has connected."""

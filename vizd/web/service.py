@@ -8,6 +8,8 @@ from twisted.internet.defer import Deferred, gatherResults, maybeDeferred
 from twisted.internet.error import CannotListenError
 from twisted.internet.interfaces import IListeningPort, IProtocolFactory
 
+from vizd.access.forwarded import join_address
+
 __all__ = ["HttpService"]
 
 BACKLOG = 1_024
@@ -42,7 +44,7 @@ class HttpService(Service):
             try:
                 listening = self._reactor.listenTCP(self.port, self.factory, backlog=BACKLOG, interface=host)
             except CannotListenError as why:
-                raise OSError(f"can't listen on {host}:{self.port} for HTTP: {why.socketError}") from None
+                raise OSError(f"can't listen on {join_address(host, self.port)} for HTTP: {why.socketError}") from None
             self.port = listening.getHost().port
             self._listening.append(listening)
         super().startService()
