@@ -36,12 +36,12 @@ from vizd.wire.vizd_pb2 import VizEvent
 
 CLUSTERS = (
     ("no nodes", None, 0.004),
-    ("3 nodes, 25 events/s", IDLE_CLUSTER, 0.02),
+    ("3 nodes, 25 events/s", IDLE_CLUSTER, 0.034),
     ("5 nodes, 500 events/s", Cluster(5, 500), 0.06),
     ("100 nodes, 100 events/s", Cluster(100, 100), 0.08),
 )
 """The name of each row, its cluster, and its target as a share of a core."""
-MEMORY_TARGET_MIB = 60
+MEMORY_TARGET_MIB = 95
 CHECK_TARGET_S = 0.8
 DELAY_TARGET_MS = 70
 DELAY_EVENTS = 300

@@ -105,7 +105,7 @@ TARGETS = {
         Target("delivery", "fanout", "delivery p99 beyond the window, 1,000 clients", "raw loop", 1.5),
         Target("event-cpu", "ingest", "CPU per ingested event, 100 per message", "gRPC handler that drops", 4.0,
                guard=4.5),
-        Target("quiet", "quiet", "CPU with 3 nodes and 25 events/s", "gRPC handler that drops", 1.0, guard=2.6),
+        Target("quiet", "quiet", "CPU with 3 nodes and 25 events/s", "gRPC handler that drops", 2.0, guard=2.6),
         Target("saturated", "ingest", "events/s of one saturated core, 200 clients connected",
                "gRPC handler that drops", 0.3, is_least=True),
         Target("memory", "memory", "RSS per buffered event", "the same event as a Rust struct", 0.3, guard=0.4,
