@@ -11,6 +11,7 @@ import gc
 import importlib
 import json
 import os
+import runpy
 import select
 import signal
 import socket
@@ -30,6 +31,7 @@ MODULES = (
     "twisted.scripts.twistd", "twisted.plugins.vizd_plugin", "vizd.twistd_command", "vizd.service",
     "vizd.log.disk.log", "vizd.cli.main",
     "vizd.cli.top.screen", "vizd.client.api", "vizd.client.subscriber", "rich.table", "rich.progress",
+    "vizd.sim.runner", "vizd.sim.cluster",
 )  # fmt: skip
 PROGRAMS = {"twistd": ("twisted.scripts.twistd", "run"), "vizctl": ("vizd.cli.main", "main")}
 MAX_REQUEST_BYTES = 1 << 20
@@ -47,7 +49,7 @@ class PreloadedProcess:
         self, program: str, *arguments: str, cwd: str, environment: Mapping[str, str], stdout: int, stderr: int
     ) -> None:
         """
-        :param program: one of ``PROGRAMS``.
+        :param program: one of ``PROGRAMS``, or the name of a module that is run as with ``python -m``.
         :param stdout: a file descriptor; ``stderr`` too. The caller closes them.
         """
         request = {"program": program, "arguments": arguments, "cwd": cwd, "environment": dict(environment)}
@@ -206,8 +208,11 @@ def _become(request: dict[str, Any], files: list[int]) -> None:
         sys.stderr = os.fdopen(2, "w", buffering=1, closefd=False, errors="backslashreplace")
         sys.__stdin__, sys.__stdout__, sys.__stderr__ = sys.stdin, sys.stdout, sys.stderr
         sys.argv = [request["program"], *request["arguments"]]
-        module, name = PROGRAMS[request["program"]]
-        getattr(sys.modules[module], name)()
+        if request["program"] in PROGRAMS:
+            module, name = PROGRAMS[request["program"]]
+            getattr(sys.modules[module], name)()
+        else:
+            runpy.run_module(request["program"], run_name="__main__", alter_sys=True)
         status = 0
     except SystemExit as end:
         status = end.code if isinstance(end.code, int) else int(end.code is not None)

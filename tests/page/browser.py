@@ -9,6 +9,7 @@ import base64
 import functools
 import os
 import tempfile
+from pathlib import Path
 from typing import Any
 
 from selenium import webdriver
@@ -20,6 +21,9 @@ from tests.page.content import NOTE_FIRST_DATA, PageContent
 
 __all__ = ["Page", "open_page"]
 
+_HEADLESS_SHELL = Path("/usr/lib/chromium/chromium-headless-shell")
+"""Debian's Chromium without its user interface, which needs much less CPU time. The script of this name on the path
+would leave the browser running at the end."""
 _FLAGS = (
     "--headless=new",
     *(["--no-sandbox"] if os.geteuid() == 0 else []),  # Chromium does not start as root with its sandbox.
@@ -43,7 +47,11 @@ def _driver() -> webdriver.Chrome:
     """Start the browser that all tests share. It ends with this process."""
     options = webdriver.ChromeOptions()
     # With both paths given, selenium does not search for or download anything.
-    options.binary_location = program("chromium")
+    if _HEADLESS_SHELL.exists():
+        options.binary_location = str(_HEADLESS_SHELL)
+        options.set_capability("browserName", "chrome-headless-shell")
+    else:
+        options.binary_location = program("chromium")
     service = Service(program("chromedriver"))
     profile = tempfile.TemporaryDirectory(prefix="vizd-chromium-")
     atexit.register(profile.cleanup)

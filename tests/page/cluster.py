@@ -1,9 +1,10 @@
 """The simulated cluster in a process of its own."""
 
-import subprocess
-import sys
+import os
+from pathlib import Path
 
 from tests.daemon.process import TIMEOUT_S, environment
+from tests.preloaded import PreloadedProcess
 
 __all__ = ["Cluster"]
 
@@ -13,10 +14,11 @@ class Cluster:
 
     def __init__(self, grpc_port: int, *options: str) -> None:
         """:param options: additional options, such as ``--scenario=node-crash``."""
-        self._process = subprocess.Popen(
-            [sys.executable, "-m", "vizd.sim", f"--grpc=127.0.0.1:{grpc_port}", "--seed=1", *options],
-            env=environment(), stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL,
-        )  # fmt: skip
+        with Path(os.devnull).open("wb") as nowhere:
+            self._process = PreloadedProcess(
+                "vizd.sim", f"--grpc=127.0.0.1:{grpc_port}", "--seed=1", *options, cwd=str(Path.cwd()),
+                environment=environment(), stdout=nowhere.fileno(), stderr=nowhere.fileno(),
+            )  # fmt: skip
 
     def stop(self) -> None:
         """Kill the process. Events that it has not sent yet are lost."""

@@ -91,14 +91,18 @@ class OpeningTests(PageTestCase):
         )
 
     def test_a_failure_is_in_the_headline_the_story_and_the_title(self) -> None:
-        self.start_cluster("--nodes=3", "--shards=8", "--rate=200", "--scenario=node-crash")
+        nodes = [self.connect(number, f"node-{number}") for number in (1, 2, 3)]
+        for number, node in enumerate(nodes, 1):
+            self.tell(node, alive(number), elected(number, number))
         page = self.open()
         page.wait_for("all is well", lambda: page.part("headline").startswith("All 3 nodes are up"))
         self.assertEqual(page.driver.title, "All 3 nodes are up - NoriKV")
+        nodes[2].close(0)
+        self.tell(nodes[0], said("Swim.Confirm", node=3))
         page.wait_for("the death is the headline", lambda: " died " in page.part("headline"))
-        self.assertRegex(page.driver.title, r"^✖ Node \d died - NoriKV$")
-        self.assertIn("stopped.", page.text("[data-part=incident] .step"))
-        self.assertTrue(page.find("#marks .number"), "The steps have their numbers in the plots.")
+        page.wait_for("it is the title", lambda: page.driver.title == "✖ Node 3 died - NoriKV")
+        page.wait_for("it is the first step", lambda: "stopped." in page.text("[data-part=incident] .step"))
+        page.wait_for("the steps have their numbers in the plots", lambda: page.find("#marks .number"))
         page.wait_for("its row shows it as dead", lambda: "dead, " in page.part("nodes"))
 
 

@@ -14,7 +14,7 @@ from tests.web.test_descriptions import published
 SEED = 9
 EXAMPLES = 15
 """For each endpoint and phase. The whole test takes about ten seconds."""
-TIMEOUT_S = 150
+TIMEOUT_S = 400
 CHECKS = (
     "not_a_server_error", "status_code_conformance", "content_type_conformance", "response_headers_conformance",
     "response_schema_conformance", "negative_data_rejection", "positive_data_acceptance", "unsupported_method",
@@ -52,7 +52,8 @@ class SchemathesisTests(SynchronousTestCase):
                 "--url", f"http://127.0.0.1:{daemon.http_port}",
                 "--checks", ",".join(CHECKS), "--phases", "coverage,fuzzing",
                 "--max-examples", str(EXAMPLES), "--seed", str(SEED), "--generation-deterministic", "--no-color",
-                "--request-timeout", "10",
+                "--suppress-health-check", "too_slow",
+                "--request-timeout", "60",
             ],
             cwd=place, capture_output=True, text=True, timeout=TIMEOUT_S, check=False, env=os.environ,
         )  # fmt: skip

@@ -1,16 +1,16 @@
 """Tests with damaged files. The log can be opened, and readers receive the original data or a gap."""
 
+import os
 import random
 import shutil
 import sqlite3
-import subprocess
-import sys
 from contextlib import closing
 from pathlib import Path
 
 from twisted.internet.task import Clock
 from twisted.trial.unittest import SynchronousTestCase
 
+from tests import preloaded
 from tests.log.disk import killed_store
 from tests.log.disk.directories import opened_here
 from tests.log.machine import Wanted, now
@@ -19,7 +19,6 @@ from vizd.log.disk.log import DiskLog
 from vizd.log.segment import Segment
 from vizd.log.window import Gap, PageLimits, Position, Window, WindowDraft
 
-ROOT = Path(__file__).parents[3]
 WINDOWS = 120
 ROUNDS = 60
 everything = Wanted(empty=True)
@@ -243,8 +242,8 @@ class KilledDuringRepairTests(DamageCase):
 
     def killed_after(self, lines: int) -> bool:
         """Open the log in another process that ends after ``lines`` lines. Return whether it ended early."""
-        command = [sys.executable, "-m", killed_store.__name__, str(self.directory.absolute()), str(lines)]
-        child = subprocess.run(command, cwd=ROOT, capture_output=True, text=True, timeout=60, check=False)
+        arguments = str(self.directory.absolute()), str(lines)
+        child = preloaded.run(killed_store.__name__, *arguments, environment=os.environ, timeout=60)
         self.assertIn(child.returncode, (0, killed_store.KILLED), child.stderr)
         return child.returncode == killed_store.KILLED
 

@@ -3,9 +3,8 @@
 ``SEARCH=20 trial tests.log.disk.test_killed`` kills 100 processes.
 """
 
+import os
 import random
-import subprocess
-import sys
 import threading
 from pathlib import Path
 
@@ -15,6 +14,7 @@ from twisted.trial.unittest import SynchronousTestCase
 from tests.log.disk.appender import MAX_AGE_MS, numbered
 from tests.log.disk.directories import opened_here
 from tests.log.machine import Wanted, now
+from tests.preloaded import PreloadedProcess
 from tests.search import SEARCH
 from vizd.log.disk.log import DiskLog
 from vizd.log.window import Window
@@ -46,16 +46,18 @@ class KilledTests(SynchronousTestCase):
         """Run the appender until it has reported ``windows`` windows, then kill it. Add the reported windows to
         ``told``.
         """
-        child = subprocess.Popen(
-            [sys.executable, "-m", "tests.log.disk.appender", str(directory)],
-            stdout=subprocess.PIPE, cwd=Path(__file__).parents[3], text=True,
+        reading, writing = os.pipe()
+        child = PreloadedProcess(
+            "tests.log.disk.appender", str(directory), cwd=str(Path.cwd()), environment=os.environ,
+            stdout=writing, stderr=2,
         )  # fmt: skip
-        assert child.stdout is not None
+        os.close(writing)
+        output = os.fdopen(reading)
         stuck = threading.Timer(TIMEOUT_S, child.kill)
         stuck.start()
         lines = []
         try:
-            for line in child.stdout:
+            for line in output:
                 lines.append(line)
                 if len(lines) == windows:
                     child.kill()
@@ -63,7 +65,7 @@ class KilledTests(SynchronousTestCase):
             child.kill()
             child.wait()
             stuck.cancel()
-            child.stdout.close()
+            output.close()
         for line in lines:
             if line.endswith("\n"):
                 seq, start_ms = map(int, line.split())
