@@ -3,6 +3,7 @@
 A test that needs a missing program is skipped. ``python -m tests.parallel --require-programs`` counts it as failed.
 """
 
+import os
 import shutil
 from pathlib import Path
 from unittest import SkipTest
@@ -37,7 +38,8 @@ def program(name: str) -> str:
 
     :raises MissingProgramError: it is not on the ``PATH``.
     """
-    found = next(filter(None, map(shutil.which, (name, *_OTHER_NAMES.get(name, ())))), None)
+    path = f"{os.environ.get('PATH', os.defpath)}:/usr/sbin"  # Debian's nginx and HAProxy are there.
+    found = next(filter(None, (shutil.which(each, path=path) for each in (name, *_OTHER_NAMES.get(name, ())))), None)
     if found is None:
         raise MissingProgramError(f"{MissingProgramError.PREFIX}{name} (apt-get install {PACKAGES[name]})")
     return found
@@ -65,4 +67,5 @@ def missing_packages() -> list[str]:
 
 
 if __name__ == "__main__":
-    print(*missing_packages(), sep="\n", end="")
+    for each in missing_packages():
+        print(each)

@@ -10,7 +10,7 @@ __all__ = ["NOTE_FIRST_DATA", "PATIENCE_S", "PageContent"]
 Found = TypeVar("Found")
 
 PATIENCE_S = 60
-"""The timeout for conditions that must become true at all. Tests measure shorter times themselves."""
+"""Only ends a test that hangs."""
 POLL_S = 0.1
 
 NOTE_FIRST_DATA = """
