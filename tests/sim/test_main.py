@@ -9,9 +9,12 @@ from collections.abc import Callable
 
 import grpc
 
+from tests import preloaded
 from tests.client.peer import PATIENCE_S, PeerTestCase, store_all
 from tests.client.test_publisher import aborting
 from tests.signals import signal_other_thread
+from vizd.sim.__main__ import parse_options
+from vizd.sim.cluster import SimulatedCluster
 from vizd.sim.scenarios import SCENARIOS, possible_scenarios
 from vizd.sim.today import node_number
 from vizd.sim.today_scenarios import TODAYS_SCENARIOS
@@ -22,9 +25,7 @@ ENVIRONMENT = os.environ | {"PYTHONPATH": os.pathsep.join(filter(None, sys.path)
 
 
 def run(*options: str) -> "subprocess.CompletedProcess[str]":
-    return subprocess.run(
-        [*COMMAND, *options], env=ENVIRONMENT, capture_output=True, text=True, timeout=3 * PATIENCE_S, check=False
-    )
+    return preloaded.run("vizd.sim", *options, environment=os.environ, timeout=PATIENCE_S)
 
 
 class CommandTests(PeerTestCase):
@@ -47,9 +48,12 @@ class CommandTests(PeerTestCase):
         self.assertIn(node_number("node-1"), peer.logs)
 
     def test_as_of_today_three_nodes_publish_25_events_a_second_by_default(self) -> None:
-        peer = self.converse(store_all)
-        ended = run("--grpc", peer.target, "--nodes", "3", "--as-of-today", "--seconds", "2", "--json")
-        self.assertApproximates(json.loads(ended.stdout)["emitted"], 50, 15)
+        options = parse_options(["--nodes", "3", "--as-of-today"], "simulate")
+        cluster = SimulatedCluster(
+            options.nodes, options.shards, options.rate, 1, 0, options.scenario, as_of_today=True
+        )
+        emitted = sum(len(cluster.advance_encoded(to_ms)) for to_ms in range(0, 20_001, 100))
+        self.assertApproximates(emitted, 500, 50)
 
     def test_the_help_describes_every_scenario(self) -> None:
         ended = run("--help")

@@ -148,6 +148,7 @@ class OverloadTests(TestCase):
         path = Path(self.mktemp()).absolute()
         path.write_text("right\n")
         right = {"Authorization": "Bearer right"}
+        first_minute = time.monotonic() // 60
         with self.serving_others("--token-file", str(path), additional_headers=right) as daemon:
             request = b"GET /api/stats HTTP/1.1\r\nHost: localhost\r\nAuthorization: Bearer wrong-%d\r\n\r\n"
             answers = 0
@@ -158,7 +159,8 @@ class OverloadTests(TestCase):
             self.assertEqual(answers, 1_000)
             refusals = daemon.get("/api/stats", **right)[1]["refusals"]
             self.assertEqual(refusals["UNAUTHENTICATED"] + refusals["wrong_tokens"], 1_000)
-            self.assertLess(sum("invalid token" in line for line in daemon.lines), 5)
+            further_minutes = time.monotonic() // 60 - first_minute
+            self.assertLess(sum("invalid token" in line for line in daemon.lines), 5 + further_minutes)
             self.assertFalse(daemon.has_said("wrong-1"))
 
     def test_ten_thousand_idle_connections_do_not_block_requests(self) -> None:

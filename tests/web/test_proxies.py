@@ -6,6 +6,7 @@ import http.client
 import json
 import socket
 import ssl
+import sys
 from collections.abc import Mapping
 from pathlib import Path
 from typing import Any
@@ -127,9 +128,9 @@ class ExampleTests(SynchronousTestCase):
 class MistakeTests(SynchronousTestCase):
     """Configurations of nginx that work only in part, and what they lead to."""
 
-    def start(self, *options: str, path: str = "/", more: str = "", suffix: str = "") -> int:
+    def start(self, *options: str, path: str = "/", more: str = "", suffix: str = "", **how: Any) -> int:
         """Start a daemon and nginx; return the port of nginx."""
-        self.daemon = Daemon(*options)
+        self.daemon = Daemon(*options, **how)
         self.addCleanup(self.daemon.kill)
         replacements = {"DAEMON": f"{self.daemon.http_port}{suffix}", "PATH": path, "MORE": more}
         proxy = Nginx(LOCATION, replacements)
@@ -186,10 +187,14 @@ class MistakeTests(SynchronousTestCase):
 
     def test_each_client_behind_a_trusted_proxy_has_its_own_rate_limit(self) -> None:
         forwards = "proxy_set_header X-Forwarded-For $proxy_add_x_forwarded_for;"
-        port = self.start("--trusted-proxies", "127.0.0.1", more=forwards)
+        five_requests = (
+            "import vizd.web.admission as limits; limits.REQUESTS_PER_S, limits.MAX_REQUEST_BURST = 0.001, 5\n"
+            "from twisted.scripts.twistd import run; run()"
+        )
+        twistd = [sys.executable, "-c", five_requests, "-n"]
+        port = self.start("--trusted-proxies", "127.0.0.1", more=forwards, twistd=twistd)
         first, second = CLIENTS
-        while get(port, "/api/stats", first)[0] != 429:
-            pass
+        self.assertEqual([get(port, "/api/stats", first)[0] for _ in range(6)], [200] * 5 + [429])
         self.assertEqual(get(port, "/api/stats", second)[0], 200)
         self.assertEqual({get(port, "/static/main.js", first)[0] for _ in range(50)}, {200})
 
