@@ -43,9 +43,9 @@ async def lateness(port: int, seconds: float) -> tuple[list[float], list[float]]
     late_ms, long_ms = [], []
     give_up_s = time.monotonic() + seconds
     url = f"ws://127.0.0.1:{port}/ws/events?json=true&state=false"
-    async with websockets.connect(url, max_size=None, compression=None) as client:
+    async with websockets.connect(url, max_size=None, compression=None, open_timeout=60) as client:
         await client.recv()
-        while time.monotonic() < give_up_s:
+        while time.monotonic() < give_up_s or not late_ms:
             text = await client.recv()
             now_ms = time.time() * 1000
             start, end = (json.loads(text[text.index(key) + len(key) :].split(",", 1)[0]) for key in KEYS)

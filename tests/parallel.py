@@ -111,11 +111,12 @@ def main(arguments: Sequence[str]) -> int:
             results.append(result)
             verdict = "FAILED" if result.failed else "ok"
             print(f"{verdict:6} {result.seconds:5.1f} s  {' '.join(running[future])}", flush=True)  # noqa: T201
+            if result.failed or result.skipped:
+                print(result.report, flush=True)  # noqa: T201
     passed, failed = sum(each.passed for each in results), sum(each.failed for each in results)
     if options.require_programs:
         failed += sum(each.without_program for each in results)
-    reports = [each.report for each in results if each.failed or each.skipped]
-    print(*reports, f"{passed} passed, {failed} failed", sep="\n")  # noqa: T201
+    print(f"{passed} passed, {failed} failed")  # noqa: T201
     return int(failed > 0 or passed == 0)
 
 

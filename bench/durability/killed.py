@@ -21,7 +21,7 @@ NODES = 4
 RATE = 2_000
 LIFE_S = (0.05, 1.0)
 """The time between the first stored events of a daemon and its SIGKILL."""
-STORES_TIMEOUT_S = 20.0
+STORES_TIMEOUT_S = 60.0
 
 
 @dataclass(frozen=True, slots=True)

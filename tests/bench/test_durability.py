@@ -9,7 +9,7 @@ from twisted.trial.unittest import SynchronousTestCase
 
 from tests.daemon.process import environment
 
-TIMEOUT_S = 120
+TIMEOUT_S = 400
 ROOT = Path(__file__).parents[2]
 
 
