@@ -48,6 +48,8 @@ async def lateness(port: int, seconds: float) -> tuple[list[float], list[float]]
         while time.monotonic() < give_up_s or not late_ms:
             text = await client.recv()
             now_ms = time.time() * 1000
+            if KEYS[0] not in text:  # A gap, if the machine is too busy for this client.
+                continue
             start, end = (json.loads(text[text.index(key) + len(key) :].split(",", 1)[0]) for key in KEYS)
             late_ms.append(now_ms - end)
             long_ms.append(end - start - 50)
