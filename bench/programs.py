@@ -11,16 +11,19 @@ from unittest import SkipTest
 __all__ = ["MissingProgramError", "installed_file", "program"]
 
 PACKAGES = {
+    "bash": "bash",
     "chromedriver": "chromium-driver",
     "chromium": "chromium",
     "firefox-esr": "firefox-esr",
     "git": "git",
     "haproxy": "haproxy",
+    "mount": "mount",
     "nginx": "nginx-light",
     "node": "nodejs",
     "promtool": "prometheus",
     "redis-cli": "redis-tools",
     "redis-server": "redis-server",
+    "setsid": "util-linux",
     "systemd-analyze": "systemd",
 }
 """The Debian package of each program. ``.ci/run`` installs the packages of the programs that are missing."""

@@ -15,6 +15,7 @@ from typing import Any
 
 from twisted.trial.unittest import SynchronousTestCase
 
+from bench.programs import program
 from bench.proxy import Proxy
 from tests import preloaded
 from tests.daemon.process import TIMEOUT_S, Daemon
@@ -335,7 +336,12 @@ class ErrorTests(Case):
         publisher.wait_stored()
         script = f'"{VIZCTL}" --url {self.url} history | head -n 1; echo "${{PIPESTATUS[0]}}"'
         done = subprocess.run(
-            ["bash", "-c", script], capture_output=True, text=True, timeout=TIMEOUT_S, env=environment(), check=False
+            [program("bash"), "-c", script],
+            capture_output=True,
+            text=True,
+            timeout=TIMEOUT_S,
+            env=environment(),
+            check=False,
         )
         self.assertEqual((done.stdout.splitlines()[1:], done.stderr), (["141"], ""))
 
@@ -343,7 +349,12 @@ class ErrorTests(Case):
         self.publish()
         script = f'"{VIZCTL}" --url {self.url} stats --json > /dev/full'
         done = subprocess.run(
-            ["bash", "-c", script], capture_output=True, text=True, timeout=TIMEOUT_S, env=environment(), check=False
+            [program("bash"), "-c", script],
+            capture_output=True,
+            text=True,
+            timeout=TIMEOUT_S,
+            env=environment(),
+            check=False,
         )
         self.assertEqual((done.returncode, done.stderr), (1, "vizctl: standard output: No space left on device\n"))
 
@@ -531,7 +542,12 @@ class IncidentTests(Case):
         file = Path(self.mktemp()).absolute()
         script = f'ulimit -f 64; exec "{VIZCTL}" --url {self.url} export {file}'
         done = subprocess.run(
-            ["bash", "-c", script], capture_output=True, text=True, timeout=TIMEOUT_S, env=environment(), check=False
+            [program("bash"), "-c", script],
+            capture_output=True,
+            text=True,
+            timeout=TIMEOUT_S,
+            env=environment(),
+            check=False,
         )
         self.assertEqual(done.returncode, 1, done.stderr)
         [line] = done.stderr.splitlines()

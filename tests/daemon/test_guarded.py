@@ -50,7 +50,9 @@ class GuardedTests(SynchronousTestCase):
             "redis-url": "rediss://not-contacted:7", "redis-ca": self.options["tls-client-ca"],
         }  # fmt: skip
         # These cannot be combined with --tls-client-ca and --redis-url.
-        self.assertEqual(set(given), {option.name for option in OPTIONS} - {"demo-file", "data-dir"})
+        self.assertEqual(
+            set(given), {option.name for option in OPTIONS} - {"demo-file", "data-dir", "default-data-dir"}
+        )
         ended = run_to_end("--check", *(text for name, value in given.items() for text in (f"--{name}", value)))
         self.assertEqual((ended.returncode, ended.stdout), (0, "vizd: the configuration is valid\n"), ended.stderr)
 

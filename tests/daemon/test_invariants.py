@@ -11,6 +11,8 @@ from typing import Any
 
 from twisted.trial.unittest import SynchronousTestCase
 
+from bench.invariants.shared import SHARED_FAULTS
+from bench.programs import program
 from tests.daemon.process import environment
 
 TIMEOUT_S = 240
@@ -22,6 +24,8 @@ class InvariantTests(SynchronousTestCase):
 
     def check(self, *more: str) -> dict[str, Any]:
         """Run it, and return its report, which must not contain violations."""
+        if any(f"--fault={fault}" in more for fault in SHARED_FAULTS):
+            program("redis-server")
         options = ["--seconds=5", "--clients=13", "--rate=1200", "--seed=4", "--json", *more]
         ran = subprocess.run(
             [sys.executable, "-m", "bench.invariants", *options],

@@ -7,6 +7,7 @@ from pathlib import Path
 
 from twisted.trial.unittest import SynchronousTestCase
 
+from bench.programs import program
 from tests.daemon.process import TIMEOUT_S, TWISTD, Daemon, environment
 
 
@@ -38,7 +39,7 @@ class HangupTests(SynchronousTestCase):
         terminal, its_input = os.openpty()
         # Not ``preexec_fn``: it forks this process, which is not safe beside threads of gRPC.
         process = subprocess.Popen(
-            ["setsid", "--ctty", *TWISTD, "vizd", "--port=0", "--grpc-port=0"],
+            [program("setsid"), "--ctty", *TWISTD, "vizd", "--port=0", "--grpc-port=0"],
             env=environment(), stdin=its_input, stdout=subprocess.PIPE, text=True,
         )  # fmt: skip
         self.addCleanup(process.wait)

@@ -10,6 +10,7 @@ from pathlib import Path
 from twisted.internet.task import Clock
 from twisted.trial.unittest import SynchronousTestCase
 
+from bench.programs import program
 from tests.log.disk.directories import Here
 from tests.log.machine import Wanted, now
 from tests.log.test_memory import seal_early
@@ -28,7 +29,9 @@ class FreeSpaceTests(SynchronousTestCase):
         self.place = Path(self.mktemp()).absolute()
         self.place.mkdir()
         mounted = subprocess.run(
-            ["mount", "-t", "tmpfs", "-o", "size=64m", "vizd-test", str(self.place)], capture_output=True, check=False
+            [program("mount"), "-t", "tmpfs", "-o", "size=64m", "vizd-test", str(self.place)],
+            capture_output=True,
+            check=False,
         )
         if mounted.returncode == 0:
             self.addCleanup(subprocess.run, ["umount", "--lazy", str(self.place)], check=True)
