@@ -81,6 +81,7 @@ class Case(SynchronousTestCase):
     def publish(self) -> Any:
         publisher = self.daemon.publisher(1, NAME)
         self.addCleanup(publisher.close)
+        publisher.heartbeat_s = 0.5
         elected = RaftEvt(shard=7, term=3, leader_elected=RaftEvt.LeaderElected(node=1))
         publisher.send(
             [

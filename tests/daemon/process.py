@@ -199,7 +199,13 @@ def close_of(ws: ClientConnection) -> tuple[list[Any], int, str]:
 
 
 class Publisher:
-    """A node that sends the given events."""
+    """A node that sends the given events.
+
+    :ivar heartbeat_s: if set, it sends heartbeats at this interval after its next message. Without them the daemon
+        counts it as disconnected after 5 s.
+    """
+
+    heartbeat_s: float | None = None
 
     def __init__(self, port: int, node: int, name: str) -> None:
         self._channel = grpc.insecure_channel(f"127.0.0.1:{port}")
@@ -212,15 +218,17 @@ class Publisher:
         )
         self.seq = 0
         self._put(PublishRequest(hello=Hello(node=node, node_name=name, incarnation=99, next_seq=1)))
-        self._call = publish(self._iterate(), timeout=60)
+        self._call = publish(self._iterate(), timeout=10 * TIMEOUT_S)
         self._responses: Iterator[PublishResponse] = iter(self._call)
         self.welcome = next(self._responses).welcome
 
     def _iterate(self) -> Iterator[PublishRequest]:
         while True:
             with self._more:
-                self._more.wait_for(lambda: self._requests)
-                request = self._requests.pop(0)
+                if self._more.wait_for(lambda: self._requests, self.heartbeat_s):
+                    request = self._requests.pop(0)
+                else:
+                    request = PublishRequest(events=Events(first_seq=self.seq + 1))
             if request is None:
                 return
             yield request
@@ -233,8 +241,9 @@ class Publisher:
     def send(self, events: Iterable[VizEvent]) -> None:
         """Send events."""
         message = Events(first_seq=self.seq + 1, events=events)
-        self.seq += len(message.events)
-        self._put(PublishRequest(events=message))
+        with self._more:
+            self.seq += len(message.events)
+            self._put(PublishRequest(events=message))
 
     def wait_stored(self) -> None:
         """Return when all sent events are acked as stored."""

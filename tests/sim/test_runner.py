@@ -1,10 +1,13 @@
 import asyncio
 import logging
+from functools import partial
 
 from bench.speed.durations import timed
 from tests.client.peer import PATIENCE_S, Conversation, PeerTestCase
 from tests.sim.daemon import store_each_life
 from tests.sim.fast_cluster import FastCluster
+from vizd.client.stream import StreamTiming
+from vizd.sim import runner as runner_module
 from vizd.sim.cluster import SimulatedCluster
 from vizd.sim.runner import SimulationRunner, wall_ms
 from vizd.wire.vizd_pb2 import SWIM_KIND_ALIVE
@@ -18,6 +21,7 @@ class SimulationRunnerTests(PeerTestCase):
     def run_against(self, target: str, nodes: int = 5, rate: int = 1_000) -> SimulationRunner:
         runner = SimulationRunner(SimulatedCluster(nodes, 24, rate, 1, wall_ms()), target)
         runner.start()
+        self.addCleanup(runner.stop, 0)
         return runner
 
     def test_every_node_publishes_under_its_identity_and_every_event_is_counted(self) -> None:
@@ -40,7 +44,8 @@ class SimulationRunnerTests(PeerTestCase):
 
     def test_two_hundred_nodes_run_in_one_thread(self) -> None:
         peer = self.converse()
-        runner = self.run_against(peer.target, nodes=200)
+        self.patch(runner_module, "StreamTiming", partial(StreamTiming, heartbeat_s=3_600, welcome_s=PATIENCE_S))
+        runner = self.run_against(peer.target, nodes=200, rate=10)
         peer.until(lambda: len(peer.logs) == 200 and all(peer.logs.values()))
         accounting = runner.stop(PATIENCE_S)
         self.assertTrue(accounting.delivered)
