@@ -13,7 +13,7 @@ from vizd.folds import PART_RETENTION_MS, Folds
 from vizd.ingest.registry import KnownPublisher, Registry
 from vizd.log.interfaces import EPOCH_BYTES, ILog
 from vizd.log.memory import MemoryLog
-from vizd.log.window import Publisher, PublisherMark, WindowDraft
+from vizd.log.window import INTERRUPTED, Publisher, PublisherMark, WindowDraft
 from vizd.state.stored_publishers import StoredPublisher
 
 __all__ = ["LogService", "disconnect_mark", "stored_publishers", "open_log"]
@@ -75,7 +75,7 @@ def stored_publishers(folds: Folds, node: int | None = None) -> Iterator[KnownPu
 def disconnect_mark(publisher: Publisher, stored: StoredPublisher) -> PublisherMark:
     """Return a mark that a publisher has disconnected, for a daemon that did not have its stream."""
     through = stored.stored_through
-    return PublisherMark(publisher, through + 1, through, connected=False, given_up=stored.given_up)
+    return PublisherMark(publisher, through + 1, through, connected=False, given_up=stored.given_up, end=INTERRUPTED)
 
 
 class LogService(Service):

@@ -269,7 +269,7 @@ class Reconnecting(ServerTests):
         node.stored_through(node.send(10))
         node.cut()
         self.daemon.until(lambda: self.daemon.comings_and_goings() == [True, False], "the disconnect is marked")
-        self.assertEqual(len(self.daemon.fragments), 10)
+        self.assertEqual((len(self.daemon.fragments), self.daemon.marks[-1].end), (10, "closed"))
 
 
 class Errors(ServerTests):
@@ -282,6 +282,7 @@ class Errors(ServerTests):
         ended = node.ended()
         self.daemon.until(lambda: len(self.daemon.fragments) == 10, "the earlier events are stored")
         self.daemon.until(lambda: self.daemon.comings_and_goings() == [True, False], "the disconnect is marked")
+        self.assertEqual(self.daemon.marks[-1].end, "interrupted")
         self.last_acks = node.acks
         again = self.node()
         self.assertEqual(again.hello().stored_through, 10)
@@ -418,6 +419,7 @@ class Silence(ServerTests):
     def test_a_silent_node_counts_as_disconnected_until_it_sends_something(self) -> None:
         node = self.connected()
         self.daemon.until(lambda: self.daemon.comings_and_goings() == [True, False], "it has fallen silent")
+        self.assertEqual(self.daemon.marks[-1].end, "silent")
         node.heartbeat()
         self.daemon.until(lambda: self.daemon.comings_and_goings()[:3] == [True, False, True], "it has sent something")
         node.stored_through(node.send(1))

@@ -3,7 +3,7 @@
 from collections.abc import Sequence
 
 from tests.stream.made import Made
-from vizd.log.window import Publisher, PublisherMark, Window, WindowDraft
+from vizd.log.window import CLOSED, Publisher, PublisherMark, Window, WindowDraft
 
 
 class Windows:
@@ -35,7 +35,9 @@ def mark(
     connected: bool | None = None,
     skew_ms: int | None = None,
     name: str | None = None,
+    end: str = CLOSED,
 ) -> PublisherMark:
     """Return a mark of a node's stream."""
     publisher = Publisher(node, f"node-{node}" if name is None else name, incarnation)
-    return PublisherMark(publisher, 1, 0, events=events, lost=lost, connected=connected, skew_ms=skew_ms)
+    end = end if connected is False else ""
+    return PublisherMark(publisher, 1, 0, events=events, lost=lost, connected=connected, skew_ms=skew_ms, end=end)

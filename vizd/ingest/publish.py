@@ -22,7 +22,7 @@ from vizd.ingest.refused_publishers import RefusedPublishers
 from vizd.ingest.registry import IdentityTaken, KnownPublisher, Registry, Stream, StreamError
 from vizd.log.coalescer import ReceivedMessage
 from vizd.log.listening_time import ListeningTime
-from vizd.log.window import Publisher, PublisherMark
+from vizd.log.window import CLOSED, INTERRUPTED, Publisher, PublisherMark
 from vizd.wire.vizd_pb2 import Events, Hello, PublishRequest
 
 __all__ = ["MAX_MESSAGE_EVENTS", "PublishCalls"]
@@ -94,18 +94,18 @@ class PublishCalls:
         self._calls.add(call)
         self._all_ended.clear()
         call.task = asyncio.create_task(self._handle_stream(call))
-        why = "the node closed the stream"
+        why, end = "the node closed the stream", CLOSED
         try:
             await call.task
         except StreamError as fault:
-            why = f"{fault.code} {fault.details}"
+            why, end = f"{fault.code} {fault.details}", INTERRUPTED
             await self._abort(call, fault)
         except asyncio.CancelledError:
             if call.end_error is None:
                 why = "the node cancelled the call, or the connection was lost"
                 call.task.cancel()
                 raise
-            why = f"{call.end_error.code} {call.end_error.details}"
+            why, end = f"{call.end_error.code} {call.end_error.details}", INTERRUPTED
             await self._abort(call, call.end_error)
         finally:
             self._calls.discard(call)
@@ -113,7 +113,7 @@ class PublishCalls:
                 self._all_ended.set()
             if call.stream is not None:
                 del self._by_stream[call.stream]
-                self._append_marks(self._registry.disconnect(call.stream))
+                self._append_marks(self._registry.disconnect(call.stream, end))
                 self._log_disconnect(call.stream.known, call.context.peer(), why)
 
     def _log_disconnect(self, known: KnownPublisher, peer: str, why: str) -> None:

@@ -9,7 +9,7 @@ from collections.abc import Callable, Iterable
 from dataclasses import dataclass, field
 
 from vizd.ingest.stream_errors import IdentityTaken, StreamError, check_number
-from vizd.log.window import Publisher, PublisherMark
+from vizd.log.window import CLOSED, SILENT, Publisher, PublisherMark
 
 __all__ = [
     "MAX_KNOWN",
@@ -169,7 +169,7 @@ class Registry:
         lost = self._count_lost(known, max(0, next_seq - 1 - known.accounted_through))
         known.accounted_through = max(known.accounted_through, next_seq - 1)
         stream = self.streams[publisher.node] = Stream(known, end)
-        marks.append(self._mark(known, connected=True, lost=lost))
+        marks.append(self._mark(known, lost=lost))
         return stream, marks
 
     def _check_name(self, name: str) -> None:
@@ -187,7 +187,7 @@ class Registry:
             latest.fenced = True
         if previous:
             if previous.known.publisher != publisher and not previous.silent:
-                marks.append(self._mark(previous.known, connected=False))
+                marks.append(self._mark(previous.known, end=CLOSED))
             previous.end(
                 StreamError("ABORTED", f"replaced by a newer stream of {publisher.name!r} for node {publisher.node}")
             )
@@ -206,20 +206,25 @@ class Registry:
                     del self._latest_by_identity[oldest.node, oldest.name]
         return known
 
-    def disconnect(self, stream: Stream) -> list[PublisherMark]:
-        """Remove a stream that has ended, and return the marks for this."""
+    def disconnect(self, stream: Stream, end: str = CLOSED) -> list[PublisherMark]:
+        """Remove a stream that has ended, and return the marks for this.
+
+        A silent stream gets no mark: a timeout of either side may have ended it, so the end shows nothing new.
+
+        :param end: see ``PublisherMark``.
+        """
         node = stream.known.publisher.node
         if self.streams.get(node) is not stream:
             return []
         del self.streams[node]
-        return [] if stream.silent else [self._mark(stream.known, connected=False)]
+        return [] if stream.silent else [self._mark(stream.known, end=end)]
 
     def mark_silent(self, stream: Stream) -> list[PublisherMark]:
         """Mark the node as disconnected, since nothing was received for a while. The stream stays open."""
         if stream.silent or self.streams.get(stream.known.publisher.node) is not stream:
             return []
         stream.silent = True
-        return [self._mark(stream.known, connected=False)]
+        return [self._mark(stream.known, end=SILENT)]
 
     def mark_active(self, stream: Stream) -> list[PublisherMark]:
         """Mark a silent node as connected again, since a message was received."""
@@ -227,7 +232,7 @@ class Registry:
             return []
         stream.silent = False
         stream.known.skew_ms = None
-        return [self._mark(stream.known, connected=True)]
+        return [self._mark(stream.known)]
 
     def account_message(self, stream: Stream, first_seq: int, count: int, dropped: int) -> MessageAccount:
         """Account for a message of ``count`` events.
@@ -290,8 +295,9 @@ class Registry:
         return list(streams.values())
 
     @staticmethod
-    def _mark(known: KnownPublisher, *, connected: bool, lost: int = 0) -> PublisherMark:
+    def _mark(known: KnownPublisher, *, end: str = "", lost: int = 0) -> PublisherMark:
+        """Return a mark that a stream has ended for the reason ``end``, or without one that it has begun."""
         through = known.received_through
         return PublisherMark(
-            known.publisher, through + 1, through, lost=lost, connected=connected, given_up=known.given_up
+            known.publisher, through + 1, through, lost=lost, connected=not end, given_up=known.given_up, end=end
         )

@@ -14,7 +14,11 @@ from vizd.events.catalogue import TYPES
 from vizd.events.facet import Facet
 
 __all__ = [
+    "CLOSED",
     "END",
+    "FORGOTTEN",
+    "INTERRUPTED",
+    "SILENT",
     "START",
     "WindowDraft",
     "Gap",
@@ -40,6 +44,10 @@ _PLACES: list[int] = []
 """The indexes of events in a window, as many as the largest window has needed so far."""
 _MARK_BYTES = 200
 """A mark and its numbers. With a hundred quiet nodes, windows contain little else."""
+
+CLOSED, SILENT, INTERRUPTED, FORGOTTEN = "closed", "silent", "interrupted", "forgotten"
+"""Why a publisher is marked as disconnected: its side ended the stream; it has sent nothing for 5 s; the daemon ended
+the stream, stopped or died; an operator has removed the node from the cluster."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -72,6 +80,8 @@ class PublisherMark:
     :ivar refused: the publisher was rejected, because its node number belongs to another process. Such a mark does not
         describe the stream of the node.
     :ivar given_up: the total number of events that this process dropped before they had a seq.
+    :ivar end: if ``connected`` is ``False``: ``CLOSED``, ``SILENT``, ``INTERRUPTED`` or ``FORGOTTEN``. Empty in marks
+        that earlier versions stored.
     """
 
     publisher: Publisher
@@ -86,6 +96,7 @@ class PublisherMark:
     restated: bool = False
     refused: bool = False
     given_up: int = 0
+    end: str = ""
 
 
 def known_counts(stored: Sequence[int]) -> Sequence[int]:
