@@ -8,7 +8,7 @@ import ipaddress
 import re
 import socket
 from collections.abc import Callable, Mapping
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import Any
 
@@ -206,6 +206,10 @@ OPTIONS = (
            "incident file of vizctl export, which is replayed once through the gRPC port of this daemon"),
     Option("insight-config", None, _read_thresholds,
            "JSON file with thresholds for the rules that detect problems in the cluster"),
+    Option("replication-factor", None, _number_parser(1, 15),
+           "number of replicas of each shard [default: inferred from the nodes that report its storage]"),
+    Option("forget-after-hours", "24", _number_parser(1, 8760),
+           "hours after which a node that is away is no longer a member of the cluster"),
     Option("incident-end-s", "30", _number_parser(1, 3600),
            "seconds after which an incident ends if none of its findings opens again"),
 )  # fmt: skip
@@ -238,9 +242,17 @@ class Config:
     log_level: str
     log_format: str
     insight_config: Thresholds
+    replication_factor: int | None
+    forget_after_hours: int
     incident_end_s: int
     demo_file: Path | None
     demo: bool = False
+
+    @property
+    def thresholds(self) -> Thresholds:
+        """All options that verdicts and rules use."""
+        forget_after_ms = self.forget_after_hours * 3_600_000
+        return replace(self.insight_config, replication_factor=self.replication_factor, forget_after_ms=forget_after_ms)
 
     @classmethod
     def read(cls, options: Mapping[str, Any], environment: Mapping[str, str]) -> "Config":

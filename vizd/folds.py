@@ -44,7 +44,7 @@ class Folds:
     :ivar projection: the newest event of each key.
     :ivar coverage: when events of a node are missing.
     :ivar timeline: counts and measurements of each second.
-    :ivar insight: the findings.
+    :ivar insight: the verdicts and the findings.
     :ivar incidents: the findings that belong together, as incidents.
     :ivar positions: what is stored of each publisher.
     """
@@ -64,7 +64,8 @@ class Folds:
         self.coverage = Coverage()
         self.timeline = Timeline(self.coverage)
         self.insight = Insight(self.coverage, self.timeline, thresholds or Thresholds())
-        self.incidents = Incidents(self.insight, self.coverage, self.timeline, incident_end_ms)
+        self.incidents = Incidents(self.insight, incident_end_ms)
+        self.timeline.members = self.insight.cluster.members
         self.positions = StoredPublishers()
 
     def new_projection(self) -> Projection:
@@ -154,13 +155,14 @@ class Folds:
             self.projection.restore_position(position, position.end_ms or 0, lost_forever=True, lost_ms=None)
         self._restore_part(_COVERAGE, position, lambda: self.coverage.restore(newest(_COVERAGE)))
         self._restore_part(_TIMELINE, position, lambda: self.timeline.restore(newest(_TIMELINE)))
-        self._restore_part(_INSIGHT, position, lambda: self.insight.restore(newest(_INSIGHT)))
+        of_incidents = partial(_optional, newest, _INCIDENTS)
+        self._restore_part(_INSIGHT, position, lambda: self.insight.restore(newest(_INSIGHT), of_incidents))
         self._restore_part(_POSITIONS, position, lambda: self.positions.restore(newest(_POSITIONS)))
         for part in timeline_keyframe.RECORD_PARTS:
             for of_keyframe in history(part):
                 self._restore_part(part, position, partial(self.timeline.restore_history, part, of_keyframe))
         # Last, because incidents are made from the findings and the timeline if the keyframe has none, or damaged ones.
-        if not self._restore_part(_INCIDENTS, position, lambda: self.incidents.restore(_optional(newest, _INCIDENTS))):
+        if not self._restore_part(_INCIDENTS, position, lambda: self.incidents.restore(of_incidents())):
             self.incidents.restore(())
 
     def _restore_projection(self, of_state: Iterable[bytes]) -> None:

@@ -153,7 +153,7 @@ class Vizd(MultiService):
         if shared is not None:
             log, folds = shared.log, shared.folds
         else:
-            folds = Folds(config.buffer_minutes * 60_000, config.insight_config, config.incident_end_s * 1_000)
+            folds = Folds(config.buffer_minutes * 60_000, config.thresholds, config.incident_end_s * 1_000)
             try:
                 log = open_log(config, folds, self._registry, self._reactor, self._monotonic)
             except UnusableDirectory as why:

@@ -115,7 +115,7 @@ def _create_shared_log(
     config: Config, connector: Connector, starting_point: StartingPoint, reactor: Any, monotonic: Callable[[], float]
 ) -> SharedLog:
     max_age_ms = config.buffer_minutes * 60_000
-    folds = Folds(max_age_ms, config.insight_config, config.incident_end_s * 1_000)
+    folds = Folds(max_age_ms, config.thresholds, config.incident_end_s * 1_000)
     if starting_point.position.seq:
         folds.restore(starting_point.position, starting_point.pieces, lambda part: [starting_point.pieces(part)])
 

@@ -62,8 +62,8 @@ class Process:
         """End the stream, as a process does that stops."""
         self._stream.send(None)
 
-    def _connected(self) -> "_Stream":
-        stream = _Stream()
+    def _connected(self) -> "Stream":
+        stream = Stream()
         self._hello.acked_through = self._buffer.acked_through
         self._hello.next_seq = self._buffer.acked_through + 1
         stream.send(hello_message(self._hello))
@@ -84,7 +84,7 @@ class Process:
             self._stream = self._connected()
 
 
-class _Stream:
+class Stream:
     """Both ends of a call. The daemon uses it as the context that gRPC passes."""
 
     def __init__(self) -> None:

@@ -1,9 +1,9 @@
 """Tests of ``vizd.insight.processes``."""
 
 from twisted.trial.unittest import SynchronousTestCase
+from vizd.insight.processes import Processes
 
 from tests.state.windows import mark
-from vizd.insight.processes import Processes
 from vizd.log.window import Publisher, PublisherMark
 from vizd.state.nodes import DISCONNECTED, RECONNECTED, RESTARTED, Node
 

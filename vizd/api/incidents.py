@@ -42,7 +42,7 @@ _STEP = object_with(
     }
 )
 _EFFECT = object_with(
-    {"text": with_description(STRING, "one clause, such as `2 shards take no writes: shard 20, shard 21`")},
+    {"text": with_description(STRING, "such as `2 shards have 1 of 3 replicas and take no writes.`")},
     {
         "nodes": with_description(_NODES, "the affected nodes, if there are any"),
         "shards": with_description(_SHARDS, "the affected shards, if there are any"),
@@ -59,10 +59,17 @@ _CHANGE = object_with(
         "text": with_description(STRING, "the same for people, such as `fsync p99 of node 4: 7 → 197 ms`"),
     }
 )
+_IMPACT = object_with(
+    {
+        "shards": with_description(COUNT, "the number of shards that are known to have taken no writes"),
+        "no_writes_ms": with_description(COUNT, "for how long at least one of them took none"),
+        "may_have_lost_data": with_description(BOOLEAN, "whether acknowledged writes may be lost"),
+    }
+)
 
 INCIDENT: dict[str, Schema] = {
     "id": with_description(INCIDENT_ID, "identifies the incident from its beginning to its end"),
-    "severity": with_description(string_enum(SEVERITIES), "the worst severity of its findings"),
+    "severity": with_description(string_enum(SEVERITIES), "that of the worst problem that lasts; after the end, the worst of all"),
     "title": with_description(STRING, "the first sentence"),
     "rest": with_description(STRING, "the second sentence; can be empty"),
     "cause": with_description(
@@ -71,20 +78,21 @@ INCIDENT: dict[str, Schema] = {
     "open": with_description(BOOLEAN, "`false`: the incident has ended"),
     "from_ms": with_description(MS, "when the first problem began"),
     "to_ms": with_description(nullable(MS), "when the last problem ended; `null` while the incident is open"),
-    "steps": with_description(array(_STEP), "what happened: the cause first, then in the order of time"),
+    "steps": with_description(array(_STEP), "what happened, in the order of time"),
     "effects": with_description(array(_EFFECT), "what is affected now"),
     "changes": with_description(array(_CHANGE), "up to three measurements that differ most from the minute before"),
     "findings": with_description(array(STRING), "the `id` of its findings"),
     "nodes": with_description(_NODES, "the nodes that it is about"),
     "shards": with_description(_SHARDS, "the shards that it is about"),
-    "sides": with_description(array(_NODES), "the nodes of each side, if the cluster is cut; else empty"),
+    "sides": with_description(array(_NODES), "the nodes of each side, if the cluster is partitioned; else empty"),
     "omitted": with_description(
         {"type": "object", "additionalProperties": COUNT},
         "how many items the lists leave out, such as `{\"steps\":12}`",
     ),
     "part_of": with_description(
-        nullable(INCIDENT_ID), "the `id` of the incident that contains this one, since both proved to be the same"
+        nullable(INCIDENT_ID), "the `id` of the incident into which this one was merged"
     ),
+    "impact": with_description(_IMPACT, "what users of the database have noticed; it stays after the end"),
 }  # fmt: skip
 
 SUMMARY: dict[str, Schema] = {
@@ -93,13 +101,18 @@ SUMMARY: dict[str, Schema] = {
     ),
     "title": with_description(STRING, "the first sentence"),
     "rest": with_description(STRING, "the second sentence; can be empty"),
-    "also": with_description(STRING, "other open incidents, or the last one that has ended; can be empty"),
-    "short": with_description(STRING, "the title without a time, for the title of a window"),
+    "also": with_description(
+        STRING, "when the problem began, and other open incidents; or the last one that has ended; can be empty"
+    ),
+    "short": with_description(STRING, "a short form of the title, for the title of a window"),
     "nodes": with_description(
-        object_with({"total": COUNT, "up": COUNT}), "`total`: the nodes of the cluster; `up`: those that are up"
+        object_with({"total": COUNT, "up": COUNT}),
+        "`total`: the members that have not left; `up`: those that are talking, or known only from Swim as alive",
     ),
     "shards": with_description(
-        object_with({"total": COUNT, "led": COUNT}), "`total`: the shards; `led`: those that have a leader"
+        object_with({"total": COUNT, "led": COUNT, "with_writes": COUNT, "without_writes": COUNT}),
+        "`total`: the shards; `led`: those that have a leader; `with_writes` and `without_writes`: those whose `writes`"
+        " is `yes` and `no`",
     ),
 }
 
@@ -121,17 +134,17 @@ _REPORT = object_with(
 REACHABILITY: dict[str, Schema] = {
     "nodes": with_description(array(_REACHABLE_NODE), "the nodes that have not left"),
     "reports": with_description(array(_REPORT), "which node reports which other one as unreachable"),
-    "sides": with_description(array(_NODES), "the nodes of each side, if the cluster is cut; else empty"),
+    "sides": with_description(array(_NODES), "the nodes of each side, if the cluster is partitioned; else empty"),
 }
 
 _SHARD_COPIES = object_with(
     {
         "shard": with_description(U32, "the number of the shard"),
-        "nodes": with_description(_NODES, "the nodes that have a copy, in order"),
+        "nodes": with_description(_NODES, "the nodes that have a replica, in order"),
     }
 )
 COPIES: dict[str, Schema] = {
-    "copies": with_description(array(_SHARD_COPIES), "the shards of which a copy is known, in order"),
+    "copies": with_description(array(_SHARD_COPIES), "the shards of which a replica is known, in order"),
 }
 
 
@@ -144,6 +157,8 @@ def markdown() -> str:
             lines.append(f"| `{name}` | {schema['description']} |")
             inner = schema.get("items", {}).get("properties", {})
             lines += [f"| `{name}[].{each}` | {described['description']} |" for each, described in inner.items()]
+            members = schema.get("properties", {}).items()
+            lines += [f"| `{name}.{each}` | {one['description']} |" for each, one in members if "description" in one]
         tables.append("\n".join(lines) + "\n")
     return "\n".join(tables)
 

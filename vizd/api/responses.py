@@ -23,7 +23,7 @@ from vizd.api.schema import (
 from vizd.api.stats import CLIENT_SCHEMA, PUBLISHER_FIELDS, STATS, fields_schema
 from vizd.events.catalogue import TYPES
 from vizd.insight.rules import RULES
-from vizd.insight.status import NODE_STATES, SHARD_REASONS, SHARD_STATES
+from vizd.insight.status import NODE_STATES, SHARD_REASONS, SHARD_STATES, STREAMS, VERDICTS, WRITES, WRITES_REASONS
 from vizd.state.coverage import COMPLETE, DISCONNECTED, LOSSY
 from vizd.state.timeline import LIVENESS
 
@@ -95,8 +95,16 @@ def response_schemas() -> dict[str, Schema]:
             }
         ),
         "NodeStatus": object_with(
-            {"node": U32, "name": nullable(STRING), "state": string_enum(NODE_STATES), "since_ms": MS},
-            description="`connected`: the stream of the node is open, and Swim has reported nothing",
+            {
+                "node": U32,
+                "name": nullable(STRING),
+                "state": with_description(string_enum(NODE_STATES), "follows from `verdict` and the reports of Swim"),
+                "since_ms": with_description(MS, "when the state began"),
+                "verdict": string_enum(VERDICTS),
+                "stream": string_enum(STREAMS),
+                "label": with_description(STRING, "the short name in sentences; no other member has the same"),
+                "changed_ms": with_description(MS, "when the daemon came to this status"),
+            }
         ),
         "ShardStatus": object_with(
             {
@@ -111,6 +119,11 @@ def response_schemas() -> dict[str, Schema]:
                 "last_leader": with_description(nullable(U32), "the previous leader, or the last one if there is none"),
                 "term": nullable(integer()),
                 "candidates": with_description(COUNT, "nodes that requested or granted votes since the last leader"),
+                "writes": with_description(string_enum(WRITES), "whether the shard takes writes"),
+                "writes_reason": string_enum(tuple(WRITES_REASONS)),
+                "writes_detail": with_description(STRING, "the reason as a sentence; empty if the shard takes writes"),
+                "replicas": with_description(array(U32), "the nodes that report its storage, in order"),
+                "changed_ms": with_description(MS, "when the daemon came to this status"),
             }
         ),
         "Timeline": _timeline_schema(),

@@ -26,7 +26,8 @@ class Case(msgspec.Struct, array_like=True, eq=False):
     :ivar first: positions after the first windows that show the condition; ``last``: the same for the last windows.
     :ivar finding: its newest version; ``None``: no finding is open yet.
     :ivar told_ms: the time of that version.
-    :ivar due_ms: see ``Due``, also for ``turn``.
+    :ivar due_ms: see ``Schedulable``, also for ``turn``.
+    :ivar values: what the sentences of the rule need, see ``Wording``.
     """
 
     key: str
@@ -45,6 +46,12 @@ class Case(msgspec.Struct, array_like=True, eq=False):
     told_ms: int = 0
     due_ms: int | None = None
     turn: int = 0
+    values: dict[str, str] = {}
+
+    @property
+    def finding_id(self) -> str | None:
+        """The id of its finding; ``None`` if it has none yet."""
+        return self.finding.id if self.finding else None
 
     def add_evidence(self, position: Position) -> None:
         """Add a position to the evidence."""

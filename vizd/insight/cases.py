@@ -6,7 +6,7 @@ subject. A finding therefore never opens twice in one window, and its id can con
 """
 
 from collections.abc import Iterable, Mapping
-from typing import Any
+from typing import Any, NamedTuple
 
 from vizd.insight.case import Case
 from vizd.insight.cluster import Cluster
@@ -16,20 +16,37 @@ from vizd.insight.schedule import Schedule
 from vizd.log.window import Position
 from vizd.state.copied_dict import CopiedDict
 
-__all__ = ["Cases"]
+__all__ = ["LAPSED", "OVER", "CaseChange", "Cases"]
 
 _UPDATE_MS = 1_000
+OVER, LAPSED = "over", "lapsed"
+"""How a problem has ended: its rule has seen the end; or it was not reported again."""
+
+
+class CaseChange(NamedTuple):
+    """A case has become a problem, has changed, or has ended.
+
+    A problem has a finding, or waits for one because ``Cases.MAX_OPEN`` are open.
+
+    :ivar ended_ms: ``None``: it lasts.
+    :ivar end: ``OVER`` or ``LAPSED``; empty if only the evidence has ended, as when a node dies.
+    """
+
+    case: Case
+    ended_ms: int | None = None
+    end: str = ""
 
 
 class Cases:
     """The cases of one rule.
 
-    :cvar MAX_SUBJECTS: the number of cases; further subjects are ignored.
+    :ivar of_window: the changes of problems in the current window.
+    :cvar MAX_SUBJECTS: the number of cases, as ``Shards.MAX_SHARDS``; further subjects are ignored.
     :cvar MAX_OPEN: the number of findings that are open at once; further ones open when others close. A user does not
         read more findings of one rule, and no rule can displace the findings of others.
     """
 
-    MAX_SUBJECTS = 10_000
+    MAX_SUBJECTS = 65_536
     MAX_OPEN = 100
 
     def __init__(
@@ -37,7 +54,7 @@ class Cases:
         rule: str,
         severity: str,
         cluster: Cluster,
-        ledger: FindingStore,
+        store: FindingStore,
         opens_after_ms: int = 0,
         closes_after_ms: int = 0,
     ) -> None:
@@ -45,10 +62,11 @@ class Cases:
         :param opens_after_ms: how long the condition must hold before a finding opens.
         :param closes_after_ms: how long the condition must not hold before a finding closes.
         """
+        self.of_window: list[CaseChange] = []
         self._rule = rule
         self._severity = severity
         self._cluster = cluster
-        self._finding_store = ledger
+        self._finding_store = store
         self._opens_after_ms = opens_after_ms
         self._closes_after_ms = closes_after_ms
         self._cases: CopiedDict[str, Case] = CopiedDict(tuple[str, Case])
@@ -68,6 +86,15 @@ class Cases:
         """Whether findings are waiting because ``MAX_OPEN`` others are open."""
         return bool(self._waiting)
 
+    def is_problem(self, subject: Mapping[str, Any]) -> bool:
+        """Return whether a subject has an open finding, or waits for one."""
+        key = _key(subject)
+        return key in self._open or key in self._waiting
+
+    def problems(self) -> list[Case]:
+        """Return the cases that have an open finding, or wait for one."""
+        return [*self._open.values(), *self._waiting.values()]
+
     # Reports of the rule.
 
     def report_condition(
@@ -75,6 +102,7 @@ class Cases:
         subject: Mapping[str, Any],
         detail: str,
         *,
+        values: dict[str, str] | None = None,
         witnesses: Iterable[int] = (),
         conclusive: bool = True,
         since_ms: int | None = None,
@@ -85,16 +113,17 @@ class Cases:
 
         :param detail: the text of the finding. A new text updates the finding, and adds the current window to its
             evidence.
+        :param values: see ``Wording``.
         :param witnesses: nodes whose events could contradict the finding. It is inconclusive if any of their events
             since the beginning are missing.
         :param since_ms: when the condition began to hold, for a new case; default: now.
         :param lapses_after_ms: the case ends after this time unless the condition is reported again; default: it ends
-            with ``ceases``.
+            with ``end_condition``.
         :param evidence: positions after earlier windows that show the condition, in order.
         """
-        key, now_ms = _key(subject), self._cluster.now_ms
+        key, now_ms = _key(subject), self._cluster.time.now_ms
         begin_ms = now_ms if since_ms is None else since_ms
-        span_ms = min(begin_ms, self._cluster.window_start_ms)
+        span_ms = min(begin_ms, self._cluster.time.window_start_ms)
         case = self._cases.get(key)
         if case is None:
             if len(self._cases) >= self.MAX_SUBJECTS:
@@ -104,12 +133,15 @@ class Cases:
             case.ceased_ms = None
             if case.finding is None:
                 case.since_ms, case.span_ms = begin_ms, span_ms
+            else:
+                self.of_window.append(CaseChange(case))
         if detail != case.detail:
             if not case.detail:
                 for position in evidence:
                     case.add_evidence(position)
-            case.add_evidence(self._cluster.position)
+            case.add_evidence(self._cluster.time.position)
         case.detail = detail
+        case.values = values or {}
         case.seen_ms = now_ms
         case.conclusive &= conclusive
         case.witnesses = frozenset(witnesses)
@@ -120,9 +152,9 @@ class Cases:
         """Report that the condition holds from now on. An open finding about an earlier time closes."""
         case = self._cases.get(_key(subject))
         if case is not None and case.finding is not None:
-            self._remove_case(case, self._cluster.now_ms)
+            self._remove_case(case, self._cluster.time.now_ms, OVER)
         elif case is not None:
-            case.since_ms, case.span_ms = self._cluster.now_ms, self._cluster.window_start_ms
+            case.since_ms, case.span_ms = self._cluster.time.now_ms, self._cluster.time.window_start_ms
             case.ceased_ms = None
         self.report_condition(subject, detail, witnesses=witnesses)
 
@@ -132,19 +164,19 @@ class Cases:
             return
         case = self._cases.get(_key(subject))
         if case is not None and case.ceased_ms is None:
-            case.ceased_ms = self._cluster.now_ms
+            case.ceased_ms = self._cluster.time.now_ms
             self._changed[case.key] = case
 
     def close_case(self, subject: Mapping[str, Any]) -> None:
-        """Remove the case of a subject, and close its finding immediately."""
+        """Remove the case of a subject, and close its finding immediately. This is no recovery."""
         case = self._cases.get(_key(subject))
         if case is not None:
-            self._remove_case(case, self._cluster.now_ms)
+            self._remove_case(case, self._cluster.time.now_ms)
 
     def close_cases_of_node(self, node: int) -> None:
         """Remove all cases about a node, and close their findings immediately."""
         for case in [each for each in self._cases.values() if each.subject.get("node") == node]:
-            self._remove_case(case, self._cluster.now_ms)
+            self._remove_case(case, self._cluster.time.now_ms)
 
     # Keyframes.
 
@@ -181,7 +213,7 @@ class Cases:
         """Open, update and close the findings that are due. Fast if there are none."""
         if not (self._changed or self._schedule or self._waiting):
             return
-        now_ms = self._cluster.now_ms
+        now_ms = self._cluster.time.now_ms
         touched, self._changed = self._changed, {}
         for case in touched.values():
             self._update_case(case, now_ms)
@@ -196,29 +228,30 @@ class Cases:
             if case.conclusive and case.witnesses and not self._is_conclusive(case):
                 self._changed[case.key] = case
 
-    def close_absent_subjects(self, before_ms: int) -> None:
-        """Remove the cases whose subjects do not occur in the log since ``before_ms``, and close their findings."""
-        for case in list(self._cases.values()):
-            if self._cluster.is_absent(case.subject, before_ms):
-                self._remove_case(case, self._cluster.now_ms)
-
     def _update_case(self, case: Case, now_ms: int) -> None:
         if self._cases.get(case.key) is not case:
             return
         if case.ceased_ms is None and case.lapses_ms is not None and now_ms >= case.lapses_ms:
-            self._remove_case(case, case.seen_ms)
+            self._remove_case(case, case.seen_ms, LAPSED)
         elif case.ceased_ms is not None:
             closes_ms = case.ceased_ms + (self._closes_after_ms if case.finding else 0)
             if now_ms >= closes_ms:
-                self._remove_case(case, case.ceased_ms)
+                self._remove_case(case, case.ceased_ms, OVER)
             else:
                 self._schedule_check(case, closes_ms)
+                self.of_window.append(CaseChange(case))
         else:
             if case.lapses_ms is not None:
                 self._schedule_check(case, case.lapses_ms)
             if case.finding is not None:
                 self._update_finding(case, case.finding, now_ms)
-            elif now_ms >= case.since_ms + self._opens_after_ms:
+                return
+            if case.key in self._waiting:
+                return
+            # Time in which the daemon did not listen does not show that the condition held.
+            if self._opens_after_ms:
+                case.since_ms = max(case.since_ms, self._cluster.time.listening_ms)
+            if now_ms >= case.since_ms + self._opens_after_ms:
                 self._open_finding(case, now_ms)
             else:
                 self._schedule_check(case, case.since_ms + self._opens_after_ms)
@@ -229,11 +262,12 @@ class Cases:
     def _open_finding(self, case: Case, now_ms: int) -> None:
         if len(self._open) >= self.MAX_OPEN:
             self._waiting[case.key] = case
+            self.of_window.append(CaseChange(case))
             return
         self._waiting.pop(case.key, None)
         self._open[case.key] = case
-        self._cases[case.key].add_evidence(self._cluster.position)
-        self._store_version(case, f"{self._rule}/{case.key}/{self._cluster.position.seq}", now_ms, is_open=True)
+        self._cases[case.key].add_evidence(self._cluster.time.position)
+        self._store_version(case, f"{self._rule}/{case.key}/{self._cluster.time.position.seq}", now_ms, is_open=True)
 
     def _update_finding(self, case: Case, told: Finding, now_ms: int) -> None:
         if case.detail == told.detail and self._is_conclusive(case) == told.conclusive:
@@ -243,17 +277,19 @@ class Cases:
         else:
             self._schedule_check(case, case.told_ms + _UPDATE_MS)
 
-    def _remove_case(self, case: Case, last_ms: int) -> None:
+    def _remove_case(self, case: Case, last_ms: int, end: str = "") -> None:
         del self._cases[case.key]
-        self._open.pop(case.key, None)
-        self._waiting.pop(case.key, None)
+        if self._open.pop(case.key, None) or self._waiting.pop(case.key, None):
+            self.of_window.append(CaseChange(case, max(last_ms, case.since_ms), end))
         case.due_ms = None
         if case.finding is not None:
             self._store_version(case, case.finding.id, max(last_ms, case.since_ms), is_open=False)
 
     def _store_version(self, case: Case, name: str, last_ms: int, *, is_open: bool) -> None:
+        if is_open:
+            self.of_window.append(CaseChange(case))
         case.conclusive = self._is_conclusive(case)
-        case.told_ms = self._cluster.now_ms
+        case.told_ms = self._cluster.time.now_ms
         case.finding = self._finding_store.store_version(
             Finding(
                 name,
@@ -275,4 +311,4 @@ class Cases:
 
 
 def _key(subject: Mapping[str, Any]) -> str:
-    return "/".join(f"{name}-{value}" for name, value in subject.items())
+    return "/".join(f"{name}-{value}" for name, value in subject.items()) or "daemon"

@@ -4,9 +4,9 @@ from typing import Any
 
 import msgspec
 
-from vizd.insight.cluster import Cluster, Event
-from vizd.insight.page_text import PageText
-from vizd.insight.rule import NodeRule, Threshold, after_s
+from vizd.insight.cluster import Cluster
+from vizd.insight.event import Event
+from vizd.insight.rule import NodeRule, Threshold, Wording, after_s
 from vizd.insight.subjects import Subjects
 from vizd.log.window import Position
 
@@ -43,7 +43,13 @@ class CompactionFailing(NodeRule):
 
     name = "compaction-failing"
     severity = "warning"
-    page_text = PageText("limit", "has compactions that fail", "had compactions that failed")
+    symbol = "limit"
+    wording = Wording(
+        "compactions on {node} fail",
+        "compactions on {node} failed",
+        began="a compaction on {node} started that did not finish",
+        over="a compaction on {node} finished",
+    )
     opens_when = "Compactions of one level of an engine have failed `times` times in a row."
     closes_when = "A compaction finishes; or none starts for 10 minutes; or the node restarts, leaves or dies."
     limitations = "A compaction counts as failed if it starts again without a `Finish` event. That event may be lost."
@@ -54,25 +60,23 @@ class CompactionFailing(NodeRule):
     LAPSES_AFTER_MS = 600_000
 
     def prepare_subjects(self) -> None:
-        """See ``Rule``."""
         key = tuple[int, int | None, int]
         self._attempts: Subjects[tuple[int, int | None, int], _Attempts] = self.create_subjects(
             "attempts", tuple[key, _Attempts]
         )
 
     def process_event(self, event: Event) -> None:
-        """See ``Rule``."""
         level = (event.subject_node, event.shard, event.data["level"])
         attempts = self._attempts.pop(level, None)
         if event.kind == "Finish":
             self.cases.end_condition(_level_subject(event))
             return
         if attempts is None:
-            attempts = _Attempts(self.cluster.now_ms)
+            attempts = _Attempts(self.cluster.time.now_ms)
         else:
             attempts.failed += 1
         self._attempts.set_newest(level, attempts)
-        attempts.begun.append(self.cluster.position)
+        attempts.begun.append(self.cluster.time.position)
         del attempts.begun[:-_MAX_POSITIONS]
         if attempts.failed >= self.threshold_values["times"]:
             self.cases.report_condition(
@@ -85,7 +89,6 @@ class CompactionFailing(NodeRule):
             )
 
     def process_node_end(self, node: int, why: str) -> None:
-        """See ``Rule``."""
         if why != "disconnected":
             super().process_node_end(node, why)
             for level in [each for each in self._attempts if each[0] == node]:
@@ -97,7 +100,13 @@ class CompactionUnfinished(NodeRule):
 
     name = "compaction-unfinished"
     severity = "warning"
-    page_text = PageText("limit", "has a compaction that hangs", "had a compaction that hung")
+    symbol = "limit"
+    wording = Wording(
+        "a compaction on {node} reports no progress",
+        "a compaction on {node} reported no progress",
+        began="a compaction on {node} reported its last progress",
+        over="compactions on {node} continued",
+    )
     opens_when = "A compaction has started, and neither its progress nor its end was reported for `after_s`."
     closes_when = "Its progress or end is reported; or another one is scheduled; or the node restarts, leaves or dies."
     limitations = "The compaction may still run: it may be slow, or its node may be disconnected."
@@ -106,7 +115,6 @@ class CompactionUnfinished(NodeRule):
     thresholds = (after_s(600),)
 
     def process_event(self, event: Event) -> None:
-        """See ``Rule``."""
         subject = _level_subject(event)
         if event.kind in ("Scheduled", "Finish"):
             self.cases.end_condition(subject)
@@ -116,6 +124,5 @@ class CompactionUnfinished(NodeRule):
         self.cases.restart_condition(subject, detail, witnesses=(event.node,))
 
     def process_node_end(self, node: int, why: str) -> None:
-        """See ``Rule``."""
         if why != "disconnected":  # The compaction may continue, and the node may report it later.
             super().process_node_end(node, why)

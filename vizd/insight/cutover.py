@@ -2,9 +2,8 @@
 
 import msgspec
 
-from vizd.insight.cluster import Event
-from vizd.insight.page_text import PageText
-from vizd.insight.rule import Rule, after_s
+from vizd.insight.event import Event
+from vizd.insight.rule import Rule, Wording, after_s
 from vizd.insight.subjects import Subjects
 from vizd.log.window import Position
 
@@ -29,10 +28,12 @@ class CutoverWithoutSnapshot(Rule):
 
     name = "cutover-without-snapshot"
     severity = "critical"
-    page_text = PageText(
-        "noleader",
-        "cut over, no snapshot",
-        "cut over, no snapshot",
+    symbol = "noleader"
+    may_lose_data = True
+    wording = Wording(
+        "{shard} moved before [its snapshot was|their snapshots were] done",
+        "{shard} moved before [its snapshot was|their snapshots were] done",
+        began="{shard} moved before [its snapshot was|their snapshots were] done",
     )
     opens_when = (
         "A shard was cut over, and the end of its snapshot was reported neither before the cutover nor within `after_s`"
@@ -49,11 +50,9 @@ class CutoverWithoutSnapshot(Rule):
     """The number of reporters of a move. Only leaders of the shard report it."""
 
     def prepare_subjects(self) -> None:
-        """See ``Rule``."""
         self._moves: Subjects[int | None, _Move] = self.create_subjects("moves", tuple[int | None, _Move])
 
     def process_event(self, event: Event) -> None:
-        """See ``Rule``."""
         move = self._moves.pop(event.shard, None)
         if event.kind == "Cutover":
             if move is not None and not move.is_copied and not event.restated:
@@ -61,7 +60,7 @@ class CutoverWithoutSnapshot(Rule):
             return
         self.cases.end_condition({"shard": event.shard})
         if event.kind == "Plan" or move is None:
-            move = _Move(self.cluster.now_ms, self.cluster.position)
+            move = _Move(self.cluster.time.now_ms, self.cluster.time.position)
         move.is_copied = event.kind == "SnapshotDone"
         if len(move.reporters) < self.MAX_REPORTERS:
             move.reporters.add(event.node)

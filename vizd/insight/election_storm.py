@@ -2,9 +2,9 @@
 
 import msgspec
 
-from vizd.insight.cluster import Event
-from vizd.insight.page_text import PageText
-from vizd.insight.rule import Rule, Threshold
+from vizd.insight.event import Event
+from vizd.insight.phrases import duration_text
+from vizd.insight.rule import Rule, Threshold, Wording
 from vizd.insight.subjects import Subjects
 from vizd.log.window import Position
 
@@ -28,64 +28,70 @@ class _Terms(msgspec.Struct, array_like=True):
 
 
 class ElectionStorm(Rule):
-    """A term begins with the first vote or election in it, whichever node reports it."""
+    """Votes do not count: an isolated node asks for them in vain, and the leader stays."""
 
     name = "election-storm"
     severity = "warning"
-    page_text = PageText("suspect", "elects again and again", "elected again and again")
-    opens_when = "More than `terms` terms of a shard began within `within_s`."
-    closes_when = "No term begins for `within_s`."
+    symbol = "suspect"
+    wording = Wording(
+        "{shard} [has|have] had repeated elections",
+        "{shard} had repeated elections",
+        rest="<there were {count} elections in {time}|>",
+        began="the repeated elections of {shard} began",
+        lapsed="the last of the repeated elections of {shard} ended",
+    )
+    opens_when = "A shard has elected a leader in more than `terms` terms within `within_s`."
+    closes_when = "There is no election for `within_s`."
     limitations = (
-        "Terms that no node reported are not counted. The finding is inconclusive if the node that reported the terms"
+        "Terms without a leader are not counted. The finding is inconclusive if the node that reported the elections"
         " was disconnected: it reports them all at once, even if they took longer."
     )
-    kinds = ("Raft.LeaderElected", "Raft.VoteReq", "Raft.VoteGranted")
-    inputs = ("Raft.LeaderElected", "Raft.VoteReq", "Raft.VoteGranted")
+    kinds = ("Raft.LeaderElected",)
+    inputs = ("Raft.LeaderElected",)
     thresholds = (
         Threshold("terms", 5, 1, 1_000, "number of terms above which a finding opens"),
         Threshold("within_s", 30, 1, 3_600, "seconds in which the terms are counted"),
     )
 
     def prepare_subjects(self) -> None:
-        """See ``Rule``."""
         self._shards: Subjects[int | None, _Terms] = self.create_subjects("shards", tuple[int | None, _Terms])
 
     def process_event(self, event: Event) -> None:
-        """See ``Rule``."""
         if event.is_from_replaced_process:
             return
-        number, processes = event.data["term"], self.cluster.processes
+        number, members = event.data["term"], self.cluster.members
         terms = self._shards.get(event.shard)
-        if terms is None or (number < terms.newest and processes.have_restarted(terms.reporters)):
+        if terms is None or (number < terms.newest and members.have_ended(terms.reporters)):
             terms = _Terms()
         self._shards.set_newest(event.shard, terms)
         if number > terms.newest:
             terms.newest = number
             terms.reporters.clear()
             if not event.restated:
-                terms.begun.append((self.cluster.now_ms, self.cluster.position))
+                terms.begun.append((self.cluster.time.now_ms, self.cluster.time.position))
                 del terms.begun[: -self.threshold_values["terms"] - 1]
                 self._check_terms(event, terms)
         if number == terms.newest and len(terms.reporters) < _MAX_REPORTERS:
-            terms.reporters[event.node] = processes.incarnation(event.node)
+            terms.reporters[event.node] = members.incarnation(event.node)
 
     def _check_terms(self, event: Event, terms: _Terms) -> None:
         most, within_ms, now_ms = (
             self.threshold_values["terms"],
             self.threshold_values["within_s"] * 1_000,
-            self.cluster.now_ms,
+            self.cluster.time.now_ms,
         )
         first_ms, _ = terms.begun[0]
+        took_s = -(-(now_ms - first_ms) // 1_000)
         if len(terms.begun) <= most or now_ms - first_ms > within_ms:
             if {"shard": event.shard} not in self.cases:
                 return
             detail = f"Shard {event.shard} keeps electing leaders: it is in term {terms.newest}."
         else:
-            took_s = -(-(now_ms - first_ms) // 1_000)
-            detail = f"Shard {event.shard} began {len(terms.begun)} terms within {took_s} s, up to term {terms.newest}."
+            detail = f"Shard {event.shard} had {len(terms.begun)} elections in {took_s} s, up to term {terms.newest}."
         self.cases.report_condition(
             {"shard": event.shard},
             detail,
+            values={"count": str(len(terms.begun)), "time": duration_text(took_s * 1_000)},
             conclusive=self.cluster.has_all_events((event.node,), now_ms - within_ms),
             since_ms=first_ms,
             lapses_after_ms=within_ms,

@@ -13,7 +13,7 @@ Listener = Callable[[Finding, str], None]
 class FindingStore:
     """Keeps at most ``MAX_CLOSED`` closed findings. ``Cases.MAX_OPEN`` limits the open ones.
 
-    :ivar changes: the number of changes so far.
+    :ivar change_count: the number of changes so far.
     :cvar MAX_CLOSED: beyond it the finding that closed first is removed.
     """
 

@@ -1,22 +1,67 @@
-"""A rule about slow fsyncs, based on the readings of the timeline for each second."""
+"""Rules about fsyncs that are slow, or have stopped."""
 
-from vizd.insight.page_text import PageText
-from vizd.insight.rule import NodeRule, Threshold, after_s
+from vizd.insight.rule import NodeRule, Threshold, Wording, after_s
 from vizd.state.storage_reading import StorageReading
 
-__all__ = ["SlowFsync"]
+__all__ = ["FsyncStopped", "SlowFsync"]
 
 _MAX_SECONDS = 10
 """The number of seconds that are read at once after a pause of the log."""
 
 
+class FsyncStopped(NodeRule):
+    """An fsync is reported when it ends, so a disk that hangs reports nothing. ``replicas.Disks`` finds this."""
+
+    name = "fsync-stopped"
+    severity = "warning"
+    symbol = "limit"
+    wording = Wording(
+        "fsyncs have stopped on {node}",
+        "fsyncs had stopped on {node}",
+        rest="[its disk|their disks] may hang",
+        began="fsyncs stopped on {node}",
+        over="fsyncs continued on {node}",
+    )
+    opens_when = (
+        "A node that is up has reported no fsync for `after_s`, while the leaders of its shards have reported some in"
+        " at least 4 seconds."
+    )
+    closes_when = "It reports an fsync; or it is not up any more."
+    limitations = (
+        "The rule finds nothing if the leaders store no writes, or if the fsyncs of all replicas have stopped."
+    )
+    inputs = ("Wal.Fsync",)
+    thresholds = (after_s(5),)
+
+    def process_second(self) -> None:
+        disks = self.cluster.shards.disks
+        for node, disk in disks.items():
+            if disks.has_stopped(node):
+                detail = f"{self.cluster.node_text(node)} reports no fsyncs, while other replicas of its shards do."
+                self.cases.report_condition({"node": node}, detail, witnesses=(node,), since_ms=disk.fsync_ms)
+            elif self.cases and disk.fsync_ms >= self.cluster.time.previous_second * 1_000:
+                self.cases.end_condition({"node": node})
+            elif self.cases:
+                self.cases.close_case({"node": node})
+
+
 class SlowFsync(NodeRule):
-    """Seconds without an fsync are ignored."""
+    """Reads the timeline once in a second. The time of an fsync includes the time that the node waited for a CPU."""
 
     name = "fsync-slow"
     severity = "warning"
-    page_text = PageText("limit", "fsyncs slowly", "fsynced slowly")
-    opens_when = "The 99th percentile of a node's fsync times is above `objective_ms` in each second, for `after_s`."
+    symbol = "limit"
+    wording = Wording(
+        "fsync is slow on {node}",
+        "fsync was slow on {node}",
+        rest="<fsync p99 is {p99}|>",
+        began="fsync became slow on {node}",
+        over="fsync is fast again on {node}",
+    )
+    opens_when = (
+        "The 99th percentile of a node's fsync times is above `objective_ms` in each second with an fsync,"
+        " for `after_s`, and there is no pause of 5 s."
+    )
     closes_when = (
         "It is not above `objective_ms` for 10 s; or there is no fsync for 60 s; or the node disconnects, restarts,"
         " leaves or dies."
@@ -28,18 +73,20 @@ class SlowFsync(NodeRule):
         after_s(10),
     )
     closes_after_ms = 10_000
+    named_after_ms = 3_000
 
     READING_LASTS_MS = 60_000
+    PAUSE_MS = 5_000
+    """Until a finding opens, a reading lasts only this long, so that one slow fsync opens none."""
 
     def process_second(self) -> None:
-        """See ``Rule``."""
-        second = self.cluster.second
-        from_s = max(self.cluster.previous_second, second - _MAX_SECONDS)
+        second = self.cluster.time.second
+        from_s = max(self.cluster.time.previous_second, second - _MAX_SECONDS)
         for node, subject in self.cluster.timeline.nodes.items():
-            for _, record in subject.readings.read(from_s, second, 1):
-                self._check_reading(node, record)
+            for at_s, record in subject.readings.read(from_s, second, 1):
+                self._check_reading(node, at_s, record)
 
-    def _check_reading(self, node: int, record: bytes) -> None:
+    def _check_reading(self, node: int, at_s: int, record: bytes) -> None:
         reading = StorageReading()
         reading.add_packed(record)
         if not reading.bins:
@@ -52,6 +99,8 @@ class SlowFsync(NodeRule):
         self.cases.report_condition(
             {"node": node},
             f"Fsyncs of {self.cluster.node_text(node)} are slow: 1% of them take {p99_ms} ms or longer.",
+            values={"p99": f"{p99_ms} ms"},
             witnesses=(node,),
-            lapses_after_ms=self.READING_LASTS_MS,
+            since_ms=at_s * 1_000,
+            lapses_after_ms=self.READING_LASTS_MS if self.cases.is_problem({"node": node}) else self.PAUSE_MS,
         )

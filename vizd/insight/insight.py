@@ -1,4 +1,4 @@
-"""The fold that applies the rules to the log. It also keeps the status of each node and shard, which the rules share.
+"""The fold that applies the rules to the log. It also makes the verdict about each node and shard.
 
 The cost of a flood of events is one check for each different facet of a window. Only events that a rule or a status
 needs are decoded.
@@ -9,19 +9,18 @@ from itertools import compress
 
 from vizd.events.catalogue import KINDS, Kind
 from vizd.events.facet import Facet
-from vizd.insight.cluster import Cluster, read_event
+from vizd.insight.cluster import Cluster
+from vizd.insight.event import read_event
 from vizd.insight.finding import Finding
 from vizd.insight.finding_store import FindingStore
-from vizd.insight.keyframe import InsightParts, keyframe_pieces, restore_parts
-from vizd.insight.leaders import Leaders, ShardLeadership
-from vizd.insight.members import Members
+from vizd.insight.keyframe import keyframe_pieces, restore_keyframe
 from vizd.insight.rule import Rule
 from vizd.insight.rules import RULES
-from vizd.insight.status import NodeStatus, Statuses
+from vizd.insight.shard_writes import ShardWithoutLeader
+from vizd.insight.status import DEAD, FORGOTTEN, LEFT, NodeStatus, SubjectStatus
 from vizd.insight.thresholds import Thresholds
 from vizd.log.window import PublisherMark, Window
 from vizd.state.coverage import Coverage
-from vizd.state.nodes import DISCONNECTED, RECONNECTED, RESTARTED
 from vizd.state.timeline import Timeline
 
 __all__ = ["Insight"]
@@ -30,53 +29,43 @@ _NEWEST_ONLY_KINDS = frozenset(kind for kind in KINDS if str(kind) in ("Lsm.L0St
 """A node may report thousands of these a second. Only the newest of each node and shard in a window is processed."""
 _MAX_FACETS = 65_536
 """The number of facets that are cached: as many as ``Facets`` shares."""
-_TRIM_EVERY_MS = 1_000
-_TRIM_STATUSES_EVERY_S = 30
-"""This trimming checks every node and shard."""
 _DEFAULTS = Thresholds()
-_SWIM_REASONS = {"Confirm": "dead", "Leave": "left"}
 
 
 class Insight:
     """A fold over a log from its beginning, or from a keyframe. ``coverage`` and ``timeline`` must fold each window
     first.
 
-    :ivar statuses: the status of each node and shard.
+    :ivar cluster: the evidence about nodes and shards.
+    :ivar statuses: the verdict about each node and shard.
     """
 
     def __init__(self, coverage: Coverage, timeline: Timeline, thresholds: Thresholds = _DEFAULTS) -> None:
-        self._cluster = Cluster(coverage, timeline)
+        election_ms = thresholds.values_of(ShardWithoutLeader)["after_s"] * 1_000
+        self.cluster = Cluster(coverage, timeline, thresholds, election_ms)
+        self.statuses = self.cluster.statuses
         self._finding_store = FindingStore()
-        self.statuses = Statuses()
-        self._leaders = Leaders(self._cluster, self._shard_changed)
-        self._members = Members(self._cluster, self._node_changed)
         self._rules = [
-            rule(self._cluster, self._finding_store, thresholds.values_of(rule))
+            rule(self.cluster, self._finding_store, thresholds.values_of(rule))
             for rule in RULES
             if thresholds.is_enabled(rule)
         ]
-        self._mark_rules = [rule for rule in self._rules if type(rule).process_mark is not Rule.process_mark]
-        self._node_observers: list[Leaders | Rule] = [self._leaders, *self._rules]
+        self._mark_rules = self._rules_with(Rule.process_mark)
+        self._shard_rules = self._rules_with(Rule.process_shard_status)
         self._rules_by_facet = _RulesByFacet(self._rules)
-        self._trimmed_ms = 0
 
-    def _shard_changed(self, shard: ShardLeadership) -> None:
-        self.statuses.append_status(shard.status)
-        for rule in self._rules:
-            rule.process_shard_status(shard)
-
-    def _node_changed(self, status: NodeStatus, reporter: int | None) -> None:
-        self.statuses.append_status(status)
-        for rule in self._rules:
-            rule.process_node_status(status, reporter)
+    def _rules_with(self, method: Callable[..., None]) -> list[Rule]:
+        """Return the rules that override a method."""
+        return [rule for rule in self._rules if getattr(type(rule), method.__name__) is not method]
 
     # Folding.
 
     def fold(self, window: Window) -> None:
-        """Process the next window of the log."""
-        cluster = self._cluster
-        cluster.start_window(window)
-        places = self._event_indexes(window.facets)
+        """Process the next window of the log: first its evidence, then the verdicts, then the findings."""
+        cluster, facets = self.cluster, set(window.facets)
+        self._clear_changes()
+        cluster.time.advance(window)
+        places = self._event_indexes(window.facets, facets)
         events_before = index = 0
         for mark in window.marks:
             self._process_mark(mark)
@@ -86,34 +75,34 @@ class Insight:
                 index += 1
         for place in places[index:]:
             self._process_event(window, place, None)
-        self._leaders.add_shards(window.shards)
-        if cluster.second != cluster.previous_second:
+        cluster.shards.process_facets(facets)
+        cluster.shards.settle(cluster.members.settle())
+        self._process_statuses(self.statuses.of_window)
+        if cluster.time.is_new_second:
             for rule in self._rules:
                 rule.process_second()
                 rule.cases.check_missing_events()
+        self._update_findings()
+
+    def _clear_changes(self) -> None:
+        self.statuses.of_window.clear()
+        self.cluster.members.reports.of_window.clear()
         for rule in self._rules:
-            rule.cases.update_findings()
+            rule.cases.of_window.clear()
 
     def trim(self, before_ms: int) -> None:
-        """Remove what the log no longer contains. Fast, so it can be called often.
+        """Remove the history that the log no longer contains. No verdict changes. Fast, so it can be called often.
 
         :param before_ms: the log has no earlier windows.
         """
         self._finding_store.trim(before_ms)
-        if abs(self._cluster.now_ms - self._trimmed_ms) >= _TRIM_EVERY_MS:
-            self._trimmed_ms = self._cluster.now_ms
-            for rule in self._rules:
-                rule.cases.close_absent_subjects(before_ms)
-        if self._cluster.second // _TRIM_STATUSES_EVERY_S != self._cluster.previous_second // _TRIM_STATUSES_EVERY_S:
-            self.statuses.trim(before_ms)
-            self._leaders.trim(before_ms)
-            self._members.trim(before_ms)
-            self._cluster.processes.trim(before_ms)
+        self.statuses.trim(before_ms)
+        self.cluster.members.reports.trim(before_ms)
 
-    def _event_indexes(self, facets: Sequence[Facet]) -> Sequence[int]:
+    def _event_indexes(self, facets: Sequence[Facet], different: set[Facet]) -> Sequence[int]:
         """Return the indexes of the events that have to be decoded, in order."""
         interests = self._rules_by_facet
-        wanted = {facet for facet in set(facets) if interests[facet] is not None}
+        wanted = {facet for facet in different if interests[facet] is not None}
         if not wanted:
             return ()
         places: list[int] = []
@@ -131,70 +120,70 @@ class Insight:
         seen.add("Hello")
         if mark.skew_ms is not None:
             seen.add("sent_ms")
-        change = self._cluster.processes.fold_mark(mark, self._cluster.now_ms)
-        if change is not None:
-            self._process_node_change(mark.publisher.node, change)
+        if change := self.cluster.members.process_mark(mark):
+            for rule in self._rules:
+                rule.process_node_end(mark.publisher.node, change)
         for rule in self._mark_rules:
             rule.process_mark(mark)
 
-    def _process_node_change(self, node: int, change: str) -> None:
-        if change != DISCONNECTED:
-            self._cluster.remove_outdated_swim_report(node, is_new=change == RESTARTED)
-        self._members.update_status(node, self._cluster.now_ms)
-        for each in self._node_observers:
-            if change == RECONNECTED:
-                each.process_node_return(node)
-            else:
-                each.process_node_end(node, change)
-
     def _process_event(self, window: Window, place: int, mark: PublisherMark | None) -> None:
-        facet = window.facets[place]
+        facet, members = window.facets[place], self.cluster.members
         event = read_event(
             facet,
             window.fragments[place],
             restated=mark is not None and mark.restated,
-            is_late=mark is not None and self._cluster.processes.is_replaced(mark.publisher),
+            is_late=mark is not None and members.is_replaced(mark.publisher),
         )
-        is_swim = facet.kind.type.name == "Swim" and not self._cluster.is_outdated_swim_report(event)
-        if is_swim:
-            self._cluster.store_swim_report(event)
-            self._members.update_status(event.data["node"], self._cluster.event_time_ms(event), event.node)
+        if facet.kind.type.name == "Swim":
+            members.process_swim_event(event)
         elif facet.kind.type.name == "Raft":
-            self._leaders.process_raft_event(event)
+            self.cluster.shards.process_raft_event(event)
         for rule in self._rules_by_facet[facet] or ():
             rule.process_event(event)
-        if is_swim:
-            self._process_swim_report(event.data["node"], event.kind)
 
-    def _process_swim_report(self, node: int, kind: str) -> None:
-        process = self._cluster.processes.get(node)
-        for each in self._node_observers:
-            if kind in _SWIM_REASONS:
-                each.process_node_end(node, _SWIM_REASONS[kind])
-            elif kind == "Alive" and (process is None or process.connected):
-                each.process_node_return(node)
+    def _process_statuses(self, changes: Iterable[tuple[SubjectStatus, SubjectStatus | None]]) -> None:
+        for status, before in changes:
+            if not isinstance(status, NodeStatus):
+                for rule in self._shard_rules:
+                    rule.process_shard_status(status)
+                continue
+            has_ended = status.verdict in (DEAD, LEFT) and getattr(before, "verdict", None) != status.verdict
+            for rule in self._rules:
+                rule.process_node_status(status)
+                if status.state == FORGOTTEN:
+                    rule.cases.close_cases_of_node(status.node)
+                if status.state == FORGOTTEN or has_ended:
+                    rule.process_node_end(status.node, FORGOTTEN if status.state == FORGOTTEN else status.verdict)
+
+    def _update_findings(self) -> None:
+        for rule in self._rules:
+            rule.cases.update_findings()
+        for rule in self._rules:
+            for case, ended_ms, _ in rule.cases.of_window if rule.stops_engine else ():
+                if "shard" in case.subject:
+                    self.cluster.shards.set_stalled(**case.subject, is_stalled=ended_ms is None)
 
     # Keyframes.
 
     def keyframe(self) -> Iterator[bytes]:
         """Return the pieces of a keyframe of the current state. ``fold`` may be called before all of them are read."""
-        return keyframe_pieces(self._parts, self._rules_by_facet.seen, self._trimmed_ms)
+        return keyframe_pieces(self.cluster, self._finding_store, self._rules, self._rules_by_facet.seen)
 
-    @property
-    def _parts(self) -> InsightParts:
-        return InsightParts(
-            self._cluster, self._finding_store, self._rules, self.statuses, self._leaders, self._members
-        )
-
-    def restore(self, pieces: Iterable[bytes]) -> None:
-        """Restore the state from a keyframe. Listeners are not called.
+    def restore(self, pieces: Iterable[bytes], of_incidents: Callable[[], Iterable[bytes]] = tuple) -> None:
+        """Restore the state from a keyframe.
 
         The state of rules that are disabled now is ignored. Rules that were disabled then begin without state.
 
+        :param of_incidents: returns the pieces of the incidents, in which earlier versions stored some evidence.
         :raises ValueError: the keyframe cannot be read. The state has not changed then.
         """
-        seen, self._trimmed_ms = restore_parts(pieces, self._parts)
+        seen, is_old = restore_keyframe(pieces, of_incidents, self.cluster, self._finding_store, self._rules)
         self._rules_by_facet.seen |= seen
+        if is_old:  # Its verdicts and findings were made in another way.
+            self.cluster.shards.settle(self.cluster.members.settle())
+            self._process_statuses((each, each) for each in self.statuses.newest())
+            self._update_findings()
+        self._clear_changes()
 
     # Answers.
 
@@ -233,8 +222,8 @@ class Insight:
 
     @property
     def truncated(self) -> bool:
-        """Whether findings are waiting because a rule has too many open ones, see ``Cases.MAX_OPEN``."""
-        return any(rule.cases.is_truncated for rule in self._rules)
+        """Whether findings wait because a rule has too many open ones, or shards are ignored because of a limit."""
+        return self.cluster.shards.is_full or any(rule.cases.is_truncated for rule in self._rules)
 
 
 class _RulesByFacet(dict[Facet, tuple[Rule, ...] | None]):

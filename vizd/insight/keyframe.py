@@ -1,71 +1,65 @@
 """Keyframes of ``Insight``: its state as bytes."""
 
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from dataclasses import dataclass, field
 from functools import partial
 from itertools import chain
-from typing import Any, NamedTuple
+from typing import Any
 
 import msgspec
+from msgspec.structs import replace
 
+from vizd.insight import keyframe_v1
 from vizd.insight.case import Case
 from vizd.insight.cluster import Cluster
+from vizd.insight.event import LogTime
 from vizd.insight.finding import Finding
 from vizd.insight.finding_store import FindingStore
-from vizd.insight.leaders import Leaders, ShardLeadership
-from vizd.insight.members import Members
-from vizd.insight.old_keyframe import OLD_LEADERS, convert_shards
+from vizd.insight.members import FormerMember, Member
+from vizd.insight.replicas import Disk
+from vizd.insight.reports import EndedReport, Report
 from vizd.insight.rule import Rule
-from vizd.insight.status import NodeStatus, Statuses, SubjectStatus
-from vizd.log.window import Position
+from vizd.insight.status import SubjectStatus
 from vizd.state.copied_dict import Entries
 from vizd.state.keyframe_codec import KeyframeCodec, batched
-from vizd.state.nodes import Node
 
-__all__ = ["VERSION", "InsightParts", "keyframe_pieces", "restore_parts"]
+__all__ = ["VERSION", "keyframe_pieces", "restore_keyframe"]
 
-VERSION = 1
-"""Must be increased with each change of the format, also of what a rule stores. Keyframes of other versions are
-ignored.
-
-Keyframes of vizd 0.1.0 have no statuses. They are computed from what the rule about shards without a leader stored."""
+VERSION = 2
+"""Must be increased with each change of the format, also of what a rule stores. ``keyframe_v1`` reads version 1."""
 _ROWS = 256
 """The number of rows in a piece, so that making a piece takes about 0.3 ms."""
 
 
-class _SingleValues(msgspec.Struct, array_like=True, tag="place"):
-    """The single values of ``Cluster``, ``FindingStore`` and ``Insight``."""
+class _Place(msgspec.Struct, array_like=True, tag="place"):
+    """The single values.
 
-    now_ms: int
-    start_ms: int
-    position: Position
-    second: int
-    second_before: int
-    trimmed_ms: int
-    changes: int
+    :ivar findings: ``FindingStore.change_count``.
+    :ivar statuses: ``Statuses.change_count``.
+    :ivar seen: the inputs of rules that have occurred.
+    """
+
+    time: LogTime
+    findings: int
+    statuses: int
     seen: set[str]
 
 
-class _Processes(msgspec.Struct, array_like=True, tag="processes"):
-    """In the order of their last change."""
+class _Evidence(msgspec.Struct, omit_defaults=True):
+    """Some rows of one table of ``Cluster``, in order."""
 
-    nodes: list[tuple[int, Node]]
-
-
-class _Swim(msgspec.Struct, array_like=True, tag="swim"):
-    words: list[tuple[int, str]]
-
-
-class _SwimTimes(msgspec.Struct, array_like=True, tag="swim_ms"):
-    reported_ms: list[tuple[int, int]]
-
-
-class _Shards(msgspec.Struct, array_like=True, tag="shards"):
-    mentioned_ms: list[tuple[int | None, int]]
+    members: list[tuple[int, Member]] = []
+    former: list[tuple[int, FormerMember]] = []
+    reports: list[Report] = []
+    ended_reports: list[EndedReport] = []
+    disks: list[tuple[int, Disk]] = []
+    shards: Entries = []
+    statuses_before: list[SubjectStatus] = []
+    statuses: list[SubjectStatus] = []
 
 
-class _Nodes(msgspec.Struct, array_like=True, tag="nodes"):
-    mentioned_ms: list[tuple[int, int]]
+class _Rows(msgspec.Struct, array_like=True, tag="rows"):
+    rows: _Evidence
 
 
 class _Findings(msgspec.Struct, array_like=True, tag="findings"):
@@ -94,78 +88,32 @@ class _Memory(msgspec.Struct, array_like=True, tag="memory"):
     name: str
     subjects: Entries
 
-    @property
-    def is_of_old_leaders(self) -> bool:
-        """Whether it is read by ``old_keyframe``."""
-        return (self.rule, self.name) == OLD_LEADERS
+
+_OfRules = _Findings | _Queues | _Cases | _Memory
+"""The contents that are the same in version 1."""
+_codec: KeyframeCodec[_Place | _Rows | _OfRules] = KeyframeCodec(VERSION, _Place | _Rows | _OfRules)
+_codec_v1: KeyframeCodec[Any] = KeyframeCodec(1, keyframe_v1.Content | _OfRules)
 
 
-class _Statuses(msgspec.Struct, array_like=True, tag="statuses"):
-    """Some of the statuses that ``Statuses.stored_statuses`` returns, in order."""
-
-    changes: int
-    before: list[SubjectStatus]
-    log: list[SubjectStatus]
-
-
-class _Leaders(msgspec.Struct, array_like=True, tag="leaders"):
-    """In the order of their last change."""
-
-    shards: list[ShardLeadership]
-
-
-_Content = (
-    _SingleValues
-    | _Processes
-    | _Swim
-    | _SwimTimes
-    | _Shards
-    | _Nodes
-    | _Findings
-    | _Queues
-    | _Cases
-    | _Memory
-    | _Statuses
-    | _Leaders
-)
-_codec: KeyframeCodec[_Content] = KeyframeCodec(VERSION, _Content)
-
-
-class InsightParts(NamedTuple):
-    """The parts of ``Insight`` that are in a keyframe."""
-
-    cluster: Cluster
-    finding_store: FindingStore
-    rules: Sequence[Rule]
-    statuses: Statuses
-    leaders: Leaders
-    members: Members
-
-
-def keyframe_pieces(parts: InsightParts, seen: Iterable[str], trimmed_ms: int) -> Iterator[bytes]:
-    """Return the pieces of a keyframe of the current state. Each is made when it is read; ``parts`` may change in
+def keyframe_pieces(cluster: Cluster, store: FindingStore, rules: Sequence[Rule], seen: set[str]) -> Iterator[bytes]:
+    """Return the pieces of a keyframe of the current state. Each is made when it is read; the state may change in
     between.
     """
-    cluster, ledger = parts.cluster, parts.finding_store
-    before, log = parts.statuses.stored_statuses()
-    place = _SingleValues(
-        cluster.now_ms, cluster.window_start_ms, cluster.position, cluster.second, cluster.previous_second, trimmed_ms,
-        ledger.change_count, set(seen),
-    )  # fmt: skip
-    contents: list[Iterable[_Content]] = [
-        [place],
-        map(_Processes, batched(cluster.processes.snapshot().items(), _ROWS)),
-        map(_Swim, batched(dict(cluster.swim_reports).items(), _ROWS)),
-        map(_SwimTimes, batched(dict(cluster.swim_report_times_ms).items(), _ROWS)),
-        map(_Shards, batched(dict(cluster.shards_last_seen_ms).items(), _ROWS)),
-        map(_Nodes, batched(dict(cluster.nodes_last_seen_ms).items(), _ROWS)),
-        map(_Findings, batched(ledger.newest_versions, _ROWS)),
-        [_Statuses(parts.statuses.change_count, [], [])],
-        (_Statuses(0, some, []) for some in batched(before, _ROWS)),
-        (_Statuses(0, [], some) for some in batched(log, _ROWS)),
-        map(_Leaders, batched(list(parts.leaders), _ROWS)),
+    members, statuses = cluster.members, cluster.statuses
+    tables: dict[str, Iterable[Any]] = {
+        "members": members.rows(),
+        "former": list(members.former.items()),
+        "disks": [(node, replace(disk)) for node, disk in cluster.shards.disks.items()],
+    }
+    tables["reports"], tables["ended_reports"] = members.reports.contents()
+    tables["statuses_before"], tables["statuses"] = statuses.stored_statuses()
+    contents: list[Iterable[Any]] = [
+        [_Place(replace(cluster.time), store.change_count, statuses.change_count, set(seen))],
+        (_Rows(_Evidence(**{name: some})) for name, rows in tables.items() for some in batched(rows, _ROWS)),
+        (_Rows(_Evidence(shards=some)) for some in cluster.shards.evidence.copy_in_parts()),
+        map(_Findings, batched(store.newest_versions, _ROWS)),
     ]
-    for rule in parts.rules:
+    for rule in rules:
         contents.append([_Queues(rule.name, rule.cases.open_keys, rule.cases.waiting_keys)])
         contents.append(map(partial(_Cases, rule.name), rule.cases.by_key.copy_in_parts()))
         for name, subjects in rule.subjects_by_name.items():
@@ -183,61 +131,61 @@ class _Restored:
     memory: dict[str, list[tuple[Any, Any]]] = field(default_factory=dict)
 
 
-def restore_parts(pieces: Iterable[bytes], parts: InsightParts) -> tuple[set[str], int]:
-    """Restore ``parts`` from a keyframe. Return ``seen`` and ``trimmed_ms``.
+def restore_keyframe(
+    pieces: Iterable[bytes],
+    of_incidents: Callable[[], Iterable[bytes]],
+    cluster: Cluster,
+    store: FindingStore,
+    rules: Sequence[Rule],
+) -> tuple[set[str], bool]:
+    """Restore the state from a keyframe. Return the inputs that were seen, and whether the keyframe has version 1.
 
-    :raises ValueError: the keyframe cannot be read. ``parts`` has not changed then.
+    :param of_incidents: see ``keyframe_v1.read_evidence``.
+    :raises ValueError: the keyframe cannot be read. Nothing has changed then.
     """
-    cluster, ledger, rules = parts.cluster, parts.finding_store, parts.rules
-    place, contents = _codec.decode_with_place(_SingleValues, pieces)
+    pieces = list(pieces)
+    is_old = _codec_v1.has_version(pieces)
+    if is_old:
+        old_place, contents = _codec_v1.decode_with_place(keyframe_v1.Place, pieces)
+        old_leaders = [each for each in contents if _is_of_old_leaders(each)]
+        contents = [each for each in contents if not _is_of_old_leaders(each)]
+        entries = chain.from_iterable(each.subjects for each in old_leaders)
+        old = keyframe_v1.read_evidence(old_place, contents, entries, of_incidents)
+        place = _Place(old.time, old_place.changes, old.status_changes, old_place.seen)
+        rows = _Evidence(old.members, [], old.reports, old.ended_reports, [], [], old.statuses_before, old.statuses)
+        shards = old.shards
+    else:
+        place, contents = _codec.decode_with_place(_Place, pieces)
+        rows = _Evidence()
+        for some in (each.rows for each in contents if isinstance(each, _Rows)):
+            for name in _Evidence.__struct_fields__:
+                getattr(rows, name).extend(getattr(some, name))
+        shards = cluster.shards.evidence.decode_entries(rows.shards)
     restored = {rule.name: _read_rule(rule, contents) for rule in rules}
-    old_shards = convert_shards(
-        (entry for each in contents if isinstance(each, _Memory) and each.is_of_old_leaders for entry in each.subjects),
-        place.now_ms,
-    )
-    findings: list[Finding] = []
-    for content in contents:
-        match content:
-            case _Processes():
-                for number, node in content.nodes:
-                    cluster.processes.store_node(number, node)
-            case _Swim():
-                cluster.swim_reports.update(content.words)
-            case _SwimTimes():
-                cluster.swim_report_times_ms.update(content.reported_ms)
-            case _Shards():
-                cluster.shards_last_seen_ms.update(content.mentioned_ms)
-            case _Nodes():
-                cluster.nodes_last_seen_ms.update(content.mentioned_ms)
-            case _Findings():
-                findings += (each for each in content.newest if each.rule in restored)
-    cluster.now_ms, cluster.window_start_ms, cluster.position = place.now_ms, place.start_ms, place.position
-    cluster.second, cluster.previous_second = place.second, place.second_before
-    ledger.restore(place.changes, findings)
+
+    cluster.time.restore(place.time)
+    cluster.statuses.restore(place.statuses, rows.statuses_before, rows.statuses)
+    cluster.members.reports.restore(rows.reports, rows.ended_reports)
+    cluster.members.restore(rows.members, rows.former)
+    cluster.shards.restore(shards, rows.disks)
+    if is_old:
+        cluster.members.reconsider()
+        cluster.shards.reconsider()
+    findings = chain.from_iterable(each.newest for each in contents if isinstance(each, _Findings))
+    store.restore(place.findings, (each for each in findings if each.rule in restored))
     for rule in rules:
         of_rule = restored[rule.name]
         rule.cases.restore(of_rule.cases, of_rule.open_keys, of_rule.waiting_keys)
         for name, subjects in of_rule.memory.items():
             rule.subjects_by_name[name].update(subjects)
-    statuses = [each for each in contents if isinstance(each, _Statuses)]
-    if statuses:
-        _restore_statuses(parts, statuses, (each for each in contents if isinstance(each, _Leaders)))
-    else:
-        parts.leaders.restore_old_shards(old_shards)
-        for known in {*cluster.swim_reports, *cluster.processes.snapshot()}:
-            parts.members.update_status(known, place.now_ms)
-    return place.seen, place.trimmed_ms
+    return place.seen, is_old
 
 
-def _restore_statuses(parts: InsightParts, statuses: Sequence[_Statuses], leaders: Iterable[_Leaders]) -> None:
-    before = chain.from_iterable(each.before for each in statuses)
-    log = chain.from_iterable(each.log for each in statuses)
-    parts.statuses.restore(sum(each.changes for each in statuses), before, log)
-    parts.members.restore(each for each in parts.statuses.newest() if isinstance(each, NodeStatus))
-    parts.leaders.restore(chain.from_iterable(each.shards for each in leaders))
+def _is_of_old_leaders(content: object) -> bool:
+    return isinstance(content, _Memory) and (content.rule, content.name) == keyframe_v1.OLD_LEADERS
 
 
-def _read_rule(rule: Rule, contents: Iterable[_Content]) -> _Restored:
+def _read_rule(rule: Rule, contents: Iterable[object]) -> _Restored:
     """Return the state of a rule.
 
     :raises ValueError: it does not match the rule, or is inconsistent.
@@ -252,8 +200,6 @@ def _read_rule(rule: Rule, contents: Iterable[_Content]) -> _Restored:
             case _Cases():
                 restored.cases += rule.cases.by_key.decode_entries(content.cases)
             case _Memory():
-                if content.is_of_old_leaders:
-                    continue
                 if content.name not in rule.subjects_by_name:
                     raise ValueError(f"keyframe: {rule.name} does not store {content.name!r}")
                 restored.memory.setdefault(content.name, []).extend(

@@ -1,57 +1,441 @@
-"""The state of each node, from the reports of Swim and from the stream of the node."""
+"""The members of the cluster, and the verdict about each: from its stream, and from what the others report about it.
 
-from collections.abc import Callable, Iterable
+``docs/verdicts.md`` has the table of verdicts, and the reasons for it.
+"""
 
-from vizd.insight.cluster import Cluster
-from vizd.insight.status import FORGOTTEN, NodeStatus
+from collections import Counter
+from collections.abc import Iterable, Mapping
+from statistics import median_low
 
-__all__ = ["Members"]
+import msgspec
 
-_STATES_BY_REPORT = {"Suspect": "suspect", "Confirm": "dead", "Leave": "left"}
+from vizd.insight.event import Event, LogTime
+from vizd.insight.phrases import Labels
+from vizd.insight.reports import CONFIRMED, SUSPECTED, Reachability, Report, Reports, find_isolated, find_sides
+from vizd.insight.status import (
+    DEAD,
+    ENDED,
+    LEFT,
+    NEVER_OPENED,
+    NOT_REPORTING,
+    PARTITIONED,
+    TALKING,
+    UNREACHABLE,
+    UP,
+    NodeStatus,
+    Statuses,
+)
+from vizd.log.window import CLOSED, FORGOTTEN, INTERRUPTED, SILENT, Publisher, PublisherMark
+
+__all__ = ["GONE", "SEEN", "SILENCE_MS", "UNSEEN", "VOUCHED", "FormerMember", "Member", "Members"]
+
+SEEN, VOUCHED, UNSEEN, GONE = "seen", "vouched", "unseen", "gone"
+"""What the shards of a node can rely on: it is talking; it has never published, and Swim reports it as alive; it may
+run; its process has ended."""
+SILENCE_MS = 5_000
+"""A stream is marked as silent after this time. The same as ``SILENT_AFTER_S`` in ``ingest.publish``."""
+_RECONNECT_MS = 10_000
+"""The time for a node to connect again after the daemon has ended its stream: twice the longest delay of publishers."""
+_OLD_SUSPICION_MS = 3_000
+"""For this time after a restart, a suspicion comes from a probe of the previous process."""
+_HEALING_MS = 6_000
+"""When a confirmed node is back, the reports of Swim contradict each other for up to this time."""
+_LATE_MS = 1_000
+"""Messages that take longer than this are late."""
+_MAX_EVENT_AGE_MS = 10_000
+"""If a node does not send its time, an older event is taken to come from a wrong clock."""
+_STATES = {PARTITIONED: "suspect", UNREACHABLE: "dead", DEAD: "dead", LEFT: "left"}
+"""The released field ``state``, for the verdicts that determine it."""
+
+
+class Member(msgspec.Struct, array_like=True):
+    """The evidence about one node.
+
+    :ivar stream_ms: when ``stream`` last changed.
+    :ivar name: ``None`` if the node has never published, as ``incarnation``.
+    :ivar stream: one of ``status.STREAMS``.
+    :ivar process_ms: when its process first connected.
+    :ivar is_restart: this process has replaced another one.
+    :ivar is_new: this process had never published before ``process_ms``.
+    :ivar away_ms: since when the node is away; ``None``: it is talking, or only known to be alive from Swim.
+    :ivar is_alive: Swim has reported it as alive, and nothing else since.
+    :ivar is_dead: Swim has confirmed it after its stream was closed. This outlasts the process of the reporter.
+    :ivar is_unproven: it was reported as unreachable before its restart, and not as alive since.
+    :ivar skew_ms: its clock minus the daemon's, less the time that its last message took.
+    :ivar max_skew_ms: the highest ``skew_ms`` of its process: that of the fastest message.
+    :ivar lost_ms: when events of it were last lost.
+    :ivar healed_ms: when it came back after Swim had confirmed it; ``None`` after ``_HEALING_MS``.
+    """
+
+    stream_ms: int
+    name: str | None = None
+    incarnation: int | None = None
+    stream: str = NEVER_OPENED
+    process_ms: int = 0
+    is_restart: bool = False
+    is_new: bool = False
+    away_ms: int | None = None
+    is_alive: bool = False
+    is_dead: bool = False
+    has_left: bool = False
+    is_unproven: bool = False
+    skew_ms: int | None = None
+    max_skew_ms: int | None = None
+    lost_ms: int = 0
+    healed_ms: int | None = None
+
+    @property
+    def lag_ms(self) -> int:
+        """How much longer its last message took than usual. A clock that was ahead and is corrected is no lag."""
+        return 0 if self.skew_ms is None else max(0, min(self.max_skew_ms or 0, 0) - self.skew_ms)
+
+
+class FormerMember(msgspec.Struct, array_like=True, frozen=True):
+    """A node that is not a member any more. Reports about it are ignored until it connects again.
+
+    :ivar at_ms: when it was removed.
+    :ivar away_ms: since when it was away.
+    :ivar by_operator: an operator has removed it. Otherwise it was away for too long.
+    """
+
+    at_ms: int
+    away_ms: int
+    label: str
+    by_operator: bool
 
 
 class Members:
-    """All nodes that have published or have a Swim report. ``Cluster`` limits their number."""
+    """The nodes that have published or have a report of Swim, until they are forgotten.
 
-    def __init__(self, cluster: Cluster, changed: Callable[[NodeStatus, int | None], None]) -> None:
-        """
-        :param changed: is called with each status that has changed, and with the node that reported the change, if
-            there is one.
-        """
-        self._cluster = cluster
-        self._on_change = changed
-        self._statuses: dict[int, NodeStatus] = {}
+    Marks and events change the evidence. ``settle`` then changes the statuses, once in a window.
 
-    def update_status(self, node: int, at_ms: int, reporter: int | None = None) -> None:
-        """Update the status of a node after an event or a change of its stream.
+    :ivar former: the nodes that were removed within ``forget_after_ms``, the oldest first.
+    :ivar standing_counts: the number of members by ``standing``.
+    :ivar unpublished: the members that have never published.
+    :ivar have_changed: evidence about a node has changed in the current window.
+    :cvar MAX_MEMBERS: as many as the ingest knows; also the size of ``former``. Beyond it, the node that has been away
+        for the longest time is forgotten.
+    """
 
-        :param at_ms: when that happened.
-        :param reporter: the publisher of a Swim event.
+    MAX_MEMBERS = 10_000
+
+    def __init__(self, time: LogTime, statuses: Statuses, forget_after_ms: int) -> None:
+        self.forget_after_ms = forget_after_ms
+        self.reports = Reports()
+        self.labels = Labels()
+        self.former: dict[int, FormerMember] = {}
+        self.standing_counts = Counter[str]()
+        self.unpublished: set[int] = set()
+        self.have_changed = False
+        self._time = time
+        self._statuses = statuses
+        self._members: dict[int, Member] = {}
+        self._standings: dict[int, str] = {}
+        self._isolated: set[int] = set()
+        self._touched: set[int] = set()
+        """The nodes whose evidence has changed in this window."""
+
+    def __len__(self) -> int:
+        return len(self._members)
+
+    def __contains__(self, node: object) -> bool:
+        return node in self._members
+
+    def __getitem__(self, node: int) -> Member:
+        return self._members[node]
+
+    def get(self, node: int) -> Member | None:
+        """Return the evidence about a node; ``None`` if it is no member."""
+        return self._members.get(node)
+
+    def incarnation(self, node: int) -> int | None:
+        """Return the incarnation of the newest process of a node; ``None`` if it is not known."""
+        member = self._members.get(node)
+        return member.incarnation if member else None
+
+    def is_replaced(self, publisher: Publisher) -> bool:
+        """Return whether a newer process has replaced this one."""
+        return self.incarnation(publisher.node) != publisher.incarnation
+
+    def is_talking(self, node: int) -> bool:
+        """Return whether the stream of a node is open and not silent."""
+        member = self._members.get(node)
+        return member is not None and member.stream == TALKING
+
+    def have_ended(self, processes: Mapping[int, int | None]) -> bool:
+        """Return whether all these processes may have ended, so that their terms prove nothing about new ones.
+
+        :param processes: the incarnation of each, by node.
         """
-        before = self._statuses.get(node)
-        name, state = self._cluster.node_name(node), self._state_of(node)
-        if before is not None and (before.name, before.state) == (name, state):
+        return not any(self.is_talking(node) and self.incarnation(node) == each for node, each in processes.items())
+
+    def standing(self, node: int) -> str:
+        """Return ``SEEN``, ``VOUCHED``, ``UNSEEN`` or ``GONE``, as of the last ``settle``."""
+        return self._standings.get(node, UNSEEN)
+
+    def event_time_ms(self, event: Event) -> int:
+        """Return when an event happened, in the time of the log. An implausible time becomes the current one."""
+        member, now_ms = self._members.get(event.node), self._time.now_ms
+        if member is None or member.skew_ms is None:
+            at_ms, max_age_ms = event.ts, _MAX_EVENT_AGE_MS
+        else:
+            at_ms, max_age_ms = event.ts - member.skew_ms - member.lag_ms, self.forget_after_ms
+        return min(max(at_ms, 0), now_ms) if event.restated or at_ms >= now_ms - max_age_ms else now_ms
+
+    # Evidence.
+
+    def process_mark(self, mark: PublisherMark) -> str | None:
+        """Process a mark. Return ``restarted`` or ``disconnected`` if that has happened to the node.
+
+        Only a mark with ``connected`` introduces a new process: if several daemons write to one log, events of an older
+        process, or its disconnect, can arrive later.
+        """
+        node, member, change = mark.publisher.node, self._members.get(mark.publisher.node), None
+        if mark.refused:
+            return None
+        if mark.end == FORGOTTEN:
+            if member is not None and member.stream != TALKING:
+                self._forget(node, by_operator=True)
+            return None
+        if member is None or (member.incarnation, member.name) != (mark.publisher.incarnation, mark.publisher.name):
+            if not mark.connected and (node in self.former or (member and member.incarnation is not None)):
+                return None
+            member = self._start_process(mark)
+            change = "restarted" if member.is_restart else None
+        if mark.connected is False:
+            if member.stream in (TALKING, NEVER_OPENED):
+                self._set_stream(node, member, mark.end or ENDED)
+                change = "disconnected"
+        elif member.stream != TALKING:  # ``None`` marks a message, which needs an open stream.
+            if member.stream == SILENT and any(each.state == CONFIRMED for each in self.reports.about(node).values()):
+                member.healed_ms = self._time.now_ms
+            self._set_stream(node, member, TALKING)
+            member.is_dead = member.has_left = False
+        if mark.skew_ms is not None:
+            member.skew_ms = mark.skew_ms
+            if member.max_skew_ms is None or mark.skew_ms > member.max_skew_ms:
+                member.max_skew_ms = mark.skew_ms
+        if mark.lost:
+            member.lost_ms = self._time.now_ms
+        return change
+
+    def _start_process(self, mark: PublisherMark) -> Member:
+        node, now_ms = mark.publisher.node, self._time.now_ms
+        before = self._members.get(node) or self._add_member(node)
+        member = self._members[node] = Member(now_ms, mark.publisher.name, mark.publisher.incarnation)
+        member.process_ms, member.is_restart, member.is_new = now_ms, before.incarnation is not None, not mark.last_seq
+        member.is_alive = before.is_alive
+        if member.is_restart or member.is_new:
+            member.is_unproven = not before.is_alive and (before.is_dead or bool(self.reports.about(node)))
+            self._end_reports(node)
+        self.unpublished.discard(node)
+        self._touched |= self.labels.set_name(node, member.name)
+        return member
+
+    def _add_member(self, node: int) -> Member:
+        if len(self._members) >= self.MAX_MEMBERS:
+            self._forget(min(self._members, key=lambda each: self._members[each].away_ms or 2**63), by_operator=False)
+        self.former.pop(node, None)
+        member = self._members[node] = Member(self._time.now_ms)
+        self.unpublished.add(node)
+        self._touched |= self.labels.set_name(node, None)
+        return member
+
+    def _set_stream(self, node: int, member: Member, stream: str) -> None:
+        member.stream, member.stream_ms = stream, self._time.now_ms
+        member.away_ms = None if stream == TALKING else self._time.now_ms - SILENCE_MS * (stream == SILENT)
+        self._touched |= {node, *self.reports.by(node)}
+
+    def _end_reports(self, node: int) -> None:
+        """End the reports about a node, and those of it."""
+        self._touched |= {node, *self.reports.by(node), *self.reports.about(node)}
+        self.reports.end([*self.reports.about(node).values(), *self.reports.by(node).values()], self._time.now_ms)
+
+    def process_swim_event(self, event: Event) -> None:
+        """Process a Swim event."""
+        node, at_ms = event.data["node"], self.event_time_ms(event)
+        if event.is_from_replaced_process or node in self.former or self._is_outdated(event, at_ms):
             return
-        status = self._statuses[node] = NodeStatus(node, name, state, at_ms)
-        self._on_change(status, reporter)
+        member = self._members.get(node) or self._add_member(node)
+        self._touched.add(node)
+        if event.kind == "Alive":
+            self._process_life(node, member, event.node, at_ms)
+        elif event.kind == "Leave":
+            member.has_left, member.is_alive = True, False
+        elif event.node != node:
+            member.is_alive = False
+            self.reports.add(Report(event.node, node, CONFIRMED if event.kind == "Confirm" else SUSPECTED, at_ms))
+        if member.stream == NEVER_OPENED:
+            member.away_ms = None if member.is_alive else member.away_ms or at_ms
 
-    def _state_of(self, node: int) -> str:
-        said, process = self._cluster.swim_reports.get(node), self._cluster.processes.get(node)
-        if said in _STATES_BY_REPORT:
-            return _STATES_BY_REPORT[said]
-        if process is None:
-            return "alive" if said else "disconnected"
-        return "disconnected" if not process.connected else "alive" if said else "connected"
+    def _is_outdated(self, event: Event, at_ms: int) -> bool:
+        """Return whether a report is about an earlier process of a node, or about a node that is long forgotten."""
+        member = self._members.get(event.data["node"])
+        if event.kind == "Alive":
+            return False
+        if member is None or member.incarnation is None:
+            return at_ms < self._time.now_ms - self.forget_after_ms
+        if member.is_restart:
+            return at_ms < member.process_ms + _OLD_SUSPICION_MS * (event.kind == "Suspect")
+        return member.is_new and event.restated and at_ms < member.process_ms
 
-    def trim(self, before_ms: int) -> None:
-        """Remove nodes that are disconnected, dead or have left, and do not occur in the log since ``before_ms``."""
-        for node, status in sorted(self._statuses.items()):  # A restored dict has another order.
-            is_here = status.state in ("alive", "connected", "suspect")
-            if not is_here and self._cluster.is_absent({"node": node}, before_ms):
-                del self._statuses[node]
-                self._cluster.remove_swim_report(node)
-                self._on_change(NodeStatus(node, status.name, FORGOTTEN, self._cluster.now_ms), None)
+    def _process_life(self, node: int, member: Member, reporter: int, at_ms: int) -> None:
+        """Process a report that a node is alive. It withdraws the reporter's own report.
 
-    def restore(self, statuses: Iterable[NodeStatus]) -> None:
-        """Restore the statuses from a keyframe. ``changed`` is not called."""
-        self._statuses = {status.node: status for status in statuses}
+        A node refutes all suspicions at once, so those of other reporters end, too, unless its stream says otherwise.
+        """
+        reports, may_run = self.reports.about(node), member.stream in (TALKING, NEVER_OPENED)
+        own = reports.get(reporter)
+        ended = [
+            each
+            for each in reports.values()
+            if each is own or (may_run and each.state == SUSPECTED and each.since_ms <= at_ms)
+        ]
+        self.reports.end(ended, at_ms)
+        member.is_alive = True
+        member.is_unproven &= reporter == node
+        member.has_left &= not may_run
+        if own is not None and own.state == CONFIRMED:
+            member.is_dead = False  # ``settle`` looks for other confirmations.
+            member.healed_ms = self._time.now_ms if member.stream == TALKING else None
+
+    def _forget(self, node: int, *, by_operator: bool) -> None:
+        self._end_reports(node)
+        now_ms, member = self._time.now_ms, self._members.pop(node)
+        self.unpublished.discard(node)
+        self.former[node] = FormerMember(now_ms, member.away_ms or now_ms, self.labels[node], by_operator)
+        self._touched |= self.labels.release(node)
+        if len(self.former) > self.MAX_MEMBERS:
+            self._remove_former(next(iter(self.former)))
+
+    def _remove_former(self, node: int) -> None:
+        del self.former[node]
+        self.labels.set_label(node, None)
+
+    def _process_second(self) -> None:
+        time, lags_ms = self._time, list[int]()
+        for node, member in list(self._members.items()):
+            if member.healed_ms is not None and time.now_ms - member.healed_ms >= _HEALING_MS:
+                member.healed_ms = None
+                self._touched.add(node)
+            if member.stream == TALKING:
+                lags_ms.append(member.lag_ms)
+            elif member.stream == INTERRUPTED:
+                waiting_ms = max(member.stream_ms, time.listening_ms)
+                if time.now_ms - waiting_ms >= _RECONNECT_MS:
+                    self._set_stream(node, member, SILENT)
+                    member.away_ms = waiting_ms
+            elif member.away_ms is not None and time.now_ms - member.away_ms >= self.forget_after_ms:
+                self._forget(node, by_operator=False)
+        lag_ms = median_low(lags_ms) if len(lags_ms) > 1 else 0
+        time.late_ms = lag_ms if lag_ms > _LATE_MS else 0
+        while self.former and time.now_ms - next(iter(self.former.values())).at_ms >= self.forget_after_ms:
+            self._remove_former(next(iter(self.former)))
+
+    # Verdicts.
+
+    def settle(self) -> set[int]:
+        """Update the statuses at the end of a window. Return the nodes whose evidence has changed."""
+        if self._time.is_new_second:
+            self._process_second()
+        touched, self._touched = self._touched, set()
+        self.have_changed = bool(touched)
+        if not touched:
+            return touched
+        isolated, self._isolated = self._isolated, self._find_isolated()
+        for node in isolated ^ self._isolated:
+            touched |= {node, *self.reports.by(node)}
+        for node in sorted(touched):
+            self._update_status(node)
+        return touched
+
+    def _find_isolated(self) -> set[int]:
+        talking = {node for node, each in self._members.items() if each.stream == TALKING and not each.has_left}
+        links = [(reporter, node) for node in talking for reporter in self.reports.about(node) if reporter in talking]
+        isolated = find_isolated(links, len(talking))
+        is_healing = any(self._members[node].healed_ms is not None for node in talking)
+        return isolated & self._isolated if is_healing else isolated
+
+    def _update_status(self, node: int) -> None:
+        member, before, now_ms = self._members.get(node), self._statuses.nodes.get(node), self._time.now_ms
+        if member is None:
+            status = before and msgspec.structs.replace(before, state=FORGOTTEN, since_ms=now_ms, changed_ms=now_ms)
+        else:
+            verdict, state = self._judge(node, member)
+            since_ms = before.since_ms if before and before.state == state else now_ms
+            status = NodeStatus(node, member.name, state, since_ms, verdict, member.stream, self.labels[node], now_ms)
+        if status and (before is None or msgspec.structs.replace(before, changed_ms=now_ms) != status):
+            self._statuses.append_status(status)
+        self._set_standing(node)
+
+    def _judge(self, node: int, member: Member) -> tuple[str, str]:
+        """Return the verdict about a node, and its state."""
+        # An isolated node misses all others, so its reports do not show that one of them is down.
+        reported = {
+            each.state
+            for each in self.reports.about(node).values()
+            if self.is_talking(each.reporter) and each.reporter not in self._isolated
+        }
+        member.is_dead |= member.stream in (CLOSED, ENDED) and CONFIRMED in reported
+        if member.has_left:
+            verdict = LEFT
+        elif member.stream == TALKING:
+            verdict = PARTITIONED if node in self._isolated else UP
+        else:
+            verdict = DEAD if member.is_dead else UNREACHABLE if CONFIRMED in reported else NOT_REPORTING
+        if verdict == UP:
+            return verdict, "alive" if member.is_alive else "connected"
+        is_vouched = member.stream == NEVER_OPENED and member.is_alive
+        return verdict, _STATES.get(verdict) or ("suspect" if reported else "alive" if is_vouched else "disconnected")
+
+    def _set_standing(self, node: int) -> None:
+        if node in self._standings:
+            self.standing_counts[self._standings.pop(node)] -= 1
+        status = self._statuses.nodes.get(node)
+        if status is None:
+            return
+        if status.stream == TALKING:
+            standing = SEEN
+        elif status.verdict in (DEAD, LEFT) or (status.stream == CLOSED and status.state == "suspect"):
+            standing = GONE
+        else:
+            standing = VOUCHED if status.state == "alive" else UNSEEN
+        self._standings[node] = standing
+        self.standing_counts[standing] += 1
+
+    def reachability(self, at_ms: int | None = None) -> Reachability:
+        """Return who can't reach whom at an instant; ``None``: now."""
+        known = self._statuses.nodes.values() if at_ms is None else self._statuses.at(at_ms)
+        statuses = sorted((each for each in known if isinstance(each, NodeStatus)), key=lambda each: each.node)
+        statuses = [each for each in statuses if each.verdict != LEFT]
+        talking = {each.node for each in statuses if each.stream == TALKING}
+        valid = self.reports if at_ms is None else self.reports.at(at_ms)
+        reports = sorted(each for each in valid if each.reporter in talking)
+        return Reachability(
+            tuple({"node": each.node, "name": each.name, "connected": each.node in talking} for each in statuses),
+            tuple(reports),
+            find_sides(talking, ((each.reporter, each.node) for each in reports)),
+        )
+
+    # Keyframes.
+
+    def rows(self) -> list[tuple[int, Member]]:
+        """Return a copy of the evidence, for a keyframe."""
+        return [(node, msgspec.structs.replace(member)) for node, member in self._members.items()]
+
+    def restore(self, rows: Iterable[tuple[int, Member]], former: Iterable[tuple[int, FormerMember]]) -> None:
+        """Restore the members from a keyframe, after the statuses and the reports."""
+        self.former.update(former)
+        for node, each in self.former.items():
+            self.labels.set_label(node, each.label)
+        for node, member in rows:
+            self._members[node] = member
+            self.labels.set_name(node, member.name)
+            self._set_standing(node)
+            if member.incarnation is None:
+                self.unpublished.add(node)
+        self._isolated = {node for node, status in self._statuses.nodes.items() if status.verdict == PARTITIONED}
+
+    def reconsider(self) -> None:
+        """Make the next ``settle`` judge all nodes."""
+        self._touched.update(self._members, self._statuses.nodes)

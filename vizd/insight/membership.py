@@ -1,70 +1,73 @@
 """Rules about the reports of Swim: nodes that are suspected, dead, or suspected again and again."""
 
+from collections.abc import Mapping
 from typing import ClassVar
 
-from vizd.insight.cluster import Event
-from vizd.insight.page_text import PageText
-from vizd.insight.rule import Rule, Threshold
-from vizd.insight.status import NodeStatus
+from vizd.insight.event import Event
+from vizd.insight.phrases import duration_text
+from vizd.insight.rule import Rule, Threshold, Wording
+from vizd.insight.status import DEAD, NOT_REPORTING, PARTITIONED, UNREACHABLE, NodeStatus
 from vizd.insight.subjects import Subjects
 from vizd.log.window import Position
 
 __all__ = ["NodeDead", "NodeSuspected", "SwimFlapping"]
 
 _KINDS = ("Swim.Alive", "Swim.Suspect", "Swim.Confirm", "Swim.Leave")
+_GOSSIP_MS = 2_000
+"""Within this time, other nodes may still report a suspicion that the first one has already withdrawn."""
+_MAX_REPORTERS = 64
+"""The number of reporters of one suspicion that are kept."""
 
 
 class _NodeStateRule(Rule):
-    """A node is in one state of ``NodeStatus``. The newest report counts, whichever node it is from.
+    """A node is in one state of ``NodeStatus``. ``members`` decides which reports count.
 
     :cvar state: the state.
-    :cvar words: the text of the finding after the name of the node.
+    :cvar finding_texts: the text of the finding after the name of the node, by verdict.
     """
 
     inputs = ("Swim",)
     state: ClassVar[str]
-    finding_text: ClassVar[str]
+    finding_texts: ClassVar[Mapping[str, str]]
 
-    def process_node_status(self, status: NodeStatus, reporter: int | None) -> None:
-        """See ``Rule``."""
+    def process_node_status(self, status: NodeStatus) -> None:
         subject = {"node": status.node}
         if status.state == self.state:
-            detail = f"{self.cluster.node_text(status.node)} {self.finding_text}."
-            self.cases.report_condition(subject, detail, witnesses=() if reporter is None else (reporter,))
+            detail = f"{self.cluster.node_text(status.node)} {self.finding_texts[status.verdict]}."
+            self.cases.report_condition(subject, detail)
         else:
             self.cases.end_condition(subject)
 
 
 class NodeSuspected(_NodeStateRule):
-    """See ``_InState``."""
+    """In a partition, only the nodes of the smaller side have a finding."""
 
     name = "node-suspected"
     severity = "warning"
-    page_text = PageText("suspect", "is suspect", "was suspect")
-    opens_when = "Other nodes suspect that a node is dead."
-    closes_when = (
-        "The node is reported as alive, as having left or as dead (`node-dead`); or a new process of the node connects;"
-        " or the log contains no more events of the node."
-    )
-    limitations = "A report that the node is alive may be lost, or known only to a disconnected node."
+    symbol = "suspect"
+    wording = Wording("{node} [does|do] not answer", "{node} did not answer")
+    opens_when = "A node is `partitioned`; or it sends no data, and Swim suspects it."
+    closes_when = "The reports about it end; or it is dead or unreachable (`node-dead`), has left, or is forgotten."
+    limitations = "A report that the node is alive may be lost."
     state = "suspect"
-    finding_text = "is suspected"
+    finding_texts: ClassVar = {PARTITIONED: "has lost contact with other nodes", NOT_REPORTING: "is suspected"}
 
 
 class NodeDead(_NodeStateRule):
-    """See ``_InState``."""
+    """A node that sends data is never dead."""
 
     name = "node-dead"
     severity = "critical"
-    page_text = PageText("dead", "is dead", "was dead")
-    opens_when = "A node was confirmed dead."
-    closes_when = (
-        "The node is reported as alive or as having left; or a new process of the node connects; or the log contains no"
-        " more events of the node."
-    )
-    limitations = "A report that the node is alive may be lost, or known only to a disconnected node."
+    symbol = "dead"
+    wording = Wording("{node} died", "{node} died")
+    opens_when = "A node is `dead` or `unreachable`: it sends no data, and Swim has confirmed that it does not answer."
+    closes_when = "It sends data again, has left, or is forgotten; or the nodes that confirmed it withdraw this."
+    limitations = "An unreachable node may still run, in a part of the network that reaches neither side."
     state = "dead"
-    finding_text = "was confirmed dead"
+    finding_texts: ClassVar = {
+        DEAD: "was confirmed dead",
+        UNREACHABLE: "does not answer: it is down, frozen or cut off",
+    }
 
 
 class SwimFlapping(Rule):
@@ -74,7 +77,13 @@ class SwimFlapping(Rule):
 
     name = "swim-flapping"
     severity = "warning"
-    page_text = PageText("suspect", "comes and goes", "came and went")
+    symbol = "suspect"
+    wording = Wording(
+        "{node} [is|are] flapping",
+        "{node} [was|were] flapping",
+        rest="<[it was|they were] suspected {count} times in {time}|>",
+        began="{node} began to flap",
+    )
     opens_when = "A node was suspected `times` times within `within_s`, and was alive in between."
     closes_when = "The node is not suspected for `within_s`; or it leaves."
     limitations = "Lost suspicions are not counted."
@@ -86,39 +95,44 @@ class SwimFlapping(Rule):
     )
 
     def prepare_subjects(self) -> None:
-        """See ``Rule``."""
         self._suspected: Subjects[int, list[tuple[int, Position]]] = self.create_subjects(
             "suspected", tuple[int, list[tuple[int, Position]]]
         )
         self._newest: Subjects[int, str] = self.create_subjects("newest", tuple[int, str])
+        self._reporters: Subjects[int, list[int]] = self.create_subjects("reporters", tuple[int, list[int]])
 
     def process_event(self, event: Event) -> None:
-        """See ``Rule``."""
         node, before = event.data["node"], self._newest.get(event.data["node"])
         self._newest.set_newest(node, event.kind)
         if event.kind == "Leave":
             self._suspected.pop(node, None)
             self.cases.close_case({"node": node})
-        elif event.kind == "Suspect" and before in (None, "Alive") and not event.restated:
-            self._count_suspicion(node)
+        elif event.kind == "Suspect" and not event.restated:
+            reporters, suspected = self._reporters.get(node, []), self._suspected.get(node)
+            is_recent = suspected and self.cluster.time.now_ms - suspected[-1][0] < _GOSSIP_MS
+            if before in (None, "Alive") and (event.node in reporters or not is_recent):
+                self._count_suspicion(node)
+                reporters = []
+            self._reporters.set_newest(node, [*reporters[-_MAX_REPORTERS:], event.node])
 
     def _count_suspicion(self, node: int) -> None:
-        times, within_s, now_ms = self.threshold_values["times"], self.threshold_values["within_s"], self.cluster.now_ms
+        times, within_s, now_ms = (
+            self.threshold_values["times"],
+            self.threshold_values["within_s"],
+            self.cluster.time.now_ms,
+        )
         suspected = self._suspected.get(node, [])
         self._suspected.set_newest(node, suspected)
-        suspected.append((now_ms, self.cluster.position))
+        suspected.append((now_ms, self.cluster.time.position))
         del suspected[:-times]
         first_ms, _ = suspected[0]
         if len(suspected) == times and now_ms - first_ms <= within_s * 1_000:
+            took = duration_text(now_ms - first_ms + 999)
             self.cases.report_condition(
                 {"node": node},
-                f"{self.cluster.node_text(node)} was suspected {times} times within {_seconds_text(now_ms - first_ms)},"
-                " and was alive in between.",
+                f"{self.cluster.node_text(node)} was suspected {times} times within {took}, and was alive in between.",
+                values={"count": str(times), "time": took},
                 since_ms=first_ms,
                 lapses_after_ms=within_s * 1_000,
                 evidence=[position for _, position in suspected],
             )
-
-
-def _seconds_text(ms: int) -> str:
-    return f"{-(-ms // 1_000)} s"

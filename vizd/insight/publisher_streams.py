@@ -1,11 +1,14 @@
-"""Rules about the streams of nodes: nodes that are disconnected, lose events, or have a wrong clock."""
+"""Rules about the streams of nodes: nodes that are disconnected, lose events or have a wrong clock, and a daemon
+that reads them late.
+"""
 
-from vizd.insight.page_text import PageText
-from vizd.insight.rule import NodeRule, Rule, Threshold, after_s
+from vizd.insight.phrases import duration_text
+from vizd.insight.rule import NodeRule, Rule, Threshold, Wording, after_s
+from vizd.insight.status import ENDED, FORGOTTEN, LEFT, TALKING, NodeStatus
 from vizd.insight.subjects import Subjects
-from vizd.log.window import PublisherMark
+from vizd.log.window import CLOSED, SILENT, PublisherMark
 
-__all__ = ["NodeSilent", "NodeLossy", "ClockSkew"]
+__all__ = ["NodeSilent", "NodeLossy", "ClockSkew", "DaemonLate"]
 
 
 class NodeSilent(Rule):
@@ -13,29 +16,28 @@ class NodeSilent(Rule):
 
     name = "node-silent"
     severity = "warning"
-    page_text = PageText("nodata", "sends no data", "sent no data")
+    symbol = "nodata"
+    wording = Wording("{node} [sends|send] no data", "{node} sent no data")
     opens_when = (
         "The stream of a node has ended, or was silent for 5 s, and the node has not reconnected for `after_s`."
     )
-    closes_when = "The node is connected again, or has left; or the log contains no more events of the node."
-    limitations = "The node may be running, and only be unable to reach the daemon."
+    closes_when = "The node is connected again, has left, or is forgotten."
+    limitations = (
+        "The node may be running, and only be unable to reach the daemon. If the daemon has ended the stream or was"
+        " stopped, the node first has 10 s to reconnect."
+    )
     inputs = ("Hello",)
     thresholds = (after_s(5),)
 
-    def process_node_end(self, node: int, why: str) -> None:
-        """See ``Rule``."""
-        if why == "disconnected" and not self.cluster.has_left(node):
-            self.cases.report_condition({"node": node}, f"{self.cluster.node_text(node)} is not connected.")
-        elif why == "left":
-            self.cases.close_case({"node": node})
-        elif why == "restarted":
-            self.cases.end_condition({"node": node})
-
-    def process_node_return(self, node: int) -> None:
-        """See ``Rule``."""
-        process = self.cluster.processes.get(node)
-        if process is not None and process.connected:
-            self.cases.end_condition({"node": node})
+    def process_node_status(self, status: NodeStatus) -> None:
+        subject = {"node": status.node}
+        if status.stream in (CLOSED, SILENT, ENDED) and status.verdict != LEFT and status.state != FORGOTTEN:
+            text = "has closed its connection" if status.stream == CLOSED else "sends no data"
+            self.cases.report_condition(subject, f"{self.cluster.node_text(status.node)} {text}.")
+        elif status.stream == TALKING:
+            self.cases.end_condition(subject)
+        else:
+            self.cases.close_case(subject)
 
 
 class NodeLossy(Rule):
@@ -43,7 +45,14 @@ class NodeLossy(Rule):
 
     name = "node-lossy"
     severity = "warning"
-    page_text = PageText("limit", "lost events", "lost events")
+    symbol = "limit"
+    wording = Wording(
+        "some events of {node} were lost",
+        "some events of {node} were lost",
+        rest="findings for this period may be incomplete",
+        ended_rest="findings for this period may be incomplete",
+        began="some events of {node} were lost",
+    )
     opens_when = "Events of a node were lost."
     closes_when = "No more events are lost for `quiet_s`."
     limitations = "The content of the lost events is not known."
@@ -51,11 +60,9 @@ class NodeLossy(Rule):
     thresholds = (Threshold("quiet_s", 60, 1, 3_600, "seconds without a loss until the finding closes"),)
 
     def prepare_subjects(self) -> None:
-        """See ``Rule``."""
         self._lost: Subjects[int, int] = self.create_subjects("lost", tuple[int, int])
 
     def process_mark(self, mark: PublisherMark) -> None:
-        """See ``Rule``."""
         if not mark.lost:
             return
         node = mark.publisher.node
@@ -73,7 +80,13 @@ class ClockSkew(NodeRule):
 
     name = "clock-skew"
     severity = "warning"
-    page_text = PageText("limit", "has its clock off", "had its clock off")
+    symbol = "limit"
+    wording = Wording(
+        "the [clock|clocks] of {node} <[is|are] {skew}|[differs|differ] from the daemon's>",
+        "the [clock|clocks] of {node} <[was|were] {skew}|differed from the daemon's>",
+        began="the [clock|clocks] of {node} began to differ from the daemon's",
+        over="the [clock|clocks] of {node} [agrees|agree] with the daemon's again",
+    )
     opens_when = "A node's clock differs from the daemon's by more than `limit_ms` for `after_s`."
     closes_when = "The difference is below 80% of `limit_ms`; or the node disconnects, restarts, leaves or dies."
     limitations = "Either of the two clocks may be wrong. A delayed message looks like a clock that is behind."
@@ -87,22 +100,60 @@ class ClockSkew(NodeRule):
     """Smaller changes do not update the finding. The same as ``SKEW_STEP_MS`` in ``ingest.publish``."""
 
     def prepare_subjects(self) -> None:
-        """See ``Rule``."""
         self._reported_skews_ms: Subjects[int, int] = self.create_subjects("told_ms", tuple[int, int])
 
     def process_mark(self, mark: PublisherMark) -> None:
-        """See ``Rule``."""
         if mark.skew_ms is None:
             return
         node, limit_ms = mark.publisher.node, self.threshold_values["limit_ms"]
         subject = {"node": node}
-        if abs(mark.skew_ms) > limit_ms:
+        if mark.skew_ms < 0 and self.cluster.time.late_ms:
+            self.cases.close_case(subject)
+        elif abs(mark.skew_ms) > limit_ms:
             told_ms = self._reported_skews_ms.get(node)
             if subject not in self.cases or told_ms is None or abs(mark.skew_ms - told_ms) >= self._MIN_CHANGE_MS:
                 told_ms = mark.skew_ms
                 self._reported_skews_ms.set_newest(node, told_ms)
             side = "ahead of" if told_ms > 0 else "behind"
             detail = f"The clock of {self.cluster.node_text(node)} is {abs(told_ms) / 1_000:.1f} s {side} the daemon's."
-            self.cases.report_condition(subject, detail)
+            skew = f"{round(abs(told_ms) / 1_000, 1):g} s {'ahead' if told_ms > 0 else 'behind'}"
+            self.cases.report_condition(subject, detail, values={"skew": skew})
         elif abs(mark.skew_ms) < limit_ms * 4 // 5:
             self.cases.end_condition(subject)
+
+    def process_second(self) -> None:
+        if self.cluster.time.late_ms:
+            for node in [node for node, skew_ms in self._reported_skews_ms.items() if skew_ms < 0]:
+                self.cases.close_case({"node": node})
+
+
+class DaemonLate(Rule):
+    """The clocks of most nodes do not fall behind at the same time, so the delay is that of the daemon."""
+
+    name = "daemon-late"
+    severity = "warning"
+    symbol = "nodata"
+    wording = Wording(
+        "the daemon reads the events of the nodes <{late} |>late",
+        "the daemon read the events of the nodes late",
+        rest="what it says about the cluster may be outdated",
+        began="the daemon began to read events late",
+        over="the daemon reads events in time again",
+    )
+    opens_when = "For `after_s`, the messages of most nodes arrive more than 1 s later than their fastest ones."
+    closes_when = "They arrive in time again."
+    limitations = (
+        "A slow network to the daemon has the same effect, and so has a clock of the daemon that is set forward. With"
+        " only one node, `clock-skew` reports the delay."
+    )
+    inputs = ("sent_ms",)
+    thresholds = (after_s(3),)
+
+    def process_second(self) -> None:
+        late_ms = self.cluster.time.late_ms
+        if late_ms:
+            late = duration_text(late_ms)
+            detail = f"The daemon reads the messages of most nodes {late} late. It may have too little CPU time."
+            self.cases.report_condition({}, detail, values={"late": late})
+        else:
+            self.cases.end_condition({})

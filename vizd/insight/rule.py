@@ -9,15 +9,14 @@ from dataclasses import dataclass
 from typing import Any, ClassVar
 
 from vizd.insight.cases import Cases
-from vizd.insight.cluster import Cluster, Event
+from vizd.insight.cluster import Cluster
+from vizd.insight.event import Event
 from vizd.insight.finding_store import FindingStore
-from vizd.insight.leaders import ShardLeadership
-from vizd.insight.page_text import PageText
-from vizd.insight.status import NodeStatus
+from vizd.insight.status import NodeStatus, ShardStatus
 from vizd.insight.subjects import Subjects
 from vizd.log.window import PublisherMark
 
-__all__ = ["NodeRule", "Rule", "Threshold", "after_s"]
+__all__ = ["NodeRule", "Rule", "Threshold", "Wording", "after_s"]
 
 
 @dataclass(frozen=True, slots=True)
@@ -25,7 +24,7 @@ class Threshold:
     """A number of a rule that users can configure.
 
     :ivar name: its name, with the unit.
-    :ivar means: its meaning, for the table in ``docs/insight.md``.
+    :ivar meaning: its meaning, for the table in ``docs/insight.md``.
     """
 
     name: str
@@ -33,6 +32,31 @@ class Threshold:
     minimum: int
     maximum: int
     meaning: str
+
+
+@dataclass(frozen=True, slots=True)
+class Wording:
+    """The clauses for the incidents of a rule, without a capital letter and a full stop.
+
+    ``{node}``, ``{shard}`` and ``{engine}`` stand for the subjects. ``[is|are]`` has the forms for one and for several
+    of them. ``<in {time}|>`` uses the ``values`` of the cases if all have the same, and else the second form.
+
+    :ivar title: what the problem is.
+    :ivar ended: the same after it has ended.
+    :ivar rest: the second sentence.
+    :ivar ended_rest: the same after the problem has ended.
+    :ivar began: the step in which the problem began.
+    :ivar over: the step in which it was seen to end, with ``Cases.end_condition``.
+    :ivar lapsed: the step for the last report of a problem that was not reported again.
+    """
+
+    title: str
+    ended: str
+    rest: str = ""
+    ended_rest: str = ""
+    began: str = ""
+    over: str = ""
+    lapsed: str = ""
 
 
 def after_s(default: int) -> Threshold:
@@ -45,20 +69,25 @@ class Rule:
 
     :cvar name: the name of the rule in findings, in ``no_data`` and in thresholds.
     :cvar severity: one of ``finding.SEVERITIES``.
-    :cvar page_text: how the built-in page names the findings.
+    :cvar symbol: one of the symbols in ``vizd/web/static/index.html``, such as ``noleader``, ``suspect`` or ``limit``.
+    :cvar wording: the sentences of its incidents.
     :cvar opens_when: when a finding opens, for the table in ``docs/insight.md``; ``closes_when``: when it closes;
         ``limitations``: the limits of the rule.
-    :cvar kinds: the kinds of events that ``follow`` receives.
+    :cvar kinds: the kinds of events that ``process_event`` receives.
     :cvar inputs: kinds and types of events, ``Hello`` or ``sent_ms``. The rule has no data until one of them has
         occurred.
     :cvar thresholds: what users can configure. ``after_s`` is how long the condition must hold before a finding opens.
     :cvar closes_after_ms: how long the condition must not hold before a finding closes.
-    :ivar memory: what the rule stores, by name.
+    :cvar named_after_ms: the summary names a problem that has lasted this long, before its finding opens.
+    :cvar may_lose_data: acknowledged writes may be lost in its problems.
+    :cvar stops_engine: while it has a finding about an engine, that replica does not count for a majority.
+    :ivar subjects_by_name: what the rule stores, by name.
     """
 
     name: ClassVar[str]
     severity: ClassVar[str]
-    page_text: ClassVar[PageText]
+    symbol: ClassVar[str]
+    wording: ClassVar[Wording]
     opens_when: ClassVar[str]
     closes_when: ClassVar[str]
     limitations: ClassVar[str]
@@ -66,15 +95,18 @@ class Rule:
     inputs: ClassVar[tuple[str, ...]]
     thresholds: ClassVar[tuple[Threshold, ...]] = ()
     closes_after_ms: ClassVar[int] = 0
+    named_after_ms: ClassVar[int | None] = None
+    may_lose_data: ClassVar[bool] = False
+    stops_engine: ClassVar[bool] = False
 
-    def __init__(self, cluster: Cluster, ledger: FindingStore, limits: Mapping[str, int]) -> None:
+    def __init__(self, cluster: Cluster, store: FindingStore, limits: Mapping[str, int]) -> None:
         """
         :param limits: the values of the thresholds, by name.
         """
         self.cluster = cluster
         self.threshold_values = limits
         opens_after_ms = limits.get("after_s", 0) * 1_000
-        self.cases = Cases(self.name, self.severity, cluster, ledger, opens_after_ms, self.closes_after_ms)
+        self.cases = Cases(self.name, self.severity, cluster, store, opens_after_ms, self.closes_after_ms)
         self.subjects_by_name: dict[str, Subjects[Any, Any]] = {}
         self.prepare_subjects()
 
@@ -96,24 +128,18 @@ class Rule:
     def process_mark(self, mark: PublisherMark) -> None:
         """Process a mark."""
 
-    def process_node_status(self, status: NodeStatus, reporter: int | None) -> None:
-        """Process a new status of a node.
+    def process_node_status(self, status: NodeStatus) -> None:
+        """Process a new status of a node, at the end of a window."""
 
-        :param reporter: the publisher of the Swim event that changed the status; ``None``: another cause.
-        """
-
-    def process_shard_status(self, shard: ShardLeadership) -> None:
-        """Process a new status of a shard."""
+    def process_shard_status(self, status: ShardStatus) -> None:
+        """Process a new status of a shard, at the end of a window."""
 
     def process_node_end(self, node: int, why: str) -> None:
         """Process the end of a node or of its process.
 
-        :param why: the process has ``disconnected`` or was ``restarted``, or Swim has reported that the node has
-            ``left`` or is ``dead``.
+        :param why: the process has ``disconnected`` or was ``restarted``; or the node is ``dead``, has ``left`` or is
+            ``forgotten``.
         """
-
-    def process_node_return(self, node: int) -> None:
-        """Process the return of a node: its process is connected again, or Swim reports it as alive."""
 
     def process_second(self) -> None:
         """Called for each window that starts in another second than the previous one."""
@@ -123,5 +149,4 @@ class NodeRule(Rule):
     """A rule about the inside of a node. Its findings close when the node disconnects, restarts, leaves or dies."""
 
     def process_node_end(self, node: int, why: str) -> None:
-        """See ``Rule``."""
         self.cases.close_cases_of_node(node)

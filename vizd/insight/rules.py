@@ -9,7 +9,7 @@ __all__ = ["MODULES", "RULES"]
 MODULES = (
     "two_leaders",
     "term_back",
-    "leaderless",
+    "shard_writes",
     "election_storm",
     "cutover",
     "membership",

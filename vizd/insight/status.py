@@ -1,21 +1,36 @@
-"""The status of each node and shard, now and at any time in the range of the log.
+"""The verdict about each node and shard, now and at any time in the range of the log.
 
-Findings, ``/api/state``, ``/api/cluster``, the page and ``vizctl top`` all use these statuses. ``members`` and
-``leaders`` determine them; this module stores them.
+Findings, incidents, ``/api/state``, ``/api/cluster``, metrics, the page and ``vizctl`` all use these statuses.
+``members`` and ``shards`` determine them; this module stores them. ``docs/verdicts.md`` explains the values.
 """
 
-from collections import deque
+from collections import Counter, deque
 from collections.abc import Iterable
-from itertools import chain
+from itertools import chain, islice
 from typing import Any, ClassVar
 
 import msgspec
 
+from vizd.log.window import CLOSED, FORGOTTEN, INTERRUPTED, SILENT
+
 __all__ = [
+    "DEAD",
+    "ENDED",
     "FORGOTTEN",
+    "LEFT",
+    "NEVER_OPENED",
     "NODE_STATES",
+    "NOT_REPORTING",
+    "PARTITIONED",
     "SHARD_REASONS",
     "SHARD_STATES",
+    "STREAMS",
+    "TALKING",
+    "UNREACHABLE",
+    "UP",
+    "VERDICTS",
+    "WRITES",
+    "WRITES_REASONS",
     "NodeStatus",
     "ShardStatus",
     "SubjectStatus",
@@ -23,29 +38,56 @@ __all__ = [
     "status_fields",
 ]
 
-FORGOTTEN = "forgotten"
-"""The log contains nothing about the subject any more. Its next status follows when it occurs again."""
+UP, PARTITIONED, NOT_REPORTING, UNREACHABLE, DEAD, LEFT = VERDICTS = (
+    "up", "partitioned", "not-reporting", "unreachable", "dead", "left",
+)  # fmt: skip
+TALKING, ENDED, NEVER_OPENED = "talking", "ended", "none"
+STREAMS = (TALKING, CLOSED, SILENT, INTERRUPTED, ENDED, NEVER_OPENED)
+"""``ended``: an earlier version of the daemon has stored the end, and not which side ended the stream."""
 NODE_STATES = ("alive", "connected", "disconnected", "suspect", "dead", "left", FORGOTTEN)
-"""``connected``: the stream of the node is open, and Swim has reported nothing. ``disconnected``: it has no open
-stream."""
+"""``forgotten``: the subject is not a part of the cluster any more. Its next status follows when it occurs again."""
 SHARD_STATES = ("led", "none", "unknown", FORGOTTEN)
-"""``none``: there is evidence that no node leads the shard. ``unknown``: there is no evidence."""
+"""``none``: there is evidence that no node leads the shard. ``unknown``: there is no such evidence."""
 SHARD_REASONS = ("elected", "returned", "stepped-down", "dead", "left", "restarted", "disconnected", "unreported")
 """The reason for the state: an election; the return of the leader with the same process; what happened to the last
 leader; or ``unreported``, if no election was reported."""
+WRITES = ("yes", "no", "unknown")
+WRITES_REASONS = {
+    "majority": "yes",
+    "no-majority": "no",
+    "no-leader": "no",
+    "left": "no",
+    "electing": "unknown",
+    "leader-unseen": "unknown",
+    "majority-unseen": "unknown",
+    "stalled": "unknown",
+    "unreported": "unknown",
+    "partly-open": "unknown",
+    "not-open": "unknown",
+}
+"""The reasons for ``ShardStatus.writes``, each with its value."""
 
 
 class NodeStatus(msgspec.Struct, frozen=True, array_like=True, tag="node"):
-    """The status of a node since ``since_ms``.
+    """The status of a node.
 
     :ivar name: ``None`` if the node has never published.
-    :ivar state: one of ``NODE_STATES``.
+    :ivar state: one of ``NODE_STATES``. It follows from the verdict and the reports of Swim.
+    :ivar since_ms: when the state began.
+    :ivar verdict: one of ``VERDICTS``.
+    :ivar stream: one of ``STREAMS``.
+    :ivar label: the short name of the node. It differs from those of all other members.
+    :ivar changed_ms: when the daemon came to this status.
     """
 
     node: int
     name: str | None
     state: str
     since_ms: int
+    verdict: str = NOT_REPORTING
+    stream: str = NEVER_OPENED
+    label: str = ""
+    changed_ms: int = 0
 
     @property
     def key(self) -> tuple[str, int]:
@@ -54,15 +96,21 @@ class NodeStatus(msgspec.Struct, frozen=True, array_like=True, tag="node"):
 
 
 class ShardStatus(msgspec.Struct, frozen=True, array_like=True, tag="shard"):
-    """The status of a shard since ``since_ms``.
+    """The status of a shard.
 
     :ivar state: one of ``SHARD_STATES``.
     :ivar reason: one of ``SHARD_REASONS``.
+    :ivar since_ms: when the state began, with this leader.
     :ivar leader: the node that leads the shard; ``None`` if there is none or it is not known.
     :ivar last_leader: the previous leader.
     :ivar term: the term of the newest election or StepDown; ``None`` if none was reported.
-    :ivar candidates: the number of nodes that have requested or granted votes since then, up to
+    :ivar candidates: the number of nodes that have requested or granted votes since the shard had a leader, up to
         ``leaders.MAX_CANDIDATES``.
+    :ivar writes: one of ``WRITES``.
+    :ivar writes_reason: one of ``WRITES_REASONS``.
+    :ivar writes_detail: the reason as a sentence; empty if the shard takes writes.
+    :ivar replicas: the nodes that report its storage, in order.
+    :ivar changed_ms: when the daemon came to this status.
     """
 
     shard: int
@@ -73,6 +121,11 @@ class ShardStatus(msgspec.Struct, frozen=True, array_like=True, tag="shard"):
     last_leader: int | None = None
     term: int | None = None
     candidates: int = 0
+    writes: str = "unknown"
+    writes_reason: str = "unreported"
+    writes_detail: str = ""
+    replicas: tuple[int, ...] = ()
+    changed_ms: int = 0
 
     @property
     def key(self) -> tuple[str, int]:
@@ -91,7 +144,12 @@ def status_fields(status: SubjectStatus) -> dict[str, Any]:
 class Statuses:
     """The newest status of each subject, and the changes before it.
 
-    :ivar changes: the number of changes so far.
+    :ivar change_count: the number of changes so far.
+    :ivar nodes: the newest status of each node.
+    :ivar shards: the newest status of each shard.
+    :ivar shards_by_leader: the number of shards that each node leads; ``None`` counts those without a known leader.
+    :ivar shards_by_reason: the number of shards by ``writes_reason``.
+    :ivar of_window: the changes in the current window, each with the status before it.
     :cvar MAX_CHANGES: the number of changes that are kept. Before them only the last status of each subject is known.
     """
 
@@ -99,29 +157,45 @@ class Statuses:
 
     def __init__(self) -> None:
         self.change_count = 0
-        self._newest: dict[tuple[str, int], SubjectStatus] = {}
+        self.nodes: dict[int, NodeStatus] = {}
+        self.shards: dict[int, ShardStatus] = {}
+        self.shards_by_leader = Counter[int | None]()
+        self.shards_by_reason = Counter[str]()
+        self.of_window: list[tuple[SubjectStatus, Any]] = []
         self._changes: deque[SubjectStatus] = deque()
         self._statuses_before: dict[tuple[str, int], SubjectStatus] = {}
-
-    def __len__(self) -> int:
-        return len(self._newest)
 
     def append_status(self, status: SubjectStatus) -> None:
         """Store a new status."""
         self.change_count += 1
-        self._newest.pop(status.key, None)
-        if status.state != FORGOTTEN:
-            self._newest[status.key] = status
+        self.of_window.append((status, self._set_newest(status)))
         self._changes.append(status)
         if len(self._changes) > self.MAX_CHANGES:
             self._drop_oldest_change()
 
-    def trim(self, before_ms: int) -> None:
-        """Remove changes that are older than the log. Fast, so it can be called often.
+    def _set_newest(self, status: SubjectStatus) -> SubjectStatus | None:
+        """Replace the status of a subject, and return the previous one."""
+        is_kept = status.state != FORGOTTEN
+        if isinstance(status, NodeStatus):
+            of_node = self.nodes.pop(status.node, None)
+            if is_kept:
+                self.nodes[status.node] = status
+            return of_node
+        before = self.shards.pop(status.shard, None)
+        if before is not None:
+            self.shards_by_reason[before.writes_reason] -= 1
+            self.shards_by_leader[before.leader] -= 1
+            if not self.shards_by_leader[before.leader]:
+                self.shards_by_leader.pop(before.leader)
+        if is_kept:
+            self.shards[status.shard] = status
+            self.shards_by_reason[status.writes_reason] += 1
+            self.shards_by_leader[status.leader] += 1
+        return before
 
-        :param before_ms: the log has no earlier windows.
-        """
-        while self._changes and self._changes[0].since_ms < before_ms:
+    def trim(self, before_ms: int) -> None:
+        """Remove the changes before ``before_ms``, when the log begins. Fast if there are none."""
+        while self._changes and self._changes[0].changed_ms < before_ms:
             self._drop_oldest_change()
 
     def _drop_oldest_change(self) -> None:
@@ -132,9 +206,13 @@ class Statuses:
 
     # Answers.
 
+    def count_shards(self, writes: str) -> int:
+        """Return the number of shards with this value of ``writes``."""
+        return sum(self.shards_by_reason[reason] for reason, value in WRITES_REASONS.items() if value == writes)
+
     def newest(self) -> list[SubjectStatus]:
-        """Return the newest status of each subject, in the order in which they changed."""
-        return list(self._newest.values())
+        """Return the newest status of each node, then of each shard; both in the order in which they changed."""
+        return [*self.nodes.values(), *self.shards.values()]
 
     def changed_since(self, change: int) -> list[SubjectStatus]:
         """Return all changes after the given one, in order. Return ``newest()`` if some of them are not kept, or if
@@ -143,40 +221,24 @@ class Statuses:
         count = self.change_count - change
         if not 0 <= count <= len(self._changes):
             return self.newest()
-        return [self._changes[index] for index in range(len(self._changes) - count, len(self._changes))]
+        return list(islice(reversed(self._changes), count))[::-1]
 
     def at(self, at_ms: int) -> list[SubjectStatus]:
-        """Return the status of each subject at a time, in the same order as ``newest``."""
+        """Return the status that each subject had at a time."""
         return self.between(at_ms, at_ms)[0]
 
     def between(self, from_ms: int, to_ms: int) -> tuple[list[SubjectStatus], list[SubjectStatus]]:
         """Return the status of each subject at ``from_ms``, and the changes after it up to ``to_ms``; both in order."""
         known: dict[tuple[str, int], SubjectStatus] = {}
         changes = []
-        for status in self._valid_statuses():
-            if status.since_ms > from_ms:
-                if status.since_ms <= to_ms:
-                    changes.append(status)
-            else:
+        for status in chain(self._statuses_before.values(), self._changes):
+            if status.changed_ms <= from_ms:
                 known.pop(status.key, None)
                 if status.state != FORGOTTEN:
                     known[status.key] = status
+            elif status.changed_ms <= to_ms:
+                changes.append(status)
         return list(known.values()), changes
-
-    def _valid_statuses(self) -> list[SubjectStatus]:
-        """Return all stored statuses in order, without those that begin at or after the beginning of a later one of the
-        same subject.
-
-        A status that is reported late or again may begin before the one that was known until then.
-        """
-        begun_ms: dict[tuple[str, int], int] = {}
-        in_force = []
-        for status in chain(reversed(self._changes), reversed(self._statuses_before.values())):
-            if status.since_ms < begun_ms.get(status.key, status.since_ms + 1):
-                begun_ms[status.key] = status.since_ms
-                in_force.append(status)
-        in_force.reverse()
-        return in_force
 
     # Keyframes.
 
@@ -187,8 +249,7 @@ class Statuses:
     def restore(self, changes: int, before: Iterable[SubjectStatus], log: Iterable[SubjectStatus]) -> None:
         """Restore the statuses from a keyframe."""
         self._statuses_before = {status.key: status for status in before}
-        self._newest = dict(self._statuses_before)
-        self._changes = deque()
-        for status in log:
-            self.append_status(status)
+        self._changes = deque(log)
+        for status in chain(self._statuses_before.values(), self._changes):
+            self._set_newest(status)
         self.change_count = changes

@@ -1,8 +1,7 @@
 """Rules about storage engines whose writes stall."""
 
-from vizd.insight.cluster import Event
-from vizd.insight.page_text import PageText
-from vizd.insight.rule import NodeRule, after_s
+from vizd.insight.event import Event
+from vizd.insight.rule import NodeRule, Wording, after_s
 from vizd.insight.subjects import Subjects
 
 __all__ = ["StallWithoutCompaction", "WritePressure"]
@@ -19,7 +18,15 @@ class StallWithoutCompaction(NodeRule):
 
     name = "stall-without-compaction"
     severity = "critical"
-    page_text = PageText("limit", "stalls", "stalled")
+    symbol = "limit"
+    wording = Wording(
+        "{engine} [has|have] stopped taking writes",
+        "{engine} took no writes",
+        rest="<{reason}|>",
+        began="{engine} stopped taking writes",
+        over="a flush or compaction began for {engine}",
+        lapsed="the last stall of {engine} was reported",
+    )
     opens_when = (
         "Writes of an engine stall for `after_s`, and nothing ends the stall: level 0 has too many files and no"
         " compaction runs; or level 0 does not have too many files, and no flush was reported for 10 s."
@@ -43,13 +50,14 @@ class StallWithoutCompaction(NodeRule):
     )
     inputs = ("Lsm",)
     thresholds = (after_s(5),)
+    named_after_ms = 4_000
+    stops_engine = True
 
     STALL_LASTS_MS = 5_000
     COMPACTION_LASTS_MS = 600_000
     FLUSH_LASTS_MS = 10_000
 
     def prepare_subjects(self) -> None:
-        """See ``Rule``."""
         # By level (256 at most): when its compaction was last reported.
         self._running: Subjects[_Engine, dict[int, int]] = self.create_subjects(
             "running", tuple[_Engine, dict[int, int]]
@@ -58,12 +66,11 @@ class StallWithoutCompaction(NodeRule):
         self._flushed_ms: Subjects[_Engine, int] = self.create_subjects("flushed_ms", tuple[_Engine, int])
 
     def process_event(self, event: Event) -> None:
-        """See ``Rule``."""
         engine = (event.subject_node, event.shard)
         if event.kind == "L0Stall":
             self._check_stall(engine, event)
         elif event.kind in ("FlushStart", "FlushComplete"):
-            self._flushed_ms.set_newest(engine, self.cluster.now_ms)
+            self._flushed_ms.set_newest(engine, self.cluster.time.now_ms)
         else:
             self._process_compaction(engine, event)
 
@@ -76,7 +83,7 @@ class StallWithoutCompaction(NodeRule):
         if event.kind == "Finish":
             running.pop(level, None)
         else:
-            running[level] = self.cluster.now_ms
+            running[level] = self.cluster.time.now_ms
         for remembered, levels in ((self._running, running), (self._failing, failing)):
             if levels:
                 remembered.set_newest(engine, levels)
@@ -86,26 +93,29 @@ class StallWithoutCompaction(NodeRule):
             self.cases.end_condition(event.engine_subject)
 
     def _check_stall(self, engine: _Engine, event: Event) -> None:
-        now_ms, files, allowed = self.cluster.now_ms, event.data["file_count"], event.data["threshold"]
+        now_ms, files, allowed = self.cluster.time.now_ms, event.data["file_count"], event.data["threshold"]
         where, failing = self.cluster.engine_text(event), self._failing.get(engine, set())
         if files < allowed:
             is_worked_on = now_ms - self._flushed_ms.get(engine, -self.FLUSH_LASTS_MS) < self.FLUSH_LASTS_MS
             cause = f"and no flush runs. Level 0 is not the cause: it has {files} files, and {allowed} are allowed."
-            detail = f"Writes to {where} stall, {cause}"
+            detail, reason = f"Writes to {where} stall, {cause}", "no flush runs"
         else:
             running = self._running.get(engine, {}).items()
             is_worked_on = any(now_ms - ms < self.COMPACTION_LASTS_MS and level not in failing for level, ms in running)
-            compactions = "its compactions fail" if failing else "no compaction runs"
-            detail = f"Writes to {where} stall: {files} files in level 0, {allowed} are allowed, and {compactions}."
+            reason = "its compactions fail" if failing else "no compaction runs"
+            detail = f"Writes to {where} stall: {files} files in level 0, {allowed} are allowed, and {reason}."
         if is_worked_on:
             self.cases.end_condition(event.engine_subject)
         else:
             self.cases.report_condition(
-                event.engine_subject, detail, witnesses=(event.node,), lapses_after_ms=self.STALL_LASTS_MS
+                event.engine_subject,
+                detail,
+                values={"reason": reason},
+                witnesses=(event.node,),
+                lapses_after_ms=self.STALL_LASTS_MS,
             )
 
     def process_node_end(self, node: int, why: str) -> None:
-        """See ``Rule``."""
         super().process_node_end(node, why)
         if why != "disconnected":
             for remembered in (self._running, self._failing, self._flushed_ms):
@@ -120,7 +130,14 @@ class WritePressure(NodeRule):
 
     name = "write-pressure"
     severity = "warning"
-    page_text = PageText("limit", "has high write pressure", "had high write pressure")
+    symbol = "limit"
+    wording = Wording(
+        "{engine} [gets|get] more writes than [it|they] can store",
+        "{engine} got more writes than [it|they] could store",
+        rest="<write pressure is {pressure}|>",
+        began="{engine} got more writes than [it|they] could store",
+        over="the write pressure of {engine} fell, or [its|their] stalls ended",
+    )
     opens_when = "An engine reports high write pressure for `after_s`, and its writes stall during this time."
     closes_when = (
         "The reported pressure is not high; or no stall, or no write pressure, is reported for 60 s; or the node"
@@ -134,12 +151,10 @@ class WritePressure(NodeRule):
     READING_LASTS_MS = 60_000
 
     def prepare_subjects(self) -> None:
-        """See ``Rule``."""
         self._stalled_ms: Subjects[_Engine, int] = self.create_subjects("stalled_ms", tuple[_Engine, int])
 
     def process_event(self, event: Event) -> None:
-        """See ``Rule``."""
-        engine, now_ms = (event.subject_node, event.shard), self.cluster.now_ms
+        engine, now_ms = (event.subject_node, event.shard), self.cluster.time.now_ms
         if event.kind == "L0Stall":
             self._stalled_ms.set_newest(engine, now_ms)
             return
@@ -152,6 +167,7 @@ class WritePressure(NodeRule):
         self.cases.report_condition(
             event.engine_subject,
             f"Writes to {self.cluster.engine_text(event)} stall repeatedly, and its write pressure stays high{at}.",
+            values={} if ratio is None else {"pressure": f"{ratio * 100:.0f} %"},
             witnesses=(event.node,),
             lapses_after_ms=self.READING_LASTS_MS,
         )

@@ -12,9 +12,9 @@ V = TypeVar("V")
 
 
 class Subjects(CopiedDict[K, V]):
-    """Its order is the order of the ``put`` calls.
+    """Its order is the order of the ``set_newest`` calls.
 
-    :cvar MAX: the number of entries, the same as ``Cases.MAX_SUBJECTS``. Beyond it the oldest entry is removed.
+    :cvar MAX: the number of entries: ten times NoriKV's default number of shards. Beyond it the oldest is removed.
     """
 
     MAX = 10_000

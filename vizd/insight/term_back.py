@@ -2,9 +2,8 @@
 
 import msgspec
 
-from vizd.insight.cluster import Event
-from vizd.insight.page_text import PageText
-from vizd.insight.rule import Rule, Threshold
+from vizd.insight.event import Event
+from vizd.insight.rule import Rule, Threshold, Wording
 from vizd.insight.subjects import Subjects
 from vizd.log.window import Position
 
@@ -47,10 +46,13 @@ class TermBack(Rule):
 
     name = "term-back"
     severity = "critical"
-    page_text = PageText(
-        "noleader",
-        "went back in its terms",
-        "went back in its terms",
+    symbol = "noleader"
+    may_lose_data = True
+    wording = Wording(
+        "{shard} went back to an older term",
+        "{shard} went back to an older term",
+        began="{shard} went back to an older term",
+        over="{shard} elected a leader in a new term",
     )
     opens_when = (
         "A process reports a lower term of a shard than before; or a leader is elected in a lower term than in an"
@@ -59,7 +61,7 @@ class TermBack(Rule):
     closes_when = "A leader is elected in a higher term than all before, or 10 minutes have passed."
     limitations = (
         "No finding opens if the lower term may only be reported late, because the node was disconnected or has lost"
-        " events. No finding opens either if all nodes that reported the higher term have restarted since, because the"
+        " events. No finding opens either if no process that reported the higher term is talking, because the"
         " cluster may have been reset."
     )
     kinds = ("Raft.LeaderElected", "Raft.StepDown", "Raft.VoteReq", "Raft.VoteGranted")
@@ -69,11 +71,9 @@ class TermBack(Rule):
     LAPSES_AFTER_MS = 600_000
 
     def prepare_subjects(self) -> None:
-        """See ``Rule``."""
         self._shards: Subjects[int | None, _Shard] = self.create_subjects("shards", tuple[int | None, _Shard])
 
     def process_event(self, event: Event) -> None:
-        """See ``Rule``."""
         if event.is_from_replaced_process or (event.kind == "VoteReq" and event.data["from"] != event.node):
             return  # The term of a candidate may be outdated.
         shard = self._shards.get(event.shard) or _Shard()
@@ -115,7 +115,7 @@ class TermBack(Rule):
 
     def _store_report(self, event: Event, shard: _Shard) -> None:
         term, incarnation = event.data["term"], self._incarnation(event.node)
-        report = _Report(term, incarnation, self.cluster.now_ms, self.cluster.position)
+        report = _Report(term, incarnation, self.cluster.time.now_ms, self.cluster.time.position)
         own, elected = shard.highest.get(event.node), shard.newest_election
         if own is None or own.incarnation != incarnation or term > own.term:
             _add_report(shard.highest, event.node, report)
@@ -128,13 +128,13 @@ class TermBack(Rule):
 
     def _was_reset(self, shard: _Shard) -> bool:
         reporters = {node: report.incarnation for node, report in shard.elections.items()}
-        return self.cluster.processes.have_restarted(reporters)
+        return self.cluster.members.have_ended(reporters)
 
     def _is_long_ago(self, report: _Report) -> bool:
-        return self.cluster.now_ms - report.at_ms >= self.threshold_values["late_s"] * 1_000
+        return self.cluster.time.now_ms - report.at_ms >= self.threshold_values["late_s"] * 1_000
 
     def _incarnation(self, node: int) -> int | None:
-        return self.cluster.processes.incarnation(node)
+        return self.cluster.members.incarnation(node)
 
 
 def _add_report(reports: dict[int, _Report], node: int, report: _Report) -> None:

@@ -20,12 +20,16 @@ _ENABLED = "enabled"
 class Thresholds:
     """The configured thresholds. All others have the defaults of the rules.
 
-    :ivar given: the values by rule, then by name.
+    :ivar values_by_rule: the values by rule, then by name.
     :ivar disabled: the names of the disabled rules.
+    :ivar replication_factor: the number of replicas of each shard; ``None``: it is inferred.
+    :ivar forget_after_ms: a node that is away for this time is not a member any more.
     """
 
     values_by_rule: Mapping[str, Mapping[str, int]] = field(default_factory=dict)
     disabled: frozenset[str] = frozenset()
+    replication_factor: int | None = None
+    forget_after_ms: int = 86_400_000
 
     def is_enabled(self, rule: "type[Rule]") -> bool:
         """Return whether the rule is enabled."""

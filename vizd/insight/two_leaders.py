@@ -2,9 +2,8 @@
 
 import msgspec
 
-from vizd.insight.cluster import Event
-from vizd.insight.page_text import PageText
-from vizd.insight.rule import Rule
+from vizd.insight.event import Event
+from vizd.insight.rule import Rule, Wording
 from vizd.insight.subjects import Subjects
 from vizd.log.window import Position
 
@@ -35,16 +34,19 @@ class TwoLeaders(Rule):
 
     name = "two-leaders"
     severity = "critical"
-    page_text = PageText(
-        "noleader",
-        "has two leaders",
-        "had two leaders",
+    symbol = "noleader"
+    may_lose_data = True
+    wording = Wording(
+        "{shard} [has|have] two leaders<: {leaders}|>",
+        "{shard} had two leaders<: {leaders}|>",
+        began="{shard} elected a second leader in the same term<: {leaders}|>",
+        over="{shard} elected a leader in a later term",
     )
     opens_when = "Two different leaders were elected in the same term of a shard."
     closes_when = "A leader is elected in a later term, or 10 minutes have passed."
     limitations = (
-        "No finding opens if the second election is only restated, or if all nodes that reported the first one have"
-        " restarted since, because the cluster may have been reset."
+        "No finding opens if the second election is only restated, or if no process that reported the first one is"
+        " talking, because the cluster may have been reset."
     )
     kinds = ("Raft.LeaderElected",)
     inputs = ("Raft.LeaderElected",)
@@ -52,20 +54,18 @@ class TwoLeaders(Rule):
     LAPSES_AFTER_MS = 600_000
 
     def prepare_subjects(self) -> None:
-        """See ``Rule``."""
         self._elections: Subjects[int | None, dict[int, _Election]] = self.create_subjects(
             "elections", tuple[int | None, dict[int, _Election]]
         )
 
     def process_event(self, event: Event) -> None:
-        """See ``Rule``."""
         shard, term, leader = event.shard, event.data["term"], event.data["node"]
         if event.is_from_replaced_process:
             return
         elections = self._elections.get(shard, {})
         self._elections.set_newest(shard, elections)
         known = elections.get(term)
-        if known is not None and known.leader != leader and not self.cluster.processes.have_restarted(known.reporters):
+        if known is not None and known.leader != leader and not self.cluster.members.have_ended(known.reporters):
             if not event.restated:
                 self._report_leaders(event, known)
             return
@@ -73,26 +73,28 @@ class TwoLeaders(Rule):
             for earlier in elections:
                 if earlier < term:
                     self.cases.end_condition({"shard": shard, "term": earlier})
-            known = elections[term] = _Election(leader, self.cluster.now_ms, self.cluster.position)
+            known = elections[term] = _Election(leader, self.cluster.time.now_ms, self.cluster.time.position)
             if len(elections) > _MAX_TERMS:
                 del elections[next(iter(elections))]
         if len(known.reporters) < _MAX_REPORTERS:
-            known.reporters[event.node] = self.cluster.processes.incarnation(event.node)
+            known.reporters[event.node] = self.cluster.members.incarnation(event.node)
 
     def _report_leaders(self, event: Event, first: _Election) -> None:
         shard, term = event.shard, event.data["term"]
         reporter = next(iter(first.reporters))
         one, other = self._leader_text(first.leader, reporter), self._leader_text(event.data["node"], event.node)
+        elected = ((first.leader, reporter), (event.data["node"], event.node))
+        nodes = {leader if leader in self.cluster.members else publisher for leader, publisher in elected}
         self.cases.report_condition(
             {"shard": shard, "term": term},
             f"Shard {shard} has elected two leaders in term {term}: {one} and {other}.",
+            values={"leaders": self.cluster.members.labels.text(nodes)} if len(nodes) == 2 else {},
             conclusive=self.cluster.has_all_events((reporter, event.node), first.at_ms),
-            since_ms=first.at_ms,
             lapses_after_ms=self.LAPSES_AFTER_MS,
             evidence=(first.position,),
         )
 
     def _leader_text(self, leader: int, reporter: int) -> str:
-        if self.cluster.is_known_node(leader):
+        if leader in self.cluster.members:
             return self.cluster.node_text(leader)
         return f"{leader} (reported by {self.cluster.node_text(reporter)})"

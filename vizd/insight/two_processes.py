@@ -1,7 +1,6 @@
 """A rule about two processes with the same node number."""
 
-from vizd.insight.page_text import PageText
-from vizd.insight.rule import Rule, Threshold
+from vizd.insight.rule import Rule, Threshold, Wording
 from vizd.log.window import PublisherMark
 
 __all__ = ["TwoProcesses"]
@@ -12,10 +11,11 @@ class TwoProcesses(Rule):
 
     name = "two-processes"
     severity = "warning"
-    page_text = PageText(
-        "suspect",
-        "runs twice",
-        "ran twice",
+    symbol = "suspect"
+    wording = Wording(
+        "two processes publish as {node}",
+        "two processes published as {node}",
+        began="a second process tried to publish as {node}",
     )
     opens_when = (
         "The daemon has refused a process, because a node with the same number and another name is connected, or"
@@ -27,7 +27,6 @@ class TwoProcesses(Rule):
     thresholds = (Threshold("quiet_s", 90, 31, 3_600, "seconds without a refusal until the finding closes"),)
 
     def process_mark(self, mark: PublisherMark) -> None:
-        """See ``Rule``."""
         if not mark.refused:
             return
         node, name = mark.publisher.node, mark.publisher.name

@@ -7,7 +7,7 @@ separately.
 """
 
 import struct
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterable, Iterator, Sequence
 from itertools import islice
 from typing import Any, Generic, TypeVar
 from zlib import crc32
@@ -40,6 +40,10 @@ class KeyframeCodec(Generic[T]):
         """
         self._version = version
         self._decode = msgspec.msgpack.Decoder(tuple[int, content | None]).decode
+
+    def has_version(self, pieces: Sequence[bytes]) -> bool:
+        """Return whether a keyframe begins with the version of this codec."""
+        return bool(pieces) and pieces[0][:1] == bytes([self._version])
 
     def encode_contents(self, contents: Iterable[T]) -> Iterator[bytes]:
         """Yield a piece for each content, and a last one that marks the end. Each is made when it is requested."""

@@ -7,7 +7,7 @@ window count in the second in which the window starts.
 import re
 import struct
 from collections import deque
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Container, Iterable, Iterator, Sequence
 
 from vizd.events.catalogue import TYPES
 from vizd.log.window import Window, known_counts
@@ -57,6 +57,7 @@ class Timeline:
     new node is left out. If a node exceeds its share of ``max_bytes``, its oldest records are deleted.
 
     :ivar coverage: the coverage of the same log.
+    :ivar members: the nodes of the cluster; ``None``: all nodes. The liveness of another node ends with the log.
     """
 
     MAX_NODES = 1_000
@@ -64,6 +65,7 @@ class Timeline:
 
     def __init__(self, coverage: Coverage, max_nodes: int = MAX_NODES, max_bytes: int = MAX_BYTES) -> None:
         self.coverage = coverage
+        self.members: Container[int] | None = None
         self._max_nodes = max_nodes
         self._max_bytes = max_bytes
         self._counts = Series(_sum_counts)
@@ -212,10 +214,12 @@ class Timeline:
     def _remove_if_unused(self, subject: TimelineNode, oldest_s: int) -> None:
         """Remove a node without records, unless Swim has reported a liveness that is still valid.
 
-        A report is valid until the next one. ``leave`` is valid only while the log contains it.
+        A report is valid until the next one. ``leave``, and a report about a node that has been forgotten, are valid
+        only while the log contains them.
         """
         newest = subject.liveness.newest_change
-        if newest is None or (newest[1] == _LEAVE and newest[0] < oldest_s):
+        is_forgotten = self.members is not None and subject.node not in self.members
+        if newest is None or ((newest[1] == _LEAVE or is_forgotten) and newest[0] < oldest_s):
             self.flush()  # It may have something in the newest second.
             if subject.readings.is_empty:
                 self._remove_node(subject)

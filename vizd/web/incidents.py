@@ -47,7 +47,7 @@ class IncidentsEndpoint(SlicedEndpoint):
             found = [
                 each
                 for each in self._incidents.at(at_ms)
-                if (each.open or not only_open) and _overlaps(each, from_ms, to_ms)
+                if (each.open or not only_open) and each.overlaps(from_ms, to_ms)
             ]
         return self._answer_slices(self._incidents.summary(at_ms), found)
 
@@ -91,10 +91,3 @@ class CopiesEndpoint(SlicedEndpoint):
 def _past_ms(log: ILog, at_ms: int | None) -> int | None:
     """Return an instant; ``None`` if it is not before the end of the log, which means now."""
     return None if at_ms is None or at_ms >= (log.head.end_ms or 0) else at_ms
-
-
-def _overlaps(incident: Incident, from_ms: int | None, to_ms: int | None) -> bool:
-    """Return whether an incident overlaps a time range, as ``Incidents.between`` does."""
-    return (to_ms is None or incident.from_ms <= to_ms) and (
-        from_ms is None or incident.to_ms is None or incident.to_ms >= from_ms
-    )

@@ -5,7 +5,6 @@ import unicodedata
 from hypothesis import given
 from hypothesis import strategies as st
 from twisted.trial.unittest import SynchronousTestCase
-
 from vizd.insight.incidents.phrases import MAX_NAME, duration_text, joined, node_name, nodes_text, sentence, shards_text
 
 

@@ -6,6 +6,7 @@ from typing import Any
 from hypothesis import given
 from hypothesis import strategies as st
 from twisted.trial.unittest import SynchronousTestCase
+from vizd.insight.incidents.reachability import Reports
 
 from tests.insight.incidents.simulated import run
 from tests.insight.test_insight import HASTY, LOUD, SPICES, spiced
@@ -20,7 +21,6 @@ from vizd.insight.finding_store import FindingStore
 from vizd.insight.incidents import grouping, keyframe, record
 from vizd.insight.incidents.grouping import Groups
 from vizd.insight.incidents.incidents import Incidents
-from vizd.insight.incidents.reachability import Reports
 from vizd.insight.thresholds import parse_thresholds
 from vizd.log.window import Window
 from vizd.state import copied_dict

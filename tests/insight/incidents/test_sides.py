@@ -3,7 +3,6 @@
 from itertools import permutations, product
 
 from twisted.trial.unittest import SynchronousTestCase
-
 from vizd.insight.incidents.reachability import components, find_sides
 
 NODES = (1, 2, 3, 4, 5)

@@ -1,40 +1,34 @@
-"""The fold that groups findings into incidents.
+"""The fold that groups problems into incidents, and keeps their versions.
 
-A window in which no finding and no status changes costs a few microseconds.
+Answers about the present are made from the current verdicts when they are asked for. Listeners and the history receive
+a new version at most once a second. A window in which nothing changes costs a few microseconds.
 """
 
 from collections.abc import Callable, Iterable, Iterator
 from dataclasses import replace
 
 from vizd.insight.finding import SEVERITIES, Finding
-from vizd.insight.finding_store import FindingStore
-from vizd.insight.incidents.cluster_view import StatusChange
+from vizd.insight.incidents.absences import Absences
 from vizd.insight.incidents.describe import describe
-from vizd.insight.incidents.evidence import Evidence
 from vizd.insight.incidents.grouping import Groups
+from vizd.insight.incidents.history import History
 from vizd.insight.incidents.incident import Incident, Summary
 from vizd.insight.incidents.keyframe import Place, Stored, keyframe_pieces, read_keyframe
-from vizd.insight.incidents.measurements import larger_changes
-from vizd.insight.incidents.observations import Observations
-from vizd.insight.incidents.reachability import Reachability
-from vizd.insight.incidents.record import Problem, Record
-from vizd.insight.incidents.summary import Summaries
+from vizd.insight.incidents.measurements import Measurements, larger_changes
+from vizd.insight.incidents.record import ABSENCE_RULES, WRITES_RULES, Problem, Record, worst
+from vizd.insight.incidents.summary import NO_DATA_THEN, early_problems, summarize
 from vizd.insight.insight import Insight
+from vizd.insight.reports import Reachability
 from vizd.log.window import Window
-from vizd.state.coverage import Coverage
-from vizd.state.timeline import Timeline
 
 __all__ = ["CLOSES_AFTER_MS", "Incidents"]
 
 CLOSES_AFTER_MS = 30_000
-"""An incident ends when all its findings have been closed for this time."""
+"""An incident ends when all its problems have been over for this time."""
 _UPDATE_MS = 1_000
 """A new version is made at most this often, except when an incident opens or ends."""
-_SHORT_MS = 1_000
-"""A shard that has a leader again within this time is no incident."""
 _MIN_MEASURE_MS, _MAX_MEASURE_MS = 5_000, 60_000
 """The measurements of an open incident are read whenever its age has doubled, but within these limits."""
-_NEVER_MS = 2**63
 
 Listener = Callable[[Incident, str], None]
 
@@ -48,196 +42,168 @@ class Incidents:
 
     MAX_ENDED = 500
 
-    def __init__(
-        self, insight: Insight, coverage: Coverage, timeline: Timeline, closes_after_ms: int = CLOSES_AFTER_MS
-    ) -> None:
+    def __init__(self, insight: Insight, closes_after_ms: int = CLOSES_AFTER_MS) -> None:
         """
-        :param coverage: that of ``insight``, as ``timeline``.
-        :param closes_after_ms: an incident ends when all its findings have been closed for this time. If one opens
+        :param closes_after_ms: an incident ends when all its problems have been over for this time. If one begins
             before, the incident continues.
         """
         self.change_count = 0
         self._insight = insight
+        self._cluster = insight.cluster
+        self._time = insight.cluster.time
         self._closes_after_ms = closes_after_ms
-        self._observed = Observations(coverage, timeline, insight.statuses)
-        self._evidence = Evidence(self._observed)
-        self._groups = Groups(self._observed, closes_after_ms)
-        self._newest: dict[str, Incident] = {}
-        """By id, in the order of ``change``."""
-        self._ended: dict[str, int] = {}
-        """When the ended incidents ended, by id, in the order in which this was noticed."""
-        self._pending: dict[str, Problem] = {}
-        """New findings that may end too soon for an incident, by id."""
-        self._alone: dict[str, Problem] = {}
-        """Findings of the severity ``info`` that belong to no incident, by id."""
-        self._seen_findings = 0
-        self._now_ms = self._due_ms = 0
-        self._listeners: list[Listener] = []
-        self._summaries = Summaries(insight, self._observed, self._evidence, self._groups)
+        self._absences = Absences(self._cluster)
+        self._groups = Groups(self._cluster, self._absences, closes_after_ms)
+        self._measurements = Measurements(self._cluster)
+        self._shown: dict[str, Incident] = {}
+        """The versions that listeners have received, by id, in the order of ``change``."""
+        self._ended: dict[str, Incident] = {}
+        """Those of them that have ended, in the same order."""
+        self._histories: dict[str, History] = {}
+        self._summaries = History()
+        self._shown_summary: Summary | None = None
+        self._changed_ms: int | None = None
+        """When a verdict or a problem last changed; ``None`` if ``_shown_summary`` has this change."""
+        self._described: dict[str, Incident] = {}
+        """A cache of the open incidents as they are now."""
         self._summary: Summary | None = None
+        self._listeners: list[Listener] = []
 
     # Folding.
 
     def fold(self, window: Window) -> None:
         """Process the next window of the log."""
-        self._now_ms = max(self._now_ms, window.end_ms)
-        self._process_changes(*self._observed.fold(window))
-
-    def _process_changes(self, changes: list[StatusChange], has_new_reports: bool) -> None:
+        cluster, time = self._cluster, self._time
+        changes = [(rule, change) for rule in self._insight.rules for change in rule.cases.of_window]
+        has_changed = bool(changes or cluster.statuses.of_window or cluster.members.have_changed)
+        if not (has_changed or time.is_new_second):
+            return
         self._summary = None
-        for change in changes:
-            self._groups.following.add_change(change)
-        if has_new_reports:
-            for record in self._groups.following.records_about_nodes:  # Their sentences and sides may change.
-                record.is_changed = True
-        if self._insight.change_count != self._seen_findings or self._pending:
-            self._process_findings()
-        if changes or has_new_reports or self._now_ms >= self._due_ms:
-            self._update_incidents()
+        self._absences.fold()
+        if has_changed:
+            self._measurements.count_elections()
+            self._groups.process_changes(changes)
+            self._process_change()
+        self._update()
+
+    def _process_change(self) -> None:
+        """Bring the open incidents up to date with a change of problems or verdicts."""
+        now_ms = self._changed_ms = self._time.now_ms
+        self._described.clear()
+        self._groups.adopt_restarts()
+        for record, whole in self._groups.merged:
+            if before := self._shown.get(record.id):
+                self._show(replace(before.as_of(now_ms), open=False, to_ms=now_ms, effects=(), part_of=whole), now_ms)
+        self._groups.merged.clear()
+        for record in self._groups.records.values():
+            record.changed_ms = now_ms
+            if record.lasting_rules:
+                record.severity, record.quiet_ms = worst(record.lasting_rules), None
+            elif record.quiet_ms is None:
+                record.quiet_ms = now_ms
+            self._count_time_without_writes(record)
+
+    def _count_time_without_writes(self, record: Record) -> None:
+        if not record.stopped_shards:
+            return
+        shards, now_ms = self._cluster.statuses.shards, self._time.now_ms
+        stopped = (
+            each.from_ms
+            for each in record.problems
+            if each.to_ms is None
+            and each.rule in WRITES_RULES
+            and each.shard in shards
+            and shards[each.shard].writes == "no"
+        )
+        if record.stopped_ms is None:
+            from_ms = min(stopped, default=None)
+            record.stopped_ms = None if from_ms is None else max(from_ms, record.resumed_ms)
+        elif next(stopped, None) is None:
+            record.no_writes_ms += now_ms - record.stopped_ms
+            record.stopped_ms, record.resumed_ms = None, now_ms
+
+    def _update(self) -> None:
+        """Make new versions of the incidents and of the summary, and end the incidents that are over."""
+        now_ms, has_shown = self._time.now_ms, False
+        for record in list(self._groups.records.values()):
+            if record.quiet_ms is not None and now_ms - record.quiet_ms >= self._closes_after_ms:
+                self._end(record, now_ms)
+                continue
+            if record.quiet_ms is None and now_ms >= record.measure_ms:
+                self._measure(record)
+            if record.changed_ms is not None and now_ms - record.shown_ms >= _UPDATE_MS:
+                has_shown |= record.id not in self._shown
+                self._show(self._describe(record), record.changed_ms)
+                record.shown_ms, record.changed_ms = now_ms, None
+        if has_shown or self._time.is_new_second:
+            summary = self._summarize()
+            if summary != self._shown_summary:
+                self._summaries.append(self._changed_ms or now_ms, summary, self._shown_summary)
+            self._shown_summary, self._changed_ms = summary, None
+
+    def _end(self, record: Record, now_ms: int) -> None:
+        self._groups.remove_record(record)
+        self._described.pop(record.id, None)
+        self._show(describe(record, self._cluster, 0, is_open=False), now_ms)
+
+    def _measure(self, record: Record) -> None:
+        now_ms = self._time.now_ms
+        if not record.baseline:
+            nodes = [each.node for each in record.problems if each.node is not None]
+            record.baseline = self._measurements.baseline(nodes, record.from_ms)
+        record.drop_old(now_ms)
+        record.measured = self._measurements.changes(record, now_ms)
+        record.peaks = larger_changes([*record.peaks, *record.measured])
+        record.measure_ms = now_ms + min(max(now_ms - record.from_ms, _MIN_MEASURE_MS), _MAX_MEASURE_MS)
+        record.changed_ms = now_ms
+        self._described.pop(record.id, None)
+
+    def _show(self, incident: Incident, at_ms: int) -> None:
+        """Store a version that has held since ``at_ms``, and call the listeners; unless it is the same as the last."""
+        before = self._shown.get(incident.id)
+        incident = incident.as_of(at_ms)
+        if before is not None and replace(incident, change=before.change) == before:
+            return
+        self.change_count += 1
+        incident = replace(incident, change=self.change_count)
+        self._shown.pop(incident.id, None)
+        self._shown[incident.id] = incident
+        self._histories.setdefault(incident.id, History()).append(at_ms, incident, before)
+        if not incident.open:
+            self._ended[incident.id] = incident
+            self._remove_ended(0)
+        for listener in self._listeners:
+            listener(incident, "closed" if not incident.open else "opened" if before is None else "updated")
 
     def trim(self, before_ms: int) -> None:
-        """Remove the incidents that ended before ``before_ms``, when the log begins. Fast if there are none."""
-        # Trimming ``insight`` closes findings and removes statuses. A keyframe must not lie between that and this.
-        has_changed = self._observed.has_new_statuses or self._insight.change_count != self._seen_findings
-        if has_changed and self._observed.position.seq:
-            self._process_changes(*self._observed.fold_statuses())
+        """Remove what ended before ``before_ms``, when the log begins. Fast if there is nothing."""
         self._remove_ended(before_ms)
+        self._summaries.trim(before_ms)
+        for name in self._groups.records:
+            if name in self._histories:
+                self._histories[name].trim(before_ms)
 
     def _remove_ended(self, before_ms: int) -> None:
         while self._ended:
-            name, ended_ms = next(iter(self._ended.items()))
-            if ended_ms >= before_ms and len(self._ended) <= self.MAX_ENDED:
+            first = next(iter(self._ended.values()))
+            if (first.to_ms or 0) >= before_ms and len(self._ended) <= self.MAX_ENDED:
                 return
-            del self._ended[name], self._newest[name]
-            self._groups.remove_record(name)
-
-    def _process_findings(self) -> None:
-        changed = list(self._insight.changed_since(self._seen_findings))
-        self._seen_findings = self._insight.change_count
-        for finding in changed:
-            self._process_finding(finding)
-        ripe = [each for each in self._pending.values() if self._is_ripe(each)]
-        for problem in ripe:
-            del self._pending[problem.finding]
-        if ripe:
-            self._add_problems(ripe, self._now_ms)
-        if len(changed) >= FindingStore.MAX_CLOSED:
-            self._close_missing_findings()
-        self._due_ms = self._now_ms
-
-    def _process_finding(self, finding: Finding) -> None:
-        record = self._groups.record_of(finding.id)
-        if record is not None:
-            self._evidence.update_problem(record.problems[finding.id], finding)
-            self._groups.update_record(record, finding.id, self._now_ms)
-        elif not finding.open:  # It has opened and closed in this window, or too soon for an incident.
-            self._pending.pop(finding.id, None)
-            self._alone.pop(finding.id, None)
-        elif finding.id in self._pending:
-            self._evidence.update_problem(self._pending[finding.id], finding)
-        else:
-            self._alone.pop(finding.id, None)
-            self._pending[finding.id] = self._evidence.new_problem(finding)
-
-    def _is_ripe(self, problem: Problem) -> bool:
-        return problem.rule != "shard-without-leader" or self._now_ms - problem.from_ms >= _SHORT_MS
-
-    def _add_problems(self, problems: Iterable[Problem], now_ms: int) -> None:
-        problems = list(problems)
-        for record in self._groups.add_problems(problems, now_ms):
-            self._show_ended(record)
-        for problem in problems:
-            if problem.to_ms is None and self._groups.record_of(problem.finding) is None:
-                self._alone[problem.finding] = problem
-
-    def _close_missing_findings(self) -> None:
-        """Close the findings that ``insight`` does not know any more, such as those of a rule that is disabled now."""
-        known = {each.id for each in self._insight.open_findings()}
-        for name in [each for each in self._groups.open_findings if each not in known]:
-            record = self._groups.record_of(name)
-            if record is not None:
-                record.problems[name].to_ms = self._now_ms
-                self._groups.update_record(record, name, self._now_ms)
-        for problems in (self._pending, self._alone):
-            for name in problems.keys() - known:
-                del problems[name]
-
-    # New versions.
-
-    def _update_incidents(self) -> None:
-        """Make new versions of the open incidents that have changed, and end those that are over."""
-        self._due_ms = _NEVER_MS
-        self._end_incidents(self._now_ms)
-        for record in self._groups.open_records():
-            if record.closed_ms is None and self._now_ms >= record.measure_ms:
-                self._measure(record)
-            if record.explained_until_ms is not None and self._now_ms >= record.explained_until_ms:
-                record.explained_until_ms, record.is_changed = None, True
-            if record.is_changed and self._now_ms - record.shown_ms >= _UPDATE_MS:
-                self._show(record, "updated" if record.id in self._newest else "opened")
-            self._due_ms = min(self._due_ms, self._next_ms(record))
-
-    def _end_incidents(self, now_ms: int) -> None:
-        """End the incidents whose findings have all been closed for long enough."""
-        for record in self._groups.open_records():
-            if record.closed_ms is not None and now_ms - record.closed_ms >= self._closes_after_ms:
-                self._groups.end_record(record)
-                self._show_ended(record)
-
-    def _next_ms(self, record: Record) -> int:
-        """Return when something has to be done for an open incident."""
-        next_ms = record.measure_ms if record.closed_ms is None else record.closed_ms + self._closes_after_ms
-        if record.explained_until_ms is not None:
-            next_ms = min(next_ms, record.explained_until_ms)
-        return min(next_ms, record.shown_ms + _UPDATE_MS) if record.is_changed else next_ms
-
-    def _measure(self, record: Record) -> None:
-        measured = self._observed.measurements.changes(record, self._now_ms)
-        age_ms = self._now_ms - record.from_ms
-        record.measure_ms = self._now_ms + min(max(age_ms, _MIN_MEASURE_MS), _MAX_MEASURE_MS)
-        if measured != record.measured:
-            record.measured, record.is_changed = measured, True
-            record.peaks = larger_changes([*record.peaks, *measured])
-
-    def _show_ended(self, record: Record) -> None:
-        """Make the last version of an incident. One that became a part of another one at once has never been shown."""
-        if record.id in self._newest or record.part_of is None:
-            self._show(record, "closed")
-            self._ended[record.id] = record.ended_ms or 0
-            self._remove_ended(0)
-        else:
-            self._groups.remove_record(record.id)
-
-    def _show(self, record: Record, word: str) -> None:
-        """Make a new version of an incident, and call the listeners if it differs from the last one."""
-        self._evidence.update_record(record, self._now_ms)
-        record.shown_ms, record.is_changed = self._now_ms, False
-        before = self._newest.get(record.id)
-        incident = describe(record, self._observed.view, self.change_count + 1)
-        if before is not None and replace(before, change=incident.change) == incident:
-            return
-        self.change_count += 1
-        self._newest.pop(record.id, None)
-        self._newest[record.id] = incident
-        for listener in self._listeners:
-            listener(incident, word)
+            del self._ended[first.id], self._shown[first.id], self._histories[first.id]
+            self._summary = None
 
     # Keyframes.
 
     def keyframe(self) -> Iterator[bytes]:
         """Return the pieces of a keyframe of the current state. ``fold`` may be called before all of them are read."""
-        observed = self._observed
-        reports, ended_reports = observed.reports.contents()
+        absences = self._absences
         place = Place(
-            self._now_ms, self._due_ms, self._seen_findings, observed.seen_statuses, self.change_count, self._ended,
-            list(self._pending.values()), list(self._alone.values()), observed.streams, observed.elections,
-            observed.suspicions, observed.absences, observed.copies.progress, self._groups.following.followed,
+            self.change_count, list(self._groups.records.values()), absences.count, list(absences.newest.values()),
+            list(absences.handovers), self._measurements.elections, self._shown_summary, self._summaries,
+            self._changed_ms,
         )  # fmt: skip
-        stored = Stored(
-            place, list(observed.recent), reports, ended_reports, observed.copies.rows(),
-            self._groups.copy_in_parts(), list(self._newest.values()),
-        )  # fmt: skip
-        return keyframe_pieces(stored)
+        return keyframe_pieces(
+            Stored(place, [(each, self._histories[each.id].copy()) for each in self._shown.values()])
+        )
 
     def restore(self, pieces: Iterable[bytes]) -> None:
         """Restore the state from a keyframe, after ``insight`` was restored. Listeners are not called.
@@ -247,35 +213,68 @@ class Incidents:
         :raises ValueError: the keyframe can't be read. The state has not changed then.
         """
         pieces = list(pieces)
-        stored = read_keyframe(pieces) if pieces else None
-        records = self._groups.decode_records(stored.records) if stored else []
-        self._observed.restore_statuses()
+        stored = read_keyframe(pieces, self._time.now_ms) if pieces else Stored(Place(0, []), is_old=True)
+        place, absences = stored.place, self._absences
+        self.change_count, self._changed_ms = place.changes, place.changed_ms
+        self._shown_summary, self._summaries = place.summary, place.summaries
+        self._shown = {each.id: each for each, _ in stored.incidents}
+        self._ended = {each.id: each for each in self._shown.values() if not each.open}
+        self._histories = {each.id: history for each, history in stored.incidents}
+        self._measurements.elections = place.elections
+        absences.count, absences.newest = place.absence_count, {each.node: each for each in place.absences}
+        absences.handovers.extend(place.handovers)
         listeners, self._listeners = self._listeners, []
-        if stored is None:
-            self._restore_from_findings()
-        else:
-            place = stored.place
-            self._now_ms, self._due_ms, self._seen_findings = place.now_ms, place.due_ms, place.seen_findings
-            self.change_count, self._ended = place.changes, place.ended
-            self._pending = {each.finding: each for each in place.pending}
-            self._alone = {each.finding: each for each in place.alone}
-            self._newest = {each.id: each for each in stored.incidents}
-            self._observed.restore(stored)
-            self._groups.restore(records, place.followed)
-        self._close_missing_findings()
+        if stored.is_old:
+            self._restore_absences(place.records)
+        self._groups.restore(place.records)
+        if not pieces:
+            self._restore_closed_findings()
+        if self._reconcile() or stored.is_old:
+            self._process_change()
+            self._update()
         self._listeners = listeners
 
-    def _restore_from_findings(self) -> None:
-        newest_ms, self._observed.reports.are_known = self._observed.newest_ms, False
+    def _restore_absences(self, records: Iterable[Record]) -> None:
+        """Make the absences that last from the statuses, and add them to the incidents about their nodes."""
+        for status in self._cluster.statuses.nodes.values():
+            self._absences.process_node(status)
+        for record in records:
+            for node in {each.node for each in record.problems if each.rule in ABSENCE_RULES and each.to_ms is None}:
+                absence = None if node is None else self._absences.newest.get(node)
+                if absence is not None and absence.incident is None:
+                    record.add_absence(absence)
+
+    def _restore_closed_findings(self) -> None:
+        """Make incidents from the findings that have closed."""
         for finding in sorted(self._insight.findings(), key=_opening):
-            if finding.open or finding.last_ms - finding.first_ms >= _SHORT_MS:
-                self._end_incidents(finding.first_ms)
-                problem = self._evidence.new_problem(finding)
-                self._now_ms = max(self._now_ms, problem.to_ms or problem.from_ms)
-                self._add_problems([problem], finding.first_ms)
-        self._now_ms, self._observed.reports.are_known = newest_ms, True
-        self._seen_findings = self._insight.change_count
-        self._update_incidents()
+            self._end_quiet_records(finding.first_ms)
+            key, node, shard = (
+                finding.id.partition("/")[2].rpartition("/")[0],
+                *map(finding.subject.get, ("node", "shard")),
+            )
+            problem = Problem(finding.rule, key, node, shard, finding.first_ms, finding.positions[0], finding.id)
+            problem.to_ms = None if finding.open else finding.last_ms
+            self._groups.add_problems([problem], finding.first_ms)
+        self._end_quiet_records(self._time.now_ms)
+
+    def _end_quiet_records(self, now_ms: int) -> None:
+        for record in list(self._groups.records.values()):
+            record.severity = worst(record.rules)
+            record.quiet_ms = None if record.lasting_rules else max(each.to_ms or 0 for each in record.problems)
+            if record.quiet_ms is not None and now_ms - record.quiet_ms >= self._closes_after_ms:
+                self._end(record, record.quiet_ms)
+
+    def _reconcile(self) -> bool:
+        """Make the lasting problems those that the rules have, which differ if one is disabled now. Return whether any
+        has changed.
+        """
+        cases = {(rule.name, each.key): (rule, each) for rule in self._insight.rules for each in rule.cases.problems()}
+        known = set(self._groups.lasting_keys)
+        for key in sorted(known - cases.keys()):
+            self._groups.end_problem(key, self._time.now_ms, "")
+        if new := [Problem.of_case(*each) for key, each in cases.items() if key not in known]:
+            self._groups.add_problems(new, self._time.now_ms)
+        return known != cases.keys()
 
     # Answers.
 
@@ -286,64 +285,78 @@ class Incidents:
     def changed_since(self, change: int) -> Iterator[Incident]:
         """Return the newest version of each incident that has changed after ``change``, in the order of the changes."""
         changed = []
-        for incident in reversed(self._newest.values()):
+        for incident in reversed(self._shown.values()):
             if incident.change <= change:
                 break
             changed.append(incident)
         return reversed(changed)
 
+    def _describe(self, record: Record) -> Incident:
+        """Return an open incident as it is now."""
+        if record.changed_ms is None:
+            return self._shown[record.id]
+        if record.id not in self._described:
+            shown = self._shown.get(record.id)
+            self._described[record.id] = describe(record, self._cluster, shown.change if shown else 0)
+        return self._described[record.id]
+
+    def get(self, incident_id: str) -> Incident | None:
+        """Return an incident as it is now, also if it has become a part of another one; or ``None``."""
+        record = self._groups.records.get(incident_id)
+        return self._describe(record).as_of(self._time.now_ms) if record else self._shown.get(incident_id)
+
     def open_incidents(self) -> list[Incident]:
         """Return the open incidents: the worst first, and the newest first within a severity."""
-        return self.between(None, None, only_open=True)
+        found = (self._describe(each).as_of(self._time.now_ms) for each in self._groups.records.values())
+        return sorted(found, key=_rank)
 
     def between(self, from_ms: int | None, to_ms: int | None, *, only_open: bool = False) -> list[Incident]:
         """Return the incidents that overlap a time range: the open ones as ``open_incidents``, then the others, the
         newest first.
         """
-        found = [
-            each
-            for each in self._newest.values()
-            if each.part_of is None
-            and (each.open or not only_open)
-            and (to_ms is None or each.from_ms <= to_ms)
-            and (from_ms is None or each.to_ms is None or each.to_ms >= from_ms)
-        ]
-        return sorted(found, key=_rank)
+        ended = [] if only_open else sorted((each for each in self._ended.values() if not each.part_of), key=_rank)
+        return [each for each in (*self.open_incidents(), *ended) if each.overlaps(from_ms, to_ms)]
 
     def at(self, at_ms: int) -> list[Incident]:
-        """Return the incidents that had begun at an instant, as they were then; in the order of ``between``."""
-        return sorted(
-            (
-                each if each.to_ms is not None and each.to_ms <= at_ms else self._incident_at(each, at_ms)
-                for each in self.between(None, at_ms)
-            ),
-            key=_rank,
-        )
+        """Return the incidents that were known at an instant, as they were then; in the order of ``between``."""
+        found = []
+        for name, history in self._histories.items() if self._has_data(at_ms) else ():
+            is_newest = history.versions[-1][0] <= at_ms
+            then = self._shown[name] if is_newest else history.at(at_ms, Incident)
+            if then is not None and then.part_of is None:
+                found.append(then.as_of(at_ms))
+        return sorted(found, key=_rank)
 
-    def _incident_at(self, incident: Incident, at_ms: int) -> Incident:
-        """Return an incident as it was at an instant at which it was open."""
-        return describe(self._groups.get(incident.id), self._observed.view_at(at_ms), incident.change, at_ms)
-
-    def get(self, incident_id: str) -> Incident | None:
-        """Return the newest version of an incident, also if it has become a part of another one; or ``None``."""
-        return self._newest.get(incident_id)
+    def _has_data(self, at_ms: int) -> bool:
+        return at_ms >= (self._cluster.coverage.oldest_ms or 0)
 
     def summary(self, at_ms: int | None = None) -> Summary:
-        """Return the summary of the cluster at an instant; ``None``: now, in the time of the log."""
-        if at_ms is not None:
-            return self._summaries.summary_at(at_ms)
+        """Return the summary of the cluster as it was at an instant; ``None``: now, in the time of the log."""
+        if at_ms is None:
+            return self._summarize().as_of(self._time.now_ms)
+        then = self._summaries.at(at_ms, Summary) if self._has_data(at_ms) else None
+        return NO_DATA_THEN if then is None else then.as_of(at_ms)
+
+    def _summarize(self) -> Summary:
         if self._summary is None:
-            self._summary = self._summaries.summary_now(self._now_ms, [*self._pending.values(), *self._alone.values()])
+            described = [self._describe(each) for each in self._groups.records.values()]
+            lasting = [each for each in described if each.headline.ended_ms is None]
+            newest = next((each for each in reversed(self._ended.values()) if not each.part_of), None)
+            over = [each for each in (*described, newest) if each and each.headline.ended_ms is not None]
+            lasting += early_problems(self._cluster, self._absences, self._insight.rules)
+            last = max(over, key=lambda each: each.headline.ended_ms or 0, default=None)
+            self._summary = summarize(self._cluster, lasting, last)
         return self._summary
 
     def reachability(self, at_ms: int | None = None) -> Reachability:
         """Return who can't reach whom at an instant; ``None``: now."""
-        view = self._observed.view if at_ms is None else self._observed.view_at(at_ms)
-        return self._observed.reports.at(view, at_ms, self._now_ms)
+        return self._cluster.members.reachability(at_ms) if at_ms is None or self._has_data(at_ms) else Reachability()
 
     def shard_copies(self) -> dict[int, tuple[int, ...]]:
-        """Return the nodes that report storage events of each shard, by shard; both in the order of the numbers."""
-        return self._observed.copies.nodes_by_shard()
+        """Return the replicas of each shard that has some, by shard; both in the order of the numbers."""
+        return {
+            number: each.replicas for number, each in sorted(self._cluster.statuses.shards.items()) if each.replicas
+        }
 
 
 def _rank(incident: Incident) -> tuple[bool, int, int, str]:

@@ -1,108 +1,83 @@
-"""What is stored about an incident. All texts about it, also those for earlier instants, are made from this."""
+"""What is stored about an open incident: its subjects and their times. What holds now comes from the verdicts."""
 
-from collections.abc import Collection, Iterable, Iterator
-from dataclasses import dataclass, field
+from collections.abc import Iterable
 
 import msgspec
 
-from vizd.log.window import Position
+from vizd.insight.case import Case
+from vizd.insight.finding import SEVERITIES
+from vizd.insight.incidents.absences import Absence
+from vizd.insight.incidents.incident import Step
+from vizd.insight.rule import Rule
+from vizd.insight.rules import RULES
+from vizd.log.window import START, Position
 
 __all__ = [
-    "MAX_ENTRIES",
-    "NODE_KINDS",
-    "Entry",
-    "LostLeader",
-    "LostShards",
+    "ABSENCE_RULES",
+    "CAUSES",
+    "RULES_BY_NAME",
+    "WRITES_RULES",
     "Measured",
-    "Moment",
     "Problem",
     "Record",
-    "lost_shards",
-    "newest_kinds",
+    "cause_of",
+    "worst",
 ]
 
-MAX_ENTRIES = 1_000
-"""The number of nodes or shards in a moment. The others are only counted."""
-NODE_KINDS = ("stopped", "suspected", "dead", "left", "back")
-"""The kinds of moments that are about nodes."""
-_SHARD_KINDS = ("lost", "elected", "returned")
-_MAX_MOMENTS, _MAX_FIRST_MOMENTS = 60, 20
-"""The number of moments of an incident: the first ones, which contain the cause, and the last ones."""
-_TOGETHER_MS = {"elected": 5_000}
-"""Changes of the same kind that follow each other within this time are one moment; others within ``_USUALLY_MS``."""
-_USUALLY_MS = 2_000
+ABSENCE_RULES = ("node-dead", "node-suspected", "node-silent")
+"""The absences of their nodes describe the problems of these rules."""
+WRITES_RULES = ("shard-without-majority", "shard-without-leader")
+RULES_BY_NAME = {rule.name: rule for rule in RULES}
+_EXPLAINING_FIRST = (
+    "two-leaders", "term-back", "cutover-without-snapshot", "node-dead", "two-processes", "swim-flapping",
+    "node-suspected", "node-silent", "fsync-stopped", "fsync-slow", "compaction-failing", "compaction-unfinished",
+    "stall-without-compaction", "write-pressure", "election-storm", *WRITES_RULES,
+)  # fmt: skip
+CAUSES = tuple(dict.fromkeys((*_EXPLAINING_FIRST, *RULES_BY_NAME)))
+"""All rules. A problem explains those that follow it in this order. The first three break a guarantee, which the
+failure of a node does not explain."""
+_MAX_ENDED = 25_000
+"""The number of problems that have ended, and of absences: two for each of ten times the default number of shards."""
+_KEPT_MS = 3_600_000
+"""An incident that lasts for days keeps what has ended only for this time."""
 
 
-class Problem(msgspec.Struct, array_like=True):
-    """A finding of an incident.
+class Problem(msgspec.Struct, array_like=True, eq=False):
+    """A case of a rule that has a finding, or waits for one.
 
-    :ivar finding: its id; ``rule`` and ``severity``: the same as in the finding.
-    :ivar node: the node that it is about, and ``shard``: the shard, or the shard of the engine on the node.
-    :ivar from_ms: when the problem began; ``to_ms``: when it ended, ``None`` while it lasts.
-    :ivar position: the position after the first window that shows the problem; ``end_position``: after the window in
-        which its finding closed.
-    :ivar leader: for a problem of a shard, the node that led it when the problem began.
-    :ivar is_leader_gone: that node was not up.
-    :ivar numbers: what the sentences need, see ``evidence``, as ``nodes`` and ``reason``.
+    :ivar key: that of the case.
+    :ivar node: the node that it is about.
+    :ivar shard: the shard that it is about, or that of the engine on ``node``.
+    :ivar position: the position after the first window that shows it.
+    :ivar finding: the id of its finding.
+    :ivar values: see ``Wording``.
+    :ivar suspects: for a problem of a shard, the nodes whose problems can explain it.
+    :ivar has_ceased: its condition does not hold any more, and its finding waits whether this stays so.
+    :ivar to_ms: when it ended; ``None`` while it lasts.
+    :ivar end: how it ended, see ``CaseChange``.
+    :ivar end_position: the position after the window in which it ended.
     """
 
-    finding: str
     rule: str
-    severity: str
+    key: str
     node: int | None
     shard: int | None
     from_ms: int
-    to_ms: int | None
     position: Position
-    leader: int | None = None
-    is_leader_gone: bool = False
-    numbers: list[float] = []
-    nodes: list[int] = []
-    reason: str = ""
+    finding: str | None = None
+    values: dict[str, str] = {}
+    suspects: tuple[int, ...] = ()
+    has_ceased: bool = False
+    to_ms: int | None = None
+    end: str = ""
     end_position: Position | None = None
 
-    def is_open(self, at_ms: int | None) -> bool:
-        """Return whether the problem, which had begun, lasted at an instant; ``None``: whether it lasts now."""
-        return self.to_ms is None or (at_ms is not None and self.to_ms > at_ms)
-
-
-class Entry(msgspec.Struct, array_like=True, frozen=True):
-    """A node or shard in a ``Moment``.
-
-    :ivar leader: for a shard, its leader before (``lost``) or after the change (``elected``, ``returned``).
-    """
-
-    number: int
-    at_ms: int
-    leader: int | None = None
-
-
-class Moment(msgspec.Struct, array_like=True):
-    """The same change of one or more nodes or shards at about the same time.
-
-    :ivar kind: ``stopped``, ``suspected``, ``dead``, ``left`` or ``back`` for nodes; ``lost`` (its leader), ``elected``
-        or ``returned`` (the same leader) for shards.
-    :ivar position: the position after the window that shows the first of the changes.
-    :ivar more: the number of changes beyond ``MAX_ENTRIES``.
-    """
-
-    kind: str
-    position: Position
-    entries: list[Entry]
-    more: int = 0
-
-
-class LostLeader(msgspec.Struct, array_like=True, frozen=True):
-    """A shard whose leader is gone.
-
-    :ivar leader: the node that led it. :ivar at_ms: since when; ``position``: see ``Moment``.
-    :ivar is_certain: there is evidence that no node leads the shard. Otherwise its leader is only not known.
-    """
-
-    leader: int | None
-    at_ms: int
-    position: Position
-    is_certain: bool
+    @classmethod
+    def of_case(cls, rule: Rule, case: Case) -> "Problem":
+        """Return the problem of a case."""
+        positions = [each for each in (*case.first, *case.last) if (each.end_ms or 0) >= case.since_ms] or [START]
+        node, shard = case.subject.get("node"), case.subject.get("shard")
+        return cls(rule.name, case.key, node, shard, case.since_ms, positions[0], case.finding_id, case.values)
 
 
 class Measured(msgspec.Struct, array_like=True, frozen=True):
@@ -115,160 +90,97 @@ class Measured(msgspec.Struct, array_like=True, frozen=True):
 
 
 class Record(msgspec.Struct, array_like=True, eq=False):
-    """An incident.
+    """An open incident.
 
-    :ivar from_ms: when the first problem began.
-    :ivar ended_ms: when the last problem ended; ``None`` while the incident is open.
-    :ivar closed_ms: when all its findings had closed; ``None`` while one is open.
-    :ivar problems: its findings, by id. :ivar dropped_problems: the number of those that are not kept any more.
-    :ivar moments: changes of its nodes and shards, in the order of the log; ``dropped_moments`` as above.
-    :ivar lost_leaders: the shards whose leaders are gone.
-    :ivar names: the names of the nodes that occur.
-    :ivar sides: if the cluster is or was cut, the nodes of each side.
-    :ivar copies: for each node that is down, the shards of which it has a copy. :ivar replicas: how many copies a shard
-        usually has.
+    :ivar from_ms: when its first problem began.
+    :ivar rules: the rules of all its problems so far, with the number of problems of each that last.
+    :ivar severity: the worst of the problems that last, or that lasted longest.
+    :ivar quiet_ms: since when no problem lasts; ``None`` while one does.
+    :ivar dropped: the number of problems and absences that are not kept any more.
+    :ivar stopped_shards: all shards that have taken no writes in it.
+    :ivar no_writes_ms: the time in which at least one of them took none, without the time since ``stopped_ms``.
+    :ivar stopped_ms: since when one of them takes none; ``None`` if all may take writes.
+    :ivar resumed_ms: when ``stopped_ms`` last ended.
     :ivar baseline: the measurements of the minute before the incident, by measure and node.
-    :ivar measured: the largest changes now; ``peaks``: the largest ones since the incident began.
+    :ivar measured: the largest changes now.
+    :ivar peaks: the largest changes since the incident began.
     :ivar measure_ms: when the measurements have to be read again.
-    :ivar explained_until_ms: when a problem that has ended does not explain others any more, see ``sentences_of``.
-    :ivar shown_ms: when its newest version was made; ``is_changed``: it has changed since.
-    :ivar part_of: see ``Incident``.
+    :ivar earlier_steps: the steps that an earlier version of the daemon has stored.
+    :ivar earlier_ms: these describe all that happened until this time.
+    :ivar shown_ms: when its newest version was made.
+    :ivar changed_ms: when it last changed; ``None`` if its newest version has this change.
     """
 
     id: str
     from_ms: int
-    ended_ms: int | None = None
-    closed_ms: int | None = None
-    problems: dict[str, Problem] = {}
-    dropped_problems: int = 0
-    moments: list[Moment] = []
-    dropped_moments: int = 0
-    lost_leaders: dict[int, LostLeader] = {}
-    names: dict[int, str | None] = {}
-    sides: list[list[int]] = []
-    copies: dict[int, list[int]] = {}
-    replicas: int = 0
+    problems: list[Problem] = []
+    absences: list[Absence] = []
+    rules: dict[str, int] = {}
+    severity: str = SEVERITIES[-1]
+    quiet_ms: int | None = None
+    dropped: int = 0
+    stopped_shards: set[int] = set()
+    no_writes_ms: int = 0
+    stopped_ms: int | None = None
+    resumed_ms: int = 0
     baseline: dict[str, float] = {}
     measured: list[Measured] = []
     peaks: list[Measured] = []
     measure_ms: int = 0
-    explained_until_ms: int | None = None
+    earlier_steps: tuple[Step, ...] = ()
+    earlier_ms: int = 0
     shown_ms: int = 0
-    is_changed: bool = True
-    part_of: str | None = None
+    changed_ms: int | None = 0
 
     @property
-    def last_end_ms(self) -> int:
-        """When the last problem ended. Only for an incident whose problems have all ended."""
-        return max(each.to_ms or each.from_ms for each in self.problems.values())
-
-    def is_about_shard(self, shard: int) -> bool:
-        """Return whether a shard has a problem now. Otherwise a new leader is usual, and not a part of the incident."""
-        return shard in self.lost_leaders or any(
-            each.shard == shard and each.node is None and each.to_ms is None for each in self.problems.values()
-        )
-
-    def problems_at(self, at_ms: int | None) -> list[Problem]:
-        """Return the findings whose problems had begun at an instant; ``None``: all.
-
-        The incident can begin shortly before its first finding. The findings that began first count from then on.
-        """
-        if at_ms is None:
-            return list(self.problems.values())
-        at_ms = max(at_ms, min(each.from_ms for each in self.problems.values()))
-        return [each for each in self.problems.values() if each.from_ms <= at_ms]
-
-    def open_problems(self) -> Iterator[Problem]:
-        """Return the findings that are open."""
-        return (each for each in self.problems.values() if each.to_ms is None)
+    def lasting_rules(self) -> list[str]:
+        """The rules of the problems that last."""
+        return [rule for rule, count in self.rules.items() if count]
 
     def add_problem(self, problem: Problem) -> None:
-        """Add a finding, or a new version of one."""
-        self.problems[problem.finding] = problem
+        """Add a problem, which may have ended."""
+        self.problems.append(problem)
+        self.rules[problem.rule] = self.rules.get(problem.rule, 0) + (problem.to_ms is None)
         self.from_ms = min(self.from_ms, problem.from_ms)
-        self.is_changed = True
+        if problem.rule in WRITES_RULES and problem.shard is not None:
+            self.stopped_shards.add(problem.shard)
 
-    def add_moments(self, moments: Iterable[Moment]) -> None:
-        """Add the moments of another incident."""
-        self.moments = sorted([*self.moments, *moments], key=lambda each: each.position.seq)
-        self._drop_moments()
+    def add_absence(self, absence: Absence) -> None:
+        """Add an absence that belongs to no incident."""
+        absence.incident = self.id
+        self.absences.append(absence)
+        self.from_ms = min(self.from_ms, absence.since_ms)
 
-    def _drop_moments(self) -> None:
-        dropped = max(0, len(self.moments) - _MAX_MOMENTS)
-        del self.moments[_MAX_FIRST_MOMENTS : _MAX_FIRST_MOMENTS + dropped]
-        self.dropped_moments += dropped
+    def include(self, other: "Record") -> None:
+        """Take over all of another incident."""
+        for problem in other.problems:
+            self.add_problem(problem)
+        for absence in other.absences:
+            self.add_absence(absence)
+        self.rules = dict.fromkeys(other.rules, 0) | self.rules
+        self.from_ms, self.dropped = min(self.from_ms, other.from_ms), self.dropped + other.dropped
+        self.stopped_shards |= other.stopped_shards
+        self.no_writes_ms = max(self.no_writes_ms, other.no_writes_ms)
+        self.stopped_ms = min((each for each in (self.stopped_ms, other.stopped_ms) if each is not None), default=None)
+        self.shown_ms = 0  # Its next version is not delayed, because the other one ends now.
 
-    def remove_short_absence(self, node: int, at_ms: int) -> bool:
-        """Remove the moment in which a node stopped if it is back within a second. Return whether there was one."""
-        for moment in self.moments[-3:]:
-            for entry in moment.entries[-3:]:
-                if moment.kind == "stopped" and entry.number == node and at_ms - entry.at_ms < 1_000:
-                    moment.entries.remove(entry)
-                    if not moment.entries:
-                        self.moments.remove(moment)
-                    return True
-        return False
-
-    def add_moment(self, kind: str, entry: Entry, position: Position) -> None:
-        """Add a change to the newest moment of its kind, or begin a new one."""
-        self.is_changed = True
-        if kind == "lost":
-            self.from_ms = min(self.from_ms, entry.at_ms)
-        newest = next((each for each in reversed(self.moments) if each.kind == kind), None)
-        if newest is not None and _belongs(entry, newest):
-            if len(newest.entries) < MAX_ENTRIES:
-                newest.entries.append(entry)
-            else:
-                newest.more += 1
-            return
-        self.moments.append(Moment(kind, position, [entry]))
-        self._drop_moments()
+    def drop_old(self, now_ms: int) -> None:
+        """Drop problems and absences that ended long ago, or are too many. Call it only while a problem lasts."""
+        count, oldest_ms = len(self.problems) + len(self.absences), now_ms - _KEPT_MS
+        ends_ms = [each.to_ms for each in self.problems if each.to_ms is not None]
+        ends_ms += [each.end.at_ms for each in self.absences if each.end]
+        if len(ends_ms) > _MAX_ENDED:
+            oldest_ms = max(oldest_ms, sorted(ends_ms)[-_MAX_ENDED - 1] + 1)
+        self.problems = [each for each in self.problems if each.to_ms is None or each.to_ms >= oldest_ms]
+        self.absences = [each for each in self.absences if each.end is None or each.end.at_ms >= oldest_ms]
+        self.dropped += count - len(self.problems) - len(self.absences)
 
 
-def newest_kinds(moments: Iterable[Moment], kinds: Collection[str], at_ms: int | None) -> dict[int, str]:
-    """Return the kind of the last change of each node or shard until an instant; ``None``: until now.
-
-    The order of the moments does not show it, because a moment can contain changes that are later than the next moment.
-    """
-    found: dict[int, str] = {}
-    changed_ms: dict[int, int] = {}
-    for moment in moments:
-        if moment.kind in kinds:
-            for entry in moment.entries:
-                number, entry_ms = entry.number, entry.at_ms
-                if (at_ms is None or entry_ms <= at_ms) and entry_ms >= changed_ms.get(number, 0):
-                    changed_ms[number], found[number] = entry_ms, moment.kind
-    return found
+def cause_of(rules: Iterable[str]) -> str:
+    """Return the rule that explains all others."""
+    return min(rules, key=CAUSES.index)
 
 
-def _belongs(entry: Entry, moment: Moment) -> bool:
-    return abs(entry.at_ms - moment.entries[-1].at_ms) <= _TOGETHER_MS.get(moment.kind, _USUALLY_MS)
-
-
-@dataclass(slots=True)
-class LostShards:
-    """The state at one instant.
-
-    :ivar count: how many shards have lost their leader. :ivar without_leader: those that have none.
-    :ivar former_leaders: the nodes that led them. :ivar all_shards: the shards that have lost their leader.
-    """
-
-    count: int = 0
-    without_leader: list[int] = field(default_factory=list)
-    former_leaders: set[int | None] = field(default_factory=set)
-    all_shards: set[int] = field(default_factory=set)
-
-
-def lost_shards(record: Record, at_ms: int | None = None) -> LostShards:
-    """Return the shards of an incident that have lost their leader until an instant; ``None``: now."""
-    newest = newest_kinds(record.moments, _SHARD_KINDS, at_ms)
-    found = LostShards(count=len(newest), all_shards=set(newest))
-    for moment in record.moments:
-        if moment.kind == "lost":
-            found.count += moment.more
-            found.former_leaders |= {each.leader for each in moment.entries if at_ms is None or each.at_ms <= at_ms}
-    if at_ms is None:
-        found.without_leader = sorted(shard for shard, each in record.lost_leaders.items() if each.is_certain)
-    else:
-        found.without_leader = sorted(shard for shard, kind in newest.items() if kind == "lost")
-    return found
+def worst(rules: Iterable[str]) -> str:
+    """Return the worst severity of these rules."""
+    return min((RULES_BY_NAME[each].severity for each in rules), key=SEVERITIES.index)

@@ -1,195 +1,127 @@
-"""What happened in an incident, step by step: the cause first, then in the order of time."""
+"""What happened in an incident, step by step in the order of time. Each step has an event or a verdict behind it."""
 
-from collections.abc import Iterator, Mapping, Sequence
-from typing import Any
+from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
+from typing import Any, TypeVar
 
+from vizd.insight.cases import LAPSED, OVER
+from vizd.insight.incidents.absences import Absence, Turn
 from vizd.insight.incidents.incident import Step
-from vizd.insight.incidents.phrases import inflected, nodes_text, sentence, shards_text
-from vizd.insight.incidents.record import NODE_KINDS, Entry, LostShards, Moment, Problem, Record, newest_kinds
-from vizd.insight.incidents.sentences import Sentences
+from vizd.insight.incidents.record import ABSENCE_RULES, RULES_BY_NAME, Problem, Record
+from vizd.insight.incidents.sentences import problem_clause
+from vizd.insight.phrases import Labels, shards_text
+from vizd.insight.status import DEAD, LEFT, PARTITIONED, UNREACHABLE
+from vizd.log.window import CLOSED, SILENT
 
 __all__ = ["MAX_STEPS", "steps_of"]
 
-_MAX_NUMBERS = 100
-_TOGETHER_MS = 5_000
-"""Findings of one rule that begin within this time, or end within it, are one step."""
-_NODE_TEXTS: Mapping[str, str] = {
-    "stopped": "{node} stopped sending data",
-    "suspected": "{node} stopped answering",
-    "dead": "the other nodes agree that {node} [is|are] dead",
-    "left": "{node} left",
-    "back": "{node} [is|are] back",
-}
-"""By the kind of a moment."""
-_SIDES_TEXTS: Mapping[str, str] = {
-    "suspected": "the sides lost contact",
-    "back": "the sides are in contact again",
-}
-"""The same if the cluster is cut."""
 MAX_STEPS, _MAX_FIRST_STEPS = 40, 20
 """The number of steps of an incident: the first ones, and the last ones."""
-_RULES_WITH_MOMENTS = ("node-dead", "node-suspected", "node-silent", "shard-without-leader")
-"""Changes of nodes and shards tell what these rules find."""
+_MAX_NUMBERS = 100
+"""The number of nodes or shards in the subject of a step."""
+_NODES_TOGETHER_MS, _TOGETHER_MS = 2_000, 5_000
+"""Changes of one kind that follow each other within this time are one step: those of nodes, and all others."""
+_TURN_TEXTS: Mapping[str, str] = {
+    CLOSED: "{node} closed [its connection|their connections]",
+    SILENT: "{node} stopped sending data",
+    "suspected": "Swim suspected {node}",
+    PARTITIONED: "{node} lost contact with other nodes",
+    UNREACHABLE: "Swim confirmed that {node} did not answer",
+    DEAD: "Swim confirmed {node} as dead",
+    LEFT: "{node} left",
+    "back": "{node} came back",
+    "new-process": "{node} came back with [a new process|new processes]",
+    "forgotten": "an operator removed {node} from the members",
+    "expired": "{node} had been away for too long, and [was|were] removed from the members",
+}
+"""By the kind of a turn."""
+
+T = TypeVar("T")
 
 
-def steps_of(record: Record, sentences: Sentences, lost: LostShards, at_ms: int | None) -> tuple[list[Step], int]:
-    """Return the steps until an instant, and the number of those that are left out.
+def steps_of(record: Record, absences: Sequence[Absence], labels: Labels) -> tuple[list[Step], int]:
+    """Return the steps of an incident, and the number of those that are left out.
 
-    :param sentences: the cause. :param lost: see ``lost_shards``. :param at_ms: ``None``: until now.
+    :param absences: those of its absences that get steps.
     """
-    of_moments = _MomentSteps(record, sentences, lost, at_ms)
-    steps = list(of_moments)
-    remaining = [
-        each
-        for each in record.problems.values()
-        if each.rule not in _RULES_WITH_MOMENTS
-        or (each.node not in of_moments.node_states and each.shard not in of_moments.shards_that_lost_leader)
-    ]
-    rule = sentences.problems[0].rule
-    of_cause = list(_problem_steps(record, [each for each in remaining if each.rule == rule], at_ms))
-    others = _problem_steps(record, [each for each in remaining if each.rule != rule], at_ms)
-    first = of_cause[:1] or [step for step in steps if _is_about(step, sentences)][:1]
-    steps = sorted([*steps, *of_cause, *others], key=lambda step: (step not in first, step.at_ms))
+    steps = [*_absence_steps(absences, labels), *_election_steps(absences, labels)]
+    described = {each.node for each in record.absences}
+    problems = [each for each in record.problems if each.rule not in ABSENCE_RULES or each.node not in described]
+    explained = {each.shard for each in problems if each.rule == "shard-without-majority"}
+    problems = [each for each in problems if each.rule != "shard-without-leader" or each.shard not in explained]
+    steps += _problem_steps(problems, labels)
+    steps = [*record.earlier_steps, *(each for each in steps if each.at_ms > record.earlier_ms)]
+    steps.sort(key=lambda each: each.at_ms)
     omitted = max(0, len(steps) - MAX_STEPS)
-    if omitted:
-        del steps[_MAX_FIRST_STEPS : _MAX_FIRST_STEPS + omitted]
+    del steps[_MAX_FIRST_STEPS : _MAX_FIRST_STEPS + omitted]
     return steps, omitted
 
 
-def _is_about(step: Step, sentences: Sentences) -> bool:
-    """Return whether a step is about the subjects of the cause."""
-    kind, numbers = ("node", sentences.nodes) if sentences.nodes else ("shard", sentences.shards)
-    subject = step.subject.get(f"{kind}s") or [step.subject.get(kind)]
-    return not set(numbers).isdisjoint(subject)
+def _series(items: Iterable[T], time_ms: Callable[[T], int], together_ms: int) -> Iterator[list[T]]:
+    """Yield the items whose times follow each other closely, in the order of time."""
+    series: list[T] = []
+    for item in sorted(items, key=time_ms):
+        if series and time_ms(item) - time_ms(series[-1]) > together_ms:
+            yield series
+            series = []
+        series.append(item)
+    if series:
+        yield series
 
 
-def _subject_fields(kind: str, numbers: Sequence[int]) -> dict[str, Any]:
-    """Return ``{"node": 2}`` for one node, and ``{"nodes": [2, 5]}`` for several, of which at most 100 are listed.
-
-    :param kind: ``node`` or ``shard``.
-    """
-    return {kind: numbers[0]} if len(numbers) == 1 else {f"{kind}s": list(numbers[:_MAX_NUMBERS])}
+def _subject(kind: str, numbers: Collection[int]) -> dict[str, Any]:
+    """Return ``{"node": 2}`` for one node, and ``{"nodes": [2, 5]}`` for several; the same for shards."""
+    listed = sorted(numbers)[:_MAX_NUMBERS]
+    return {kind: listed[0]} if len(listed) == 1 else {f"{kind}s": listed} if listed else {}
 
 
-def _problem_steps(record: Record, problems: Sequence[Problem], at_ms: int | None) -> Iterator[Step]:
-    """Yield the steps for some of the findings of an incident until an instant; ``None``: until now."""
-    by_rule: dict[str, list[Problem]] = {}
+def _absence_steps(absences: Sequence[Absence], labels: Labels) -> Iterator[Step]:
+    by_kind: dict[str, list[tuple[Turn, Absence]]] = {kind: [] for kind in _TURN_TEXTS}
+    for absence in absences:
+        for turn in (*absence.turns.values(), absence.end):
+            if turn is not None and turn.kind in by_kind:
+                by_kind[turn.kind].append((turn, absence))
+    for kind, turns in by_kind.items():
+        for series in _series(turns, lambda each: each[0].at_ms, _NODES_TOGETHER_MS):
+            first, nodes = series[0][0], {absence.node for _, absence in series}
+            is_over = all(absence.end or absence.kind == LEFT for _, absence in series)
+            text = labels.sentence(labels.clause(_TURN_TEXTS[kind], nodes))
+            yield Step(first.at_ms, text, first.position, _subject("node", nodes), is_over)
+
+
+def _election_steps(absences: Sequence[Absence], labels: Labels) -> Iterator[Step]:
+    elections = [(each.elected, each.new_leaders) for each in absences if each.elected]
+    for series in _series(elections, lambda each: each[0].at_ms, _TOGETHER_MS):
+        last, by_shard = series[-1][0], {shard: node for _, each in series for shard, node in each.items()}
+        leaders = set(by_shard.values())
+        text = f"{shards_text(by_shard)} elected {'new leaders' if len(leaders) > 1 else 'a new leader'}"
+        yield Step(
+            last.at_ms, labels.sentence(f"{text}: {labels.text(leaders)}"), last.position, _subject("shard", by_shard)
+        )
+
+
+def _problem_steps(problems: Sequence[Problem], labels: Labels) -> Iterator[Step]:
+    began: dict[str, list[Problem]] = {}
+    ended: dict[str, list[Problem]] = {}
     for problem in problems:
-        by_rule.setdefault(problem.rule, []).append(problem)
-    for same in by_rule.values():
-        begun = [(each.from_ms, each) for each in same if at_ms is None or each.from_ms <= at_ms]
-        ended = [
-            (each.to_ms, each) for each in same if each.to_ms is not None and (at_ms is None or each.to_ms <= at_ms)
-        ]
-        for from_ms, group in _groups(begun):
-            sentences = Sentences(group, record.names, is_open=True)
-            is_over = all(each.to_ms is not None and (at_ms is None or each.to_ms <= at_ms) for each in group)
-            yield _step(sentences, sentences.wording.began, from_ms, is_over=is_over)
-        for to_ms, group in _groups(ended):
-            sentences = Sentences(group, record.names, is_open=False)
-            if sentences.wording.over:
-                yield _step(sentences, sentences.wording.over, to_ms, is_over=True)
+        wording = RULES_BY_NAME[problem.rule].wording
+        began.setdefault(wording.began or wording.ended, []).append(problem)
+        if template := {OVER: wording.over, LAPSED: wording.lapsed}.get(problem.end):
+            ended.setdefault(template, []).append(problem)
+    for by_template in (began, ended):
+        time_ms: Callable[[Problem], int] = (lambda each: each.from_ms) if by_template is began else _end_ms
+        for template, same in by_template.items():
+            for series in _series(same, time_ms, _TOGETHER_MS):
+                nodes = {each.node for each in series if each.node is not None}
+                shards = {each.shard for each in series if each.shard is not None}
+                shown = series[0 if by_template is began else -1]
+                yield Step(
+                    time_ms(shown),
+                    labels.sentence(problem_clause(template, series, labels)),
+                    shown.position if by_template is began else shown.end_position,
+                    _subject("node", nodes) or _subject("shard", shards),
+                    all(each.to_ms is not None for each in series),
+                )
 
 
-def _groups(timed: list[tuple[int, Problem]]) -> Iterator[tuple[int, list[Problem]]]:
-    """Yield the problems whose times follow each other closely, with the first time."""
-    timed.sort(key=lambda each: (each[0], each[1].finding))
-    first_ms, last_ms, group = 0, 0, list[Problem]()
-    for time_ms, problem in timed:
-        if group and time_ms - last_ms > _TOGETHER_MS:
-            yield first_ms, group
-            group = []
-        first_ms = first_ms if group else time_ms
-        last_ms = time_ms
-        group.append(problem)
-    if group:
-        yield first_ms, group
-
-
-def _step(sentences: Sentences, template: str, at_ms: int, *, is_over: bool) -> Step:
-    subject = (
-        _subject_fields("node", sentences.nodes) if sentences.nodes else _subject_fields("shard", sentences.shards)
-    )
-    first = sentences.problems[0]
-    position = first.position if template == sentences.wording.began else first.end_position
-    return Step(at_ms, sentences.sentence(sentences.fill(template)), position, subject, is_over)
-
-
-class _MomentSteps:
-    """Makes steps from the moments of an incident, as of one instant.
-
-    :ivar node_states: the last change of each node.
-    :ivar shards_that_lost_leader: also those that have a new one.
-    """
-
-    def __init__(self, record: Record, sentences: Sentences, lost: LostShards, at_ms: int | None) -> None:
-        """
-        :param sentences: the cause of the incident. :param lost: see ``lost_shards``. :param at_ms: ``None``: now.
-        """
-        self._names = record.names
-        self._sentences = sentences
-        self._lost = lost
-        self._moments = [
-            (moment, [each for each in moment.entries if at_ms is None or each.at_ms <= at_ms])
-            for moment in record.moments
-        ]
-        self.node_states = newest_kinds(record.moments, NODE_KINDS, at_ms)
-        self.shards_that_lost_leader = {
-            each.number for moment, entries in self._moments if moment.kind == "lost" for each in entries
-        }
-        self._died_ms = {
-            each.number: each.at_ms for moment, entries in self._moments if moment.kind == "dead" for each in entries
-        }
-
-    def __iter__(self) -> Iterator[Step]:
-        """Yield the steps in the order of the log."""
-        for moment, entries in self._moments:
-            if entries:
-                yield (self._node_step if moment.kind in _NODE_TEXTS else self._shard_step)(moment, entries)
-        without = self._lost.without_leader
-        if without and len(without) < self._lost.count:
-            text = inflected(f"{shards_text(without)} [has|have] no leader", len(without))
-            newest_ms, newest = max(
-                ((entry.at_ms, moment) for moment, entries in self._moments for entry in entries),
-                key=lambda each: each[0],
-            )
-            yield Step(newest_ms, sentence(text), newest.position, _subject_fields("shard", without), is_over=False)
-
-    def _node_step(self, moment: Moment, entries: Sequence[Entry]) -> Step:
-        nodes = sorted({each.number for each in entries})
-        text = _NODE_TEXTS[moment.kind]
-        if self._sentences.sides and moment.kind in _SIDES_TEXTS:
-            text = _SIDES_TEXTS[moment.kind]
-        elif moment.kind == "stopped" and any(self._died_ms.get(each.number, -1) >= each.at_ms for each in entries):
-            text = "{node} stopped"
-        subject = nodes_text(nodes, self._names, len(nodes) + moment.more)
-        text = inflected(text, len(nodes)).format(node=subject)
-        is_over = moment.kind in ("back", "left") or all(self.node_states[node] == "back" for node in nodes)
-        return Step(entries[0].at_ms, sentence(text, subject), moment.position, _subject_fields("node", nodes), is_over)
-
-    def _shard_step(self, moment: Moment, entries: Sequence[Entry]) -> Step:
-        shards = sorted({each.number for each in entries})
-        count = len(shards) + moment.more
-        at_ms, is_over = entries[-1].at_ms, True
-        if moment.kind == "lost":
-            at_ms = entries[0].at_ms
-            is_over = len(self._lost.without_leader) < self._lost.count
-            text = inflected(f"{self._lost_text(shards, count)} lost [its|their] leader", count)
-        elif moment.kind == "returned":
-            text = inflected(f"{shards_text(shards, count)} [has its leader|have their leaders] back", count)
-        else:
-            leaders = sorted({each.leader for each in entries if each.leader is not None})
-            text = f"{self._elected_text(shards, count, len(leaders))}: {nodes_text(leaders, self._names)}"
-        return Step(at_ms, sentence(text), moment.position, _subject_fields("shard", shards), is_over)
-
-    def _lost_text(self, shards: Sequence[int], count: int) -> str:
-        """Return "its 7 shards" if the incident is about the node that has led them."""
-        if count > 1 and len(self._sentences.nodes) == 1 and self._lost.former_leaders == set(self._sentences.nodes):
-            return f"its {count:,} shards" if count == self._lost.count else f"{count:,} of its shards"
-        return shards_text(shards, count)
-
-    def _elected_text(self, shards: Sequence[int], count: int, leader_count: int) -> str:
-        if count == 1:
-            return f"{shards_text(shards)} has a new leader"
-        which = f"all {count:,}" if count == self._lost.count else f"{count:,} of the {self._lost.count:,}"
-        return f"{which} shards have {'new leaders' if leader_count > 1 else 'a new leader'}"
+def _end_ms(problem: Problem) -> int:
+    return problem.to_ms or problem.from_ms

@@ -5,6 +5,7 @@
 export const SYMBOLS = {
   "two-leaders": "noleader",
   "term-back": "noleader",
+  "shard-without-majority": "noleader",
   "shard-without-leader": "noleader",
   "election-storm": "suspect",
   "cutover-without-snapshot": "noleader",
@@ -15,8 +16,10 @@ export const SYMBOLS = {
   "node-silent": "nodata",
   "node-lossy": "limit",
   "clock-skew": "limit",
+  "daemon-late": "nodata",
   "stall-without-compaction": "limit",
   "write-pressure": "limit",
+  "fsync-stopped": "limit",
   "fsync-slow": "limit",
   "compaction-unfinished": "limit",
   "compaction-failing": "limit",

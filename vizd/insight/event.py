@@ -1,0 +1,101 @@
+"""What verdicts and rules receive from the log: decoded events, and the time."""
+
+from collections.abc import Mapping
+from typing import Any, NamedTuple
+
+import msgspec
+
+from vizd.events.facet import Facet
+from vizd.log.window import START, Position, Window
+
+__all__ = ["Event", "LogTime", "read_event"]
+
+_decode = msgspec.json.Decoder().decode
+_PAUSE_MS = 5_000
+"""A daemon that runs makes a window in each second. If the log advances by more than this, it did not run."""
+
+
+class LogTime(msgspec.Struct, array_like=True):
+    """The time of the log, as of the current window.
+
+    :ivar now_ms: the latest end of a window.
+    :ivar window_start_ms: the start of the current window.
+    :ivar position: the position after the current window.
+    :ivar second: the second in which the current window starts.
+    :ivar previous_second: that of the previous window.
+    :ivar listening_ms: since when the daemon has run without a pause. Earlier time is not evidence about the cluster.
+    :ivar late_ms: how late the daemon reads the messages of most nodes; 0 if it is in time.
+    """
+
+    now_ms: int = 0
+    window_start_ms: int = 0
+    position: Position = START
+    second: int = 0
+    previous_second: int = 0
+    listening_ms: int = 0
+    late_ms: int = 0
+
+    @property
+    def is_new_second(self) -> bool:
+        """Whether the current window starts in another second than the previous one."""
+        return self.second != self.previous_second
+
+    def advance(self, window: Window) -> None:
+        """Start the next window."""
+        if self.now_ms and window.end_ms - self.now_ms > _PAUSE_MS:
+            self.listening_ms = window.end_ms
+        self.now_ms = max(self.now_ms, window.end_ms)
+        self.window_start_ms = window.start_ms
+        self.position = window.position
+        self.previous_second, self.second = self.second, window.start_ms // 1_000
+
+    def restore(self, stored: "LogTime") -> None:
+        """Take the values of a keyframe."""
+        for name in self.__struct_fields__:
+            setattr(self, name, getattr(stored, name))
+
+
+class Event(NamedTuple):
+    """An event as rules receive it.
+
+    :ivar ts: the time of the event by the clock of its publisher, in milliseconds since the Unix epoch.
+    :ivar kind: such as ``LeaderElected``.
+    :ivar node: the publisher.
+    :ivar shard: the shard of the event, or the shard whose engine produced it.
+    :ivar data: the fields of the type and of the kind.
+    :ivar restated: the event repeats known state.
+    :ivar is_from_replaced_process: a newer process has replaced the process that sent the event.
+    """
+
+    ts: int
+    kind: str
+    node: int
+    shard: int | None
+    facet: Facet
+    data: Mapping[str, Any]
+    restated: bool
+    is_from_replaced_process: bool
+
+    @property
+    def subject_node(self) -> int:
+        """The node that the event is about; for a Raft or Shard event, its publisher."""
+        return self.facet.nodes[0]
+
+    @property
+    def engine_subject(self) -> dict[str, Any]:
+        """The subject of a finding about the storage engine of the event: the node and, if the event has one, the
+        shard.
+        """
+        shard = {} if self.shard is None else {"shard": self.shard}
+        return {"node": self.subject_node, **shard}
+
+
+def read_event(facet: Facet, fragment: bytes, restated: bool, is_late: bool) -> Event:
+    """Decode an event from its JSON."""
+    said = _decode(fragment)
+    data = said["event"]["data"]
+    kind = data.get("kind")
+    if isinstance(kind, dict):
+        data |= kind
+    data.pop("kind", None)
+    return Event(said["ts"], facet.kind.name, said["node"], facet.shard, facet, data, restated, is_late)

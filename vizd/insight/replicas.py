@@ -1,0 +1,115 @@
+"""Which nodes have a replica of a shard, how large its Raft group is, and whose fsyncs have stopped.
+
+Nodes do not report the members of a group. A replica is a node that reports storage events of the shard. A node that
+begins to do so later replaces another one, or makes the group larger: the next minute shows which.
+"""
+
+from collections.abc import Callable, Iterable
+
+import msgspec
+
+__all__ = ["USUAL_SIZE", "Disk", "Disks", "Group", "Replica"]
+
+USUAL_SIZE = 3
+"""A group is taken to have room for this many replicas, unless the replication factor is configured."""
+_MAX_REPLICAS = 16
+"""Further replicas of a shard are ignored. Raft groups have up to seven."""
+_FORMING_S = 10
+"""The replicas that appear within this time are the group: each open engine reports at least this often."""
+_STOPPED_S = 15
+"""In a group with too many replicas, one that reports nothing for this time has been replaced."""
+_GROWN_S = 60
+"""If more replicas than before keep reporting for this time, the group has grown."""
+_MISSED_SECONDS = 4
+"""The fsyncs of a node have stopped if it has none in this many seconds in which its leaders have some."""
+
+
+class Replica(msgspec.Struct, array_like=True):
+    """The seconds in which a node first and last reported the storage of a shard, and its last fsync."""
+
+    first_s: int
+    seen_s: int
+    fsync_s: int = 0
+
+
+class Group(msgspec.Struct, array_like=True):
+    """The replicas of one shard.
+
+    :ivar first_s: when the first replica appeared.
+    :ivar size: the inferred number of replicas.
+    :ivar forgotten: the number of replicas whose nodes are no members any more, and which have not been replaced.
+    :ivar forgotten_ms: when the last of these went away.
+    """
+
+    first_s: int = 0
+    size: int = 0
+    replicas: dict[int, Replica] = {}
+    forgotten: int = 0
+    forgotten_ms: int = 0
+
+    def add_replica(self, node: int, second: int) -> Replica | None:
+        """Add a node that has begun to report the shard. Return ``None`` if the group is full."""
+        if len(self.replicas) >= _MAX_REPLICAS:
+            return None
+        self.first_s = self.first_s or second
+        self.forgotten = max(0, self.forgotten - 1)
+        replica = self.replicas[node] = Replica(second, second)
+        count = len(self.replicas) + self.forgotten
+        if count <= USUAL_SIZE or second - self.first_s < _FORMING_S:
+            self.size = max(self.size, count)
+        return replica
+
+    def forget_replica(self, node: int, away_ms: int) -> None:
+        """Remove a node that is no member any more. The group still needs the same majority."""
+        if self.replicas.pop(node, None):
+            self.forgotten += 1
+            self.forgotten_ms = max(self.forgotten_ms, away_ms)
+
+    def find_replaced(self, size: int, second: int, is_away: Callable[[int], bool]) -> list[int]:
+        """Return the nodes that newer replicas have replaced in a group of ``size``."""
+        newest_s = max(each.seen_s for each in self.replicas.values())
+        stopped = [node for node, each in self.replicas.items() if is_away(node) or newest_s - each.seen_s > _STOPPED_S]
+        stopped.sort(key=lambda node: (not is_away(node), self.replicas[node].seen_s, node))
+        # Groups have an odd size. One replica too many is a replacement that takes long.
+        joined_s = max(each.first_s for each in self.replicas.values())
+        if not stopped and len(self.replicas) % 2 and second - joined_s >= _GROWN_S:
+            self.size = len(self.replicas)
+        return stopped[: len(self.replicas) - size]
+
+
+class Disk(msgspec.Struct, array_like=True):
+    """The fsyncs of one node.
+
+    :ivar fsync_ms: when it last had one.
+    :ivar counted_s: the last second in which it had one, or missed one.
+    :ivar missed: the number of seconds since then in which the leader of one of its shards had one.
+    """
+
+    fsync_ms: int
+    counted_s: int
+    missed: int = 0
+
+
+class Disks(dict[int, Disk]):
+    """The nodes that have reported fsyncs."""
+
+    def has_stopped(self, node: int) -> bool:
+        """Return whether the fsyncs of a node have stopped while other replicas continue."""
+        return node in self and self[node].missed >= _MISSED_SECONDS
+
+    def count_fsync(self, node: int, now_ms: int, second: int) -> bool:
+        """Count an fsync. Return whether the fsyncs of the node had stopped."""
+        had_stopped = self.has_stopped(node)
+        self[node] = Disk(now_ms, second)
+        return had_stopped
+
+    def expect_fsyncs(self, nodes: Iterable[int], second: int) -> list[int]:
+        """Expect an fsync of these followers. Return those whose fsyncs count as stopped from now on."""
+        stopped = []
+        for node in nodes:
+            disk = self.get(node)
+            if disk is not None and disk.counted_s != second:
+                disk.counted_s, disk.missed = second, disk.missed + 1
+                if disk.missed == _MISSED_SECONDS:
+                    stopped.append(node)
+        return stopped

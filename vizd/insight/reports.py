@@ -1,0 +1,218 @@
+"""The reports of Swim: which nodes can't reach which others, and the sides of a partition.
+
+The publisher of a Swim event reports on the node in it. ``members`` decides which reports count.
+"""
+
+from collections import Counter, deque
+from collections.abc import Collection, Iterable, Iterator, Mapping
+from dataclasses import dataclass
+from itertools import chain
+from typing import Any, NamedTuple
+
+__all__ = [
+    "CONFIRMED",
+    "SUSPECTED",
+    "EndedReport",
+    "Link",
+    "Reachability",
+    "Report",
+    "Reports",
+    "Sides",
+    "find_isolated",
+    "find_sides",
+]
+
+SUSPECTED, CONFIRMED = "suspect", "dead"
+Link = tuple[int, int]
+"""A node, and one that it can't reach."""
+Sides = tuple[tuple[int, ...], ...]
+"""The nodes of each side in order. The side with the lowest node is the first."""
+
+
+def find_isolated(links: Collection[Link], node_count: int) -> set[int]:
+    """Return few nodes without which all others reach each other: the smaller side of a partition.
+
+    If the others are no majority, all nodes that are reported are isolated, too.
+
+    :param node_count: the number of nodes, also of those without a broken link.
+    """
+    others: dict[int, set[int]] = {}
+    for reporter, node in links:
+        others.setdefault(reporter, set()).add(node)
+        others.setdefault(node, set()).add(reporter)
+    reported, isolated = Counter(node for _, node in links), set[int]()
+    while others:
+        worst = max(others, key=lambda each: (len(others[each]), reported[each], each))
+        isolated.add(worst)
+        for other in others.pop(worst):
+            others[other].remove(worst)
+            if not others[other]:
+                del others[other]
+    return isolated | set(reported) if 2 * len(isolated) >= node_count else isolated
+
+
+def find_sides(nodes: Collection[int], reports: Iterable[Link]) -> Sides:
+    """Return the sides into which the nodes are divided; empty if they are not, or if it is not clear how.
+
+    Nodes on different sides can't reach each other. Each node must have reported, or be reported by, a node of another
+    side, and each side must have reported another one. Otherwise only some nodes do not answer.
+
+    :param nodes: the nodes that run.
+    """
+    known = set(nodes)
+    unreachable: dict[int, set[int]] = {node: set() for node in sorted(known)}
+    reporters: dict[int, set[int]] = {}
+    for reporter, node in reports:
+        if reporter in known and node in known:
+            unreachable[reporter].add(node)
+            unreachable[node].add(reporter)
+            reporters.setdefault(reporter, set()).add(node)
+    if len(reporters) < 2 or not all(unreachable.values()):
+        return ()
+    sides = _two_sides(unreachable) or _several_sides(unreachable)
+    return sides if all(any(node in reporters for node in side) for side in sides) else ()
+
+
+def _two_sides(unreachable: dict[int, set[int]]) -> Sides:
+    """Return the two sides if all reports are between two groups. Some pairs may have no report."""
+    if not unreachable:
+        return ()
+    first = next(iter(unreachable))
+    side_of, waiting = {first: 0}, [first]
+    while waiting:
+        node = waiting.pop()
+        for other in unreachable[node]:
+            if other not in side_of:
+                side_of[other] = 1 - side_of[node]
+                waiting.append(other)
+            elif side_of[other] == side_of[node]:
+                return ()
+    if len(side_of) < len(unreachable):
+        return ()
+    return tuple(tuple(node for node in unreachable if side_of[node] == side) for side in (0, 1))
+
+
+def _several_sides(unreachable: dict[int, set[int]]) -> Sides:
+    """Return the sides if each node is reported by, or reports, all nodes of all other sides."""
+    sides: dict[frozenset[int], list[int]] = {}
+    for node, others in unreachable.items():
+        sides.setdefault(frozenset(others), []).append(node)
+    is_complete = all(len(others) + len(side) == len(unreachable) for others, side in sides.items())
+    return tuple(map(tuple, sides.values())) if is_complete else ()
+
+
+class Report(NamedTuple):
+    """A node reports another one.
+
+    :ivar reporter: the publisher of the Swim event. :ivar node: the node that the event is about.
+    :ivar state: ``SUSPECTED`` or ``CONFIRMED``.
+    """
+
+    reporter: int
+    node: int
+    state: str
+    since_ms: int
+
+
+EndedReport = tuple[Report, int]
+"""A report that is not valid any more, and when it ended."""
+
+
+@dataclass(frozen=True, slots=True)
+class Reachability:
+    """Who can't reach whom at one instant.
+
+    :ivar nodes: the nodes in the order of their numbers: ``node``, ``name``, and whether its stream is ``connected``.
+    :ivar reports: the nodes that are reported as suspect or dead, each with the reporter.
+    :ivar sides: the nodes of each side, if the cluster is partitioned; else empty.
+    """
+
+    nodes: tuple[dict[str, Any], ...] = ()
+    reports: tuple[Report, ...] = ()
+    sides: Sides = ()
+
+    def fields(self) -> dict[str, Any]:
+        """Return the fields in the order of ``/api/reachability``."""
+        return {
+            "nodes": list(self.nodes),
+            "reports": [
+                {"from": each.reporter, "to": each.node, "state": each.state, "since_ms": each.since_ms}
+                for each in self.reports
+            ],
+            "sides": [list(each) for each in self.sides],
+        }
+
+
+class Reports:
+    """The reports that have not been withdrawn, and those that have ended.
+
+    :ivar of_window: the reports that have arrived in the current window.
+    :cvar MAX_REPORTS: the number of valid reports, and of ended ones: enough for a partition of 200 nodes. Beyond it,
+        only the first report about a node is stored.
+    """
+
+    MAX_REPORTS = 20_000
+
+    def __init__(self) -> None:
+        self.of_window: list[Report] = []
+        self._by_node: dict[int, dict[int, Report]] = {}
+        self._by_reporter: dict[int, dict[int, Report]] = {}
+        self._count = 0
+        self._ended: deque[EndedReport] = deque(maxlen=self.MAX_REPORTS)
+
+    def __iter__(self) -> Iterator[Report]:
+        """Iterate over the valid reports."""
+        return chain.from_iterable(reports.values() for reports in self._by_node.values())
+
+    def about(self, node: int) -> Mapping[int, Report]:
+        """Return the valid reports about a node, by reporter."""
+        return self._by_node.get(node, {})
+
+    def by(self, reporter: int) -> Mapping[int, Report]:
+        """Return the valid reports of a node, by the reported node."""
+        return self._by_reporter.get(reporter, {})
+
+    def add(self, report: Report) -> None:
+        """Store a report. A suspicion does not replace a confirmation."""
+        known = self.about(report.node).get(report.reporter)
+        if known is not None and known.state in (report.state, CONFIRMED):
+            return
+        if known is not None:
+            self.end([known], report.since_ms)
+        if self._count < self.MAX_REPORTS or report.node not in self._by_node:
+            self._count += 1
+            self._by_node.setdefault(report.node, {})[report.reporter] = report
+            self._by_reporter.setdefault(report.reporter, {})[report.node] = report
+            self.of_window.append(report)
+
+    def end(self, reports: Iterable[Report], at_ms: int) -> None:
+        """End valid reports."""
+        for report in sorted(reports):
+            self._ended.append((report, at_ms))
+            self._count -= 1
+            del self._by_node[report.node][report.reporter], self._by_reporter[report.reporter][report.node]
+            for index, number in ((self._by_node, report.node), (self._by_reporter, report.reporter)):
+                if not index[number]:
+                    del index[number]
+
+    def at(self, at_ms: int) -> Iterator[Report]:
+        """Yield the reports that were valid at an earlier instant."""
+        yield from (each for each in self if each.since_ms <= at_ms)
+        yield from (each for each, ended_ms in self._ended if each.since_ms <= at_ms < ended_ms)
+
+    def trim(self, before_ms: int) -> None:
+        """Remove the reports that ended before ``before_ms``, when the log begins. Fast if there are none."""
+        while self._ended and self._ended[0][1] < before_ms:
+            self._ended.popleft()
+
+    # Keyframes.
+
+    def contents(self) -> tuple[list[Report], list[EndedReport]]:
+        """Return the valid and the ended reports for a keyframe."""
+        return list(self), list(self._ended)
+
+    def restore(self, valid: Iterable[Report], ended: Iterable[EndedReport]) -> None:
+        """Restore the content of a keyframe."""
+        for report in valid:
+            self.add(report)
+        self._ended.extend(ended)

@@ -1,0 +1,96 @@
+"""Rules about shards that take no writes. ``shards`` decides which these are."""
+
+from vizd.insight.rule import Rule, Wording, after_s
+from vizd.insight.status import FORGOTTEN, ShardStatus
+
+__all__ = ["ShardWithoutMajority", "ShardWithoutLeader"]
+
+_REASONS = {
+    "stepped-down": "{leader} stepped down from term {term}",
+    "dead": "its leader {leader} was confirmed dead",
+    "left": "its leader {leader} has left",
+    "restarted": "its leader {leader} has restarted",
+    "disconnected": "its leader {leader} is disconnected",
+    "unreported": "no election was reported",
+}
+_CLOSES_WHEN = "The shard takes writes again; or its nodes have left or are forgotten, or have not opened it again."
+
+
+class _ShardRule(Rule):
+    """A problem lasts while it is not known whether the shard takes writes. Its finding is inconclusive then."""
+
+    def describe(self, status: ShardStatus) -> str | None:
+        """Return the detail of the finding; ``None`` if the shard does not have the problem."""
+        raise NotImplementedError
+
+    def process_shard_status(self, status: ShardStatus) -> None:
+        subject = {"shard": status.shard}
+        if detail := self.describe(status):
+            self.cases.report_condition(subject, detail, since_ms=self.cluster.shards.stopped_ms(status))
+        elif not self.cases:
+            return
+        elif status.writes == "yes":
+            self.cases.end_condition(subject)
+        elif status.state == FORGOTTEN or status.writes_reason in ("left", "not-open", "unreported"):
+            self.cases.close_case(subject)
+        elif self.cases.is_problem(subject):
+            known = "takes no writes" if status.writes == "no" else "took no writes, and may still take none"
+            detail = f"Shard {status.shard} {known}. {status.writes_detail}"
+            self.cases.report_condition(subject, detail, conclusive=status.writes_reason != "leader-unseen")
+        else:
+            self.cases.close_case(subject)
+
+
+class ShardWithoutMajority(_ShardRule):
+    """Its leader may go on as such: not every Raft steps down without a majority."""
+
+    name = "shard-without-majority"
+    severity = "critical"
+    symbol = "noleader"
+    wording = Wording(
+        "{shard} [has|have] lost [its|their] majority",
+        "{shard} had no majority",
+        began="{shard} lost [its|their] majority",
+        over="{shard} [takes|take] writes again",
+    )
+    opens_when = "Too few replicas of a shard are left for a majority, for `after_s`."
+    closes_when = _CLOSES_WHEN
+    limitations = "A node that sends no data counts as alive until its stream is closed and Swim suspects it."
+    inputs = ("Swim",)
+    thresholds = (after_s(2),)
+
+    def describe(self, status: ShardStatus) -> str | None:
+        is_problem = status.writes_reason == "no-majority"
+        return f"Shard {status.shard} takes no writes. {status.writes_detail}" if is_problem else None
+
+
+class ShardWithoutLeader(_ShardRule):
+    """``after_s`` is also the time that the verdict about a shard allows for an election."""
+
+    name = "shard-without-leader"
+    severity = "critical"
+    symbol = "noleader"
+    wording = Wording(
+        "{shard} [has|have] no leader",
+        "{shard} had no leader",
+        began="{shard} [was|were] without a leader",
+        over="{shard} [takes|take] writes again",
+    )
+    opens_when = (
+        "No node can be leading a shard, and no election was reported for `after_s`; for 7 s after a restart of its"
+        " leader; or for 15 s if there never was one."
+    )
+    closes_when = _CLOSES_WHEN
+    limitations = (
+        "No finding opens while a replica that sends no data may lead the shard, or while too few nodes have it open."
+    )
+    inputs = ("Raft", "Lsm.WritePressureUpdate")
+    thresholds = (after_s(3),)
+
+    def describe(self, status: ShardStatus) -> str | None:
+        if status.state != "none" or status.writes_reason not in ("no-leader", "no-majority"):
+            return None
+        leader = "?" if status.last_leader is None else self.cluster.node_text(status.last_leader)
+        reason = _REASONS[status.reason].format(leader=leader, term=status.term)
+        votes = f"; {status.candidates} candidate{'s' if status.candidates > 1 else ''}, no majority"
+        return f"Shard {status.shard} has no leader: {reason}{votes if status.candidates else ''}."
