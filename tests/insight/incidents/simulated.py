@@ -4,7 +4,6 @@ from functools import cache
 
 from tests.insight.simulated import START_MS, Simulation
 from vizd.insight.incidents.incident import Incident, Summary
-from vizd.insight.incidents.incidents import Incidents
 from vizd.log.window import Window
 
 __all__ = ["START_MS", "Run", "run"]
@@ -21,13 +20,13 @@ class Run:
 
     def __init__(self, scenario: str, seconds: int, rate: int, tick_ms: int, as_of_today: bool) -> None:
         self.simulation = Simulation(scenario, rate, tick_ms=tick_ms, as_of_today=as_of_today)
-        self.incidents = Incidents(self.simulation.insight, self.simulation.coverage, self.simulation.timeline)
+        self.incidents = self.simulation.incidents
         self.windows: list[Window] = []
         self.told: list[tuple[float, str, Incident]] = []
         self.summaries: list[Summary] = []
         self.open_findings: list[int] = []
         self.sides_after_s: list[tuple[tuple[int, ...], ...]] = []
-        self.simulation.log.listen(self._fold)
+        self.simulation.log.listen(self.windows.append)
         self.incidents.listen(lambda incident, word: self.told.append((self.now_s, word, incident)))
         for _ in range(seconds):
             self.simulation.run(1)
@@ -47,11 +46,7 @@ class Run:
     @property
     def now_s(self) -> float:
         """The time after the start."""
-        return (self.windows[-1].end_ms - START_MS) / 1_000
-
-    def _fold(self, window: Window) -> None:
-        self.windows.append(window)
-        self.incidents.fold(window)
+        return (self.simulation.now_ms - START_MS) / 1_000
 
 
 def run(scenario: str, seconds: int, rate: int = 100, tick_ms: int = 100, *, as_of_today: bool = False) -> Run:
