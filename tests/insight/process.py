@@ -19,8 +19,8 @@ _MAX_MESSAGE_EVENTS, _MAX_MESSAGE_BYTES = 10_000, 1_000_000
 
 
 class Process:
-    """One process of a node. It reconnects when its stream ends with ABORTED, but not when another process has replaced
-    it.
+    """One process of a node. It connects when it first speaks. It reconnects when its stream ends with ABORTED, but not
+    when another process has replaced it.
     """
 
     def __init__(
@@ -31,7 +31,8 @@ class Process:
         self._loop = loop
         self._calls = calls
         self._spoken_s = 0.0
-        self._stream = self._connected()
+        self._is_disconnected = True
+        self._stream = Stream()
 
     @property
     def unread(self) -> bool:
@@ -58,6 +59,12 @@ class Process:
             if not batch.events:
                 return
 
+    def disconnect(self) -> None:
+        """End the stream, as a proxy does that resets the connection. ``speak`` connects again."""
+        if not self._is_disconnected:
+            self._is_disconnected = True
+            self.end()
+
     def end(self) -> None:
         """End the stream, as a process does that stops."""
         self._stream.send(None)
@@ -80,8 +87,8 @@ class Process:
             else:
                 self._buffer.acked(answer.ack.stored_through)
                 self._buffer.received(answer.ack.received_through)
-        if stream.ended is grpc.StatusCode.ABORTED:
-            self._stream = self._connected()
+        if stream.ended is grpc.StatusCode.ABORTED or self._is_disconnected:
+            self._stream, self._is_disconnected = self._connected(), False
 
 
 class Stream:

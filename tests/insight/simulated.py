@@ -111,7 +111,10 @@ class SimulatedDaemon:
 
 
 class Simulation(SimulatedDaemon):
-    """A simulated cluster, and what the daemon concludes about it."""
+    """A simulated cluster, and what the daemon concludes about it.
+
+    :ivar refused_nodes: nodes whose connections to the daemon are reset, and which can't open new ones.
+    """
 
     def __init__(
         self,
@@ -122,14 +125,19 @@ class Simulation(SimulatedDaemon):
         tick_ms: int = 100,
         seed: int = SEED,
         start_ms: int = START_MS,
+        nodes: int = 5,
+        shards: int = 24,
     ) -> None:
         """
-        :param rate: events per second, of five nodes with 24 shards.
+        :param rate: events per second of the whole cluster.
         """
         super().__init__(tick_ms, start_ms)
-        self.cluster = SimulatedCluster(5, 24, rate, seed, start_ms, scenario, as_of_today)
+        self.cluster = SimulatedCluster(nodes, shards, rate, seed, start_ms, scenario, as_of_today)
+        self.refused_nodes: set[int] = set()
         self._incarnations = 0
         self._nodes: dict[int, list[Process]] = {node: [] for node in self.cluster.names}
+        self._ended: dict[int, list[Process]] = {node: [] for node in self.cluster.names}
+        """The processes whose end has not reached the daemon yet."""
 
     def has_unread(self) -> bool:
         return any(process.unread for each in self._nodes.values() for process in each)
@@ -145,11 +153,16 @@ class Simulation(SimulatedDaemon):
                 processes.append(self._process(node, uplink.max_buffered_events or MANY_EVENTS))
             if processes:
                 processes[-1].emit(by_node[node])
-            if not uplink.is_paused:
+            if node in self.refused_nodes:
+                for process in processes:
+                    process.disconnect()
+            elif not uplink.is_silent:
                 for process in processes:
                     process.speak(self.now_ms + self.cluster.clock_errors_ms.get(node, 0))
             while len(processes) > wanted:
-                processes.pop(0).end()
+                self._ended[node].append(processes.pop(0))
+            while self._ended[node] and not uplink.is_paused:
+                self._ended[node].pop().end()
 
     def _process(self, node: int, max_buffered_events: int) -> Process:
         self._incarnations += 1

@@ -39,8 +39,8 @@ class Evidence:
         return [event for event in self.events if wanted.items() <= event.items()]
 
     def marks(self, subject: Subject) -> list[PublisherMark]:
-        """Return the marks of the subject's node."""
-        return [mark for mark in self._marks if mark.publisher.node == subject["node"]]
+        """Return the marks of the subject's node; all marks if it has none."""
+        return [mark for mark in self._marks if subject.get("node") in (None, mark.publisher.node)]
 
     def __repr__(self) -> str:
         return f"{Counter(event['kind'] for event in self.events)}, {self._marks}"
@@ -193,7 +193,12 @@ STORIES = {
         _shard_with_most_votes,
         lambda evidence, subject: evidence.of("StepDown", subject) and evidence.of("VoteReq", subject),
     ),
-    "election-storm": Story(110, _shard_with_most_votes, lambda evidence, subject: len(_terms(evidence, subject)) > 5),
+    "shard-without-majority": Story(
+        35, lambda story: {"shard": 0}, lambda evidence, subject: evidence.of("Suspect", {})
+    ),
+    "election-storm": Story(
+        70, _shard_with_most_votes, lambda evidence, subject: len(evidence.of("LeaderElected", subject)) > 5
+    ),
     "cutover-without-snapshot": Story(
         40,
         _shard_cut_over_without_a_snapshot,
@@ -243,6 +248,14 @@ STORIES = {
         _node_with_a_slow_disk,
         lambda evidence, subject: any(fsync["ms"] > 100 for fsync in evidence.of("Fsync", subject)),
         rate=1_000,
+    ),
+    "fsync-stopped": Story(
+        35,
+        lambda story: {"node": story.chronicle.of("Raft.StepDown", from_s=5)[0].node},
+        lambda evidence, subject: evidence.of("Fsync", {}) and not evidence.of("Fsync", subject),
+    ),
+    "daemon-late": Story(
+        35, lambda story: {}, lambda evidence, subject: any((mark.skew_ms or 0) < -2_500 for mark in evidence.marks({}))
     ),
     "compaction-failing": Story(
         180,

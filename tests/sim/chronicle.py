@@ -96,10 +96,12 @@ class Chronicle:
         term: dict[int, int] = defaultdict(int)
         granted: dict[tuple[int, int, int], set[int]] = defaultdict(set)
         asked: set[tuple[int, int, int]] = set()
-        elected: set[tuple[int, int]] = set()
+        elected: dict[tuple[int, int], int] = {}
         for entry in self.of("Raft"):
             raft = entry.event.raft
             shard, here = raft.shard, (raft.shard, raft.term, entry.node)
+            if entry.kind == "Raft.StepDown" and elected.get(here[:2]) == entry.node:
+                continue  # A leader that was away does not know the later terms.
             if raft.term < term[shard]:
                 yield f"{entry}: after term {term[shard]}"
             if entry.kind == "Raft.VoteReq":
@@ -115,8 +117,8 @@ class Chronicle:
                     yield f"{entry}: a second leader in this term"
                 if term[shard] and len(granted[here]) < 2:
                     yield f"{entry}: without a majority"
-                elected.add(here[:2])
-            elif entry.kind == "Raft.StepDown" and here[:2] not in elected:
+                elected[here[:2]] = entry.node
+            elif entry.kind == "Raft.StepDown":
                 yield f"{entry}: was never elected"
             term[shard] = raft.term
 

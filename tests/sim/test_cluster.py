@@ -93,7 +93,43 @@ class SimulatedClusterTests(TestCase):
     def test_the_smallest_clusters_work(self) -> None:
         for nodes, shards in ((1, 1), (2, 1), (3, 1), (7, 1)):
             history = history_of(SimulatedCluster(nodes, shards, 50, seed=2, start_ms=START_MS), 200)
-            self.assertGreaterEqual(len(history), 10_000)
+            # Two nodes have no majority, and so no fsyncs, while one of them is away.
+            self.assertGreaterEqual(len(history), 8_000 if nodes == 2 else 10_000)
+
+    def test_only_the_replicas_in_a_majority_have_fsyncs_and_only_their_shards_take_writes(self) -> None:
+        cluster = SimulatedCluster(5, 5, 1_000, 1, START_MS, "healthy")
+        cluster.parts.membership.partition_network([1], 60_000)
+        cluster.parts.membership.crash(2, 60_000)
+        events = [each for each in history_of(cluster, 5) if each[1].wal.HasField("fsync")]
+        writing = {1: (3, 4), 2: (3, 4, 5), 3: (4, 5)}
+        self.assertEqual(
+            {(event.owner_shard, node) for node, event in events},
+            {(shard, node) for shard, nodes in writing.items() for node in nodes},
+        )
+        self.assertEqual([shard for shard in range(5) if cluster.takes_writes(shard)], list(writing))
+
+    def test_a_frozen_node_has_no_events_and_a_silent_stream_until_it_continues(self) -> None:
+        cluster = SimulatedCluster(3, 3, 200, 1, START_MS, "healthy")
+        cluster.advance(START_MS)
+        cluster.parts.membership.freeze(1, 10_500)
+        self.assertEqual({node for node, _ in history_of(cluster, 10)}, {2, 3})
+        self.assertEqual((cluster.uplinks[1].is_silent, cluster.down_nodes), (True, set()))
+        first, *_ = (
+            event for node, event in cluster.advance(START_MS + 11_000) if node == 1 and event.HasField("raft")
+        )
+        self.assertEqual((first.raft.WhichOneof("kind"), first.ts_ms), ("step_down", START_MS + 10_500))
+        self.assertFalse(cluster.uplinks[1].is_silent)
+
+    def test_all_nodes_can_be_down_at_once(self) -> None:
+        for as_of_today in (False, True):
+            cluster = SimulatedCluster(3, 3, 50, 1, START_MS, "healthy", as_of_today)
+            cluster.advance(START_MS)
+            for node in cluster.names:
+                cluster.parts.membership.crash(node, 30_000)
+            self.assertEqual(history_of(cluster, 29), [])
+            self.assertFalse(cluster.takes_writes(0))
+            history_of(cluster, 35)
+            self.assertTrue(cluster.takes_writes(0))
 
     @examples(8)
     @given(

@@ -72,7 +72,7 @@ class RaftGroupTests(TestCase):
 
     def test_while_candidates_compete_each_has_only_its_own_vote_and_terms_rise(self) -> None:
         term = self.group.term
-        self.group.start_election_storm(5_000)
+        self.group.split_votes(5_000)
         self.context.run_for(4_900)
         self.assertIsNone(self.group.leader)
         self.assertGreater(self.group.term, term + 10)
@@ -96,6 +96,26 @@ class RaftGroupTests(TestCase):
         self.cut.update({1, 2})
         self.group.check_quorum()
         self.assertEqual((self.group.leader, self.context.kinds), (1, []))
+
+    def test_a_leader_that_does_not_check_its_quorum_stays_without_a_majority_and_takes_no_writes(self) -> None:
+        self.group.checks_quorum = False
+        self.away.update({2, 3})
+        self.group.check_quorum()
+        self.context.run_for(5_000)
+        self.assertEqual((self.group.leader, self.group.takes_writes, self.context.kinds), (1, False, []))
+        self.away.discard(2)
+        self.assertTrue(self.group.takes_writes)
+
+    def test_a_leader_that_does_not_check_its_quorum_steps_down_when_it_meets_its_successor(self) -> None:
+        self.group.checks_quorum, term = False, self.group.term
+        self.cut.add(1)
+        self.group.check_quorum()
+        self.context.run_for(5_000)
+        self.assertEqual((self.group.takes_writes, "Raft.StepDown" in self.context.kinds), (True, False))
+        self.cut.clear()
+        self.group.check_quorum()
+        node, event = self.context.reported[-1]
+        self.assertEqual((self.context.kinds[-1], node, event.raft.term), ("Raft.StepDown", 1, term))
 
     def test_a_second_leader_of_the_same_term_is_another_replica(self) -> None:
         term = self.group.term

@@ -143,7 +143,7 @@ class PartitionTests(TestCase):
 
     def test_two_of_five_are_cut_off_and_both_sides_suspect_each_other(self) -> None:
         for from_s in (5, 65, 125):
-            suspected = self.chronicle.of("Swim.Suspect", from_s, from_s + 2)
+            suspected = self.chronicle.of("Swim.Suspect", from_s, from_s + 5)
             observers: dict[int, set[int]] = defaultdict(set)
             for entry in suspected:
                 observers[entry.event.swim.node].add(entry.node)
@@ -169,9 +169,10 @@ class PartitionTests(TestCase):
                 if elected.at_s < from_s + 14:
                     self.assertNotIn(entry.node, voters)
 
-    def test_after_15_s_all_nodes_are_alive_again_and_none_was_confirmed_dead(self) -> None:
-        self.assertEqual(self.chronicle.of("Swim.Confirm"), [])
+    def test_all_nodes_are_confirmed_dead_and_after_15_s_alive_again(self) -> None:
         for from_s in (5, 65, 125):
+            confirmed = self.chronicle.of("Swim.Confirm", from_s, from_s + 15)
+            self.assertEqual({entry.event.swim.node for entry in confirmed}, {1, 2, 3, 4, 5})
             alive = self.chronicle.of("Swim.Alive", from_s + 14, from_s + 16)
             self.assertEqual({entry.event.swim.node for entry in alive}, {1, 2, 3, 4, 5})
         self.assertEqual(len(self.chronicle.leaders_at(SECONDS)), 24)
@@ -228,9 +229,30 @@ class OldTermTests(TestCase):
         self.assertEqual(sorted(found_s), [5, 65, 125])
 
 
+class LostMajorityTests(TestCase):
+    def test_two_nodes_die_and_the_leader_of_their_shard_stays_without_taking_writes(self) -> None:
+        chronicle = chronicle_of("lost-majority")
+        self.assertEqual([(from_s, until_s) for _, from_s, until_s in chronicle.down[:2]], [(5, 25)] * 2)
+        self.assertEqual([entry for entry in chronicle.of_shard(0) if 1 < entry.at_s < 25], [])
+        cluster = SimulatedCluster(5, 24, RATE, 7, START_MS, "lost-majority")
+        without_writes = []
+        for second in range(30):
+            cluster.advance(START_MS + 1_000 * second + 500)
+            without_writes += [] if cluster.takes_writes(0) else [second]
+        self.assertEqual(without_writes, list(range(5, 25)))
+
+
 class ElectionStormTests(TestCase):
+    def test_one_shard_elects_one_leader_after_another_for_eight_seconds(self) -> None:
+        for from_s in range(5, SECONDS - 10, 30):
+            elected = chronicle_of("election-storm").of("Raft.LeaderElected", from_s, from_s + 8.1)
+            [(_, count)] = Counter(entry.event.raft.shard for entry in elected).most_common(1)
+            self.assertGreaterEqual(count, 10)
+
+
+class SplitVoteTests(TestCase):
     def test_terms_of_one_shard_rise_quickly_for_eight_seconds_until_a_leader_is_elected(self) -> None:
-        chronicle = chronicle_of("election-storm")
+        chronicle = chronicle_of("split-vote")
         storms = [(shard, lasted_s) for shard, lasted_s in chronicle.without_leader_s() if lasted_s > 2]
         self.assertEqual(len(storms), 5)
         for _, lasted_s in storms:
@@ -416,6 +438,9 @@ class UplinkTests(TestCase):
         self.assertEqual([each[1:] for each in self.seen("lossy-node", "is_paused")], [(5, 9), (125, 129)])
         cluster = SimulatedCluster(5, 24, 1_000, 7, START_MS, "lossy-node")
         self.assertEqual({uplink.max_buffered_events for uplink in cluster.uplinks.values()}, {300})
+
+    def test_a_frozen_node_sends_nothing_for_twenty_seconds_every_minute(self) -> None:
+        self.assertEqual([each[1:] for each in self.seen("node-freeze", "is_silent")], [(5, 25), (65, 85)])
 
     def test_a_twin_runs_for_twenty_seconds(self) -> None:
         self.assertEqual([each[1:] for each in self.seen("twin", "has_duplicate")], [(5, 25)])

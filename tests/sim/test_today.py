@@ -232,7 +232,8 @@ class ElectionTests(TestCase):
 
     def test_nodes_with_their_default_configuration_never_elect_a_leader(self) -> None:
         self.assertEqual(chronicle_of("no-leader").of("Raft"), [])
-        self.assertGreater(chronicle_of("no-leader").flood, 1_000)
+        self.assertGreater(len(chronicle_of("no-leader").of("Lsm.WritePressureUpdate")), 50)
+        self.assertFalse(any(event.wal.HasField("fsync") for _, event in minutes_of("no-leader")))
 
 
 class PlannedNodeTests(TestCase):

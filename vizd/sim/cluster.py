@@ -16,7 +16,7 @@ from vizd.sim.membership import Membership
 from vizd.sim.pace import Pace
 from vizd.sim.raft import ElectionSchedule, RaftGroup
 from vizd.sim.readings import Readings
-from vizd.sim.scenario import Scenario, ScenarioCluster
+from vizd.sim.scenario import ScenarioCluster
 from vizd.sim.scenarios import DEFAULT_SCENARIO, possible_scenarios
 from vizd.sim.shard_moves import ShardMoves
 from vizd.sim.shard_opener import ShardOpener
@@ -38,6 +38,8 @@ MAX_STEP_MS = 1_000
 REPLICAS = 3
 _TodaysEngines = dict[tuple[int, int], TodaysEngine]
 _DAMAGED_LOG_CHANCE = 0.25
+_QUORUM_TIMEOUT_MS = 300
+"""The time until a Raft group notices that its leader has no majority."""
 
 
 class SimulatedCluster:
@@ -47,6 +49,7 @@ class SimulatedCluster:
     :ivar uplinks: by node, how its process has to publish at present.
     :ivar clock_errors_ms: by node, the error of its clock (its time minus the correct time). Nodes with a correct
         clock are missing.
+    :ivar parts: what scenarios change. Tests can add faults to it between two steps.
     """
 
     def __init__(
@@ -92,6 +95,8 @@ class SimulatedCluster:
         self._as_of_today = as_of_today
         self._rate = rate
         self._reported: list[tuple[int, EncodedEvent]] = []
+        self._deferred: dict[int, list[VizEvent]] = {}
+        """By frozen node, the events of the work that it does when it continues."""
         # In thousandths of an event, so that events per second times milliseconds is an integer.
         self._event_credit = 0
         self._readings_until_ms = start_ms
@@ -102,7 +107,9 @@ class SimulatedCluster:
         pace = (todays_pace if as_of_today else Pace.for_cluster)(replicas * shards, shards, rate)
         context = SimulationContext(self._timeline, rng, pace, self._report)
         self._context = context
-        self._membership = membership = Membership(context, numbers, self._on_node_unreachable, self._on_node_returned)
+        self._membership = membership = Membership(
+            context, numbers, self._on_process_ended, self._on_process_started, self._on_nodes_changed
+        )
         elections = ElectionSchedule(context)
         group_type = TodaysRaftGroup if as_of_today else RaftGroup
         self._groups = [
@@ -126,13 +133,22 @@ class SimulatedCluster:
         self._shard_weights = [rng.choice((1, 1, 1, 2, 2, 4)) for _ in range(shards)]
         self._readings = Readings(rng, nodes, shards, rate, as_of_today)
         self._shard_opener = self._create_shard_opener() if as_of_today else None
+        self.parts = self._collect_parts()
+        membership.report_all_alive()
+        for group in self._groups:
+            group.report_leader()
+        self._event_credit = 0  # The events of the initial state do not count against the rate.
+        scenarios[scenario].start(self.parts)
         self._update_reading_sources()
-        self._start_scenario(scenarios[scenario])
 
     @property
     def down_nodes(self) -> Set[int]:
         """The nodes whose processes are not running."""
         return self._membership.down_nodes
+
+    def takes_writes(self, shard: int) -> bool:
+        """Return whether a shard has a leader that reaches a majority. A slow or stalled engine only delays writes."""
+        return self._groups[shard].takes_writes
 
     def advance(self, to_ms: int) -> list[tuple[int, VizEvent]]:
         """Do the same as ``advance_encoded``, but return decoded events."""
@@ -167,11 +183,7 @@ class SimulatedCluster:
         opener.start_nodes()
         return opener
 
-    def _start_scenario(self, scenario: Scenario) -> None:
-        self._membership.report_all_alive()
-        for group in self._groups:
-            group.report_leader()
-        self._event_credit = 0  # The events of the initial state do not count against the rate.
+    def _collect_parts(self) -> ScenarioCluster:
         moves = ShardMoves(
             self._context,
             tuple(self.names),
@@ -181,24 +193,25 @@ class SimulatedCluster:
             self._membership.isolated_nodes,
             self._is_behind,
         )
-        scenario.start(
-            ScenarioCluster(
-                self._context,
-                tuple(self.names),
-                self._membership,
-                self._groups,
-                moves,
-                self._engines,
-                self._disks,
-                self.uplinks,
-                self.clock_errors_ms,
-                self._rate,
-            )
+        return ScenarioCluster(
+            self._context,
+            tuple(self.names),
+            self._membership,
+            self._groups,
+            moves,
+            self._engines,
+            self._disks,
+            self.uplinks,
+            self.clock_errors_ms,
+            self._rate,
         )
 
     def _report(self, node: int, event: VizEvent) -> None:
         if node in self._membership.down_nodes:
             return  # From a call that was scheduled before the process ended.
+        if node in self._membership.frozen_nodes:
+            self._deferred.setdefault(node, []).append(event)
+            return
         if self._as_of_today:
             if not is_reported_today(event):
                 return
@@ -224,36 +237,41 @@ class SimulatedCluster:
         self._readings_until_ms = to_ms
 
     def _update_reading_sources(self) -> None:
-        down = self._membership.down_nodes
+        stopped = self._membership.down_nodes | self._membership.frozen_nodes
+        majorities = [group.majority for group in self._groups]
         self._readings.set_sources(
             [
-                (engine, self._shard_weights[shard])
+                (engine, self._shard_weights[shard], node in majorities[shard])
                 for (node, shard), engine in self._engines.items()
-                if node not in down and engine.is_open
+                if node not in stopped and engine.is_open
             ],
-            [node for node in self.names if node not in down],
+            [node for node in self.names if node not in stopped],
         )
 
-    def _on_node_unreachable(self, node: int) -> None:
-        for group in self._groups:
-            if group.leader == node:
-                if node in self._membership.down_nodes:
-                    group.remove_leader()
-                else:
-                    group.step_down()
-        if node in self._membership.down_nodes:
-            for engines in (self._engines, self._retired_engines):
-                for (where, _), engine in engines.items():
-                    if where == node:
-                        engine.reset()
-            if self._shard_opener:
-                self._shard_opener.close_node(node)
-            self._update_reading_sources()
+    def _on_nodes_changed(self) -> None:
+        for node, uplink in self.uplinks.items():
+            uplink.is_frozen = node in self._membership.frozen_nodes
+            if not uplink.is_frozen:
+                for event in self._deferred.pop(node, ()):
+                    self._report(node, event)
+        self._update_reading_sources()
+        self._timeline.after(_QUORUM_TIMEOUT_MS, self._check_quorums)
 
-    def _on_node_returned(self, node: int, crashed: bool) -> None:
+    def _check_quorums(self) -> None:
+        for group in self._groups:
+            group.check_quorum()
+
+    def _on_process_ended(self, node: int) -> None:
+        for group in self._groups:
+            group.close(node)
+        for engines in (self._engines, self._retired_engines):
+            for (where, _), engine in engines.items():
+                if where == node:
+                    engine.reset()
+
+    def _on_process_started(self, node: int, crashed: bool) -> None:
         if self._shard_opener:
             self._shard_opener.restart_node(node, killed=crashed)
-        self._update_reading_sources()
         if crashed and not self._shard_opener and self._rng.random() < self._damaged_log_chance:
             self._damaged_log_chance = _DAMAGED_LOG_CHANCE
             if mine := self._engines_of(node):
@@ -270,8 +288,6 @@ class SimulatedCluster:
         self._retired_engines[source, group.shard] = self._engines.pop((source, group.shard))
         self._create_replica(target, group.shard)
         self._update_reading_sources()
-        if self._membership.isolated_nodes:
-            group.check_quorum()
 
     def _create_replica(self, node: int, shard: int) -> None:
         engine_type = TodaysEngine if self._as_of_today else StorageEngine

@@ -51,6 +51,13 @@ def _slow_disk(cluster: ScenarioCluster) -> None:
     )
 
 
+def _hung_disk(cluster: ScenarioCluster) -> None:
+    start_healthy_activity(cluster)
+    cluster.schedule_repeatedly(
+        5_000, MINUTE_MS, lambda cluster: cluster.membership.hang_disk(cluster.busiest_leader(), 20_000)
+    )
+
+
 def _some_of_one_node(cluster: ScenarioCluster, count: int) -> list[StorageEngine]:
     rng = cluster.context.rng
     engines = cluster.engines_of(rng.choice([node for node in cluster.nodes if cluster.engines_of(node)]))
@@ -87,5 +94,12 @@ SCENARIOS: Mapping[str, Scenario] = {
         "15 s, and recover within 12 s",
         _slow_disk,
         findings=("fsync-slow",),
+    ),
+    "hung-disk": Scenario(
+        "after 5 s and then every minute, no fsync of the node that leads most shards ends for 20 s: its shards elect "
+        "other leaders, and no node suspects it",
+        _hung_disk,
+        findings=("fsync-stopped",),
+        min_nodes=3,
     ),
 }

@@ -1,4 +1,4 @@
-"""Scenarios in which nodes fail: a crash, a network partition, and a node that repeatedly appears to fail."""
+"""Scenarios in which nodes fail: they crash, freeze, are partitioned, or repeatedly appear to fail."""
 
 from collections.abc import Mapping, Sequence
 from functools import partial
@@ -11,7 +11,6 @@ __all__ = ["SCENARIOS"]
 
 _LARGEST_MINORITY = 20
 """The number of nodes in a rack."""
-_QUORUM_TIMEOUT_MS = 300
 _CATCH_UP_MS = 6_000
 _FLAPS = 6
 _FLAP_MS = 8_000
@@ -39,6 +38,26 @@ def _catch_up(cluster: ScenarioCluster, node: int, led: Sequence[RaftGroup]) -> 
         after(_CATCH_UP_MS + turn * max(200, pace.election_ms), partial(group.transfer_leadership, node))
 
 
+def _lost_majority(cluster: ScenarioCluster) -> None:
+    start_healthy_activity(cluster)
+    for group in cluster.groups:
+        group.checks_quorum = False
+    cluster.schedule_repeatedly(5_000, MINUTE_MS, _crash_followers)
+
+
+def _crash_followers(cluster: ScenarioCluster) -> None:
+    group = cluster.groups[0]
+    for node in [node for node in group.replicas if node != group.leader][:2]:
+        cluster.membership.crash(node, 20_000)
+
+
+def _node_freeze(cluster: ScenarioCluster) -> None:
+    start_healthy_activity(cluster)
+    cluster.schedule_repeatedly(
+        5_000, MINUTE_MS, lambda cluster: cluster.membership.freeze(cluster.busiest_leader(), 20_000)
+    )
+
+
 def _partition(cluster: ScenarioCluster) -> None:
     start_healthy_activity(cluster)
     cluster.schedule_repeatedly(5_000, MINUTE_MS, _isolate_minority)
@@ -49,8 +68,6 @@ def _isolate_minority(cluster: ScenarioCluster) -> None:
     others = [node for node in cluster.nodes if node != first]
     minority = min((len(cluster.nodes) - 1) // 2, _LARGEST_MINORITY)
     cluster.membership.partition_network([first, *cluster.context.rng.sample(others, minority - 1)], for_ms=15_000)
-    for group in cluster.groups:
-        cluster.context.timeline.after(_QUORUM_TIMEOUT_MS, group.check_quorum)
 
 
 def _flapping(cluster: ScenarioCluster) -> None:
@@ -72,9 +89,23 @@ SCENARIOS: Mapping[str, Scenario] = {
         findings=("node-dead", "node-suspected", "node-silent"),
         min_nodes=3,
     ),
+    "lost-majority": Scenario(
+        "after 5 s and then every minute, two nodes die for 20 s: the shards with replicas on both take no writes, and "
+        "their leaders do not step down",
+        _lost_majority,
+        findings=("shard-without-majority", "shard-without-leader", "node-dead", "node-suspected", "node-silent"),
+        min_nodes=3,
+    ),
+    "node-freeze": Scenario(
+        "after 5 s and then every minute, the node that leads most shards is stopped for 20 s: its stream stays open, "
+        "it is confirmed dead, and its shards elect other leaders; then the same process continues",
+        _node_freeze,
+        min_nodes=3,
+    ),
     "partition": Scenario(
-        "after 5 s and then every minute, a minority of the nodes is cut off for 15 s: both sides suspect each other, "
-        "leaders without a majority step down, and each shard elects a leader on the side with its majority",
+        "after 5 s and then every minute, a minority of the nodes is cut off for 15 s: both sides suspect and confirm "
+        "each other, leaders without a majority step down, and each shard elects a leader on the side with its "
+        "majority",
         _partition,
         min_nodes=3,
     ),

@@ -61,7 +61,7 @@ class NodeProcess:
 
     def apply_uplink(self, uplink: Uplink) -> None:
         """Apply the settings of ``uplink``. Calls without a change have no effect."""
-        if uplink.is_paused:
+        if uplink.is_silent:
             self._may_send.clear()
         else:
             self._may_send.set()

@@ -72,6 +72,16 @@ def _set_a_clock_wrong(cluster: ScenarioCluster) -> None:
     cluster.context.timeline.after(20_000, clock_errors_ms.clear)
 
 
+def _late_daemon(cluster: ScenarioCluster) -> None:
+    start_healthy_activity(cluster)
+    cluster.schedule_repeatedly(5_000, MINUTE_MS, _set_all_clocks_back)
+
+
+def _set_all_clocks_back(cluster: ScenarioCluster) -> None:
+    cluster.clock_errors_ms.update(dict.fromkeys(cluster.nodes, -_CLOCK_OFF_MS))
+    cluster.context.timeline.after(20_000, cluster.clock_errors_ms.clear)
+
+
 SCENARIOS: Mapping[str, Scenario] = {
     "silent-node": Scenario(
         "after 5 s and then every minute, one node sends nothing for 20 s, though its stream stays open; then it sends "
@@ -96,5 +106,12 @@ SCENARIOS: Mapping[str, Scenario] = {
         "after 5 s and then every minute, the clock of one node is wrong by 3 s for 20 s",
         _clock_skew,
         findings=("clock-skew",),
+    ),
+    "late-daemon": Scenario(
+        "after 5 s and then every minute, the messages of all nodes have timestamps that are 3 s old for 20 s, as when "
+        "the daemon reads them late",
+        _late_daemon,
+        findings=("daemon-late",),
+        min_nodes=2,
     ),
 }

@@ -11,6 +11,7 @@ _WITHOUT_QUORUM_MS = 1_000
 """The time until a group without a majority tries again."""
 _CONTENTION_PACE = 0.4
 """An election without a winner has two events, one with a winner has five."""
+_STORM_PAUSE_MS = 300, 800
 _OLD_TERM_DISTANCE = 3
 """The simulated node is restored from a copy that is a few elections old. The next election continues from there."""
 
@@ -36,7 +37,8 @@ class RaftGroup:
 
     :ivar shard: the number of the shard.
     :ivar replicas: the nodes that have a replica.
-    :ivar leader: the leading node; ``None`` between two leaders.
+    :ivar leader: the leader of the current term, which may have lost its majority; ``None`` between two leaders.
+    :ivar checks_quorum: whether a leader without a majority steps down. If not, it stays until it meets a newer one.
     :ivar term: the current term, which each election increases.
     """
 
@@ -58,11 +60,14 @@ class RaftGroup:
         self.replicas = replicas
         self.leader: int | None = replicas[0]
         self.term = context.rng.randint(1, 5)
+        self.checks_quorum = True
         self._context = context
         self._elections = elections
         self._unreachable_nodes = unreachable_nodes
         self._isolated_nodes = isolated_nodes
         self._contended_until_ms = 0.0
+        self._old_leaders: dict[int, int] = {}
+        """The nodes that take themselves for the leader of an earlier term, each with that term."""
 
     @property
     def reachable_replicas(self) -> list[int]:
@@ -76,6 +81,17 @@ class RaftGroup:
         )
         return max(sides, key=len)
 
+    @property
+    def majority(self) -> list[int]:
+        """The ``reachable_replicas`` if they are a majority; else empty."""
+        present = self.reachable_replicas
+        return present if 2 * len(present) > len(self.replicas) else []
+
+    @property
+    def takes_writes(self) -> bool:
+        """Whether it has a leader that reaches a majority."""
+        return self.leader in self.majority
+
     def report_leader(self) -> None:
         """Report the current leader."""
         if self.leader is not None:
@@ -86,7 +102,7 @@ class RaftGroup:
 
         :param to: the new leader; ``None``: any. Nothing happens if it has no replica or cannot be reached.
         """
-        others = [node for node in self.reachable_replicas if node != self.leader and to in (node, None)]
+        others = [node for node in self.majority if node != self.leader and to in (node, None)]
         if self.leader is not None and others:
             self._report(self.leader, RaftEvt(step_down=RaftEvt.StepDown()))
             self.leader = None
@@ -100,10 +116,24 @@ class RaftGroup:
             self.remove_leader()
 
     def check_quorum(self) -> None:
-        """Let the leader step down if it does not reach a majority."""
-        present = self.reachable_replicas
-        if self.leader not in present or not self._is_majority(present):
+        """React to a change of the nodes that reach each other, as the timeouts of Raft do."""
+        majority = self.majority
+        for node in majority:
+            if node in self._old_leaders:
+                self._report(node, RaftEvt(step_down=RaftEvt.StepDown()), self._old_leaders.pop(node))
+        if self.leader is None or self.leader in majority:
+            return
+        if self.checks_quorum:
             self.step_down()
+        elif majority:
+            self._old_leaders[self.leader] = self.term
+            self.remove_leader()
+
+    def close(self, node: int) -> None:
+        """End the leadership of ``node``, if it has one, because its process has ended."""
+        self._old_leaders.pop(node, None)
+        if self.leader == node:
+            self.remove_leader()
 
     def remove_leader(self) -> None:
         """Remove the leader without a report from it. Another one is elected soon."""
@@ -112,6 +142,17 @@ class RaftGroup:
             self._context.timeline.after(self._elections.reserve_delay_ms(), lambda: self._start_election(former))
 
     def start_election_storm(self, for_ms: float) -> None:
+        """Elect one leader after another for ``for_ms``, about two in a second."""
+        until_ms = self._context.timeline.now_ms + for_ms
+
+        def again() -> None:
+            if self._context.timeline.now_ms < until_ms:
+                self._elect_again()
+                self._context.timeline.after(self._context.rng.uniform(*_STORM_PAUSE_MS), again)
+
+        again()
+
+    def split_votes(self, for_ms: float) -> None:
         """Let the leader step down, and let each candidate receive only its own vote for ``for_ms``."""
         self._contended_until_ms = self._context.timeline.now_ms + for_ms
         self.step_down()
@@ -145,9 +186,12 @@ class RaftGroup:
         self._request_votes(candidate)
         self._context.timeline.after(for_ms, recover)
 
+    def _elect_again(self) -> None:
+        self.transfer_leadership()
+
     def _start_election(self, former: int | None) -> None:
-        present = self.reachable_replicas
-        if not self._is_majority(present):
+        present = self.majority
+        if not present:
             self._context.timeline.after(_WITHOUT_QUORUM_MS, lambda: self._start_election(former))
             return
         self._request_votes(self._context.rng.choice([node for node in present if node != former] or present))
@@ -158,8 +202,8 @@ class RaftGroup:
         self._context.timeline.after(self._context.rng.uniform(1, 8), lambda: self._count_votes(candidate))
 
     def _count_votes(self, candidate: int) -> None:
-        timeline, rng, present = self._context.timeline, self._context.rng, self.reachable_replicas
-        if candidate not in present or not self._is_majority(present):
+        timeline, rng, present = self._context.timeline, self._context.rng, self.majority
+        if candidate not in present:
             self._start_election(candidate)
         elif timeline.now_ms < self._contended_until_ms and len(present) > 1:
             self._report_vote(candidate, candidate)
@@ -169,15 +213,13 @@ class RaftGroup:
             for voter in present:
                 self._report_vote(candidate, voter)
             self.leader = candidate
+            self._old_leaders.pop(candidate, None)
             self.report_leader()
-
-    def _is_majority(self, nodes: list[int]) -> bool:
-        return 2 * len(nodes) > len(self.replicas)
 
     def _report_vote(self, candidate: int, voter: int) -> None:
         self._report(candidate, RaftEvt(vote_granted=RaftEvt.VoteGranted(from_node=voter)))
 
-    def _report(self, node: int, raft: RaftEvt) -> None:
+    def _report(self, node: int, raft: RaftEvt, term: int | None = None) -> None:
         raft.shard = self.shard
-        raft.term = self.term
+        raft.term = self.term if term is None else term
         self._context.report(node, VizEvent(raft=raft))

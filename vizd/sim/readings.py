@@ -53,45 +53,52 @@ class Readings:
         usual_ms[:: _DURATIONS // len(_OUTLIERS_MS)] = _OUTLIERS_MS
         self._durations = usual_ms
         self._engines: list[StorageEngine] = []
+        self._writing_engines: list[StorageEngine] = []
         self._nodes: list[int] = []
         # Separate counters, so that each kind of reading covers all engines, whatever the pattern is.
         self._turn = 0
         self._engine_turns = [0, 0, 0]
         self._cache_turn = 0
 
-    def set_sources(self, weighted_engines: Sequence[tuple[StorageEngine, int]], nodes: Sequence[int]) -> None:
+    def set_sources(self, sources: Sequence[tuple[StorageEngine, int, bool]], nodes: Sequence[int]) -> None:
         """Set the engines and nodes for the next readings; at least one node.
 
-        :param weighted_engines: engines with their weight. Weight 3 gives three times as many readings as weight 1.
+        :param sources: each engine with its weight, and whether it stores writes. Weight 3 gives three times as many
+            readings as weight 1. Only engines that store writes have fsyncs.
         """
-        self._engines = [engine for engine, weight in weighted_engines for _ in range(weight)]
-        self._rng.shuffle(self._engines)
+        turns = [(engine, is_writing) for engine, weight, is_writing in sources for _ in range(weight)]
+        self._rng.shuffle(turns)
+        self._engines = [engine for engine, _ in turns]
+        self._writing_engines = [engine for engine, is_writing in turns if is_writing]
         self._nodes = list(nodes)
 
     def append_readings(self, times_ms: Iterable[int], into: list[tuple[int, EncodedEvent]]) -> None:
         """Append one reading for each of ``times_ms``, with the node that publishes it, to ``into``.
 
-        Append nothing if no engine is running.
+        Append nothing if no engine is running, and leave out the fsyncs if none stores writes.
         """
         if not self._engines:
             return
         pattern, durations, engines, engine_turns = self._pattern, self._durations, self._engines, self._engine_turns
-        turn, now_ms, ts, append = self._turn, -1, b"", into.append
+        turn, now_ms, ts, append, writing = self._turn, -1, b"", into.append, self._writing_engines
         for ts_ms in times_ms:
             if ts_ms != now_ms:
                 now_ms, ts = ts_ms, encode_timestamp(ts_ms)
             turn += 1
             kind = pattern[turn % _PATTERN]
-            if kind == _CACHE:
+            if kind == _FSYNC:
+                if not writing:
+                    continue
+                engine_turn = engine_turns[kind] = engine_turns[kind] + 1
+                engine = writing[engine_turn % len(writing)]
+                node, reading = engine.node, engine.encode_fsync(durations[turn % _DURATIONS])
+            elif kind == _CACHE:
                 node, reading = self._read_cache()
             else:
                 engine_turn = engine_turns[kind] = engine_turns[kind] + 1
                 engine = engines[engine_turn % len(engines)]
                 node = engine.node
-                if kind == _FSYNC:
-                    reading = engine.encode_fsync(durations[turn % _DURATIONS])
-                else:
-                    reading = engine.encode_slot_heat() if kind == _HEAT else engine.encode_write_pressure()
+                reading = engine.encode_slot_heat() if kind == _HEAT else engine.encode_write_pressure()
             append((node, (ts + reading, _GAUGE)))
         self._turn = turn
 

@@ -39,8 +39,14 @@ class ScenarioCluster:
     clock_errors_ms: dict[int, int]
     rate: int
 
+    @property
+    def has_open_engine(self) -> bool:
+        """Whether a running node has an open engine."""
+        down = self.membership.down_nodes
+        return any(engine.is_open and engine.node not in down for engine in self.engines.values())
+
     def random_engine(self) -> StorageEngine:
-        """Return a random open engine of a running node."""
+        """Return a random open engine of a running node. There must be one."""
         rng, down = self.context.rng, self.membership.down_nodes
         while True:
             group = rng.choice(self.groups)

@@ -51,7 +51,7 @@ class ShardMoves:
         self._moving: set[int] = set()
 
     def start_move(self, with_lead: bool = False, torn: bool = False) -> None:
-        """Start to move a random shard that has a leader and is not moving. Do nothing during a network partition.
+        """Start to move a random shard that takes writes and is not moving. Do nothing during a network partition.
 
         :param with_lead: move the replica of the leader, or only the leadership if all nodes have a replica.
         :param torn: cut over before the snapshot is done, and repeat the move later.
@@ -62,7 +62,7 @@ class ShardMoves:
 
     def _can_move(self, group: RaftGroup) -> bool:
         has_time = group.shard not in self._moving and not self._is_behind(group)
-        return group.leader is not None and has_time and not self._isolated_nodes
+        return group.takes_writes and has_time and not self._isolated_nodes
 
     def _move(self, group: RaftGroup, with_lead: bool = False, torn: bool = False) -> None:
         rng = self._context.rng
@@ -86,13 +86,15 @@ class ShardMoves:
             self._context.timeline.after(_RETRY_MS, lambda: self._repeat_move(group))
 
     def _cut_over(self, group: RaftGroup, target: int, with_lead: bool) -> None:
+        if not group.majority or self._isolated_nodes or target in self._unreachable_nodes:
+            self._context.timeline.after(_RETRY_MS, lambda: self._cut_over(group, target, with_lead))
+            return
         self._report(group, target, SHARD_KIND_CUTOVER)
         self._moving.discard(group.shard)
         leader = group.leader
         followers = [node for node in group.replicas if node != leader]
         if target not in group.replicas and followers:
-            reachable = target not in self._unreachable_nodes and target not in self._isolated_nodes
-            source = leader if with_lead and leader is not None and reachable else self._context.rng.choice(followers)
+            source = leader if with_lead and leader is not None else self._context.rng.choice(followers)
             group.replicas[group.replicas.index(source)] = target
             self._on_moved(group, source, target)
         if with_lead:
@@ -101,5 +103,5 @@ class ShardMoves:
     def _report(self, group: RaftGroup, target: int, kind: ShardKind) -> None:
         # The leader reports. Without a leader, the first reachable replica does.
         sayers = [group.leader, target, *group.replicas]
-        node = next(node for node in sayers if node is not None and node not in self._unreachable_nodes)
+        node = next((node for node in sayers if node is not None and node not in self._unreachable_nodes), target)
         self._context.report(node, VizEvent(shard=ShardEvt(shard=group.shard, kind=kind)))

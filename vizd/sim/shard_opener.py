@@ -40,7 +40,6 @@ class ShardOpener:
         self._engines = engines
         self._down_nodes = down_nodes
         self._on_opened = on_opened
-        self._ended_nodes: set[int] = set()
         self._killed_nodes: set[int] = set()
         self._is_notification_scheduled = False
 
@@ -55,20 +54,11 @@ class ShardOpener:
                     self._context.rng.uniform(*_FIRST_REQUEST_MS), partial(self._request_shard, group)
                 )
 
-    def close_node(self, node: int) -> None:
-        """Close the shards of ``node``, because its process has ended."""
-        self._ended_nodes.add(node)
-        for group in self._groups:
-            group.close(node)
-
     def restart_node(self, node: int, killed: bool) -> None:
-        """Start a new process on ``node``, if the previous one has ended. Clients request its shards within a minute.
+        """Start a new process on ``node``. Clients request its shards within a minute.
 
         :param killed: whether the previous process was killed and therefore did not close its logs.
         """
-        if node not in self._ended_nodes:
-            return
-        self._ended_nodes.discard(node)
         (self._killed_nodes.add if killed else self._killed_nodes.discard)(node)
         for group in self._groups:
             if node in group.replicas:

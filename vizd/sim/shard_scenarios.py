@@ -18,6 +18,13 @@ def _election_storm(cluster: ScenarioCluster) -> None:
     )
 
 
+def _split_vote(cluster: ScenarioCluster) -> None:
+    start_healthy_activity(cluster)
+    cluster.schedule_repeatedly(
+        5_000, MINUTE_MS / 2, lambda cluster: cluster.context.rng.choice(cluster.groups).split_votes(8_000)
+    )
+
+
 def _split_brain(cluster: ScenarioCluster) -> None:
     start_healthy_activity(cluster)
     cluster.schedule_repeatedly(5_000, MINUTE_MS, _split)
@@ -54,10 +61,16 @@ def _torn_move(cluster: ScenarioCluster) -> None:
 
 SCENARIOS: Mapping[str, Scenario] = {
     "election-storm": Scenario(
+        "after 5 s and then every half minute, one shard elects one leader after another for 8 s",
+        _election_storm,
+        findings=("election-storm",),
+        min_nodes=3,
+    ),
+    "split-vote": Scenario(
         "after 5 s and then every half minute, the candidates of one shard compete for 8 s: the term rises quickly, "
         "and only then one candidate is elected",
-        _election_storm,
-        findings=("election-storm", "shard-without-leader"),
+        _split_vote,
+        findings=("shard-without-leader",),
         min_nodes=3,
     ),
     "split-brain": Scenario(

@@ -9,13 +9,12 @@ __all__ = ["TodaysRaftGroup"]
 
 _ELECTION_MS = 150, 300
 _SECOND_ELECTION_MS = 600, 1_200
-_STORM_PAUSE_MS = 300, 800
 
 
 class TodaysRaftGroup(RaftGroup):
     """A Raft group whose replicas take part while the shard is open on their node.
 
-    The term is lost when no running process knows it.
+    The term is lost when no running process knows it. A leader without a majority does not step down.
 
     :ivar finds_peers: whether replicas reach each other. If not, no leader is elected, unless there is only one
         replica.
@@ -34,6 +33,7 @@ class TodaysRaftGroup(RaftGroup):
         super().__init__(context, elections, shard, replicas, unreachable_nodes, isolated_nodes)
         self.leader = None
         self.term = 0
+        self.checks_quorum = False
         self.finds_peers = True
         self._open: set[int] = set()
         self._know_term: set[int] = set()
@@ -42,13 +42,15 @@ class TodaysRaftGroup(RaftGroup):
     @property
     def reachable_replicas(self) -> list[int]:
         """The open replicas that can be reached and reach each other."""
-        return [node for node in super().reachable_replicas if node in self._open]
+        present = [node for node in super().reachable_replicas if node in self._open]
+        return present if self.finds_peers else present[:1]
 
     def open(self, node: int) -> None:
         """Add the replica on ``node`` to the group. The first replica ever starts an election."""
         self._open.add(node)
         if self._know_term:
             self._know_term.add(node)
+        self.check_quorum()
         if not self._has_begun:
             self._has_begun = True
             after, uniform = self._context.timeline.after, self._context.rng.uniform
@@ -58,26 +60,16 @@ class TodaysRaftGroup(RaftGroup):
 
     def close(self, node: int) -> None:
         """Remove the replica on ``node``, whose process has ended. The term was only in its memory."""
+        super().close(node)
         self._open.discard(node)
         self._know_term.discard(node)
         if not self._know_term:
             self.term = 0
 
-    def start_election_storm(self, for_ms: float) -> None:
-        """Elect one leader after another for ``for_ms``. Terms rise by two or three a second."""
-        until_ms = self._context.timeline.now_ms + for_ms
-
-        def again() -> None:
-            if self._context.timeline.now_ms < until_ms:
-                self._elect_again()
-                self._context.timeline.after(self._context.rng.uniform(*_STORM_PAUSE_MS), again)
-
-        again()
-
     def _elect_again(self) -> None:
         """Elect a random open replica in the next term, or in the one after it if an election had no winner."""
-        present = self.reachable_replicas
-        if self.leader is not None and self._is_majority(present):
+        present = self.majority
+        if self.leader is not None and present:
             self.term += self._context.rng.randint(1, 2)
             self._know_term.update(present)
             self.leader = self._context.rng.choice(present)
@@ -86,6 +78,3 @@ class TodaysRaftGroup(RaftGroup):
     def _request_votes(self, candidate: int) -> None:
         self._know_term.update(self.reachable_replicas)
         super()._request_votes(candidate)
-
-    def _is_majority(self, nodes: list[int]) -> bool:
-        return (self.finds_peers or len(self.replicas) == 1) and super()._is_majority(nodes)

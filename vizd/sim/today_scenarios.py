@@ -42,7 +42,7 @@ def _rolling_restart(cluster: ScenarioCluster) -> None:
 
 def _restart_all(cluster: ScenarioCluster) -> None:
     for turn, node in enumerate(cluster.nodes[:_RESTARTED_NODES]):
-        cluster.context.timeline.after(turn * _RESTART_EVERY_MS, partial(cluster.membership.restart, node, _RESTART_MS))
+        cluster.context.timeline.after(turn * _RESTART_EVERY_MS, partial(cluster.membership.crash, node, _RESTART_MS))
 
 
 def _no_leader(cluster: ScenarioCluster) -> None:
@@ -55,12 +55,14 @@ TODAYS_SCENARIOS: Mapping[str, Scenario] = {
         "no shard ever elects a leader, so nothing is written: the nodes have their default configuration, in which "
         "they address their peers by unregistered names",
         _no_leader,
+        findings=("shard-without-leader",),
         min_nodes=2,
     ),
     "busy-machine": Scenario(
         "after 5 s and then every minute, the heartbeats of two shards are late for 30 s: they elect one leader after "
         "another, and terms rise by two or three a second",
         _busy_machine,
+        findings=("election-storm",),
     ),
     "rolling-restart": Scenario(
         "after 40 s and then every two minutes, all nodes (nine at most) are killed and restarted, one every 2 s: "

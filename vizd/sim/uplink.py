@@ -12,7 +12,8 @@ __all__ = ["Uplink"]
 class Uplink:
     """The settings of one node.
 
-    :ivar is_paused: the process sends nothing, not even heartbeats, though its stream stays open.
+    :ivar is_paused: nothing reaches the daemon, not even heartbeats, though the stream stays open.
+    :ivar is_frozen: the process is stopped, with the same effect.
     :ivar has_duplicate: a second process publishes under its identity while the first one is still running.
     :ivar max_buffered_events: the size of the publisher's buffer; ``None`` for the default. It is read when a process
         starts.
@@ -21,3 +22,9 @@ class Uplink:
     is_paused: bool = False
     has_duplicate: bool = False
     max_buffered_events: int | None = None
+    is_frozen: bool = False
+
+    @property
+    def is_silent(self) -> bool:
+        """Whether the process sends nothing."""
+        return self.is_paused or self.is_frozen

@@ -32,7 +32,7 @@ class Run:
             self.simulation.run(1)
             self.summaries.append(self.incidents.summary())
             self.open_findings.append(len(self.simulation.insight.open_findings()))
-            isolated = self.simulation.cluster._membership.isolated_nodes
+            isolated = self.simulation.cluster.parts.membership.isolated_nodes
             self.sides_after_s.append(
                 (tuple(sorted(isolated)), tuple(sorted(self.simulation.cluster.names.keys() - isolated)))
             )
