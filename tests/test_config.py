@@ -64,6 +64,8 @@ CASES: dict[str, tuple[Any, list[tuple[str, Any]], list[str]]] = {
                   ["", "no-such-file", "/", "a\0b", __file__]),
     "insight-config": (Thresholds(), [(str(FILES / "thresholds.json"), Thresholds({"node-silent": {"after_s": 7}}))],
                        ["", "no-such-file", "/", str(FILES / "test_config.py"), "a\0b"]),
+    "replication-factor": (None, [("1", 1), ("5", 5)], ["0", "16", "three"]),
+    "forget-after-hours": (24, [("1", 1), ("8760", 8760)], ["", "0", "8761", "1d"]),
     "incident-end-s": (30, [("1", 1), ("3600", 3600)], ["", "0", "3601", "1.5", "30s"]),
 }  # fmt: skip
 """By option: its default, valid texts with their values, and invalid texts. A test fails if an option is missing

@@ -143,7 +143,13 @@ class FoldsTests(SynchronousTestCase):
             self.add(length_ms=1_000)
         self.assertNotIn(1, self.folds.coverage)
         self.assertIn(2, self.folds.coverage)
-        self.assertEqual((words, self.folds.insight.findings()), (["opened", "closed"], []))
+        self.assertEqual(words, ["opened"], "the length of the log does not decide who is a member")
+        self.add([], mark(1, connected=True))
+        for _ in range(100):
+            self.add([], mark(2, connected=True))
+        self.assertEqual(
+            (words, [each.rule for each in self.folds.insight.findings()]), (["opened", "closed"], ["node-lossy"])
+        )
 
     def test_the_state_is_truncated_after_windows_that_could_not_be_read(self) -> None:
         self.add([made("Swim.Alive", node=1)])

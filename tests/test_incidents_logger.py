@@ -19,7 +19,10 @@ class IncidentsLoggerTests(TestCase):
     def lines(self, *kinds: str) -> list[tuple[str, str]]:
         """Return the level and the text of the lines about a node with these Swim events."""
         with capturedLogs() as logged:
+            self.watched.disconnect(2)
             for kind in kinds:
+                if kind == "Alive":
+                    self.watched.connect(2)
                 self.watched.happen([made(f"Swim.{kind}", node=2)])
                 self.watched.wait(4_000)
             self.watched.wait(60_000)
@@ -30,7 +33,7 @@ class IncidentsLoggerTests(TestCase):
         incident = self.watched.one()
         self.assertEqual(opened, ("critical", f"{incident.id}: {self.watched.told[0][1].title}"))
         self.assertEqual(ended[0], "info")
-        self.assertTrue(ended[1].startswith(f"{incident.id}: ended after 4.0 s: {incident.title}"), ended)
+        self.assertTrue(ended[1].startswith(f"{incident.id}: ended after 4.2 s: {incident.title}"), ended)
 
     def test_it_is_logged_again_when_it_becomes_more_severe(self) -> None:
         lines = self.lines("Suspect", "Confirm", "Alive")

@@ -1,6 +1,7 @@
 """Tests of ``vizd.log_startup``: a daemon restores what an earlier one has stored in its directory."""
 
 import random
+from dataclasses import replace
 from pathlib import Path
 from typing import Any
 
@@ -10,13 +11,14 @@ from twisted.internet.task import Clock
 from twisted.trial.unittest import SynchronousTestCase
 
 from tests.insight.test_insight import LOUD, SPICES, spiced
-from tests.insight.test_leaderless import elected, stepped_down
+from tests.insight.test_shard_writes import elected, stepped_down
 from tests.log.disk.directories import Here
 from tests.log.machine import now
 from tests.log.test_memory import seal_early
 from tests.restored import answers
 from tests.search import examples
 from tests.state.streams import Chronicle, Step, steps
+from tests.state.windows import mark
 from tests.stream.made import draft
 from vizd.config import Config
 from vizd.folds import Folds
@@ -72,8 +74,9 @@ class RestartTests(SynchronousTestCase):
         folds.subscribe_to(log)
         log._start(Here(), [Here()])
         news = {0: [elected(), stepped_down()], 74: [stepped_down()]}
+        connect = [mark(1, connected=True)]
         for number in range(81):
-            log.append(draft(1_100 * number, news.get(number, []), 1_100))
+            log.append(replace(draft(1_100 * number, news.get(number, []), 1_100), marks=[] if number else connect))
         newest = next(iter(log._keyframes_before(log.head)))
         self.assertLess(newest.position.seq, 73, "the windows behind it are folded again")
         self.assertGreater(log.oldest.seq, 1, "meanwhile the beginning was trimmed")

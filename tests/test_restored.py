@@ -10,7 +10,7 @@ from twisted.logger import ILogObserver, LogEvent, formatEvent, globalLogPublish
 from twisted.trial.unittest import SynchronousTestCase
 
 from tests.insight.test_insight import HASTY, LOUD, SPICES, spiced
-from tests.insight.test_leaderless import elected, stepped_down
+from tests.insight.test_shard_writes import elected, stepped_down
 from tests.restored import MAX_AGE_MS, Keyframes, answers, fold
 from tests.search import examples
 from tests.state.streams import Chronicle, Step, steps
@@ -20,9 +20,9 @@ from vizd.events.catalogue import KINDS
 from vizd.folds import PART_RETENTION_MS, Folds
 from vizd.insight import keyframe as insight_keyframe
 from vizd.insight.cases import Cases
-from vizd.insight.cluster import Cluster
 from vizd.insight.finding_store import FindingStore
-from vizd.insight.leaders import Leaders
+from vizd.insight.members import Members
+from vizd.insight.shards import Shards
 from vizd.insight.status import Statuses
 from vizd.insight.subjects import Subjects
 from vizd.insight.thresholds import parse_thresholds
@@ -93,8 +93,8 @@ class AnyLogTests(SynchronousTestCase):
     def test_small_limits(self, log: list[Step], spices: list[dict[str, Any]], kept_ms: int, seed: int) -> None:
         for owner, name, bound in (
             (Cases, "MAX_OPEN", 2), (Cases, "MAX_SUBJECTS", 3), (FindingStore, "MAX_CLOSED", 4), (Subjects, "MAX", 3),
-            (Cluster, "MAX_MENTIONED", 2), (Cluster, "MAX_MEMBERS", 2), (StoredPublishers, "MAX_KNOWN", 3),
-            (Leaders, "MAX_SHARDS", 2), (Statuses, "MAX_CHANGES", 3),
+            (Members, "MAX_MEMBERS", 2), (StoredPublishers, "MAX_KNOWN", 3),
+            (Shards, "MAX_SHARDS", 2), (Statuses, "MAX_CHANGES", 3),
         ):  # fmt: skip
             self.patch(owner, name, bound)
         self.check(spiced(Chronicle().windows(log), spices), kept_ms, seed)

@@ -1,7 +1,7 @@
 """Compares what the daemon says about writes and deaths with what has really happened.
 
-The daemon has 8 s to notice an outage, 30 s if the shard has never taken a write, and 4 s to notice a recovery. An error
-counts from its second sample on. ``unknown`` is never an error.
+The daemon has 8 s to notice an outage, 30 s if the shard has never taken a write, and 4 s to notice a recovery. An
+error counts from its second sample on. ``unknown`` is never an error.
 """
 
 from collections import Counter

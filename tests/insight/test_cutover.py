@@ -77,14 +77,10 @@ class CutoverWithoutSnapshotTests(RuleTests):
         self.wait(3_000)
         self.assertFalse(self.one().conclusive)
 
-    def test_it_closes_after_ten_minutes_or_when_the_shard_no_longer_occurs_in_the_log(self) -> None:
+    def test_it_closes_after_ten_minutes(self) -> None:
         self.move("Plan", "Cutover")
         self.wait(601_000)
         self.assertClosed()
-        self.move("Plan", "Cutover")
-        self.wait(20_000)
-        self.watched.insight.trim(self.watched.now_ms - 10_000)
-        self.assertEqual(self.open, [])
 
     def test_without_moves_there_is_no_data(self) -> None:
         self.assertNoDataUntil([made("Shard.Plan", shard=7)])

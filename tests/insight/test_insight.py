@@ -8,7 +8,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 from twisted.trial.unittest import SynchronousTestCase
 
-from tests.insight.test_leaderless import elected, stepped_down
+from tests.insight.test_shard_writes import elected, stepped_down
 from tests.insight.watched import START_MS, Watched
 from tests.search import examples
 from tests.state.streams import Chronicle, Step, steps
@@ -16,10 +16,10 @@ from tests.state.windows import mark
 from tests.stream.made import fsyncs, made
 from vizd.events.catalogue import KINDS
 from vizd.insight.cases import Cases
-from vizd.insight.cluster import Cluster
 from vizd.insight.finding import SEVERITIES, Finding
 from vizd.insight.finding_store import FindingStore
 from vizd.insight.insight import Insight
+from vizd.insight.members import Members
 from vizd.insight.rules import RULES
 from vizd.insight.subjects import Subjects
 from vizd.insight.thresholds import Thresholds
@@ -59,8 +59,7 @@ class AnyStreamTests(SynchronousTestCase):
         self.patch(Cases, "MAX_SUBJECTS", 3)
         self.patch(FindingStore, "MAX_CLOSED", 4)
         self.patch(Subjects, "MAX", 3)
-        self.patch(Cluster, "MAX_MENTIONED", 2)
-        self.patch(Cluster, "MAX_MEMBERS", 2)
+        self.patch(Members, "MAX_MEMBERS", 2)
 
     @examples(37)
     @given(steps(LOUD, max_size=30), st.lists(SPICES, min_size=1, max_size=5), st.integers(0, 20_000))

@@ -19,9 +19,13 @@ class MembershipTests(RuleTests):
 
 
 class NodeSuspectedTests(MembershipTests):
-    """A node that is suspected."""
+    """A node that is suspected, and sends no data."""
 
     rule = "node-suspected"
+
+    def setUp(self) -> None:
+        super().setUp()
+        self.disconnect(2)
 
     def test_it_opens_immediately_and_closes_with_any_other_report(self) -> None:
         for word in ("Alive", "Confirm", "Leave"):
@@ -29,8 +33,8 @@ class NodeSuspectedTests(MembershipTests):
             self.report("Suspect")
             finding = self.one()
             self.assertEqual((finding.severity, finding.subject), ("warning", {"node": 2, "name": "node-2"}))
-            self.assertEqual((finding.detail, finding.first_ms), ("node-2 is suspected.", START_MS + 100))
-            self.assertEqual([each.end_ms for each in finding.positions], [START_MS + 100])
+            self.assertEqual((finding.detail, finding.first_ms), ("node-2 is suspected.", START_MS + 150))
+            self.assertEqual([each.end_ms for each in finding.positions], [START_MS + 150])
             self.report(word)
             self.assertClosed()
 
@@ -54,18 +58,15 @@ class NodeSuspectedTests(MembershipTests):
         self.report("Suspect")
         self.assertEqual(len({each.id for each in self.all}), 2)
 
-    def test_it_becomes_inconclusive_when_the_reporting_node_disconnects(self) -> None:
+    def test_it_closes_when_the_reporting_node_disconnects(self) -> None:
         self.report("Suspect")
-        self.assertTrue(self.one().conclusive)
         self.disconnect(1)
-        self.wait(2_000)
-        self.assertFalse(self.one().conclusive)
-
-    def test_it_closes_when_the_node_no_longer_occurs_in_the_log(self) -> None:
-        self.happen([swim("Suspect", node=77)])
-        self.wait(20_000)
-        self.watched.insight.trim(START_MS + 10_000)
         self.assertClosed()
+
+    def test_a_talking_node_that_is_confirmed_has_only_lost_contact(self) -> None:
+        self.happen([swim("Confirm", node=3)])
+        self.assertEqual(self.one().detail, "node-3 has lost contact with other nodes.")
+        self.assertEqual(self.watched.words("node-dead"), [])
 
     def test_without_swim_there_is_no_data(self) -> None:
         self.assertNoDataUntil([swim("Alive")])
@@ -75,6 +76,10 @@ class NodeDeadTests(MembershipTests):
     """A node that was confirmed dead."""
 
     rule = "node-dead"
+
+    def setUp(self) -> None:
+        super().setUp()
+        self.disconnect(2)
 
     def test_it_opens_immediately_and_closes_when_the_node_is_alive_or_has_left(self) -> None:
         for word in ("Alive", "Leave"):
@@ -97,18 +102,12 @@ class NodeDeadTests(MembershipTests):
         self.report("Confirm")
         self.assertEqual([each.rule for each in self.watched.insight.open_findings()], ["node-dead"])
 
-    def test_it_is_inconclusive_if_the_reporting_node_has_lost_events(self) -> None:
-        self.happen([swim("Confirm")], mark(1, events=1, lost=1))
-        self.assertFalse(self.one().conclusive)
-
     def test_a_node_that_has_never_published_is_shown_with_its_number(self) -> None:
         self.happen([swim("Confirm", node=77)])
         self.assertEqual(
-            (self.one().subject, self.one().detail), ({"node": 77, "name": None}, "node 77 was confirmed dead.")
+            (self.one().subject, self.one().detail),
+            ({"node": 77, "name": None}, "node 77 does not answer: it is down, frozen or cut off."),
         )
-        self.wait(20_000)
-        self.watched.insight.trim(START_MS + 10_000)
-        self.assertClosed()
 
     def test_without_swim_there_is_no_data(self) -> None:
         self.assertNoDataUntil([swim("Alive")])
@@ -148,6 +147,11 @@ class SwimFlappingTests(MembershipTests):
             self.report("Suspect", "Suspect", "Suspect")
             self.report("Suspect")
             self.report("Alive", "Alive")
+        self.assertNothing()
+
+    def test_a_suspicion_that_gossip_spreads_after_it_was_refuted_counts_once(self) -> None:
+        for reporter in range(3, 9):
+            self.happen([swim("Suspect", publisher=reporter), swim("Alive", publisher=reporter)])
         self.assertNothing()
 
     def test_suspicions_at_long_intervals_or_of_nodes_that_died_are_no_finding(self) -> None:

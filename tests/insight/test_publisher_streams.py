@@ -23,7 +23,7 @@ class NodeSilentTests(RuleTests):
             self.wait(150)
             finding = self.one()
             self.assertEqual((finding.severity, finding.subject), ("warning", {"node": 2, "name": "node-2"}))
-            self.assertEqual(finding.detail, "node-2 is not connected.")
+            self.assertEqual(finding.detail, "node-2 has closed its connection.")
             self.assertEqual((finding.first_ms, finding.positions[0].end_ms), (START_MS + 100, START_MS + 100))
             self.assertTrue(finding.conclusive)
             self.connect(2, incarnation=incarnation)
@@ -69,12 +69,12 @@ class NodeSilentTests(RuleTests):
         self.wait(10_000)
         self.assertNothing()
 
-    def test_it_closes_when_coverage_has_forgotten_the_node(self) -> None:
+    def test_it_stays_open_when_the_log_no_longer_contains_the_node(self) -> None:
         self.disconnect(2)
         self.wait(20_000)
         self.watched.coverage.trim(START_MS + 15_000)
         self.watched.insight.trim(START_MS + 15_000)
-        self.assertClosed()
+        self.one()
 
     def test_without_nodes_there_is_no_data(self) -> None:
         self.assertNotIn(self.rule, self.watched.insight.no_data)
@@ -166,7 +166,7 @@ class ClockSkewTests(RuleTests):
         self.connect(1, incarnation=2)
         self.publish_skew(5_000, incarnation=2, times=55)
         self.one()
-        self.happen([made("Swim.Leave", node=1)])
+        self.happen([made("Swim.Leave", node=1)], mark(1, 2, events=1))
         self.assertEqual(self.open, [])
 
     def test_without_times_there_is_no_data(self) -> None:

@@ -108,13 +108,15 @@ class ThreeNodesTests(SynchronousTestCase):
                     )
             self.recording.fold(window["window_end"], window["events"], marks)
 
-    def test_only_the_election_storm_the_dead_nodes_and_the_slow_disk_are_found(self) -> None:
+    def test_only_the_election_storm_the_dead_nodes_and_the_disks_are_found(self) -> None:
         self.assertEqual(
             self.recording.opened(),
             {
                 ("election-storm", "0"), ("election-storm", "1"), ("fsync-slow", "node0"),
                 ("node-silent", "node1"), ("node-silent", "node2"),
                 ("node-suspected", "node2"), ("node-dead", "node2"),
+                # Each has no fsync for 40 s, while the two other replicas have hundreds.
+                ("fsync-stopped", "node0"), ("fsync-stopped", "node1"),
             },
         )  # fmt: skip
 
@@ -129,7 +131,7 @@ class ThreeNodesTests(SynchronousTestCase):
 class KilledNodesTests(SynchronousTestCase):
     """A few events of each kind from 5 minutes in which nodes were killed. At the end all nodes were restarted."""
 
-    def test_only_the_nodes_that_swim_reported_are_found(self) -> None:
+    def test_only_the_killed_nodes_are_found(self) -> None:
         events = [json.loads(line) for line in (REAL / "events.ndjson").read_text().splitlines()]
         events.sort(key=lambda event: int(event["ts"]))
         nodes = sorted({event["node"] for event in events})
@@ -146,8 +148,15 @@ class KilledNodesTests(SynchronousTestCase):
             for each in restarted:
                 recording.restart(each)
             marks = [recording.mark(each, connected=True) for each in restarted]
+            data = event["event"]["data"]
+            if data.get("kind") in ("Suspect", "Confirm"):  # The file has no marks. The node had been killed.
+                marks.append(recording.mark(data["node"], connected=False, end="closed"))
             recording.fold(max(event["ts"], recording.end_ms + 1), [event], marks)
         self.assertEqual(
-            recording.opened(), {("node-suspected", "node2"), ("node-dead", "node2"), ("node-dead", "node1")}
-        )
+            recording.opened(),
+            {
+                ("node-suspected", "node2"), ("node-silent", "node2"), ("node-dead", "node2"), ("node-dead", "node1"),
+                ("shard-without-leader", "0"),  # Its leader was killed, and the sample lacks the next elections.
+            },
+        )  # fmt: skip
         self.assertEqual(recording.folds.insight.open_findings(), [])

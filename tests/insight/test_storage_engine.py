@@ -217,9 +217,9 @@ class WritePressureTests(RuleTests):
         self.report_pressure(0.97, 20_000)
         self.assertFalse(self.one().conclusive)
 
-    def test_it_closes_when_the_node_is_dead(self) -> None:
+    def test_it_closes_when_the_node_has_left(self) -> None:
         self.report_pressure(0.97, 40_000)
-        self.happen([made("Swim.Confirm", node=1)])
+        self.happen([made("Swim.Leave", node=1)])
         self.assertClosed()
 
     def test_without_readings_there_is_no_data(self) -> None:

@@ -1,6 +1,6 @@
 """Tests of ``vizd.insight.term_back``."""
 
-from tests.insight.test_leaderless import asked, elected, stepped_down
+from tests.insight.test_shard_writes import asked, elected, stepped_down
 from tests.insight.watched import START_MS, RuleTests, restated
 from tests.state.windows import mark
 from tests.stream.made import Made, made
@@ -117,11 +117,11 @@ class TermBackTests(RuleTests):
         self.report(1, elected(1, 3))
         self.assertFalse(self.one().conclusive)
 
-    def test_it_closes_when_the_shard_no_longer_occurs_in_the_log(self) -> None:
+    def test_it_stays_open_when_the_log_no_longer_contains_its_events(self) -> None:
         self.report(1, elected(1, 5), elected(1, 3))
         self.wait(20_000)
         self.watched.insight.trim(START_MS + 10_000)
-        self.assertClosed()
+        self.one()
 
     def test_without_raft_there_is_no_data(self) -> None:
         self.assertNoDataUntil([asked(1, 1)])

@@ -1,6 +1,6 @@
 """Tests of ``vizd.insight.two_leaders``."""
 
-from tests.insight.test_leaderless import elected
+from tests.insight.test_shard_writes import elected
 from tests.insight.watched import START_MS, RuleTests, restated
 from tests.state.windows import mark
 
@@ -108,12 +108,12 @@ class TwoLeadersTests(RuleTests):
         self.wait(10_000)
         self.assertTrue(self.one().conclusive)
 
-    def test_it_closes_when_the_shard_no_longer_occurs_in_the_log(self) -> None:
+    def test_it_stays_open_when_the_log_no_longer_contains_its_events(self) -> None:
         self.elect(1)
         self.elect(2)
         self.wait(20_000)
         self.watched.insight.trim(START_MS + 10_000)
-        self.assertClosed()
+        self.one()
 
     def test_without_elections_there_is_no_data(self) -> None:
         self.assertNoDataUntil([elected()])

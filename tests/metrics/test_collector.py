@@ -6,7 +6,7 @@ from twisted.internet.task import Clock
 from twisted.trial.unittest import SynchronousTestCase
 
 from bench.speed.durations import timed
-from tests.insight.test_leaderless import elected, stepped_down
+from tests.insight.test_shard_writes import elected, stepped_down
 from tests.metrics.scrape import Scrape
 from tests.state.windows import mark
 from tests.stream.made import draft, fsyncs, made, memory_log

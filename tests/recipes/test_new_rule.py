@@ -8,8 +8,7 @@ from tests.recipes.copied_tree import CopiedTree
 
 RULE = '''"""A rule about nodes that leave."""
 
-from vizd.insight.page_text import PageText
-from vizd.insight.rule import Rule
+from vizd.insight.rule import Rule, Wording
 from vizd.insight.status import NodeStatus
 
 __all__ = ["NodeLeft"]
@@ -20,14 +19,14 @@ class NodeLeft(Rule):
 
     name = "node-left"
     severity = "info"
-    page_text = PageText("left", "has left", "had left")
+    symbol = "left"
+    wording = Wording("{node} [has|have] left", "{node} had left")
     opens_when = "A node has left."
     closes_when = "The node returns."
     limitations = "The rule does not know whether the node will return."
     inputs = ("Swim",)
 
-    def process_node_status(self, status: NodeStatus, reporter: int | None) -> None:
-        """See ``Rule``."""
+    def process_node_status(self, status: NodeStatus) -> None:
         subject = {"node": status.node}
         if status.state == "left":
             self.cases.report_condition(subject, f"{self.cluster.node_text(status.node)} has left.")

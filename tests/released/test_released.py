@@ -31,6 +31,7 @@ from vizd.incident_file.reader import IncidentReader
 VERSIONS = sorted(path.parent for path in FOLDER.glob("*/names.json"))
 FIRST_VERSION = "e5ddee8"
 """Its recording has only windows that are not sealed, no incidents, and no sources of log lines."""
+WINDOW_MS = 50
 AT_TIME = """
 import time
 passed_ns = time.time_ns() - {ms} * 1_000_000
@@ -55,6 +56,10 @@ def differences(recorded: Any, current: Any, path: str = "") -> Iterator[str]:
     elif isinstance(recorded, list) and isinstance(current, list) and len(recorded) == len(current):
         for index, (one, other) in enumerate(zip(recorded, current, strict=True)):
             yield from differences(one, other, f"{path}[{index}]")
+    elif ".incidents." in path and path.endswith(".from_ms") and isinstance(current, int):
+        # After the last keyframe, incidents are made again. They begin at a time of the log, and not of a node's clock.
+        if abs(recorded - current) > 2 * WINDOW_MS:
+            yield f"{path}: {recorded} was recorded, {current} is returned"
     elif recorded != current:
         yield f"{path}: {json.dumps(recorded)[:200]} was recorded, {json.dumps(current)[:200]} is returned"
 

@@ -140,7 +140,7 @@ class Model:
         if kind not in KEPT:
             return
         event_class, life, names = KEPT[kind]
-        if life == "leadership" and not self.is_newest(kind, said["node"], fields):
+        if life == "leadership" and not self.is_newest(kind, said["node"], fields, said["ts"]):
             return
         key = (life, *(fields.get(name) for name in names))
         before = self.kept.get(key)
@@ -151,12 +151,13 @@ class Model:
         lasts_ms = LASTS_MS.get(kind, math.inf) if expires else None
         self.kept[key] = Kept(event_class, lasts_ms, self.order, fragment, self.latest_ms)
 
-    def is_newest(self, kind: str, publisher: int, fields: dict[str, Any]) -> bool:
+    def is_newest(self, kind: str, publisher: int, fields: dict[str, Any], ts: int) -> bool:
         shard, term = fields["shard"], fields["term"]
         known = self.terms.get(shard)
         if known is not None and term < known.term:
             renewed = [
-                incarnation is not None and (node not in self.nodes or self.nodes[node][1] != incarnation)
+                incarnation is not None
+                and (node not in self.nodes or self.nodes[node][1] != incarnation or self.away_ms.get(node, ts) < ts)
                 for node, incarnation in known.reporters.items()
             ]
             if not all(renewed):

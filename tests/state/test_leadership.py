@@ -4,6 +4,7 @@ from twisted.trial.unittest import TestCase
 
 from tests.stream.made import made
 from vizd.state.leadership import Leadership, ShardTerm
+from vizd.state.nodes import Node
 
 KEY = b"shard 1"
 MOST = 2**64 - 1
@@ -14,15 +15,25 @@ class LeadershipOfAShard(TestCase):
 
     def setUp(self) -> None:
         self.incarnations: dict[int, int] = {1: 10, 2: 20, 3: 30}
-        self.leadership = Leadership(self.incarnations.get)
+        self.away_ms: dict[int, int] = {}
+        self.leadership = Leadership(self.node)
 
-    def elected(self, term: int, publisher: int = 1, leader: int = 1_001) -> bool:
+    def node(self, number: int) -> Node | None:
+        incarnation, away_ms = self.incarnations.get(number), self.away_ms.get(number)
+        return None if incarnation is None else Node("", incarnation, away_ms is None, away_ms)
+
+    def elected(self, term: int, publisher: int = 1, leader: int = 1_001, ts: int = 1) -> bool:
         facet, _ = made("Raft.LeaderElected", publisher, shard=1, term=term, node=leader)
-        return self.leadership.fold_event(KEY, facet, term)
+        return self.leadership.fold_event(KEY, facet, term, ts)
 
     def stepped_down(self, term: int, publisher: int = 1) -> bool:
         facet, _ = made("Raft.StepDown", publisher, shard=1, term=term)
-        return self.leadership.fold_event(KEY, facet, term)
+        return self.leadership.fold_event(KEY, facet, term, 1)
+
+    def test_a_lower_term_is_accepted_if_it_began_after_the_publisher_of_the_higher_one_had_disconnected(self) -> None:
+        self.elected(9, publisher=3)
+        self.away_ms[3] = 5_000
+        self.assertEqual([self.elected(1, ts=4_000), self.elected(1, ts=6_000)], [False, True])
 
     def test_an_event_with_a_lower_term_is_ignored(self) -> None:
         self.assertTrue(self.elected(MOST - 1))

@@ -68,7 +68,7 @@ class MarksOfNodes(TestCase):
             nodes.fold_mark(mark(node, connected=False))
         nodes.fold_mark(mark(4))
         self.assertEqual(set(nodes.snapshot()), {1, 2, 4})
-        self.assertEqual((nodes.incarnation(3), nodes.incarnation(4)), (None, 1))
+        self.assertEqual((nodes.get(3), nodes.get(4)), (None, Node("one", 1, True)))
         nodes.fold_mark(mark(5))
         nodes.fold_mark(mark(6))
         self.assertEqual(set(nodes.snapshot()), {4, 5, 6})

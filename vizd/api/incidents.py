@@ -69,7 +69,9 @@ _IMPACT = object_with(
 
 INCIDENT: dict[str, Schema] = {
     "id": with_description(INCIDENT_ID, "identifies the incident from its beginning to its end"),
-    "severity": with_description(string_enum(SEVERITIES), "that of the worst problem that lasts; after the end, the worst of all"),
+    "severity": with_description(
+        string_enum(SEVERITIES), "that of the worst problem that lasts; after the end, the worst of all"
+    ),
     "title": with_description(STRING, "the first sentence"),
     "rest": with_description(STRING, "the second sentence; can be empty"),
     "cause": with_description(

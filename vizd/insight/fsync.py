@@ -18,7 +18,7 @@ class FsyncStopped(NodeRule):
     wording = Wording(
         "fsyncs have stopped on {node}",
         "fsyncs had stopped on {node}",
-        rest="[its disk|their disks] may hang",
+        rest="[its disk|their disks] may hang, or [it does|they do] not follow [its|their] leaders",
         began="fsyncs stopped on {node}",
         over="fsyncs continued on {node}",
     )
@@ -38,7 +38,8 @@ class FsyncStopped(NodeRule):
         for node, disk in disks.items():
             if disks.has_stopped(node):
                 detail = f"{self.cluster.node_text(node)} reports no fsyncs, while other replicas of its shards do."
-                self.cases.report_condition({"node": node}, detail, witnesses=(node,), since_ms=disk.fsync_ms)
+                since_ms = max(disk.fsync_ms, self.cluster.statuses.nodes[node].changed_ms)
+                self.cases.report_condition({"node": node}, detail, witnesses=(node,), since_ms=since_ms)
             elif self.cases and disk.fsync_ms >= self.cluster.time.previous_second * 1_000:
                 self.cases.end_condition({"node": node})
             elif self.cases:
@@ -83,10 +84,10 @@ class SlowFsync(NodeRule):
         second = self.cluster.time.second
         from_s = max(self.cluster.time.previous_second, second - _MAX_SECONDS)
         for node, subject in self.cluster.timeline.nodes.items():
-            for at_s, record in subject.readings.read(from_s, second, 1):
-                self._check_reading(node, at_s, record)
+            for _, record in subject.readings.read(from_s, second, 1):
+                self._check_reading(node, record)
 
-    def _check_reading(self, node: int, at_s: int, record: bytes) -> None:
+    def _check_reading(self, node: int, record: bytes) -> None:
         reading = StorageReading()
         reading.add_packed(record)
         if not reading.bins:
@@ -101,6 +102,5 @@ class SlowFsync(NodeRule):
             f"Fsyncs of {self.cluster.node_text(node)} are slow: 1% of them take {p99_ms} ms or longer.",
             values={"p99": f"{p99_ms} ms"},
             witnesses=(node,),
-            since_ms=at_s * 1_000,
             lapses_after_ms=self.READING_LASTS_MS if self.cases.is_problem({"node": node}) else self.PAUSE_MS,
         )

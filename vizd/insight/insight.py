@@ -181,6 +181,9 @@ class Insight:
         self._rules_by_facet.seen |= seen
         if is_old:  # Its verdicts and findings were made in another way.
             self.cluster.shards.settle(self.cluster.members.settle())
+            for number in [n for n, each in self.statuses.shards.items() if each.writes_reason == "leader-unseen"]:
+                for rule in self._shard_rules:
+                    rule.cases.close_case({"shard": number})
             self._process_statuses((each, each) for each in self.statuses.newest())
             self._update_findings()
         self._clear_changes()

@@ -197,7 +197,7 @@ def _read_members(contents: Sequence[Any], now_ms: int) -> dict[int, Member]:
     words: Iterable[tuple[int, str]] = rows_of(contents, "swim", tuple[int, str])
     for number, word in words:
         member = members.setdefault(number, Member(now_ms))
-        member.is_alive, member.has_left = word == "Alive", word == "Leave"
+        member.is_alive, member.left_ms = word == "Alive", times_ms.get(number, now_ms) if word == "Leave" else None
         member.is_dead = word == "Confirm" and member.stream != TALKING
         if member.stream == NEVER_OPENED and not member.is_alive:
             member.away_ms = times_ms.get(number, now_ms)

@@ -60,6 +60,7 @@ class Member(msgspec.Struct, array_like=True):
     :ivar away_ms: since when the node is away; ``None``: it is talking, or only known to be alive from Swim.
     :ivar is_alive: Swim has reported it as alive, and nothing else since.
     :ivar is_dead: Swim has confirmed it after its stream was closed. This outlasts the process of the reporter.
+    :ivar left_ms: when it was reported to leave; ``None`` if it has not left.
     :ivar is_unproven: it was reported as unreachable before its restart, and not as alive since.
     :ivar skew_ms: its clock minus the daemon's, less the time that its last message took.
     :ivar max_skew_ms: the highest ``skew_ms`` of its process: that of the fastest message.
@@ -77,12 +78,17 @@ class Member(msgspec.Struct, array_like=True):
     away_ms: int | None = None
     is_alive: bool = False
     is_dead: bool = False
-    has_left: bool = False
+    left_ms: int | None = None
     is_unproven: bool = False
     skew_ms: int | None = None
     max_skew_ms: int | None = None
     lost_ms: int = 0
     healed_ms: int | None = None
+
+    @property
+    def has_left(self) -> bool:
+        """Whether Swim has reported that it leaves."""
+        return self.left_ms is not None
 
     @property
     def lag_ms(self) -> int:
@@ -169,9 +175,23 @@ class Members:
         """
         return not any(self.is_talking(node) and self.incarnation(node) == each for node, each in processes.items())
 
+    def may_be_reset(self, processes: Mapping[int, int | None], reported_ms: int, reporter: int) -> bool:
+        """Return whether terms may have begun again since these processes reported one: each of them was replaced, or
+        is not talking while the process of ``reporter`` is newer than their report.
+        """
+        member = self._members.get(reporter)
+        if member is not None and member.process_ms > reported_ms:
+            return self.have_ended(processes)
+        return all(each not in (None, self.incarnation(node)) for node, each in processes.items())
+
     def standing(self, node: int) -> str:
         """Return ``SEEN``, ``VOUCHED``, ``UNSEEN`` or ``GONE``, as of the last ``settle``."""
         return self._standings.get(node, UNSEEN)
+
+    def last_away_ms(self, nodes: Iterable[int] | None) -> int:
+        """Return when the last of these nodes went away; 0 if none is away. ``None``: of all members."""
+        members = self._members.values() if nodes is None else map(self._members.get, nodes)
+        return max((each.away_ms or 0 for each in members if each is not None), default=0)
 
     def event_time_ms(self, event: Event) -> int:
         """Return when an event happened, in the time of the log. An implausible time becomes the current one."""
@@ -207,10 +227,11 @@ class Members:
                 self._set_stream(node, member, mark.end or ENDED)
                 change = "disconnected"
         elif member.stream != TALKING:  # ``None`` marks a message, which needs an open stream.
-            if member.stream == SILENT and any(each.state == CONFIRMED for each in self.reports.about(node).values()):
+            is_confirmed = any(each.state == CONFIRMED for each in self.reports.about(node).values())
+            if is_confirmed and member.stream in (SILENT, CLOSED):
                 member.healed_ms = self._time.now_ms
             self._set_stream(node, member, TALKING)
-            member.is_dead = member.has_left = False
+            member.is_dead, member.left_ms = False, None
         if mark.skew_ms is not None:
             member.skew_ms = mark.skew_ms
             if member.max_skew_ms is None or mark.skew_ms > member.max_skew_ms:
@@ -261,7 +282,7 @@ class Members:
         if event.kind == "Alive":
             self._process_life(node, member, event.node, at_ms)
         elif event.kind == "Leave":
-            member.has_left, member.is_alive = True, False
+            member.left_ms, member.is_alive = at_ms if member.left_ms is None else member.left_ms, False
         elif event.node != node:
             member.is_alive = False
             self.reports.add(Report(event.node, node, CONFIRMED if event.kind == "Confirm" else SUSPECTED, at_ms))
@@ -275,7 +296,7 @@ class Members:
             return False
         if member is None or member.incarnation is None:
             return at_ms < self._time.now_ms - self.forget_after_ms
-        if member.is_restart:
+        if member.is_restart and event.node != event.data["node"]:
             return at_ms < member.process_ms + _OLD_SUSPICION_MS * (event.kind == "Suspect")
         return member.is_new and event.restated and at_ms < member.process_ms
 
@@ -294,7 +315,7 @@ class Members:
         self.reports.end(ended, at_ms)
         member.is_alive = True
         member.is_unproven &= reporter == node
-        member.has_left &= not may_run
+        member.left_ms = None if may_run else member.left_ms
         if own is not None and own.state == CONFIRMED:
             member.is_dead = False  # ``settle`` looks for other confirmations.
             member.healed_ms = self._time.now_ms if member.stream == TALKING else None
@@ -362,11 +383,17 @@ class Members:
             status = before and msgspec.structs.replace(before, state=FORGOTTEN, since_ms=now_ms, changed_ms=now_ms)
         else:
             verdict, state = self._judge(node, member)
-            since_ms = before.since_ms if before and before.state == state else now_ms
+            since_ms = before.since_ms if before and before.state == state else self._reported_ms(node, state)
+            since_ms = max(member.left_ms or since_ms, before.since_ms if before else 0)
             status = NodeStatus(node, member.name, state, since_ms, verdict, member.stream, self.labels[node], now_ms)
         if status and (before is None or msgspec.structs.replace(before, changed_ms=now_ms) != status):
             self._statuses.append_status(status)
         self._set_standing(node)
+
+    def _reported_ms(self, node: int, state: str) -> int:
+        """Return when a node was first reported to be in a state; now, if no report says so."""
+        reports = self.reports.about(node).values()
+        return min((each.since_ms for each in reports if each.state == state), default=self._time.now_ms)
 
     def _judge(self, node: int, member: Member) -> tuple[str, str]:
         """Return the verdict about a node, and its state."""

@@ -24,6 +24,7 @@ class Quorum:
     :ivar working: those that are talking, store writes, and reach the leader; also the leader itself.
     :ivar assumed: the number of replicas that are not known, and must be on nodes that are up.
     :ivar possible: the most replicas that can work with one leader, if all that can't be seen are alive.
+    :ivar away_ms: when the last node went away that is, or may be, a replica; 0 if none is away.
     :ivar may_lead: the unseen nodes that may have a majority.
     :ivar may_have_unseen_leader: one of these, or a replica that is not known, may lead the shard.
     """
@@ -36,6 +37,7 @@ class Quorum:
     working: frozenset[int]
     assumed: int
     possible: int
+    away_ms: int
     may_lead: tuple[int, ...]
     may_have_unseen_leader: bool
 
@@ -88,6 +90,7 @@ def count_quorum(
         frozenset(node for node in seen if node not in stalled and _reaches(members, node, leader)),
         max(0, missing - strangers - others[UNSEEN] - others[GONE]),
         max(map(count_reached, (*seen, *unseen)), default=maybe),
+        members.last_away_ms(None if missing else voters),
         may_lead,
         bool(may_lead or (missing and unseen_others)),
     )

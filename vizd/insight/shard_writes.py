@@ -26,7 +26,8 @@ class _ShardRule(Rule):
     def process_shard_status(self, status: ShardStatus) -> None:
         subject = {"shard": status.shard}
         if detail := self.describe(status):
-            self.cases.report_condition(subject, detail, since_ms=self.cluster.shards.stopped_ms(status))
+            since_ms, position = self.cluster.shards.stopped_since(status)
+            self.cases.report_condition(subject, detail, since_ms=since_ms, evidence=(position,))
         elif not self.cases:
             return
         elif status.writes == "yes":

@@ -18,7 +18,7 @@ from vizd.insight.members import GONE, SEEN, VOUCHED, Members
 from vizd.insight.quorum import Quorum, count_quorum
 from vizd.insight.replicas import USUAL_SIZE, Disk, Disks, Group
 from vizd.insight.status import FORGOTTEN, LEFT, UP, WRITES_REASONS, ShardStatus, Statuses
-from vizd.log.window import INTERRUPTED
+from vizd.log.window import INTERRUPTED, Position
 from vizd.state.copied_dict import CopiedDict
 
 __all__ = ["Shard", "Shards"]
@@ -53,7 +53,7 @@ class Shard(msgspec.Struct, array_like=True):
 
     :ivar seen_s: the last second in which it occurred in the log.
     :ivar stalled: the nodes whose engine of this shard has an open finding about a stall.
-    :ivar leaderless_ms: since when no node can be leading it.
+    :ivar leaderless: the position since which no node can be leading it.
     :ivar due_ms: when it has to be judged again without new evidence.
     """
 
@@ -61,7 +61,7 @@ class Shard(msgspec.Struct, array_like=True):
     group: Group = msgspec.field(default_factory=Group)
     leadership: Leadership = msgspec.field(default_factory=Leadership)
     stalled: frozenset[int] = frozenset()
-    leaderless_ms: int | None = None
+    leaderless: Position | None = None
     due_ms: int | None = None
 
     @property
@@ -204,8 +204,10 @@ class Shards:
         node = event.node if is_step_down or event.data["node"] not in members else event.data["node"]
         is_of_old_process = event.is_from_replaced_process and node == event.node
         incarnation = -1 if is_of_old_process else members.incarnation(node)
-        leadership.add_election(Election(event.data["term"], at_ms, node, incarnation, event.node, is_step_down))
-        self._elected.add(number)
+        election = Election(event.data["term"], at_ms, node, incarnation, event.node, is_step_down)
+        leadership.add_election(election)
+        if leadership.election is election:
+            self._elected.add(number)
 
     def set_stalled(self, node: int, shard: int, *, is_stalled: bool) -> None:
         """Record whether the engine of a shard on a node stores no writes. The next window judges the shard."""
@@ -348,8 +350,7 @@ class Shards:
 
     def _update_status(self, number: int, shard: Shard) -> None:
         before, now_ms = self._statuses.shards.get(number), self._time.now_ms
-        has_rival = shard.leadership.rival is not None
-        election = shard.leadership.current(self._members)
+        known, election = shard.leadership.election, shard.leadership.current(self._members)
         state, reason = self._leader_state(election)
         leader = election.node if election and state == "led" else None
         if leader is not None:
@@ -362,22 +363,22 @@ class Shards:
             has_evidence = state == "none" or bool(shard.leadership.candidates)
             state = "none" if has_evidence and not quorum.may_have_unseen_leader else "unknown"
             reason = reason if state == "none" or reason in _NOT_KNOWN else "disconnected"
-        leaderless_ms, shard.leaderless_ms, shard.due_ms = shard.leaderless_ms, None, None
+        leaderless, shard.leaderless, shard.due_ms = shard.leaderless, None, None
         why, detail = self._judge_majority(shard, quorum) or (
             self._judge_leader(shard, quorum, leader)
             if leader is not None
-            else self._judge_leaderless(shard, quorum, state, leaderless_ms, before)
+            else self._judge_leaderless(shard, quorum, state, leaderless, before)
         )
         state = "none" if why == "no-leader" else state
         last = None if before is None else before.last_leader if before.leader is None else before.leader
-        if before is not None and (before.state, before.leader) == (state, leader):
+        is_event = election is not None and (number in self._elected or election is not known)
+        if before is not None and (before.state, before.leader) == (state, leader) and (state == "led" or not is_event):
             since_ms = before.since_ms
             reason, last = (before.reason, before.last_leader) if leader is not None else (reason, last)
         else:
-            is_event = election is not None and (number in self._elected or has_rival)
             since_ms = max(election.at_ms if election and is_event else now_ms, before.since_ms if before else 0)
             reason = "returned" if leader is not None and leader == last and not is_event else reason
-        if leader is None and election and (last is None or not election.is_step_down):
+        if leader is None and election:
             last = election.node
         status = ShardStatus(
             number, state, reason, since_ms, leader, last, election.term if election else None,
@@ -433,7 +434,8 @@ class Shards:
         nodes, away = self._statuses.nodes, (*quorum.gone, *quorum.unseen)
         if self._was_elected_without(shard, quorum):
             return "majority-unseen", self._detail("it has elected a leader, but too few replicas can be seen")
-        if quorum.voters and all(each in nodes and nodes[each].verdict == LEFT for each in quorum.voters):
+        replicas = quorum.voters if shard.group.replicas else nodes  # Any member may be one that is not known.
+        if replicas and all(each in nodes and nodes[each].verdict == LEFT for each in replicas):
             return "left", self._detail("all its replicas have left")
         counts = f"it has {quorum.possible} of {quorum.size} replicas, and needs {quorum.needed}"
         return "no-majority", self._detail(f"{counts}: {{node}} [is|are] missing" if away else counts, away)
@@ -443,24 +445,22 @@ class Shards:
         election = shard.leadership.election
         if election is None or election.is_step_down or self._members.standing(election.node) != SEEN:
             return False
-        return election.at_ms > self._last_away_ms(shard, (*quorum.gone, *quorum.unseen)) + _VOTE_DELAY_MS
+        return election.at_ms > _majority_lost_ms(shard, quorum) + _VOTE_DELAY_MS
 
-    def _last_away_ms(self, shard: Shard, nodes: Iterable[int]) -> int:
-        """Return when the last of these nodes, or of the forgotten replicas, went away."""
-        members = (self._members.get(each) for each in nodes)
-        forgotten_ms = shard.group.forgotten_ms if shard.group.forgotten else 0
-        return max((forgotten_ms, *(each.away_ms or 0 for each in members if each is not None)))
-
-    def stopped_ms(self, status: ShardStatus) -> int:
-        """Return since when a shard has taken no writes that has just got this verdict."""
-        shard = self.evidence[status.shard]
+    def stopped_since(self, status: ShardStatus) -> tuple[int, Position]:
+        """Return since when a shard has taken no writes that has just got this verdict, and the position after the
+        first window that shows it.
+        """
+        shard, members = self.evidence[status.shard], self._members
         quorum, election = self.quorum_of(shard), shard.leadership.election
-        away = (*quorum.gone, *quorum.unseen)
+        position = shard.leaderless or self._time.position
         if status.writes_reason != "no-leader":
-            return self._last_away_ms(shard, away) or status.changed_ms
-        if election is not None and not election.is_step_down and election.node in away:
-            return self._last_away_ms(shard, (election.node,)) or status.since_ms
-        return min(status.since_ms, shard.leaderless_ms or status.since_ms)
+            # After all its nodes had left, the problem begins when the first one is back.
+            talking = (members[node].stream_ms for node in quorum.voters if members.is_talking(node))
+            return max(_majority_lost_ms(shard, quorum), min(talking, default=0)) or status.changed_ms, position
+        is_of_leader = election is not None and not election.is_step_down
+        away_ms = members.last_away_ms([election.node]) if election and is_of_leader else 0
+        return away_ms or min(status.since_ms, position.end_ms or status.since_ms), position
 
     def _judge_leader(self, shard: Shard, quorum: Quorum, leader: int) -> tuple[str, str]:
         """Return whether a leader has a majority, as a reason and a sentence."""
@@ -486,11 +486,11 @@ class Shards:
         return "majority-unseen", self._detail("its leader, {node}, may not reach a majority", (leader,))
 
     def _judge_leaderless(
-        self, shard: Shard, quorum: Quorum, state: str, since_ms: int | None, before: ShardStatus | None
+        self, shard: Shard, quorum: Quorum, state: str, since: Position | None, before: ShardStatus | None
     ) -> tuple[str, str]:
         """Return whether a shard without a known leader has none, as a reason and a sentence.
 
-        :param since_ms: since when no node could be leading it, as of the last verdict.
+        :param since: ``Shard.leaderless``, as of the last verdict.
         """
         if quorum.may_lead:
             return "leader-unseen", self._detail("{node} [sends|send] no data, and may lead it", quorum.may_lead)
@@ -507,11 +507,11 @@ class Shards:
                 )
             if election is None and sum(each.fsync_s >= each.first_s + _OPENING_S for each in opened) >= quorum.needed:
                 return "unreported", self._detail("its replicas store writes, but no election was reported")
-        shard.leaderless_ms = time.now_ms if since_ms is None else since_ms
+        shard.leaderless = since or time.position
         if before is None or before.writes_reason != "no-leader":
             wait_ms = _FIRST_ELECTION_MS if election is None else _RESTART_ELECTION_MS if state == "unknown" else 0
             seen = [self._members[node] for node in quorum.voters if self._members.standing(node) == SEEN]
-            due_ms = max(shard.leaderless_ms, time.listening_ms, *(each.lost_ms for each in seen))
+            due_ms = max(shard.leaderless.end_ms or 0, time.listening_ms, *(each.lost_ms for each in seen))
             due_ms += max(wait_ms, self._election_ms) + min(max((each.lag_ms for each in seen), default=0), _MAX_LAG_MS)
             if time.now_ms < due_ms:
                 shard.due_ms = due_ms
@@ -541,3 +541,8 @@ class Shards:
     def reconsider(self) -> None:
         """Make the next ``settle`` judge all shards."""
         self._touched.update(self.evidence)
+
+
+def _majority_lost_ms(shard: Shard, quorum: Quorum) -> int:
+    """Return when the last replica went away, also if it has been forgotten since."""
+    return max(quorum.away_ms, shard.group.forgotten_ms if shard.group.forgotten else 0)

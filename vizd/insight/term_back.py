@@ -61,8 +61,7 @@ class TermBack(Rule):
     closes_when = "A leader is elected in a higher term than all before, or 10 minutes have passed."
     limitations = (
         "No finding opens if the lower term may only be reported late, because the node was disconnected or has lost"
-        " events. No finding opens either if no process that reported the higher term is talking, because the"
-        " cluster may have been reset."
+        " events. No finding opens either if the cluster may have been reset, as for `two-leaders`."
     )
     kinds = ("Raft.LeaderElected", "Raft.StepDown", "Raft.VoteReq", "Raft.VoteGranted")
     inputs = ("Raft",)
@@ -101,7 +100,7 @@ class TermBack(Rule):
             return None
         was_there = self.cluster.coverage.range_coverage(event.node, elected.at_ms - 1, elected.at_ms) is not None
         is_timely = was_there and self.cluster.has_all_events((event.node,), elected.at_ms)
-        return elected if is_timely and self._is_long_ago(elected) and not self._was_reset(shard) else None
+        return elected if is_timely and self._is_long_ago(elected) and not self._was_reset(shard, event) else None
 
     def _report_lower_term(self, event: Event, higher: _Report) -> None:
         who, term = self.cluster.node_text(event.node), event.data["term"]
@@ -120,15 +119,16 @@ class TermBack(Rule):
         if own is None or own.incarnation != incarnation or term > own.term:
             _add_report(shard.highest, event.node, report)
         if event.kind == "LeaderElected":
-            if elected is None or term > elected.term or self._was_reset(shard):
+            if elected is None or term > elected.term or self._was_reset(shard, event):
                 shard.elections = {}
                 self.cases.end_condition({"shard": event.shard})
             if elected is None or term >= elected.term or not shard.elections:
                 _add_report(shard.elections, event.node, report)
 
-    def _was_reset(self, shard: _Shard) -> bool:
+    def _was_reset(self, shard: _Shard, event: Event) -> bool:
         reporters = {node: report.incarnation for node, report in shard.elections.items()}
-        return self.cluster.members.have_ended(reporters)
+        reported_ms = min((report.at_ms for report in shard.elections.values()), default=0)
+        return self.cluster.members.may_be_reset(reporters, reported_ms, event.node)
 
     def _is_long_ago(self, report: _Report) -> bool:
         return self.cluster.time.now_ms - report.at_ms >= self.threshold_values["late_s"] * 1_000

@@ -45,8 +45,8 @@ class TwoLeaders(Rule):
     opens_when = "Two different leaders were elected in the same term of a shard."
     closes_when = "A leader is elected in a later term, or 10 minutes have passed."
     limitations = (
-        "No finding opens if the second election is only restated, or if no process that reported the first one is"
-        " talking, because the cluster may have been reset."
+        "No finding opens if the second election is only restated, or if the cluster may have been reset: the"
+        " processes that reported the first one have restarted, or are away and the second one is from a newer process."
     )
     kinds = ("Raft.LeaderElected",)
     inputs = ("Raft.LeaderElected",)
@@ -65,7 +65,8 @@ class TwoLeaders(Rule):
         elections = self._elections.get(shard, {})
         self._elections.set_newest(shard, elections)
         known = elections.get(term)
-        if known is not None and known.leader != leader and not self.cluster.members.have_ended(known.reporters):
+        is_second = known is not None and known.leader != leader
+        if known and is_second and not self.cluster.members.may_be_reset(known.reporters, known.at_ms, event.node):
             if not event.restated:
                 self._report_leaders(event, known)
             return
@@ -90,6 +91,7 @@ class TwoLeaders(Rule):
             f"Shard {shard} has elected two leaders in term {term}: {one} and {other}.",
             values={"leaders": self.cluster.members.labels.text(nodes)} if len(nodes) == 2 else {},
             conclusive=self.cluster.has_all_events((reporter, event.node), first.at_ms),
+            since_ms=first.at_ms,
             lapses_after_ms=self.LAPSES_AFTER_MS,
             evidence=(first.position,),
         )

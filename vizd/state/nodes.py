@@ -1,26 +1,12 @@
 """The publishing nodes: their names, their processes, and whether their streams are open."""
 
-from collections.abc import Callable, Iterable, Mapping
+from collections.abc import Mapping
 from dataclasses import dataclass
 
 from vizd.log.window import PublisherMark
 from vizd.state.snapshot_dict import SnapshotDict
 
-__all__ = ["RECONNECTED", "DISCONNECTED", "RESTARTED", "Node", "Nodes", "have_restarted"]
-
-RECONNECTED, DISCONNECTED, RESTARTED = "back", "disconnected", "restarted"
-"""The changes of a node that ``Nodes.fold_mark`` returns."""
-
-
-def have_restarted(reporters: Iterable[tuple[int, int | None]], incarnation_of: Callable[[int], int | None]) -> bool:
-    """Return whether each of these nodes has restarted, or has been disconnected for longer than the log keeps events.
-
-    Then the cluster may have been wiped, and its terms may begin again.
-
-    :param reporters: each node with its earlier incarnation. ``None``, which means unknown, counts as unchanged.
-    :param incarnation_of: returns the current incarnation; ``None`` if the node is not known any more.
-    """
-    return all(incarnation not in (None, incarnation_of(node)) for node, incarnation in reporters)
+__all__ = ["Node", "Nodes"]
 
 
 @dataclass(frozen=True, slots=True)
@@ -63,28 +49,22 @@ class Nodes:
         """Return a node; ``None`` if it is not known."""
         return self._nodes.current.get(node)
 
-    def incarnation(self, node: int) -> int | None:
-        """Return the incarnation of the newest process; ``None`` if the node is not known."""
-        known = self.get(node)
-        return known.incarnation if known else None
-
-    def fold_mark(self, mark: PublisherMark, now_ms: int | None = None) -> str | None:
-        """Process the next mark of the log. Return ``RECONNECTED``, ``DISCONNECTED``, ``RESTARTED`` or ``None``.
+    def fold_mark(self, mark: PublisherMark, now_ms: int | None = None) -> None:
+        """Process the next mark of the log.
 
         :param now_ms: the time of the log.
         """
         if mark.refused:
-            return None
+            return
         publisher, known = mark.publisher, self.get(mark.publisher.node)
         is_open = mark.connected is not False  # ``None`` marks a message, which needs an open stream.
         is_other = known is not None and (known.name, known.incarnation) != (publisher.name, publisher.incarnation)
         if is_other and not mark.connected:
-            return None
+            return
         if known is not None and not is_other and known.connected is is_open:
-            return None
+            return
         away_ms = None if is_open else now_ms
         self.store_node(publisher.node, Node(publisher.name, publisher.incarnation, is_open, away_ms))
-        return RESTARTED if is_other else RECONNECTED if is_open else DISCONNECTED
 
     def trim(self, before_ms: int) -> None:
         """Delete the nodes that disconnected before ``before_ms`` and have not reconnected."""

@@ -59,7 +59,7 @@ class Projection:
         self._lost_ms: int | None = None
         self._keys = Keys()
         self._nodes = Nodes()
-        self._leadership = Leadership(self._nodes.incarnation)
+        self._leadership = Leadership(self._nodes.get)
         self._chains = tuple(EntryChain(self.CHUNK_ROWS) for _ in KEYED_CLASSES)
         self._expiry = Expiry(max_age_ms)
         self._view: View | None = None
@@ -162,7 +162,7 @@ class Projection:
                     newest[rank][prefix + cut(fragments[at])] = at
                     continue
                 marks.fold_marks_until(at)
-                if self._leadership.fold_event(prefix, facet, term_of(fragments[at])):
+                if self._leadership.fold_event(prefix, facet, term_of(fragments[at]), ts_of(fragments[at])):
                     newest[rank][prefix] = at
         marks.fold_remaining_marks()
         if any(mark.restated for mark in window.marks):

@@ -1,24 +1,15 @@
-"""However many problems there are, incidents stay small, and say what they leave out."""
+"""However many problems there are, incidents stay small and say what they leave out. Their counts stay exact."""
 
 import json
 
-from twisted.trial.unittest import SynchronousTestCase
-
-from tests.insight.incidents.watched import WatchedIncidents
-from tests.insight.test_leaderless import elected, stepped_down
-from tests.state.windows import mark
-from tests.stream.made import fsyncs, made
+from tests.insight.scripted import Scripted, ScriptedTests
 from vizd.insight.incidents.incident import Incident
 from vizd.insight.incidents.incidents import Incidents
 
 MAX_BYTES = 64 * 1024
 
 
-class LimitTests(SynchronousTestCase):
-    def setUp(self) -> None:
-        self.watched = WatchedIncidents()
-        self.happen, self.wait = self.watched.happen, self.watched.wait
-
+class LimitTests(ScriptedTests):
     def assertSmall(self, incident: Incident) -> None:
         self.assertLess(len(json.dumps(incident.fields(str))), MAX_BYTES)
         self.assertLessEqual(len(incident.steps), 40)
@@ -26,78 +17,89 @@ class LimitTests(SynchronousTestCase):
         self.assertLess(max(map(len, texts)), 300)
 
     def test_999_nodes_that_die_at_once(self) -> None:
-        nodes = range(2, 1_001)
-        self.happen([], *(mark(node, connected=True) for node in (1, *nodes)))
-        self.happen([elected(node, 1, shard=node) for node in nodes])
-        self.happen([], *(mark(node, connected=False) for node in nodes))
-        for word in ("Suspect", "Confirm"):
-            self.happen([made(f"Swim.{word}", node=node) for node in nodes], after_ms=1_000)
-        self.wait(1_000)
-        incident = self.watched.one()
-        self.assertEqual((incident.title, incident.rest), ("999 nodes died.", "Their 999 shards have no leader yet."))
-        self.assertEqual(incident.omitted, {"findings": 100})
-        self.assertEqual(self.watched.incidents.summary().nodes, {"total": 1_000, "up": 1})
+        cluster = Scripted(1_000, 0)
+        cluster.kill(*range(2, 1_001))
+        self.assertEqual((cluster.one().title, cluster.one().omitted), ("999 nodes died.", {"findings": 100}))
+        self.assertEqual(cluster.incidents.summary().nodes, {"total": 1_000, "up": 1})
+        self.assertSmall(cluster.one())
+
+    def test_more_shards_without_a_leader_than_there_can_be_findings(self) -> None:
+        cluster = Scripted(shards=1_024)
+        cluster.leave(2)
+        cluster.wait(4)
+        self.assertEqual(cluster.said(), "[critical] Node 2 has left. 341 shards take no writes.")
+        cluster.replace_leader(2, 1)
+        cluster.wait(31)
+        self.assertEqual(cluster.one().rest, "341 shards took no writes for up to 4 s.")
+        self.assertIn("341 shards take writes again.", cluster.steps())
+
+    def test_more_shards_than_a_list_has(self) -> None:
+        cluster = Scripted(shards=3_000, leaders=[2])
+        cluster.kill(2)
+        cluster.wait(3)
+        before_ms = cluster.now_ms
+        cluster.wait(1)
+        cluster.send(*(cluster.election(1 + shard % 2 * 2, shard, 2) for shard in reversed(cluster.shards)))
+        incident = cluster.one()
+        self.assertEqual((incident.rest, incident.impact.shards), ("Its 3,000 shards have new leaders.", 3_000))
+        self.assertIn("3,000 shards elected new leaders: nodes 1 and 3.", cluster.steps())
+        self.assertEqual((len(incident.shards), incident.omitted["shards"]), (1_000, 2_000))
+        self.assertEqual(cluster.incidents.at(before_ms)[0].rest, "3,000 shards take no writes.")
         self.assertSmall(incident)
 
-    def test_a_healthy_node_that_steps_down_while_many_others_die_is_not_one_of_them(self) -> None:
-        nodes = range(2, 202)
-        self.happen([], *(mark(node, connected=True) for node in (1, *nodes)))
-        self.happen([elected(1, 1, shard=1)])
-        self.happen([stepped_down(1, 1, shard=1)])
-        self.happen([made("Swim.Confirm", node=node) for node in nodes])
-        self.assertEqual(self.watched.one().title, "200 nodes died.")
+    def test_the_summary_the_incident_and_the_statuses_have_one_number(self) -> None:
+        cluster = Scripted(shards=1_024)
+        cluster.kill(2)
+        cluster.wait(3)
+        for first in range(1, 900, 150):
+            cluster.send(*(cluster.election(1, shard, 2) for shard in range(first, first + 150, 3)))
+            count = cluster.reasons()["no-leader"]
+            self.assertEqual(cluster.incidents.summary().shards["without_writes"], count)
+            for text in (cluster.said(), cluster.one().rest, cluster.effects()[0]):
+                self.assertIn(f"{count} shards", text)
 
-    def test_dead_nodes_with_open_streams_are_not_up(self) -> None:
-        nodes = range(2, 1_001)
-        self.happen([], *(mark(node, connected=True) for node in (1, *nodes)))
-        self.happen([made("Swim.Confirm", node=node) for node in nodes])
-        self.assertEqual(self.watched.incidents.summary().nodes, {"total": 1_000, "up": 1})
-
-    def test_3000_shards_without_a_leader_are_one_problem_before_their_findings_open(self) -> None:
-        self.watched.connect(1, 2)
-        self.happen([elected(1, 1, shard=shard) for shard in range(3_000)])
-        self.happen([stepped_down(1, 1, shard=shard) for shard in range(3_000)])
-        self.wait(1_500)
-        summary = self.watched.incidents.summary()
-        self.assertEqual(self.watched.insight.open_findings(), [])
+    def test_a_node_that_is_flapping_for_hours(self) -> None:
+        cluster = self.cluster
+        for _ in range(300):
+            for kind in ("Suspect", "Alive"):
+                cluster.wait(10)
+                cluster.report(kind, [2], [1])
+        incident = cluster.one()
         self.assertEqual(
-            (summary.title, summary.rest, summary.also),
-            ("3,000 shards have had no leader for 1 s.", "They take no writes.", ""),
+            (incident.title, incident.rest), ("Node 2 is flapping.", "It was suspected 4 times in 1 min 1 s.")
         )
-
-    def test_a_node_that_comes_and_goes_for_hours(self) -> None:
-        self.watched.connect(1, 2)
-        for _ in range(150):
-            self.happen([made("Swim.Suspect", node=2)], after_ms=10_000)
-            self.happen([made("Swim.Alive", node=2)], after_ms=10_000)
-        incident = self.watched.one()
-        self.assertEqual((incident.title, incident.rest), ("Node 2 comes and goes.", "15 times in 5 min."))
         self.assertGreater(incident.omitted["findings"], 40)
-        self.assertGreater(incident.omitted["steps"], 200)
-        self.assertEqual(incident.steps[0].text, "Node 2 began to come and go.")
+        self.assertGreater(incident.omitted["steps"], 400)
+        self.assertEqual(incident.steps[0].text, "Node 2 began to flap.")
         self.assertSmall(incident)
 
-    def test_a_rule_with_100_findings(self) -> None:
-        nodes = range(1, 101)
-        self.happen([], *(mark(node, connected=True) for node in nodes))
+    def test_a_rule_with_more_than_100_problems(self) -> None:
+        cluster = Scripted(120, 0)
         for _ in range(12):
-            self.happen([each for node in nodes for each in fsyncs(1, node=node, first=500)], after_ms=950)
-        incident = self.watched.one()
-        self.assertEqual((incident.title, incident.rest), ("The disks of 100 nodes are slow.", ""))
-        self.assertEqual(len([word for word, _ in self.watched.told if word == "opened"]), 1)
-        self.assertSmall(incident)
+            cluster.send(*(cluster.event("Wal.Fsync", node, node=node, ms=200 + node) for node in cluster.nodes))
+            cluster.wait(0.95)
+        self.assertEqual((cluster.one().title, cluster.one().rest), ("fsync is slow on 120 nodes.", ""))
+        self.assertEqual([word for word, _ in cluster.told].count("opened"), 1)
+        self.assertSmall(cluster.one())
+
+    def test_one_rule_opens_at_most_ten_incidents(self) -> None:
+        cluster = Scripted(15, 0)
+        for node in range(2, 16):
+            cluster.kill(node)
+            cluster.wait(40)
+        self.assertEqual(sorted(len(each.nodes) for each in cluster.all_incidents()), [1] * 9 + [5])
 
     def test_few_ended_incidents_are_kept(self) -> None:
         self.patch(Incidents, "MAX_ENDED", 3)
-        self.watched.connect(1, 2)
+        cluster = Scripted(2, 0)
         for _ in range(5):
-            self.happen([made("Swim.Confirm", node=2)], after_ms=40_000)
-            self.happen([made("Swim.Alive", node=2)], after_ms=2_000)
-        self.wait(40_000)
-        incidents = self.watched.incidents
-        self.assertEqual(len(incidents.between(None, None)), 3)
-        newest = incidents.between(None, None)[0]
+            cluster.kill(2)
+            cluster.start(2)
+            cluster.wait(40)
+        incidents = cluster.incidents
+        self.assertEqual(len(cluster.all_incidents()), 3)
+        newest = cluster.all_incidents()[0]
         incidents.trim((newest.to_ms or 0) - 1)
-        self.assertEqual(incidents.between(None, None), [newest])
+        self.assertEqual(cluster.all_incidents(), [newest])
         incidents.trim((newest.to_ms or 0) + 1)
-        self.assertEqual((incidents.between(None, None), incidents.get(newest.id)), ([], None))
+        self.assertEqual((cluster.all_incidents(), incidents.get(newest.id)), ([], None))

@@ -32,19 +32,20 @@ class RecordedTests(SynchronousTestCase):
         self.assertEqual(
             {title: incident.cause for title, incident in incidents.items()},
             {
-                "Shard 0 can't keep a leader.": "election-storm", "Shard 1 can't keep a leader.": "election-storm",
-                "The disk of node 0 was slow.": "fsync-slow", "Node 1 sent no data.": "node-silent",
-                "Node 2 died.": "node-dead",
+                "Shards 0 and 1 have had repeated elections.": "election-storm", "Node 2 died.": "node-dead",
+                "fsync was slow on node 0.": "fsync-slow", "Node 1 sent no data for 39 s.": "node-silent",
+                "Fsyncs have stopped on node 0.": "fsync-stopped",
             },
         )  # fmt: skip
         with (test_recorded.REAL / "three-nodes.viz").open("rb") as file:
             [coverage] = (item for kind, item in IncidentReader(file).items() if kind == "coverage")
         away = {node["name"]: node["disconnected"][-1] for node in coverage["nodes"] if node["disconnected"]}
-        for title, name in (("Node 1 sent no data.", "node1"), ("Node 2 died.", "node2")):
-            self.assertLess(abs(incidents[title].from_ms - away[name]["from_ms"]), 1_000, title)
-            self.assertLess(abs((incidents[title].to_ms or 0) - away[name]["to_ms"]), 1_000, title)
+        for title, name in (("Node 1 sent no data for 39 s.", "node1"), ("Node 2 died.", "node2")):
+            steps_ms = [step.at_ms for step in incidents[title].steps if "Node" in step.text]
+            self.assertLess(abs(steps_ms[0] - away[name]["from_ms"]), 1_000, title)
+            self.assertLess(abs(steps_ms[-1] - away[name]["to_ms"]), 1_000, title)
 
     def test_two_killed_nodes(self) -> None:
-        test_recorded.KilledNodesTests("test_only_the_nodes_that_swim_reported_are_found").debug()
+        test_recorded.KilledNodesTests("test_only_the_killed_nodes_are_found").debug()
         self.assertEqual(set(self.incidents()), {"Node 1 died.", "Node 2 died."})
         self.assertEqual(self.recordings[0].folds.incidents.summary().title[:18], "All 3 nodes are up")

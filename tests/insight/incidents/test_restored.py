@@ -6,21 +6,19 @@ from typing import Any
 from hypothesis import given
 from hypothesis import strategies as st
 from twisted.trial.unittest import SynchronousTestCase
-from vizd.insight.incidents.reachability import Reports
 
 from tests.insight.incidents.simulated import run
 from tests.insight.test_insight import HASTY, LOUD, SPICES, spiced
 from tests.restored import Keyframes, fold
 from tests.search import examples
 from tests.state.streams import Chronicle, Step, steps
-from tests.stream.made import made
-from tests.stream.made import window as window_of
 from vizd.folds import Folds
 from vizd.insight.cases import Cases
 from vizd.insight.finding_store import FindingStore
-from vizd.insight.incidents import grouping, keyframe, record
+from vizd.insight.incidents import history, keyframe, record
 from vizd.insight.incidents.grouping import Groups
 from vizd.insight.incidents.incidents import Incidents
+from vizd.insight.reports import Reports
 from vizd.insight.thresholds import parse_thresholds
 from vizd.log.window import Window
 from vizd.state import copied_dict
@@ -84,23 +82,6 @@ class ReaderTests(SynchronousTestCase):
         self.assertEqual(answers(asked), answers(other))
 
 
-class TrimmedTests(SynchronousTestCase):
-    def test_a_finding_that_trimming_has_just_closed_ends_as_without_a_restart(self) -> None:
-        original, restored = Folds(3_000, HASTY), Folds(3_000, HASTY)
-        for seq in range(1, 20):
-            events = [made("Raft.StepDown", shard=1, ts=10_000)] if seq == 1 else []
-            window = window_of(events, 10_000 * seq, seq)
-            for folds in (original, restored):
-                fold(folds, window, 30_000)
-            keyframes = Keyframes(alone=True)
-            keyframes.draw(window.position, restored)
-            keyframes.make_all()
-            restored, _ = keyframes.restored(HASTY)
-            self.assertEqual(answers(restored), answers(original))
-        self.assertGreater(original.incidents.change_count, 1)
-        self.assertEqual(original.incidents.open_incidents(), [])
-
-
 class AnyLogTests(SynchronousTestCase):
     """The same for any sequence of events, with keyframes at random positions."""
 
@@ -136,8 +117,8 @@ class AnyLogTests(SynchronousTestCase):
     def test_small_limits(self, log: list[Step], spices: list[dict[str, Any]], seed: int) -> None:
         for owner, name, bound in (
             (Cases, "MAX_OPEN", 2), (FindingStore, "MAX_CLOSED", 4), (Incidents, "MAX_ENDED", 2),
-            (Groups, "MAX_OF_RULE", 2), (Reports, "MAX_REPORTS", 3), (record, "MAX_ENTRIES", 2),
-            (record, "_MAX_MOMENTS", 4), (record, "_MAX_FIRST_MOMENTS", 2), (grouping, "_MAX_CLOSED_PROBLEMS", 2),
+            (Groups, "MAX_OF_RULE", 2), (Reports, "MAX_REPORTS", 3), (record, "_MAX_ENDED", 2),
+            (history, "_MAX_BYTES", 500),
         ):  # fmt: skip
             self.patch(owner, name, bound)
         self.check(spiced(Chronicle().windows(log), spices), 60_000, seed)

@@ -17,7 +17,7 @@ class WatchedIncidents(Watched):
 
     def __init__(self, thresholds: Thresholds | None = None) -> None:
         super().__init__(thresholds)
-        self.incidents = Incidents(self.insight, self.coverage, self.timeline)
+        self.incidents = Incidents(self.insight)
         self.told: list[tuple[str, Incident]] = []
         self.incidents.listen(lambda incident, word: self.told.append((word, incident)))
 

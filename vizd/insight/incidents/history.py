@@ -21,8 +21,8 @@ _Version = tuple[int, dict[str, bytes]]
 class History(msgspec.Struct, array_like=True):
     """The versions of a dataclass, in the order of time.
 
-    Beyond ``_MAX_BYTES``, every second one of the older versions is merged with the next. The answer for its time is
-    then the version before it.
+    Beyond ``_MAX_BYTES``, short versions are merged with the next one. The answer for their time is then the version
+    before them.
 
     :ivar size_bytes: the size of all versions except the first.
     """
@@ -44,7 +44,7 @@ class History(msgspec.Struct, array_like=True):
             at_ms, self.size_bytes = max(at_ms, self.versions[-1][0]), self.size_bytes + _size(changed)
         self.versions.append((at_ms, changed))
         while self.size_bytes > _MAX_BYTES and len(self.versions) > 2:
-            self._merge(range(1, len(self.versions) // 2 + 1, 2))
+            self._merge_shortest()
 
     def trim(self, before_ms: int) -> None:
         """Remove the versions that were replaced before ``before_ms``. Fast if there are none."""
@@ -53,9 +53,11 @@ class History(msgspec.Struct, array_like=True):
             self.versions[:2] = [(at_ms, first | second)]
             self.size_bytes -= _size(second)
 
-    def _merge(self, indexes: range) -> None:
-        """Merge each of these versions with the next one."""
-        for index in reversed(indexes):
+    def _merge_shortest(self) -> None:
+        """Merge a quarter of the versions, no two of which follow each other, with the next one."""
+        versions = self.versions
+        indexes = sorted(range(1, len(versions) - 1, 2), key=lambda each: versions[each + 1][0] - versions[each][0])
+        for index in sorted(indexes[: len(indexes) // 2 + 1], reverse=True):
             (_, first), (at_ms, second) = self.versions[index : index + 2]
             self.versions[index : index + 2] = [(at_ms, first | second)]
         self.size_bytes = sum(_size(changed) for _, changed in self.versions[1:])

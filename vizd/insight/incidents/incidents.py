@@ -16,7 +16,7 @@ from vizd.insight.incidents.incident import Incident, Summary
 from vizd.insight.incidents.keyframe import Place, Stored, keyframe_pieces, read_keyframe
 from vizd.insight.incidents.measurements import Measurements, larger_changes
 from vizd.insight.incidents.record import ABSENCE_RULES, WRITES_RULES, Problem, Record, worst
-from vizd.insight.incidents.summary import NO_DATA_THEN, early_problems, summarize
+from vizd.insight.incidents.summary import early_problems, summarize, summarize_stored
 from vizd.insight.insight import Insight
 from vizd.insight.reports import Reachability
 from vizd.log.window import Window
@@ -334,8 +334,10 @@ class Incidents:
         """Return the summary of the cluster as it was at an instant; ``None``: now, in the time of the log."""
         if at_ms is None:
             return self._summarize().as_of(self._time.now_ms)
-        then = self._summaries.at(at_ms, Summary) if self._has_data(at_ms) else None
-        return NO_DATA_THEN if then is None else then.as_of(at_ms)
+        if not self._has_data(at_ms):
+            return summarize_stored((), ())
+        then = self._summaries.at(at_ms, Summary)
+        return summarize_stored(self._cluster.statuses.at(at_ms), self.at(at_ms)) if then is None else then.as_of(at_ms)
 
     def _summarize(self) -> Summary:
         if self._summary is None:

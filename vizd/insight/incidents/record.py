@@ -75,9 +75,11 @@ class Problem(msgspec.Struct, array_like=True, eq=False):
     @classmethod
     def of_case(cls, rule: Rule, case: Case) -> "Problem":
         """Return the problem of a case."""
-        positions = [each for each in (*case.first, *case.last) if (each.end_ms or 0) >= case.since_ms] or [START]
+        # The first of two leaders may have led for hours.
+        from_ms = case.seen_ms if rule.may_lose_data else case.since_ms
+        positions = [each for each in (*case.first, *case.last) if (each.end_ms or 0) >= from_ms] or [START]
         node, shard = case.subject.get("node"), case.subject.get("shard")
-        return cls(rule.name, case.key, node, shard, case.since_ms, positions[0], case.finding_id, case.values)
+        return cls(rule.name, case.key, node, shard, from_ms, positions[0], case.finding_id, case.values)
 
 
 class Measured(msgspec.Struct, array_like=True, frozen=True):
@@ -159,6 +161,8 @@ class Record(msgspec.Struct, array_like=True, eq=False):
             self.add_absence(absence)
         self.rules = dict.fromkeys(other.rules, 0) | self.rules
         self.from_ms, self.dropped = min(self.from_ms, other.from_ms), self.dropped + other.dropped
+        self.earlier_steps += other.earlier_steps
+        self.earlier_ms = max(self.earlier_ms, other.earlier_ms)
         self.stopped_shards |= other.stopped_shards
         self.no_writes_ms = max(self.no_writes_ms, other.no_writes_ms)
         self.stopped_ms = min((each for each in (self.stopped_ms, other.stopped_ms) if each is not None), default=None)

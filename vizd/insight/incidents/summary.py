@@ -12,10 +12,10 @@ from vizd.insight.incidents.record import Problem, Record
 from vizd.insight.members import SEEN, VOUCHED
 from vizd.insight.phrases import duration_text, inflected
 from vizd.insight.rule import Rule
-from vizd.insight.status import LEFT, TALKING
+from vizd.insight.status import LEFT, TALKING, UP, NodeStatus, ShardStatus, SubjectStatus
 from vizd.log.window import INTERRUPTED
 
-__all__ = ["NO_DATA_THEN", "early_problems", "summarize"]
+__all__ = ["early_problems", "summarize", "summarize_stored"]
 
 _NAMED_AFTER_MS = 2_000
 """The summary names a node that has been away for this time."""
@@ -23,8 +23,6 @@ _MAX_OTHERS = 2
 """The number of other problems that are named."""
 _LEFT_NAMED_MS = 3_600_000
 """The summary names a node that has left for this time."""
-_NO_SHARDS = {"total": 0, "led": 0, "with_writes": 0, "without_writes": 0}
-NO_DATA_THEN = Summary(None, "There is no data for this time.", "", "", "No data", {"total": 0, "up": 0}, _NO_SHARDS)
 
 
 def early_problems(cluster: Cluster, absences: Absences, rules: Iterable[Rule]) -> Iterator[Incident]:
@@ -97,6 +95,24 @@ def summarize(cluster: Cluster, lasting: Sequence[Incident], last: Incident | No
     return Summary(
         severity, labels.sentence(title), sentences, also, labels.sentence(short)[:-1], nodes, shards, since_ms
     )
+
+
+def summarize_stored(statuses: Sequence[SubjectStatus], incidents: Sequence[Incident]) -> Summary:
+    """Return the summary for a time of which none is stored, because an earlier version of the daemon ran then.
+
+    :param incidents: as they were then, the worst open one first.
+    """
+    verdicts = [each.verdict for each in statuses if isinstance(each, NodeStatus) and each.verdict != LEFT]
+    leaders = [each.leader for each in statuses if isinstance(each, ShardStatus)]
+    nodes = {"total": len(verdicts), "up": verdicts.count(UP)}
+    shards = {"total": len(leaders), "led": len(leaders) - leaders.count(None), "with_writes": 0, "without_writes": 0}
+    if incidents and incidents[0].open:
+        first = incidents[0]
+        return Summary(first.severity, first.title, first.rest, "", first.title.removesuffix("."), nodes, shards)
+    if not verdicts:
+        return Summary(None, "There is no data for this time.", "", "", "No data", nodes, shards)
+    short = inflected(f"{nodes['up']:,} of {nodes['total']:,} nodes [is|are] up", nodes["up"])
+    return Summary(None, f"{short}.", "", "", short, nodes, shards)
 
 
 def _up_clause(cluster: Cluster, total: int, up: int) -> str:

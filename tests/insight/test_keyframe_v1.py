@@ -1,6 +1,6 @@
-"""A keyframe of version 0.1.0 can be read, and its content is evaluated by the current rules.
+"""A keyframe of the first release can be read, and its content is evaluated by the current rules.
 
-Version 0.1.0 made ``keyframe-1.msgpack``: ``{"position": [seq, events, end_ms], "parts": {name: [piece, ..]}}``. Nodes
+That release made ``keyframe-1.msgpack``: ``{"position": [seq, events, end_ms], "parts": {name: [piece, ..]}}``. Nodes
 1 to 3 were connected at first. Node 1 led shard 1, and node 2 led shards 2 and 4. Node 3 had stepped down from shard 3,
 and node 1 was a candidate for it. Node 2 had disconnected 7 s before the keyframe.
 """
@@ -11,7 +11,7 @@ from pathlib import Path
 import msgspec
 from twisted.trial.unittest import SynchronousTestCase
 
-from tests.insight.test_leaderless import elected
+from tests.insight.test_shard_writes import elected
 from tests.state.windows import mark
 from tests.stream.made import Made, draft
 from vizd.folds import Folds
@@ -57,7 +57,7 @@ class OldKeyframeTests(SynchronousTestCase):
         self.assertEqual(self.shards(), {
             1: ("led", "elected", 1, None),
             2: ("unknown", "disconnected", None, 2),
-            3: ("none", "stepped-down", None, 3),
+            3: ("unknown", "disconnected", None, 3),  # Node 2 may have been elected.
             4: ("unknown", "disconnected", None, 2),
         })  # fmt: skip
 
@@ -70,15 +70,19 @@ class OldKeyframeTests(SynchronousTestCase):
         self.happen(50)
         found = {each.id: each.open for each in self.folds.insight.findings()}
         self.assertEqual(found, {
-            "shard-without-leader/shard-3/8": True,
             "node-silent/node-2/11": True,
             "shard-without-leader/shard-2/9": False,
+            "shard-without-leader/shard-3/8": False,
             "shard-without-leader/shard-4/9": False,
         })  # fmt: skip
-        self.happen(50, elected(1, 7, shard=3))
-        self.assertFalse(
-            {each.id: each.open for each in self.folds.insight.findings()}["shard-without-leader/shard-3/8"]
+
+    def test_it_continues_with_the_terms_and_candidates_that_it_had(self) -> None:
+        self.happen(50, marks=(mark(2, connected=True),))
+        self.assertEqual(
+            [self.shards()[number][:2] for number in (2, 3)], [("led", "returned"), ("none", "stepped-down")]
         )
+        self.happen(50, elected(1, 7, shard=3))
+        self.assertEqual(self.shards()[3], ("led", "elected", 1, 3))
 
     def test_the_state_is_complete(self) -> None:
         view = self.folds.projection.view()

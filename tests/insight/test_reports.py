@@ -1,9 +1,10 @@
-"""Tests of the sides of a cluster that is cut."""
+"""Tests of ``vizd.insight.reports``: the sides of a partition."""
 
 from itertools import permutations, product
 
 from twisted.trial.unittest import SynchronousTestCase
-from vizd.insight.incidents.reachability import components, find_sides
+
+from vizd.insight.reports import find_isolated, find_sides
 
 NODES = (1, 2, 3, 4, 5)
 
@@ -30,5 +31,14 @@ class FindSidesTests(SynchronousTestCase):
         self.assertEqual(find_sides((1, 2, 3, 4), [(1, 2), (2, 3), (3, 1), (4, 1)]), ())
         self.assertEqual(find_sides((), []), ())
 
-    def test_nodes_are_connected_through_others(self) -> None:
-        self.assertEqual(components([(3, 1), (3, 7), (9, 8)]), {1: 1, 3: 1, 7: 1, 8: 8, 9: 8})
+
+class FindIsolatedTests(SynchronousTestCase):
+    def test_the_smaller_side_is_isolated_whoever_reports(self) -> None:
+        for links in (product((1, 4), (2, 3, 5)), product((2, 3, 5), (1, 4))):
+            self.assertEqual(find_isolated(list(links), 5), {1, 4})
+
+    def test_of_one_broken_link_the_reported_node_is_isolated(self) -> None:
+        self.assertEqual([find_isolated([(1, 2)], 3), find_isolated([(2, 1)], 3)], [{2}, {1}])
+
+    def test_without_a_majority_all_reported_nodes_are_isolated(self) -> None:
+        self.assertEqual(find_isolated([*product((1, 2), (3, 4)), *product((3, 4), (1, 2))], 4), {1, 2, 3, 4})

@@ -1,4 +1,4 @@
-"""Tests of ``vizd.insight.leaderless``."""
+"""Tests of ``vizd.insight.shard_writes``."""
 
 from tests.insight.watched import START_MS, RuleTests, restated
 from tests.state.windows import mark
@@ -24,7 +24,7 @@ class ShardWithoutLeaderTests(RuleTests):
 
     def setUp(self) -> None:
         super().setUp()
-        self.connect(1, 2)
+        self.connect(1, 2, 3)
 
     def test_it_opens_three_seconds_after_a_step_down_and_closes_with_an_election(self) -> None:
         self.happen([elected()])
@@ -70,8 +70,10 @@ class ShardWithoutLeaderTests(RuleTests):
 
     def test_votes_for_a_shard_without_any_earlier_leader_open_it(self) -> None:
         self.happen([asked(1, 1)])
-        self.wait(3_000)
-        self.assertIn("no earlier leader is known; 1 candidate", self.one().detail)
+        self.wait(14_000)
+        self.assertNothing()
+        self.wait(1_000)
+        self.assertIn("no election was reported; 1 candidate", self.one().detail)
 
     def test_votes_for_a_shard_with_a_leader_do_not_open_it(self) -> None:
         self.happen([elected(), asked(2, 6)])
@@ -99,56 +101,57 @@ class ShardWithoutLeaderTests(RuleTests):
         self.wait(10_000)
         self.assertNothing()
 
-    def test_votes_for_a_shard_whose_leader_has_disconnected_or_restarted_open_it(self) -> None:
-        self.happen([elected(), elected(2, shard=8)])
-        self.disconnect(1)
+    def test_votes_for_a_shard_whose_leader_has_restarted_open_it(self) -> None:
+        self.happen([elected(2)])
         self.connect(2, incarnation=2)
-        self.happen([asked(3, 6), asked(3, 6, shard=8)], mark(3, events=2))
+        self.happen([asked(3, 6)], mark(3, events=1))
         self.wait(3_000)
-        self.assertEqual({each.subject["shard"]: each.detail.split(": ")[1] for each in self.open}, {
-            7: "its leader node-1 is disconnected; 1 candidate, no majority.",
-            8: "its leader node-2 has restarted; 1 candidate, no majority.",
-        })  # fmt: skip
-        self.connect(1)
-        self.assertEqual([each.subject["shard"] for each in self.open], [8])
+        self.assertEqual(self.one().detail.split(": ")[1], "its leader node-2 has restarted; 1 candidate, no majority.")
 
-    def test_it_closes_when_a_new_process_of_the_dead_leader_connects(self) -> None:
-        self.happen([elected()])
-        self.happen([made("Swim.Confirm", node=1)])
+    def test_votes_for_a_shard_whose_leader_may_still_lead_do_not_open_it(self) -> None:
+        self.happen([elected(2)])
+        self.disconnect(2)
+        self.happen([asked(3, 6)], mark(3, events=1))
+        self.wait(10_000)
+        self.assertNothing()
+
+    def test_it_closes_when_a_new_process_of_the_dead_leader_connects_and_no_node_has_the_shard_open(self) -> None:
+        self.happen([elected(2)])
+        self.happen([made("Swim.Confirm", node=2)], mark(2, connected=False))
         self.wait(3_000)
         self.one()
-        self.connect(1, incarnation=2)
+        self.connect(2, incarnation=2)
         self.assertClosed()
 
     def test_it_opens_when_the_leader_is_dead_or_has_left(self) -> None:
-        self.happen([elected(), elected(2, shard=8)])
-        self.happen([made("Swim.Confirm", node=1), made("Swim.Leave", node=2)])
-        self.wait(3_000)
-        self.assertEqual({each.subject["shard"]: each.detail.split(": ")[1] for each in self.open}, {
-            7: "its leader node-1 was confirmed dead.", 8: "its leader node-2 has left."
-        })  # fmt: skip
-        self.happen([made("Swim.Alive", node=1)])
-        self.assertEqual([each.subject["shard"] for each in self.open], [8])
+        for kind, reason in (("Confirm", "was confirmed dead"), ("Leave", "has left")):
+            self.setUp()
+            self.happen([elected(2)])
+            self.happen([made(f"Swim.{kind}", node=2)], mark(2, connected=False))
+            self.wait(3_000)
+            self.assertEqual(self.one().detail, f"Shard 7 has no leader: its leader node-2 {reason}.")
+            self.connect(2)
+            self.assertClosed()
 
     def test_the_publisher_is_the_leader_if_the_event_names_no_known_node(self) -> None:
         self.happen([elected(777, publisher=2)], mark(2, events=1))
-        self.happen([made("Swim.Confirm", node=2)])
+        self.happen([made("Swim.Confirm", node=2)], mark(2, connected=False))
         self.wait(3_000)
         self.assertIn("its leader node-2 was confirmed dead", self.one().detail)
 
-    def test_it_is_inconclusive_if_one_of_its_nodes_has_lost_events(self) -> None:
-        self.happen([elected()])
-        self.happen([asked(2, 6)], mark(2, events=1))
-        self.happen([stepped_down()])
-        self.happen([], mark(2, lost=3))
-        self.wait(3_000)
-        self.assertFalse(self.one().conclusive)
+    def test_the_time_for_an_election_begins_again_when_events_are_lost(self) -> None:
+        self.happen([elected(), made("Wal.Fsync", node=2, owner=7), stepped_down()])
+        self.happen([], mark(2, lost=3), after_ms=2_000)
+        self.wait(2_000)
+        self.assertNothing()
+        self.wait(1_000)
+        self.one()
 
-    def test_it_becomes_inconclusive_while_it_is_open(self) -> None:
+    def test_it_becomes_inconclusive_when_a_node_that_sends_no_data_may_lead_the_shard(self) -> None:
         self.happen([elected(), stepped_down()])
         self.wait(5_000)
         self.assertTrue(self.one().conclusive)
-        self.happen([], mark(1, lost=1))
+        self.disconnect(2)
         self.wait(2_000)
         self.assertFalse(self.one().conclusive)
 
@@ -158,16 +161,9 @@ class ShardWithoutLeaderTests(RuleTests):
         self.wait(10_000)
         self.assertNothing()
 
-    def test_it_closes_when_the_shard_no_longer_occurs_in_the_log(self) -> None:
+    def test_it_stays_open_when_the_shard_no_longer_occurs_in_the_log(self) -> None:
         self.happen([elected(), stepped_down()])
         self.wait(20_000)
-        self.watched.insight.trim(START_MS + 10_000)
-        self.assertClosed()
-
-    def test_it_stays_open_while_the_shard_occurs_in_the_log(self) -> None:
-        self.happen([elected(), stepped_down()])
-        self.wait(20_000)
-        self.happen([made("Wal.Fsync", owner=7)])
         self.watched.insight.trim(START_MS + 10_000)
         self.one()
 

@@ -1,0 +1,100 @@
+"""What the daemon says about recordings of real clusters is true. ``tests/real/README.md`` describes them."""
+
+from collections import Counter
+from collections.abc import Callable
+
+from twisted.trial.unittest import SynchronousTestCase
+
+from tests.insight.recordings import NAMES, played
+from tests.insight.score import known_share
+
+PARTITION = "The cluster was partitioned: nodes 1 and 2 could not reach nodes 3, 4 and 5."
+ISOLATED = "The cluster was partitioned: node 2 could not reach nodes 1, 3, 4 and 5."
+TITLES = {
+    "norikv/killed-twice": ["Node 1 closed its connection.", "Node 1 died."],
+    "norikv/never-elects": ["Shards 0, 1, 2 and 3 have no leader."],
+    "norikv/pause": ["Node 1 did not answer for 10 s."],
+    "norikv/rolling-restart": ["Nodes 1, 2 and 3 restarted in turn."],
+    "norikv/two-killed": ["Nodes 1 and 3 died."],
+    "raft/all-exit": ["Nodes 1, 2, 3, 4 and 5 restarted."],
+    "raft/hung-disks": ["Fsyncs had stopped on nodes 2 and 3."],
+    "raft/isolated": [ISOLATED],
+    "raft/isolated+plain": [ISOLATED],
+    "raft/isolated-then-killed": ["Node 2 died."],
+    "raft/kill": ["Node 2 died."],
+    "raft/no-line-to-daemon": ["Node 2 sent no data for 29 s."],
+    "raft/one-way": [ISOLATED],
+    "raft/partition": [PARTITION],
+    "raft/partition-of-sites": [PARTITION],
+    "raft/pause": ["Node 2 did not answer for 15 s."],
+    "raft/replace-dead": ["Node 2 died."],
+    "raft/replace-planned": ["Node 3 died."],
+    "raft/rolling-unplanned": ["Nodes 1, 2, 3, 4 and 5 restarted in turn."],
+    "raft/slow-disk": ["fsync was slow on node 2."],
+    "raft/two-killed": ["Nodes 2 and 3 died."],
+    "raft/two-killed+plain": ["Nodes 2 and 3 died."],
+    "raft/two-left+plain": ["Nodes 2 and 3 left."],
+}
+"""The titles of the incidents at the end. The other recordings have none."""
+
+
+class RecordingTests(SynchronousTestCase):
+    def check(self, name: str) -> None:
+        recording = played(name)
+        least, most = recording.truth["incidents"]
+        titles = [each.title for each in recording.incidents.between(None, None)]
+        self.assertEqual(recording.score.errors, [])
+        self.assertTrue(least <= len(titles) <= most, titles)
+        self.assertEqual(titles, TITLES.get(name, []))
+
+    def test_the_daemon_knows_most_of_the_time_whether_a_shard_takes_writes(self) -> None:
+        self.assertEqual(len(NAMES), 29)
+        counts = sum((played(name).score.counts for name in NAMES), Counter[tuple[str, str]]())
+        self.assertGreaterEqual(known_share(counts, "no"), 0.80)
+        self.assertGreaterEqual(known_share(counts, "yes"), 0.95)
+
+    def said(self, name: str, at_s: int) -> str:
+        summary = next(each.summary for each in played(name).samples if each.at_ms == at_s * 1_000)
+        return f"{summary.title} {summary.rest}"
+
+    def test_the_summary_leads_with_the_nodes_and_the_shards_without_writes(self) -> None:
+        self.assertEqual(self.said("raft/two-killed", 40), "Nodes 2 and 3 died. 6 shards take no writes.")
+        self.assertEqual(self.said("raft/two-left+plain", 40), "Nodes 2 and 3 have left. 6 shards take no writes.")
+        self.assertEqual(self.said("norikv/two-killed", 70), "Node 3 died. All shards take writes.")
+
+    def test_an_ended_outage_keeps_its_impact(self) -> None:
+        recording = played("raft/two-killed")
+        [incident] = recording.incidents.between(None, None)
+        longest_ms = max(end - begin for spans in recording.truth["no_writes"].values() for begin, end in spans)
+        self.assertEqual(incident.impact.shards, 6)
+        self.assertLess(abs(incident.impact.no_writes_ms - longest_ms), 2_000)
+
+    def test_a_frozen_node_has_a_step_about_its_shards(self) -> None:
+        [incident] = played("raft/pause").incidents.between(None, None)
+        self.assertIn("Shards 1, 6 and 11 elected a new leader: node 3.", [each.text for each in incident.steps])
+
+    def test_replicas_are_those_of_now(self) -> None:
+        effects = {
+            name: [effect.text for each in played(name).incidents.open_incidents() for effect in each.effects]
+            for name in ("raft/replace-dead", "raft/replace-planned")
+        }
+        self.assertEqual(effects, {
+            "raft/replace-dead": [],
+            "raft/replace-planned": ["8 shards have 2 of 3 replicas. If one more fails, they stop taking writes."],
+        })  # fmt: skip
+
+    def test_an_earlier_instant_has_the_answer_of_that_time(self) -> None:
+        for name in ("raft/two-killed", "raft/partition-of-sites", "norikv/pause"):
+            recording = played(name)
+            for sample, after in zip(recording.samples, recording.samples[3:], strict=False):
+                if (sample.summary.title, sample.summary.rest) == (after.summary.title, after.summary.rest):
+                    then = recording.incidents.summary(recording.start_ms + sample.at_ms + 1_000)
+                    self.assertEqual((then.title, then.rest), (sample.summary.title, sample.summary.rest), sample.at_ms)
+
+
+def _test_of(name: str) -> Callable[[RecordingTests], None]:
+    return lambda self: self.check(name)
+
+
+for _name in NAMES:
+    setattr(RecordingTests, "test_" + _name.translate(str.maketrans("/-+", "___")), _test_of(_name))
