@@ -56,7 +56,7 @@ def count_quorum(
 ) -> Quorum:
     """Count the replicas of a shard.
 
-    :param size: at least the number of ``voters``.
+    :param size: less than the number of ``voters`` while it is not clear which of them was replaced.
     :param forgotten: see ``Group``.
     :param leader: the node that was elected last, if it has not stepped down.
     :param stalled: the voters that store no writes.

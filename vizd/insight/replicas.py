@@ -4,7 +4,7 @@ Nodes do not report the members of a group. A replica is a node that reports sto
 begins to do so later replaces another one, or makes the group larger: the next minute shows which.
 """
 
-from collections.abc import Callable, Iterable
+from collections.abc import Collection, Iterable
 
 import msgspec
 
@@ -18,6 +18,8 @@ _FORMING_S = 10
 """The replicas that appear within this time are the group: each open engine reports at least this often."""
 _STOPPED_S = 15
 """In a group with too many replicas, one that reports nothing for this time has been replaced."""
+_FOLLOWING_S = 2
+"""The replicas of a group report the same writes within this time."""
 _GROWN_S = 60
 """If more replicas than before keep reporting for this time, the group has grown."""
 _MISSED_SECONDS = 4
@@ -65,16 +67,35 @@ class Group(msgspec.Struct, array_like=True):
             self.forgotten += 1
             self.forgotten_ms = max(self.forgotten_ms, away_ms)
 
-    def find_replaced(self, size: int, second: int, is_away: Callable[[int], bool]) -> list[int]:
-        """Return the nodes that newer replicas have replaced in a group of ``size``."""
-        newest_s = max(each.seen_s for each in self.replicas.values())
-        stopped = [node for node, each in self.replicas.items() if is_away(node) or newest_s - each.seen_s > _STOPPED_S]
-        stopped.sort(key=lambda node: (not is_away(node), self.replicas[node].seen_s, node))
+    def find_replaced(self, size: int, second: int, away: Collection[int], gone: Collection[int]) -> list[int]:
+        """Return the nodes that newer replicas have replaced in a group of ``size``, as far as this is clear.
+
+        :param away: the replicas that are not talking. :param gone: those of them whose processes have ended.
+        """
+        replicas, excess = self.replicas, len(self.replicas) - size
+        newest_s = max(each.seen_s for each in replicas.values())
+        joined_s = max(each.first_s for each in replicas.values())
+        talking = {node: each for node, each in replicas.items() if node not in away}
+        stopped = [node for node, each in talking.items() if newest_s - each.seen_s > _STOPPED_S]
         # Groups have an odd size. One replica too many is a replacement that takes long.
-        joined_s = max(each.first_s for each in self.replicas.values())
-        if not stopped and len(self.replicas) % 2 and second - joined_s >= _GROWN_S:
-            self.size = len(self.replicas)
-        return stopped[: len(self.replicas) - size]
+        if not (stopped or away) and len(replicas) % 2 and second - joined_s >= _GROWN_S:
+            self.size = len(replicas)
+        # The replica that has moved need not be one that is away: the others first have to show that they remain.
+        is_clear = all(
+            each.fsync_s > joined_s + _FOLLOWING_S or each.seen_s > joined_s + _STOPPED_S
+            for node, each in talking.items()
+            if node not in stopped and each.first_s < joined_s
+        )
+        if is_clear and (len(stopped) + len(away) <= excess or len(gone) == len(away)):
+            # If more replicas are quiet than can have moved, this says nothing about them.
+            first = away if len(stopped) > excess else stopped
+            return sorted((*stopped, *away), key=lambda node: (node not in first, replicas[node].seen_s, node))[:excess]
+        return sorted(stopped, key=lambda node: (replicas[node].seen_s, node))[:excess]
+
+    def lags(self, node: int, until_s: int) -> bool:
+        """Return whether the fsyncs of a replica had stopped by ``until_s``, while those of another one continued."""
+        newest_s = max(each.fsync_s for each in self.replicas.values())
+        return 0 < self.replicas[node].fsync_s < min(newest_s, until_s) - _FOLLOWING_S
 
 
 class Disk(msgspec.Struct, array_like=True):

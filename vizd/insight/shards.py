@@ -14,7 +14,7 @@ from vizd.events.catalogue import KINDS, OWNER_SHARD
 from vizd.events.facet import Facet
 from vizd.insight.event import Event, LogTime
 from vizd.insight.leaders import Election, Leadership
-from vizd.insight.members import GONE, SEEN, VOUCHED, Members
+from vizd.insight.members import GONE, SEEN, UNSEEN, VOUCHED, Members
 from vizd.insight.quorum import Quorum, count_quorum
 from vizd.insight.replicas import USUAL_SIZE, Disk, Disks, Group
 from vizd.insight.status import FORGOTTEN, LEFT, UP, WRITES_REASONS, ShardStatus, Statuses
@@ -314,7 +314,9 @@ class Shards:
         group: Group = self.evidence[number].group
         size = self._size_of(group)
         if len(group.replicas) > size:
-            for node in group.find_replaced(size, self._time.second, self._is_away):
+            away = [node for node in group.replicas if self._is_away(node)]
+            gone = [node for node in away if self._members.standing(node) == GONE]
+            for node in group.find_replaced(size, self._time.second, away, gone):
                 del group.replicas[node]
                 self._facets_of_second.clear()
 
@@ -411,7 +413,7 @@ class Shards:
         """Return the count of the replicas of a shard, as of the last ``settle``."""
         members, group, election = self._members, shard.group, shard.leadership.election
         leader = election.node if election and not election.is_step_down and election.node in members else None
-        voters = tuple(sorted(group.replicas))
+        voters = self._voters_of(group, leader)
         # A leader that reports no storage is a replica, unless others have taken its place.
         size = self._size_of(group)
         if leader is not None and leader not in voters and (len(voters) < max(size, USUAL_SIZE) or self._is_up(leader)):
@@ -420,12 +422,22 @@ class Shards:
             room = len(voters) + len(members.unpublished) if group.replicas else len(members)
             size = max(size, min(USUAL_SIZE, room))
         stalled = tuple(node for node in voters if node in shard.stalled or self.disks.has_stopped(node))
-        key = (voters, max(size, len(voters), 1), group.forgotten, leader, stalled)
+        key = (voters, max(size, 1), group.forgotten, leader, stalled)
         if key not in self._quorums:
             if len(self._quorums) >= self.MAX_SHARDS:
                 self._quorums.clear()
             self._quorums[key] = count_quorum(members, *key)
         return self._quorums[key]
+
+    def _voters_of(self, group: Group, leader: int | None) -> tuple[int, ...]:
+        """Return the replicas, without those that may have moved to a node that sends no data."""
+        members, voters = self._members, sorted(group.replicas)
+        unseen_count = members.standing_counts[UNSEEN]
+        if unseen_count and unseen_count > sum(members.standing(node) == UNSEEN for node in voters):
+            for node in [node for node in voters if node != leader and node in members]:
+                if group.lags(node, (members[node].away_ms or _NEVER_MS) // 1_000):
+                    voters.remove(node)
+        return tuple(voters)
 
     def _judge_majority(self, shard: Shard, quorum: Quorum) -> tuple[str, str] | None:
         """Return why a shard can't have a majority, as a reason and a sentence; ``None`` if it can."""
