@@ -31,7 +31,7 @@ class FsyncStopped(NodeRule):
         "The rule finds nothing if the leaders store no writes, or if the fsyncs of all replicas have stopped."
     )
     inputs = ("Wal.Fsync",)
-    thresholds = (after_s(5),)
+    thresholds = (after_s(7),)  # By then a node that sends nothing at all is silent.
 
     def process_second(self) -> None:
         disks = self.cluster.shards.disks
