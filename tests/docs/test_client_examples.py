@@ -171,18 +171,18 @@ class Examples(SynchronousTestCase):
     def test_findings(self) -> None:
         publish(VizEvent(swim=SwimEvt(node=31, kind=SWIM_KIND_CONFIRM)))
         with self.running("findings.py") as output:
-            output.wait_for("open critical node 31 was confirmed dead.")
+            output.wait_for("open critical node 31 does not answer: it is down, frozen or cut off.")
             publish(VizEvent(swim=SwimEvt(node=31, kind=SWIM_KIND_ALIVE)))
-            output.wait_for("closed critical node 31 was confirmed dead.")
+            output.wait_for("closed critical node 31 does not answer: it is down, frozen or cut off.")
 
     def test_incidents(self) -> None:
         publish(VizEvent(swim=SwimEvt(node=32, kind=SWIM_KIND_CONFIRM)))
         with self.running("incidents.py") as output:
-            output.wait_for("open critical Node 32 died. ")
+            output.wait_for("open critical Node 32 does not answer. ")
         file = self.directory / "incident.vizd"
         summary, saved = self.output_of("last_incident.py", str(file))
-        self.assertRegex(summary, "Node 32 died .* ago")
-        self.assertEqual(saved, f"{file}: Node 32 died.")
+        self.assertRegex(summary, "Node 32 does not answer")
+        self.assertEqual(saved, f"{file}: Node 32 does not answer.")
         check_incident(file)
 
     def test_publish(self) -> None:

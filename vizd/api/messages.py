@@ -64,15 +64,15 @@ SERVER_EXAMPLES: dict[str, dict[str, Any]] = {
     },
     "incident": {
         "id": "node-dead.node-2.6121", "severity": "critical", "title": "Node 2 died.",
-        "rest": "2 of its 7 shards have no leader yet.", "cause": "node-dead", "open": True, "from_ms": 1765000000123,
+        "rest": "2 shards take no writes.", "cause": "node-dead", "open": True, "from_ms": 1765000000123,
         "to_ms": None,
         "steps": [
             {
-                "at_ms": 1765000000123, "text": "Node 2 stopped.", "position": _POSITION, "subject": {"node": 2},
-                "over": False,
+                "at_ms": 1765000000123, "text": "Node 2 closed its connection.", "position": _POSITION,
+                "subject": {"node": 2}, "over": False,
             }
         ],
-        "effects": [{"text": "2 shards take no writes: shard 20, shard 21", "shards": [20, 21]}],
+        "effects": [{"text": "2 shards have no leader and take no writes.", "shards": [20, 21]}],
         "changes": [
             {
                 "measure": "fsync_p99_ms", "node": 4, "before": 7, "now": 197,
@@ -80,11 +80,12 @@ SERVER_EXAMPLES: dict[str, dict[str, Any]] = {
             }
         ],
         "findings": ["node-dead/node-2/6121"], "nodes": [2], "shards": [20, 21], "sides": [], "omitted": {},
-        "part_of": None,
+        "part_of": None, "impact": {"shards": 2, "no_writes_ms": 4000, "may_have_lost_data": False},
     },
     "summary": {
-        "severity": "critical", "title": "Node 2 died 4 s ago.", "rest": "2 of its 7 shards have no leader yet.",
-        "also": "", "short": "Node 2 died", "nodes": {"total": 5, "up": 4}, "shards": {"total": 24, "led": 22},
+        "severity": "critical", "title": "Node 2 died.", "rest": "2 shards take no writes.",
+        "also": "The problem began 4 s ago.", "short": "Node 2 died", "nodes": {"total": 5, "up": 4},
+        "shards": {"total": 24, "led": 22, "with_writes": 22, "without_writes": 2},
     },
 }  # fmt: skip
 """Without their ``type``."""

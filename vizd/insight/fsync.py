@@ -84,8 +84,10 @@ class SlowFsync(NodeRule):
         second = self.cluster.time.second
         from_s = max(self.cluster.time.previous_second, second - _MAX_SECONDS)
         for node, subject in self.cluster.timeline.nodes.items():
-            for _, record in subject.readings.read(from_s, second, 1):
-                self._check_reading(node, record)
+            member = self.cluster.members.get(node)
+            if member is None or member.away_ms is None:
+                for _, record in subject.readings.read(from_s, second, 1):
+                    self._check_reading(node, record)
 
     def _check_reading(self, node: int, record: bytes) -> None:
         reading = StorageReading()

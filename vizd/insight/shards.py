@@ -5,7 +5,7 @@ or that of one of its nodes has changed, or if a time that it waits for has pass
 """
 
 from collections import Counter
-from collections.abc import Iterable
+from collections.abc import Collection, Iterable
 from typing import Any
 
 import msgspec
@@ -44,6 +44,8 @@ _SWEEP_S = 60
 _NEVER_MS = 2**63
 _CHANGED_BY_FSYNCS = ("majority-unseen", "stalled", "electing", "no-leader")
 """The reasons that can end because replicas are seen writing."""
+_NEED_ALL_MEMBERS = ("no-majority", "majority-unseen", "leader-unseen")
+"""The reasons that a node can cause which is not known as a replica."""
 _NOT_KNOWN = ("restarted", "disconnected", "unreported")
 """The reasons that the released state ``unknown`` can have."""
 
@@ -76,6 +78,7 @@ class Shards:
 
     :ivar evidence: by shard.
     :ivar disks: the fsyncs of each node.
+    :ivar incomplete: the shards of which not all replicas may be known. Their verdicts depend on all members.
     :cvar MAX_SHARDS: 64 times the default of NoriKV. Further shards are ignored.
     """
 
@@ -107,8 +110,7 @@ class Shards:
         """The nodes and the size with which each shard is in the indexes."""
         self._sizes = Counter[int]()
         self._usual_size = 0
-        self._incomplete: set[int] = set()
-        """The shards of which not all replicas are known. Their verdicts depend on all members."""
+        self.incomplete: set[int] = set()
         self._oversized: set[int] = set()
         self._waiting: dict[int, int] = {}
         self._due_ms = _NEVER_MS
@@ -121,6 +123,12 @@ class Shards:
     def of_node(self, node: int) -> set[int]:
         """Return the shards of which a node is a replica or the last leader. The result must not be changed."""
         return self._by_node.get(node) or set()
+
+    def affected_by(self, nodes: Collection[int]) -> set[int]:
+        """Return the shards whose majority can depend on these nodes, also if they are not known as replicas."""
+        statuses = self._statuses.shards
+        unknown = (each for each in self.incomplete if statuses[each].writes_reason in _NEED_ALL_MEMBERS)
+        return set(unknown if nodes else ()).union(*map(self.of_node, nodes))
 
     def led_by(self, node: int) -> list[int]:
         """Return the shards that a node leads, in order."""
@@ -230,12 +238,12 @@ class Shards:
         self._quorums.clear()
         self._details.clear()
         self._facets_of_second.clear()
-        self._touched |= self._incomplete
+        self._touched |= self.incomplete
         for node in sorted(nodes):
-            self._touched |= self.of_node(node)
             if node in self.disks and not self._is_up(node):
                 self.disks[node].missed = 0
             if node not in self._members:
+                self._touched |= self.of_node(node)
                 self.disks.pop(node, None)
                 for number in sorted(self.of_node(node)):
                     shard = self.evidence[number]
@@ -243,6 +251,16 @@ class Shards:
                     shard.group.forget_replica(node, former.away_ms if former else self._time.now_ms)
                     if not any(each in self._members for each in shard.nodes):
                         self._remove_shard(number)
+        shards = set[int]().union(*map(self.of_node, nodes)) - self._touched
+        self._touched.update(each for each in shards if not self._keeps_writes(each, nodes))
+
+    def _keeps_writes(self, number: int, nodes: set[int]) -> bool:
+        """Return whether a shard still takes writes after some followers have changed. Faster than a verdict."""
+        status = self._statuses.shards[number]
+        if status.writes != "yes" or status.leader in nodes or number in self._oversized or number in self._waiting:
+            return False
+        quorum = self.quorum_of(self.evidence[number])
+        return quorum.is_majority(quorum.working)
 
     def _sweep(self) -> None:
         """Remove replicas that have moved away, and shards without a leader that have not occurred for long."""
@@ -256,10 +274,13 @@ class Shards:
             if status and status.leader is None and max(shard.seen_s, time.listening_ms // 1_000) < oldest_s:
                 self._remove_shard(number)
                 continue
-            for node, replica in list(shard.group.replicas.items()):
-                is_open = self._has_open(node, replica.seen_s) and self._members.is_talking(node)
-                quiet_s = max(replica.seen_s, self._members[node].stream_ms // 1_000) if is_open else _NEVER_MS
-                if min(newest_s[node], shard.seen_s) - max(quiet_s, time.listening_ms // 1_000) > _MOVED_S:
+            replicas = shard.group.replicas
+            for node in [node for node, each in replicas.items() if shard.seen_s - each.seen_s > _MOVED_S]:
+                # A replica that is cut off from its leader stores nothing, and has not moved.
+                if not (all(map(self._is_up, replicas)) and self._has_open(node, replicas[node].seen_s)):
+                    continue
+                up_s = max(self._statuses.nodes[node].changed_ms, time.listening_ms) // 1_000
+                if min(newest_s[node], shard.seen_s) - max(replicas[node].seen_s, up_s) > _MOVED_S:
                     group = self.evidence[number].group
                     del group.replicas[node]
                     group.size = min(group.size, len(group.replicas) + group.forgotten)
@@ -287,7 +308,7 @@ class Shards:
                 if not self._by_node[node]:
                     del self._by_node[node]
         if shard is None:
-            for index in (self._touched, self._incomplete, self._oversized):
+            for index in (self._touched, self.incomplete, self._oversized):
                 index.discard(number)
             self._indexed.pop(number, None)
             self._waiting.pop(number, None)
@@ -296,7 +317,7 @@ class Shards:
         """Update the indexes of a shard that depend on the usual size of groups."""
         missing = self._size_of(shard.group) - len(shard.group.replicas)
         is_incomplete = missing > 0 or len(shard.group.replicas) < USUAL_SIZE
-        (self._incomplete.add if is_incomplete else self._incomplete.discard)(number)
+        (self.incomplete.add if is_incomplete else self.incomplete.discard)(number)
         (self._oversized.add if missing < 0 else self._oversized.discard)(number)
         if shard.due_ms is None:
             self._waiting.pop(number, None)

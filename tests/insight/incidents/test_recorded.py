@@ -33,19 +33,20 @@ class RecordedTests(SynchronousTestCase):
             {title: incident.cause for title, incident in incidents.items()},
             {
                 "Shards 0 and 1 have had repeated elections.": "election-storm", "Node 2 died.": "node-dead",
-                "fsync was slow on node 0.": "fsync-slow", "Node 1 sent no data for 39 s.": "node-silent",
+                "fsync was slow on node 0.": "fsync-slow",
                 "Fsyncs have stopped on node 0.": "fsync-stopped",
             },
         )  # fmt: skip
         with (test_recorded.REAL / "three-nodes.viz").open("rb") as file:
             [coverage] = (item for kind, item in IncidentReader(file).items() if kind == "coverage")
         away = {node["name"]: node["disconnected"][-1] for node in coverage["nodes"] if node["disconnected"]}
-        for title, name in (("Node 1 sent no data for 39 s.", "node1"), ("Node 2 died.", "node2")):
-            steps_ms = [step.at_ms for step in incidents[title].steps if "Node" in step.text]
+        # Node 1 has no fsyncs after its restart, like node 0 ten seconds later. So both are in one incident.
+        for title, name in (("Fsyncs have stopped on node 0.", "node1"), ("Node 2 died.", "node2")):
+            steps_ms = [step.at_ms for step in incidents[title].steps if step.text.startswith("Node")]
             self.assertLess(abs(steps_ms[0] - away[name]["from_ms"]), 1_000, title)
             self.assertLess(abs(steps_ms[-1] - away[name]["to_ms"]), 1_000, title)
 
     def test_two_killed_nodes(self) -> None:
         test_recorded.KilledNodesTests("test_only_the_killed_nodes_are_found").debug()
-        self.assertEqual(set(self.incidents()), {"Node 1 died.", "Node 2 died."})
+        self.assertEqual(set(self.incidents()), {"Node 1 died.", "Node 2 died.", "Shard 0 had no leader."})
         self.assertEqual(self.recordings[0].folds.incidents.summary().title[:18], "All 3 nodes are up")

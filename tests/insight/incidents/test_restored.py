@@ -149,7 +149,7 @@ class WithoutIncidentsTests(SynchronousTestCase):
 
     def test_a_damaged_keyframe(self) -> None:
         original, keyframes = Folds(KEPT_MS), Keyframes(alone=True)
-        for window in run("node-crash", 50).windows[:90]:
+        for window in run("node-crash", 50).windows[:125]:
             fold(original, window, KEPT_MS)
         keyframes.draw(original.projection.position, original)
         keyframes.make_all()
@@ -176,5 +176,5 @@ class WithoutIncidentsTests(SynchronousTestCase):
         keyframes.make_all()
         restored, _ = keyframes.restored(parse_thresholds('{"fsync-slow": {"enabled": false}}'))
         fold(restored, windows[-1], KEPT_MS)
-        self.assertEqual(original.incidents.summary().title, "The disk of node 1 is slow.")
+        self.assertEqual(original.incidents.summary().title, "fsync is slow on node 1.")
         self.assertEqual(restored.incidents.summary().title[:18], "All 5 nodes are up")

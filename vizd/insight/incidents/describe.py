@@ -100,9 +100,9 @@ def describe(record: Record, cluster: Cluster, change: int, *, is_open: bool = T
 
 def _shards_of(cluster: Cluster, lasting: Sequence[Problem], absences: Sequence[Absence]) -> set[int]:
     """Return the shards whose writes the problems can stop."""
-    nodes = {each.node for each in absences} | {each.node for each in lasting if each.rule == "fsync-stopped"}
+    nodes = {each.node for each in lasting if each.rule == "fsync-stopped" and each.node is not None}
     shards = {each.shard for each in lasting if each.shard is not None}
-    return shards.union(*(cluster.shards.of_node(node) for node in nodes if node is not None))
+    return shards | cluster.shards.affected_by(nodes.union(each.node for each in absences))
 
 
 def _is_about_absences(cause: str, absences: Sequence[Absence], sides: Sides) -> bool:

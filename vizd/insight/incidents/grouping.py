@@ -20,6 +20,8 @@ _TOGETHER_MS = 30_000
 """Problems of one kind that begin within this time are one incident."""
 _NOTICED_LATE_MS = 5_000
 """A node can explain the problem of a shard that began this long before, because its failure is noticed later."""
+_MAX_SUSPECTS = 16
+"""The number of nodes that can explain the problem of a shard whose replicas are not known."""
 _NEVER_MS = 2**63
 
 _Key = tuple[str, int | str]
@@ -156,6 +158,10 @@ class Groups:
             return []
         leader = status.last_leader if status.leader is None else status.leader
         nodes = status.replicas if problem.rule in WRITES_RULES else ()
+        if status.writes_reason == "no-majority" and status.shard in self._cluster.shards.incomplete:
+            nodes = tuple(
+                sorted({*nodes, *(node for node, each in newest.items() if each.end is None)})[:_MAX_SUSPECTS]
+            )
         if problem.rule == "shard-without-leader" and status.writes_reason == "no-leader":
             # A replica that has been away for long has not kept the others from an election before.
             oldest_ms = problem.from_ms - _TOGETHER_MS

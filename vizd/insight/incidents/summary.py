@@ -37,7 +37,7 @@ def early_problems(cluster: Cluster, absences: Absences, rules: Iterable[Rule]) 
             free = [each for each in absences.newest.values() if each.end is None and each.incident is None]
             is_named = any(each.kind != LEFT and now_ms - each.since_ms >= _NAMED_AFTER_MS for each in free)
             if free and not is_named and cluster.statuses.shards_by_reason["no-majority"]:
-                shards = set[int]().union(*(cluster.shards.of_node(each.node) for each in free))
+                shards = cluster.shards.affected_by([each.node for each in free])
                 is_named = bool(AffectedShards(cluster, shards).stopped)
             if is_named:
                 record.absences, record.changed_ms = free, now_ms
