@@ -18,7 +18,7 @@ from vizd.insight.members import Member
 from vizd.insight.phrases import short_name
 from vizd.insight.replicas import Group, Replica
 from vizd.insight.reports import EndedReport, Report
-from vizd.insight.shards import Shard
+from vizd.insight.shard_verdict import Shard
 from vizd.insight.status import (
     DEAD,
     ENDED,

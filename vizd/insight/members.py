@@ -163,6 +163,16 @@ class Members:
         """Return whether a newer process has replaced this one."""
         return self.incarnation(publisher.node) != publisher.incarnation
 
+    def is_up(self, node: int) -> bool:
+        """Return whether the verdict about a node is ``up``."""
+        status = self._statuses.nodes.get(node)
+        return status is not None and status.verdict == UP
+
+    def has_open(self, node: int, seen_s: int) -> bool:
+        """Return whether the current process of a node has reported the storage that was last seen in ``seen_s``."""
+        member = self.get(node)
+        return member is None or not member.is_restart or seen_s >= member.process_ms // 1_000
+
     def is_talking(self, node: int) -> bool:
         """Return whether the stream of a node is open and not silent."""
         member = self._members.get(node)

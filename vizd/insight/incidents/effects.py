@@ -80,7 +80,7 @@ class AffectedShards:
         cluster, found = self._cluster, dict[tuple[str, int, int], tuple[list[int], set[int]]]()
         for (reason, _), shards in self._alike.items():
             shard = cluster.shards.evidence[shards[0]]
-            quorum, nodes = cluster.shards.quorum_of(shard), cluster.statuses.nodes
+            quorum, nodes = cluster.shards.judge.quorum_of(shard), cluster.statuses.nodes
             down = [
                 *quorum.gone,
                 *(each for each in quorum.unseen if each in nodes and nodes[each].verdict == UNREACHABLE),
