@@ -189,6 +189,8 @@ def _new_leaders(cluster: Cluster, absences: Sequence[Absence], *, is_past: bool
 def _past_text(cluster: Cluster, cause: str, record: Record, absences: Sequence[Absence]) -> _Text:
     labels, ended_ms = cluster.members.labels, max(each.to_ms or 0 for each in record.problems)
     links = set[Link]().union(*(each.links for each in absences if past_kind(each) == PARTITIONED))
+    if sides_of(links) and not any(reporter == each.node for each in absences for reporter, _ in each.links):
+        links = set()  # These nodes were missed one after another. No node missed others while it was missed itself.
     sides, impact = sides_of(links), ""
     if count := len(record.stopped_shards):
         impact = shard_count(f"{{shards}} took no writes for [|up to ]{duration_text(record.no_writes_ms)}", count)

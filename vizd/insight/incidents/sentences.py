@@ -87,7 +87,8 @@ def absence_clause(absences: Sequence[Absence], links: set[Link], labels: Labels
     in_order = sorted(absences, key=lambda each: each.since_ms)
     nodes = {each.node for each in absences}
     is_in_turn = all(one.end and one.end.at_ms <= other.since_ms for one, other in pairwise(in_order))
-    if is_past and len(nodes) > 1 and is_in_turn and all(each.is_restart for each in absences):
+    is_alike = len({LEFT in each.turns for each in absences}) == 1  # A crash is no part of a planned restart.
+    if is_past and len(nodes) > 1 and is_in_turn and is_alike and all(each.is_restart for each in absences):
         return labels.clause("{node} restarted in turn", nodes)
     kinds = [(past_kind(each) if is_past else each.kind, each.node) for each in absences]
     clauses = []
