@@ -33,14 +33,17 @@ from vizd.folds import Folds
 from vizd.health import DaemonStatus
 from vizd.incidents_logger import IncidentsLogger
 from vizd.ingest.access import AccessRules
+from vizd.ingest.forget import ClusterMember
 from vizd.ingest.inbox import Inbox
 from vizd.ingest.limits import Limits
 from vizd.ingest.publish_call import WindowTimes
 from vizd.ingest.refusal_log import RefusalLog
-from vizd.ingest.registry import Registry
+from vizd.ingest.registry import Registry, StreamError
 from vizd.ingest.service import IngestService
 from vizd.log.coalescer import Coalescer
 from vizd.log.interfaces import ILog, UnusableDirectory
+from vizd.log.stall import as_stalling
+from vizd.log.window import Publisher
 from vizd.log_startup import LogService, open_log
 from vizd.memory_release import MemoryRelease, free_memory_trimmer
 from vizd.metrics.tally import Tally
@@ -204,12 +207,27 @@ class Vizd(MultiService):
             self._registry, self._inbox, config.grpc_interface, config.grpc_port, self._reactor, self._wall_ms,
             AccessRules(credentials.publishers, credentials.grpc, trusted_proxies=config.trusted_proxies),
             RefusalLog(self._refusals, self._monotonic), node_handover,
-            WindowTimes(config.coalesce_ms, lambda: self._ticker.seconds_to_next_tick),
+            WindowTimes(config.coalesce_ms, lambda: self._ticker.seconds_to_next_tick), self._list_members,
         )  # fmt: skip
         if shared is not None:
             shared.log.nodes.claims.on_lost = ingest.release_node
         self._storage.log.listen(ingest.acknowledge_window)
         return ingest
+
+    def _list_members(self) -> list[ClusterMember]:
+        """See ``ForgetCalls``."""
+        if stall := as_stalling(self._storage.log).stall:
+            raise StreamError("UNAVAILABLE", f"the log stores nothing at the moment: {stall.reason}")
+        insight = self._storage.folds.insight
+        members = insight.cluster.members
+        return [
+            ClusterMember(
+                Publisher(node, status.name or "", members.incarnation(node) or 0),
+                status.label,
+                members.is_talking(node),
+            )
+            for node, status in insight.statuses.nodes.items()
+        ]
 
     def _create_adoption(self, shared: "SharedLog") -> Service:
         from vizd.node_handover import NodeAdoption

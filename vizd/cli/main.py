@@ -9,6 +9,7 @@ import click
 from vizd import __version__
 from vizd.cli.common_options import common_options, store_options
 from vizd.cli.event_commands import history, tail
+from vizd.cli.forget_command import forget
 from vizd.cli.incident_file_commands import export, replay
 from vizd.cli.incidents_command import incidents
 from vizd.cli.run_command import INTERRUPTED, exit_with_error
@@ -32,7 +33,7 @@ def vizctl(context: click.Context, /, **values: Any) -> None:
 
 for _option in reversed(common_options(is_group=True)):
     vizctl = _option(vizctl)
-for _command in (top, stats, state, history, tail, incidents, findings, export, replay, simulate):
+for _command in (top, stats, state, history, tail, incidents, findings, export, replay, simulate, forget):
     vizctl.add_command(_command)
 
 

@@ -11,7 +11,7 @@ import click
 from vizd.cli.common_options import CommonOptions
 from vizd.client.errors import DaemonError
 
-__all__ = ["connected_nodes_over_http", "with_publishing_options"]
+__all__ = ["connected_nodes_over_http", "with_publish_token", "with_publishing_options"]
 
 HTTP_PORT = 9090
 
@@ -19,13 +19,18 @@ HTTP_PORT = 9090
 def with_publishing_options(command: Callable[..., Any]) -> Callable[..., Any]:
     """Add the parameters ``force`` and ``publish_token_file`` to ``command``."""
     force = click.option("--force", is_flag=True, help="publish even if the same nodes are connected, and replace them")
+    return force(with_publish_token(command))
+
+
+def with_publish_token(command: Callable[..., Any]) -> Callable[..., Any]:
+    """Add the parameter ``publish_token_file`` to ``command``."""
     token = click.option(
         "--publish-token-file",
         type=click.Path(path_type=Path, dir_okay=False),
         metavar="FILE",
         help="file with the token for the gRPC port, if it is not the one in --token-file",
     )
-    return force(token(command))
+    return token(command)
 
 
 def connected_nodes_over_http(options: CommonOptions, target: str) -> dict[int, str] | None:

@@ -1,4 +1,4 @@
-"""Which nodes are connected to a daemon, for programs that publish as nodes and must not replace running ones.
+"""Requests about nodes to the gRPC port of a daemon: which are connected, and to forget one that is gone.
 
 If a program publishes as a node that is connected, the daemon treats it as a newer process of this node. It ends the
 stream of the running node and refuses it until that node is restarted.
@@ -10,11 +10,17 @@ import grpc
 
 from vizd.client.address import Token
 from vizd.client.errors import DaemonError
-from vizd.wire.vizd_pb2 import ListConnectedNodesRequest, ListConnectedNodesResponse
+from vizd.wire.vizd_pb2 import (
+    ForgetNodeRequest,
+    ForgetNodeResponse,
+    ListConnectedNodesRequest,
+    ListConnectedNodesResponse,
+)
 
-__all__ = ["NotListed", "conflict_message", "request_connected_nodes"]
+__all__ = ["NotListed", "conflict_message", "request_connected_nodes", "request_forget"]
 
 METHOD = "/norikv.viz.v1.VizIngestService/ListConnectedNodes"
+FORGET_METHOD = "/norikv.viz.v1.VizIngestService/ForgetNode"
 TIMEOUT_S = 10.0
 """As long as a publisher waits for its Welcome."""
 MAX_NAMES = 5
@@ -41,18 +47,11 @@ def request_connected_nodes(
     :raises DaemonError: no daemon has answered, or it has refused the call.
     :raises NotListed: see there.
     """
-    try:
-        text = token() if callable(token) else token
-    except ValueError as why:
-        raise DaemonError(f"UNAUTHENTICATED: {why}") from None
-    with (
-        grpc.insecure_channel(target, _CHANNEL_OPTIONS)
-        if credentials is None
-        else grpc.secure_channel(target, credentials, _CHANNEL_OPTIONS)
-    ) as channel:
+    metadata = _metadata(token)
+    with _open_channel(target, credentials) as channel:
         call = channel.unary_unary(
             METHOD, ListConnectedNodesRequest.SerializeToString, ListConnectedNodesResponse.FromString
-        ).future(ListConnectedNodesRequest(), TIMEOUT_S, (("authorization", f"Bearer {text}"),) if text else ())
+        ).future(ListConnectedNodesRequest(), TIMEOUT_S, metadata)
         while True:
             try:
                 return {each.node: each.node_name for each in call.result(_POLL_S).nodes}
@@ -66,6 +65,46 @@ def request_connected_nodes(
                         " update the daemon, or give vizctl its --url"
                     ) from None
                 raise DaemonError(f"{call.code().name}: {call.details()}") from None
+
+
+def request_forget(
+    target: str, node: str, token: Token | None, credentials: grpc.ChannelCredentials | None
+) -> ForgetNodeResponse:
+    """Remove a node from the cluster, and return it when the daemon has stored this.
+
+    :param node: its number, name or label.
+    :raises DaemonError: no daemon has answered, or it has refused the call.
+    """
+    request, metadata = ForgetNodeRequest(node=node), _metadata(token)
+    with _open_channel(target, credentials) as channel:
+        call = channel.unary_unary(
+            FORGET_METHOD, ForgetNodeRequest.SerializeToString, ForgetNodeResponse.FromString
+        ).future(request, TIMEOUT_S, metadata)
+        while True:
+            try:
+                response: ForgetNodeResponse = call.result(_POLL_S)
+                return response
+            except grpc.FutureTimeoutError:
+                continue  # Ctrl-C has no effect during a wait.
+            except grpc.RpcError:
+                why = call.details()
+                if call.code() is grpc.StatusCode.UNIMPLEMENTED:
+                    why = "it has no ForgetNode: update the daemon, or let its proxy pass on this method"
+                raise DaemonError(f"{target}: {call.code().name}: {why}") from None
+
+
+def _metadata(token: Token | None) -> tuple[tuple[str, str], ...]:
+    try:
+        text = token() if callable(token) else token
+    except ValueError as why:
+        raise DaemonError(f"UNAUTHENTICATED: {why}") from None
+    return (("authorization", f"Bearer {text}"),) if text else ()
+
+
+def _open_channel(target: str, credentials: grpc.ChannelCredentials | None) -> grpc.Channel:
+    if credentials is None:
+        return grpc.insecure_channel(target, _CHANNEL_OPTIONS)
+    return grpc.secure_channel(target, credentials, _CHANNEL_OPTIONS)
 
 
 def conflict_message(target: str, connected: Mapping[int, str], nodes: Collection[int]) -> str | None:

@@ -17,6 +17,7 @@ from grpc_health.v1 import health, health_pb2
 
 from vizd.access.forwarded import join_address
 from vizd.ingest.access import AccessControl, AccessRules
+from vizd.ingest.forget import ClusterMember, ForgetCalls
 from vizd.ingest.inbox import Inbox
 from vizd.ingest.publish import PublishCalls
 from vizd.ingest.publish_call import WindowTimes
@@ -37,6 +38,10 @@ without limit, are cut then."""
 SERVICE = vizd_pb2.DESCRIPTOR.services_by_name["VizIngestService"].full_name
 
 
+async def _no_members() -> Sequence[ClusterMember]:
+    return ()
+
+
 class GrpcServer:
     """A server that is used once: ``start``, then ``stop_reading``, then ``stop``."""
 
@@ -51,6 +56,8 @@ class GrpcServer:
         owns_node: Callable[[int], bool] = lambda node: True,
         claim_node: Callable[[Publisher], Awaitable[Iterable[KnownPublisher]]] | None = None,
         connected_to_log: Callable[[], Awaitable[Iterable[Publisher]]] | None = None,
+        *,
+        list_members: Callable[[], Awaitable[Sequence[ClusterMember]]] = _no_members,
     ) -> None:
         """
         :param now_ms: a wall clock, in milliseconds since the Unix epoch.
@@ -62,6 +69,7 @@ class GrpcServer:
         :param claim_node: see ``PublishCalls``; called and awaited in the gRPC thread.
         :param connected_to_log: returns the publishers that are connected according to a shared log; called
             and awaited in the gRPC thread.
+        :param list_members: see ``ForgetCalls``; called and awaited in the gRPC thread.
         """
         self._windows = windows or WindowTimes()
         self._registry = registry
@@ -76,6 +84,8 @@ class GrpcServer:
         self._claim_node = claim_node
         self._connected_to_log = connected_to_log
         self._refusal_counter = RefusalCounter(self._loop.call_later, on_refused)
+        self._access_control = AccessControl(self._access, self._refusal_counter.count_refusal, self._loop.time)
+        self._forget_calls = ForgetCalls(inbox, list_members, self._access_control.check_node_name)
         self._server: Any = None
         self._silence_task: asyncio.Task[None] | None = None
 
@@ -103,7 +113,7 @@ class GrpcServer:
 
     async def _start(self, hosts: Sequence[str], port: int) -> int:
         limits, tls = self._access.limits, self._access.tls
-        access_control = AccessControl(self._access, self._refusal_counter.count_refusal, self._loop.time)
+        access_control = self._access_control
         calls = self._calls = PublishCalls(
             self._registry, self._inbox, self._now_ms, access_control.check_node_name, self._windows, self._owns_node,
             self._claim_node,
@@ -131,6 +141,10 @@ class GrpcServer:
             access_control.guard_auxiliary(self._list_connected_nodes, needs_token=True),
             response_serializer=vizd_pb2.ListConnectedNodesResponse.SerializeToString,
         )
+        forget = grpc.unary_unary_rpc_method_handler(
+            access_control.guard_auxiliary(self._forget_calls.forget_node, needs_token=True),
+            response_serializer=vizd_pb2.ForgetNodeResponse.SerializeToString,
+        )
         ask, answer = health_pb2.HealthCheckRequest.FromString, health_pb2.HealthCheckResponse.SerializeToString
         check = grpc.unary_unary_rpc_method_handler(
             access_control.guard_auxiliary(self._health.Check, needs_token=False), ask, answer
@@ -145,7 +159,7 @@ class GrpcServer:
             Reflection.answer_to_bytes,
         )
         methods = {
-            SERVICE: {"Publish": publish, "ListConnectedNodes": list_nodes},
+            SERVICE: {"Publish": publish, "ListConnectedNodes": list_nodes, "ForgetNode": forget},
             health.SERVICE_NAME: {"Check": check, "Watch": watch},
         }
         methods |= {name: {"ServerReflectionInfo": reflect} for name in REFLECTION_SERVICES}
@@ -163,7 +177,11 @@ class GrpcServer:
     def acknowledge_marks(self, marks: Sequence[PublisherMark]) -> None:
         """Acknowledge events that the log has stored. Called in the reactor's thread."""
         if marks and self._calls is not None:
-            self._call_soon(self._calls.acknowledge_marks, marks)
+            self._call_soon(self._acknowledge_marks, self._calls, marks)
+
+    def _acknowledge_marks(self, calls: PublishCalls, marks: Sequence[PublisherMark]) -> None:
+        calls.acknowledge_marks(marks)
+        self._forget_calls.acknowledge_marks(marks)
 
     def release_node(self, node: int) -> None:
         """See ``PublishCalls.release_node``. Called in the reactor's thread."""
@@ -182,6 +200,7 @@ class GrpcServer:
         assert self._calls is not None  # noqa: S101
         await self._health.enter_graceful_shutdown()
         self._calls.stop_reading()
+        self._forget_calls.is_draining = True
 
     def stop(self, timeout_s: float) -> "Future[None]":
         """Send the last acks, end every stream with UNAVAILABLE, and close the port.

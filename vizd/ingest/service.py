@@ -4,13 +4,15 @@ import asyncio
 from collections import Counter
 from collections.abc import Callable, Iterable, Sequence
 from concurrent.futures import Future
+from functools import partial
 from typing import Any, TypeVar
 
 from twisted.application.service import Service
-from twisted.internet.defer import Deferred, succeed
+from twisted.internet.defer import Deferred, maybeDeferred
 from twisted.internet.interfaces import IDelayedCall
 
 from vizd.ingest.access import AccessRules
+from vizd.ingest.forget import ClusterMember
 from vizd.ingest.inbox import Inbox
 from vizd.ingest.node_ownership import INodeOwnership
 from vizd.ingest.publish_call import WindowTimes
@@ -53,6 +55,7 @@ class IngestService(Service):
         refusal_log: RefusalLog | None = None,
         node_ownership: INodeOwnership | None = None,
         windows: WindowTimes | None = None,
+        list_members: Callable[[], Sequence[ClusterMember]] = tuple,
     ) -> None:
         """
         :param reactor: provides IReactorFromThreads and IReactorTime.
@@ -60,6 +63,7 @@ class IngestService(Service):
         :param refusal_log: counts and logs refused calls.
         :param node_ownership: claims nodes; ``None``: no other daemon shares the log.
         :param windows: see ``PublishCalls``.
+        :param list_members: see ``ForgetCalls``; called in the reactor's thread.
         """
         self.hosts = hosts
         self._registry = registry
@@ -72,6 +76,7 @@ class IngestService(Service):
         self._reactor = reactor
         self.port = port
         self._windows = windows
+        self._list_members = list_members
         self._unacked_marks: list[PublisherMark] = []
         self._unacked_events = 0
         self._acked_s = float("-inf")
@@ -87,6 +92,7 @@ class IngestService(Service):
         self._server = GrpcServer(
             self._registry, self._inbox, self._wall_ms, self._access, self._refused, self._windows,
             *((moves.owns_node, self._claim_node, self._connected_to_log) if moves is not None else ()),
+            list_members=lambda: self._ask_reactor(self._list_members),
         )  # fmt: skip
         self.port = self._server.start(self.hosts, self.port)
         self.is_listening = True
@@ -134,26 +140,26 @@ class IngestService(Service):
 
     async def _claim_node(self, publisher: Publisher) -> Iterable[KnownPublisher]:
         """Claim a node. Called in the gRPC thread."""
-        return await self._ask_ownership(lambda ownership: ownership.claim_node(publisher))
+        assert self._node_ownership is not None  # noqa: S101
+        return await self._ask_reactor(partial(self._node_ownership.claim_node, publisher))
 
     async def _connected_to_log(self) -> Iterable[Publisher]:
         """Return the publishers that are connected according to the shared log. Called in the gRPC thread."""
-        return await self._ask_ownership(lambda ownership: succeed(ownership.connected_publishers()))
+        assert self._node_ownership is not None  # noqa: S101
+        return await self._ask_reactor(self._node_ownership.connected_publishers)
 
-    async def _ask_ownership(self, question: Callable[[INodeOwnership], Deferred[_T]]) -> _T:
+    async def _ask_reactor(self, question: Callable[[], Deferred[_T]] | Callable[[], _T]) -> _T:
         """Call ``question`` in the reactor's thread, and return its result in the gRPC thread."""
-        future: Future[_T] = Future()
+        future: Future[Any] = Future()
 
         def ask() -> None:
-            assert self._node_ownership is not None  # noqa: S101
             if not future.set_running_or_notify_cancel():
                 return  # The caller has disconnected. From here on, a disconnect does not cancel the question.
-            question(self._node_ownership).addCallbacks(
-                future.set_result, lambda failure: future.set_exception(failure.value)
-            )
+            maybeDeferred(question).addCallbacks(future.set_result, lambda failure: future.set_exception(failure.value))
 
         self._reactor.callFromThread(ask)
-        return await asyncio.wrap_future(future)
+        result: _T = await asyncio.wrap_future(future)
+        return result
 
     async def stop_reading(self) -> None:
         """Accept and read nothing more. Afterwards all received events are in the inbox."""

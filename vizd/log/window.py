@@ -98,6 +98,13 @@ class PublisherMark:
     given_up: int = 0
     end: str = ""
 
+    @property
+    def is_of_stream(self) -> bool:
+        """Whether the mark describes the stream of its node. Any daemon may append the other marks, and their publisher
+        need not occur anywhere else in the log.
+        """
+        return not self.refused and self.end != FORGOTTEN
+
 
 def known_counts(stored: Sequence[int]) -> Sequence[int]:
     """Return one count for each type of this version. New types are added at the end of the catalogue, so data of

@@ -97,7 +97,7 @@ class Coverage:
             self.oldest_ms = window.start_ms
         self.newest_ms = max(self.newest_ms or 0, window.end_ms)
         for mark in window.marks:
-            if mark.refused:
+            if not mark.is_of_stream:
                 continue
             node = self._nodes.get(mark.publisher.node) or self._add_node(mark, window.start_ms)
             if node is not None:

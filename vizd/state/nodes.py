@@ -3,7 +3,7 @@
 from collections.abc import Mapping
 from dataclasses import dataclass
 
-from vizd.log.window import PublisherMark
+from vizd.log.window import FORGOTTEN, PublisherMark
 from vizd.state.snapshot_dict import SnapshotDict
 
 __all__ = ["Node", "Nodes"]
@@ -54,9 +54,11 @@ class Nodes:
 
         :param now_ms: the time of the log.
         """
-        if mark.refused:
-            return
         publisher, known = mark.publisher, self.get(mark.publisher.node)
+        if not mark.is_of_stream:
+            if mark.end == FORGOTTEN and known is not None and not known.connected:
+                self._nodes.delete_key(publisher.node)
+            return
         is_open = mark.connected is not False  # ``None`` marks a message, which needs an open stream.
         is_other = known is not None and (known.name, known.incarnation) != (publisher.name, publisher.incarnation)
         if is_other and not mark.connected:

@@ -8,8 +8,9 @@ from bisect import bisect_right
 from collections.abc import Iterable, Sequence
 from itertools import accumulate, compress
 
+from vizd.events.catalogue import KINDS
 from vizd.events.facet import Facet
-from vizd.log.window import START, Position, PublisherMark, Window
+from vizd.log.window import FORGOTTEN, START, Position, PublisherMark, Window
 from vizd.state.expiry import Expiry
 from vizd.state.keys import KEYED_CLASSES, Key, Keys, term_of, ts_of
 from vizd.state.leadership import Leadership, ShardTerm
@@ -20,6 +21,8 @@ from vizd.state.view import ChainView, Slice, View
 __all__ = ["Projection"]
 
 _TRANSITIONS, _PHASES, _GAUGES = range(len(KEYED_CLASSES))
+_MEMBERSHIP = next(kind for kind in KINDS if kind.lifecycle == "membership")
+"""All kinds of Swim have the same key."""
 
 
 class Projection:
@@ -129,6 +132,7 @@ class Projection:
             facets, fragments = list(map(window.facets.__getitem__, order)), map(window.fragments.__getitem__, order)
             self._record_expiry(keys, facets)
             chain.append_entries(window.seq, self._latest_ms, keys, facets, list(fragments))
+        self._delete_forgotten(window.marks)
         self._delete_expired_kinds()
         self._delete_expired_gauges(len(newest[_GAUGES]) + self.EXPIRED_PER_FOLD)
         self._enforce_bounds()
@@ -202,6 +206,14 @@ class Projection:
             lasts_ms = self._expiry.duration_ms(facet)
             if lasts_ms is not None:
                 self._expiry.record_event(lasts_ms, key, self._latest_ms)
+
+    def _delete_forgotten(self, marks: Iterable[PublisherMark]) -> None:
+        """Delete the Swim events about the nodes that an operator has removed."""
+        for mark in marks:
+            if mark.end == FORGOTTEN and mark.publisher.node not in self._nodes:
+                key = self._keys.key_of(Facet(_MEMBERSHIP, (mark.publisher.node,), None), b"")
+                if key in self._chains[_TRANSITIONS]:
+                    self._chains[_TRANSITIONS].delete_key(self.position.seq, key)
 
     def _delete_expired_kinds(self) -> None:
         """Delete the events whose ``Kind.expires_after_ms`` is over, unless newer events have replaced them."""

@@ -60,7 +60,7 @@ class StoredPublishers:
     def fold(self, window: Window) -> None:
         """Process the next window of the log."""
         for mark in window.marks:
-            if not mark.refused:
+            if mark.is_of_stream:
                 self._fold_mark(mark)
 
     def _fold_mark(self, mark: PublisherMark) -> None:

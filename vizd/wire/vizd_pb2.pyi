@@ -44,6 +44,22 @@ SHARD_KIND_SNAPSHOT_START: ShardKind
 SHARD_KIND_SNAPSHOT_DONE: ShardKind
 SHARD_KIND_CUTOVER: ShardKind
 
+class ForgetNodeRequest(_message.Message):
+    __slots__ = ("node",)
+    NODE_FIELD_NUMBER: _ClassVar[int]
+    node: str
+    def __init__(self, node: _Optional[str] = ...) -> None: ...
+
+class ForgetNodeResponse(_message.Message):
+    __slots__ = ("node", "node_name", "label")
+    NODE_FIELD_NUMBER: _ClassVar[int]
+    NODE_NAME_FIELD_NUMBER: _ClassVar[int]
+    LABEL_FIELD_NUMBER: _ClassVar[int]
+    node: int
+    node_name: str
+    label: str
+    def __init__(self, node: _Optional[int] = ..., node_name: _Optional[str] = ..., label: _Optional[str] = ...) -> None: ...
+
 class ListConnectedNodesRequest(_message.Message):
     __slots__ = ()
     def __init__(self) -> None: ...

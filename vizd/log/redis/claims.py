@@ -82,7 +82,7 @@ class Claims:
 
     def filter_draft(self, draft: WindowDraft) -> tuple[WindowDraft, Mapping[int, int]]:
         """Return the part of ``draft`` that belongs to this daemon, and the tokens of its nodes."""
-        nodes = {mark.publisher.node for mark in draft.marks if not mark.refused}
+        nodes = {mark.publisher.node for mark in draft.marks if mark.is_of_stream}
         others = {node for node in nodes if node not in self._claims}
         for node in others:
             self.on_lost(node)
@@ -100,7 +100,7 @@ class Claims:
         """Remove the claims of nodes in ``window``, if another daemon has appended it."""
         if window.origin == self._origin:
             return
-        for node in {mark.publisher.node for mark in window.marks if not mark.refused}:
+        for node in {mark.publisher.node for mark in window.marks if mark.is_of_stream}:
             claim = self._claims.get(node)
             if claim is not None and window.seq > claim.seq:
                 self._remove_claim(node)

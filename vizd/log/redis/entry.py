@@ -117,7 +117,7 @@ class EntryDecoder:
 
 
 def without_nodes(draft: WindowDraft, nodes: Collection[int]) -> WindowDraft:
-    """Return ``draft`` without the marks and events of these nodes. ``refused`` marks do not describe a node and are
+    """Return ``draft`` without the marks and events of these nodes. Marks that do not describe a stream are
     kept.
     """
     marks: list[PublisherMark] = []
@@ -126,7 +126,7 @@ def without_nodes(draft: WindowDraft, nodes: Collection[int]) -> WindowDraft:
     events = iter(zip(draft.facets, draft.fragments, strict=True))
     for mark in draft.marks:
         of_mark = list(islice(events, mark.events))
-        if mark.refused or mark.publisher.node not in nodes:
+        if not mark.is_of_stream or mark.publisher.node not in nodes:
             marks.append(mark)
             facets += [facet for facet, _ in of_mark]
             fragments += [fragment for _, fragment in of_mark]

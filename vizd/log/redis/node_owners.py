@@ -46,7 +46,7 @@ class NodeOwners:
         if len(self._last_windows) > MAX_DAEMONS:
             del self._last_windows[next(iter(self._last_windows))]
         for mark in window.marks:
-            if not mark.refused:
+            if mark.is_of_stream:
                 self._process_mark(mark, window.origin)
 
     def _process_mark(self, mark: PublisherMark, origin: str) -> None:

@@ -41,7 +41,7 @@ class PendingWindow:
     @property
     def tokens(self) -> dict[int, int]:
         """For each node, the token that Redis has to check."""
-        nodes = {mark.publisher.node for mark in self.draft.marks if not mark.refused}
+        nodes = {mark.publisher.node for mark in self.draft.marks if mark.is_of_stream}
         return {node: self._tokens[node] for node in sorted(nodes)}
 
     @cached_property

@@ -1,0 +1,126 @@
+"""``vizctl forget``, with real daemons."""
+
+import json
+import signal
+from pathlib import Path
+from typing import Any
+
+from bench.redis_server import RedisServer
+from tests.access.authority import Authority
+from tests.cli.test_vizctl import Case
+from tests.client.peer import ScriptedPeer, store_all
+from tests.daemon.process import TIMEOUT_S, Daemon, Publisher
+from vizd.client.credentials import tls_credentials
+from vizd.client.publisher import Publisher as Client
+from vizd.wire.vizd_pb2 import SWIM_KIND_CONFIRM, SwimEvt, VizEvent
+
+
+def members(daemon: Daemon) -> dict[int, Any]:
+    return {each["node"]: each for each in daemon.get("/api/cluster")[1]["statuses"] if "node" in each}
+
+
+class ForgetCase(Case):
+    def setUp(self) -> None:
+        """Do not start the daemon of ``Case``."""
+
+    def start_daemon(self, *options: str) -> Daemon:
+        daemon = Daemon(*options)
+        self.addCleanup(daemon.kill)
+        return daemon
+
+    def connect(self, daemon: Daemon, node: int, name: str) -> Publisher:
+        publisher = daemon.publisher(node, name)
+        self.addCleanup(publisher.close)
+        daemon.wait_until(lambda: members(daemon).get(node, {}).get("stream") == "talking")
+        return publisher
+
+    def lose_nodes(self, daemon: Daemon) -> None:
+        """Node 1 keeps sending, and confirms node 2, which has closed its stream, and node 9, which never had one."""
+        reporter = Client(f"127.0.0.1:{daemon.grpc_port}", 1, "db-a")
+        self.addCleanup(reporter.close, 0)
+        reporter.start()
+        self.connect(daemon, 2, "db b").close()
+        for node in (2, 9):
+            reporter.emit(VizEvent(swim=SwimEvt(node=node, kind=SWIM_KIND_CONFIRM)))
+        daemon.wait_until(lambda: 9 in members(daemon) and members(daemon)[2]["verdict"] == "dead")
+
+    def forget(self, daemon: Daemon, *arguments: str, status: int = 0) -> str:
+        done = self.vizctl("forget", "--grpc", f"127.0.0.1:{daemon.grpc_port}", *arguments, status=status)
+        [line] = (done.stderr if status else done.stdout).splitlines()
+        return line
+
+
+class OneDaemonTests(ForgetCase):
+    def test_a_node_is_removed_everywhere_until_it_connects(self) -> None:
+        daemon = self.start_daemon()
+        self.lose_nodes(daemon)
+        self.assertIn("db-a (number 1) is sending", self.forget(daemon, "db-a", status=1))
+        self.assertEqual(self.forget(daemon, "db b"), "db_b (number 2) is forgotten")
+        self.assertEqual(json.loads(self.forget(daemon, "9", "--json")), {"node": 9, "name": None, "label": "node 9"})
+        self.assertEqual(list(members(daemon)), [1])
+        state = daemon.get("/api/state")[1]
+        self.assertEqual((state["events"], state["unknown"]), ([], []))
+        self.assertEqual(sorted(each["node"] for each in daemon.get("/api/coverage")[1]["nodes"]), [1, 2])
+        self.assertEqual([each for each in daemon.get("/api/insight")[1]["findings"] if each["open"]], [])
+        self.assertIn("'2' is not a member", self.forget(daemon, "2", status=1))
+        daemon.wait_for(r"db_b \(node 2\) is forgotten at the request of ")
+        self.connect(daemon, 2, "db b")
+
+    def test_the_removal_is_on_the_disk_when_it_is_answered(self) -> None:
+        options = ("--data-dir", str(Path(self.mktemp()).absolute()))
+        daemon = self.start_daemon(*options)
+        self.lose_nodes(daemon)
+        self.forget(daemon, "db_b")
+        daemon.end(signal.SIGKILL)
+        self.assertEqual(sorted(members(self.start_daemon(*options))), [1, 9])
+
+    def test_it_needs_the_token_for_publishing_and_the_certificate_of_the_node(self) -> None:
+        place = Path(self.mktemp()).absolute()
+        authority = Authority(place)
+        (place / "view").write_text("view")
+        (place / "publish").write_text("publish")
+        cert, key = authority.signed("127.0.0.1")
+        tokens = ("--token-file", str(place / "view"), "--publish-token-file", str(place / "publish"))
+        daemon = self.start_daemon(
+            "--tls-cert", str(cert), "--tls-key", str(key), "--tls-client-ca", str(authority.path), *tokens
+        )
+        own, other = authority.signed("db-a"), authority.signed("db-b")
+        credentials = tls_credentials(authority.path, *own)
+        node = Client(f"127.0.0.1:{daemon.grpc_port}", 1, "db-a", token="publish", credentials=credentials)
+        self.addCleanup(node.close, 0)
+        node.start()
+        node.emit(VizEvent(swim=SwimEvt(node=9, kind=SWIM_KIND_CONFIRM)))
+        self.assertTrue(node.close(TIMEOUT_S))
+        daemon.wait_for("db-a .* disconnected")
+
+        def tls(files: tuple[Path, Path]) -> tuple[str, ...]:
+            return "--ca", str(authority.path), "--tls-cert", str(files[0]), "--tls-key", str(files[1])
+
+        self.assertIn("UNAUTHENTICATED", self.forget(daemon, "1", *tls(own), *tokens[:2], status=1))
+        self.assertIn("PERMISSION_DENIED", self.forget(daemon, "1", *tls(other), *tokens, status=1))
+        self.forget(daemon, "9", *tls(other), *tokens)  # Its answer also shows that the disconnect is stored.
+        self.forget(daemon, "1", *tls(own), *tokens)
+
+    def test_an_earlier_daemon_is_named_as_the_reason(self) -> None:
+        with ScriptedPeer(store_all) as peer:
+            self.assertIn("update the daemon", self.vizctl("forget", "2", "--grpc", peer.target, status=1).stderr)
+
+
+class SharedLogTests(ForgetCase):
+    def test_any_daemon_removes_a_node_for_all(self) -> None:
+        server = RedisServer()
+        self.addCleanup(server.close)
+        option = f"--redis-url={server.url}"
+        one, two = self.start_daemon(option), self.start_daemon(option)
+        self.lose_nodes(one)
+        two.wait_until(lambda: members(two) == members(one))
+        self.assertIn("is sending", self.forget(two, "1", status=1))
+        self.forget(two, "2")
+        self.forget(two, "node 9")
+        self.assertEqual(list(members(two)), [1])
+        one.wait_until(lambda: list(members(one)) == [1])
+        self.assertEqual(list(members(self.start_daemon(option))), [1])
+        self.connect(two, 2, "db b").close()
+        server.close()
+        two.wait_until(lambda: two.get("/ready")[0] == 503)
+        self.assertIn("the log stores nothing", self.forget(two, "2", status=1))

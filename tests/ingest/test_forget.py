@@ -1,0 +1,69 @@
+"""Which member ``ForgetNode`` selects, and what its mark does to the readers of the log."""
+
+from twisted.trial.unittest import SynchronousTestCase
+
+from vizd.folds import Folds
+from vizd.ingest.forget import ClusterMember, find_member
+from vizd.ingest.stream_errors import StreamError
+from vizd.log.redis.claims import Claim, Claims
+from vizd.log.redis.node_owners import NodeOwners
+from vizd.log.window import FORGOTTEN, Publisher, PublisherMark, Window, WindowDraft
+
+MEMBERS = [
+    ClusterMember(Publisher(node, name, 1), label, is_talking=node == 1)
+    for node, name, label in (
+        (1, "db", "db#1"),
+        (5, "db", "db#5"),
+        (68611064, "node2", "node 2"),
+        (7, "node5", "node 5"),
+        (9, "", "node 9"),
+    )
+]
+NODE = Publisher(2, "two", 7)
+FORGET = PublisherMark(NODE, 1, 0, connected=False, end=FORGOTTEN)
+
+
+def window(seq: int, *marks: PublisherMark) -> Window:
+    return Window(seq, seq * 1_000, "another", WindowDraft(seq * 1_000, 50, [], [], marks), 0)
+
+
+class FindMemberTests(SynchronousTestCase):
+    def test_a_member_is_found_by_number_name_or_label(self) -> None:
+        for text in ("68611064", "node2", "node 2", "Node 2", "2"):
+            self.assertEqual(find_member(MEMBERS, text).publisher.node, 68611064, text)
+
+    def test_a_number_outranks_the_end_of_a_label(self) -> None:
+        self.assertEqual(find_member(MEMBERS, "5").publisher.node, 5)
+
+    def test_a_refusal_names_the_members_that_may_be_meant(self) -> None:
+        for text, code, part in (
+            ("db", "INVALID_ARGUMENT", "db#1 (number 1), db#5 (number 5)"),
+            ("x" * 10_000, "NOT_FOUND", "not sending: db#5 (number 5), node 5 (number 7)"),
+            ("", "INVALID_ARGUMENT", "empty"),
+        ):
+            error = self.assertRaises(StreamError, find_member, MEMBERS, text)
+            self.assertEqual(error.code, code)
+            self.assertIn(part, error.details)
+            self.assertLess(len(error.details), 300)
+
+
+class MarkTests(SynchronousTestCase):
+    def test_it_adds_no_node(self) -> None:
+        folds = Folds(60_000)
+        folds.fold(window(1, FORGET), None)
+        found = (folds.coverage, folds.positions, folds.projection.view().nodes, folds.insight.statuses.nodes)
+        self.assertEqual(list(map(list, found)), [[], [], [], []])
+
+    def test_it_does_not_affect_a_node_that_has_connected_before_it_was_stored(self) -> None:
+        folds, owners, claims = Folds(60_000), NodeOwners(0.0), Claims("this")
+        claims.add_claim(2, Claim(1, 1))
+        windows = window(1, PublisherMark(NODE, 1, 0, connected=True)), window(2, FORGET)
+        for each in windows:
+            folds.fold(each, None)
+            owners.fold(each, 0.0)
+            claims.process_window(each)
+        self.assertEqual(folds.insight.statuses.nodes[2].verdict, "up")
+        self.assertTrue(folds.projection.view().nodes[2].connected)
+        self.assertEqual([stored.connected for _, stored in folds.positions], [True])
+        self.assertIn(2, owners)
+        self.assertIn(2, claims)
