@@ -20,7 +20,7 @@ def incident(**fields: Any) -> Incident:
         "id": "node-dead.node-2.7", "severity": "critical", "title": "Node 2 died.", "rest": "Shard 3 has no leader.",
         "cause": "node-dead", "open": True, "from_ms": START_MS, "to_ms": None, "steps": [step("Node 2 stopped.")],
         "effects": [], "changes": [], "findings": [], "nodes": [2], "shards": [3], "sides": [], "omitted": {},
-        "part_of": None,
+        "part_of": None, "impact": None,
     }  # fmt: skip
     return cast(Incident, defaults | fields)
 
@@ -69,6 +69,15 @@ class DetailTests(SynchronousTestCase):
             ],
         )
 
+    def test_the_impact_has_the_time_without_writes_and_a_possible_loss(self) -> None:
+        impact = {"shards": 6, "no_writes_ms": 30_000, "may_have_lost_data": True}
+        self.assertEqual(
+            detail_lines(incident(steps=[], impact=impact)),
+            ["  impact        6 shards took no writes for up to 30 s.", "  impact        Writes may be lost."],
+        )
+        none = {"shards": 0, "no_writes_ms": 0, "may_have_lost_data": False}
+        self.assertEqual(detail_lines(incident(steps=[], impact=none)), [])
+
     def test_a_step_on_another_day_has_its_date(self) -> None:
         later = incident(steps=[step("Node 2 is back.", 86_400_000)])
         self.assertEqual(detail_lines(later), ["  2023-11-15T22:13:20.123Z  Node 2 is back."])
@@ -83,6 +92,13 @@ class FollowedTests(SynchronousTestCase):
         self.assertEqual(self.followed.new_lines(incident(steps=[first])), ["  22:13:20.123  Node 2 stopped."])
         self.assertIsNone(self.followed.new_lines(incident(steps=[first], findings=["another"])))
         self.assertEqual(self.followed.new_lines(incident(steps=[first, second])), ["  22:13:29.123  Node 2 is back."])
+
+    def test_the_impact_is_printed_once_at_the_end(self) -> None:
+        self.followed.new_lines(incident())
+        impact = {"shards": 1, "no_writes_ms": 4_000, "may_have_lost_data": False}
+        self.assertIsNone(self.followed.new_lines(incident(impact=impact)))
+        ended = incident(impact=impact, open=False, to_ms=START_MS + 4_000)
+        self.assertEqual(self.followed.new_lines(ended), ["  impact        1 shard took no writes for 4 s."])
 
     def test_a_new_title_is_a_change_without_new_lines(self) -> None:
         self.followed.new_lines(incident())

@@ -21,7 +21,7 @@ from twisted.trial.unittest import SynchronousTestCase
 from bench.speed.durations import timed
 from tests.cli.test_vizctl import NAME, VIZCTL, Case, environment
 from tests.daemon.process import TIMEOUT_S, Daemon
-from vizd.cli.top.model import RATES_KEPT_S, Model
+from vizd.cli.top.model import MAX_FINDINGS, RATES_KEPT_S, Model
 from vizd.cli.top.screen import KEYS, draw
 from vizd.client.messages import Batch, Connected, Disconnected, FindingUpdate, Gap, Summary, Windows
 from vizd.wire.vizd_pb2 import SWIM_KIND_ALIVE, SWIM_KIND_CONFIRM, RaftEvt, SwimEvt, VizEvent
@@ -61,10 +61,12 @@ def cluster(*statuses: dict[str, Any], change: int = 1) -> dict[str, Any]:
 
 
 def node_is(node: int, state: str = "alive") -> dict[str, Any]:
+    """The status of a node from an older daemon."""
     return {"node": node, "name": None, "state": state, "since_ms": NOW_MS}
 
 
 def shard_is(shard: int, leader: int | None, state: str = "led") -> dict[str, Any]:
+    """The status of a shard from an older daemon."""
     return {"shard": shard, "state": state, "leader": leader, "last_leader": None, "reason": "elected", "term": 1}
 
 
@@ -87,6 +89,22 @@ class ModelTests(SynchronousTestCase):
         self.assertEqual((severity, sentence[:9], sentence[-11:]), ("critical", "Finding 2", "And 1 more."))
         self.model.process_message(finding(2, is_open=False), NOW_MS)
         self.assertEqual(self.model.verdict[0], "warning")
+
+    def test_closed_findings_leave_room_for_new_ones(self) -> None:
+        for number in range(MAX_FINDINGS):
+            for is_open in (True, False):
+                self.model.process_message(finding(number, is_open=is_open), NOW_MS)
+        self.model.process_message(finding(MAX_FINDINGS), NOW_MS)
+        self.assertEqual([each.id for each in self.model.open_findings], [f"x/{MAX_FINDINGS}"])
+
+    def test_the_cluster_is_not_well_if_a_shard_with_a_leader_may_take_no_writes(self) -> None:
+        for with_writes, expected in ((2, "well"), (1, "unknown")):
+            summary = Summary(
+                severity=None, title="All 3 nodes are up.", rest="", also="", short="", nodes={"total": 3, "up": 3},
+                shards={"total": 2, "led": 2, "with_writes": with_writes, "without_writes": 0},
+            )  # fmt: skip
+            self.model.process_message(summary, NOW_MS)
+            self.assertEqual(self.model.verdict[0], expected)
 
     def test_the_verdict_is_unknown_if_data_is_missing(self) -> None:
         self.model.update_statuses(cluster(node_is(1)))
@@ -185,6 +203,34 @@ class ScreenTests(SynchronousTestCase):
             self.assertTrue(line.plain.isprintable(), line.plain)
             self.assertTrue(has_unicode or line.plain.isascii(), line.plain)
         self.assertIn(lines[0].plain[:1], ("!", "o", "?"))
+
+    def text_of(self, *statuses: dict[str, Any]) -> str:
+        model = Model()
+        model.update_statuses(cluster(*statuses))
+        model.update_coverage({"nodes": [{"node": 9, "name": "gone", "connected": False, "lost": []}]})
+        return "\n".join(line.plain for line in draw(model, NOW_MS, 100, 40))
+
+    def test_members_are_shown_by_label_and_verdict_and_shards_by_writes(self) -> None:
+        stopped = {"writes": "no", "writes_detail": "Too few replicas."}
+        text = self.text_of(
+            node_is(2, "dead") | {"name": "db-2.example.org", "label": "db-2", "verdict": "unreachable"},
+            shard_is(1, 2) | stopped,
+            shard_is(2, 2) | stopped,
+            shard_is(3, 2) | {"writes": "unknown", "writes_detail": "Not seen."},
+            shard_is(4, 2) | {"writes": "yes", "writes_detail": ""},
+        )
+        self.assertRegex(text, r"(?m)^db-2 +unreachable +4 ")
+        self.assertNotRegex(text, r"(?m)dead|example|^gone")
+        self.assertIn(
+            "!! no writes: s1 s2\n   s1 +1: Too few replicas.\n?  writes not known: s3\n   s3: Not seen.", text
+        )
+
+    def test_of_an_older_daemon_names_states_and_leaders_are_shown(self) -> None:
+        text = self.text_of(
+            node_is(2, "dead") | {"name": "db-2"}, shard_is(1, None, "none"), shard_is(3, None, "unknown")
+        )
+        self.assertRegex(text, r"(?m)^db-2 +dead .*\ngone +- ")
+        self.assertIn("!! no leader: s1\n?  leader not known: s3", text)
 
     def test_ten_thousand_shards_and_nodes_fit_on_the_screen(self) -> None:
         model = Model()
@@ -292,11 +338,12 @@ class TerminalTests(Case):
     def test_it_shows_new_events_and_exits_with_q(self) -> None:
         publisher = self.cluster()
         terminal = Terminal(self, 100, 30)
-        terminal.wait_for("no\\x1b[31mde")
+        terminal.wait_for("no_31mde")
         publisher.send([VizEvent(swim=SwimEvt(node=9, kind=SWIM_KIND_CONFIRM))])
-        terminal.wait_for("confirmed dead")
-        terminal.wait_for("!! Node 9 died")
-        terminal.wait_for("no leader: s8")
+        terminal.wait_for("findings (")
+        terminal.wait_for("!! Node 9 does not answer")
+        terminal.wait_for("unreachable")
+        terminal.wait_for("writes not known: s2 s8")
         terminal.press(b"q")
         self.assertEqual(terminal.wait_end(), 0)
         self.assertEqual(terminal.mode, terminal.before)
@@ -325,9 +372,9 @@ class TerminalTests(Case):
         publisher.send([VizEvent(swim=SwimEvt(node=4, kind=SWIM_KIND_CONFIRM))])
         publisher.wait_stored()
         self.daemon.wait_until(lambda: bool(self.daemon.get("/api/insight")[1]["findings"]))
-        self.assertFalse(any("confirmed dead" in line for line in terminal.screen.display))
+        self.assertFalse(any("Node 4 does not answer" in line for line in terminal.screen.display))
         terminal.press(b"p")
-        terminal.wait_for("confirmed dead")
+        terminal.wait_for("Node 4 does not answer")
 
     def test_signals_restore_the_terminal(self) -> None:
         self.cluster()
@@ -394,7 +441,7 @@ class TerminalTests(Case):
         self.assertIn("nodes (39)", text)
         self.assertNotIn("\x1b", text)
         process = self.start("top", "--json")
-        self.assertIn('"leaderless":[8]', self.line(process))
+        self.assertIn('"without_writes":[],"writes_unknown":[2,8]', self.line(process))
         self.assertEqual(self.end(process)[0], 0)
         dumb = Terminal(self, 80, 24, "--once", TERM="dumb")
         dumb.wait_for("node 39")

@@ -80,6 +80,7 @@ class Case(SynchronousTestCase):
 
     def publish(self) -> Any:
         publisher = self.daemon.publisher(1, NAME)
+        publisher.heartbeat_s = 0.9
         self.addCleanup(publisher.close)
         publisher.heartbeat_s = 0.5
         elected = RaftEvt(shard=7, term=3, leader_elected=RaftEvt.LeaderElected(node=1))
@@ -186,8 +187,38 @@ class OutputTests(Case):
         lines = self.ask("state", "--types", "raft,cache").splitlines()
         self.assertEqual(lines[0].split(), ["type", "subject", "since"])
         self.assertIn("blo[red]ck\\x07 cache", lines[1])
-        self.assertRegex(lines[2], r"^Raft +s7 +no\\x1b\[31mde elected, term 3 +2023-11-14T22:13:20.001Z")
+        self.assertRegex(lines[2], r"^Raft +s7 +no_31mde elected, term 3 +2023-11-14T22:13:20.001Z")
         self.assertIn("410", self.trouble("state", "--at", "1000", "--url", self.url))
+
+    def test_state_prints_the_verdicts_also_about_subjects_without_an_event(self) -> None:
+        publisher = self.publish()
+        publisher.send([VizEvent(swim=SwimEvt(node=2, kind=SWIM_KIND_CONFIRM))])
+        publisher.wait_stored()
+        text = self.ask("state", COLUMNS="200")
+        self.assertRegex(text, r"(?m)^Swim +no_31mde +up ")
+        self.assertRegex(text, r"(?m)^Swim +node 2 +unreachable ")
+        self.assertRegex(text, r"(?m)^Raft +s2 +writes not known: \w.*\. ")
+        self.assertNotIn("dead", text)
+
+    def test_json_has_no_unprintable_characters(self) -> None:
+        name = "a\x9b31m\x7f\u202e\u2028\U000e0001é"
+        publisher = self.daemon.publisher(2, name)
+        self.addCleanup(publisher.close)
+        publisher.send([VizEvent(cache=CacheEvt(name=name, hit_ratio=0.5))])
+        publisher.wait_stored()
+
+        def check(*command: str) -> None:
+            text = self.ask("--json", *command)
+            self.assertTrue(text.replace("\n", "").isprintable(), text)
+            items = [json.loads(line) for line in text.splitlines()]
+            self.assertIn(json.dumps(name), json.dumps(items), command)
+
+        check("stats")
+        publisher.close()
+        self.publish().send([VizEvent(swim=SwimEvt(node=2, kind=SWIM_KIND_CONFIRM))])
+        self.daemon.wait_until(lambda: bool(self.daemon.get("/api/incidents")[1]["incidents"]))
+        for command in ("findings", "state", "history", "top --once"):
+            check(*command.split())
 
     def test_stats_prints_a_table(self) -> None:
         self.publish()
@@ -220,14 +251,16 @@ class OutputTests(Case):
         self.assertRegex(self.ask("findings"), r"(?m)^critical .*\[node-dead, for \d+ s, since 20\d\d-")
 
     def test_incidents_are_printed_with_their_steps_for_any_time(self) -> None:
-        self.publish()
+        publisher = self.publish()
         done = self.vizctl("incidents", "--url", self.url)
         self.assertEqual((done.stdout, done.stderr.splitlines()[0]), ("", "no incidents"))
+        publisher.close()
         other = self.daemon.publisher(2, "node-2")
+        other.heartbeat_s = 0.9
         self.addCleanup(other.close)
         other.send([VizEvent(swim=SwimEvt(node=1, kind=SWIM_KIND_CONFIRM))])
         other.wait_stored()
-        self.daemon.wait_until(lambda: bool(self.daemon.get("/api/incidents")[1]["incidents"]))
+        self.daemon.wait_until(lambda: "died" in self.daemon.get("/api/incidents")[1]["summary"]["title"])
         done = self.vizctl("incidents", "--url", self.url)
         title, step, *_ = done.stdout.splitlines()
         self.assertRegex(title, r"^critical 20\d\d-.*Z  no_31mde died\. .*\[open for \d+ s, node-dead\.[\w.-]+\]$")
@@ -243,9 +276,9 @@ class OutputTests(Case):
         process = self.start("incidents", "--follow")
         self.daemon.wait_for_stats(lambda stats: stats["connected_clients"] == 1)
         publisher.send([VizEvent(swim=SwimEvt(node=2, kind=each)) for each in (SWIM_KIND_ALIVE, SWIM_KIND_CONFIRM)])
-        self.assertRegex(self.line(process), r"^critical .* Node 2 died\. .*\[open for ")
+        self.assertRegex(self.line(process), r"^critical .* Node 2 does not answer\. .*\[open for ")
         publisher.send([VizEvent(swim=SwimEvt(node=2, kind=SWIM_KIND_ALIVE))])
-        self.wait_for_line(process, "Node 2 is back.")
+        self.wait_for_line(process, "Node 2 came back.")
         self.assertEqual(self.end(process), (0, ""))
 
     def test_tail_prints_new_events_until_ctrl_c(self) -> None:

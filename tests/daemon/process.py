@@ -240,8 +240,8 @@ class Publisher:
 
     def send(self, events: Iterable[VizEvent]) -> None:
         """Send events."""
-        message = Events(first_seq=self.seq + 1, events=events)
         with self._more:
+            message = Events(first_seq=self.seq + 1, events=events)
             self.seq += len(message.events)
             self._put(PublishRequest(events=message))
 

@@ -1,11 +1,12 @@
 """Findings, ``/api/state``, ``/api/incidents``, ``vizctl top`` and the page agree about events of real clusters.
 
-Each case has its own nodes and shards in one cluster. All cases run once. Then the five sources are read, and each test
-checks their answers about its case.
+Each case has its own nodes and shards in one of two clusters. All cases run once. Then the five sources are read, and
+each test checks their answers about its case.
 """
 
 import json
 import tempfile
+import threading
 import time
 from collections.abc import Callable, Mapping
 from contextlib import ExitStack
@@ -75,10 +76,10 @@ class Answers:
         return status["state"], status["leader"]
 
     def node(self, name: str) -> tuple[str, str, str]:
-        """Return the state of a node in ``/api/state``, in ``vizctl top`` and on the page."""
+        """Return the verdict about a node in ``/api/state``, in ``vizctl top`` and on the page."""
         [status] = (each for each in self.state["nodes"] if each["node"] == number_of(name))
         [row] = (each for each in self.top["nodes"] if each["node"] == number_of(name))
-        return status["state"], row["state"], self.rows[number_of(name)]
+        return status["verdict"], row["verdict"], self.rows[number_of(name)]
 
     def kinds(self, name: str) -> set[str]:
         """Return the kinds of the Lsm and Compaction events about the node that are in the state."""
@@ -108,14 +109,17 @@ class Cluster:
     def start(self, *names: str) -> None:
         """Start a process of each node. If one is running, it is replaced."""
         for name in names:
-            before = self._processes.pop(name, None)
-            if before is not None:
-                before.close(TIMEOUT_S)
+            self.stop(name)
             process = Publisher(f"127.0.0.1:{self.daemon.grpc_port}", number_of(name), name)
             process.start()
             self._stack.callback(process.close, 0)
             self._processes[name] = process
-            self.tell(name, "Lsm.FlushStart", owner=0)
+            self.tell(name, "Lsm.FlushStart")
+
+    def stop(self, name: str) -> None:
+        """End the process of a node, if one is running."""
+        if process := self._processes.pop(name, None):
+            process.close(TIMEOUT_S)
 
     def tell(self, name: str, kind: str, **values: Any) -> None:
         """Publish an event of a node about itself, or about ``node``. Returns when the event is stored."""
@@ -131,9 +135,10 @@ class Cluster:
 
 def _publish_cases(cluster: Cluster) -> None:
     """Publish the events of all cases, except the stall that lasts."""
-    cluster.start(
-        "watcher", "restarted", "killed", "dead", "old", "new", "failing", "stalled", "busy", "calm", "hashed"
-    )
+    cluster.start("restarted", "killed", "old", "new", "failing", "stalled", "busy", "calm", "hashed")
+    # A shard that is open and never gets a leader would be a problem of its own.
+    for name, shard in (("failing", 50), ("stalled", 60), ("busy", 70), ("calm", 80)):
+        cluster.elect(name, shard=shard, term=1)
     cluster.tell("calm", "Lsm.L0Stall", owner=80, file_count=12, threshold=12)
 
     cluster.elect("restarted", shard=10, term=7)
@@ -141,11 +146,8 @@ def _publish_cases(cluster: Cluster) -> None:
 
     cluster.elect("killed", shard=20, term=7)
     cluster.start("killed")
-    for shard in (0, 20):
-        cluster.tell("killed", "Wal.CorruptionTruncated", owner=shard)
-
-    cluster.tell("watcher", "Swim.Confirm", node=number_of("dead"))
-    cluster.start("dead")
+    cluster.tell("killed", "Wal.CorruptionTruncated", owner=20)
+    cluster.elect("killed", shard=20, term=8)
 
     cluster.elect("old", shard=40, term=90)
     cluster.start("old", "new")
@@ -196,7 +198,7 @@ def _read_answers(
 ) -> Answers:
     """Publish events to a new daemon, and read its answers.
 
-    :param report: publishes what nodes repeat while it lasts. It is called before each part of the reading.
+    :param report: publishes what nodes repeat while it lasts. It is called once a second during the reading.
     :param shown: by part of the page, a text that it contains when it shows the last event.
     :param look: see ``open_page``.
     """
@@ -210,11 +212,20 @@ def _read_answers(
         cluster = Cluster(daemon, stack)
         publish(cluster)
         report(cluster)
-        top = _read_top(daemon)
-        report(cluster)
+        is_read = threading.Event()
+
+        def repeat_report() -> None:
+            while not is_read.wait(1):
+                report(cluster)
+
+        reporter = threading.Thread(target=repeat_report)
+        reporter.start()
+        stack.callback(reporter.join)
+        stack.callback(is_read.set)
         for part, text in shown.items():
             page.wait_for(f"{text!r} is shown", lambda part=part, text=text: text in page.part(part))
         page.wait_for("the shards are shown", lambda: page.find("[data-shard]"))
+        top = _read_top(daemon)
         found = Answers(
             daemon.get("/api/insight")[1]["findings"],
             daemon.get("/api/state")[1],
@@ -259,7 +270,10 @@ class ConsistencyTests(SynchronousTestCase):
         self.assertNotIn(shard, self.answers.top["leaderless"])
         self.assertEqual(self.answers.found(shard=shard), set())
         leader = "leader not known" if name is None else f"led by {name}"
-        self.assertEqual(self.answers.cells[shard], f"Shard {shard}, {leader}")
+        [status] = (each for each in self.answers.state["shards"] if each["shard"] == shard)
+        self.assertEqual(shard in self.answers.top["writes_unknown"], status["writes"] == "unknown")
+        doubt = f". It is not known whether it takes writes. {status['writes_detail']}"
+        self.assertEqual(self.answers.cells[shard], f"Shard {shard}, {leader}{doubt * (status['writes'] != 'yes')}")
 
     def assertNoIncident(self, name: str) -> None:
         """Check that a node has no finding and no incident, open or closed."""
@@ -275,22 +289,18 @@ class ConsistencyTests(SynchronousTestCase):
         sentences = f"{summary['title']} {summary['rest']}"
         self.assertEqual(self.answers.headline, sentences)
         self.assertTrue(self.answers.top["verdict"].startswith(sentences), self.answers.top["verdict"])
-        self.assertEqual(summary["nodes"], {"total": 11, "up": 11})
-        self.assertIn("all 11 nodes are up", self.answers.second)
+        self.assertEqual(summary["nodes"], {"total": 9, "up": 9})
+        self.assertIn("all 9 nodes are up", self.answers.second)
 
     def test_after_a_restart_the_leader_is_unknown_and_there_is_no_incident(self) -> None:
         self.assertLeader(10, None)
         self.assertNoIncident("restarted")
-        self.assertEqual(self.answers.node("restarted"), ("connected", "connected", "connected"))
+        self.assertEqual(self.answers.node("restarted"), ("up", "up", "alive"))
 
     def test_a_truncated_wal_is_only_a_line_in_the_event_list(self) -> None:
         self.assertNoIncident("killed")
         self.assertIn("killed: tail cut after a crash", self.answers.events)
         self.assertNotIn(" cut ", self.answers.problems)
-
-    def test_a_dead_node_is_connected_again_after_a_new_process_has_started(self) -> None:
-        self.assertEqual(self.answers.found(node=number_of("dead")), set())
-        self.assertEqual(self.answers.node("dead"), ("connected", "connected", "connected"))
 
     def test_the_newest_leader_counts_after_the_terms_have_restarted(self) -> None:
         self.assertLeader(40, "new")
@@ -319,8 +329,10 @@ class ConsistencyTests(SynchronousTestCase):
     def test_a_stall_that_has_ended_is_no_problem_any_more(self) -> None:
         self.assertEqual(self.answers.found(node=number_of("calm")), set())
         self.assertNotIn("L0Stall", self.answers.kinds("calm"))
-        self.assertNotIn("calm", self.answers.problems)
-        self.assertIn("calm took no writes", self.answers.story.lower())
+        self.assertNotIn("calm", f"{self.answers.headline} {self.answers.second} {self.answers.top['verdict']}")
+        steps = [step for each in self.answers.incidents["incidents"] for step in each["steps"]]
+        self.assertEqual({step["over"] for step in steps if "calm" in step["text"]}, {True})
+        self.assertIn("Shard 80 on calm stopped taking writes", self.answers.story)
 
     def test_all_sources_show_names_instead_of_hashes_and_node_0(self) -> None:
         self.assertLeader(90, "hashed")
@@ -328,24 +340,45 @@ class ConsistencyTests(SynchronousTestCase):
         for text in (self.answers.problems, self.answers.story, self.answers.events):
             self.assertNotRegex(text, r"(?i)\bnode 0\b|\b\d{8,}\b")
         names = {each["name"] for each in self.answers.top["nodes"]}
-        self.assertEqual(len(names), 11)
-        self.assertEqual(len(self.answers.rows), 11)
+        self.assertEqual(len(names), 9)
+        self.assertEqual(len(self.answers.rows), 9)
         self.assertNotIn(0, {each["node"] for each in self.answers.top["nodes"]} | set(self.answers.rows))
 
 
+_NO_ELECTION = "All 3 nodes are up. It is not known whether the shard takes writes."
+
+
+def _publish_death(cluster: Cluster) -> None:
+    """Let a node die and return. Its incident would include the restarts of other cases."""
+    cluster.start("watcher", "other", "dead")
+    cluster.stop("dead")
+    cluster.tell("watcher", "Swim.Confirm", node=number_of("dead"))
+    cluster.daemon.wait_until(lambda: "dead died" in cluster.daemon.get("/api/incidents")[1]["summary"]["title"])
+    cluster.start("dead")
+    cluster.tell("watcher", "Lsm.FlushStart", owner=0)
+
+
+@cache
+def answers_without_elections() -> Answers:
+    """Return the answers about a cluster in which no node has reported an election."""
+    return _read_answers(_publish_death, lambda _: None, {"headline": _NO_ELECTION}, "?types=lsm")
+
+
 class NoElectionTests(SynchronousTestCase):
+    def test_a_dead_node_is_up_again_after_a_new_process_has_started(self) -> None:
+        found = answers_without_elections()
+        self.assertEqual(found.found(), set())
+        self.assertEqual(found.node("dead"), ("up", "up", "alive"))
+
     def test_a_cluster_without_any_election_is_unknown_and_not_healthy(self) -> None:
-        sentences = "All 3 nodes are up. No leader is known for 1 of 1 shards."
-        found = _read_answers(
-            lambda cluster: cluster.start("node0", "node1", "node2"),
-            lambda _: None,
-            {"headline": sentences},
-            "?types=lsm",
-        )
-        self.assertEqual(found.findings, [])
-        self.assertEqual(found.incidents["incidents"], [])
+        found = answers_without_elections()
+        self.assertEqual([each for each in found.findings if "shard" in each["subject"]], [])
+        self.assertEqual([each["shards"] for each in found.incidents["incidents"]], [[]])
         self.assertEqual(found.shard(0), ("unknown", None))
         self.assertEqual(found.top["severity"], "unknown")
-        self.assertEqual((found.headline, found.top["verdict"]), (sentences, sentences))
+        self.assertEqual(found.headline, _NO_ELECTION)
+        self.assertTrue(found.top["verdict"].startswith(_NO_ELECTION), found.top["verdict"])
         self.assertEqual(found.glyph, "nodata")
-        self.assertEqual(found.cells, {0: "Shard 0, leader not known"})
+        [status] = found.state["shards"]
+        doubt = f"It is not known whether it takes writes. {status['writes_detail']}"
+        self.assertEqual(found.cells, {0: f"Shard 0, leader not known. {doubt}"})

@@ -67,7 +67,7 @@ class PageContent(ABC):
     def leads(self, name: str, shard: int) -> bool:
         """Return whether ``shard`` is shown with a leader whose name ends with ``name``."""
         label = "const shard = document.querySelector(arguments[0]); return shard?.ariaLabel ?? shard?.title ?? ''"
-        return self.run(label, f'[data-shard="{shard}"]').endswith(name)
+        return self.run(label, f'[data-shard="{shard}"]').partition(". ")[0].endswith(name)
 
     @property
     def has_data(self) -> bool:

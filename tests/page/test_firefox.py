@@ -17,7 +17,7 @@ class FirefoxTests(PageTestCase):
         for number, node in enumerate(nodes, 1):
             self.tell(node, alive(number), elected(number, number))
         page = self.open()
-        page.wait_for("the summary", lambda: page.part("headline") == "All 3 nodes are up, all 3 shards have a leader.")
+        page.wait_for("the summary", lambda: page.part("headline") == "All 3 nodes are up, all 3 shards take writes.")
 
         nodes[2].close(0)
         self.tell(nodes[0], said("Swim.Confirm", node=3), elected(3, 1, term=2))

@@ -5,6 +5,9 @@ from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
 
+from selenium.webdriver import ActionChains
+from selenium.webdriver.common.keys import Keys
+
 from tests.daemon.process import Daemon
 from tests.page.browser import Page
 from tests.page.case import PageTestCase, alive, elected
@@ -52,7 +55,7 @@ class ManyEventsTests(PageTestCase):
 
 
 class RecordedTests(PageTestCase):
-    """Ten minutes ago, one fsync took 400 ms. A minute later, node 2 died for 20 s."""
+    """Ten minutes ago, one fsync took 400 ms. A minute later, node 2 did not answer for 20 s."""
 
     def start_daemon(self, *options: str) -> Daemon:
         now_ms = time.time_ns() // 1_000_000
@@ -80,8 +83,40 @@ class RecordedTests(PageTestCase):
         page = self.open()
         page.wait_for("the incident is listed", lambda: page.find(".incident"))
         page.press("p")
-        page.wait_for("the death is the headline", lambda: "Node 2 died" in page.part("headline"))
+        page.wait_for("it is the headline", lambda: "Node 2 does not answer" in page.part("headline"))
         self.assertEqual(page.mode, "past")
         self.assertEqual(page.text("#windows [aria-pressed=true]"), "1 min")
         page.press("n")
         page.wait_for("the page is live", lambda: page.mode == "live")
+
+
+class LostWritesTests(PageTestCase):
+    """Five minutes ago, two nodes were elected for shard 7 in the same term."""
+
+    def start_daemon(self, *options: str) -> Daemon:
+        now_ms = time.time_ns() // 1_000_000
+        self.elected_ms = now_ms - 300_000
+        directory = Path(self.mktemp()).absolute()
+        write_log(directory, self.elected_ms - 5_000, now_ms - 1_000, self.events_at)
+        return super().start_daemon("--data-dir", str(directory), *options)
+
+    def events_at(self, at_ms: int) -> Iterator[Made]:
+        yield made("Swim.Alive", 1, None, at_ms, node=2)
+        for after_ms, node, term in ((0, 1, 5), (1_000, 2, 5), (8_000, 1, 6)):
+            if at_ms == self.elected_ms + after_ms:
+                yield made("Raft.LeaderElected", node, None, at_ms, shard=7, node=node, term=term)
+
+    def test_the_ended_incident_says_everywhere_that_writes_may_be_lost(self) -> None:
+        page = self.open()
+        page.wait_for("its row says so", lambda: "Writes may be lost." in page.text("[data-part=calm] .incident"))
+        self.assertIn("Writes may be lost.", page.text("#blocks"))
+        page.press("p")
+        page.wait_for("its story says so", lambda: "Writes may be lost." in page.text(".outcome"))
+
+    def test_the_incident_of_a_step_stays_at_a_time_before_it_was_detected(self) -> None:
+        page = self.open(f"/?at={self.elected_ms + 4_000}")
+        page.wait_for("the incident is shown", lambda: page.find(".step") and page.part("headline").startswith("At "))
+        ActionChains(page.driver).key_down(Keys.SHIFT).send_keys(Keys.ARROW_LEFT).key_up(Keys.SHIFT).perform()
+        page.wait_for("it is selected", lambda: "incident=" in page.driver.current_url)
+        page.wait_for("the step is marked", lambda: page.find(".step[aria-current=time]"))
+        self.assertTrue(page.find("[data-part=incident]")[0].is_displayed())

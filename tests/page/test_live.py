@@ -3,6 +3,7 @@
 import signal
 import time
 from datetime import datetime
+from pathlib import Path
 
 from selenium.webdriver.common.keys import Keys
 
@@ -54,7 +55,7 @@ class OpeningTests(PageTestCase):
         page = self.open()
         record_duration("first-data", first_data_s(page))
         page.wait_for("every leader is shown", lambda: all(page.leads(str(node), shard=node) for node in (1, 2, 3)))
-        page.wait_for("the summary", lambda: page.part("headline") == "All 3 nodes are up, all 3 shards have a leader.")
+        page.wait_for("the summary", lambda: page.part("headline") == "All 3 nodes are up, all 3 shards take writes.")
         self.assertEqual(page.mode, "live")
         self.assertEqual(len(page.find("[data-part=nodes] [data-node]")), 3)
 
@@ -87,7 +88,7 @@ class OpeningTests(PageTestCase):
         self.tell(self.connect(1, "node-1"), alive(1), elected(1, 1))
         page.wait_for("the node is shown", lambda: page.mode == "live" and page.leads("1", shard=1))
         page.wait_for(
-            "the summary is of the node", lambda: page.part("headline") == "Node 1 is up, the shard has a leader."
+            "the summary is of the node", lambda: page.part("headline") == "Node 1 is up, the shard takes writes."
         )
 
     def test_a_failure_is_in_the_headline_the_story_and_the_title(self) -> None:
@@ -99,11 +100,58 @@ class OpeningTests(PageTestCase):
         self.assertEqual(page.driver.title, "All 3 nodes are up - NoriKV")
         nodes[2].close(0)
         self.tell(nodes[0], said("Swim.Confirm", node=3))
-        page.wait_for("the death is the headline", lambda: " died " in page.part("headline"))
+        page.wait_for("the death is the headline", lambda: page.part("headline").startswith("Node 3 died."))
         page.wait_for("it is the title", lambda: page.driver.title == "✖ Node 3 died - NoriKV")
-        page.wait_for("it is the first step", lambda: "stopped." in page.text("[data-part=incident] .step"))
+        page.wait_for(
+            "it is the first step", lambda: "closed its connection." in page.text("[data-part=incident] .step")
+        )
         page.wait_for("the steps have their numbers in the plots", lambda: page.find("#marks .number"))
         page.wait_for("its row shows it as dead", lambda: "dead, " in page.part("nodes"))
+
+
+class VerdictTests(PageTestCase):
+    """The page shows the daemon's verdicts, counts and thresholds."""
+
+    def test_a_shard_with_a_leader_but_without_a_majority_takes_no_writes(self) -> None:
+        nodes = [self.connect(number, f"node-{number}") for number in (1, 2, 3)]
+        for number, node in enumerate(nodes, 1):
+            self.tell(node, alive(number), said("Wal.Fsync", number, 7, node=number))
+        self.tell(nodes[0], elected(7, 1), said("Wal.Fsync", 1, 8, node=1))
+        for node in nodes[1:]:
+            node.close(0)
+        self.tell(nodes[0], *(said("Swim.Confirm", node=number) for number in (2, 3, 4)))
+        page = self.open()
+        page.wait_for("it takes no writes", lambda: page.find("[data-shard='7'][data-state=none]"))
+        self.assertTrue(page.leads("node 1", shard=7))
+        self.assertTrue(page.find("[data-shard='8'][data-state=unknown]"))
+        page.wait_for("it is counted", lambda: page.text("#stopped") == "1, 1 not known")
+        self.assertRegex(page.text("#shards-note"), r"1 without writes\d?1 not known")
+        self.assertIn("0 of 2 shards take writes", page.part("second"))
+        self.assertRegex(page.text("[data-node='3'] .status"), "^dead")
+        self.assertRegex(page.text("[data-node='4'] .status"), "^unreachable")
+        page.find("[data-shard='7']")[0].click()
+        page.wait_for("the reason is shown", lambda: "Replicas: node 1, node 2, node 3." in page.part("shard"))
+        [shard] = (each for each in self.daemon.get("/api/cluster")[1]["statuses"] if each.get("shard") == 7)
+        self.assertIn(f"It takes no writes. {shard['writes_detail']}", page.part("shard"))
+
+    def test_the_counts_of_shards_are_those_of_the_summary_while_the_statuses_are_late(self) -> None:
+        node = self.connect()
+        self.tell(node, elected(1, 1), elected(2, 1))
+        page = self.open()
+        reload_and_hold_answers(page, "api/cluster")
+        self.tell(node, elected(3, 1))
+        page.wait_for("the new summary", lambda: "all 3 shards" in page.part("headline"))
+        self.assertEqual((page.text("#stopped"), page.text("#shards-note")), ("0 of 3 shards", "all 3 take writes"))
+
+    def test_the_limit_of_fsync_times_is_the_configured_one(self) -> None:
+        config = Path(self.mktemp()).absolute()
+        config.write_text('{"fsync-slow": {"objective_ms": 20, "after_s": 3600}}')
+        self.daemon.kill()
+        self.daemon = self.start_daemon("--insight-config", str(config))
+        self.tell(self.connect(), said("Wal.Fsync", node=1, ms=50))
+        page = self.open()
+        page.wait_for("the limit is shown", lambda: " of 20 ms" in page.part("calm"))
+        self.assertTrue(page.find("[data-node='1'] .fsync .amber"))
 
 
 class CalmTests(PageTestCase):
@@ -126,7 +174,7 @@ class ClusterKindTests(PageTestCase):
         self.start_cluster("--nodes=3", "--shards=8", "--rate=300", "--as-of-today")
         page = self.open()
         page.wait_for("the summary", lambda: page.part("headline").startswith("All 3 nodes are up"))
-        page.wait_for("the nodes", lambda: page.find("[data-node] .glyph.connected"))
+        page.wait_for("the nodes", lambda: page.find("[data-node] .glyph.alive"))
 
     def test_many_nodes_and_many_shards_are_shown_as_rasters_that_take_the_focus(self) -> None:
         self.start_cluster("--nodes=40", "--shards=200", "--rate=400", "--scenario=healthy")
@@ -142,14 +190,16 @@ class ClusterKindTests(PageTestCase):
 
     def test_the_wall_names_the_worst_nodes_in_full_and_counts_the_others(self) -> None:
         suspects = (said("Swim.Suspect", node=node) for node in range(100, 120))
-        self.tell(self.connect(120, "node-120"), *(elected(shard, 120) for shard in range(100)))
+        leader = self.connect(120, "node-120")
+        self.tell(leader, *(elected(shard, 120) for shard in range(100)))
+        leader.close(0)
         self.tell(self.connect(), *suspects, said("Swim.Confirm", node=120))
         page = self.open("/?wall", width=1920, height=1080)
         page.wait_for("the others are counted", lambda: "and 16 more" in page.text("#wall .tiles"))
         self.assertEqual(page.text("#wall .tiles b"), "Node 120")
         cut = "return [...document.querySelectorAll('#wall .tiles b')].filter(b => b.scrollWidth > b.clientWidth)"
         self.assertEqual(page.run(cut), [])
-        page.wait_for("shards have no leader", lambda: page.find("#wall .shards .none"))
+        page.wait_for("its shards are marked", lambda: page.find("#wall .shards :is(.none, .unknown)"))
         self.assertGreater(page.find("#wall h1")[0].size["height"], 280, "the headline has three lines")
 
 

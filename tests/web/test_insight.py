@@ -43,7 +43,7 @@ class InsightEndpointTests(SynchronousTestCase):
 
     def test_without_events_there_are_no_findings_and_the_rules_have_no_data(self) -> None:
         said = self.get().json
-        self.assertEqual((list(said), said["findings"]), (["findings", "no_data"], []))
+        self.assertEqual((list(said), said["findings"]), (["findings", "no_data", "thresholds"], []))
         self.assertIn("two-leaders", said["no_data"])
         self.assertIn("node-silent", said["no_data"])
 

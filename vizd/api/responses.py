@@ -134,6 +134,10 @@ def response_schemas() -> dict[str, Schema]:
                 "no_data": with_description(
                     array(string_enum([rule.name for rule in RULES])), "rules that have not received any input yet"
                 ),
+                "thresholds": with_description(
+                    {"type": "object", "additionalProperties": {"type": "object", "additionalProperties": integer()}},
+                    "the values in use, by enabled rule and by name",
+                ),
             },
             _TRUNCATED,
         ),

@@ -8,19 +8,19 @@ from vizd.events.text_template import Part, parse_template
 
 __all__ = [
     "SHORT_TYPES",
-    "STATE_BY_SWIM_KIND",
     "escape_unprintable",
     "kind_of",
     "event_text",
     "shard_text",
     "subject_text",
     "with_known_nodes",
+    "WRITES_TEXTS",
 ]
 
 SHORT_TYPES = {each.name: each.label for each in TYPES}
 """The labels of the types, by name."""
-STATE_BY_SWIM_KIND = {"Alive": "alive", "Suspect": "suspect", "Confirm": "dead", "Leave": "left"}
-"""The state of a node in ``/api/cluster`` after each kind of Swim event."""
+WRITES_TEXTS = {"no": "no writes", "unknown": "writes not known"}
+"""The words for the values of ``writes`` other than ``yes``."""
 _UNITS = ("B", "KB", "MB", "GB", "TB", "PB", "EB")
 
 _SUBJECT_SHARDS = {each.name: each.subject_shard for each in TYPES if each.subject_shard}
@@ -55,10 +55,18 @@ def with_known_nodes(event: Mapping[str, Any], known: Container[int]) -> Mapping
 
 
 def shard_text(status: Mapping[str, Any], name_of: NameOf) -> str:
-    """Return why a shard has no leader, or no known leader.
+    """Return why a shard takes no writes, or why this is not known; an empty string if it takes writes.
+
+    Older daemons know only whether it has a leader.
 
     :param status: the status of the shard in ``/api/cluster``.
     """
+    if "writes" in status:
+        words = WRITES_TEXTS.get(status["writes"], "")
+        led = "" if status["leader"] is None else f", led by {name_of(status['leader'])}"
+        return words and f"{words}{led}: {escape_unprintable(status['writes_detail'])}"
+    if status["state"] == "led":
+        return ""
     last = "" if status["last_leader"] is None else f", last led by {name_of(status['last_leader'])}"
     leader = "no leader" if status["state"] == "none" else "leader not known"
     return f"{leader}: {escape_unprintable(status['reason'])}{last}"

@@ -1,7 +1,9 @@
 """Incidents as text: one line with what happened, and the steps and effects below it. It is pure."""
 
+from collections.abc import Iterator
+
 from vizd.cli.times import duration_text
-from vizd.client.incidents import Incident
+from vizd.client.incidents import Impact, Incident
 from vizd.client.timestamps import clock
 
 __all__ = ["FollowedIncidents", "detail_lines", "join_sentences", "title_line"]
@@ -24,14 +26,24 @@ def title_line(incident: Incident, now_ms: int) -> str:
 
 
 def detail_lines(incident: Incident) -> list[str]:
-    """Return one line for each step, effect and changed measurement."""
+    """Return one line for each step, effect and changed measurement, and the impact."""
     day = clock(incident["from_ms"])[:10]
     lines = [(_step_time(each["at_ms"], day), each["text"]) for each in incident["steps"]]
     lines += [("now", each["text"]) for each in incident["effects"]]
     lines += [("changed", each["text"]) for each in incident["changes"]]
+    if incident["impact"]:
+        lines += [("impact", text) for text in _impact_texts(incident["impact"])]
     if incident["omitted"]:
         lines.append(("left out", ", ".join(f"{count:,} {name}" for name, count in incident["omitted"].items())))
     return [f"  {label:<{_LABEL_WIDTH}}  {text}" for label, text in lines]
+
+
+def _impact_texts(impact: Impact) -> Iterator[str]:
+    if count := impact["shards"]:
+        shards = "1 shard took no writes for" if count == 1 else f"{count:,} shards took no writes for up to"
+        yield f"{shards} {duration_text(impact['no_writes_ms'])}."
+    if impact["may_have_lost_data"]:
+        yield "Writes may be lost."
 
 
 def join_sentences(*sentences: str) -> str:
@@ -60,7 +72,8 @@ class FollowedIncidents:
 
     def new_lines(self, incident: Incident) -> list[str] | None:
         """Return the detail lines that the last version did not have. ``None``: nothing has changed for the reader."""
-        lines = detail_lines(incident)
+        # The time without writes grows with each version, so the impact is printed at the end.
+        lines = detail_lines({**incident, "impact": None} if incident["open"] else incident)
         title = title_line(incident, incident["from_ms"])  # Without the time that has passed.
         title_before, lines_before = self._printed.pop(incident["id"], ("", []))
         if incident["open"]:

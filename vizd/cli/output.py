@@ -41,8 +41,13 @@ class Output:
         return escape_unprintable(self.node_names.get(node, f"node {node}"))
 
     def print_json(self, item: Any) -> None:
-        """Print a line of JSON, in ASCII if the encoding of standard output does not have all characters."""
+        """Print a line of JSON, in ASCII if the encoding of standard output does not have all characters.
+
+        Unprintable characters are escaped, also those that JSON allows: they could control the terminal.
+        """
         text = msgspec.json.encode(item).decode()
+        if not text.isprintable():
+            text = "".join(each if each.isprintable() else json.dumps(each)[1:-1] for each in text)
         try:
             text.encode(sys.stdout.encoding or "ascii")
         except UnicodeEncodeError:

@@ -6,7 +6,7 @@ import click
 import msgspec
 
 from vizd.cli.common_options import CommonOptions, with_common_options
-from vizd.cli.event_text import SHORT_TYPES, STATE_BY_SWIM_KIND, event_text, shard_text, subject_text, with_known_nodes
+from vizd.cli.event_text import SHORT_TYPES, event_text, shard_text, subject_text, with_known_nodes
 from vizd.cli.filter_options import with_filter_options
 from vizd.cli.node_names import load_node_names
 from vizd.cli.output import Output
@@ -77,7 +77,7 @@ def _print_stats(output: Output, found: dict[str, Any]) -> None:
 def state(
     options: CommonOptions, at: int | None, nodes: tuple[int, ...], types: tuple[str, ...], shards: tuple[int, ...]
 ) -> None:
-    """Show the newest event of each key: leaders, members, compactions, gauges."""
+    """Show the verdicts about nodes and shards, and the newest event of each key."""
 
     async def work() -> None:
         output = Output(options.is_json)
@@ -90,7 +90,9 @@ def state(
                 output.print_json(event)
             output.print_json(found)
             return
-        output.print_table(("type", "subject", "", "since"), _state_rows(output, found))
+        output.node_names |= {each["node"]: each["label"] for each in found.get("nodes", ()) if each.get("label")}
+        rows = _state_rows(output, found, is_filtered=bool(nodes or types or shards))
+        output.print_table(("type", "subject", "", "since"), rows)
         output.print_message(f"{len(found['events']):,} keys as of {clock(found['at'])}")
         if found["unknown"]:
             names = ", ".join(output.node_name(node) for node in found["unknown"])
@@ -101,25 +103,33 @@ def state(
     run_to_end(work())
 
 
-def _state_rows(output: Output, found: dict[str, Any]) -> list[tuple[str, str, str, str]]:
-    """Return the rows of the table: the daemon's status of nodes and shards, and the newest event of other keys."""
-    judged = {
-        "Swim": {each["node"]: each["state"] for each in found.get("nodes", ())},
-        "Raft": {
-            each["shard"]: shard_text(each, output.node_name)
-            for each in found.get("shards", ())
-            if each["state"] != "led"
-        },
+def _state_rows(output: Output, found: dict[str, Any], is_filtered: bool) -> list[tuple[str, str, str, str]]:
+    """Return the rows of the table: the verdicts about nodes and shards, and the newest event of other keys.
+
+    :param is_filtered: leave out the verdicts about subjects that have no event in the answer.
+    """
+    verdicts = {
+        ("Swim", each["node"]): (output.node_name(each["node"]), each.get("verdict", each["state"]), _changed(each))
+        for each in found.get("nodes", ())
+    } | {
+        ("Raft", each["shard"]): (f"s{each['shard']}", text, _changed(each))
+        for each in found.get("shards", ())
+        if (text := shard_text(each, output.node_name))
     }
-    rows = []
+    rows, shown = [], set() if is_filtered else set(verdicts)
     for reported in found["events"]:
         event = with_known_nodes(reported, output.node_names)
         name, data = event["event"]["type"], event["event"]["data"]
-        text = judged.get(name, {}).get(data.get("shard") if name == "Raft" else data.get("node"))
-        if text is None or text == STATE_BY_SWIM_KIND.get(str(data.get("kind"))):
-            text = event_text(event, output.node_name)
-        rows.append((SHORT_TYPES.get(name, name), subject_text(event, output.node_name), text, clock(event["ts"])))
-    return sorted(rows)
+        if (key := (name, data.get("shard" if name == "Raft" else "node"))) in verdicts:
+            shown.add(key)
+        else:
+            subject, text = subject_text(event, output.node_name), event_text(event, output.node_name)
+            rows.append((SHORT_TYPES.get(name, name), subject, text, clock(event["ts"])))
+    return sorted(rows + [(key[0], *verdicts[key]) for key in shown])
+
+
+def _changed(status: dict[str, Any]) -> str:
+    return clock(status.get("changed_ms", status["since_ms"]))
 
 
 @click.command()

@@ -95,7 +95,7 @@ class Api:
     async def cluster(
         self, *, from_ms: int | None = None, to_ms: int | None = None, after: int | None = None
     ) -> dict[str, Any]:
-        """Return ``/api/cluster``: the status of each node and the leader of each shard, now or over time.
+        """Return ``/api/cluster``: the verdict about each node and shard, now or over time.
 
         :param after: the ``change`` of an earlier answer, to receive only later changes.
         """
@@ -120,7 +120,10 @@ class Api:
         :param only_open: only incidents that have not ended.
         """
         asked = {"from": from_ms, "to": to_ms, "at": at_ms, "open": "true" if only_open else None}
-        return cast(Incidents, await self._get_newer_map("/api/incidents", asked))
+        answer = await self._get_newer_map("/api/incidents", asked)
+        for incident in answer.get("incidents", ()):
+            incident.setdefault("impact", None)  # Older daemons do not report it.
+        return cast(Incidents, answer)
 
     async def incident_file(self, incident_id: str) -> AsyncGenerator[bytes, None]:
         """Yield the incident file of one incident in pieces, as they arrive. ``vizctl replay`` can read it.
@@ -151,7 +154,7 @@ class Api:
         return cast(Reachability, await self._get_newer_map("/api/reachability", {"at": at_ms}))
 
     async def copies(self) -> list[ShardCopies]:
-        """Return the items of ``/api/copies``: which nodes have a copy of each shard."""
+        """Return the items of ``/api/copies``: which nodes have a replica of each shard."""
         return cast(list[ShardCopies], (await self._get_newer_map("/api/copies", {}))["copies"])
 
     async def timeline(

@@ -9,6 +9,7 @@ __all__ = [
     "Change",
     "ClusterSummary",
     "Effect",
+    "Impact",
     "Incident",
     "Incidents",
     "Reachability",
@@ -56,6 +57,18 @@ class Change(TypedDict):
     text: str
 
 
+class Impact(TypedDict):
+    """What users of the database have noticed.
+
+    ``shards``: the number of shards that have taken no writes. ``no_writes_ms``: the time in which at least one of them
+    took none. ``may_have_lost_data``: acknowledged writes may be lost.
+    """
+
+    shards: int
+    no_writes_ms: int
+    may_have_lost_data: bool
+
+
 class Incident(TypedDict):
     """One incident. ``IncidentUpdate`` in ``vizd.client.messages`` has the same fields, and describes them."""
 
@@ -76,6 +89,7 @@ class Incident(TypedDict):
     sides: list[list[int]]
     omitted: dict[str, int]
     part_of: str | None
+    impact: Impact | None
 
 
 class ClusterSummary(TypedDict):
@@ -121,7 +135,7 @@ class Report(_From):
 class Reachability(TypedDict):
     """The answer of ``/api/reachability``: which nodes can't reach which others.
 
-    ``sides``: the nodes of each side if the cluster is cut; else empty.
+    ``sides``: the nodes of each side if the cluster is partitioned; else empty.
     """
 
     nodes: list[ReachabilityNode]
@@ -130,7 +144,7 @@ class Reachability(TypedDict):
 
 
 class ShardCopies(TypedDict):
-    """A shard, and the nodes that have a copy of it."""
+    """A shard, and the nodes that have a replica of it."""
 
     shard: int
     nodes: list[int]

@@ -8,7 +8,7 @@ from typing import Any, get_args
 
 import msgspec
 
-from vizd.client.incidents import Change, Effect, Step
+from vizd.client.incidents import Change, Effect, Impact, Step
 
 __all__ = [
     "Batch",
@@ -144,16 +144,17 @@ class FindingUpdate(msgspec.Struct, tag_field="type", tag="finding", frozen=True
 class IncidentUpdate(msgspec.Struct, tag_field="type", tag="incident", frozen=True, kw_only=True):
     """One or more findings that belong together. A later message with the same ``id`` replaces it.
 
-    :ivar severity: the worst severity of its findings.
+    :ivar severity: that of the worst problem that lasts; after the end, the worst of all.
     :ivar title: what happened, in one sentence. :ivar rest: the second sentence; can be empty.
     :ivar cause: the rule of the finding that explains the others.
     :ivar from_ms: when the first problem began. :ivar to_ms: when the last one ended; ``None`` if ``open``.
-    :ivar steps: what happened, the cause first. :ivar effects: what is affected now.
+    :ivar steps: what happened, in the order of time. :ivar effects: what is affected now.
     :ivar changes: the measurements that have changed most. :ivar findings: the ids of its findings.
     :ivar nodes: the nodes, and ``shards``: the shards that it is about.
-    :ivar sides: if the cluster is cut, the nodes of each side.
+    :ivar sides: if the cluster is partitioned, the nodes of each side.
     :ivar omitted: the number of items that the daemon has left out, by field, such as ``{"steps": 12}``.
     :ivar part_of: the id of the incident that now includes this one.
+    :ivar impact: what users of the database have noticed; ``None`` if an older daemon does not report it.
     """
 
     id: str
@@ -173,6 +174,7 @@ class IncidentUpdate(msgspec.Struct, tag_field="type", tag="incident", frozen=Tr
     sides: list[list[int]] = []
     omitted: dict[str, int] = {}
     part_of: str | None = None
+    impact: Impact | None = None
 
 
 class Summary(msgspec.Struct, tag_field="type", tag="summary", frozen=True, kw_only=True):
@@ -180,9 +182,10 @@ class Summary(msgspec.Struct, tag_field="type", tag="summary", frozen=True, kw_o
 
     :ivar severity: that of the worst open problem; ``None`` if there is none.
     :ivar title: the first sentence. :ivar rest: the second one; can be empty.
-    :ivar also: other open incidents, or the last one that has ended; can be empty.
-    :ivar short: the title without a time, for example for the title of a window.
-    :ivar nodes: ``total`` and ``up``. :ivar shards: ``total`` and ``led``.
+    :ivar also: when the problem began and other open incidents, or the last one that has ended; can be empty.
+    :ivar short: the title without the full stop, for example for the title of a window.
+    :ivar nodes: ``total`` and ``up``.
+    :ivar shards: ``total``, ``led``, ``with_writes`` and ``without_writes``. Older daemons send only the first two.
     """
 
     severity: str | None

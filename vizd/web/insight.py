@@ -1,4 +1,4 @@
-"""``GET /api/insight``: the findings."""
+"""``GET /api/insight``: the findings, and the thresholds of their rules."""
 
 import json
 from collections.abc import Callable, Iterator
@@ -36,7 +36,10 @@ class InsightEndpoint(SlicedEndpoint):
     def slices(self, query: Query) -> Iterator[bytes]:
         """See ``SlicedEndpoint``."""
         findings = self._insight.findings()
-        end = {"no_data": self._insight.no_data} | ({"truncated": True} if self._insight.truncated else {})
+        thresholds = {rule.name: dict(rule.threshold_values) for rule in self._insight.rules}
+        end = {"no_data": self._insight.no_data, "thresholds": thresholds} | (
+            {"truncated": True} if self._insight.truncated else {}
+        )
         yield b'{"findings":['
         for begin in range(0, len(findings), _FINDINGS_PER_SLICE):
             part = findings[begin : begin + _FINDINGS_PER_SLICE]

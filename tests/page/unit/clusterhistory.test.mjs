@@ -17,14 +17,13 @@ test("the leader at any time is the one that the daemon reported", () => {
   assert.equal(clusterHistory.leadership(7, 999).at, 300);
 });
 
-test("a node has the status from the daemon, and a status that only depends on its stream is not a change", () => {
-  const clusterHistory = told(node(2, "connected", 100), node(2, "alive", 150), node(2, "suspect", 200), node(2, "dead", 300), node(2, "connected", 400));
-  assert.deepEqual([50, 120, 160, 250, 350, 450].map((at) => clusterHistory.liveness(2, at)?.value), [undefined, "connected", "alive", "suspect", "dead", "connected"]);
-  assert.deepEqual(clusterHistory.changes.map(({ at, status }) => [at, status]), [[200, "suspect"], [300, "dead"]]);
+test("a node has each verdict from the time at which the daemon came to it", () => {
+  const clusterHistory = told(node(2, "up", 100), node(2, "unreachable", 200, { state: "dead", since_ms: 150 }), node(2, "dead", 300, { state: "dead", since_ms: 150 }));
+  assert.deepEqual([50, 160, 250, 350].map((at) => clusterHistory.verdict(2, at)?.value), [undefined, "up", "unreachable", "dead"]);
 });
 
 test("a repeated status is not a change", () => {
-  const clusterHistory = told(led(7, 2, 100), node(1, "alive", 110), led(7, 2, 100), node(1, "alive", 110));
+  const clusterHistory = told(led(7, 2, 100), node(1, "up", 110), led(7, 2, 100), node(1, "up", 110));
   assert.deepEqual(clusterHistory.changes, []);
 });
 
@@ -33,15 +32,17 @@ test("changes contain the previous leader", () => {
   assert.deepEqual(clusterHistory.changes.map(({ at, leader, before, lost }) => ({ at, leader, before, lost })), [{ at: 200, leader: 3, before: 2, lost: 2 }]);
 });
 
-test("subjects that are no longer in the log are removed", () => {
-  const clusterHistory = told(led(7, 2, 100), node(2, "alive", 100), { ...led(7, 2, 200), state: "forgotten" }, node(2, "forgotten", 200));
-  assert.deepEqual([clusterHistory.shards.size, clusterHistory.nodes.size], [0, 0]);
+test("a forgotten shard is removed, and only the last forgotten nodes are kept", () => {
+  const clusterHistory = told(leaderless(7, 2, 100), { ...leaderless(7, 2, 200), state: "forgotten" }, node(0, "up", 100));
+  for (let number = 1; number <= 500; number++) clusterHistory.addStatus(node(number, "dead", 200, { state: "forgotten" }));
+  assert.deepEqual([clusterHistory.shards.size, clusterHistory.nodes.size, clusterHistory.names.size], [0, 101, 101]);
+  assert.deepEqual(clusterHistory.gapColumns("no", 300, 400, 1), [0]);
 });
 
-test("each column has the highest number of leaderless shards in its time", () => {
-  const clusterHistory = told(led(1, 1, 0), led(2, 1, 0), leaderless(1, 1, 10), leaderless(2, 1, 12), led(1, 2, 15, 1), led(2, 2, 38, 1));
-  assert.deepEqual(clusterHistory.leaderlessColumns(0, 40, 4), [0, 2, 1, 1]);
-  assert.deepEqual(clusterHistory.leaderlessColumns(40, 80, 2), [0, 0]);
+test("each column has the number of shards without writes in its time, with or without a leader", () => {
+  const clusterHistory = told(led(1, 1, 0), led(2, 1, 0), leaderless(1, 1, 10), { ...led(2, 1, 0), writes: "no", changed_ms: 12 }, led(1, 2, 15, 1), away(2, 1, 38));
+  assert.deepEqual(clusterHistory.gapColumns("no", 0, 40, 4), [0, 2, 1, 1]);
+  assert.deepEqual(["no", "unknown"].map((writes) => clusterHistory.gapColumns(writes, 40, 80, 2)), [[0, 0], [1, 1]]);
 });
 
 test("a move has four phases, and ends with the last", () => {
@@ -59,8 +60,8 @@ test("a phase that is reported again does not reopen a move", () => {
 
 test("an endless election storm uses bounded memory", () => {
   const clusterHistory = new ClusterHistory();
-  for (let term = 1; term < 30_000; term++) clusterHistory.addStatus({ ...led(7, 1 + (term % 2), term, 2 - (term % 2)), term });
-  assert.ok(clusterHistory.changes.length <= 10_000);
+  for (let term = 1; term < 30_000; term++) clusterHistory.addStatus({ ...led(7, 1 + (term % 2), term, 2 - (term % 2)), term, writes: term % 2 ? "no" : "yes" });
+  assert.ok(clusterHistory.changes.length <= 10_000 && clusterHistory.gaps.length <= 10_002);
   assert.ok(clusterHistory.shards.get(7).leaders.times.length <= 600);
   assert.equal(clusterHistory.leadership(7, 30_000).value.term, 29_999);
 });

@@ -73,10 +73,11 @@ test("the list is bounded, and shows the events up to a time", () => {
   assert.equal(list.shown(900, 1)[0].at, 900);
 });
 
-test("a filter contains nodes by name, short name or number, and shards", () => {
-  const nodes = [{ id: 3, name: "node-3", short: "N3" }, { id: 4_294_967_295, name: "<b>", short: "<b>" }];
+test("a filter contains nodes by name, label or number, and shards", () => {
+  const nodes = [{ id: 3, name: "node-3", label: "node 3" }, { id: 4_294_967_295, name: "<b>", label: "_b_" }];
   assert.deepEqual(parseFilter(" n3, s7 shard12 ", nodes), { nodes: [3], shards: [7, 12], unknown: [] });
   assert.deepEqual(parseFilter("<b> 4294967295", nodes).nodes, [4_294_967_295, 4_294_967_295]);
+  assert.deepEqual(parseFilter("Node 3 _b_", nodes), { nodes: [3, 4_294_967_295], shards: [], unknown: [] });
   assert.deepEqual(parseFilter("nobody", nodes), { nodes: [], shards: [], unknown: ["nobody"] });
 });
 

@@ -2,16 +2,17 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 
 import { arrangeBlocks } from "../../../vizd/web/static/incidentblocks.js";
-import { Incidents, endOf, lasts, neighbour, worstOf } from "../../../vizd/web/static/incidents.js";
+import { Incidents, endOf, isFine, lasts, neighbour, worstOf } from "../../../vizd/web/static/incidents.js";
 import { cutLine, sidesOf } from "../../../vizd/web/static/sides.js";
 
 const step = (at_ms, over = true) => ({ at_ms, text: "It happened.", subject: {}, over });
-const incident = (id, from_ms, more = {}) => ({ id, severity: "critical", title: `${id}.`, open: false, from_ms, to_ms: from_ms + 10, steps: [step(from_ms)], sides: [], part_of: null, ...more });
+const incident = (id, from_ms, more = {}) => ({ id, severity: "critical", title: `${id}.`, open: false, from_ms, to_ms: from_ms + 10, steps: [step(from_ms)], sides: [], part_of: null, impact: { may_have_lost_data: false }, ...more });
 const open = (id, from_ms, more = {}) => incident(id, from_ms, { open: true, to_ms: null, steps: [step(from_ms, false)], ...more });
 
-test("the worst incident that lasts is the most severe one, then the newest one", () => {
+test("the worst incident that lasts is that of the summary, else the most severe one, then the newest one", () => {
   const [warning, older, newer, ended] = [open("w", 9, { severity: "warning" }), open("a", 5), open("b", 6), incident("e", 8)];
   assert.equal(worstOf([warning, older, newer, ended]), newer);
+  assert.equal(worstOf([warning, older, newer, ended], older.title), older);
   assert.equal(worstOf([warning, ended]), warning);
   assert.equal(worstOf([ended]), undefined);
 });
@@ -63,6 +64,16 @@ test("blocks that would overlap become one", () => {
   assert.ok(blocks.every((each, index) => !index || each.x > blocks[index - 1].x + blocks[index - 1].width));
 });
 
+test("a block says first that writes may be lost, also if it has other incidents", () => {
+  const [block] = arrangeBlocks([incident("one", 100), incident("two", 110, { impact: { may_have_lost_data: true } })], plot);
+  assert.deepEqual([block.text, block.title], ["Writes may be lost. 2 incidents", "one. two. Writes may be lost."]);
+});
+
+test("a cluster looks healthy only if all nodes are up and all shards take writes", () => {
+  const summary = (up, working) => ({ severity: null, nodes: { total: 3, up }, shards: { total: 4, led: 4, with_writes: working, without_writes: 0 } });
+  assert.deepEqual([summary(3, 4), summary(3, 3), summary(2, 4)].map(isFine), [true, false, false]);
+});
+
 test("many incidents in any order never overlap, and stay in the plot", () => {
   const blocks = arrangeBlocks(Array.from({ length: 60 }, (_, index) => incident(`i${index}`, (index * 379) % 1_000)), plot);
   blocks.forEach((each, index) => assert.ok(each.x >= 0 && each.x + each.width <= 1_000 && (!index || each.x > blocks[index - 1].x + blocks[index - 1].width)));
@@ -73,7 +84,7 @@ test("an open incident at the present stands left of its begin", () => {
   assert.deepEqual([block.state, block.isRight, block.x + block.width], ["warning", true, 1_000]);
 });
 
-test("the sides of a cut cluster have names, and a line if they stand together", () => {
+test("the sides of a partition have names, and a line if they stand together", () => {
   const cut = open("c", 5, { sides: [[1, 2], [3]] });
   const sides = sidesOf({ incident: cut, incidentsThen: [cut] });
   assert.deepEqual([...sides], [[1, "A"], [2, "A"], [3, "B"]]);

@@ -29,8 +29,8 @@ export function timeline(from, stepMs, counts, nodes = {}) {
 }
 
 /** Functions that create statuses as `/api/cluster` returns them. */
-export const node = (number, state, since_ms) => ({ node: number, name: `node-${number}`, state, since_ms });
-const shard = (number, state, reason, since_ms, leader, last_leader) => ({ shard: number, state, reason, since_ms, leader, last_leader, term: 1, candidates: 0 });
-export const led = (number, leader, since_ms, before = null) => shard(number, "led", "elected", since_ms, leader, before);
-export const leaderless = (number, before, since_ms) => shard(number, "none", "stepped-down", since_ms, null, before);
-export const away = (number, before, since_ms) => shard(number, "unknown", "restarted", since_ms, null, before);
+export const node = (number, verdict, at, more = {}) => ({ node: number, name: `node-${number}`, label: `node ${number}`, state: "alive", verdict, since_ms: at, changed_ms: at, ...more });
+const shard = (number, state, reason, at, leader, last_leader, writes) => ({ shard: number, state, reason, since_ms: at, changed_ms: at, leader, last_leader, term: 1, candidates: 0, writes, writes_detail: "", replicas: [1, 2, 3] });
+export const led = (number, leader, at, before = null) => shard(number, "led", "elected", at, leader, before, "yes");
+export const leaderless = (number, before, at) => shard(number, "none", "stepped-down", at, null, before, "no");
+export const away = (number, before, at) => shard(number, "unknown", "restarted", at, null, before, "unknown");

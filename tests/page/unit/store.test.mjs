@@ -3,6 +3,7 @@ import { test } from "node:test";
 
 import { modelAt, severityOf } from "../../../vizd/web/static/model.js";
 import { NodeLabels } from "../../../vizd/web/static/nodelabels.js";
+import { shardLabel, shardState } from "../../../vizd/web/static/shardlabel.js";
 import { Storage } from "../../../vizd/web/static/storage.js";
 import { Store, placed } from "../../../vizd/web/static/store.js";
 import { away, cache, compaction, heat, leaderless, led, moved, node, pressure, stall, timeline } from "./said.mjs";
@@ -25,7 +26,7 @@ const batch = (at, ...events) => ({ type: "batch", data: { window_start: at - 50
 
 function model(of, at) {
   const nodeLabels = new NodeLabels();
-  nodeLabels.update(of.nodeIds(), (id) => of.coverage.name(id));
+  nodeLabels.update(of.clusterHistory.names);
   return modelAt(of, nodeLabels, of.writePressure, at);
 }
 
@@ -48,39 +49,37 @@ test("the history is rebuilt from the start of the log, and newer moves are kept
   assert.deepEqual([of.clusterHistory.moving(7, BASE), of.clusterHistory.moving(7, BASE + 6_000), of.change], [1, 2, 9]);
 });
 
-test("a node has the status from the daemon, and has no data when its stream is closed", () => {
+test("a node has the verdict and the label from the daemon, whatever its state is", () => {
   const of = store();
-  of.applyStatuses({ change: 1, statuses: [node(1, "alive", BASE), node(2, "disconnected", BASE - 4_000), node(3, "connected", BASE)] });
-  const { byNode } = model(of, BASE + 1_000);
-  assert.deepEqual([1, 2, 3].map((id) => byNode.get(id).status), ["alive", "nodata", "connected"]);
+  of.applyStatuses({ change: 1, statuses: [node(1, "up", BASE, { label: "db…1" }), node(2, "not-reporting", BASE - 4_000), node(3, "unreachable", BASE, { state: "dead" })] });
+  const { nodes, byNode } = model(of, BASE + 1_000);
+  assert.deepEqual(nodes.map(({ title, look }) => [title, look.word]), [["db…1", "up"], ["Node 2", "no data"], ["Node 3", "unreachable"]]);
   assert.equal(byNode.get(2).since, BASE - 4_000);
 });
 
-test("each node has the number of its shards, and shards with an unknown leader are not leaderless", () => {
+test("a forgotten node is shown only at earlier times", () => {
   const of = store();
-  of.applyStatuses({ change: 1, statuses: [led(1, 1, BASE), led(2, 1, BASE), leaderless(10, 2, BASE), away(11, 2, BASE)] });
-  const { byNode, leaderless: without, shards } = model(of, BASE + 1_000);
-  assert.equal(byNode.get(1).leads, 2);
-  assert.deepEqual(without.map((each) => each.id), [10]);
-  assert.deepEqual(shards.map((each) => each.id), [1, 2, 10, 11]);
+  of.applyStatuses({ change: 1, statuses: [node(1, "dead", BASE), node(1, "dead", BASE + 1_000, { state: "forgotten" })] });
+  assert.deepEqual([500, 1_500].map((by) => model(of, BASE + by).nodes.length), [1, 0]);
+});
+
+test("each node has the number of its shards, and each shard the style of its verdict, also if it has a leader", () => {
+  const of = store();
+  of.applyStatuses({ change: 1, statuses: [node(1, "up", BASE), led(1, 1, BASE), { ...led(2, 1, BASE), writes: "no", writes_detail: "Why." }, leaderless(10, 2, BASE), away(11, 2, BASE)] });
+  const shown = model(of, BASE + 1_000);
+  assert.equal(shown.byNode.get(1).leads, 2);
+  assert.deepEqual(shown.shards.map((each) => [each.id, shardState(each)]), [[1, "calm"], [2, "none"], [10, "none"], [11, "unknown"]]);
+  assert.equal(shardLabel(shown.shards[1], shown), "Shard 2, led by node 1. It takes no writes. Why.");
 });
 
 test("high write pressure is a problem only while writes stall", () => {
   const of = store();
-  of.applyStatuses({ change: 1, statuses: [node(3, "alive", BASE)] });
+  of.applyStatuses({ change: 1, statuses: [node(3, "up", BASE)] });
   of.batch(batch(BASE, pressure(3, 0.9, 0.7)));
   of.series.take(timeline(BASE - 2_000, 1_000, Array(3).fill(1), { 3: { pressure: Array(3).fill(0.9) } }));
   assert.equal(severityOf(model(of, BASE).byNode.get(3)), 0);
   of.batch(batch(BASE, stall(3)));
   assert.equal(severityOf(model(of, BASE).byNode.get(3)), 2);
-});
-
-test("a shard whose leader is back within a second was never without a leader, unless it is part of an incident", () => {
-  const of = store();
-  of.applyStatuses({ change: 1, statuses: [leaderless(7, 1, BASE)] });
-  assert.deepEqual([500, 1_000].map((by) => model(of, BASE + by).shards[0].leader), [1, null]);
-  of.incidents.update({ id: "a", open: true, from_ms: BASE, to_ms: null, steps: [{ at_ms: BASE, over: false }], shards: [7] });
-  assert.equal(model(of, BASE + 500).shards[0].leader, null);
 });
 
 test("a stall ends after five seconds without a stall event", () => {

@@ -1,6 +1,7 @@
 """The data that ``top`` shows, collected from the answers of the daemon. It is pure: the current time is an argument.
 
-The daemon determines the status of each node and the leader of each shard (``/api/cluster``).
+The daemon determines the verdict about each node and shard (``/api/cluster``). Older daemons report only states
+and leaders.
 """
 
 from collections import Counter, deque
@@ -32,6 +33,7 @@ class Node:
     """The status of one node.
 
     :ivar state: the state in ``/api/cluster``, such as ``alive``; empty if it has none.
+    :ivar verdict: such as ``unreachable``, and ``short_name``: its label; empty if the daemon has sent none.
     :ivar is_connected: whether the node publishes; ``None`` if it never did.
     :ivar fsync_ms: the newest value. :ivar pressure: the newest value, 0 to 1, and when it arrived.
     :ivar compactions: the running ones, by shard and level. :ivar lost: number of lost events.
@@ -40,6 +42,8 @@ class Node:
     number: int
     name: str = ""
     state: str = ""
+    verdict: str = ""
+    short_name: str = ""
     is_connected: bool | None = None
     fsync_ms: int | None = None
     pressure: tuple[float | None, int] = (None, 0)
@@ -48,12 +52,14 @@ class Node:
 
     @property
     def label(self) -> str:
-        """The name of the node, or its number if the name is not known."""
-        return self.name or f"node {self.number}"
+        """The label from the daemon; without one, the name or the number of the node."""
+        return self.short_name or self.name or f"node {self.number}"
 
     @property
     def is_healthy(self) -> bool:
         """Whether no problem of the node is known."""
+        if self.verdict:
+            return self.verdict == "up"
         return self.state in ("", "alive", "connected") and self.is_connected is not False
 
     def pressure_at(self, now_ms: int) -> float | None:
@@ -68,7 +74,8 @@ class Model:
     :ivar shards: the statuses in ``/api/cluster``, by number. :ivar moves: the last step of each shard that is moving.
     :ivar change: the newest known change of ``/api/cluster``; ``None`` if none is known.
     :ivar summary: the newest summary of the daemon; ``None``: it has sent none on this connection.
-    :ivar findings: by id. :ivar connection_error: why there is no connection; ``None`` if there is one.
+    :ivar findings: the open ones, by id.
+    :ivar connection_error: why there is no connection; ``None`` if there is one.
     :ivar gaps: number of gaps in the stream. :ivar is_truncated: whether the state is not complete.
     """
 
@@ -81,6 +88,7 @@ class Model:
         self.findings: dict[str, FindingUpdate] = {}
         self.connection_error: str | None = "connecting"
         self.gaps = 0
+        self._has_verdicts = False
         self.is_truncated = False
         self._rates: deque[tuple[int, Counter[str]]] = deque()
 
@@ -98,6 +106,8 @@ class Model:
                 self.gaps += 1
             case Summary():
                 self.summary = message
+            case FindingUpdate(open=False):
+                self.findings.pop(message.id, None)
             case FindingUpdate():
                 if message.id in self.findings or len(self.findings) < MAX_FINDINGS:
                     self.findings[message.id] = message
@@ -130,11 +140,12 @@ class Model:
                 node.lost = sum(lost["events"] or 0 for lost in each["lost"])
 
     def update_statuses(self, cluster: Mapping[str, Any]) -> None:
-        """Process an answer of ``/api/cluster``: the status of each node and the leader of each shard."""
+        """Process an answer of ``/api/cluster``: the verdict about each node and shard."""
         if self.change is None:
             self.shards.clear()
             for known in self.nodes.values():
-                known.state = ""
+                known.state = known.verdict = known.short_name = ""
+            self._has_verdicts = False
         self.change = cluster["change"]
         for status in cluster["statuses"]:
             if "shard" in status:
@@ -147,6 +158,8 @@ class Model:
                 node = self._get_node(status["node"])
                 if node is not None:
                     node.name, node.state = status["name"] or node.name, status["state"]
+                    node.verdict, node.short_name = status.get("verdict", ""), status.get("label", "")
+                    self._has_verdicts = bool(node.verdict)
 
     def _get_node(self, number: int) -> Node | None:
         if number not in self.nodes and len(self.nodes) < MAX_NODES:
@@ -182,10 +195,14 @@ class Model:
     # Values for the screen.
 
     @property
+    def members(self) -> list[Node]:
+        """The nodes that are shown. Events and coverage also name nodes that the daemon has forgotten."""
+        return [node for node in self.nodes.values() if node.verdict or not self._has_verdicts]
+
+    @property
     def open_findings(self) -> list[FindingUpdate]:
         """The open findings, critical ones first, then the oldest first."""
-        found = [each for each in self.findings.values() if each.open]
-        return sorted(found, key=lambda each: (each.severity != "critical", each.first_ms))
+        return sorted(self.findings.values(), key=lambda each: (each.severity != "critical", each.first_ms))
 
     @property
     def leaderless(self) -> list[int]:
@@ -196,6 +213,10 @@ class Model:
     def unknown_leaders(self) -> list[int]:
         """The shards whose leader is not known."""
         return self._in_state("unknown")
+
+    def with_writes(self, writes: str) -> list[int]:
+        """Return the shards with this value of ``writes``."""
+        return sorted(number for number, shard in self.shards.items() if shard.get("writes") == writes)
 
     def _in_state(self, state: str) -> list[int]:
         return sorted(number for number, shard in self.shards.items() if shard["state"] == state)
@@ -245,7 +266,7 @@ class Model:
 
 def _severity_of(summary: Summary) -> str:
     nodes, shards = summary.nodes, summary.shards
-    is_well = nodes["total"] == nodes["up"] > 0 and shards["total"] == shards["led"]
+    is_well = nodes["total"] == nodes["up"] > 0 and shards["total"] == shards.get("with_writes", shards["led"])
     return summary.severity or ("well" if is_well else "unknown")
 
 

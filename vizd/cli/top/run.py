@@ -101,7 +101,7 @@ class Top:
         elif key == b"p":
             self._paused_model = None if self._paused_model else (copy.deepcopy(self.model), now_ms())
         elif key in _DOWN:
-            self._scroll = min(self._scroll + 1, max(0, len(self.model.nodes) - 1))
+            self._scroll = min(self._scroll + 1, max(0, len(self.model.members) - 1))
         elif key in _UP:
             self._scroll = max(0, self._scroll - 1)
         self._changed.set()
@@ -228,16 +228,20 @@ def _to_json_map(model: Model) -> dict[str, object]:
                 "name": node.name,
                 "membership": node.state if node.state in _MEMBERSHIPS else "",
                 "state": node.state,
+                "verdict": node.verdict or None,
+                "label": node.label,
                 "connected": node.is_connected,
                 "leads": led[node.number],
                 "fsync_ms": node.fsync_ms,
                 "pressure": node.pressure_at(now_ms()),
                 "lost": node.lost,
             }
-            for node in model.nodes.values()
+            for node in model.members
         ],
         "leaderless": model.leaderless,
         "leader_unknown": model.unknown_leaders,
+        "without_writes": model.with_writes("no"),
+        "writes_unknown": model.with_writes("unknown"),
         "findings": [each.id for each in model.open_findings],
         "events_per_s": {name: counts[-1] for name, counts in model.rates(now_ms()).items()},
     }

@@ -1,11 +1,11 @@
 """Draws the screen of ``top`` as lines that fit into the terminal. The functions are pure."""
 
 import textwrap
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
 
 from rich.text import Text
 
-from vizd.cli.event_text import SHORT_TYPES, escape_unprintable
+from vizd.cli.event_text import SHORT_TYPES, WRITES_TEXTS, escape_unprintable
 from vizd.cli.times import duration_text
 from vizd.cli.top.model import Model, Node
 from vizd.client.messages import FindingUpdate
@@ -20,6 +20,14 @@ _BARS = "▁▂▃▄▅▆▇█"
 _BARS_ASCII = "_.-=+*%#"
 _WIDE = 120
 _FEW_SHARDS = 64
+_MAX_REASONS = 3
+"""The number of reasons that are shown for each value of ``writes``."""
+_MAX_LISTED = 100
+"""More shards do not fit into a line."""
+_STATE_WIDTH = len("unreachable")
+_READINGS_WIDTH, _ALL_WIDTH = 28, 54
+"""The width of the columns after the name: up to ``fsync``, and all."""
+_STATE_WORDS = {"not-reporting": "no data", "connected": "up", "disconnected": "no data", "": "-"}
 KEYS = "q quit   p pause   up/down scroll"
 
 
@@ -94,25 +102,26 @@ def _finding(finding: FindingUpdate, now_ms: int) -> Text:
 def _nodes(model: Model, width: int, scroll: int, now_ms: int) -> list[Text]:
     led = model.led_shards()
     # Nodes with a problem come first. The others keep their places.
-    ordered = sorted(model.nodes.values(), key=lambda node: (node.is_healthy, node.number))
+    ordered = sorted(model.members, key=lambda node: (node.is_healthy, node.number))
     shown = ordered[min(scroll, max(0, len(ordered) - 1)) :]
     name_width = min(max([len(escape_unprintable(node.label)) for node in shown[:200]] + [4]), max(6, width // 3))
-    head = f"{'node':<{name_width}} {'state':<8}"
-    if width >= 40:
+    head = f"{'node':<{name_width}} {'state':<{_STATE_WIDTH}}"
+    if width >= name_width + _READINGS_WIDTH:
         head += f" {'leads':>6} {'fsync':>8}"
-    if width >= 60:
+    if width >= name_width + _ALL_WIDTH:
         head += f" {'pressure':>8} {'compacts':>8} {'lost':>7}"
     rows = [_node(node, led[node.number], name_width, width, now_ms) for node in shown]
     return [_heading(f"nodes ({len(ordered)})"), Text(head, "bold"), *rows]
 
 
 def _node(node: Node, led_count: int, name_width: int, width: int, now_ms: int) -> Text:
-    state = {"connected": "up", "disconnected": "no data", "": "-"}.get(node.state, node.state)
-    text = f"{escape_unprintable(node.label)[:name_width]:<{name_width}} {escape_unprintable(state):<8}"
-    if width >= 40:
+    state = node.verdict or node.state
+    state = _STATE_WORDS.get(state, state)
+    text = f"{escape_unprintable(node.label)[:name_width]:<{name_width}} {escape_unprintable(state):<{_STATE_WIDTH}}"
+    if width >= name_width + _READINGS_WIDTH:
         fsync = "-" if node.fsync_ms is None else f"{node.fsync_ms:,} ms"
         text += f" {led_count:>6} {fsync:>8}"
-    if width >= 60:
+    if width >= name_width + _ALL_WIDTH:
         ratio = node.pressure_at(now_ms)
         pressure = "-" if ratio is None else f"{ratio:.2f}"
         text += f" {pressure:>8} {len(node.compactions):>8} {node.lost:>7,}"
@@ -123,12 +132,7 @@ def _shards(model: Model, width: int) -> list[Text]:
     if not model.shards and not model.moves:
         return []
     lines = [_heading(f"shards ({len(model.shards)})")]
-    if model.leaderless:
-        lines.append(Text("!! no leader: " + " ".join(f"s{shard}" for shard in model.leaderless), "bold red"))
-    if model.unknown_leaders:
-        lines.append(
-            Text("?  leader not known: " + " ".join(f"s{shard}" for shard in model.unknown_leaders), "magenta")
-        )
+    lines += _shard_problems(model)
     if model.moves:
         moving = "  ".join(f"s{shard} {escape_unprintable(kind)}" for shard, kind in sorted(model.moves.items()))
         lines.append(Text(f"moving: {moving}", "cyan"))
@@ -138,6 +142,29 @@ def _shards(model: Model, width: int) -> list[Text]:
         cells = [f"s{number}:{names.get(leader, leader)}" for number, leader in leaders.items() if leader is not None]
         lines += [Text(line) for line in textwrap.wrap("  ".join(cells), width)]
     return lines
+
+
+def _shard_problems(model: Model) -> Iterator[Text]:
+    """Yield the shards that take no writes, then those of which this is not known, each with the main reasons."""
+    if not any("writes" in shard for shard in model.shards.values()):  # An older daemon.
+        if model.leaderless:
+            yield _shard_list("critical", "no leader", model.leaderless)
+        if model.unknown_leaders:
+            yield _shard_list("unknown", "leader not known", model.unknown_leaders)
+    for writes, severity in (("no", "critical"), ("unknown", "unknown")):
+        if shards := model.with_writes(writes):
+            yield _shard_list(severity, WRITES_TEXTS[writes], shards)
+            by_reason: dict[str, list[int]] = {}
+            for number in shards:
+                by_reason.setdefault(model.shards[number]["writes_detail"], []).append(number)
+            for reason, (first, *others) in sorted(by_reason.items(), key=lambda each: -len(each[1]))[:_MAX_REASONS]:
+                more = f" +{len(others):,}" if others else ""
+                yield Text(f"   s{first}{more}: {escape_unprintable(reason)}")
+
+
+def _shard_list(severity: str, words: str, shards: Sequence[int]) -> Text:
+    numbers = " ".join(f"s{shard}" for shard in shards[:_MAX_LISTED])
+    return Text(f"{_MARKS[severity]} {words}: {numbers}", _STYLES[severity])
 
 
 def _rates(model: Model, now_ms: int, width: int, has_unicode: bool) -> list[Text]:

@@ -4,7 +4,6 @@
 import { element, part, pool, rebuild, setHidden, setText } from "./dom.js";
 import { drawIncidentRows } from "./incidentrows.js";
 import { endOf } from "./incidents.js";
-import { FSYNC_LIMIT_MS } from "./model.js";
 import { formatClock, formatTenths } from "./numbers.js";
 import { zoneName } from "./zone.js";
 
@@ -70,7 +69,7 @@ export class CalmStory {
       if (group) group.shards.add(each.shard);
       else groups.push({ at: each.at, leader: each.leader, shards: new Set([each.shard]), before: each.before });
     }
-    const name = (node) => byNode.get(node)?.spoken ?? `node ${node}`;
+    const name = (node) => byNode.get(node)?.label ?? `node ${node}`;
     const rows = groups.slice(-MAX_CHANGES).reverse().map(({ at: when, leader, shards, before }) => {
       const [shard] = shards;
       const from = shards.size === 1 && before !== undefined && before !== leader ? `${name(before)} ` : "";
@@ -81,16 +80,16 @@ export class CalmStory {
   }
 
   #drawLimits({ nodes, shards }) {
-    const { copies } = this.page.store;
+    const { fsyncLimitMs } = this.page.store;
     const highest = (value) => nodes.filter((each) => !Number.isNaN(value(each))).sort((one, other) => value(other) - value(one))[0];
     const rows = [];
     const pressed = highest((node) => node.pressure / node.limit);
-    if (pressed) rows.push([`write pressure, ${pressed.spoken}`, Math.round(pressed.pressure * PERCENT), Math.round(pressed.limit * PERCENT), "%"]);
+    if (pressed) rows.push([`write pressure, ${pressed.label}`, Math.round(pressed.pressure * PERCENT), Math.round(pressed.limit * PERCENT), "%"]);
     const slow = highest((node) => node.p99);
-    if (slow) rows.push([`fsync p99, ${slow.spoken}`, Math.round(slow.p99), FSYNC_LIMIT_MS, "ms"]);
-    const counts = shards.map((each) => copies.get(each.id)?.length).filter(Boolean).sort((one, other) => one - other);
-    // While a shard moves, it has more copies than usual.
-    if (counts.length) rows.push(["copies of a shard, fewest", counts[0], counts[counts.length >> 1]]);
+    if (slow && fsyncLimitMs < Infinity) rows.push([`fsync p99, ${slow.label}`, Math.round(slow.p99), fsyncLimitMs, "ms"]);
+    const counts = shards.map((each) => each.replicas.length).filter(Boolean).sort((one, other) => one - other);
+    // While a shard moves, it has more replicas than usual.
+    if (counts.length) rows.push(["replicas of a shard, fewest", counts[0], counts[counts.length >> 1]]);
     setHidden(this.limits.node, !rows.length);
     setText(this.limits.note, this.page.time.isLive ? "now" : "");
     rebuild(this.limits.body, rows, () => rows.map(([name, value, limit, unit]) => {

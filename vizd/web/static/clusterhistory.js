@@ -1,16 +1,16 @@
 /**
- * The status of each node, the leader of each shard, and shard moves, at any time in the buffer.
+ * The verdict about each node and shard, the leader of each shard, and shard moves, at any time in the buffer.
  *
- * The daemon decides the first two: `addStatus` takes the statuses of `/api/cluster`, in their order. Moves are folded
+ * The daemon decides all but the moves: `addStatus` takes the statuses of `/api/cluster`, in their order. Moves are folded
  * from Shard events. This module reads no clock; `at` is the daemon's time in ms.
  */
 import { Changes } from "./changes.js";
 
 /** Changes of the whole cluster that are kept for the list of changes. */
 const MAX_CHANGES = 10_000;
-/** States that Swim has reported; the others follow from the node's stream. */
-const BY_SWIM = new Set(["alive", "suspect", "dead", "left"]);
-const FORGOTTEN = "forgotten";
+export const FORGOTTEN = "forgotten";
+/** Nodes that are no members any more are kept for earlier times, up to this number. */
+const MAX_FORMER = 100;
 /** A phase that is this much older than the newest one was restated by a node that had no part in the later phases. */
 const RESTATED_MS = 10_000;
 const PHASES = ["Plan", "SnapshotStart", "SnapshotDone", "Cutover"];
@@ -18,14 +18,18 @@ const PHASES = ["Plan", "SnapshotStart", "SnapshotDone", "Cutover"];
 export class ClusterHistory {
   constructor() {
     this.nodes = new Map();
+    /** `{name, label}` by node. */
+    this.names = new Map();
     this.shards = new Map();
     this.changes = [];
+    /** `{from, to, writes}`: the times in which a shard took no writes, or this was not known. */
     this.gaps = [];
   }
 
-  /** Add the next status of a node or shard. Returns the resulting change, if there is one. */
+  /** Add the next status of a node or shard. */
   addStatus(status) {
-    return status.shard === undefined ? this.#addNodeStatus(status) : this.#addShardStatus(status);
+    if (status.shard === undefined) this.#addNodeStatus(status);
+    else this.#addShardStatus(status);
   }
 
   /** Apply a Shard event that arrived at `at`. `isSnapshot`: it is the state at `at`, and does not replace later phases. */
@@ -38,14 +42,19 @@ export class ClusterHistory {
     return isSnapshot && moves.times[moves.times.length - 1] > at ? undefined : this.#move(data, moves, at);
   }
 
-  /** `{at, value}`: a state of `/api/cluster`, and since when; undefined where nothing is known. */
-  liveness(node, at) {
+  /** `{at, value}`: the verdict about a node or `FORGOTTEN`, and since when; undefined where nothing is known. */
+  verdict(node, at) {
     return this.nodes.get(node)?.at(at);
   }
 
-  /** `{at, value: {leader, term, why, before, candidates}}`; `leader` is null if there is none, undefined if unknown. */
+  /** `{at, value: {leader, term, why, before, candidates, since}}`; `leader` is null if there is none, undefined if unknown. */
   leadership(shard, at) {
     return this.shards.get(shard)?.leaders.at(at);
+  }
+
+  /** `{at, value: {writes, detail, replicas}}`: the verdict about a shard. */
+  writes(shard, at) {
+    return this.shards.get(shard)?.writes.at(at);
   }
 
   /** The numbers of all shards, in order. */
@@ -54,6 +63,7 @@ export class ClusterHistory {
   }
 
   #ids;
+  #former = new Set();
 
   /** The phase of the shard's move, 1 to 4; undefined if the shard is not moving. */
   moving(shard, at) {
@@ -61,13 +71,13 @@ export class ClusterHistory {
     return phase && phase.value < PHASES.length ? phase.value : undefined;
   }
 
-  /** The most shards without a leader in each of `columns` equal parts of [from, to). @param {(gap: object) => boolean} isShown */
-  leaderlessColumns(from, to, columns, isShown = () => true) {
+  /** The number of gaps with this value of `writes` in each of `columns` equal parts of [from, to). */
+  gapColumns(writes, from, to, columns) {
     const steps = new Float64Array(columns + 1);
     const width = (to - from) / columns;
     for (const gap of this.gaps) {
       const end = gap.to ?? Infinity;
-      if (end <= from || gap.from >= to || !isShown(gap)) continue;
+      if (end <= from || gap.from >= to || gap.writes !== writes) continue;
       const first = Math.max(0, Math.floor((gap.from - from) / width));
       const last = Math.min(columns - 1, Math.floor((Math.min(end, to) - from) / width));
       steps[first] += 1;
@@ -83,39 +93,50 @@ export class ClusterHistory {
     return change;
   }
 
-  #addNodeStatus({ node, state, since_ms: since }) {
-    if (state === FORGOTTEN) return void this.nodes.delete(node);
+  #addNodeStatus({ node, name, label, state, verdict, changed_ms: at }) {
     if (!this.nodes.has(node)) this.nodes.set(node, new Changes());
-    const liveness = this.nodes.get(node);
-    const before = liveness.last;
-    if (before === state) return undefined;
-    const at = liveness.push(since, state);
-    if (!BY_SWIM.has(state) || ((before === undefined || !BY_SWIM.has(before)) && state === "alive")) return undefined;
-    return this.#note({ at, type: "Swim", node, status: state, before });
+    const verdicts = this.nodes.get(node);
+    const now = state === FORGOTTEN ? FORGOTTEN : verdict;
+    if (verdicts.last !== now) verdicts.push(at, now);
+    this.names.set(node, { name, label });
+    if (now === FORGOTTEN) this.#former.add(node);
+    else this.#former.delete(node);
+    if (this.#former.size <= MAX_FORMER) return;
+    const [oldest] = this.#former;
+    for (const each of [this.#former, this.nodes, this.names]) each.delete(oldest);
   }
 
-  #addShardStatus({ shard: id, state, reason, since_ms: since, leader, last_leader: before, term, candidates }) {
-    if (state === FORGOTTEN) {
+  #addShardStatus(status) {
+    const shard = this.#shard(status.shard);
+    if (status.state === FORGOTTEN) {
+      this.#setGap(shard, undefined, status.changed_ms);
+      this.shards.delete(status.shard);
       this.#ids = undefined;
-      return void this.shards.delete(id);
+      return;
     }
-    const shard = this.#shard(id);
-    const newest = shard.leaders.last;
-    const now = { leader: state === "led" ? leader : state === "none" ? null : undefined, term, why: reason, before: before ?? undefined, candidates };
-    if (newest && newest.leader === now.leader && newest.why === now.why) {
-      Object.assign(newest, now);
-      return undefined;
-    }
-    const at = shard.leaders.push(since, now);
+    this.#addLeader(shard, status);
+    const now = { writes: status.writes, detail: status.writes_detail, replicas: status.replicas };
+    if (JSON.stringify(shard.writes.last) === JSON.stringify(now)) return;
+    this.#setGap(shard, now.writes === "yes" ? undefined : now.writes, shard.writes.push(status.changed_ms, now));
+  }
+
+  #addLeader({ leaders }, { shard, state, reason, since_ms: since, changed_ms: changedAt, leader, last_leader: before, term, candidates }) {
+    const newest = leaders.last;
+    const now = { leader: state === "led" ? leader : state === "none" ? null : undefined, term, why: reason, before: before ?? undefined, candidates, since };
+    if (newest && newest.leader === now.leader && newest.why === now.why) return void Object.assign(newest, now);
+    const at = leaders.push(changedAt, now);
+    if (newest === undefined || newest.leader === now.leader || (state === "unknown" && newest.leader === null)) return;
+    this.#note({ at, type: "Raft", shard, leader: now.leader, before: now.before, lost: newest.leader, why: reason });
+  }
+
+  /** End the gap of a shard, and begin another one unless `writes` is undefined. */
+  #setGap(shard, writes, at) {
+    if (shard.gap?.writes === writes) return;
     if (shard.gap) shard.gap.to = at;
-    shard.gap = undefined;
-    if (state === "none") {
-      shard.gap = { shard: id, from: at, to: undefined };
-      this.gaps.push(shard.gap);
-      if (this.gaps.length > MAX_CHANGES) this.gaps.splice(0, MAX_CHANGES / 10);
-    }
-    if (newest === undefined || newest.leader === now.leader || (state === "unknown" && newest.leader === null)) return undefined;
-    return this.#note({ at, type: "Raft", shard: id, leader: now.leader, before: now.before, lost: newest.leader, why: reason });
+    shard.gap = writes && { from: at, to: undefined, writes };
+    if (shard.gap) this.gaps.push(shard.gap);
+    // Gaps that last are kept: each shard has at most one.
+    if (this.gaps.length > MAX_CHANGES + 2 * this.shards.size) this.gaps = this.gaps.filter((each, index) => each.to === undefined || index >= this.gaps.length - MAX_CHANGES / 2);
   }
 
   #move({ shard: id, kind }, moves, at) {
@@ -129,7 +150,7 @@ export class ClusterHistory {
   #shard(id) {
     if (!this.shards.has(id)) {
       this.#ids = undefined;
-      this.shards.set(id, { leaders: new Changes(), moves: new Changes(), movedTs: -Infinity, gap: undefined });
+      this.shards.set(id, { leaders: new Changes(), writes: new Changes(), moves: new Changes(), movedTs: -Infinity, gap: undefined });
     }
     return this.shards.get(id);
   }

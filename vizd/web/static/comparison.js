@@ -37,7 +37,7 @@ export class Comparison {
     const [from, to] = span;
     setText(this.heading.second, `${formatClock(from)} to ${formatClock(to)} (${formatDuration(to - from)}), and the time before it`);
     this.#request(span);
-    const name = (node) => byNode.get(node)?.spoken ?? `node ${node}`;
+    const name = (node) => byNode.get(node)?.label ?? `node ${node}`;
     const rows = this.#timeline ? differences(this.#timeline, name).slice(0, MAX_ROWS) : undefined;
     const text = (value) => (value < 10 && !Number.isInteger(value) ? value.toFixed(1) : formatCount(Math.round(value)));
     rebuild(this.changes.body, rows ?? "loading", () => {

@@ -1,5 +1,5 @@
 /**
- * The daemon's coverage of each node: its name, whether its stream is open, and where data is missing.
+ * The daemon's coverage of each node: whether its stream is open, and where data is missing.
  */
 
 export class Coverage {
@@ -13,14 +13,6 @@ export class Coverage {
     this.nodes = new Map(answer.nodes.map((each) => [each.node, each]));
     this.toMs = toMs;
     this.version += 1;
-  }
-
-  has(node) {
-    return this.nodes.has(node);
-  }
-
-  name(node) {
-    return this.nodes.get(node)?.name ?? undefined;
   }
 
   /** Whether the node's stream was open at `at`, and since when it was not; undefined: the node is not known. */

@@ -18,7 +18,8 @@ const INCIDENTS_EVERY_MS = 30_000;
 /** The interval if a proxy blocks the stream. */
 const INCIDENTS_BLOCKED_MS = 2_000;
 const REACHABILITY_EVERY_MS = 2_000;
-const COPIES_EVERY_MS = 30_000;
+/** They change only with a restart of the daemon, after which everything is requested again. */
+const THRESHOLDS_EVERY_MS = 600_000;
 /** A daemon without such an endpoint may be replaced by a newer one. */
 const MISSING_RETRY_MS = 3_600_000;
 const STATS_EVERY_MS = 3_000;
@@ -105,7 +106,7 @@ export class Fetches {
     this.#every("cluster", unlessCalm(CLUSTER_EVERY_MS), () => this.#cluster());
     this.#every("incidents", page.isBlocked ? INCIDENTS_BLOCKED_MS : INCIDENTS_EVERY_MS, () => this.#incidents());
     this.#every("tape", unlessCalm(TAPE_EVERY_MS), () => this.#tape());
-    this.#every("copies", COPIES_EVERY_MS, () => this.#copies());
+    this.#every("thresholds", THRESHOLDS_EVERY_MS, () => this.#thresholds());
     this.#every("stats", unlessCalm(STATS_EVERY_MS), () => this.#stats());
     this.#every("storage", STORAGE_EVERY_MS, () => time.isLive && this.details());
     if (time.isLive && page.incident?.sides.length) this.#every("reachability", REACHABILITY_EVERY_MS, () => this.#reachability());
@@ -134,7 +135,7 @@ export class Fetches {
     } catch (error) {
       if (!(error instanceof ApiError)) throw error;
       if (error.status === 401) this.unauthorized();
-      if (error.status === 404) nextMs = MISSING_RETRY_MS;
+      nextMs = error.status === 404 ? MISSING_RETRY_MS : Math.min(everyMs, INCIDENTS_EVERY_MS);
     } finally {
       this.#due.set(name, performance.now() + nextMs);
     }
@@ -186,9 +187,9 @@ export class Fetches {
     this.page.changed();
   }
 
-  async #copies() {
-    const { copies } = await get("api/copies");
-    this.page.store.copies = new Map(copies.map(({ shard, nodes }) => [shard, nodes]));
+  async #thresholds() {
+    const { thresholds } = await get("api/insight");
+    this.page.store.fsyncLimitMs = thresholds["fsync-slow"]?.objective_ms ?? Infinity;
     this.page.changed();
   }
 

@@ -14,14 +14,15 @@ export const isKnownType = (type) => EVENT_GROUPS.some(({ types }) => types.incl
 /**
  * Parse the text of a filter.
  * @param {string} text such as `node-3 s7`
- * @param {{id: number, name: string, short: string}[]} nodes that are known
+ * @param {{id: number, name: string, label: string}[]} nodes that are known
  * @returns {{nodes: number[], shards: number[], unknown: string[]}}
  */
 export function parseFilter(text, nodes) {
   const found = { nodes: [], shards: [], unknown: [] };
-  for (const word of text.trim().split(/[\s,]+/).filter(Boolean)) {
+  for (const word of text.match(/\bnode \d+\b|[^\s,]+/gi) ?? []) {
     const lower = word.toLowerCase();
-    const node = nodes.find((each) => each.name.toLowerCase() === lower || each.short.toLowerCase() === lower) ?? nodes.find((each) => String(each.id) === lower);
+    const label = lower.replace(/^n(?=\d+$)/, "node ");
+    const node = nodes.find((each) => each.name.toLowerCase() === lower || each.label.toLowerCase() === label) ?? nodes.find((each) => String(each.id) === lower);
     const shard = /^s(?:hard)?-?(\d+)$/.exec(lower);
     if (node) found.nodes.push(node.id);
     else if (shard) found.shards.push(Number(shard[1]));

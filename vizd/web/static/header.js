@@ -2,7 +2,7 @@
  * The first lines of the page: the daemon's summary of the cluster, the time, and the state of the connection.
  */
 import { byId, setAttribute, setHidden, setPieces, setText } from "./dom.js";
-import { endOf, isFine } from "./incidents.js";
+import { endOf, isFine, worstOf } from "./incidents.js";
 import { formatClock, formatCount, formatDuration } from "./numbers.js";
 import { SYMBOLS } from "./symbols.js";
 import { longZoneName, zone, zoneName } from "./zone.js";
@@ -53,8 +53,7 @@ export class Header {
     const others = also ? [[severity ? "" : "button", also.replace(/\.$/, "")]] : [];
     const degraded = page.degraded.map((each) => ["amber", each]);
     if (page.isBlocked) degraded.push(["amber", "No WebSocket (ws/events) reaches the daemon: check the proxy in front of it. New data arrives every 2 s."]);
-    const worst = page.incident;
-    const symbol = !severity ? (isFine(summary) ? "fine" : NO_DATA) : worst?.sides.length ? "cut" : (SYMBOLS[worst?.cause] ?? (severity === "critical" ? "noleader" : "limit"));
+    const symbol = symbolOf(summary, worstOf(page.incidentsThen, title) ?? page.incident);
     return { symbol, at: time.isLive ? "" : `At ${formatClock(time.at)}: `, first: title, rest, second: [...degraded, ...others, ...counts] };
   }
 
@@ -88,10 +87,16 @@ export class Header {
   }
 }
 
+function symbolOf(summary, worst) {
+  if (!summary.severity) return isFine(summary) ? "fine" : NO_DATA;
+  if (summary.shards.without_writes && summary.severity === "critical") return "noleader";
+  return worst?.sides.length ? "cut" : (SYMBOLS[worst?.cause] ?? (summary.severity === "critical" ? "noleader" : "limit"));
+}
+
 function countsText({ nodes, shards }) {
   const counted = (count, total, noun) => (count === total && total > 1 ? `all ${formatCount(total)} ${noun}` : `${formatCount(count)} of ${formatCount(total)} ${noun}`);
   const texts = [["", `${counted(nodes.up, nodes.total, nodes.total === 1 ? "node is" : "nodes are")} up`]];
-  if (shards.total) texts.push(["", `${counted(shards.led, shards.total, shards.total === 1 ? "shard has" : "shards have")} a leader`]);
+  if (shards.total) texts.push(["", `${counted(shards.with_writes, shards.total, shards.total === 1 ? "shard takes" : "shards take")} writes`]);
   return texts;
 }
 

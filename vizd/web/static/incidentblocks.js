@@ -1,7 +1,7 @@
 /**
  * The positions of the incidents on the time line. Blocks that would overlap are merged. Pure.
  */
-import { endOf } from "./incidents.js";
+import { endOf, lossText } from "./incidents.js";
 
 const PADDING = 16;
 const GAP = 4;
@@ -37,8 +37,10 @@ function blockOf(incidents, { scale, width, measure, selected, isShort }) {
   const isSelected = incidents.some((each) => each.id === selected);
   const state = open.some((each) => each.severity === "critical") ? "critical" : open.length ? "warning" : isSelected ? "selected" : "ended";
   const newest = incidents.find((each) => each.id === selected) ?? open.at(-1) ?? incidents.at(-1);
-  const text = incidents.length > 1 ? `${incidents.length} incidents` : incidents[0].title.replace(/\.$/, "");
-  const title = incidents.map((each) => each.title).join(" ");
+  const name = incidents.length > 1 ? `${incidents.length} incidents` : incidents[0].title.replace(/\.$/, "");
+  // The end of a long text is cut off.
+  const text = [incidents.map(lossText).find(Boolean), name].filter(Boolean).join(" ");
+  const title = incidents.flatMap((each) => [each.title, lossText(each)]).filter(Boolean).join(" ");
   const begin = Math.max(0, scale(incidents[0].from_ms));
   const blockWidth = isShort && !open.length ? MARK_WIDTH : Math.min(MOST_WIDTH, measure(text) + PADDING);
   // Near the present there is room only at the left.

@@ -1,8 +1,8 @@
 /**
  * Incidents as rows: when they began, what they were, and for how long.
  */
-import { element, pool, setAttribute, setText } from "./dom.js";
-import { endOf } from "./incidents.js";
+import { element, pool, setAttribute, setPieces, setText } from "./dom.js";
+import { endOf, lossText } from "./incidents.js";
 import { formatDuration, formatMinute } from "./numbers.js";
 
 /** Show `incidents` in `list`; a click opens one. @param {object} page */
@@ -18,7 +18,8 @@ export function drawIncidentRows(list, incidents, page) {
     const end = endOf(incident);
     row.incident = incident;
     setText(time, formatMinute(incident.from_ms));
-    setText(title, incident.title);
+    const loss = lossText(incident);
+    setPieces(title, loss ? [["", `${incident.title} `], ["red", loss]] : [["", incident.title]]);
     setText(lasted, end === undefined ? "not over" : formatDuration(end - incident.from_ms));
     setAttribute(row, "data-incident", incident.id);
     setAttribute(row, "data-open", end === undefined);

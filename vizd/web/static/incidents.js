@@ -4,8 +4,6 @@
 
 /** As many as the daemon keeps, with some that are still open. */
 const MAX_INCIDENTS = 1_000;
-/** The shards of a node can lose their leader before the node is known to have a problem. */
-const EARLIER_MS = 1_000;
 const SEVERITIES = ["critical", "warning", "info"];
 
 export class Incidents {
@@ -49,46 +47,30 @@ export class Incidents {
     return this.byId.get(id);
   }
 
-  /** Whether `shard` is a part of an incident at `at`. */
-  includes(shard, at) {
-    if (this.#spansOf !== this.version) this.#index();
-    return this.#spans.get(shard)?.some(([from, to]) => at >= from && at <= to) ?? false;
-  }
-
-  #spans = new Map();
-  #spansOf;
-
-  #index() {
-    this.#spansOf = this.version;
-    this.#spans.clear();
-    for (const incident of this.byId.values()) {
-      const span = [incident.from_ms - EARLIER_MS, endOf(incident) ?? Infinity];
-      for (const shard of incident.shards) this.#spans.set(shard, [...(this.#spans.get(shard) ?? []), span]);
-    }
-  }
-
   /** All of them, the newest first. */
   newestFirst() {
     return [...this.byId.values()].sort((one, other) => other.from_ms - one.from_ms);
-  }
-
-  /** The one that the summary is about: the worst one that lasts. */
-  worst() {
-    return worstOf(this.byId.values());
   }
 }
 
 /** Whether its problems last. The daemon keeps an incident open for a while after they have ended. */
 export const lasts = ({ open, steps }) => open && steps.some((each) => !each.over);
 
-/** The worst one that lasts: the highest severity, then the newest; undefined: none lasts. */
-export function worstOf(incidents) {
+/** The worst one that lasts: the one that has the `title` of the summary, else the most severe, then the newest. */
+export function worstOf(incidents, title) {
   const order = (one, other) => SEVERITIES.indexOf(one.severity) - SEVERITIES.indexOf(other.severity) || other.from_ms - one.from_ms;
-  return [...incidents].filter(lasts).sort(order)[0];
+  const lasting = [...incidents].filter(lasts).sort(order);
+  return lasting.find((each) => each.title === title) ?? lasting[0];
 }
 
-/** Whether the cluster is known to be healthy. False if no shard has a known leader. */
-export const isFine = ({ severity, nodes, shards }) => !severity && nodes.up > 0 && (shards.led > 0 || !shards.total);
+/** Whether a summary says that the cluster is healthy: all nodes are up, and all shards take writes. */
+export const isFine = ({ severity, nodes, shards }) => !severity && nodes.up > 0 && nodes.up === nodes.total && shards.with_writes === shards.total;
+
+/** The number of shards of which a summary does not know whether they take writes. */
+export const unknownShards = ({ shards }) => shards.total - shards.with_writes - shards.without_writes;
+
+/** The warning that goes with the title of an incident wherever it is shown; else an empty string. */
+export const lossText = ({ impact }) => (impact.may_have_lost_data ? "Writes may be lost." : "");
 
 /** When its problems ended; undefined while they last. */
 export function endOf(incident) {

@@ -5,7 +5,6 @@
 import { element, part, pool, rebuild, setAttribute, setHidden, setPieces, setText } from "./dom.js";
 import { drawIncidentRows } from "./incidentrows.js";
 import { endOf, lasts } from "./incidents.js";
-import { FSYNC_LIMIT_MS } from "./model.js";
 import { formatClock, formatExactDuration, formatTenths } from "./numbers.js";
 import { MAX_NODES, ReachabilityGrid } from "./reachabilitygrid.js";
 import { paintSpark } from "./rowplot.js";
@@ -28,6 +27,7 @@ export class IncidentStory {
   constructor(page) {
     this.page = page;
     this.steps = part("What happened");
+    this.outcome = this.steps.body.appendChild(element("p", "outcome"));
     this.list = this.steps.body.appendChild(element("ol", "steps"));
     this.more = this.steps.body.appendChild(element("button", "more", undefined, { type: "button" }));
     this.more.addEventListener("click", () => {
@@ -56,6 +56,9 @@ export class IncidentStory {
     const end = endOf(incident);
     const [from, to] = [formatClock(incident.from_ms), end === undefined ? undefined : formatClock(end)];
     setText(this.steps.note, `${to ? `${from} to ${to}` : `since ${from}`}${this.#isNarrow ? "" : ` ${zoneName(incident.from_ms)}`}`);
+    // The headline describes the shown time, and not how the incident has ended.
+    setHidden(this.outcome, end === undefined);
+    setPieces(this.outcome, end === undefined ? [] : [["b", incident.title], [incident.impact.may_have_lost_data ? "red" : "", ` ${incident.rest}`]]);
     this.#drawSteps(incident);
     drawIncidentRows(this.others, page.incidentsThen.filter((each) => lasts(each) && each.id !== incident.id), page);
     const isCut = page.reachability?.sides.length > 0 && then !== undefined && then.sides.length > 0 && page.reachability.sides.flat().length <= MAX_NODES;
@@ -103,23 +106,20 @@ export class IncidentStory {
   #makeStep() {
     const { page } = this;
     const button = element("button", "step", [element("span", "number"), element("time"), element("span", "text")], { type: "button" });
-    button.addEventListener("click", () => {
-      page.selection.incident = page.incident?.id;
-      page.goTo(button.step.at_ms);
-    });
+    button.addEventListener("click", () => page.goToStep(button.step));
     for (const name of ["pointerenter", "focus"]) button.addEventListener(name, () => page.pointAtStep(button.step));
     for (const name of ["pointerleave", "blur"]) button.addEventListener(name, () => page.pointAtStep(undefined));
     return element("li", "", [button]);
   }
 
   /** What it affects at the shown time. */
-  #drawEffects(then, { leaderless }) {
+  #drawEffects(then, model) {
     const { time, isStale } = this.page;
     const effects = then?.effects ?? [];
     const isNow = time.isLive && !isStale;
     setHidden(this.effects.node, !effects.length);
     setText(this.effects.heading, isNow ? "What it affects now" : `What it affected at ${formatClock(isStale && time.isLive ? this.page.receivedAt : time.at)}`);
-    const missing = new Set(leaderless.map((each) => each.id));
+    const missing = new Set(model.shards.filter((each) => each.writes === "no").map((each) => each.id));
     const rows = effects.map(({ text, shards = [], nodes = [] }) => {
       const isSide = then.sides.some((side) => side.join() === nodes.join());
       return { text, side: isSide ? shards : undefined, symbol: shards.some((each) => missing.has(each)) ? "noleader" : "affected" };
@@ -132,14 +132,11 @@ export class IncidentStory {
     const { page } = this;
     setHidden(this.changes.node, !changes.length);
     setText(this.changes.note, end === undefined ? "before → now" : "before → highest");
-    const rows = pool(this.changes.body, changes.length, () => element("p", "change", [element("span"), element("canvas", "", undefined, { "aria-hidden": "true" }), element("span", "value")]));
+    const rows = pool(this.changes.body, changes.length, () => element("p", "change", [element("span"), element("canvas", "", undefined, { "aria-hidden": "true" })]));
     changes.forEach(({ measure, node, now, text }, index) => {
-      const [name, canvas, value] = rows[index].children;
-      const [label, values = ""] = splitAfter(text, ": ");
-      const [before, after] = splitAfter(values, "→ ");
-      const isOver = measure === "fsync_p99_ms" && now >= FSYNC_LIMIT_MS;
-      setText(name, label.replace(/: $/, ""));
-      setPieces(value, after ? [["", before], [isOver ? "amber" : "b", after]] : [["b", before]]);
+      const [name, canvas] = rows[index].children;
+      const isOver = measure === "fsync_p99_ms" && now > page.store.fsyncLimitMs;
+      setPieces(name, [[isOver ? "amber" : "text", text]]);
       const field = CURVES[measure];
       const until = Math.min(end ?? Infinity, page.knownUntil()) + SPARK_BEFORE_MS / 4;
       const points = field ? page.store.series.values(node, field, from - SPARK_BEFORE_MS, until) : [];
@@ -149,18 +146,10 @@ export class IncidentStory {
   }
 }
 
-/** The first clause of an effect is bold. The shards of a side are below it. */
+/** The shards of a side are below its sentence. */
 function effectRow({ text, side, symbol }) {
-  const [first, rest] = splitAfter(text, side ? "\n" : /[:.](?=\s)/);
-  if (side) return element("li", "side", [element("b", "", first), element("p", "text", side.join("\u2002"))]);
-  const row = element("li", "", [element("span"), element("span", "", [element("b", "text", first), rest ?? ""])]);
+  if (side) return element("li", "side", [element("b", "", text), element("p", "text", side.join("\u2002"))]);
+  const row = element("li", "", [element("span"), element("span", "text", text)]);
   setPieces(row.firstElementChild, [["glyph", symbol]]);
   return row;
-}
-
-/** `text` in two parts, the first of which ends with `end`; one part if it is not there. */
-function splitAfter(text, end) {
-  const found = typeof end === "string" ? text.indexOf(end) : text.search(end);
-  const place = found < 0 ? text.length : found + (typeof end === "string" ? end.length : 1);
-  return place < text.length ? [text.slice(0, place), text.slice(place)] : [text];
 }

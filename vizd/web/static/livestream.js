@@ -56,7 +56,7 @@ export class LiveStream {
         break;
       case "summary":
         if (message.severity !== null || differs(message.nodes, store.incidents.summary?.nodes)) page.fetches.endCalm();
-        if (differs(message.shards, store.incidents.summary?.shards)) page.fetches.changed();
+        if (["title", "nodes", "shards"].some((field) => differs(message[field], store.incidents.summary?.[field]))) page.fetches.changed();
         store.incidents.summary = message;
         page.scene.tab.draw();
         break;

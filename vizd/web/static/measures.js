@@ -8,7 +8,7 @@ import { byId } from "./dom.js";
 export const MAX_ROWS = 8;
 /** A column with the number of a shard. */
 export const SHARD_COLUMN = 23;
-/** Headings, the lane of shards without a leader, the axis, the numbers of the shards, and margins. */
+/** Headings, the lane of shards without writes, the axis, the numbers of the shards, and margins. */
 const FIXED_HEIGHT = 12 + 24 + 4 + 28 + 26 + 12 + 24 + 6 + 20 + 14;
 const PADDING = 44;
 const LARGE = { gutter: 146, readouts: 176, row: 88, cell: 27 };

@@ -1,7 +1,7 @@
 /**
- * The order, short names and colours of the nodes. They change only if nodes are added, removed or renamed.
+ * The order, labels and colours of the nodes. They change only if nodes are added, removed or renamed.
  */
-import { atBeginning, compareNatural, nodeColour, shortNames, spokenNames, visible } from "./names.js";
+import { atBeginning, compareNatural, nodeColour, visible } from "./names.js";
 
 export class NodeLabels {
   #key = "";
@@ -11,20 +11,17 @@ export class NodeLabels {
     this.byId = new Map();
   }
 
-  /** Update the labels if nodes or names have changed. @param {number[]} ids @param {(id: number) => string} nameOf */
-  update(ids, nameOf) {
-    const named = [...ids].map((id) => ({ id, name: nameOf(id) })).sort((one, other) => one.id - other.id);
+  /** Update the labels if nodes or names have changed. @param {Map} names `{name, label}` by node, from the daemon */
+  update(names) {
+    const named = [...names].map(([id, each]) => ({ id, ...each }));
     const key = JSON.stringify(named);
     if (key === this.#key) return false;
     this.#key = key;
-    named.sort((one, other) => compareNatural(one.name ?? String(one.id), other.name ?? String(other.id)) || one.id - other.id);
-    const [names, numbers] = [named.map((each) => each.name), named.map((each) => each.id)];
-    const shorts = shortNames(names, numbers);
-    const spoken = spokenNames(names, numbers);
+    named.sort((one, other) => compareNatural(one.label, other.label) || one.id - other.id);
     this.nodes = named.map((each, index) => {
       const { index: colour, notch } = nodeColour(index, named.length) ?? {};
-      const name = visible(each.name ?? "") || String(each.id);
-      return { id: each.id, name, short: shorts[index], spoken: spoken[index], title: atBeginning(spoken[index]), colour, notch };
+      const name = visible(each.name ?? "") || each.label;
+      return { id: each.id, name, label: each.label, title: atBeginning(each.label), colour, notch };
     });
     this.byId = new Map(this.nodes.map((each) => [each.id, each]));
     return true;
@@ -32,6 +29,6 @@ export class NodeLabels {
 
   /** The name of a node in sentences. @param {number} publisher its name is used if the node is not known */
   spoken(id, publisher) {
-    return (this.byId.get(id) ?? this.byId.get(publisher))?.spoken ?? `node ${id}`;
+    return (this.byId.get(id) ?? this.byId.get(publisher))?.label ?? `node ${id}`;
   }
 }

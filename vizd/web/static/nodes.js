@@ -1,11 +1,10 @@
 /**
- * The plots of the nodes over the window, below a lane of shards without a leader. All of them have the same time
+ * The plots of the nodes over the window, below a lane of shards without writes. All of them have the same time
  * axis.
  */
 import { byId, setHidden, setLabels, setPieces, setStyle, setText } from "./dom.js";
 import { faintly, hatch, prepare } from "./draw.js";
-import { endOf } from "./incidents.js";
-import { isProblem } from "./leadergaps.js";
+import { endOf, unknownShards } from "./incidents.js";
 import { MAX_ROWS } from "./measures.js";
 import { formatClock, formatCount, formatShards } from "./numbers.js";
 import { PlotPointer } from "./plotpointer.js";
@@ -66,7 +65,7 @@ export class Nodes {
     layout.rows.forEach((node, index) => {
       const y = LANE + index * layout.height;
       this.#paintBackground(context, node, y, layout.height);
-      const row = { x: place.x, y, width: place.width, height: layout.height, from, to, since: page.oldestAt ?? from, until, hasPressure: !place.isPhone, isCut: sides.has(node.id) };
+      const row = { x: place.x, y, width: place.width, height: layout.height, from, to, since: page.oldestAt ?? from, until, hasPressure: !place.isPhone, fsyncLimitMs: page.store.fsyncLimitMs };
       paintRow(context, row, node, { store: page.store, writePressure: page.writePressure });
     });
     if (layout.hasRaster) this.raster.paint(context, { ...place, y: rasterTop, height: rasterHeight, from, to, until }, model);
@@ -100,15 +99,18 @@ export class Nodes {
     const { page } = this;
     const { place } = page;
     const columns = Math.max(1, Math.floor(place.width / LANE_COLUMN));
-    const counts = page.store.clusterHistory.leaderlessColumns(from, to, columns, (gap) => isProblem(gap, page.store.incidents, until));
-    const most = Math.max(4, ...counts);
-    context.fillStyle = theme.red;
-    counts.forEach((count, column) => {
-      const at = from + ((to - from) * column) / columns;
-      if (!count || at >= until) return;
-      const height = Math.max(3, Math.round((count / most) * LANE_PLOT));
-      context.fillRect(place.x + (column * place.width) / columns, LANE - 1 - height, place.width / columns + 0.3, height);
-    });
+    const [stopped, unknown] = ["no", "unknown"].map((writes) => page.store.clusterHistory.gapColumns(writes, from, to, columns));
+    const both = stopped.map((count, column) => count + unknown[column]);
+    const most = Math.max(4, ...both);
+    for (const [counts, colour] of [[both, theme.base], [stopped, theme.red]]) {
+      context.fillStyle = colour;
+      counts.forEach((count, column) => {
+        const at = from + ((to - from) * column) / columns;
+        if (!count || at >= until) return;
+        const height = Math.max(3, Math.round((count / most) * LANE_PLOT));
+        context.fillRect(place.x + (column * place.width) / columns, LANE - 1 - height, place.width / columns + 0.3, height);
+      });
+    }
   }
 
   #paintBackground(context, node, y, height) {
@@ -184,10 +186,11 @@ export class Nodes {
   #drawText(model, layout, sides) {
     const { page } = this;
     const { place, time } = page;
-    const total = model.shards.length;
-    const missing = [model.leaderless.length ? "red" : "text", formatCount(model.leaderless.length)];
+    const { total, without_writes: stopped = 0 } = page.summary?.shards ?? {};
+    const unknown = total ? unknownShards(page.summary) : 0;
+    const missing = [stopped ? "red" : "text", formatCount(stopped)];
     const hasReadouts = place.total > place.x + place.width;
-    setPieces(byId("leaderless"), !total ? [] : hasReadouts ? [missing, ["", ` of ${formatShards(total)}`]] : [missing]);
+    setPieces(byId("stopped"), !total ? [] : hasReadouts ? [missing, ["", unknown ? `, ${formatCount(unknown)} not known` : ` of ${formatShards(total)}`]] : [missing]);
     const note = hasReadouts ? "" : "fsync p99, below it write pressure";
     const compared = this.pointer.span ? "Release to compare this time with the time before it." : "";
     setText(byId("plots-note"), compared || (time.hover === undefined ? note : `at ${formatClock(time.hover)}`));

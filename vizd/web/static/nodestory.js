@@ -6,7 +6,6 @@ import { element, part, pool, rebuild, setAttribute, setHidden, setPieces, setTe
 import { prepare } from "./draw.js";
 import { readEngines, writeAmplification } from "./engines.js";
 import { drawIncidentRows } from "./incidentrows.js";
-import { FSYNC_LIMIT_MS, statusWord } from "./model.js";
 import { newestPage } from "./newestpage.js";
 import { formatBytes, formatDuration, formatMs, formatPercent, formatShards } from "./numbers.js";
 import { panelHeading } from "./panel.js";
@@ -73,9 +72,9 @@ class OneNode {
       setText(this.heading.second, "The log has nothing about this node.");
       return;
     }
-    const copies = [...page.store.copies].filter(([shard, nodes]) => nodes.includes(id) && model.shards.find((each) => each.id === shard)?.leader !== id).length;
+    const replicas = model.shards.filter((each) => each.leader !== id && each.replicas.includes(id)).length;
     const since = node.since === undefined ? "" : ` for ${formatDuration(Math.max(0, model.at - node.since))}`;
-    setText(this.heading.second, `${statusWord(node)}${since}, leads ${formatShards(node.leads)}${copies ? `, has copies of ${copies} more` : ""}`);
+    setText(this.heading.second, `${node.look.word}${since}, leads ${formatShards(node.leads)}${replicas ? `, has replicas of ${replicas} more` : ""}`);
     this.#drawDisk(node, model.at);
     this.#drawLevels(node, storage, model.at);
     this.#drawCaches(storage);
@@ -86,13 +85,13 @@ class OneNode {
   }
 
   #drawDisk(node, at) {
-    const { series } = this.page.store;
+    const { series, fsyncLimitMs } = this.page.store;
     const of = (field) => series.values(node.id, field, at - DISK_MS, at).sort((one, other) => one - other);
     const middle = (values) => values[values.length >> 1];
     const p99 = middle(of("p99"));
     const rows = [
-      ["fsync, half of them are faster than", formatMs(middle(of("p50"))), ""],
-      ["fsync p99: 99 of 100 are faster than", formatMs(p99), p99 >= FSYNC_LIMIT_MS ? "amber" : ""],
+      ["fsync p50", formatMs(middle(of("p50"))), ""],
+      ["fsync p99", formatMs(p99), p99 > fsyncLimitMs ? "amber" : ""],
       ["slowest fsync", formatMs(of("max").at(-1)), ""],
       ["write pressure", `${formatPercent(node.pressure * PERCENT)}${node.limit === undefined ? "" : ` of ${formatPercent(node.limit * PERCENT)}`}`, node.isPressed ? "amber" : ""],
     ];
@@ -138,7 +137,7 @@ class OneNode {
     const running = [...(storage?.runningCompactions(at) ?? [])];
     const shards = [...new Set([...running.map((each) => each.shard), ...byShard.keys()])].slice(0, MAX_ENGINES);
     setHidden(this.engines.node, !shards.length);
-    setText(this.engines.note, "bytes written for each stored one");
+    setText(this.engines.note, "write amplification");
     const rows = shards.map((shard) => {
       const engine = byShard.get(shard);
       const amplification = engine ? writeAmplification(engine) : NaN;

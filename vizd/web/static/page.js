@@ -23,8 +23,6 @@ const PHONE_WIDTH = 720;
 const SETTLES_MS = 120;
 /** Browsers limit the rate of URL changes, so only the last change of a drag is written. */
 const REMEMBERS_MS = 200;
-/** After the first step, so that it has happened at the shown time. */
-const AFTER_BEGIN_MS = 1_000;
 /** During playback, an answer about an earlier time stays valid for this long. */
 const PAST_HOLDS_MS = 1_500;
 /** If a proxy blocks the stream, requests show whether the daemon is available. There are several each second. */
@@ -140,7 +138,7 @@ export class Page {
     const { incidents } = this.store;
     if (this.selection.incident !== undefined) return incidents.get(this.selection.incident);
     // The summary changes once a second: until then, it may be about an incident that has just ended.
-    const found = worstOf(this.incidentsThen) ?? (this.summary?.severity ? this.incidentsThen.find((each) => each.open) : undefined);
+    const found = worstOf(this.incidentsThen, this.summary?.title) ?? (this.summary?.severity ? this.incidentsThen.find((each) => each.open) : undefined);
     return found && (incidents.get(found.id) ?? found);
   }
 
@@ -194,7 +192,8 @@ export class Page {
     if (lasts(incident)) this.time.goLive();
     else {
       this.time.isPlaying = false;
-      this.time.goTo(Math.min(incident.from_ms + AFTER_BEGIN_MS, end));
+      // At its beginning, the daemon did not know of the problem yet.
+      this.time.goTo((incident.from_ms + Math.min(end, incident.from_ms + this.time.widthMs)) / 2);
     }
     this.#moved();
   }
@@ -228,8 +227,14 @@ export class Page {
     const at = this.time.at;
     const steps = (this.incident?.steps ?? []).filter((each) => (each.at_ms - at) * sign > 0);
     const next = steps.sort((one, other) => (one.at_ms - other.at_ms) * sign)[0];
-    if (next) this.goTo(next.at_ms);
+    if (next) this.goToStep(next);
     else this.toIncident(sign);
+  }
+
+  /** Show the time of a step. Its incident stays selected, also if the daemon had not opened it at that time. */
+  goToStep(step) {
+    this.selection.incident = this.incident?.id;
+    this.goTo(step.at_ms);
   }
 
   pointAtNode(node) {

@@ -3,13 +3,16 @@
  */
 import { byId, element, pool, setAttribute, setPieces, setStyle } from "./dom.js";
 import { dotted } from "./draw.js";
-import { FSYNC_LIMIT_MS, severityOf, statusWord } from "./model.js";
+import { fittedNames } from "./fittednames.js";
+import { lookOf, severityOf } from "./model.js";
 import { theme } from "./theme.js";
 
 const MAX_ROWS = 4;
 /** A row stays for this long after its problem has ended, so that rows do not jump. */
 const STAYS_MS = 60_000;
 const MAX_HEIGHT = 320;
+/** As in the rows of the nodes, so that both have the same names. */
+const NAME_INSET = 24;
 const LABEL_EVERY = 14;
 /** Up to this many nodes, all names that fit are shown; with more, every twentieth. */
 const FEW_NODES = 40;
@@ -81,7 +84,8 @@ export class Raster {
   /** One pixel per step and band. The image is redrawn when there are new steps; otherwise it is only moved. */
   #drawHeat(bands, series, model) {
     const [begin, end] = [series.first, series.behind];
-    const key = `${series.version}/${theme.version}/${model.nodes.length}/${this.perBand}`;
+    const { fsyncLimitMs } = this.page.store;
+    const key = `${series.version}/${theme.version}/${model.nodes.length}/${this.perBand}/${fsyncLimitMs}`;
     if (key === this.heatKey || end <= begin) return;
     this.heatKey = key;
     const count = end - begin;
@@ -95,7 +99,7 @@ export class Raster {
         for (let index = 0; index < count; index++) {
           const p99 = series.value(node.id, "p99", begin + index);
           if (p99 > slowest[index]) slowest[index] = p99;
-          if (p99 >= FSYNC_LIMIT_MS || (node.limit !== undefined && series.value(node.id, "pressure", begin + index) > node.limit)) isOver[index] = 1;
+          if (p99 > fsyncLimitMs || (node.limit !== undefined && series.value(node.id, "pressure", begin + index) > node.limit)) isOver[index] = 1;
         }
       }
       let from = 0;
@@ -121,13 +125,13 @@ export class Raster {
 
   #paintStatus(context, node, top, scale, place, store) {
     const { from, until } = place;
-    store.clusterHistory.nodes.get(node.id)?.between(from, until, (begin, end, status) => {
-      const colour = { dead: theme.red, suspect: theme.amber }[status];
+    store.clusterHistory.nodes.get(node.id)?.between(from, until, (begin, end, verdict) => {
+      const colour = theme[lookOf(verdict).colour];
       if (colour) this.#bar(context, colour, scale(begin), Math.max(scale(end), scale(begin) + 3), top, place);
     });
     for (const [begin, end] of store.coverage.holes(node.id, from, until)) {
-      const status = store.clusterHistory.liveness(node.id, (begin + end) / 2)?.value;
-      if (status === "dead" || status === "left") continue;
+      const verdict = store.clusterHistory.verdict(node.id, (begin + end) / 2)?.value;
+      if (lookOf(verdict).colour || verdict === "left") continue;
       context.fillStyle = theme.bg;
       context.fillRect(scale(begin), top, scale(end) - scale(begin), this.bandPx);
       dotted(context, scale(begin), scale(end), top, theme.mark, 3);
@@ -139,22 +143,23 @@ export class Raster {
     setStyle(this.node, "height", `${height}px`);
     const fits = Math.ceil(LABEL_EVERY / this.bandPx);
     const every = this.model.nodes.length > FEW_NODES ? Math.max(Math.ceil(20 / this.perBand), fits) : fits;
-    const labels = isPhone ? [] : bands.map((nodes, index) => ({ index, text: nodes[0].short })).filter(({ index }) => index === 0 || (index >= fits && (index + 1) % every === 0) || (index === bands.length - 1 && bands.length % every >= fits));
+    const names = fittedNames(this.page.nodeLabels.nodes, x - NAME_INSET);
+    const labels = isPhone ? [] : bands.map((nodes, index) => ({ index, text: names.get(nodes[0].id) })).filter(({ index }) => index === 0 || (index >= fits && (index + 1) % every === 0) || (index === bands.length - 1 && bands.length % every >= fits));
     const spans = pool(this.labels, labels.length, () => element("span"));
     labels.forEach(({ index, text }, at) => {
       spans[at].textContent = text;
       setStyle(spans[at], "top", `${index * this.bandPx - 6}px`);
       setStyle(spans[at], "width", `${x - 10}px`);
     });
-    this.#callOut(bands, { x, width, height, total, isPhone });
+    this.#callOut(bands, names, { x, width, height, total, isPhone });
     setAttribute(this.node, "aria-valuemax", String(this.model.nodes.length - 1));
     const selected = this.model.byNode.get(this.page.selection.node);
-    setAttribute(this.node, "aria-valuetext", selected ? `${selected.name}, ${statusWord(selected)}` : `${this.model.nodes.length} nodes, none selected`);
+    setAttribute(this.node, "aria-valuetext", selected ? `${selected.name}, ${selected.look.word}` : `${this.model.nodes.length} nodes, none selected`);
     setAttribute(this.node, "aria-valuenow", String(Math.max(0, this.model.nodes.indexOf(selected))));
   }
 
   /** The names of the nodes with problems, at the right, 14 px apart. */
-  #callOut(bands, { x, width, height, isPhone }) {
+  #callOut(bands, names, { x, width, height, isPhone }) {
     const named = [];
     bands.forEach((nodes, index) => {
       const worst = nodes.reduce((one, other) => (severityOf(other) > severityOf(one) ? other : one));
@@ -179,14 +184,14 @@ export class Raster {
     });
     shown.forEach(({ node, top }, index) => {
       callouts[index].nodeId = node.id;
-      setPieces(callouts[index], [["", "– "], ["text", node.short], ["", ` ${this.#word(node)}`]]);
+      setPieces(callouts[index], [["", "– "], ["text", names.get(node.id)], ["", ` ${this.#word(node)}`]]);
       setStyle(callouts[index], "top", `${top}px`);
       setStyle(callouts[index], "left", `${x + width + 4}px`);
     });
   }
 
   #word(node) {
-    if (severityOf(node) > 2) return statusWord(node);
+    if (severityOf(node) > 2) return node.look.word;
     return node.isPressed ? "pressure" : "fsync";
   }
 

@@ -1,9 +1,9 @@
 /**
- * One node over time: fsync p99 above, write pressure below, its status at the upper edge, and hatches where there is
+ * One node over time: fsync p99 above, write pressure below, its verdict at the upper edge, and hatches where there is
  * no data.
  */
 import { dotted, hatch, prepare } from "./draw.js";
-import { FSYNC_LIMIT_MS } from "./model.js";
+import { formatMs } from "./numbers.js";
 import { theme } from "./theme.js";
 
 /** The position of the curves, as shares of the row's height. */
@@ -18,14 +18,14 @@ const STALL_NEAR_MS = 10_000;
 
 /**
  * @param {CanvasRenderingContext2D} context
- * @param {{x: number, y: number, width: number, height: number, from: number, to: number, since: number, until: number, hasPressure: boolean, isCut: boolean}} place
+ * @param {{x: number, y: number, width: number, height: number, from: number, to: number, since: number, until: number, hasPressure: boolean, fsyncLimitMs: number}} place
  *   something is known from `since` to `until` (ms)
  * @param {object} node of the model @param {{store: object, writePressure: object}} data
  */
 export function paintRow(context, place, node, { store, writePressure }) {
   const scale = (at) => place.x + ((at - place.from) / (place.to - place.from)) * place.width;
   const spans = statusSpans(store.clusterHistory, node.id, place);
-  const silent = spans.filter((each) => each.status === "dead" || each.status === "left");
+  const silent = spans.filter((each) => ["dead", "unreachable", "left"].includes(each.status));
   const isSilent = (at) => silent.some((each) => at >= each.from && at < each.to);
   context.save();
   context.beginPath();
@@ -36,8 +36,7 @@ export function paintRow(context, place, node, { store, writePressure }) {
   for (const [from, to] of store.coverage.holes(node.id, place.from, place.until)) {
     for (const [begin, end] of without(from, to, silent)) paintHole(context, place, scale(begin), scale(end), true);
   }
-  // The line between the sides already shows why the nodes suspect each other.
-  for (const { status, from, to } of spans) if (!(place.isCut && status === "suspect" && to >= place.until)) paintStatus(context, place, status, scale(from), scale(to));
+  for (const { status, from, to } of spans) paintStatus(context, place, status, scale(from), scale(to));
   for (const { from_ms: from, to_ms: to } of node.losses ?? []) {
     context.fillStyle = theme.mark;
     for (let x = Math.floor(scale(from)); x < Math.max(scale(to), scale(from) + 3); x += 4) context.fillRect(x, place.y + 1, 2, 3);
@@ -79,7 +78,10 @@ function paintStatus(context, place, status, from, to) {
     paintHole(context, place, from, to, false);
     context.fillStyle = theme.red;
     context.fillRect(from, place.y + 1, width, 4);
-  } else if (status === "suspect") hatch(context, from, place.y + 1, width, 5, theme.amber, 6, 2);
+  } else if (status === "unreachable") {
+    paintHole(context, place, from, to, false);
+    hatch(context, from, place.y + 1, width, 5, theme.red, 6, 2);
+  } else if (status === "partitioned") hatch(context, from, place.y + 1, width, 5, theme.amber, 6, 2);
   else if (status === "left") dotted(context, from, to, place.y + 3, theme.faint);
 }
 
@@ -112,11 +114,11 @@ function paintFsync(context, place, scale, series, id, isSilent) {
   const top = place.y + place.height * FSYNC_TOP;
   const height = place.height * (place.hasPressure ? FSYNC_SHARE : FSYNC_SHARE + PRESSURE_SHARE);
   const toY = (ms) => top + height * (1 - Math.min(3, Math.log10(Math.max(1, ms))) / 3);
-  const limit = Math.round(toY(FSYNC_LIMIT_MS)) + 0.5;
+  const limit = Math.round(toY(place.fsyncLimitMs)) + 0.5;
   const stepPx = (series.stepMs / (place.to - place.from)) * place.width;
   const found = runs(series, id, "p99", place, scale, toY, isSilent);
-  const isOver = (points) => points.some(([, , ms]) => ms >= FSYNC_LIMIT_MS);
-  dotted(context, place.x, place.x + place.width, Math.floor(limit), theme.line2);
+  const isOver = (points) => points.some(([, , ms]) => ms > place.fsyncLimitMs);
+  if (place.fsyncLimitMs < Infinity) dotted(context, place.x, place.x + place.width, Math.floor(limit), theme.line2);
   context.lineJoin = "round";
   for (const points of found) {
     trace(context, points, stepPx);
@@ -137,7 +139,7 @@ function paintFsync(context, place, scale, series, id, isSilent) {
   if (place.height >= LABELLED_ROW && found.some(isOver)) {
     context.font = `12px ${theme.font}`;
     context.fillStyle = theme.faint;
-    context.fillText("limit 100 ms", Math.max(place.x, scale(place.since)) + 2, limit - 4);
+    context.fillText(`limit ${formatMs(place.fsyncLimitMs)}`, Math.max(place.x, scale(place.since)) + 2, limit - 4);
   }
 }
 

@@ -3,7 +3,6 @@
  */
 import { byId, element, pool, setAttribute, setHidden, setPieces, setStyle, setText } from "./dom.js";
 import { fittedNames } from "./fittednames.js";
-import { FSYNC_LIMIT_MS, statusWord } from "./model.js";
 import { formatMs, formatPercent, formatShortDuration } from "./numbers.js";
 
 /** Between the symbol and the plot. */
@@ -18,7 +17,7 @@ export class Rows {
     this.pointer = pointer;
   }
 
-  /** @param {{rows: object[], height: number}} layout @param {number} at ms @param {Map} sides of a cut cluster */
+  /** @param {{rows: object[], height: number}} layout @param {number} at ms @param {Map} sides of a partition */
   draw(layout, at, sides) {
     const rows = pool(byId("rows"), layout.rows.length, () => this.#make());
     layout.rows.forEach((node, index) => this.#fill(rows[index], node, layout.height, at, sides.get(node.id)));
@@ -41,27 +40,23 @@ export class Rows {
     const { place, selection, isLoading } = page;
     const [symbol, name, status, fsync, pressure] = row.children;
     const read = page.readouts?.byNode.get(node.id) ?? node;
-    // In a partition, each side suspects the other one.
-    const isCut = side !== undefined && read.status === "suspect";
-    const word = isLoading ? "loading" : isCut ? "up" : statusWord(read);
-    const isUp = isCut || read.status === "alive" || read.status === "connected";
-    const isDown = !isUp && (read.status === "dead" || read.status === "suspect");
+    const { isSlow, look } = read;
+    const word = isLoading ? "loading" : look.word;
+    const colour = isLoading ? undefined : look.colour;
     const hasReadouts = place.total > place.x + place.width;
-    const age = isDown && at - read.since >= 1_000 ? `, ${formatShortDuration(at - read.since)}` : "";
+    const age = colour && at - read.since >= 1_000 ? `, ${formatShortDuration(at - read.since)}` : "";
     const sideOf = side ? [["side", `, side ${side}`]] : [];
-    const isSlow = read.p99 >= FSYNC_LIMIT_MS;
     row.nodeId = node.id;
     setStyle(row, "height", `${height}px`);
     setAttribute(row, "data-low", height < LOW_ROW && !place.isPhone);
     setAttribute(row, "aria-pressed", selection.node === node.id || selection.secondNode === node.id);
     setAttribute(row, "data-node", node.id);
-    setPieces(symbol, [["glyph", isLoading ? "connected" : isCut ? "alive" : read.status]]);
+    setPieces(symbol, [["glyph", isLoading ? "connected" : look.glyph]]);
     setText(name, fittedNames(page.nodeLabels.nodes, place.x - NAME_INSET).get(node.id));
     setAttribute(name, "title", node.name);
-    const colour = !isDown || isLoading ? "" : read.status === "dead" ? "red" : "amber";
-    if (isUp && !hasReadouts && !isLoading) setPieces(status, [[isSlow ? "amber" : "text", formatMs(read.p99)], ...sideOf]);
-    else setPieces(status, [[colour || "word", word], ...(age && !isLoading ? [[colour, age]] : []), ...sideOf]);
-    const isSilent = !isUp && read.status !== "suspect";
+    if (read.verdict === "up" && !hasReadouts && !isLoading) setPieces(status, [[isSlow ? "amber" : "text", formatMs(read.p99)], ...sideOf]);
+    else setPieces(status, [[colour || "word", word], ...(age ? [[colour, age]] : []), ...sideOf]);
+    const isSilent = !look.sendsData;
     for (const each of [fsync, pressure]) setHidden(each, !hasReadouts);
     setPieces(fsync, isSilent ? [["", place.isPhone ? word : "no data"]] : [["", place.isPhone ? "fsync " : "fsync p99 "], [isSlow ? "amber" : "text", formatMs(read.p99)]]);
     setPieces(pressure, isSilent ? [] : [["", "write pressure "], [read.isPressed ? "amber" : "text", formatPercent(read.pressure * 100)]]);

@@ -82,7 +82,7 @@ export class Scene {
       this.invalidate();
     }
     this.#drawnAt = now;
-    if (nodeLabels.update(store.nodeIds(), (id) => store.coverage.name(id))) page.events.named();
+    if (nodeLabels.update(store.clusterHistory.names)) page.events.named();
     const modelOf = (at) => modelAt(store, nodeLabels, page.writePressure, at, page.oldestAt);
     const model = modelOf(time.isLive ? page.knownUntil() : time.at);
     page.readouts = time.hover === undefined ? undefined : modelOf(time.hover);

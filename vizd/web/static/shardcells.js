@@ -3,7 +3,7 @@
  * has room for.
  */
 import { element, pool, setAttribute, setStyle, setText } from "./dom.js";
-import { shardLabel } from "./shardlabel.js";
+import { shardLabel, shardState } from "./shardlabel.js";
 
 const PHONE_COLUMNS = 8;
 const CELL_WIDTH = 62;
@@ -36,9 +36,9 @@ export class ShardCells {
       const node = byNode.get(shard.leader);
       cell.shardId = shard.id;
       setText(id, String(shard.id));
-      setText(leader, shard.leader === null ? "none" : (node?.spoken ?? (shard.leader === undefined ? "?" : String(shard.leader))));
+      setText(leader, shard.leader === null ? "none" : (node?.label ?? (shard.leader === undefined ? "?" : String(shard.leader))));
       setAttribute(cell, "data-shard", shard.id);
-      setAttribute(cell, "data-state", shard.leader === null ? "none" : moved.has(shard.id) ? "moved" : "calm");
+      setAttribute(cell, "data-state", shardState(shard, moved.has(shard.id)));
       setAttribute(cell, "data-led", node !== undefined && (node.id === selection.node || node.id === page.pointedNode));
       setAttribute(cell, "data-pointed", pointed.has(shard.id));
       setAttribute(cell, "aria-pressed", selection.shard === shard.id);

@@ -5,7 +5,7 @@ import { element, pool, setAttribute, setStyle, setText } from "./dom.js";
 import { hatch, prepare } from "./draw.js";
 import { fittedNames } from "./fittednames.js";
 import { formatShards } from "./numbers.js";
-import { shardLabel } from "./shardlabel.js";
+import { shardLabel, shardState } from "./shardlabel.js";
 import { cutLine, sidesOf } from "./sides.js";
 import { theme } from "./theme.js";
 
@@ -34,7 +34,7 @@ export class ShardGrid {
     const column = place.width / Math.max(1, shards.length);
     const pointed = new Set(page.pointedStep?.subject.shards ?? [page.pointedStep?.subject.shard]);
     const height = NUMBERS + nodes.length * place.cell;
-    this.legend = legendOf(page, changes);
+    this.legend = legendOf(shards, changes);
     setStyle(this.node, "height", `${height}px`);
     const buttons = pool(this.columns, shards.length, () => this.#makeColumn());
     shards.forEach((shard, index) => {
@@ -44,14 +44,14 @@ export class ShardGrid {
       setStyle(button, "left", `${place.x + index * column}px`);
       setStyle(button, "width", `${column}px`);
       setAttribute(button, "data-shard", shard.id);
-      setAttribute(button, "data-state", shard.leader === null ? "none" : changes.moved.has(shard.id) ? "moved" : "calm");
+      setAttribute(button, "data-state", shardState(shard, changes.moved.has(shard.id)));
       setAttribute(button, "data-pointed", pointed.has(shard.id));
       setAttribute(button, "aria-pressed", selection.shard === shard.id);
-      setAttribute(button, "aria-label", shardLabel(shard, model));
+      for (const name of ["aria-label", "title"]) setAttribute(button, name, shardLabel(shard, model));
     });
     this.#drawRows(model);
     const sides = sidesOf(page);
-    const key = JSON.stringify([shards.map(({ id, leader }) => [id, leader, page.store.copies.get(id)]), nodes.map(({ id, status }) => [id, status]), [...changes.before], place, theme.version, page.pointedNode, selection.node, selection.secondNode, [...sides]]);
+    const key = JSON.stringify([shards.map(({ id, leader, writes, replicas }) => [id, leader, writes, replicas]), nodes.map(({ id, verdict }) => [id, verdict]), [...changes.before], place, theme.version, page.pointedNode, selection.node, selection.secondNode, [...sides]]);
     if (key === this.#painted) return;
     this.#painted = key;
     this.#paint(model, changes, column, height, cutLine(sides, nodes));
@@ -79,7 +79,7 @@ export class ShardGrid {
 
   #paint({ shards, nodes }, { before, moved }, column, height, cutAfter) {
     const { page } = this;
-    const { place, selection, pointedNode, store } = page;
+    const { place, selection, pointedNode } = page;
     const { cell } = place;
     const context = prepare(this.canvas, place.total + 2 * OUTSET, height + 1);
     context.translate(OUTSET, 0);
@@ -93,7 +93,7 @@ export class ShardGrid {
       if (isOpen || pointedNode === node.id) fill(theme.raise, -OUTSET, y + 1, place.total + 2 * OUTSET, cell - 1);
       if (isOpen) fill(theme.text, -OUTSET, y + 1, 3, cell - 1);
       fill(theme.line, 0, y, place.total, 1);
-      if (node.status !== "dead") return;
+      if (node.look.sendsData) return;
       context.globalAlpha = 0.35;
       hatch(context, place.x, y + 1, place.width, cell - 1, theme.hatch, 7, 1.2);
       context.globalAlpha = 1;
@@ -102,7 +102,14 @@ export class ShardGrid {
     const size = Math.min(MOST_MARK, cell - 10);
     shards.forEach((shard, index) => {
       const x = place.x + (index + 0.5) * column;
-      if (shard.leader === null) frame(context, x - column / 2 + 2, 0.75, column - 4, height - 1.5, theme.red, 1.5, theme["red-wash"]);
+      const box = [x - column / 2 + 2, 0.75, column - 4, height - 1.5];
+      if (shard.writes === "no") frame(context, ...box, theme.red, 1.5, theme["red-wash"]);
+      else if (shard.writes !== "yes") {
+        hatch(context, ...box, theme.line2);
+        context.setLineDash([2.5, 2]);
+        frame(context, ...box, theme.mark, 1);
+        context.setLineDash([]);
+      }
       nodes.forEach((node, row) => {
         const y = NUMBERS + (row + 0.5) * cell + 0.5;
         if (shard.leader === node.id) {
@@ -113,7 +120,7 @@ export class ShardGrid {
           context.setLineDash([2.5, 2]);
           frame(context, x - size / 2 + 0.5, y - size / 2 + 0.5, size - 1, size - 1, theme.mark, 1, theme.bg);
           context.setLineDash([]);
-        } else if (store.copies.get(shard.id)?.includes(node.id) && node.status !== "dead") {
+        } else if (shard.replicas.includes(node.id)) {
           context.beginPath();
           context.arc(x, y, 2.2, 0, 2 * Math.PI);
           context.fillStyle = theme.base;
@@ -145,9 +152,9 @@ function frame(context, x, y, width, height, colour, lineWidth, ground) {
 }
 
 /** The legend lists only the marks that are in use. */
-function legendOf({ store }, { before, moved }) {
+function legendOf(shards, { before, moved }) {
   const keys = [["leads", "leads"]];
-  if (store.copies.size) keys.push(["copy", "has a copy"]);
+  if (shards.some((each) => each.replicas.length)) keys.push(["replica", "replica"]);
   if (moved.size) keys.push(["new", "new leader"]);
   if (before.size) keys.push(["before", "led by it before"]);
   return keys;

@@ -2,8 +2,7 @@
  * The leader of each shard over the window, on large screens: a row for each shard. Only here each node has a colour.
  */
 import { element, pool, setAttribute, setPieces, setStyle, setText } from "./dom.js";
-import { prepare } from "./draw.js";
-import { isProblem } from "./leadergaps.js";
+import { hatch, prepare } from "./draw.js";
 import { formatDuration } from "./numbers.js";
 import { shardLabel } from "./shardlabel.js";
 import { theme } from "./theme.js";
@@ -31,7 +30,7 @@ export class ShardHistory {
     const { place, time } = page;
     const { shards, nodes, byNode, at } = model;
     const height = Math.max(ShardHistory.LEAST_ROW, Math.min(MOST_ROW, Math.floor(this.box.clientHeight / Math.max(1, shards.length))));
-    this.legend = [...nodes.map((each) => [`node${(each.colour ?? -1) + 1}`, each.spoken]), ...(page.store.clusterHistory.gaps.length ? [["none", "no leader"]] : [])];
+    this.legend = nodes.map((each) => [`node${(each.colour ?? -1) + 1}`, each.label]);
     const rows = pool(this.rows, shards.length, () => this.#makeRow());
     const [from, to] = time.range(place.width);
     const until = Math.min(to, page.knownUntil());
@@ -51,8 +50,8 @@ export class ShardHistory {
       setAttribute(row, "aria-pressed", page.selection.shard === shard.id);
       setAttribute(row, "title", shardLabel(shard, model));
       setText(row.children[0], `Shard ${shard.id}`);
-      const leader = shard.leader === null ? ["red", "no leader"] : ["text", byNode.get(shard.leader)?.spoken ?? "not known"];
-      setPieces(row.children[1], [leader, ["", hasChanged ? ` for ${formatDuration(Math.max(0, at - shard.since))}` : ""]]);
+      const age = hasChanged ? ` for ${formatDuration(Math.max(0, at - shard.since))}` : "";
+      setPieces(row.children[1], shard.writes === "yes" ? [["text", byNode.get(shard.leader)?.label ?? ""], ["", age]] : [shard.writes === "no" ? ["red", "no writes"] : ["", "writes not known"]]);
       this.#paint(context, shard.id, { y: index * height, height, from, until, scale, byNode, hasChanged });
     });
   }
@@ -64,16 +63,10 @@ export class ShardHistory {
   }
 
   #paint(context, id, { y, height, from, until, scale, byNode, hasChanged }) {
-    const leaders = this.page.store.clusterHistory.shards.get(id)?.leaders;
-    leaders?.between(from, until, (begin, end, { leader }, since) => {
-      if (leader === undefined) return;
+    const { leaders, writes } = this.page.store.clusterHistory.shards.get(id);
+    leaders.between(from, until, (begin, end, { leader }) => {
+      if (typeof leader !== "number") return;
       const [x, width] = [scale(begin), Math.max(3, scale(end) - scale(begin))];
-      if (leader === null) {
-        if (!isProblem({ shard: id, from: since, to: end }, this.page.store.incidents, until)) return;
-        context.fillStyle = theme.red;
-        context.fillRect(x, y + 1, width, height - 2);
-        return;
-      }
       const node = byNode.get(leader);
       context.fillStyle = node?.colour === undefined ? theme.base : theme.node[node.colour];
       context.globalAlpha = hasChanged ? 0.42 : 0.22;
@@ -82,7 +75,18 @@ export class ShardHistory {
       context.fillRect(x, y + INSET, 3, height - 2 * INSET);
       if (width < NAMED_PX || !node) return;
       context.fillStyle = theme.text;
-      context.fillText(node.spoken, x + 10, y + height / 2 + 1, width - 14);
+      context.fillText(node.label, x + 10, y + height / 2 + 1, width - 14);
     });
+    paintWrites(context, writes, [from, until], scale, y + 1, height - 2);
   }
+}
+
+/** Mark the times in which a shard took no writes in red, and hatch those of which this is not known. */
+export function paintWrites(context, changes, [from, until], scale, y, height) {
+  changes?.between(from, until, (begin, end, { writes }) => {
+    const box = [scale(begin), y, Math.max(3, scale(end) - scale(begin)), height];
+    context.fillStyle = theme.red;
+    if (writes === "no") context.fillRect(...box);
+    else if (writes !== "yes") hatch(context, ...box, theme.hatch, 4);
+  });
 }

@@ -2,7 +2,7 @@
  * The view for too many shards to draw as cells, 64 per row. Colour shows only problems and recent changes.
  */
 import { element, pool, setAttribute, setStyle } from "./dom.js";
-import { frame, prepare } from "./draw.js";
+import { frame, hatch, prepare } from "./draw.js";
 import { shardLabel } from "./shardlabel.js";
 import { theme } from "./theme.js";
 
@@ -29,8 +29,8 @@ export class ShardRaster {
 
   /** The legend lists only the marks that are in use. */
   get legend() {
-    const { shards, leaderless, at } = this.model ?? { shards: [], leaderless: [], at: 0 };
-    const keys = leaderless.length ? [["none", "no leader"]] : [];
+    const { shards, at } = this.model ?? { shards: [], at: 0 };
+    const keys = [];
     if (shards.some((each) => each.changedAt !== undefined && at - each.changedAt < 15 * MINUTE_MS)) keys.push(["heat5", "new leader, less than 1 min ago"], ["heat4", "5"], ["heat3", "15"]);
     if (this.page.selection.node !== undefined) keys.push(["led", "led by the open node"]);
     return keys;
@@ -66,8 +66,9 @@ export class ShardRaster {
     const { selection, pointedNode } = this.page;
     let [age, isLed, mark, isSelected] = [Infinity, false, undefined, false];
     for (let index = place * this.group; index < Math.min(shards.length, (place + 1) * this.group); index++) {
-      const { id, leader, changedAt, phase } = shards[index];
-      if (leader === null) mark = "none";
+      const { id, leader, writes, changedAt, phase } = shards[index];
+      if (writes === "no") mark = "none";
+      else if (writes !== "yes" && mark !== "none") mark = "unknown";
       else if (phase !== undefined) mark ??= "moving";
       if (leader !== null && leader !== undefined && (leader === selection.node || leader === pointedNode)) isLed = true;
       if (changedAt !== undefined) age = Math.min(age, at - changedAt);
@@ -83,11 +84,12 @@ export class ShardRaster {
       context.fillStyle = theme.bg;
       context.fillRect(x - 2, y - 2, this.cell + 4, height + 4);
       frame(context, x - 2, y - 2, this.cell + 4, height + 4, theme.red, 2);
-    } else if (what === "moving") {
+    } else if (what === "moving" || what === "unknown") {
       context.fillStyle = theme.bg;
       context.fillRect(x, y, this.cell, height);
+      if (what === "unknown") hatch(context, x, y, this.cell, height, theme.hatch, 4);
       context.setLineDash([2, 1.5]);
-      frame(context, x, y, this.cell, height, theme.text);
+      frame(context, x, y, this.cell, height, what === "moving" ? theme.text : theme.mark);
       context.setLineDash([]);
     } else frame(context, x - 2, y - 2, this.cell + 4, height + 4, theme.text, 2);
   }

@@ -1,13 +1,15 @@
 /**
- * The leader of each shard. The available space decides the view: a grid, a history, cells, or a raster.
+ * The verdict and the leader of each shard. The available space decides the view: a grid, a history, cells, or a raster.
  */
 import { byId, element, setAttribute, setHidden, setPieces } from "./dom.js";
+import { unknownShards } from "./incidents.js";
 import { MAX_ROWS, SHARD_COLUMN } from "./measures.js";
 import { formatCount } from "./numbers.js";
 import { ShardCells } from "./shardcells.js";
 import { changesOf } from "./shardchanges.js";
 import { ShardGrid } from "./shardgrid.js";
 import { ShardHistory } from "./shardhistory.js";
+import { writesKeys } from "./shardlabel.js";
 import { ShardRaster } from "./shardraster.js";
 
 /** More shards have no room for their numbers. */
@@ -38,8 +40,8 @@ export class Shards {
     return shards.length * SHARD_COLUMN <= place.width ? "grid" : "cells";
   }
 
-  /** How many shards have no leader or a new one, each with the number of the step that reports it. */
-  #drawNote({ shards, leaderless }, { moved }, kind) {
+  /** The counts of the summary, each with the number of the step that reports it. */
+  #drawNote({ shards }, { moved }, kind) {
     const { page } = this;
     const steps = page.incident?.steps ?? [];
     const stepOf = (ids) => {
@@ -52,15 +54,17 @@ export class Shards {
       if (step) pieces.push([`number${steps[step - 1] === page.pointedStep ? " pointed" : ""}`, String(step)]);
       pieces.push([className, text]);
     };
-    if (leaderless.length) add(new Set(leaderless.map((each) => each.id)), `${formatCount(leaderless.length)} without leader`, "red");
-    if (moved.size) add(new Set(moved.keys()), `${formatCount(moved.size)} with a new leader`, "count");
-    const unknown = shards.filter((each) => each.leader === undefined).length;
-    if (!shards.length) pieces.push(["count", "no shard has reported a leader"]);
-    else if (!pieces.length && !unknown) pieces.push(["count", shards.length === 1 ? "it has a leader" : `all ${formatCount(shards.length)} have a leader`]);
-    else if (unknown) pieces.push(["count", `${formatCount(unknown)} of ${formatCount(shards.length)} without a known leader`]);
+    const { summary } = page;
+    const { total, with_writes: working, without_writes: stopped } = summary?.shards ?? {};
+    const idsOf = (writes) => new Set(shards.filter((each) => each.writes === writes).map((each) => each.id));
+    if (total === 0) pieces.push(["count", "no node has reported a shard"]);
+    else if (total && working === total) pieces.push(["count", total === 1 ? "it takes writes" : `all ${formatCount(total)} take writes`]);
+    if (stopped) add(idsOf("no"), `${formatCount(stopped)} without writes`, "red");
+    if (total && unknownShards(summary)) add(idsOf("unknown"), `${formatCount(unknownShards(summary))} not known`, "count");
+    if (moved.size) add(new Set(moved.keys()), "new leaders", "count");
     setPieces(byId("shards-note"), pieces);
     const legend = byId("shards-legend");
-    const keys = this.views[kind].legend ?? [];
+    const keys = [...(this.views[kind].legend ?? []), ...writesKeys(shards)];
     const shown = JSON.stringify(keys);
     if (legend.dataset.shown === shown) return;
     legend.dataset.shown = shown;

@@ -1,5 +1,5 @@
 /**
- * One shard in the story: who has led it over the whole buffer, its copies, moves, hottest keys, and what delays its
+ * One shard in the story: who has led it over the whole buffer, its replicas, moves, hottest keys, and what delays its
  * writes.
  */
 import { Latest } from "./api.js";
@@ -8,6 +8,8 @@ import { hatch, prepare } from "./draw.js";
 import { EventList } from "./eventlist.js";
 import { formatDuration, formatExactDuration, formatMinute, formatPercent, formatTenths } from "./numbers.js";
 import { panelHeading } from "./panel.js";
+import { paintWrites } from "./shardhistory.js";
+import { writesText } from "./shardlabel.js";
 import { Storage } from "./storage.js";
 import { placed } from "./store.js";
 import { theme } from "./theme.js";
@@ -47,10 +49,10 @@ export class ShardStory {
     const { page } = this;
     const id = page.selection.shard;
     const shard = model.shards.find((each) => each.id === id);
-    const name = (node) => model.byNode.get(node)?.spoken ?? `node ${node}`;
+    const name = (node) => model.byNode.get(node)?.label ?? `node ${node}`;
     setText(this.heading.title, `Shard ${id}`);
-    const copies = (page.store.copies.get(id) ?? []).map(name);
-    setText(this.heading.second, [shard ? leaderText(shard, model.at, name) : "The log has nothing about this shard.", copies.length ? `Copies: ${copies.join(", ")}.` : ""].join(" "));
+    const replicas = shard?.replicas.length ? `Replicas: ${shard.replicas.map(name).join(", ")}.` : "";
+    setText(this.heading.second, shard ? [writesText(shard), leaderText(shard, model.at, name), replicas].filter(Boolean).join(" ") : "The log has nothing about this shard.");
     this.#request(id, shard?.leader);
     this.#drawBar(model, id);
     this.#drawLines(model.at, id, name);
@@ -67,14 +69,16 @@ export class ShardStory {
     setText(this.leaders.note, `last ${Math.round((to - from) / MINUTE_MS)} min`);
     hatch(context, 0, 0, width, BAR, theme.line2, 7);
     const labels = [];
-    page.store.clusterHistory.shards.get(id)?.leaders.between(from, page.knownUntil(), (begin, end, { leader }) => {
+    const history = page.store.clusterHistory.shards.get(id);
+    history?.leaders.between(from, page.knownUntil(), (begin, end, { leader }) => {
       const [x, right] = [scale(begin), Math.max(scale(end), scale(begin) + 3)];
-      if (leader === undefined) return;
-      context.fillStyle = leader === null ? theme.red : theme.fill;
-      context.fillRect(x, 0, right - x - (leader === null ? 0 : 1), BAR);
+      if (typeof leader !== "number") return;
+      context.fillStyle = theme.fill;
+      context.fillRect(x, 0, right - x - 1, BAR);
       const node = model.byNode.get(leader);
-      if (node && right - x > 56) labels.push([x, node.spoken, right - x - 10]);
+      if (node && right - x > 56) labels.push([x, node.label, right - x - 10]);
     });
+    paintWrites(context, history?.writes, [from, page.knownUntil()], scale, 0, BAR);
     if (!page.time.isLive) {
       context.fillStyle = theme.text;
       context.fillRect(Math.round(scale(model.at)) - 1, 0, 2, BAR);
@@ -105,7 +109,7 @@ export class ShardStory {
     setHidden(this.storage.node, !storage);
     if (!storage) return;
     const node = model.byNode.get(storage.node);
-    setText(this.storage.note, node?.spoken ?? "");
+    setText(this.storage.note, node?.label ?? "");
     const rows = [];
     for (const { level, since, pct } of storage.runningCompactions(model.at)) rows.push([`compaction of level ${level}, writes may wait`, `${pct === undefined ? "" : `${formatPercent(pct)}, `}${formatDuration(Math.max(0, model.at - since))}`]);
     for (const { level, slot, heat } of storage.hottest(MAX_SLOTS)) if (heat >= HOT) rows.push([`hot keys: level ${level}, slot ${slot}`, formatPercent(heat * PERCENT)]);
@@ -139,7 +143,7 @@ export class ShardStory {
 
 function leaderText({ leader, term, since, candidates }, at, name) {
   const age = formatDuration(Math.max(0, at - since));
-  if (leader === null) return `No leader for ${age}${candidates ? `, ${candidates} ${candidates > 1 ? "candidates" : "candidate"}` : ""}. Term ${term}.`;
+  if (leader === null) return `No leader for ${age}${candidates ? `, ${candidates} ${candidates > 1 ? "candidates" : "candidate"}` : ""}.${term === null ? "" : ` Term ${term}.`}`;
   return leader === undefined ? "Its leader is not known." : `Led by ${name(leader)} for ${age}, term ${term}.`;
 }
 
@@ -153,8 +157,8 @@ function otherEvents(events, name) {
   return list.rows.map(({ at, text, value }) => ({ at, text, value }));
 }
 
-/** Why the leader is not known, by the reason of the daemon. */
-const UNKNOWN = { restarted: "restarted", disconnected: "disconnected" };
+/** What happened to the last leader, by the reason of the daemon. */
+const REASONS = { restarted: "restarted", disconnected: "disconnected", dead: "went away", left: "left", "stepped-down": "stepped down" };
 
 /** Who led, why that ended, and for how long there was no leader. */
 function leaderChanges(clusterHistory, id, name) {
@@ -163,8 +167,7 @@ function leaderChanges(clusterHistory, id, name) {
     const at = times[index];
     const value = term === null ? "" : `term ${term}`;
     const who = before === undefined ? "its leader" : name(before);
-    if (leader === undefined) return { at, value, text: why in UNKNOWN ? `leader not known: ${who} ${UNKNOWN[why]}` : "leader not known" };
-    if (leader === null) return { at, value, text: `no leader: ${who} ${why === "dead" ? "died" : why === "left" ? "left" : "stepped down"}` };
+    if (typeof leader !== "number") return { at, value, text: `${leader === null ? "no leader" : "leader not known"}${why in REASONS ? `: ${who} ${REASONS[why]}` : ""}` };
     const isAfterNone = index > 0 && values[index - 1].leader === null;
     return { at, value, text: `${name(leader)} elected${isAfterNone ? `, after ${formatExactDuration(at - times[index - 1])}` : ""}` };
   });

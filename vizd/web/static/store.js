@@ -22,8 +22,8 @@ export class Store {
     this.writePressure = new WritePressure();
     /** The storage of the nodes that are open in the story. */
     this.storages = new Map();
-    /** By shard, the nodes that have a copy; empty: not known. */
-    this.copies = new Map();
+    /** Above it, the fsync p99 of a node is slow. `Infinity`: the daemon has not sent it, or the rule is disabled. */
+    this.fsyncLimitMs = Infinity;
     /** The current reachability between nodes. */
     this.reachability = undefined;
     this.recent = [];
@@ -86,11 +86,6 @@ export class Store {
     this.tape.clear(10_000);
     this.incidents.clear();
     this.version += 1;
-  }
-
-  /** The ids of all known nodes. */
-  nodeIds() {
-    return new Set([...this.coverage.nodes.keys(), ...this.clusterHistory.nodes.keys()]);
   }
 
   /** Events a second over the newest whole steps of `series` before `at`; NaN: not known. */
