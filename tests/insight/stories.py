@@ -191,7 +191,7 @@ STORIES = {
     "shard-without-leader": Story(
         20,
         _shard_with_most_votes,
-        lambda evidence, subject: evidence.of("StepDown", subject) and evidence.of("VoteReq", subject),
+        lambda evidence, subject: evidence.of("StepDown", subject) and not evidence.of("LeaderElected", subject),
     ),
     "shard-without-majority": Story(
         35, lambda story: {"shard": 0}, lambda evidence, subject: evidence.of("Suspect", {})

@@ -83,7 +83,9 @@ class RuleTests(TestCase):
         for rule in ("two-leaders", "term-back", "node-silent", "stall-without-compaction"):
             story = story_of(rule)
             simulation = _simulated(story, as_of_today=True)
-            self.assertEqual({finding.rule for finding, _ in simulation.told}, {rule})
+            # These terms begin at 1, so the daemon may know another leader of an old term.
+            also = {"two-leaders"} if rule == "term-back" else set()
+            self.assertEqual({finding.rule for finding, _ in simulation.told} - also, {rule})
             opened = self.check_first(rule, story, simulation)
             if "node" in opened.subject:
                 self.assertEqual(opened.subject["name"], simulation.cluster.names[opened.subject["node"]])

@@ -1,0 +1,144 @@
+"""Whatever fails in a simulated cluster, the verdicts do not contradict its truth for longer than ``score`` allows.
+
+``python -m tests.insight.test_random_faults SEED`` prints the faults of one example, and its errors.
+"""
+
+import sys
+from collections import Counter
+from collections.abc import Callable
+from functools import partial
+from random import Random, randrange
+
+from twisted.trial.unittest import SynchronousTestCase
+
+from tests.insight.score import SAMPLE_MS, Sample, Score, known_share
+from tests.insight.simulated import Simulation
+from tests.search import SEARCH
+from vizd.insight.members import GONE, SEEN
+
+EXAMPLES = 8
+_TICK_MS = 250
+_FIRST_FAULT_MS, _LAST_FAULT_MS, _END_MS = 6_000, 35_000, 60_000
+_SENDING_MS = 4_000
+
+
+class RandomFaults(Simulation):
+    """An example that has been simulated and judged.
+
+    :ivar faults: a description of each fault.
+    :ivar seen_counts: as ``Score.counts``, of the times at which each node sends or is down, and one sends.
+    """
+
+    def __init__(self, seed: int) -> None:
+        rng = self._rng = Random(seed)
+        nodes = rng.choice((3, 4, 5, 5, 7))
+        super().__init__("healthy", 20 * nodes, tick_ms=_TICK_MS, seed=seed, nodes=nodes, shards=nodes)
+        checks_quorum = rng.random() < 0.5
+        for group in self.cluster.parts.groups:
+            group.checks_quorum = checks_quorum
+        self.faults = [f"seed {seed}: {nodes} nodes, checks_quorum={checks_quorum}"]
+        self.score, self.seen_counts = Score(), Counter[tuple[str, str]]()
+        self._kind_count = (6, 3, 6, 1)[seed % 4]
+        """Some examples have only the first kinds of faults. They have more outages that the daemon can see."""
+        self._after = self.cluster.parts.context.timeline.after
+        self._outages: dict[int, list[list[int]]] = {shard: [] for shard in range(nodes)}
+        self._quiet_ms = dict.fromkeys(self.cluster.names, 0)
+        """When each node last did not send."""
+        self._closed_nodes: set[int] = set()
+        """The nodes whose streams were closed since they last sent."""
+        self._missed_nodes: set[int] = set()
+        """The nodes that others may have missed since they last sent."""
+        for _ in range(rng.randint(2, 9)):
+            self._after(rng.uniform(_FIRST_FAULT_MS, _LAST_FAULT_MS), self._add_fault)
+        samples = []
+        for at_ms in range(SAMPLE_MS, _END_MS, SAMPLE_MS):
+            self.run(SAMPLE_MS / 1_000)
+            sending = [node for node, quiet_ms in self._quiet_ms.items() if at_ms - quiet_ms >= _SENDING_MS]
+            lines = (uplink.is_silent or node in self.refused_nodes for node, uplink in self.cluster.uplinks.items())
+            samples.append((self._sample(at_ms), sending, bool(sending) and not any(lines)))
+        self.end()
+        for sample, sending, is_seen in samples:
+            before = self.score.counts.copy()
+            self.score.add(sample, self._outages, sending)
+            self.seen_counts.update(self.score.counts - before if is_seen else ())
+
+    def publish(self) -> None:
+        super().publish()
+        cluster, membership, at_ms = self.cluster, self.cluster.parts.membership, self.now_ms - self.start_ms
+        for shard, spans in self._outages.items():
+            if not cluster.takes_writes(shard):
+                if not spans or spans[-1][1] < at_ms:
+                    spans.append([at_ms, at_ms])
+                spans[-1][1] = at_ms + _TICK_MS
+        for node, uplink in cluster.uplinks.items():
+            if uplink.is_silent or node in cluster.down_nodes or node in self.refused_nodes:
+                self._quiet_ms[node] = at_ms
+                if node in cluster.down_nodes or node in self.refused_nodes:
+                    self._closed_nodes.add(node)
+                if node in membership.unreachable_nodes or membership.isolated_nodes:
+                    self._missed_nodes.add(node)
+            else:
+                self._closed_nodes.discard(node)
+                self._missed_nodes.discard(node)
+
+    def _sample(self, at_ms: int) -> Sample:
+        """Return what the daemon says, without a ``no`` that follows from a case that no daemon can tell apart.
+
+        ``docs/verdicts.md`` lists these at its end. A node that runs looks dead if its stream is closed and Swim has
+        reported it. A node whose line has just become silent still counts as talking, so its election is missed.
+        """
+        sample, known = Sample(self.folds, at_ms), self.insight.cluster
+        for node in self.cluster.names.keys() - self.cluster.down_nodes:
+            standing = known.members.standing(node)
+            looks_dead = standing == GONE and node in self._closed_nodes & self._missed_nodes
+            looks_talking = standing == SEEN and self.cluster.uplinks[node].is_paused
+            for shard in known.shards.of_node(node) if looks_dead or looks_talking else ():
+                if sample.writes[shard] == "no":
+                    sample.writes[shard] = "unknown"
+        return sample
+
+    def _add_fault(self) -> None:
+        rng, membership, nodes = self._rng, self.cluster.parts.membership, list(self.cluster.names)
+        node, side = rng.choice(nodes), rng.sample(nodes, rng.randint(1, len(nodes) // 2))
+        kinds: dict[str, Callable[[int], object]] = {
+            f"node {node} crashes": partial(membership.crash, node),
+            f"node {node} restarts": partial(membership.crash, node),
+            f"nodes {side} are partitioned": partial(membership.partition_network, side),
+            f"node {node} freezes": partial(membership.freeze, node),
+            f"the line of node {node} is silent": partial(self._pause_line, node),
+            f"the line of node {node} is reset": partial(self._reset_line, node),
+        }
+        name = rng.choice(list(kinds)[: self._kind_count])
+        for_ms = rng.randint(300, 3_000) if name.endswith("restarts") else rng.randint(2_000, 30_000)
+        now_ms = self.cluster.parts.context.timeline.now_ms
+        self.faults.append(f"at {now_ms - self.start_ms} ms, for {for_ms} ms: {name}")
+        kinds[name](for_ms)
+
+    def _pause_line(self, node: int, for_ms: int) -> None:
+        self.cluster.uplinks[node].is_paused = True
+        self._after(for_ms, partial(setattr, self.cluster.uplinks[node], "is_paused", False))
+
+    def _reset_line(self, node: int, for_ms: int) -> None:
+        self.refused_nodes.add(node)
+        self._after(for_ms, partial(self.refused_nodes.discard, node))
+
+
+class RandomFaultTests(SynchronousTestCase):
+    def test_the_daemon_is_never_wrong_for_long_and_often_knows(self) -> None:
+        first = randrange(2**32) if SEARCH > 1 else 0
+        counts, seen_counts = Counter[tuple[str, str]](), Counter[tuple[str, str]]()
+        for seed in range(first, first + max(EXAMPLES, round(EXAMPLES * SEARCH))):
+            example = RandomFaults(seed)
+            self.assertEqual(example.score.errors[:3], [], "\n".join(example.faults))
+            counts += example.score.counts
+            seen_counts += example.seen_counts
+        self.assertGreater(known_share(seen_counts, "yes"), 0.95, seen_counts)
+        self.assertGreater(known_share(seen_counts, "no"), 0.6, seen_counts)
+        # A frozen node and one without a line look the same, so the daemon knows less in the rest of the time.
+        self.assertGreater(known_share(counts, "yes"), 0.8, counts)
+        self.assertGreater(known_share(counts, "no"), 0.3, counts)
+
+
+if __name__ == "__main__":
+    _example = RandomFaults(int(sys.argv[1]))
+    sys.stdout.write("\n".join([*_example.faults, *_example.score.errors, ""]))
