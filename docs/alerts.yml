@@ -66,6 +66,16 @@ groups:
           description: A node is down, cannot reach the daemon, or was removed from the cluster. The alert ends by itself after an hour.
           runbook: docs/operations.md#norikvvizdpublishermissing
 
+      # Shards whose replicas have all left in order are no problem.
+      - alert: NorikvVizdShardsWithoutWrites
+        expr: sum by (job, instance) (norikv_vizd_shards{writes="no", reason!="left"}) > 0
+        for: 30s
+        labels: {severity: critical}
+        annotations:
+          summary: "Shards that take no writes: {{ $value }}"
+          description: They have no majority or no leader. The built-in page and `vizctl incidents` show the cause.
+          runbook: docs/operations.md#norikvvizdshardswithoutwrites
+
       # The title is not a label of the alert, because it can change while the incident lasts.
       - alert: NorikvVizdCriticalIncident
         expr: max by (job, instance, id) (norikv_vizd_incident_info{severity="critical"}) == 1

@@ -9,17 +9,19 @@ from twisted.trial.unittest import SynchronousTestCase
 from tests.api.closed import Described
 from tests.log.disk.directories import Here
 from tests.log.machine import now
+from tests.state.windows import mark
 from tests.stream.made import draft, fsyncs, memory_log
 from vizd import __version__
 from vizd.api.openapi import build_document
 from vizd.api.schema import ref
+from vizd.folds import Folds
 from vizd.health import DaemonStatus
 from vizd.ingest.inbox import Inbox
 from vizd.ingest.registry import Registry
 from vizd.ingest.service import IngestService
 from vizd.log.coalescer import Coalescer
 from vizd.log.disk.log import RETRY_S, DiskLog
-from vizd.log.window import Publisher
+from vizd.log.window import Publisher, WindowDraft
 from vizd.ticker import Ticker
 from vizd.web.admission import Admission
 from vizd.web.clients import Clients
@@ -37,9 +39,12 @@ class StatusTests(SynchronousTestCase):
         ticker.startService()
         self.ingest = IngestService(self.registry, inbox, ["127.0.0.1"], 0, self.clock, lambda: 0)
         self.admission = Admission()
+        folds = Folds(3_600_000)
+        folds.subscribe_to(self.log)
         self.status = DaemonStatus(
-            self.log, clients, ticker, self.ingest, inbox, self.registry, self.admission, self.clock.seconds, 0.0
-        )
+            self.log, clients, ticker, self.ingest, inbox, self.registry, self.admission, folds.insight,
+            self.clock.seconds, 0.0,
+        )  # fmt: skip
 
     def test_it_is_healthy_while_it_ticks(self) -> None:
         self.assertEqual(self.status.health(), (200, {"status": "ok", "version": __version__}))
@@ -66,6 +71,22 @@ class StatusTests(SynchronousTestCase):
         )
         self.clock.pump([1.0] * 60)
         self.assertEqual(self.status.health()[1]["status"], "ok")
+
+    def test_it_is_degraded_while_it_reads_the_nodes_late(self) -> None:
+        def read(seconds: range, skew_ms: int) -> dict[str, Any]:
+            for second in seconds:
+                marks = [mark(node, connected=second == 1 or None, skew_ms=skew_ms) for node in (1, 2, 3)]
+                self.log.append(WindowDraft(second * 1_000, 50, [], [], marks))
+            status, body = self.status.health()
+            self.assertEqual(status, 200)
+            return body
+
+        self.assertEqual(read(range(1, 3), 0)["status"], "ok")
+        late = read(range(3, 10), -20_000)
+        self.assertEqual(late["status"], "degraded")
+        [reason] = late["reasons"]
+        self.assertIn("20 s late", reason)
+        self.assertEqual(read(range(10, 15), 0)["status"], "ok")
 
     def test_it_is_ready_when_both_ports_listen_and_it_is_not_draining(self) -> None:
         def reasons() -> tuple[int, Any]:

@@ -29,7 +29,7 @@ ALLOWED_PACKAGES = {
     "ingest": ("access", "events", "wire", "log.window", "log.coalescer", "log.listening_time"),
     "web": ("access", "stream", "insight", "state", "log", "events", "incident_file.writer"),
     "daemon_log": (),
-    "metrics": ("events", "ingest", "insight", "log", "stream", "config", "health"),
+    "metrics": ("events", "ingest", "insight", "log", "state", "stream", "config", "health"),
     "client": ("wire", "events", "text_file"),
     "client/tx": ("client", "tcp_client"),
     "sim": ("client", "events", "wire"),

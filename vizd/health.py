@@ -9,6 +9,8 @@ from vizd.api.stats import STATS, read_fields
 from vizd.ingest.inbox import Inbox
 from vizd.ingest.registry import Registry, Stream, Totals
 from vizd.ingest.service import IngestService
+from vizd.insight.insight import Insight
+from vizd.insight.publisher_streams import DaemonLate
 from vizd.log.interfaces import ILog
 from vizd.log.stall import as_stalling
 from vizd.stream.traffic import Traffic
@@ -57,6 +59,7 @@ class DaemonStatus:
     inbox: Inbox
     registry: Registry
     admission: Admission
+    insight: Insight
     monotonic: Callable[[], float]
     started_s: float
     is_http_listening: bool = False
@@ -70,6 +73,7 @@ class DaemonStatus:
             return 503, {"status": "unhealthy", "version": __version__, "reasons": reasons}
         failed = self.ticker.recent_failure
         reasons = self._stall_reasons() + ([f"{failed}; its events are lost"] if failed else [])
+        reasons += [each.detail for each in self.insight.open_findings() if each.rule == DaemonLate.name]
         if reasons:
             return 200, {"status": "degraded", "version": __version__, "reasons": reasons}
         return 200, {"status": "ok", "version": __version__}

@@ -37,7 +37,7 @@ def create_root(config: Config, services: DaemonServices, folds: Folds, status: 
     admission, log, slots, scheduler = status.admission, services.log, services.read_slots, services.read_scheduler
     past_states, wall_ms, position_text = services.past_states, services.wall_ms, services.frames.position_text
     insight, incidents = folds.insight, folds.incidents
-    exposition = Exposition(DaemonCollector(config, status, insight, incidents, tally))
+    exposition = Exposition(DaemonCollector(config, status, insight, incidents, folds.timeline, tally))
     uncompressed: dict[str, IResource] = {
         **page_files(admission),
         "/health": HealthEndpoint(admission, status.health),

@@ -242,7 +242,7 @@ class Vizd(MultiService):
         )  # fmt: skip
         return DaemonStatus(
             self._storage.log, self._sessions.clients, self._ticker, self._ingest, self._inbox, self._registry,
-            admission, self._monotonic, self._monotonic(),
+            admission, self._storage.folds.insight, self._monotonic, self._monotonic(),
         )  # fmt: skip
 
     def _create_http(self) -> HttpService:

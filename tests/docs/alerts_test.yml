@@ -123,3 +123,22 @@ tests:
         alertname: NorikvVizdCriticalIncident
         exp_alerts: [{exp_labels: *labels, exp_annotations: {summary: 'Node "2" died.', description: *description, runbook: *runbook}}]
       - {eval_time: 4m, alertname: NorikvVizdCriticalIncident, exp_alerts: []}
+
+  - interval: 15s
+    name: shards without writes raise one alert, but not after an orderly shutdown or while the verdict is unknown
+    input_series:
+      - {series: 'norikv_vizd_shards{job="norikv-vizd", instance="a", writes="no", reason="left"}', values: 5x40}
+      - {series: 'norikv_vizd_shards{job="norikv-vizd", instance="a", writes="unknown", reason="electing"}', values: 7x40}
+      - {series: 'norikv_vizd_shards{job="norikv-vizd", instance="a", writes="no", reason="no-majority"}', values: 0x19 4x9 0x10}
+      - {series: 'norikv_vizd_shards{job="norikv-vizd", instance="a", writes="no", reason="no-leader"}', values: 0x19 2x9 0x10}
+    alert_rule_test:
+      - {eval_time: 4m, alertname: NorikvVizdShardsWithoutWrites, exp_alerts: []}
+      - {eval_time: 5m15s, alertname: NorikvVizdShardsWithoutWrites, exp_alerts: []}
+      - eval_time: 5m30s
+        alertname: NorikvVizdShardsWithoutWrites
+        exp_alerts: [{exp_labels: {job: norikv-vizd, instance: a, severity: critical}, exp_annotations: {summary: "Shards that take no writes: 6", description: "They have no majority or no leader. The built-in page and `vizctl incidents` show the cause.", runbook: docs/operations.md#norikvvizdshardswithoutwrites}}]
+      - {eval_time: 8m, alertname: NorikvVizdShardsWithoutWrites, exp_alerts: []}
+    promql_expr_test:
+      - expr: 'count by (alertname) (ALERTS{alertstate="firing"})'
+        eval_time: 7m
+        exp_samples: [{labels: '{alertname="NorikvVizdShardsWithoutWrites"}', value: 1}]

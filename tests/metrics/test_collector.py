@@ -1,15 +1,16 @@
 """Tests of ``vizd.metrics.collector``: the counters of the daemon and the response to a scrape."""
 
 import time
+from collections.abc import Sequence
+from dataclasses import replace
 
 from twisted.internet.task import Clock
 from twisted.trial.unittest import SynchronousTestCase
 
 from bench.speed.durations import timed
-from tests.insight.test_shard_writes import elected, stepped_down
 from tests.metrics.scrape import Scrape
 from tests.state.windows import mark
-from tests.stream.made import draft, fsyncs, made, memory_log
+from tests.stream.made import Made, draft, fsyncs, made, memory_log
 from tests.web.sockets import House, Person
 from vizd.config import Config
 from vizd.folds import Folds
@@ -19,6 +20,7 @@ from vizd.ingest.registry import Registry
 from vizd.ingest.service import IngestService
 from vizd.log.coalescer import Coalescer
 from vizd.log.window import Publisher, PublisherMark, Window, WindowDraft
+from vizd.metrics import cluster
 from vizd.metrics import collector as collector_module
 from vizd.metrics.catalogue import METRICS, Kind
 from vizd.metrics.collector import MAX_REASONS, DaemonCollector
@@ -38,23 +40,28 @@ class CollectorTests(SynchronousTestCase):
         clock, inbox = Clock(), Inbox()
         self.ticker = Ticker(inbox, Coalescer(self.log, 0, 0), 50, clock, clock.seconds, lambda: 0)
         ingest = IngestService(self.registry, inbox, ["127.0.0.1"], 0, clock, lambda: 0)
-        status = DaemonStatus(
-            self.log, self.house.clients, self.ticker, ingest, inbox, self.registry, self.admission, clock.seconds, 0.0
-        )
-        config = Config.read({"buffer-mb": "64", "buffer-minutes": "5", "max-clients": "7"}, {})
         folds = Folds(3_600_000)
         folds.subscribe_to(self.log)
+        status = DaemonStatus(
+            self.log, self.house.clients, self.ticker, ingest, inbox, self.registry, self.admission, folds.insight,
+            clock.seconds, 0.0,
+        )  # fmt: skip
+        config = Config.read({"buffer-mb": "64", "buffer-minutes": "5", "max-clients": "7"}, {})
         self.incidents = folds.incidents
-        collector = DaemonCollector(config, status, folds.insight, folds.incidents, self.tally)
+        collector = DaemonCollector(config, status, folds.insight, folds.incidents, folds.timeline, self.tally)
         self.exposition = Exposition(collector)
 
     def scrape(self) -> Scrape:
         return Scrape(self.exposition.response()[1].decode())
 
+    def publish(self, at_ms: int, events: Sequence[Made] = (), node: int = 1, name: str | None = None) -> None:
+        marks = [mark(node, events=len(events), connected=True, name=name)]
+        self.log.append(replace(draft(at_ms, events), marks=marks))
+
     def test_it_has_each_metric_of_the_catalogue_with_its_type_and_labels_and_no_other(self) -> None:
         self.tally.lost_events["one"] = 0
         self.admission.refusals["host"] += 1
-        self.log.append(draft(1_000, [made("Swim.Confirm", node=2)]))
+        self.publish(1_000, [made("Swim.Confirm", node=2), *fsyncs(1)])
         scrape = self.scrape()
         own = {name: type_ for name, type_ in scrape.types.items() if name.startswith("norikv_vizd_")}
         self.assertEqual(own, {metric.name.removesuffix("_total"): metric.kind for metric in METRICS})
@@ -124,14 +131,13 @@ class CollectorTests(SynchronousTestCase):
         self.assertEqual((scrape.value("events_invalid_total"), scrape.value("events_unknown_total")), (3, 2))
 
     def test_findings_that_opened_before_the_collector_existed_are_counted(self) -> None:
-        self.log.append(draft(10_000, [elected(), stepped_down()]))
-        self.log.append(draft(20_000))
+        self.publish(10_000, [made("Swim.Confirm", ts=10_000, node=2)])
         open_now = {rule: count for rule, count in self.scrape().by("findings_open", "rule").items() if count}
-        self.assertEqual(open_now, {"shard-without-leader": 1})
+        self.assertEqual(open_now, {"node-dead": 1})
 
     def test_open_incidents_by_severity_and_with_their_titles(self) -> None:
         self.assertEqual(self.scrape().by("incidents_open", "severity"), {"critical": 0, "warning": 0, "info": 0})
-        self.log.append(draft(1_000, [made("Swim.Confirm", node=2)]))
+        self.publish(1_000, [made("Swim.Confirm", node=2), *fsyncs(1)])
         scrape = self.scrape()
         self.assertEqual(scrape.by("incidents_open", "severity"), {"critical": 1, "warning": 0, "info": 0})
         [incident] = self.incidents.open_incidents()
@@ -142,15 +148,56 @@ class CollectorTests(SynchronousTestCase):
         count = 5
         self.patch(collector_module, "MAX_INCIDENTS", 3)
         self.log.append(WindowDraft(1_000, 50, [], [], [mark(node, connected=True) for node in range(count)]))
-        self.log.append(WindowDraft(2_000, 50, [], [], [mark(node, lost=1) for node in range(count)]))
+        for node in range(count):  # The same problem of several nodes at one time would be one incident.
+            marks = [mark(each, lost=1) for each in range(node + 1)]
+            for second in range(0, 300, 30):
+                self.log.append(WindowDraft((2 + node * 300 + second) * 1_000, 50, [], [], marks))
         scrape = self.scrape()
         self.assertEqual(scrape.value("incidents_open", severity="warning"), count)
         self.assertEqual(len(scrape.by("incident_info", "id")), 3)
 
     def test_a_node_may_have_any_name(self) -> None:
-        name = 'a"b\\c\nd é {}'
+        name = 'a"b\\c d é {}'
         self.tally.count_window(_window_with(PublisherMark(Publisher(1, name, 1), 1, 0, lost=4)))
         self.assertEqual(self.scrape().value("events_lost_total", node=name), 4)
+
+    def test_control_characters_in_names_are_escaped(self) -> None:
+        self.publish(1_000, fsyncs(1), name="a\x1b[31m\x9b\n\u202eb")
+        scrape = self.scrape()
+        for metric in ("events_lost_total", "node_led_shards", "node_fsync_seconds"):
+            self.assertEqual(list(scrape.by(metric, "node")), [r"a\x1b[31m\x9b\n\u202eb"])
+
+    def test_nodes_shards_and_leaders_follow_the_verdicts(self) -> None:
+        def counts(metric: str, label: str) -> dict[str, float]:
+            return {value: count for value, count in self.scrape().by(metric, label).items() if count}
+
+        self.assertEqual(self.scrape().value("shards", writes="no", reason="no-majority"), 0)
+        for node in (1, 2, 3):
+            self.publish(1_000, [made("Wal.Fsync", node, owner=7, node=node)], node)
+        self.publish(1_100, [made("Raft.LeaderElected", shard=7, term=1, node=1)])
+        self.assertEqual((counts("nodes", "verdict"), counts("shards", "reason")), ({"up": 3}, {"majority": 1}))
+        self.assertEqual(self.scrape().by("node_led_shards", "node"), {"node-1": 1, "node-2": 0, "node-3": 0})
+        self.log.append(WindowDraft(20_000, 50, [], [], [mark(node, connected=False) for node in (2, 3)]))
+        self.publish(25_000, [made("Swim.Confirm", ts=25_000, node=node) for node in (2, 3)])
+        self.assertEqual(counts("nodes", "verdict"), {"up": 1, "dead": 2})
+        self.assertEqual(self.scrape().value("shards", writes="no", reason="no-majority"), 1)
+
+    def test_fsyncs_count_for_a_minute(self) -> None:
+        self.publish(1_000, [*fsyncs(1, first=2) * 150, *fsyncs(1, first=9) * 49])
+        self.publish(55_000, fsyncs(1, first=1_500))
+        self.assertEqual(self.scrape().by("node_fsync_seconds", "rank"), {"0.5": 0.002, "0.99": 0.009, "1": 1.5})
+        self.publish(61_000)
+        self.assertGreater(self.scrape().by("node_fsync_seconds", "rank")["0.5"], 1.4)
+        self.publish(111_000)
+        self.assertEqual(self.scrape().by("node_fsync_seconds", "rank"), {})
+
+    def test_a_limited_number_of_nodes_has_series_and_names_may_be_equal(self) -> None:
+        self.patch(cluster, "MAX_NODES", 2)
+        self.publish(1_000, [made("Swim.Alive", node=0)], name="same")
+        self.publish(1_100, node=2, name="same")
+        scrape = self.scrape()
+        self.assertEqual(scrape.by("node_led_shards", "number"), {"1": 0, "2": 0})
+        self.assertEqual(sum(scrape.by("nodes", "verdict").values()), 3)
 
     def test_clients_and_sent_messages_by_encoding(self) -> None:
         before = self.scrape()

@@ -92,6 +92,20 @@ SENT_FRAMES = _counter("sent_frames", "Messages sent to clients.", "encoding")
 SENT_BATCHES = _counter("sent_batches", "Messages with events that were sent to clients.", "encoding")
 SENT_EVENTS = _counter("sent_events", "Events sent to clients.", "encoding")
 
+NODES = _gauge("nodes", "Members of the cluster by their verdict, see docs/verdicts.md.", "verdict")
+SHARDS = _gauge(
+    "shards", "Shards by whether they take writes, and the reason; see docs/verdicts.md.", "writes", "reason"
+)
+LED_SHARDS = _gauge("node_led_shards", "Shards that a node leads.", "node", "number")
+FSYNC = _gauge(
+    "node_fsync_seconds",
+    "Duration of the fsyncs of a node in the last 50 to 60 s. `rank` 0.5 is the median, and 1 the slowest. A node"
+    " without fsyncs has no series.",
+    "node",
+    "number",
+    "rank",
+)
+
 FINDINGS = _gauge("findings_open", "Open findings, see docs/insight.md.", "rule", "severity")
 FINDINGS_OPENED = _counter("findings_opened", "Findings opened since the start of the daemon.", "rule", "severity")
 INCIDENTS = _gauge("incidents_open", "Open incidents.", "severity")

@@ -27,11 +27,14 @@ from vizd.insight.finding import SEVERITIES
 from vizd.insight.incidents.incidents import Incidents
 from vizd.insight.insight import Insight
 from vizd.insight.rules import RULES
+from vizd.insight.status import VERDICTS, WRITES_REASONS
 from vizd.log.stall import as_stalling
 from vizd.metrics import catalogue as the
 from vizd.metrics.catalogue import Kind, Metric
+from vizd.metrics.cluster import fsync_seconds, labelled_nodes
 from vizd.metrics.histogram import Histogram
 from vizd.metrics.tally import Tally
+from vizd.state.timeline import Timeline
 from vizd.stream.encoding import JSON, MESSAGEPACK
 from vizd.stream.gaps import GAP_REASONS
 from vizd.stream.traffic import SentCounts
@@ -62,6 +65,7 @@ class DaemonCollector(Collector):
     status: DaemonStatus
     insight: Insight
     incidents: Incidents
+    timeline: Timeline
     tally: Tally
 
     def collect(self) -> Iterator[Family]:
@@ -72,6 +76,7 @@ class DaemonCollector(Collector):
         yield from self._tick_metrics()
         yield from self._log_metrics()
         yield from self._client_metrics()
+        yield from self._cluster_metrics()
         yield from self._finding_metrics()
         yield from self._incident_metrics()
         yield _family_by_label(the.REFUSALS, _limit_reasons(self.status.admission.refusals))
@@ -125,6 +130,22 @@ class DaemonCollector(Collector):
         yield _family_by_label(the.SENT_FRAMES, {name: each.frames for name, each in sent.items()})
         yield _family_by_label(the.SENT_BATCHES, {name: each.batches for name, each in sent.items()})
         yield _family_by_label(the.SENT_EVENTS, {name: each.events for name, each in sent.items()})
+
+    def _cluster_metrics(self) -> Iterator[Family]:
+        statuses, now_ms = self.insight.statuses, self.status.log.head.end_ms or 0
+        verdicts = Counter(each.verdict for each in statuses.nodes.values())
+        yield _family_by_label(the.NODES, {verdict: verdicts[verdict] for verdict in VERDICTS})
+        by_reason = statuses.shards_by_reason
+        yield _family(the.SHARDS, {(writes, reason): by_reason[reason] for reason, writes in WRITES_REASONS.items()})
+        nodes = dict(labelled_nodes(statuses))
+        yield _family(the.LED_SHARDS, {labels: statuses.shards_by_leader[node] for node, labels in nodes.items()})
+        self.timeline.flush()
+        fsyncs: dict[tuple[str, ...], float] = {
+            (*labels, rank): seconds
+            for node, labels in nodes.items()
+            for rank, seconds in fsync_seconds(self.timeline, node, now_ms).items()
+        }
+        yield _family(the.FSYNC, fsyncs)
 
     def _finding_metrics(self) -> Iterator[Family]:
         rules = {(rule.name, rule.severity): rule.name for rule in RULES}

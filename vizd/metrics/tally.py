@@ -5,6 +5,7 @@ from collections import Counter
 from vizd.events.catalogue import TYPES
 from vizd.insight.finding import Finding
 from vizd.log.window import Window
+from vizd.metrics.cluster import escape_controls
 
 __all__ = ["Tally"]
 
@@ -34,7 +35,7 @@ class Tally:
             self.events[type_.name] += count
         for mark in window.marks:
             if mark.lost or mark.connected:  # The series of a node starts with 0 at its first Hello.
-                name = self._node_label(mark.publisher.name)
+                name = self._node_label(escape_controls(mark.publisher.name))
                 self.lost_events[name] = self.lost_events.get(name, 0) + mark.lost
 
     def _node_label(self, name: str) -> str:
