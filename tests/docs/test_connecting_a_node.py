@@ -12,6 +12,7 @@ from twisted.trial.unittest import SynchronousTestCase
 from tests.channels import close_channel
 from tests.daemon.process import TIMEOUT_S, Daemon
 from tests.docs import DOCS
+from vizd.events.catalogue import KINDS
 from vizd.wire.vizd_pb2 import PublishRequest, PublishResponse
 
 PAGE = (DOCS / "connecting-a-node.md").read_text()
@@ -25,10 +26,17 @@ class RustCrate(SynchronousTestCase):
         copy = CRATE / "proto/vizd.proto"
         self.assertEqual(copy.read_text(), original.read_text(), f"copy {original} to {copy}")
 
-    def test_its_tests_compile_the_example_of_the_page(self) -> None:
-        [block] = re.findall(r"```rust\n(.*?)```", PAGE, re.DOTALL)
-        compiled = re.findall(r"^/// ?((?!# ).*\n)", (CRATE / "src/meter.rs").read_text(), re.MULTILINE)
-        self.assertIn(block, "".join(compiled))
+    def test_its_tests_compile_the_examples_of_the_page(self) -> None:
+        blocks = re.findall(r"```rust\n(.*?)```", PAGE, re.DOTALL)
+        for block, source in zip(blocks, ("src/meter.rs", "src/swim.rs"), strict=True):
+            compiled = re.findall(r"^/// ?((?!# ).*\n)", (CRATE / source).read_text(), re.MULTILINE)
+            self.assertIn(block, "".join(compiled))
+
+    def test_the_page_explains_each_raft_and_swim_event(self) -> None:
+        for type_ in ("Raft", "Swim"):
+            section = PAGE.partition(f"\n### {type_}\n")[2].partition("\n#")[0]
+            kinds = [kind.name for kind in KINDS if kind.type.name == type_]
+            self.assertEqual(re.findall(r"^\| `(\w+)` \|", section, re.MULTILINE), kinds)
 
 
 class ConnectingANode(SynchronousTestCase):

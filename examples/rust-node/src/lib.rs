@@ -17,7 +17,8 @@
 //! # Ok(()) }
 //! ```
 //!
-//! With the feature `nori-observe` the macro `nori_meter!` implements the `Meter` to which NoriKV's engines report.
+//! With the feature `nori-observe` the macro `nori_meter!` implements the `Meter` to which NoriKV's engines report,
+//! and `report_swim!` publishes the events of nori-swim.
 
 mod buffer;
 #[cfg(feature = "nori-observe")]
@@ -32,6 +33,8 @@ mod rejected;
 mod shared;
 mod stats;
 mod stream;
+#[cfg(feature = "nori-observe")]
+mod swim;
 mod transitions;
 mod windows;
 
@@ -48,3 +51,5 @@ pub use node::{Node, node_number};
 pub use publisher::Publisher;
 pub use rejected::Rejection;
 pub use stats::Stats;
+#[cfg(feature = "nori-observe")]
+pub use swim::publish_reports;

@@ -1,0 +1,47 @@
+//! What a daemon shows of the events of nori-swim.
+#![cfg(feature = "nori-observe")]
+
+mod daemon;
+#[allow(dead_code)] // Addresses and incarnations are not reported.
+mod nori_swim;
+
+use std::sync::{Arc, mpsc};
+
+use daemon::{Daemon, TIMEOUT};
+use nori_swim::{MembershipEvent::*, SwimNode};
+use rust_node::{Node, node_number};
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs twistd with norikv-vizd in the PATH"]
+async fn every_event_but_joined_is_reported_also_after_missed_ones() {
+    let daemon = Daemon::start(0);
+    let publisher = Arc::new(daemon.publisher(Node { number: 1, name: "node-1".into(), version: "0.4.2".into() }));
+    let swim = SwimNode(tokio::sync::broadcast::channel(8).0);
+    let (missed, missed_counts) = mpsc::channel();
+    let on_missed = move |count| missed.send(count).unwrap();
+    let reporting = rust_node::report_swim!(crate::nori_swim, publisher.clone(), swim.events(), on_missed);
+
+    let other = || "node-2".to_string();
+    let joined = || MemberJoined { id: other(), addr: "127.0.0.1:1".parse().unwrap() };
+    let events = [
+        MemberSuspect { id: other(), incarnation: 0 },
+        MemberAlive { id: other(), incarnation: 1 },
+        MemberFailed { id: other() },
+        joined(),
+        MemberLeft { id: "node-1".into() },
+    ];
+    for event in std::iter::repeat_with(joined).take(5).chain(events) {
+        swim.0.send(event).unwrap();
+    }
+    drop(swim);
+    tokio::spawn(reporting).await.unwrap();
+    assert!(publisher.close(TIMEOUT).await);
+
+    let history = daemon.wait_for("/api/history", "Leave");
+    let reported: Vec<_> =
+        history.split(r#""type":"Swim","data":{"#).skip(1).map(|rest| rest.split('}').next().unwrap()).collect();
+    let other = node_number("node-2");
+    let expected = [(1, "Alive"), (other, "Suspect"), (other, "Alive"), (other, "Confirm"), (1, "Leave")];
+    assert_eq!(reported, expected.map(|(node, kind)| format!(r#""node":{node},"kind":"{kind}""#)));
+    assert_eq!(missed_counts.iter().collect::<Vec<_>>(), [2]);
+}
