@@ -70,15 +70,20 @@ class ConnectedNodesTests(Case):
         self.assertIn("(1)", self.trouble("replay", file, *options))
         self.vizctl("simulate", *options, "--seconds", "0.3", "--as-of-today")
 
-    def test_the_simulation_without_vizctl_is_refused_too_unless_it_has_force(self) -> None:
-        refused = simulate(*self.options, "--seconds", "0.3")
-        self.assertEqual((refused.returncode, refused.stdout), (1, ""))
-        self.assertIn("no\\x1b[31mde (1)", refused.stderr)
-        self.check_connected()
+    def test_the_simulation_without_vizctl_warns_and_publishes(self) -> None:
         self.node.close()
         self.node = self.daemon.publisher(1, "node-1")
         self.addCleanup(self.node.close)
-        self.assertEqual(simulate(*self.options, "--seconds", "1", "--force").returncode, 0)
+        done = simulate(*self.options, "--seconds", "1")
+        self.assertEqual(done.returncode, 0, done.stderr)
+        self.assertIn(f"warning: connected to {self.target}: node-1 (1).", done.stderr)
+        self.assertEqual(self.node.wait_end()[1].name, "ABORTED")
+
+    def test_a_simulation_with_force_replaces_the_node(self) -> None:
+        self.node.close()
+        self.node = self.daemon.publisher(1, "node-1")
+        self.addCleanup(self.node.close)
+        self.vizctl("simulate", *self.options, "--seconds", "1", "--force")
         self.assertEqual(self.node.wait_end()[1].name, "ABORTED")
 
     def test_a_simulation_that_has_waited_for_the_daemon_is_refused_too(self) -> None:

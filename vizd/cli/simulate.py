@@ -35,7 +35,9 @@ def simulate(options: CommonOptions, arguments: tuple[str, ...], force: bool, pu
                 _print_options()  # The help of the simulation has been printed, without the options of this command.
             raise
         options = replace(options, ca=simulation.tls_ca)
-        sys.exit(main(given, _NAME, lambda: connected_nodes_over_http(options, simulation.grpc)))
+        sys.exit(
+            main(given, _NAME, lambda: connected_nodes_over_http(options, simulation.grpc), refuses_connected=True)
+        )
     except BrokenPipeError:
         sys.exit(PIPE_CLOSED)
 

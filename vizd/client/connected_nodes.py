@@ -17,7 +17,7 @@ from vizd.wire.vizd_pb2 import (
     ListConnectedNodesResponse,
 )
 
-__all__ = ["NotListed", "conflict_message", "request_connected_nodes", "request_forget"]
+__all__ = ["FORCE_ADVICE", "NotListed", "conflict_message", "request_connected_nodes", "request_forget"]
 
 METHOD = "/norikv.viz.v1.VizIngestService/ListConnectedNodes"
 FORGET_METHOD = "/norikv.viz.v1.VizIngestService/ForgetNode"
@@ -25,6 +25,7 @@ TIMEOUT_S = 10.0
 """As long as a publisher waits for its Welcome."""
 MAX_NAMES = 5
 """Nodes that an error message names."""
+FORCE_ADVICE = ": use another daemon, or --force"
 _POLL_S = 0.1
 _NOT_OFFERED = (grpc.StatusCode.UNIMPLEMENTED, grpc.StatusCode.PERMISSION_DENIED)
 """The answers of an earlier daemon, and of a proxy that passes on only ``Publish``."""
@@ -107,7 +108,9 @@ def _open_channel(target: str, credentials: grpc.ChannelCredentials | None) -> g
     return grpc.secure_channel(target, credentials, _CHANNEL_OPTIONS)
 
 
-def conflict_message(target: str, connected: Mapping[int, str], nodes: Collection[int]) -> str | None:
+def conflict_message(
+    target: str, connected: Mapping[int, str], nodes: Collection[int], advice: str = FORCE_ADVICE
+) -> str | None:
     """Return an error message if one of ``nodes`` is among those that are connected to ``target``, else ``None``."""
     found = [f"{_printable(connected[node])} ({node})" for node in sorted(nodes) if node in connected]
     if not found:
@@ -115,7 +118,7 @@ def conflict_message(target: str, connected: Mapping[int, str], nodes: Collectio
     more = f" and {len(found) - MAX_NAMES} more" if len(found) > MAX_NAMES else ""
     return (
         f"connected to {target}: {', '.join(found[:MAX_NAMES])}{more}. Publishing as a connected node disconnects"
-        " it until it is restarted: use another daemon, or --force"
+        f" it until it is restarted{advice}"
     )
 
 

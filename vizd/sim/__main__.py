@@ -20,7 +20,7 @@ from pathlib import Path
 from typing import NoReturn
 
 from vizd.client.address import Token
-from vizd.client.connected_nodes import NotListed, conflict_message, request_connected_nodes
+from vizd.client.connected_nodes import FORCE_ADVICE, NotListed, conflict_message, request_connected_nodes
 from vizd.client.credentials import first_token, tls_credentials
 from vizd.client.errors import DaemonError
 from vizd.sim.accounting import Accounting
@@ -160,7 +160,7 @@ def parse_options(arguments: Sequence[str] | None, name: str) -> argparse.Namesp
     parser.add_argument("--tls-key", type=Path, metavar="FILE", help="PEM file with the key of --tls-cert")
     parser.add_argument("--json", action="store_true", help="print the final event counts as one line of JSON")
     parser.add_argument(
-        "--force", action="store_true", help="publish even if the same nodes are connected, and replace them"
+        "--force", action="store_true", help="do not check whether the same nodes are connected, and replace them"
     )
     options = parser.parse_args(arguments)
     scenario = _scenario(parser, options.scenario, options.as_of_today)
@@ -192,6 +192,8 @@ def main(
     arguments: Sequence[str] | None = None,
     name: str = "python -m vizd.sim",
     ask_elsewhere: Callable[[], dict[int, str] | None] = lambda: None,
+    *,
+    refuses_connected: bool = False,
 ) -> int:
     """Publish until a signal or ``--seconds``, print the event counts, and return the exit status.
 
@@ -199,6 +201,8 @@ def main(
     :param name: command name for usage and error messages.
     :param ask_elsewhere: returns the names of the connected nodes by their numbers, or ``None``, if the gRPC port does
         not list them.
+    :param refuses_connected: publish nothing if one of the nodes is connected. Otherwise there is only a warning,
+        because released versions of ``python -m vizd.sim`` have published in this case.
     """
     options = parse_options(arguments, name)
     gc.set_threshold(*_GC_THRESHOLDS)
@@ -219,9 +223,12 @@ def main(
     cluster = SimulatedCluster(
         options.nodes, options.shards, options.rate, seed, wall_ms(), options.scenario, options.as_of_today
     )
-    if conflict := conflict_message(options.grpc, connected, cluster.names):
-        print(f"{name}: {conflict}", file=sys.stderr)  # noqa: T201
-        return 1
+    advice = FORCE_ADVICE if refuses_connected else ""
+    if conflict := conflict_message(options.grpc, connected, cluster.names, advice):
+        if refuses_connected:
+            print(f"{name}: {conflict}", file=sys.stderr)  # noqa: T201
+            return 1
+        _log.warning("warning: %s", conflict)
     runner = SimulationRunner(cluster, options.grpc, token=options.token, credentials=options.credentials)
     if not unreachable:
         runner.start()

@@ -22,7 +22,8 @@ MAX_HEADER_BYTES = 128 * 1024
 MAX_PARAMETERS = 64
 """Of a query. No endpoint has a dozen, and each one takes time to parse."""
 MAX_INVALID_ESCAPES = 1_024
-"""Percent signs in a request target that no two hexadecimal digits follow. Twisted needs 0.1 s for 128 KiB of them."""
+"""Percent signs in a request target that no two hexadecimal digits follow. Twisted needs 0.1 s for 128 KiB of them.
+Further ones are replaced by ``^``. No valid path or value contains either character, so the answer is the same."""
 REQUESTS_PER_ITERATION = 16
 """Started in one reactor iteration, for all connections together: at most about 5 ms of small answers."""
 
@@ -152,9 +153,8 @@ class BoundedRequest(Request):
 
     def requestReceived(self, command: bytes, path: bytes, version: bytes) -> None:
         """Start the request when the iteration limit allows it."""
-        if next(islice(_INVALID_ESCAPE.finditer(path), MAX_INVALID_ESCAPES, None), None):
-            self.channel._respondToBadRequestAndDisconnect()
-            return
+        if excess := next(islice(_INVALID_ESCAPE.finditer(path), MAX_INVALID_ESCAPES, None), None):
+            path = path[: excess.start()] + _INVALID_ESCAPE.sub(b"^", path[excess.start() :])
         absolute = _ABSOLUTE_TARGET.fullmatch(path)
         if absolute:  # Its host replaces the Host header (RFC 9112, 3.2.2).
             self.requestHeaders.setRawHeaders(b"Host", [absolute[1]])
