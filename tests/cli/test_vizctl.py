@@ -227,6 +227,7 @@ class OutputTests(Case):
         self.assertRegex(text, r"1 +no\\x1b\[31mde +connected +3 +0 +0")
 
     def test_each_command_can_print_json_with_one_item_per_line(self) -> None:
+        self.assertEqual(self.items("findings"), [])
         self.publish()
         [stats] = self.items("stats")
         self.assertEqual(stats["total_events_received"], 3)
@@ -235,7 +236,6 @@ class OutputTests(Case):
         *events, totals = self.items("history")
         self.assertEqual([each["ts"] % 10 for each in events], [1, 2, 3])
         self.assertEqual(totals, {"total_events": 3, "next_from": None})
-        self.assertEqual(self.items("findings"), [])
         after = self.vizctl("history", "--json", "--url", self.url)
         self.assertEqual((len(after.stdout.splitlines()), after.stderr), (4, ""))
 

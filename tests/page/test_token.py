@@ -43,7 +43,7 @@ class TokenTests(PageTestCase):
 
     def test_the_late_refusal_of_a_request_without_the_token_does_not_ask_again(self) -> None:
         page = self.open()
-        reload_and_hold_answers(page, "api/copies")
+        reload_and_hold_answers(page, "api/insight")
         self.enter(page, TOKEN)
         page.wait_for("it is connected", lambda: page.mode == "empty")
         deliver_answers(page)
