@@ -66,6 +66,8 @@ class Member(msgspec.Struct, array_like=True):
     :ivar max_skew_ms: the highest ``skew_ms`` of its process: that of the fastest message.
     :ivar lost_ms: when events of it were last lost.
     :ivar healed_ms: when it came back after Swim had confirmed it; ``None`` after ``_HEALING_MS``.
+    :ivar missed_by: the nodes that had confirmed an earlier process of it, until one of the two reports the other as
+        alive. A node that restarts in a partition is not reported again.
     """
 
     stream_ms: int
@@ -84,6 +86,7 @@ class Member(msgspec.Struct, array_like=True):
     max_skew_ms: int | None = None
     lost_ms: int = 0
     healed_ms: int | None = None
+    missed_by: frozenset[int] = frozenset()
 
     @property
     def has_left(self) -> bool:
@@ -258,6 +261,8 @@ class Members:
         member.is_alive = before.is_alive
         if member.is_restart or member.is_new:
             member.is_unproven = not before.is_alive and (before.is_dead or bool(self.reports.about(node)))
+            confirmed = (each.reporter for each in self.reports.about(node).values() if each.state == CONFIRMED)
+            member.missed_by = frozenset(each for each in (*before.missed_by, *confirmed) if each in self._members)
             self._end_reports(node)
         self.unpublished.discard(node)
         self._touched |= self.labels.set_name(node, member.name)
@@ -325,6 +330,9 @@ class Members:
         self.reports.end(ended, at_ms)
         member.is_alive = True
         member.is_unproven &= reporter == node
+        member.missed_by -= {reporter}
+        if reporter in self._members:
+            self._members[reporter].missed_by -= {node}
         member.left_ms = None if may_run else member.left_ms
         if own is not None and own.state == CONFIRMED:
             member.is_dead = False  # ``settle`` looks for other confirmations.

@@ -105,6 +105,8 @@ def _reaches(members: Members, node: int, leader: int | None) -> bool:
     """Return whether nothing speaks against contact between a talking node and the leader."""
     if leader is None or node == leader:
         return leader is not None
+    if leader in members[node].missed_by or node in members[leader].missed_by:
+        return False
     return not (
         members[node].is_unproven or node in members.reports.about(leader) or node in members.reports.by(leader)
     )
