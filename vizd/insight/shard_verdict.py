@@ -187,11 +187,14 @@ class Judge:
     def _voters_of(self, group: Group, leader: int | None) -> tuple[int, ...]:
         """Return the replicas, without those that may have moved to a node that sends no data."""
         members, voters = self._members, sorted(group.replicas)
-        unseen_count = members.standing_counts[UNSEEN]
-        if unseen_count and unseen_count > sum(members.standing(node) == UNSEEN for node in voters):
-            for node in [node for node in voters if node != leader and node in members]:
-                if group.lags(node, (members[node].away_ms or _NEVER_MS) // 1_000):
-                    voters.remove(node)
+        for standing in (UNSEEN, GONE):
+            count = members.standing_counts[standing]
+            if count and count > sum(members.standing(node) == standing for node in group.replicas):
+                # A replica that has moved to a dead node is lost. This matters only if the old one is talking.
+                doubtful = [node for node in voters if standing == UNSEEN or members.is_talking(node)]
+                for node in doubtful:
+                    if node != leader and group.lags(node, (members.last_away_ms([node]) or 2**63) // 1_000):
+                        voters.remove(node)
         return tuple(voters)
 
     def _judge_majority(self, shard: Shard, quorum: Quorum) -> tuple[str, str] | None:
