@@ -154,7 +154,7 @@ class PartitionTests(TestCase):
 
     def test_leaders_without_a_majority_step_down_and_the_others_elect(self) -> None:
         for from_s in (5, 65, 125):
-            stepped_down = self.chronicle.of("Raft.StepDown", from_s, from_s + 1)
+            stepped_down = self.chronicle.of("Raft.StepDown", from_s + 0.299, from_s + 0.301)  # The timeout.
             self.assertGreater(len(stepped_down), 3)
             for entry in stepped_down:
                 later = self.chronicle.of_shard(entry.event.raft.shard)
