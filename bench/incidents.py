@@ -13,11 +13,15 @@ from bench.simulated import NODES, SHARDS, START_MS, TICK_MS, SimulatedMessages
 from vizd.folds import Folds
 from vizd.log.coalescer import Coalescer, ReceivedMessage
 from vizd.log.memory import MemoryLog
-from vizd.log.window import Publisher, PublisherMark, Window
+from vizd.log.window import CLOSED, Publisher, PublisherMark, Window
 from vizd.sim.cluster import SimulatedCluster
 
 _MAX_AGE_MS = 3_600_000
 _NAMES = ("projection", "coverage", "timeline", "insight", "incidents", "positions")
+
+
+def _mark(node: int, name: str, *, is_connected: bool) -> PublisherMark:
+    return PublisherMark(Publisher(node, name, node), 1, 0, connected=is_connected, end="" if is_connected else CLOSED)
 
 
 def _windows(scenario: str, seconds: int, rate: int) -> Iterator[Window]:
@@ -32,9 +36,7 @@ def _windows(scenario: str, seconds: int, rate: int) -> Iterator[Window]:
         arrived = messages.of(cluster.advance(now_ms), now_ms)
         running = set(cluster.names) - cluster.down_nodes
         changed = [
-            ReceivedMessage(
-                PublisherMark(Publisher(node, cluster.names[node], node), 1, 0, connected=node in running), [], [], 0
-            )
+            ReceivedMessage(_mark(node, cluster.names[node], is_connected=node in running), [], [], 0)
             for node in sorted(running ^ connected)
         ]
         connected = running

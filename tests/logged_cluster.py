@@ -3,7 +3,7 @@
 from collections.abc import Sequence
 
 from tests.state.windows import mark
-from tests.stream.made import Made
+from tests.stream.made import Made, made
 from vizd.folds import Folds
 from vizd.log.memory import MemoryLog
 from vizd.log.window import PublisherMark, WindowDraft
@@ -46,3 +46,11 @@ class LoggedCluster:
     def connect(self, *nodes: int) -> None:
         """Open the streams of these nodes."""
         self.happen([], *(mark(node, connected=True) for node in nodes))
+
+    def kill(self, node: int) -> None:
+        """Close the stream of a node, and let node 1 confirm its death."""
+        self.happen([made("Swim.Confirm", node=node)], mark(node, connected=False))
+
+    def restart(self, node: int) -> None:
+        """Connect a new process of a node, and let node 1 report it as alive."""
+        self.happen([made("Swim.Alive", node=node)], mark(node, 2, connected=True))

@@ -72,11 +72,11 @@ class Output:
         self._lines = iter(lines)
 
     def wait_for(self, expected: str) -> list[str]:
-        """Return the lines up to ``expected``."""
+        """Return the lines up to the first that begins with ``expected``."""
         seen: list[str] = []
         for line in self._lines:
             seen.append(line.rstrip("\n"))
-            if seen[-1] == expected:
+            if seen[-1].startswith(expected):
                 return seen
         raise AssertionError(f"the output ended without {expected!r}:\n" + "\n".join(seen))
 
@@ -178,7 +178,7 @@ class Examples(SynchronousTestCase):
     def test_incidents(self) -> None:
         publish(VizEvent(swim=SwimEvt(node=32, kind=SWIM_KIND_CONFIRM)))
         with self.running("incidents.py") as output:
-            output.wait_for("open critical Node 32 does not answer. ")
+            output.wait_for("open critical Node 32 does not answer. It is down, frozen or cut off.")
         file = self.directory / "incident.vizd"
         summary, saved = self.output_of("last_incident.py", str(file))
         self.assertRegex(summary, "Node 32 does not answer")

@@ -10,7 +10,7 @@ from vizd.events.decode import Decoder
 from vizd.events.facet import Facet, Facets
 from vizd.folds import Folds
 from vizd.log.memory import MemoryLog
-from vizd.log.window import Window, WindowDraft
+from vizd.log.window import PublisherMark, Window, WindowDraft
 from vizd.state.projection import Projection
 from vizd.stream.cluster_updates import ClusterUpdates
 from vizd.stream.messages_to_clients import FrameCache
@@ -64,9 +64,11 @@ def fsyncs(count: int, node: int = 1, first: int = 0) -> list[Made]:
     return [(facet, (text % (node, node, number)).encode()) for number in range(first, first + count)]
 
 
-def draft(opened_ms: int, events: Sequence[Made] = (), length_ms: int = 50) -> WindowDraft:
+def draft(
+    opened_ms: int, events: Sequence[Made] = (), length_ms: int = 50, marks: Sequence[PublisherMark] = ()
+) -> WindowDraft:
     """Return a window that has no place in a log yet."""
-    return WindowDraft(opened_ms, length_ms, [facet for facet, _ in events], [text for _, text in events], ())
+    return WindowDraft(opened_ms, length_ms, [facet for facet, _ in events], [text for _, text in events], marks)
 
 
 def window(events: Sequence[Made], opened_ms: int = 1_000, seq: int = 1) -> Window:

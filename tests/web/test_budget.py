@@ -10,6 +10,7 @@ from twisted.internet.threads import blockingCallFromThread, deferToThread
 from websockets.exceptions import InvalidStatus
 from websockets.sync.client import ClientConnection
 
+from tests.state.windows import mark
 from tests.stream.budget_case import events_of, heats, slots_of, swims
 from tests.stream.made import Made, draft, fsyncs, made
 from tests.web.test_websocket import TIMEOUT_S, UPGRADE, Case, hear, read_frame
@@ -31,11 +32,12 @@ class BudgetCase(Case):
         self.patch(dashboard_module, "INACTIVITY_TIMEOUT_S", 1e9)  # The fake clock leaves no time for pongs.
 
     def happen(self, *events: Made, pass_ms: int = 50) -> None:
-        """Let time pass and append a window. Called from a thread."""
+        """Let time pass and append a window with events of node 1. Called from a thread."""
 
         def append() -> None:
             self.clock.advance(pass_ms / 1_000)
-            self.log.append(draft(self.log.head.end_ms or 1_000, events, pass_ms))
+            marks = [mark(1, events=len(events))] if events else []
+            self.log.append(draft(self.log.head.end_ms or 1_000, events, pass_ms, marks))
 
         blockingCallFromThread(reactor, append)
 

@@ -41,12 +41,19 @@ class ClusterTests(SynchronousTestCase):
         self.watched.connect(1)
         self.watched.happen([elected(1, 5)])
         node, shard = self.get()["statuses"]
-        self.assertEqual(node, {"node": 1, "name": "node-1", "state": "connected", "since_ms": START_MS + 50})
+        self.assertEqual(
+            node,
+            {
+                "node": 1, "name": "node-1", "state": "connected", "since_ms": START_MS + 50, "verdict": "up",
+                "stream": "talking", "label": "node 1", "changed_ms": START_MS + 50,
+            },
+        )  # fmt: skip
         self.assertEqual(
             shard,
             {
                 "shard": 7, "state": "led", "reason": "elected", "since_ms": START_MS + 100, "leader": 1,
-                "last_leader": None, "term": 5, "candidates": 0,
+                "last_leader": None, "term": 5, "candidates": 0, "writes": "yes", "writes_reason": "majority",
+                "writes_detail": "", "replicas": [], "changed_ms": START_MS + 100,
             },
         )  # fmt: skip
 

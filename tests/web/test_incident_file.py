@@ -11,7 +11,7 @@ from tests.daemon.process import TIMEOUT_S, Daemon
 from tests.events.build import event_of
 from tests.incident_file.test_replay import exported
 from tests.logged_cluster import START_MS, LoggedCluster
-from tests.stream.made import fsyncs, made, said
+from tests.stream.made import fsyncs, said
 from tests.web.wire import Answer, Browser
 from vizd.incident_file.reader import IncidentReader
 from vizd.stream.history_cursor import ReadSlots
@@ -53,7 +53,7 @@ class IncidentFileTests(SynchronousTestCase):
         self.cluster.connect(1, 2)
         self.pass_time(300)
         self.died_ms = self.cluster.now_ms
-        self.cluster.happen([made("Swim.Confirm", node=2)])
+        self.cluster.kill(2)
         self.pass_time(10)
 
     def pass_time(self, seconds: int) -> None:
@@ -62,7 +62,7 @@ class IncidentFileTests(SynchronousTestCase):
             self.cluster.happen(fsyncs(1), length_ms=1_000)
 
     def node_returns(self) -> None:
-        self.cluster.happen([made("Swim.Alive", node=2)])
+        self.cluster.restart(2)
         self.pass_time(200)
 
     @property
@@ -107,7 +107,7 @@ class IncidentFileTests(SynchronousTestCase):
     def test_a_log_that_begins_later_is_a_gap_in_the_file(self) -> None:
         self.serve(LoggedCluster(max_age_ms=300_000))
         self.cluster.connect(1, 2)
-        self.cluster.happen([made("Swim.Confirm", node=2)])
+        self.cluster.kill(2)
         self.pass_time(900)
         header, items = content_of(self.get(self.path).body)
         [gap] = items["gap"]
@@ -118,7 +118,7 @@ class IncidentFileTests(SynchronousTestCase):
     def test_without_events_in_the_log_the_answer_is_410(self) -> None:
         self.serve(LoggedCluster(max_age_ms=300_000))
         self.cluster.connect(1, 2)
-        self.cluster.happen([made("Swim.Confirm", node=2)])
+        self.cluster.kill(2)
         self.cluster.wait(900)
         answer = self.get(self.path)
         self.assertEqual((answer.status, answer.json["error"]["code"]), (410, "gone"))

@@ -51,11 +51,11 @@ class IncidentsCase(SynchronousTestCase):
     def node_dies(self) -> None:
         self.cluster.connect(1, 2, 3)
         self.cluster.wait(10)
-        self.cluster.happen([made("Swim.Confirm", node=2)])
+        self.cluster.kill(2)
         self.cluster.wait(10)
 
     def node_returns(self) -> None:
-        self.cluster.happen([made("Swim.Alive", node=2)])
+        self.cluster.restart(2)
         self.cluster.wait(60)
 
 
@@ -101,7 +101,7 @@ class IncidentsEndpointTests(IncidentsCase):
             (f"from={from_ms + 1}&to={from_ms + 2}", 1),
         ):  # fmt: skip
             self.assertEqual(len(self.incidents(query)), count, query)
-            self.assertEqual(len(self.incidents(f"{query}&at={to_ms + 1_000}")), count, f"{query} at")
+            self.assertEqual(len(self.incidents(f"{query}&at={to_ms + 31_000}")), count, f"{query} at")
 
     def test_at_returns_the_incidents_as_they_were(self) -> None:
         self.node_dies()

@@ -8,6 +8,7 @@ from twisted.internet.task import Clock
 from twisted.trial.unittest import SynchronousTestCase
 
 from tests.insight.watched import START_MS, Watched
+from tests.state.windows import mark
 from tests.stream.made import made
 from tests.web.wire import Answer, Browser
 from vizd.insight.thresholds import parse_thresholds
@@ -48,8 +49,8 @@ class InsightEndpointTests(SynchronousTestCase):
         self.assertIn("node-silent", said["no_data"])
 
     def test_a_finding_has_the_documented_fields_in_order(self) -> None:
-        self.watched.connect(2)
-        self.watched.happen([made("Swim.Confirm", node=2)])
+        self.watched.connect(1, 2)
+        self.watched.happen([made("Swim.Confirm", node=2)], mark(2, connected=False))
         answer = self.get()
         self.assertEqual(answer.headers["content-type"], "application/json")
         [finding] = answer.json["findings"]
