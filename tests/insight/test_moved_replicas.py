@@ -45,6 +45,6 @@ class MovedReplicaTests(SynchronousTestCase):
     def test_a_replica_whose_fsyncs_have_stopped_may_have_moved_to_a_node_that_died(self) -> None:
         cluster = self.cluster
         cluster.close(4)
-        cluster.write(4, 1, 2)
+        cluster.write(3, 1, 2)
         cluster.kill(2, 4)
         self.assertNotEqual(cluster.statuses.shards[0].writes, "yes")
