@@ -273,7 +273,9 @@ class Reconnecting(ServerTests):
 
 
 class Errors(ServerTests):
-    def status_after_ten_events(self, *fault: PublishRequest | bytes) -> tuple[StatusCode, str]:
+    def status_after_ten_events(
+        self, *fault: PublishRequest | bytes, end: str = "interrupted"
+    ) -> tuple[StatusCode, str]:
         """Send ten valid events, then ``fault``, and return how the stream ends. The ten events stay stored."""
         node = self.connected()
         node.send(10)
@@ -282,7 +284,7 @@ class Errors(ServerTests):
         ended = node.ended()
         self.daemon.until(lambda: len(self.daemon.fragments) == 10, "the earlier events are stored")
         self.daemon.until(lambda: self.daemon.comings_and_goings() == [True, False], "the disconnect is marked")
-        self.assertEqual(self.daemon.marks[-1].end, "interrupted")
+        self.assertEqual(self.daemon.marks[-1].end, end)
         self.last_acks = node.acks
         again = self.node()
         self.assertEqual(again.hello().stored_through, 10)
@@ -321,7 +323,8 @@ class Errors(ServerTests):
         name = "x" * 256
         heavy = PublishRequest(events=Events(first_seq=11, events=[VizEvent(cache={"name": name})] * 4_200))
         self.assertGreater(heavy.ByteSize(), 1 << 20)
-        code, _details = self.status_after_ten_events(heavy)
+        # gRPC ends the call itself, and its handler sees the same as when the node closes the stream.
+        code, _details = self.status_after_ten_events(heavy, end="closed")
         self.assertEqual(code, StatusCode.RESOURCE_EXHAUSTED)
 
     def test_10000_events_and_a_message_of_almost_1_mib_are_accepted(self) -> None:
