@@ -90,7 +90,9 @@ export class Header {
 function symbolOf(summary, worst) {
   if (!summary.severity) return isFine(summary) ? "fine" : NO_DATA;
   if (summary.shards.without_writes && summary.severity === "critical") return "noleader";
-  return worst?.sides.length ? "cut" : (SYMBOLS[worst?.cause] ?? (summary.severity === "critical" ? "noleader" : "limit"));
+  // The version of the incident can be a second older than the summary.
+  const cause = worst?.severity === summary.severity ? worst.cause : undefined;
+  return worst?.sides.length ? "cut" : (SYMBOLS[cause] ?? (summary.severity === "critical" ? "noleader" : "limit"));
 }
 
 function countsText({ nodes, shards }) {
