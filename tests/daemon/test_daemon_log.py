@@ -41,6 +41,7 @@ class JournalCase(SynchronousTestCase):
             node.close()
             daemon.wait_for("node-seven.* disconnected")
         daemon.wait_for("after .* batches of json")
+        daemon.wait_for("node-dead: closed after")
 
 
 class TextTests(JournalCase):
@@ -54,6 +55,7 @@ class TextTests(JournalCase):
         wanted = (
             r"info  service   listening: http://\S+:\d+ and gRPC on \S+:\d+",
             r"critical findings  node-dead: .*",
+            r"info  findings  node-dead: closed after .*",  # The report ends with the process of its reporter.
             r"critical incidents node-dead\.node-2\.\d+: .*ode 2 .*",
             r"info  publish   node-seven \(node 7, ipv4:127\.0\.0\.1:\d+\) disconnected after 1 events: .*",
             r"info  dashboard \S+ disconnected after 1 batches of json, close code 1000 ",
@@ -119,7 +121,7 @@ class JsonTests(JournalCase):
         objects = [json.loads(line) for line in daemon.lines[:-1]]
         for each in objects:
             self.assertLessEqual({"time", "level", "source", "message"}, set(each))
-        [finding] = [each for each in objects if each["source"] == "findings"]
+        finding, _ = [each for each in objects if each["source"] == "findings"]
         self.assertEqual((finding["level"], finding["fields"]["rule"]), ("critical", "node-dead"))
         [gone] = [each for each in objects if each["source"] == "publish"]
         self.assertEqual((gone["fields"]["name"], gone["fields"]["events"]), ("node-seven", 1))

@@ -46,7 +46,7 @@ class GuardedTests(SynchronousTestCase):
         given |= {
             "interface": "0.0.0.0", "grpc-interface": "::1", "allowed-origins": "https://a.example",
             "allowed-hosts": "a.example", "insight-config": str(thresholds), "log-format": "json",
-            "trusted-proxies": "10.0.0.1",
+            "trusted-proxies": "10.0.0.1", "replication-factor": "3",
             "redis-url": "rediss://not-contacted:7", "redis-ca": self.options["tls-client-ca"],
         }  # fmt: skip
         # These cannot be combined with --tls-client-ca and --redis-url.

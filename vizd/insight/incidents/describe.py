@@ -176,7 +176,7 @@ def _new_leaders(cluster: Cluster, absences: Sequence[Absence], *, is_past: bool
         return ""
     nodes = {each.node for each in absences}
     owner = inflected("[its|their]", len(nodes))
-    if not is_past and any(cluster.statuses.shards_by_leader[node] for node in nodes):
+    if is_past or any(cluster.statuses.shards_by_leader[node] for node in nodes):
         shards = f"{count:,} of {owner} shards"
     else:
         shards = f"{owner} {count:,} shards" if count > 1 else f"{owner} shard"
