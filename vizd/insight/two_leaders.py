@@ -37,7 +37,7 @@ class TwoLeaders(Rule):
     symbol = "noleader"
     may_lose_data = True
     wording = Wording(
-        "{shard} [has|have] two leaders<: {leaders}|>",
+        "{shard} [has|have] elected two leaders<: {leaders}|>",
         "{shard} had two leaders<: {leaders}|>",
         began="{shard} elected a second leader in the same term<: {leaders}|>",
         over="{shard} elected a leader in a later term",

@@ -127,7 +127,7 @@ EXPECTED: Mapping[str, Expected] = {
         "1 shard has no leader and takes no writes",
     ),
     "split-brain": Expected(
-        "two-leaders", "Shard {shard} has two leaders: nodes 1 and 3.", 5, 10, "Writes may be lost."
+        "two-leaders", "Shard {shard} has elected two leaders: nodes 1 and 3.", 5, 10, "Writes may be lost."
     ),
     "old-term": Expected("term-back", "Shard {shard} went back to an older term.", 5, 10, "Writes may be lost."),
     "torn-move": Expected(
