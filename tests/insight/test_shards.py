@@ -206,6 +206,13 @@ class ReplicaTests(ShardTests):
             cluster.effects(), ["1,024 shards have 2 of 3 replicas. If one more fails, they stop taking writes."]
         )
 
+    def test_a_group_is_small_only_after_its_other_replicas_had_time_to_report(self) -> None:
+        for seconds, reason in ((1, "majority-unseen"), (31, "no-majority")):
+            cluster = Scripted(leaders=[1], has_storage=False)
+            cluster.write(seconds, 1, 2)
+            cluster.kill(2)
+            self.assertEqual(cluster.reasons(), {reason: 12})
+
     def test_a_new_node_replaces_a_dead_one(self) -> None:
         cluster = self.cluster
         cluster.wait(20)

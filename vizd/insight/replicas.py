@@ -16,6 +16,8 @@ _MAX_REPLICAS = 16
 """Further replicas of a shard are ignored. Raft groups have up to seven."""
 _FORMING_S = 10
 """The replicas that appear within this time are the group: each open engine reports at least this often."""
+_FORMED_S = 3 * _FORMING_S
+"""A group is taken to have fewer than three replicas only after it has reported for this time."""
 _STOPPED_S = 15
 """In a group with too many replicas, one that reports nothing for this time has been replaced."""
 _FOLLOWING_S = 2
@@ -48,6 +50,11 @@ class Group(msgspec.Struct, array_like=True):
     replicas: dict[int, Replica] = {}
     forgotten: int = 0
     forgotten_ms: int = 0
+
+    @property
+    def is_formed(self) -> bool:
+        """Whether the group has reported for so long that each of its replicas should be known."""
+        return any(each.seen_s - self.first_s >= _FORMED_S for each in self.replicas.values())
 
     def add_replica(self, node: int, second: int) -> Replica | None:
         """Add a node that has begun to report the shard. Return ``None`` if the group is full."""

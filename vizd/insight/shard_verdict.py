@@ -174,7 +174,7 @@ class Judge:
         if leader is not None and leader not in voters and (has_room or members.is_up(leader)):
             voters = tuple(sorted((*voters, leader)))
         if not self._replication_factor:
-            room = len(voters) + len(members.unpublished) if group.replicas else len(members)
+            room = len(voters) + len(members.unpublished) if group.is_formed else len(members)
             size = max(size, min(USUAL_SIZE, room))
         stalled = tuple(node for node in voters if node in shard.stalled or self._disks.has_stopped(node))
         key = (voters, max(size, 1), group.forgotten, leader, stalled)
