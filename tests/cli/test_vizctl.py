@@ -80,9 +80,8 @@ class Case(SynchronousTestCase):
 
     def publish(self) -> Any:
         publisher = self.daemon.publisher(1, NAME)
-        publisher.heartbeat_s = 0.9
-        self.addCleanup(publisher.close)
         publisher.heartbeat_s = 0.5
+        self.addCleanup(publisher.close)
         elected = RaftEvt(shard=7, term=3, leader_elected=RaftEvt.LeaderElected(node=1))
         publisher.send(
             [
@@ -187,7 +186,7 @@ class OutputTests(Case):
         lines = self.ask("state", "--types", "raft,cache").splitlines()
         self.assertEqual(lines[0].split(), ["type", "subject", "since"])
         self.assertIn("blo[red]ck\\x07 cache", lines[1])
-        self.assertRegex(lines[2], r"^Raft +s7 +no_31mde elected, term 3 +2023-11-14T22:13:20.001Z")
+        self.assertRegex(lines[2], r"^Raft +s7 +no\\x1b\[31mde elected, term 3 +2023-11-14T22:13:20.001Z")
         self.assertIn("410", self.trouble("state", "--at", "1000", "--url", self.url))
 
     def test_state_prints_the_verdicts_also_about_subjects_without_an_event(self) -> None:
@@ -195,7 +194,7 @@ class OutputTests(Case):
         publisher.send([VizEvent(swim=SwimEvt(node=2, kind=SWIM_KIND_CONFIRM))])
         publisher.wait_stored()
         text = self.ask("state", COLUMNS="200")
-        self.assertRegex(text, r"(?m)^Swim +no_31mde +up ")
+        self.assertRegex(text, r"(?m)^Swim +no\\x1b\[31mde +up ")
         self.assertRegex(text, r"(?m)^Swim +node 2 +unreachable ")
         self.assertRegex(text, r"(?m)^Raft +s2 +writes not known: \w.*\. ")
         self.assertNotIn("dead", text)

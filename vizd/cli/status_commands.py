@@ -90,7 +90,6 @@ def state(
                 output.print_json(event)
             output.print_json(found)
             return
-        output.node_names |= {each["node"]: each["label"] for each in found.get("nodes", ()) if each.get("label")}
         rows = _state_rows(output, found, is_filtered=bool(nodes or types or shards))
         output.print_table(("type", "subject", "", "since"), rows)
         output.print_message(f"{len(found['events']):,} keys as of {clock(found['at'])}")
