@@ -14,20 +14,21 @@ class FindingsLoggerTests(TestCase):
         watched = Watched()
         watched.insight.listen(FindingsLogger())
         with capturedLogs() as said:
-            watched.connect(1, 2)
-            watched.happen([made("Swim.Suspect", node=1)])
-            watched.happen([made("Swim.Confirm", node=1)])
-            for _ in range(20):
+            watched.connect(1, 2, 3)
+            watched.disconnect(3)
+            watched.happen([made("Swim.Suspect", node=3)])
+            watched.happen([made("Swim.Confirm", node=3)])
+            for _ in range(15):
                 watched.happen([], mark(2, lost=1), after_ms=200)
-            watched.happen([made("Swim.Alive", node=1)])
+            watched.connect(3)
         self.assertEqual(
             [(line["log_level"].name, formatEvent(line)) for line in said],
             [
-                ("warn", "node-suspected: node-1 is suspected."),
-                ("critical", "node-dead: node-1 was confirmed dead."),
-                ("info", "node-suspected: closed after 0.1 s: node-1 is suspected."),
+                ("warn", "node-suspected: node-3 is suspected."),
+                ("critical", "node-dead: node-3 was confirmed dead."),
+                ("info", "node-suspected: closed after 0.1 s: node-3 is suspected."),
                 ("warn", "node-lossy: node-2 has lost 1 event."),
-                ("info", "node-dead: closed after 5.0 s: node-1 was confirmed dead."),
+                ("info", "node-dead: closed after 3.8 s: node-3 was confirmed dead."),
             ],
         )
 

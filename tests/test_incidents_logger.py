@@ -33,7 +33,7 @@ class IncidentsLoggerTests(TestCase):
         incident = self.watched.one()
         self.assertEqual(opened, ("critical", f"{incident.id}: {self.watched.told[0][1].title}"))
         self.assertEqual(ended[0], "info")
-        self.assertTrue(ended[1].startswith(f"{incident.id}: ended after 4.2 s: {incident.title}"), ended)
+        self.assertTrue(ended[1].startswith(f"{incident.id}: ended after 4.1 s: {incident.title}"), ended)
 
     def test_it_is_logged_again_when_it_becomes_more_severe(self) -> None:
         lines = self.lines("Suspect", "Confirm", "Alive")

@@ -5,6 +5,7 @@ from typing import Any
 
 from twisted.trial.unittest import SynchronousTestCase
 
+from tests.state.windows import mark
 from tests.stream.made import draft, made
 from tests.web.sockets import House, Person
 from vizd.stream.filter import Filter
@@ -36,7 +37,8 @@ class GroupTests(SynchronousTestCase):
         return people
 
     def happen(self, kind: str, node: int) -> None:
-        self.house.log.append(draft(self.house.log.head.end_ms or 0, [made(f"Swim.{kind}", node=node)]))
+        events = [made(f"Swim.{kind}", node=node)]
+        self.house.log.append(draft(self.house.log.head.end_ms or 0, events, marks=[mark(1, events=1)]))
         self.house.clock.advance(0)
 
     def test_clients_are_not_woken_individually_without_an_update(self) -> None:

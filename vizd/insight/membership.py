@@ -34,7 +34,10 @@ class _NodeStateRule(Rule):
         subject = {"node": status.node}
         if status.state == self.state:
             detail = f"{self.cluster.node_text(status.node)} {self.finding_texts[status.verdict]}."
-            self.cases.report_condition(subject, detail)
+            # Without a closed stream, the finding depends on a reporter whose withdrawal may be lost.
+            members = self.cluster.members
+            reporters = filter(members.is_talking, members.reports.about(status.node) if status.verdict != DEAD else ())
+            self.cases.report_condition(subject, detail, witnesses=sorted(reporters)[:1])
         else:
             self.cases.end_condition(subject)
 
