@@ -237,16 +237,16 @@ class _RulesByFacet(dict[Facet, tuple[Rule, ...] | None]):
     :ivar seen: the kinds and types that have occurred, and ``Hello`` and ``sent_ms``.
     """
 
-    def __init__(self, rules: Iterable[Rule]) -> None:
-        self._rules = list(rules)
+    def __init__(self, rules: Sequence[Rule]) -> None:
         self.seen: set[str] = set()
+        self._by_kind = {kind: tuple(rule for rule in rules if str(kind) in rule.kinds) for kind in KINDS}
 
     def __missing__(self, facet: Facet) -> tuple[Rule, ...] | None:
         if len(self) >= _MAX_FACETS:
             self.clear()
         kind: Kind = facet.kind
         self.seen |= {str(kind), kind.type.name}
-        rules = tuple(rule for rule in self._rules if str(kind) in rule.kinds)
+        rules = self._by_kind[kind]
         is_looked_into = rules or kind.type.name in ("Swim", "Raft")  # For the statuses.
         heard = self[facet] = rules if is_looked_into else None
         return heard

@@ -173,7 +173,7 @@ class Judge:
         has_room = len(voters) < max(size, USUAL_SIZE)
         if leader is not None and leader not in voters and (has_room or members.is_up(leader)):
             voters = tuple(sorted((*voters, leader)))
-        if not self._replication_factor:
+        if not self._replication_factor and size < USUAL_SIZE:
             room = len(voters) + len(members.unpublished) if group.is_formed else len(members)
             size = max(size, min(USUAL_SIZE, room))
         stalled = tuple(node for node in voters if node in shard.stalled or self._disks.has_stopped(node))
