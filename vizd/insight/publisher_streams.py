@@ -140,18 +140,21 @@ class DaemonLate(Rule):
         began="the daemon began to read events late",
         over="the daemon reads events in time again",
     )
-    opens_when = "For `after_s`, the messages of most nodes arrive more than 1 s later than their fastest ones."
-    closes_when = "They arrive in time again."
+    opens_when = "For `after_s`, the messages of most nodes arrive more than `limit_ms` later than their fastest ones."
+    closes_when = "They arrive earlier again."
     limitations = (
         "A slow network to the daemon has the same effect, and so has a clock of the daemon that is set forward. With"
         " only one node, `clock-skew` reports the delay."
     )
     inputs = ("sent_ms",)
-    thresholds = (after_s(3),)
+    thresholds = (
+        Threshold("limit_ms", 2_500, 1_000, 3_600_000, "delay in ms above which a finding opens"),
+        after_s(3),
+    )
 
     def process_second(self) -> None:
         late_ms = self.cluster.time.late_ms
-        if late_ms:
+        if late_ms > self.threshold_values["limit_ms"]:
             late = duration_text(late_ms)
             detail = f"The daemon reads the messages of most nodes {late} late. It may have too little CPU time."
             self.cases.report_condition({}, detail, values={"late": late})
