@@ -108,7 +108,7 @@ class VerdictTests(ScriptedTests):
         self.cluster.close(2)
         self.cluster.wait(6)
         self.assertEqual(
-            self.cluster.said(), "[warning] Node 2 closed its connection. It has not come back. All shards take writes."
+            self.cluster.said(), "[warning] Node 2 disconnected. It has not come back. All shards take writes."
         )
 
     def test_a_partition_that_continues_after_a_node_is_back_is_found_again(self) -> None:
@@ -213,7 +213,7 @@ class MembershipTests(ScriptedTests):
         cluster.close(2, 3)
         cluster.start(4, 5, 6)
         cluster.wait(60)
-        self.assertRegex(cluster.said(), r"^\[warning\] Nodes 1, 2 and 3 closed their connections\.")
+        self.assertRegex(cluster.said(), r"^\[warning\] Nodes 1, 2 and 3 disconnected\.")
         cluster.wait(3_600)
         self.assertEqual(cluster.said(), "All 3 nodes are up.")
 

@@ -23,7 +23,7 @@ class NodeSilentTests(RuleTests):
             self.wait(150)
             finding = self.one()
             self.assertEqual((finding.severity, finding.subject), ("warning", {"node": 2, "name": "node-2"}))
-            self.assertEqual(finding.detail, "node-2 has closed its connection.")
+            self.assertEqual(finding.detail, "node-2 has disconnected.")
             self.assertEqual((finding.first_ms, finding.positions[0].end_ms), (START_MS + 100, START_MS + 100))
             self.assertTrue(finding.conclusive)
             self.connect(2, incarnation=incarnation)

@@ -102,9 +102,7 @@ class OpeningTests(PageTestCase):
         self.tell(nodes[0], said("Swim.Confirm", node=3))
         page.wait_for("the death is the headline", lambda: page.part("headline").startswith("Node 3 died."))
         page.wait_for("it is the title", lambda: page.driver.title == "✖ Node 3 died - NoriKV")
-        page.wait_for(
-            "it is the first step", lambda: "closed its connection." in page.text("[data-part=incident] .step")
-        )
+        page.wait_for("it is the first step", lambda: "disconnected." in page.text("[data-part=incident] .step"))
         page.wait_for("the steps have their numbers in the plots", lambda: page.find("#marks .number"))
         page.wait_for("its row shows it as dead", lambda: "dead, " in page.part("nodes"))
 

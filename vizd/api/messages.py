@@ -68,7 +68,7 @@ SERVER_EXAMPLES: dict[str, dict[str, Any]] = {
         "to_ms": None,
         "steps": [
             {
-                "at_ms": 1765000000123, "text": "Node 2 closed its connection.", "position": _POSITION,
+                "at_ms": 1765000000123, "text": "Node 2 disconnected.", "position": _POSITION,
                 "subject": {"node": 2}, "over": False,
             }
         ],

@@ -32,7 +32,7 @@ class NodeSilent(Rule):
     def process_node_status(self, status: NodeStatus) -> None:
         subject = {"node": status.node}
         if status.stream in (CLOSED, SILENT, ENDED) and status.verdict != LEFT and status.state != FORGOTTEN:
-            text = "has closed its connection" if status.stream == CLOSED else "sends no data"
+            text = "has disconnected" if status.stream == CLOSED else "sends no data"
             self.cases.report_condition(subject, f"{self.cluster.node_text(status.node)} {text}.")
         elif status.stream == TALKING:
             self.cases.end_condition(subject)

@@ -17,7 +17,7 @@ class DescribeTests(ScriptedTests):
         cluster.wait(5)
         cluster.replace_leader(2, 1, 3)
         self.assertEqual([(step.text, step.is_over) for step in cluster.one().steps], [
-            ("Node 2 closed its connection.", False), ("Shards 1, 4, 7 and 10 were without a leader.", True),
+            ("Node 2 disconnected.", False), ("Shards 1, 4, 7 and 10 were without a leader.", True),
             ("Swim confirmed node 2 as dead.", False),
             ("Shards 1, 4, 7 and 10 elected new leaders: nodes 1 and 3.", True),
             ("Shards 1, 4, 7 and 10 take writes again.", True),
@@ -76,7 +76,7 @@ class DescribeTests(ScriptedTests):
         self.cluster.kill(2)
         self.assertEqual(self.cluster.steps(), [
             "The clock of node 2 began to differ from the daemon's.", "Shard 7 on node 2 stopped taking writes.",
-            "Node 2 closed its connection.", "Swim confirmed node 2 as dead.",
+            "Node 2 disconnected.", "Swim confirmed node 2 as dead.",
         ])  # fmt: skip
 
     def test_one_stalled_shard_is_named_with_its_reason_and_its_writes_are_in_doubt(self) -> None:

@@ -252,7 +252,7 @@ class OtherScenarioTests(SynchronousTestCase):
         for incident in simulated.incidents.between(None, None):
             times_ms = [step.at_ms for step in incident.steps]
             self.assertEqual(times_ms, sorted(times_ms), incident.title)
-            joined += incident.title.endswith(" died.") and "closed its connection" not in incident.steps[0].text
+            joined += incident.title.endswith(" died.") and "disconnected" not in incident.steps[0].text
         self.assertGreater(joined, 0, "no death has joined an older incident; choose another seed")
         down_s = lasted_s = 0
         for summary, down in zip(simulated.summaries, simulated.down_after_s, strict=True):

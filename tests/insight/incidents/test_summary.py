@@ -25,7 +25,7 @@ class SummaryTests(ScriptedTests):
         cluster.close(2, 3)
         self.assertEqual(cluster.said(), "1 of 3 nodes is up. It is not known whether 12 of 12 shards take writes.")
         cluster.wait(2)
-        self.assertRegex(cluster.said(), r"^\[warning\] Nodes 2 and 3 closed their connections\.")
+        self.assertRegex(cluster.said(), r"^\[warning\] Nodes 2 and 3 disconnected\.")
         self.assertEqual(cluster.rules(), set())
 
     def test_slow_fsyncs_are_named_before_their_finding_opens(self) -> None:

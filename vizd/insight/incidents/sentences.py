@@ -20,7 +20,7 @@ _TEXTS: Mapping[str, tuple[str, str]] = {
     DEAD: ("{node} died", "{node} died"),
     UNREACHABLE: ("{node} [does|do] not answer", "{node} did not answer"),
     PARTITIONED: ("", ""),
-    CLOSED: ("{node} closed [its connection|their connections]", ""),
+    CLOSED: ("{node} disconnected", ""),
     SILENT: ("{node} [sends|send] no data", "{node} sent no data"),
     "restarted": ("", "{node} restarted"),
     LEFT: ("{node} [has|have] left", "{node} left"),

@@ -21,7 +21,7 @@ _MAX_NUMBERS = 100
 _NODES_TOGETHER_MS, _TOGETHER_MS = 2_000, 5_000
 """Changes of one kind that follow each other within this time are one step: those of nodes, and all others."""
 _TURN_TEXTS: Mapping[str, str] = {
-    CLOSED: "{node} closed [its connection|their connections]",
+    CLOSED: "{node} disconnected",
     SILENT: "{node} stopped sending data",
     "suspected": "Swim suspected {node}",
     PARTITIONED: "{node} lost contact with other nodes",
