@@ -28,6 +28,11 @@ class ConnectedNodesTests(Case):
         self.node.send([VizEvent(swim=SwimEvt(node=1, kind=SWIM_KIND_ALIVE))])
         self.node.wait_stored()
 
+    def disconnect(self) -> None:
+        """Close the stream of the node, and wait until the daemon has noticed it."""
+        self.node.close()
+        self.daemon.wait_until(lambda: not self.daemon.get("/api/coverage")[1]["nodes"][0]["connected"])
+
     def exported(self) -> str:
         file = Path(self.mktemp())
         self.ask("export", str(file))
@@ -39,8 +44,7 @@ class ConnectedNodesTests(Case):
         self.assertIn("no\\x1b[31mde (1)", line)
         self.assertIn("--force", line)
         self.check_connected()
-        self.node.close()
-        self.daemon.wait_until(lambda: not self.daemon.get("/api/coverage")[1]["nodes"][0]["connected"])
+        self.disconnect()
         self.vizctl("replay", file, *self.options, "--speed", "max")
 
     def test_a_replay_with_force_replaces_the_node(self) -> None:
@@ -71,7 +75,7 @@ class ConnectedNodesTests(Case):
         self.vizctl("simulate", *options, "--seconds", "0.3", "--as-of-today")
 
     def test_the_simulation_without_vizctl_warns_and_publishes(self) -> None:
-        self.node.close()
+        self.disconnect()
         self.node = self.daemon.publisher(1, "node-1")
         self.addCleanup(self.node.close)
         done = simulate(*self.options, "--seconds", "1")
@@ -80,7 +84,7 @@ class ConnectedNodesTests(Case):
         self.assertEqual(self.node.wait_end()[1].name, "ABORTED")
 
     def test_a_simulation_with_force_replaces_the_node(self) -> None:
-        self.node.close()
+        self.disconnect()
         self.node = self.daemon.publisher(1, "node-1")
         self.addCleanup(self.node.close)
         self.vizctl("simulate", *self.options, "--seconds", "1", "--force")
