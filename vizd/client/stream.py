@@ -253,10 +253,12 @@ class _ReceivedStatus:
     """The status with which the daemon or the network has ended a call.
 
     If a write meets the end of the call, grpcio sets ``_FAILED_WRITE`` before or after the received status. The call
-    keeps only the later one, but it runs its callbacks for both.
+    keeps only the later one, but it runs its callbacks for both. In rare cases the received status is set without a
+    callback, so the call is read once more.
     """
 
     def __init__(self, call: Any) -> None:
+        self._call = call
         self._status = _FAILED_WRITE
         self._is_received = asyncio.Event()
         call.add_done_callback(self._read)
@@ -266,6 +268,8 @@ class _ReceivedStatus:
         with contextlib.suppress(TimeoutError):
             async with asyncio.timeout(END_OF_STREAM_TIMEOUT_S):
                 await self._is_received.wait()
+        if self._call.done():
+            self._read(self._call)
         return self._status
 
     def _read(self, call: Any) -> None:
