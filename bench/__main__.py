@@ -1,6 +1,6 @@
 """``python -m bench``: compare the daemon with reference servers that do the same work in the same run.
 
-Print each row of the table when it is measured, and update ``docs/performance.md``. ``--guard`` compares some ratios
+Print each row of the table when it is measured, and update ``docs/reference/performance.md``. ``--guard`` compares some ratios
 with limits, and ``--durations`` the durations of steps in tests. They write nothing, and exit with status 1 if a limit
 is exceeded.
 """
@@ -23,7 +23,7 @@ from bench.speed.table import Row
 
 __all__ = ["main"]
 
-_DOCS = Path(__file__).parents[1] / "docs"
+_DOCS = Path(__file__).parents[1] / "docs" / "reference"
 
 
 def _parsed(arguments: Sequence[str] | None) -> argparse.Namespace:

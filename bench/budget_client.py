@@ -37,7 +37,7 @@ def name_of(event: dict[str, Any]) -> str:
 
 
 def is_transition(name: str) -> bool:
-    """Return whether events of this kind are transitions; see ``docs/events.md``."""
+    """Return whether events of this kind are transitions; see ``docs/reference/events.md``."""
     return name in _TRANSITIONS or name.startswith(("Swim.", "Shard."))
 
 

@@ -1,6 +1,6 @@
 """Filters of clients, and the rules for the events that pass them.
 
-This module implements ``docs/protocol.md``, "Filters", again, event by event and without optimisation. The daemon's
+This module implements ``docs/reference/protocol.md``, "Filters", again, event by event and without optimisation. The daemon's
 filters are compared with it, so it imports nothing from ``vizd``.
 """
 

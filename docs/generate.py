@@ -21,7 +21,7 @@ _TABLE = re.compile(r"(?P<comment><!-- python -m (?P<module>[\w.]+) -->\n)(?:\|.
 
 def generated_files() -> dict[Path, str]:
     """Return the up-to-date content of each file that is generated or has a generated table."""
-    files = {page: _with_tables(page.read_text(encoding="utf-8")) for page in sorted(DOCS.glob("*.md"))}
+    files = {page: _with_tables(page.read_text(encoding="utf-8")) for page in sorted(DOCS.rglob("*.md"))}
     files = {page: text for page, text in files.items() if _TABLE.search(text)}
     return files | {ROOT / "vizd/web/static/symbols.js": import_module("vizd.insight.table").page_module()}
 

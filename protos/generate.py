@@ -33,7 +33,7 @@ def generate() -> dict[str, str]:
 
     :raises RuntimeError: protoc refused the proto file; it has printed the reason.
     """
-    page, samples = "docs/events.md", "tests/events/values.json"
+    page, samples = "docs/reference/events.md", "tests/events/values.json"
     return {
         **_protobuf_modules(),
         "examples/rust-node/proto/vizd.proto": (PROTO_FOLDER / PROTO).read_text(encoding="utf-8"),

@@ -1,4 +1,4 @@
-"""Generates the tables and curves of ``docs/performance.md`` between two marks. Other text is not changed."""
+"""Generates the tables and curves of ``docs/reference/performance.md`` between two marks. Other text is not changed."""
 
 from collections.abc import Iterator, Sequence
 

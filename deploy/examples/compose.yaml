@@ -11,7 +11,7 @@ services:
       context: ../..
       dockerfile: deploy/Containerfile
     image: norikv-vizd
-    # Loopback only: there are no tokens. See docs/security.md before you publish the ports to other machines.
+    # Loopback only: there are no tokens. See docs/reference/security.md before you publish the ports to other machines.
     ports:
       - "127.0.0.1:9190:9090"
       - "127.0.0.1:9191:9091"

@@ -1,4 +1,4 @@
-# norikv-vizd in Kubernetes, with its history in a volume and with tokens. docs/operations.md describes the steps:
+# norikv-vizd in Kubernetes, with its history in a volume and with tokens. docs/howto/operations.md describes the steps:
 #
 #     kubectl create namespace norikv-vizd
 #     kubectl -n norikv-vizd create secret generic vizd-tokens --from-file=tokens --from-file=publish-tokens
@@ -30,7 +30,7 @@ metadata:
     app.kubernetes.io/name: norikv-vizd
 spec:
   serviceName: vizd
-  # Each daemon has its own log. Several daemons need --redis-url: see docs/scale-out.md.
+  # Each daemon has its own log. Several daemons need --redis-url: see docs/howto/scale-out.md.
   replicas: 1
   selector:
     matchLabels:

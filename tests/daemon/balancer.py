@@ -1,4 +1,4 @@
-"""HAProxy in front of several daemons, with the configuration from ``docs/scale-out.md``."""
+"""HAProxy in front of several daemons, with the configuration from ``docs/howto/scale-out.md``."""
 
 import re
 import subprocess
@@ -10,7 +10,7 @@ from bench.programs import program
 from bench.redis_server import free_port, wait_for_port
 from tests.daemon.process import Daemon
 
-GUIDE = Path(__file__).parents[2] / "docs" / "scale-out.md"
+GUIDE = Path(__file__).parents[2] / "docs/howto/scale-out.md"
 _BLOCK = re.compile(r"```haproxy\n(.*?)```", re.DOTALL)
 
 

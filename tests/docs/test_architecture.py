@@ -1,4 +1,4 @@
-"""The files, classes, links and libraries in ``docs/architecture.md`` and ``CONTRIBUTING.md`` exist."""
+"""The files, classes, links and libraries in ``docs/internals/architecture.md`` and ``CONTRIBUTING.md`` exist."""
 
 import configparser
 import re
@@ -10,7 +10,7 @@ from twisted.trial.unittest import SynchronousTestCase
 from tests.docs import DOCS
 
 ROOT = DOCS.parent
-ARCHITECTURE, CONTRIBUTING = PAGES = (DOCS / "architecture.md", ROOT / "CONTRIBUTING.md")
+ARCHITECTURE, CONTRIBUTING = PAGES = (DOCS / "internals/architecture.md", ROOT / "CONTRIBUTING.md")
 FILE = re.compile(r"\.?[\w*][\w.*-]*(/[\w.*-]+)*(/|\.(py|js|rs|proto|cfg|toml|json|yml|md))")
 CLASS = re.compile(r"[A-Z][a-z]\w*(\.\w+)?")
 DEFINITION = re.compile(r"^\s*(?:class|def|async def) (\w+)", re.MULTILINE)

@@ -1,4 +1,4 @@
-"""Each program in ``docs/client.md`` runs against a real daemon. The files in ``examples/python`` are the same."""
+"""Each program in ``docs/reference/client.md`` runs against a real daemon. The files in ``examples/python`` are the same."""
 
 import atexit
 import functools
@@ -23,7 +23,7 @@ from vizd.client.timestamps import clock
 from vizd.incident_file.reader import check_incident
 from vizd.wire.vizd_pb2 import SWIM_KIND_ALIVE, SWIM_KIND_CONFIRM, RaftEvt, SwimEvt, VizEvent
 
-PAGE = (DOCS / "client.md").read_text()
+PAGE = (DOCS / "reference/client.md").read_text()
 PROGRAMS = dict(re.findall(r"examples/python/(\w+\.py)\)(?:(?!```).)*```python\n(.*?)```", PAGE, re.DOTALL))
 """The text of each program that follows a link to its file, by the name of the file."""
 
@@ -119,7 +119,7 @@ class Examples(SynchronousTestCase):
         files = {path.name: path.read_text() for path in (DOCS.parent / "examples/python").glob("*.py")}
         self.assertEqual(PROGRAMS.keys(), files.keys())
         for name, text in files.items():
-            self.assertEqual(PROGRAMS[name], text, f"copy examples/python/{name} to docs/client.md")
+            self.assertEqual(PROGRAMS[name], text, f"copy examples/python/{name} to docs/reference/client.md")
 
     def test_follow(self) -> None:
         publish(elected(shard=1, leader=10))

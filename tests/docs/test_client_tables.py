@@ -1,4 +1,4 @@
-"""The tables in ``docs/client.md`` have the fields, methods, errors and limits of ``vizd.client``."""
+"""The tables in ``docs/reference/client.md`` have the fields, methods, errors and limits of ``vizd.client``."""
 
 import dataclasses
 import inspect
@@ -14,7 +14,7 @@ from vizd.client.stats import Counts, PublisherStats
 from vizd.client.stream import StreamTiming
 from vizd.client.subscription import Subscription
 
-PAGE = (DOCS / "client.md").read_text()
+PAGE = (DOCS / "reference/client.md").read_text()
 
 
 def tables(title: str) -> list[list[list[str]]]:

@@ -1,4 +1,4 @@
-"""The examples in ``docs/connecting-a-node.md`` work, with another port."""
+"""The examples in ``docs/howto/connecting-a-node.md`` work, with another port."""
 
 import re
 import subprocess
@@ -15,7 +15,7 @@ from tests.docs import DOCS
 from vizd.events.catalogue import KINDS
 from vizd.wire.vizd_pb2 import PublishRequest, PublishResponse
 
-PAGE = (DOCS / "connecting-a-node.md").read_text()
+PAGE = (DOCS / "howto/connecting-a-node.md").read_text()
 CRATE = DOCS.parent / "examples/rust-node"
 GRPC_TARGET = "127.0.0.1:9091"
 

@@ -16,7 +16,7 @@ class GeneratedTests(SynchronousTestCase):
         generate = importlib.util.module_from_spec(specification)
         specification.loader.exec_module(generate)
         files = generate.generated_files()
-        marked = {page for page in DOCS.glob("*.md") if re.search("^<!-- python -m ", page.read_text(), re.MULTILINE)}
+        marked = {page for page in DOCS.rglob("*.md") if re.search("^<!-- python -m ", page.read_text(), re.MULTILINE)}
         self.assertLess(marked, set(files))
         for file, content in files.items():
             is_current = file.exists() and file.read_text() == content

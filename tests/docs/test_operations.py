@@ -1,4 +1,4 @@
-"""``docs/operations.md`` describes all alerts, and its links, options and metrics exist."""
+"""``docs/howto/operations.md`` describes all alerts, and its links, options and metrics exist."""
 
 import re
 
@@ -7,7 +7,7 @@ from twisted.trial.unittest import SynchronousTestCase
 from tests.docs import DOCS
 from vizd.config import OPTIONS
 
-PAGE = (DOCS / "operations.md").read_text()
+PAGE = (DOCS / "howto/operations.md").read_text()
 
 
 def anchors() -> set[str]:
@@ -22,7 +22,7 @@ class Operations(SynchronousTestCase):
         names = re.findall(r"alert: (\w+)", alerts)
         self.assertGreater(len(names), 5)
         self.assertEqual(re.findall(r"^### (.+)$", PAGE, re.MULTILINE), names)
-        targets = re.findall(r"runbook: docs/operations\.md#(\S+)", alerts)
+        targets = re.findall(r"runbook: docs/howto/operations\.md#(\S+)", alerts)
         self.assertEqual(targets, [name.lower() for name in names])
         self.assertLessEqual(set(targets), anchors())
 
@@ -40,4 +40,4 @@ class Operations(SynchronousTestCase):
         self.assertLessEqual(ours, options)
         metrics = set(re.findall(r"`(norikv_vizd_\w+)`", PAGE))
         self.assertTrue(metrics)
-        self.assertLessEqual(metrics, set(re.findall(r"`(norikv_vizd_\w+)`", (DOCS / "metrics.md").read_text())))
+        self.assertLessEqual(metrics, set(re.findall(r"`(norikv_vizd_\w+)`", (DOCS / "reference/metrics.md").read_text())))

@@ -16,19 +16,19 @@ def rows(page: str) -> list[list[str]]:
 
 class Events(SynchronousTestCase):
     def test_the_table_of_kinds_is_up_to_date(self) -> None:
-        _, table = (DOCS / "events.md").read_text().split("<!-- python -m vizd.events.table -->\n")
+        _, table = (DOCS / "reference/events.md").read_text().split("<!-- python -m vizd.events.table -->\n")
         self.assertEqual(table, markdown())
 
 
 class Metrics(SynchronousTestCase):
     def test_the_table_of_metrics_is_up_to_date(self) -> None:
-        _, table = (DOCS / "metrics.md").read_text().split("<!-- python -m vizd.metrics.table -->\n")
+        _, table = (DOCS / "reference/metrics.md").read_text().split("<!-- python -m vizd.metrics.table -->\n")
         self.assertEqual(table, markdown_of_metrics())
 
 
 class Configuration(SynchronousTestCase):
     def test_each_option_has_a_row_with_its_variable_and_default(self) -> None:
-        by_option = {row[0]: row[1:3] for row in rows("configuration.md")}
+        by_option = {row[0]: row[1:3] for row in rows("reference/configuration.md")}
         for option in OPTIONS:
             variable, default = by_option[f"--{option.name}"]
             self.assertEqual(variable, option.variable)
@@ -38,5 +38,5 @@ class Configuration(SynchronousTestCase):
                 self.assertEqual(bool(default), "[default: " in option.help, option.name)
 
     def test_every_variable_of_the_page_belongs_to_an_option(self) -> None:
-        named = {row[1] for row in rows("configuration.md") if row[1].startswith("VIZD_")}
+        named = {row[1] for row in rows("reference/configuration.md") if row[1].startswith("VIZD_")}
         self.assertEqual(named, {option.variable for option in OPTIONS})

@@ -1,4 +1,4 @@
-"""``docs/vizctl.md`` lists all commands and options of ``vizctl``."""
+"""``docs/reference/vizctl.md`` lists all commands and options of ``vizctl``."""
 
 import re
 
@@ -8,7 +8,7 @@ from twisted.trial.unittest import SynchronousTestCase
 from tests.docs import DOCS
 from vizd.cli.main import vizctl
 
-PAGE = (DOCS / "vizctl.md").read_text()
+PAGE = (DOCS / "reference/vizctl.md").read_text()
 
 
 def options_of(command: click.Command) -> set[str]:

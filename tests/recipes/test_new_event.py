@@ -104,7 +104,7 @@ class NewEventTests(SynchronousTestCase):
         on_page = json.loads(self.tree.run("node", "--input-type=module", "--eval", DESCRIBE, json.dumps(EVENT)))
         self.assertEqual((on_page["text"], on_page["value"]), ("L2 filter rebuilt, complete: yes", "64 MB"))
         row = "| Lsm.FilterRebuild | `level` u8, `size` u64, `complete` bool | phase | node, shard, level |\n"
-        self.assertIn(row, self.tree.read("docs/events.md"))
+        self.assertIn(row, self.tree.read("docs/reference/events.md"))
 
     def test_existing_tests_need_no_change(self) -> None:
         self.tree.run_tests(*CONSISTENCY_TESTS)

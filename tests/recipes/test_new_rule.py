@@ -69,4 +69,4 @@ class NewRuleTests(SynchronousTestCase):
         tree.run("python", "docs/generate.py")
         tree.run_tests(*tests)
         self.assertIn('"node-left": "left"', tree.read("vizd/web/static/symbols.js"))
-        self.assertIn("| `node-left` | info |", tree.read("docs/insight.md"))
+        self.assertIn("| `node-left` | info |", tree.read("docs/reference/insight.md"))

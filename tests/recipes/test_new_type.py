@@ -30,5 +30,5 @@ class NewTypeTests(SynchronousTestCase):
         tree.insert(PROTO, "    BackupEvt backup = 100;\n", before="    WalEvt wal = 3;\n")
         tree.insert("vizd/events/catalogue.py", ENTRY, before=')  # fmt: skip\n"""All types')
         tree.run("python", "protos/generate.py")
-        self.assertIn("Backup", tree.read("docs/events.md"))
+        self.assertIn("Backup", tree.read("docs/reference/events.md"))
         tree.run_tests("tests.released.test_released.FilesTests")

@@ -1,1 +1,1 @@
-"""The client library for nodes and tools. ``docs/client.md`` describes its public modules."""
+"""The client library for nodes and tools. ``docs/reference/client.md`` describes its public modules."""

@@ -1,7 +1,7 @@
 """The catalogue: all kinds of events that a node can report.
 
 The protobuf decoder, the JSON encoder, validation, the filters, the texts in ``vizctl`` and on the page, and the table
-in ``docs/events.md`` all read ``TYPES``. A new kind needs one entry here and one message in ``vizd.proto``; then
+in ``docs/reference/events.md`` all read ``TYPES``. A new kind needs one entry here and one message in ``vizd.proto``; then
 ``python protos/generate.py`` updates the generated files. ``definitions`` describes the parts of an entry, and
 ``writers`` how fields are read, checked and written.
 

@@ -18,7 +18,7 @@ _ENUM_NUMBERS = {kind: number for each in TYPES if each.has_enum_kind for number
 
 
 def event_from_json(said: Mapping[str, Any]) -> VizEvent:
-    """Return the protobuf event for an event in the JSON format of ``docs/events.md``.
+    """Return the protobuf event for an event in the JSON format of ``docs/reference/events.md``.
 
     A floating-point number that is ``null`` becomes NaN. The publishing node, ``said["node"]``, is ignored: in the
     protocol it is part of the stream.

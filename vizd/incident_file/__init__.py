@@ -1,1 +1,1 @@
-"""Incident files: the events of a time span, and the state before it. See ``docs/incident-file.md``."""
+"""Incident files: the events of a time span, and the state before it. See ``docs/reference/incident-file.md``."""

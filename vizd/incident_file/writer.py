@@ -44,7 +44,7 @@ class IncidentWriter:
         unknown: Iterable[int],
         coverage: Mapping[str, Any],
     ) -> None:
-        """Write everything before the state. ``docs/incident-file.md`` describes the values."""
+        """Write everything before the state. ``docs/reference/incident-file.md`` describes the values."""
         write_file_header(self._file)
         header = {
             "version": __version__,

@@ -1,6 +1,6 @@
 """The members of the cluster, and the verdict about each: from its stream, and from what the others report about it.
 
-``docs/verdicts.md`` has the table of verdicts, and the reasons for it.
+``docs/reference/verdicts.md`` has the table of verdicts, and the reasons for it.
 """
 
 from collections import Counter

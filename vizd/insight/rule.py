@@ -24,7 +24,7 @@ class Threshold:
     """A number of a rule that users can configure.
 
     :ivar name: its name, with the unit.
-    :ivar meaning: its meaning, for the table in ``docs/insight.md``.
+    :ivar meaning: its meaning, for the table in ``docs/reference/insight.md``.
     """
 
     name: str
@@ -71,7 +71,7 @@ class Rule:
     :cvar severity: one of ``finding.SEVERITIES``.
     :cvar symbol: one of the symbols in ``vizd/web/static/index.html``, such as ``noleader``, ``suspect`` or ``limit``.
     :cvar wording: the sentences of its incidents.
-    :cvar opens_when: when a finding opens, for the table in ``docs/insight.md``; ``closes_when``: when it closes;
+    :cvar opens_when: when a finding opens, for the table in ``docs/reference/insight.md``; ``closes_when``: when it closes;
         ``limitations``: the limits of the rule.
     :cvar kinds: the kinds of events that ``process_event`` receives.
     :cvar inputs: kinds and types of events, ``Hello`` or ``sent_ms``. The rule has no data until one of them has

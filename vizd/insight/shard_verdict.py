@@ -1,6 +1,6 @@
 """The verdict about one shard, from its evidence and that of its nodes: who leads it, and whether it takes writes.
 
-``docs/verdicts.md`` has the table of verdicts, and the reasons for it.
+``docs/reference/verdicts.md`` has the table of verdicts, and the reasons for it.
 """
 
 from typing import Any

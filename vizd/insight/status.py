@@ -1,7 +1,7 @@
 """The verdict about each node and shard, now and at any time in the range of the log.
 
 Findings, incidents, ``/api/state``, ``/api/cluster``, metrics, the page and ``vizctl`` all use these statuses.
-``members`` and ``shards`` determine them; this module stores them. ``docs/verdicts.md`` explains the values.
+``members`` and ``shards`` determine them; this module stores them. ``docs/reference/verdicts.md`` explains the values.
 """
 
 from collections import Counter, deque

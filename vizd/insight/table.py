@@ -1,6 +1,6 @@
 """What is generated from the declarations of the rules.
 
-``python -m vizd.insight.table`` prints the tables of rules and thresholds in ``docs/insight.md``. ``python
+``python -m vizd.insight.table`` prints the tables of rules and thresholds in ``docs/reference/insight.md``. ``python
 docs/generate.py`` writes these tables, and ``symbols.js`` of the built-in page.
 """
 

@@ -20,7 +20,7 @@ class Kind(StrEnum):
 
 @dataclass(frozen=True, slots=True)
 class Metric:
-    """A metric, and its row in ``docs/metrics.md``.
+    """A metric, and its row in ``docs/reference/metrics.md``.
 
     :ivar name: the exposed name; of a histogram, without ``_bucket``, ``_sum`` and ``_count``.
     :ivar labels: the names of the labels.
@@ -92,9 +92,9 @@ SENT_FRAMES = _counter("sent_frames", "Messages sent to clients.", "encoding")
 SENT_BATCHES = _counter("sent_batches", "Messages with events that were sent to clients.", "encoding")
 SENT_EVENTS = _counter("sent_events", "Events sent to clients.", "encoding")
 
-NODES = _gauge("nodes", "Members of the cluster by their verdict, see docs/verdicts.md.", "verdict")
+NODES = _gauge("nodes", "Members of the cluster by their verdict, see docs/reference/verdicts.md.", "verdict")
 SHARDS = _gauge(
-    "shards", "Shards by whether they take writes, and the reason; see docs/verdicts.md.", "writes", "reason"
+    "shards", "Shards by whether they take writes, and the reason; see docs/reference/verdicts.md.", "writes", "reason"
 )
 LED_SHARDS = _gauge("node_led_shards", "Shards that a node leads.", "node", "number")
 FSYNC = _gauge(
@@ -106,7 +106,7 @@ FSYNC = _gauge(
     "rank",
 )
 
-FINDINGS = _gauge("findings_open", "Open findings, see docs/insight.md.", "rule", "severity")
+FINDINGS = _gauge("findings_open", "Open findings, see docs/reference/insight.md.", "rule", "severity")
 FINDINGS_OPENED = _counter("findings_opened", "Findings opened since the start of the daemon.", "rule", "severity")
 INCIDENTS = _gauge("incidents_open", "Open incidents.", "severity")
 INCIDENT_INFO = _gauge(

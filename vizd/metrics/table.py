@@ -1,4 +1,4 @@
-"""The table of metrics in ``docs/metrics.md``. ``python -m vizd.metrics.table`` prints it."""
+"""The table of metrics in ``docs/reference/metrics.md``. ``python -m vizd.metrics.table`` prints it."""
 
 from vizd.metrics.catalogue import METRICS
 

@@ -12,7 +12,7 @@ __all__ = ["MetricsEndpoint"]
 
 
 class MetricsEndpoint(Endpoint):
-    """See ``docs/metrics.md``."""
+    """See ``docs/reference/metrics.md``."""
 
     def __init__(self, admission: Admission, answer: Callable[[bool], tuple[str, bytes]]) -> None:
         """

@@ -14,7 +14,7 @@ __all__ = ["TimelineEndpoint"]
 
 
 class TimelineEndpoint(SlicedEndpoint):
-    """See ``docs/protocol.md``, "Timeline".
+    """See ``docs/reference/protocol.md``, "Timeline".
 
     Data that the log deletes while a slow client reads the answer is ``null``.
     """

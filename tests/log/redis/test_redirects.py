@@ -134,6 +134,6 @@ class SentinelTests(Logs):
         self.command(port, "MONITOR", "one", "127.0.0.1", str(server.port), "1")
         url = f"redis://vizd:pw@127.0.0.1:{port}"
         self.assertIn(f"needs the rights {SENTINEL_RIGHTS}", await self.connect_error(url))
-        self.assertIn(f"`{SENTINEL_RIGHTS}`", (DOCS / "scale-out.md").read_text(encoding="utf-8"))
+        self.assertIn(f"`{SENTINEL_RIGHTS}`", (DOCS / "howto/scale-out.md").read_text(encoding="utf-8"))
         self.command(port, "SETUSER", "vizd", *SENTINEL_RIGHTS.split(), group="ACL")
         self.assertIsNone((await self.opened(url)).stall)

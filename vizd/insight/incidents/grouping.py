@@ -1,6 +1,6 @@
 """Decides to which incident a problem belongs, and opens and merges incidents.
 
-``docs/incidents.md``, "Which findings belong together", lists the rules.
+``docs/reference/incidents.md``, "Which findings belong together", lists the rules.
 """
 
 from collections.abc import Iterable, Iterator

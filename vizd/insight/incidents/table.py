@@ -1,6 +1,6 @@
 """The sentences for each rule, as examples about node 2 and shard 7.
 
-``python -m vizd.insight.incidents.table`` prints the table in ``docs/incidents.md``; ``python docs/generate.py`` writes
+``python -m vizd.insight.incidents.table`` prints the table in ``docs/reference/incidents.md``; ``python docs/generate.py`` writes
 it.
 """
 
