@@ -1,8 +1,8 @@
 """``python -m bench``: compare the daemon with reference servers that do the same work in the same run.
 
-Print each row of the table when it is measured, and update ``docs/reference/performance.md``. ``--guard`` compares some ratios
-with limits, and ``--durations`` the durations of steps in tests. They write nothing, and exit with status 1 if a limit
-is exceeded.
+Print each row of the table when it is measured, and update ``docs/reference/performance.md``. ``--guard`` compares some
+ratios with limits, and ``--durations`` the durations of steps in tests. They write nothing, and exit with status 1 if a
+limit is exceeded.
 """
 
 import argparse

@@ -1,7 +1,7 @@
 """Filters of clients, and the rules for the events that pass them.
 
-This module implements ``docs/reference/protocol.md``, "Filters", again, event by event and without optimisation. The daemon's
-filters are compared with it, so it imports nothing from ``vizd``.
+This module implements ``docs/reference/websocket.md``, "Filters", again, event by event and without optimisation. The
+daemon's filters are compared with it, so it imports nothing from ``vizd``.
 """
 
 from collections.abc import Iterator

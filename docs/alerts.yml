@@ -1,4 +1,4 @@
-# Alert rules for Prometheus. docs/howto/operations.md has a runbook for each alert, under its name.
+# Alert rules for Prometheus. docs/howto/alerts.md has a runbook for each alert, under its name.
 # They expect the job name of docs/reference/metrics.md. `promtool check rules docs/alerts.yml` checks them.
 groups:
   - name: norikv-vizd
@@ -10,7 +10,7 @@ groups:
         annotations:
           summary: norikv-vizd on {{ $labels.instance }} has not answered a scrape for a minute
           description: Dashboards receive no events. Nodes buffer their events, and drop those that do not fit.
-          runbook: docs/howto/operations.md#norikvvizddown
+          runbook: docs/howto/alerts.md#norikvvizddown
 
       - alert: NorikvVizdTickLate
         expr: histogram_quantile(0.99, sum by (job, instance, le) (rate(norikv_vizd_tick_lateness_seconds_bucket[5m]))) > 0.25
@@ -19,7 +19,7 @@ groups:
         annotations:
           summary: 1 of 100 ticks on {{ $labels.instance }} is {{ $value | humanizeDuration }} late or more
           description: Dashboards receive events with this delay. The machine is too busy, or the daemon's load is too high for one core.
-          runbook: docs/howto/operations.md#norikvvizdticklate
+          runbook: docs/howto/alerts.md#norikvvizdticklate
 
       - alert: NorikvVizdTickFails
         expr: >-
@@ -29,7 +29,7 @@ groups:
         annotations:
           summary: A tick on {{ $labels.instance }} has raised an exception
           description: The events of this tick are not stored. The daemon has logged the cause. This is a bug in the daemon.
-          runbook: docs/howto/operations.md#norikvvizdtickfails
+          runbook: docs/howto/alerts.md#norikvvizdtickfails
 
       - alert: NorikvVizdInboxFilling
         expr: norikv_vizd_inbox_events / norikv_vizd_inbox_limit_events > 0.5
@@ -38,7 +38,7 @@ groups:
         annotations:
           summary: The inbox on {{ $labels.instance }} is {{ $value | humanizePercentage }} full
           description: Nodes publish faster than the daemon stores. When the inbox is full, the daemon stops reading, and the buffers of the nodes fill.
-          runbook: docs/howto/operations.md#norikvvizdinboxfilling
+          runbook: docs/howto/alerts.md#norikvvizdinboxfilling
 
       # increase() does not see the first value of a new series, such as the loss during an outage of the daemon.
       # A series is new if the daemon has just started, or if the scrape of 10 minutes ago succeeded without it.
@@ -53,7 +53,7 @@ groups:
         annotations:
           summary: Node {{ $labels.node }} has lost {{ $value | humanize }} events within 10 minutes
           description: These events are missing from dashboards and findings. /api/coverage reports the time ranges.
-          runbook: docs/howto/operations.md#norikvvizdeventslost
+          runbook: docs/howto/alerts.md#norikvvizdeventslost
 
       - alert: NorikvVizdPublisherMissing
         expr: >-
@@ -64,7 +64,7 @@ groups:
         annotations:
           summary: Only {{ $value }} nodes publish to {{ $labels.instance }}, fewer than within the last hour
           description: A node is down, cannot reach the daemon, or was removed from the cluster. The alert ends by itself after an hour.
-          runbook: docs/howto/operations.md#norikvvizdpublishermissing
+          runbook: docs/howto/alerts.md#norikvvizdpublishermissing
 
       # Shards whose replicas have all left in order are no problem.
       - alert: NorikvVizdShardsWithoutWrites
@@ -74,7 +74,7 @@ groups:
         annotations:
           summary: "Shards that take no writes: {{ $value }}"
           description: They have no majority or no leader. The built-in page and `vizctl incidents` show the cause.
-          runbook: docs/howto/operations.md#norikvvizdshardswithoutwrites
+          runbook: docs/howto/alerts.md#norikvvizdshardswithoutwrites
 
       # The title is not a label of the alert, because it can change while the incident lasts.
       - alert: NorikvVizdCriticalIncident
@@ -86,7 +86,7 @@ groups:
             {{ range query (printf "norikv_vizd_incident_info{job=%q, instance=%q, id=%q}" $labels.job $labels.instance $labels.id)
             }}{{ .Labels.title }}{{ end }}
           description: The cluster has a problem. The built-in page and `vizctl incidents` show what happened and what is affected.
-          runbook: docs/howto/operations.md#norikvvizdcriticalincident
+          runbook: docs/howto/alerts.md#norikvvizdcriticalincident
 
       - alert: NorikvVizdRefusalsSurge
         expr: sum by (job, instance, reason) (rate(norikv_vizd_refusals_total[5m])) > 1
@@ -95,7 +95,7 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} refuses {{ $value | humanize }} requests a second: {{ $labels.reason }}"
           description: A client uses a wrong token, address or program, or attempts unauthorised access.
-          runbook: docs/howto/operations.md#norikvvizdrefusalssurge
+          runbook: docs/howto/alerts.md#norikvvizdrefusalssurge
 
       - alert: NorikvVizdClientsCut
         expr: increase(norikv_vizd_client_closes_total{code="4008"}[10m]) > 5
@@ -103,7 +103,7 @@ groups:
         annotations:
           summary: "{{ $value | humanize }} dashboards of {{ $labels.instance }} were disconnected within 10 minutes"
           description: They read nothing, or sent nothing, for a minute. Their network is too slow, or a proxy does not forward the data.
-          runbook: docs/howto/operations.md#norikvvizdclientscut
+          runbook: docs/howto/alerts.md#norikvvizdclientscut
 
       - alert: NorikvVizdMemoryNearBound
         expr: process_resident_memory_bytes{job="norikv-vizd"} > norikv_vizd_log_limit_bytes + 384 * 1024 * 1024
@@ -112,7 +112,7 @@ groups:
         annotations:
           summary: norikv-vizd on {{ $labels.instance }} uses {{ $value | humanize1024 }}B of memory
           description: This exceeds --buffer-mb by more than 384 MiB; the recommended memory limit is 512 MiB above it. There are many clients or nodes, or the daemon has a bug.
-          runbook: docs/howto/operations.md#norikvvizdmemorynearbound
+          runbook: docs/howto/alerts.md#norikvvizdmemorynearbound
 
       - alert: NorikvVizdStoresNothing
         expr: norikv_vizd_log_stalled_seconds > 0
@@ -121,7 +121,7 @@ groups:
         annotations:
           summary: norikv-vizd on {{ $labels.instance }} has stored nothing for {{ $value | humanizeDuration }}
           description: Dashboards receive provisional events, nothing is acked, and nodes have to wait. /health reports the reason.
-          runbook: docs/howto/operations.md#norikvvizdstoresnothing
+          runbook: docs/howto/alerts.md#norikvvizdstoresnothing
 
       - alert: NorikvVizdLogShortened
         expr: norikv_vizd_log_shortened == 1
@@ -130,4 +130,4 @@ groups:
         annotations:
           summary: The log on {{ $labels.instance }} is shorter than --buffer-minutes
           description: It is limited by --buffer-mb, or by the free disk space for --data-dir. Increase that limit to keep more history.
-          runbook: docs/howto/operations.md#norikvvizdlogshortened
+          runbook: docs/howto/alerts.md#norikvvizdlogshortened

@@ -21,7 +21,7 @@ from vizd.web.clients import Clients
 __all__ = ["StatsSource", "DaemonStatus"]
 
 MAX_LATE_S = 5.0
-"""A daemon whose tick is later than this is unhealthy, see ``docs/reference/protocol.md``, "Health and readiness"."""
+"""A daemon whose tick is later than this is unhealthy, see ``docs/reference/http.md``, "Health and readiness"."""
 
 
 @dataclass(frozen=True, slots=True)

@@ -1,6 +1,7 @@
 """``python -m bench.durability``: measure the cost of ``--data-dir``, and what is lost when the daemon is killed.
 
-Print the table of ``docs/reference/durability.md``. The exit status is 1 if the log does not have each acked event exactly once.
+Print the table of ``docs/reference/durability.md``. The exit status is 1 if the log does not have each acked event
+exactly once.
 """
 
 import argparse

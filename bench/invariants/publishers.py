@@ -1,6 +1,6 @@
 """Publishers that are killed, restart as the same incarnation, and resend the events that were not acked.
 
-Each one is a process that implements ``docs/reference/protocol.md``, "Publishing events (gRPC)". It can create each event again,
+Each one is a process that implements ``docs/reference/grpc.md``. It can create each event again,
 so no event may be lost, and none may be stored twice. It writes the highest acked seq to a file that remains after it
 was killed.
 """

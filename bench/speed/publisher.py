@@ -1,6 +1,6 @@
 """A process that publishes prepared messages for several nodes with little CPU time; and the object that controls it.
 
-It implements ``docs/reference/protocol.md``, "Publishing events (gRPC)".
+It implements ``docs/reference/grpc.md``.
 """
 
 import asyncio

@@ -118,7 +118,7 @@ tests:
       - {eval_time: 45s, alertname: NorikvVizdCriticalIncident, exp_alerts: []}
       - eval_time: 1m15s
         alertname: NorikvVizdCriticalIncident
-        exp_alerts: [{exp_labels: &labels {job: norikv-vizd, instance: a, id: x.1, severity: critical}, exp_annotations: {summary: Shard 7 has no leader., description: &description "The cluster has a problem. The built-in page and `vizctl incidents` show what happened and what is affected.", runbook: &runbook docs/howto/operations.md#norikvvizdcriticalincident}}]
+        exp_alerts: [{exp_labels: &labels {job: norikv-vizd, instance: a, id: x.1, severity: critical}, exp_annotations: {summary: Shard 7 has no leader., description: &description "The cluster has a problem. The built-in page and `vizctl incidents` show what happened and what is affected.", runbook: &runbook docs/howto/alerts.md#norikvvizdcriticalincident}}]
       - eval_time: 2m30s
         alertname: NorikvVizdCriticalIncident
         exp_alerts: [{exp_labels: *labels, exp_annotations: {summary: 'Node "2" died.', description: *description, runbook: *runbook}}]
@@ -136,7 +136,7 @@ tests:
       - {eval_time: 5m15s, alertname: NorikvVizdShardsWithoutWrites, exp_alerts: []}
       - eval_time: 5m30s
         alertname: NorikvVizdShardsWithoutWrites
-        exp_alerts: [{exp_labels: {job: norikv-vizd, instance: a, severity: critical}, exp_annotations: {summary: "Shards that take no writes: 6", description: "They have no majority or no leader. The built-in page and `vizctl incidents` show the cause.", runbook: docs/howto/operations.md#norikvvizdshardswithoutwrites}}]
+        exp_alerts: [{exp_labels: {job: norikv-vizd, instance: a, severity: critical}, exp_annotations: {summary: "Shards that take no writes: 6", description: "They have no majority or no leader. The built-in page and `vizctl incidents` show the cause.", runbook: docs/howto/alerts.md#norikvvizdshardswithoutwrites}}]
       - {eval_time: 8m, alertname: NorikvVizdShardsWithoutWrites, exp_alerts: []}
     promql_expr_test:
       - expr: 'count by (alertname) (ALERTS{alertstate="firing"})'

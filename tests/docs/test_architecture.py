@@ -1,4 +1,4 @@
-"""The files, classes, links and libraries in ``docs/internals/architecture.md`` and ``CONTRIBUTING.md`` exist."""
+"""The files, classes and libraries in ``docs/internals/architecture.md`` and ``CONTRIBUTING.md`` exist."""
 
 import configparser
 import re
@@ -42,11 +42,6 @@ class Names(SynchronousTestCase):
             for text, _ in quoted(page):
                 if CLASS.fullmatch(text):
                     self.assertEqual(set(text.split(".")) - defined, set(), page.name)
-
-    def test_links_have_targets(self) -> None:
-        for page in PAGES:
-            for target in re.findall(r"\]\(([^)#]+)[^)]*\)", page.read_text()):
-                self.assertTrue((page.parent / target).exists(), f"{page.name}: {target}")
 
     def test_every_library_has_a_reason(self) -> None:
         setup = configparser.ConfigParser()

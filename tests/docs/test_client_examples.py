@@ -1,4 +1,4 @@
-"""Each program in ``docs/reference/client.md`` runs against a real daemon. The files in ``examples/python`` are the same."""
+"""Each program in ``docs/reference/client.md`` runs against a real daemon, and equals its file in ``examples``."""
 
 import atexit
 import functools

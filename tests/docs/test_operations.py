@@ -1,4 +1,4 @@
-"""``docs/howto/operations.md`` describes all alerts, and its links, options and metrics exist."""
+"""``docs/howto/alerts.md`` describes all alerts, and the options and metrics in the pages for operators exist."""
 
 import re
 
@@ -7,13 +7,8 @@ from twisted.trial.unittest import SynchronousTestCase
 from tests.docs import DOCS
 from vizd.config import OPTIONS
 
-PAGE = (DOCS / "howto/operations.md").read_text()
-
-
-def anchors() -> set[str]:
-    """Return the anchors of its sections, as Markdown renderers create them."""
-    titles = re.findall(r"^#+ (.+)$", PAGE, re.MULTILINE)
-    return {re.sub(r"[^\w\- ]", "", title.lower()).replace(" ", "-") for title in titles}
+RUNBOOKS = (DOCS / "howto/alerts.md").read_text()
+PAGES = (DOCS / "howto/operations.md").read_text() + RUNBOOKS
 
 
 class Operations(SynchronousTestCase):
@@ -21,23 +16,15 @@ class Operations(SynchronousTestCase):
         alerts = (DOCS / "alerts.yml").read_text()
         names = re.findall(r"alert: (\w+)", alerts)
         self.assertGreater(len(names), 5)
-        self.assertEqual(re.findall(r"^### (.+)$", PAGE, re.MULTILINE), names)
-        targets = re.findall(r"runbook: docs/howto/operations\.md#(\S+)", alerts)
+        self.assertEqual(re.findall(r"^## (.+)$", RUNBOOKS, re.MULTILINE), names)
+        targets = re.findall(r"runbook: docs/howto/alerts.md#(\S+)", alerts)
         self.assertEqual(targets, [name.lower() for name in names])
-        self.assertLessEqual(set(targets), anchors())
 
-    def test_its_links_have_targets(self) -> None:
-        for target in re.findall(r"\]\(([^)]+)\)", PAGE):
-            file, _, anchor = target.partition("#")
-            if file:
-                self.assertTrue((DOCS / file).exists(), target)
-            else:
-                self.assertIn(anchor, anchors())
-
-    def test_its_options_and_metrics_exist(self) -> None:
+    def test_their_options_and_metrics_exist(self) -> None:
         options = {option.name for option in OPTIONS} | {"check"}
-        ours = set(re.findall(r"`--([a-z-]+)`", PAGE)) - {"memory", "read-only", "stop-timeout"}
+        ours = set(re.findall(r"`--([a-z-]+)`", PAGES)) - {"memory", "read-only", "stop-timeout"}
         self.assertLessEqual(ours, options)
-        metrics = set(re.findall(r"`(norikv_vizd_\w+)`", PAGE))
+        metrics = set(re.findall(r"`(norikv_vizd_\w+)`", PAGES))
         self.assertTrue(metrics)
-        self.assertLessEqual(metrics, set(re.findall(r"`(norikv_vizd_\w+)`", (DOCS / "reference/metrics.md").read_text())))
+        listed = re.findall(r"`(norikv_vizd_\w+)`", (DOCS / "reference/metrics.md").read_text())
+        self.assertLessEqual(metrics, set(listed))

@@ -75,7 +75,7 @@ class Alerts(SynchronousTestCase):
 
     def test_each_has_a_severity_and_a_link_to_the_runbook(self) -> None:
         for name, body in re.findall(r"- alert: (\w+)\n(.*?)(?=\n\n|\Z)", ALERTS.read_text(), re.DOTALL):
-            self.assertIn(f"runbook: docs/howto/operations.md#{name.lower()}", body)
+            self.assertIn(f"runbook: docs/howto/alerts.md#{name.lower()}", body)
             self.assertRegex(body, r"severity: (critical|warning|info)\b")
 
 

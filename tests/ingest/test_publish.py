@@ -1,4 +1,4 @@
-"""``Publish`` calls over real gRPC, see ``docs/reference/protocol.md``, "Publishing events (gRPC)"."""
+"""``Publish`` calls over real gRPC, see ``docs/reference/grpc.md``."""
 
 import contextlib
 import socket

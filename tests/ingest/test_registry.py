@@ -1,4 +1,4 @@
-"""The rules for seqs and node numbers, see ``docs/reference/protocol.md``, "Order" and "One publisher per node"."""
+"""The rules for seqs and node numbers, see ``docs/reference/grpc.md``, "Order" and "One publisher per node"."""
 
 from collections.abc import Callable
 from dataclasses import dataclass, field, replace

@@ -84,8 +84,9 @@ class RandomFaults(Simulation):
     def _sample(self, at_ms: int) -> Sample:
         """Return what the daemon says, without a ``no`` that follows from a case that no daemon can tell apart.
 
-        ``docs/reference/verdicts.md`` lists these at its end. A node that runs looks dead if its stream is closed and Swim has
-        reported it. A node whose line has just become silent still counts as talking, so its election is missed.
+        ``docs/reference/verdicts.md`` lists these at its end. A node that runs looks dead if its stream is closed and
+        Swim has reported it. A node whose line has just become silent still counts as talking, so its election is
+        missed.
         """
         sample, known = Sample(self.folds, at_ms), self.insight.cluster
         for node in self.cluster.names.keys() - self.cluster.down_nodes:

@@ -12,7 +12,7 @@ from vizd.events.catalogue import KINDS, OWNER_SHARD
 
 
 def passes(event: dict[str, Any], types: Collection[str], nodes: Collection[int], shards: Collection[int]) -> bool:
-    """Return whether an event passes, by the rules in ``docs/reference/protocol.md``, "Filters"."""
+    """Return whether an event passes, by the rules in ``docs/reference/websocket.md``, "Filters"."""
     name = event["event"]["type"]
     names = {name.lower()} | ({"heat"} if name == "SlotHeat" else set())
     if types and names.isdisjoint(each.lower() for each in types):

@@ -1,7 +1,7 @@
 """Tests of the state that new clients receive, over real sockets: together with the live events it is always current.
 
-``Screen`` is a client that shows the newest event of each key, as ``docs/reference/protocol.md`` describes. The tests compare it
-with the state that is computed from the log, at the last position that the client has received.
+``Screen`` is a client that shows the newest event of each key, as ``docs/reference/websocket.md`` describes. The tests
+compare it with the state that is computed from the log, at the last position that the client has received.
 """
 
 import contextlib

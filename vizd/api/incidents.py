@@ -1,7 +1,7 @@
 """The fields of the answers about incidents, reachability and copies. A field is one line in one of these tables.
 
 The OpenAPI and AsyncAPI documents use the schemas, and ``python docs/generate.py`` writes the tables of
-``docs/reference/protocol.md``.
+``docs/reference/http.md``.
 """
 
 from vizd.api.schema import (

@@ -1,7 +1,7 @@
 """The fields of ``/api/stats``. A new field is one line in one of these tables.
 
 ``vizd/health.py`` makes the answer from the tables, and ``responses.py`` its schema in the OpenAPI document. The table
-in ``docs/reference/protocol.md``, "Statistics", is made from them, too: ``python docs/generate.py`` writes it.
+in ``docs/reference/http.md``, "Statistics", is made from them, too: ``python docs/generate.py`` writes it.
 """
 
 from collections.abc import Callable, Iterable

@@ -1,4 +1,4 @@
-"""An asyncio client for the HTTP API of a daemon, see ``docs/reference/protocol.md``, "HTTP".
+"""An asyncio client for the HTTP API of a daemon, see ``docs/reference/http.md``.
 
     async with Api("http://127.0.0.1:9090") as api:
         print((await api.stats())["connected_clients"])

@@ -3,7 +3,7 @@
 Events wait without a sequence number until ``take`` assigns one. From then on they are kept until the daemon has
 stored them, and after ``rewind`` they are returned again. If the buffer is full, waiting events are dropped and
 counted, the least important class first. Events that the daemon requests again wait in front of all others, and are
-marked as restated. See ``docs/reference/protocol.md``, "Publishing events (gRPC)".
+marked as restated. See ``docs/reference/grpc.md``.
 
 Events are opaque bytes. The buffer uses no clock, lock, thread or gRPC; callers in several threads need a lock.
 """

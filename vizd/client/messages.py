@@ -1,4 +1,4 @@
-"""The messages from the daemon to a WebSocket client, see ``docs/reference/protocol.md``, "Messages from the daemon".
+"""The messages from the daemon to a WebSocket client, see ``docs/reference/websocket.md``, "Messages from the daemon".
 
 Times are milliseconds since the Unix epoch. An event is a map, such as
 ``{"ts": 1765000000123, "node": 1, "event": {"type": "Wal", "data": {...}}}``.

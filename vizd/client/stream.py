@@ -1,7 +1,7 @@
 """One gRPC stream of a publisher, from ``Hello`` to its end.
 
 ``PublishStream`` sends the events of the outbox within the limits of the daemon, and processes each ``Ack``.
-``Publisher`` decides when the next stream starts. See ``docs/reference/protocol.md``, "Publishing events (gRPC)".
+``Publisher`` decides when the next stream starts. See ``docs/reference/grpc.md``.
 """
 
 import asyncio
@@ -24,7 +24,7 @@ __all__ = ["PublishStream", "StreamEnded", "StreamTiming", "at_once"]
 PUBLISH_METHOD = "/norikv.viz.v1.VizIngestService/Publish"
 
 MAX_BATCH_EVENTS = 10_000
-"""The maximum number of events in a message, see ``docs/reference/protocol.md``, "Events and acks"."""
+"""The maximum number of events in a message, see ``docs/reference/grpc.md``, "Events and acks"."""
 
 REJECTIONS_LOGGED_EVERY_S = 10
 END_OF_STREAM_TIMEOUT_S = 1.0

@@ -20,7 +20,7 @@ __all__ = ["Course", "Subscription", "SubscriptionState"]
 
 @dataclass(frozen=True, slots=True)
 class Subscription:
-    """The parameters of a connection, see ``docs/reference/protocol.md``, "Opening a connection".
+    """The parameters of a connection, see ``docs/reference/websocket.md``, "Opening a connection".
 
     The daemon uses its default for each value that is empty or ``None``.
 

@@ -1,4 +1,4 @@
-"""Formats the catalogue as the Markdown table in ``docs/reference/events.md``. ``python -m vizd.events.table`` prints it."""
+"""Formats the catalogue as the table in ``docs/reference/events.md``. ``python -m vizd.events.table`` prints it."""
 
 from collections.abc import Iterable
 

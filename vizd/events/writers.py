@@ -2,8 +2,8 @@
 
 These functions run once per event, and nothing else in the daemon costs as much per event. Like ``dataclasses``, the
 module therefore generates Python code at import: it reads fields by name and inserts them into an f-string. A general
-function would look up how to read and write each field, and take more than twice as long (``docs/reference/performance.md``).
-``source`` returns the code for a kind.
+function would look up how to read and write each field, and take more than twice as long
+(``docs/reference/performance.md``). ``source`` returns the code for a kind.
 """
 
 import json
@@ -26,7 +26,7 @@ __all__ = [
 ]
 
 MAX_STRING_BYTES = 256
-"""The maximum length of a string in an event, in bytes of UTF-8 (``docs/reference/protocol.md``, "Rejected events")."""
+"""The maximum length of a string in an event, in bytes of UTF-8 (``docs/reference/grpc.md``, "Rejected events")."""
 
 WriteEvent = Callable[[Any, Any, int, list[Facet]], str]
 """Returns an event as JSON and appends its facet to the list.

@@ -1,4 +1,4 @@
-"""Handles ``ForgetNode`` calls, in the gRPC thread. See ``docs/reference/protocol.md``, "Forgetting a node".
+"""Handles ``ForgetNode`` calls, in the gRPC thread. See ``docs/reference/grpc.md``, "Forgetting a node".
 
 The call only appends a mark to the log. The folds of each daemon remove the node when they read this mark.
 """

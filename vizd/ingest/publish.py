@@ -1,7 +1,7 @@
 """Handles a ``Publish`` call from its Hello to its end, in the gRPC thread.
 
 Received events go to the inbox; ``PublishCalls.acknowledge_marks`` reports what the log has stored. The messages are
-described in ``docs/reference/protocol.md``, "Publishing events (gRPC)".
+described in ``docs/reference/grpc.md``.
 """
 
 import asyncio

@@ -1,6 +1,6 @@
 """The registry of publishers: who owns each node number, which seqs were received, and which of them are stored.
 
-It uses no gRPC, threads or clock. The rules are in ``docs/reference/protocol.md``, "Order" and "One publisher per node". A
+It uses no gRPC, threads or clock. The rules are in ``docs/reference/grpc.md``, "Order" and "One publisher per node". A
 violation raises ``StreamError``.
 """
 

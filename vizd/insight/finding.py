@@ -42,7 +42,7 @@ class Finding:
     change: int
 
     def fields(self, position_text: Callable[[Position], str]) -> dict[str, Any]:
-        """Return the fields in the order of ``/api/insight``; see ``docs/reference/protocol.md``, "Insight"."""
+        """Return the fields in the order of ``/api/insight``; see ``docs/reference/http.md``, "Insight"."""
         return {
             "id": self.id,
             "rule": self.rule,

@@ -71,8 +71,8 @@ class Rule:
     :cvar severity: one of ``finding.SEVERITIES``.
     :cvar symbol: one of the symbols in ``vizd/web/static/index.html``, such as ``noleader``, ``suspect`` or ``limit``.
     :cvar wording: the sentences of its incidents.
-    :cvar opens_when: when a finding opens, for the table in ``docs/reference/insight.md``; ``closes_when``: when it closes;
-        ``limitations``: the limits of the rule.
+    :cvar opens_when: when a finding opens, for the table in ``docs/reference/insight.md``; ``closes_when``: when it
+        closes; ``limitations``: the limits of the rule.
     :cvar kinds: the kinds of events that ``process_event`` receives.
     :cvar inputs: kinds and types of events, ``Hello`` or ``sent_ms``. The rule has no data until one of them has
         occurred.

@@ -40,8 +40,8 @@ class Coalescer:
 
     :cvar QUIET_MS: after this time without a window there is an empty one, so that folds over the log see time pass in
         a silent cluster, too.
-    :cvar MAX_WINDOW_EVENTS: with ``MAX_WINDOW_BYTES``, the limits of one message (``docs/reference/protocol.md``, "Batches"). The
-        events of a received message are not divided, so a window may exceed the limits by one message.
+    :cvar MAX_WINDOW_EVENTS: with ``MAX_WINDOW_BYTES``, the limits of one message (``docs/reference/websocket.md``,
+        "Batches"). The events of a received message are not divided, so a window may exceed the limits by one message.
     """
 
     QUIET_MS = 1_000

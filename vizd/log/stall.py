@@ -1,7 +1,7 @@
 """Stalls: times in which a log can't store its newest windows.
 
 A waiting window is not in the log yet. No client receives its position, and its events are not acked. Live clients can
-receive its events before they are stored (``docs/reference/protocol.md``, "Batches": provisional batches).
+receive its events before they are stored (``docs/reference/websocket.md``, "Batches": provisional batches).
 
 Logs that store windows immediately do not need this module. For them, ``as_stalling`` returns an object that never
 stalls.
@@ -17,7 +17,7 @@ from vizd.log.window import Window
 __all__ = ["STALLED_AFTER_S", "StallDetector", "as_stalling"]
 
 STALLED_AFTER_S = 1.0
-"""A log stalls if windows wait and none has been stored for this time (``docs/reference/protocol.md``, "Batches")."""
+"""A log stalls if windows wait and none has been stored for this time (``docs/reference/websocket.md``, "Batches")."""
 
 
 class StallDetector:

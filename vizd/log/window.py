@@ -302,7 +302,7 @@ class Gap:
     :ivar from_ms: the end of the last window before the gap; ``None`` at the start of the log, or if it is not known.
     :ivar to_ms: the start of the next window; the end of the newest one if there is no next window yet.
     :ivar windows: ``None`` if it is not known, as ``events``.
-    :ivar reason: one of the reasons in ``docs/reference/protocol.md``, "Gaps", such as ``trimmed``.
+    :ivar reason: one of the reasons in ``docs/reference/websocket.md``, "Gaps", such as ``trimmed``.
     """
 
     from_ms: int | None

@@ -43,7 +43,7 @@ __all__ = ["DaemonCollector"]
 
 RANKS = (0.5, 0.9, 0.99, 1.0)
 ENCODINGS = (JSON.name, MESSAGEPACK.name)
-"""Those in ``docs/reference/protocol.md``, "Opening a connection".
+"""Those in ``docs/reference/websocket.md``, "Opening a connection".
 
 All known values of a label exist from the start, with the value 0: Prometheus does not see the increase if a series
 begins with 1."""

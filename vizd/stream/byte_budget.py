@@ -1,6 +1,6 @@
 """How many bytes a client with a budget may be sent now.
 
-Two rules apply (``docs/reference/protocol.md``, "Budgets"):
+Two rules apply (``docs/reference/websocket.md``, "Budgets"):
 
 - Over any two seconds, no more than the budget is sent. This is measured where the bytes arrive, so there is a margin.
 - Transitions are sent even if they exceed the budget. This is a debt: nothing else is sent until it is paid.

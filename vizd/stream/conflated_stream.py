@@ -5,7 +5,7 @@ A stream follows the head of the log and makes batches that fit the budget, see 
 and each reader takes one after the other. The stream keeps some batches for readers whose socket is full for a moment.
 A reader that is further behind has to leave, and joins again at the head.
 
-Invariants (``docs/reference/protocol.md``, "Budgets"): each event is counted, and each transition is sent.
+Invariants (``docs/reference/websocket.md``, "Budgets"): each event is counted, and each transition is sent.
 """
 
 from collections import deque

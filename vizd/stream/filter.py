@@ -1,6 +1,6 @@
 """Select events by type, node and shard.
 
-The rules are in ``docs/reference/protocol.md``, "Filters". An empty list matches all events.
+The rules are in ``docs/reference/websocket.md``, "Filters". An empty list matches all events.
 """
 
 from collections.abc import Iterable

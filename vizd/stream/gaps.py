@@ -8,7 +8,7 @@ from vizd.log.window import Gap, Position
 __all__ = ["GAP_REASONS", "gap_fields", "skipped_gap", "trimmed_gap"]
 
 GAP_REASONS = ("trimmed", "paused", "slow", "restart", "corrupt", "budget")
-"""All reasons in ``docs/reference/protocol.md``, "Gaps"."""
+"""All reasons in ``docs/reference/websocket.md``, "Gaps"."""
 
 
 def gap_fields(gap: Gap) -> dict[str, Any]:

@@ -25,7 +25,7 @@ PAGE_LIMITS = PageLimits()
 class ReadSlots:
     """The limit of histories that are read at the same time, by WebSocket and HTTP together.
 
-    :cvar MAX: keeps histories from delaying live streams (``docs/reference/protocol.md``, "History").
+    :cvar MAX: keeps histories from delaying live streams (``docs/reference/websocket.md``, "History").
     """
 
     MAX = 8

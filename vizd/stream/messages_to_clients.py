@@ -32,7 +32,7 @@ __all__ = [
 
 MAX_EVENTS = 10_000
 MAX_BYTES = 1 << 20
-"""A message ends with the window that brings it to one of these limits (``docs/reference/protocol.md``, "Batches")."""
+"""A message ends with the window that brings it to one of these limits (``docs/reference/websocket.md``, "Batches")."""
 
 _FRAGMENT_OVERHEAD_BYTES = 33 + 8
 """Of a ``bytes`` object and its pointer."""

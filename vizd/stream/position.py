@@ -8,8 +8,8 @@
     4 bytes   CRC-32 of these, so that a text with a wrong character is not taken for another position; its initial
               value also says whether the state as of the position was still to be sent
 
-They are encoded in base64 with the URL-safe alphabet: 48 or 56 characters, of the 64 that ``docs/reference/protocol.md``,
-"Positions", allows.
+They are encoded in base64 with the URL-safe alphabet: 48 or 56 characters, of the 64 that
+``docs/reference/websocket.md``, "Positions", allows.
 """
 
 import base64

@@ -4,7 +4,7 @@
                    ─▶ steps that scan some entries of the view
     pull()         ─▶ batches; the last one has the position
 
-A view is immutable, so the client may read as slowly as it likes. See ``docs/reference/protocol.md``, "State".
+A view is immutable, so the client may read as slowly as it likes. See ``docs/reference/websocket.md``, "State".
 """
 
 import enum

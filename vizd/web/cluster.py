@@ -16,7 +16,7 @@ _STATUSES_PER_SLICE = 200
 
 
 class ClusterEndpoint(SlicedEndpoint):
-    """See ``docs/reference/protocol.md``, "Nodes and leaders"."""
+    """See ``docs/reference/http.md``, "Nodes and leaders"."""
 
     def __init__(self, admission: Admission, statuses: Statuses, read_scheduler: ReadScheduler) -> None:
         super().__init__(admission, read_scheduler)

@@ -13,7 +13,7 @@ __all__ = ["CoverageEndpoint"]
 
 
 class CoverageEndpoint(SlicedEndpoint):
-    """See ``docs/reference/protocol.md``, "Coverage". Each slice is a node."""
+    """See ``docs/reference/http.md``, "Coverage". Each slice is a node."""
 
     def __init__(self, admission: Admission, coverage: Coverage, read_scheduler: ReadScheduler) -> None:
         super().__init__(admission, read_scheduler)

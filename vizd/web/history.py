@@ -27,7 +27,7 @@ RETRY_AFTER_S = 1
 
 
 class HistoryEndpoint(PacedEndpoint):
-    """See ``docs/reference/protocol.md``, "Events of a time range"."""
+    """See ``docs/reference/http.md``, "Events of a time range"."""
 
     def __init__(self, admission: Admission, log: ILog, slots: ReadSlots, read_scheduler: ReadScheduler) -> None:
         super().__init__(admission, read_scheduler)

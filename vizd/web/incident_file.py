@@ -41,7 +41,7 @@ _NODES_PER_ITERATION = 50
 
 
 class IncidentFileEndpoint(PacedEndpoint):
-    """See ``docs/reference/protocol.md``, "Incidents"."""
+    """See ``docs/reference/http.md``, "Incidents"."""
 
     def __init__(
         self,

@@ -19,7 +19,7 @@ _SHARDS_PER_SLICE = 500
 
 
 class IncidentsEndpoint(SlicedEndpoint):
-    """See ``docs/reference/protocol.md``, "Incidents". Each slice is an incident."""
+    """See ``docs/reference/http.md``, "Incidents". Each slice is an incident."""
 
     def __init__(
         self,
@@ -59,7 +59,7 @@ class IncidentsEndpoint(SlicedEndpoint):
 
 
 class ReachabilityEndpoint(SlicedEndpoint):
-    """See ``docs/reference/protocol.md``, "Reachability"."""
+    """See ``docs/reference/http.md``, "Reachability"."""
 
     def __init__(self, admission: Admission, incidents: Incidents, log: ILog, read_scheduler: ReadScheduler) -> None:
         super().__init__(admission, read_scheduler)
@@ -73,7 +73,7 @@ class ReachabilityEndpoint(SlicedEndpoint):
 
 
 class CopiesEndpoint(SlicedEndpoint):
-    """See ``docs/reference/protocol.md``, "Copies of shards"."""
+    """See ``docs/reference/http.md``, "Copies of shards"."""
 
     def __init__(self, admission: Admission, incidents: Incidents, read_scheduler: ReadScheduler) -> None:
         super().__init__(admission, read_scheduler)

@@ -17,7 +17,7 @@ _FINDINGS_PER_SLICE = 20
 
 
 class InsightEndpoint(SlicedEndpoint):
-    """See ``docs/reference/protocol.md``, "Insight". The answer has the findings as of the time of the request."""
+    """See ``docs/reference/http.md``, "Insight". The answer has the findings as of the time of the request."""
 
     def __init__(
         self,

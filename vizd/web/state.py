@@ -30,7 +30,7 @@ SLICES_PER_ITERATION = 8
 
 
 class StateEndpoint(PacedEndpoint):
-    """See ``docs/reference/protocol.md``, "State at a time"."""
+    """See ``docs/reference/http.md``, "State at a time"."""
 
     def __init__(
         self,

@@ -14,7 +14,7 @@ __all__ = ["TimelineEndpoint"]
 
 
 class TimelineEndpoint(SlicedEndpoint):
-    """See ``docs/reference/protocol.md``, "Timeline".
+    """See ``docs/reference/http.md``, "Timeline".
 
     Data that the log deletes while a slow client reads the answer is ``null``.
     """

@@ -1,4 +1,4 @@
-//! Delivers the events of a NoriKV node to norikv-vizd. `docs/howto/connecting-a-node.md` in its repository describes what
+//! Delivers the events of a NoriKV node to norikv-vizd. Its page `docs/howto/connecting-a-node.md` describes what
 //! the daemon expects and promises; the Python publisher, `vizd/client/`, does the same.
 //!
 //! ```no_run

@@ -1,7 +1,7 @@
 """The sentences for each rule, as examples about node 2 and shard 7.
 
-``python -m vizd.insight.incidents.table`` prints the table in ``docs/reference/incidents.md``; ``python docs/generate.py`` writes
-it.
+``python -m vizd.insight.incidents.table`` prints the table in ``docs/reference/incidents.md``; ``python
+docs/generate.py`` writes it.
 """
 
 from vizd.insight.incidents.record import ABSENCE_RULES, CAUSES, RULES_BY_NAME, Problem
