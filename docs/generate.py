@@ -3,7 +3,7 @@
     python docs/generate.py
 
 In the pages of this folder, a table after a comment ``<!-- python -m MODULE -->`` is what this command prints. If it
-prints several tables, each has its own comment. ``vizd/web/static/symbols.js`` contains the symbols that the built-in
+prints several tables, each has its own comment. ``vizd/page/text/symbols.js`` contains the symbols that the built-in
 page uses for the rules of ``vizd/insight/``.
 """
 
@@ -23,7 +23,7 @@ def generated_files() -> dict[Path, str]:
     """Return the up-to-date content of each file that is generated or has a generated table."""
     files = {page: _with_tables(page.read_text(encoding="utf-8")) for page in sorted(DOCS.rglob("*.md"))}
     files = {page: text for page, text in files.items() if _TABLE.search(text)}
-    return files | {ROOT / "vizd/web/static/symbols.js": import_module("vizd.insight.table").page_module()}
+    return files | {ROOT / "vizd/page/text/symbols.js": import_module("vizd.insight.table").page_module()}
 
 
 def _with_tables(page: str) -> str:

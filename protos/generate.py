@@ -38,7 +38,7 @@ def generate() -> dict[str, str]:
         **_protobuf_modules(),
         "examples/rust-node/proto/vizd.proto": (PROTO_FOLDER / PROTO).read_text(encoding="utf-8"),
         "examples/rust-node/src/event_classes.rs": rust(),
-        "vizd/web/static/eventtexts.js": javascript(),
+        "vizd/page/text/event-texts.js": javascript(),
         page: _text_before_table(page) + markdown(),
         samples: add_missing_samples((ROOT / samples).read_text(encoding="utf-8")),
     }

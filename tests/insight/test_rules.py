@@ -41,4 +41,4 @@ class RulesTests(SynchronousTestCase):
             self.assertEqual({*rule.kinds, *rule.inputs} - INPUTS, set(), f"{where}: not in vizd/events/catalogue.py")
             for sentence in (rule.opens_when, rule.closes_when, rule.limitations):
                 self.assertRegex(sentence, r"(?s)\A[A-Z].*\.\Z", f"{where}: use a sentence with a full stop")
-            self.assertIn(rule.symbol, symbols, f"{where}: use a symbol of vizd/web/static/index.html")
+            self.assertIn(rule.symbol, symbols, f"{where}: use a symbol of vizd/page/index.html")

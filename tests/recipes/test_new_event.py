@@ -77,7 +77,7 @@ assert publisher.close(20), publisher.stats
 """
 VIZCTL = "from vizd.cli.main import main; main()"
 DESCRIBE = """
-import { describe } from "./vizd/web/static/describe.js";
+import { describe } from "./vizd/page/text/describe.js";
 console.log(JSON.stringify(describe(JSON.parse(process.argv[1]), (node) => `N${node}`)));
 """
 

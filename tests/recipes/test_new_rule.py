@@ -68,5 +68,5 @@ class NewRuleTests(SynchronousTestCase):
         tree.insert("vizd/sim/node_scenarios.py", SCENARIO_ENTRY, before='    "node-crash": Scenario(\n')
         tree.run("python", "docs/generate.py")
         tree.run_tests(*tests)
-        self.assertIn('"node-left": "left"', tree.read("vizd/web/static/symbols.js"))
+        self.assertIn('"node-left": "left"', tree.read("vizd/page/text/symbols.js"))
         self.assertIn("| `node-left` | info |", tree.read("docs/reference/insight.md"))

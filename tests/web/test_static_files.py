@@ -195,16 +195,16 @@ class BuiltInTests(SynchronousTestCase):
         self.assertLess(sum(sent), MAX_SENT_BYTES)
 
     def test_every_file_of_its_folder_is_served(self) -> None:
-        files = {file.name for file in STATIC_FOLDER.rglob("*") if file.is_file()} - {"package.json"}  # For Node.js.
+        files = {file for file in STATIC_FOLDER.rglob("*") if file.is_file()} - {STATIC_FOLDER / "package.json"}
         self.assertEqual(len(page_files(Admission())), len(files))
 
     def test_its_script_and_styles_contain_every_module_and_style_sheet(self) -> None:
         script, styles = bundle_modules(STATIC_FOLDER / "main.js"), bundle_styles(STATIC_FOLDER / "main.css")
         self.assertEqual(
-            sorted(re.findall(r"^// (\w+\.js)$", script, re.MULTILINE)),
-            sorted(file.name for file in STATIC_FOLDER.glob("*.js")),
+            sorted(re.findall(r"^// ([\w/-]+\.js)$", script, re.MULTILINE)),
+            sorted(file.relative_to(STATIC_FOLDER).as_posix() for file in STATIC_FOLDER.rglob("*.js")),
         )
-        for file in STATIC_FOLDER.glob("*.css"):
+        for file in STATIC_FOLDER.rglob("*.css"):
             self.assertTrue(file.name == "main.css" or file.read_text() in styles, file.name)
 
     def test_the_daemon_serves_the_page_and_all_files_that_it_names(self) -> None:

@@ -1,4 +1,4 @@
-"""Formats the texts of the catalogue as the JavaScript module that the page reads: ``static/eventtexts.js``."""
+"""Formats the texts of the catalogue as the JavaScript module that the page reads: ``page/text/event-texts.js``."""
 
 import json
 

@@ -69,7 +69,7 @@ class Rule:
 
     :cvar name: the name of the rule in findings, in ``no_data`` and in thresholds.
     :cvar severity: one of ``finding.SEVERITIES``.
-    :cvar symbol: one of the symbols in ``vizd/web/static/index.html``, such as ``noleader``, ``suspect`` or ``limit``.
+    :cvar symbol: one of the symbols in ``vizd/page/index.html``, such as ``noleader``, ``suspect`` or ``limit``.
     :cvar wording: the sentences of its incidents.
     :cvar opens_when: when a finding opens, for the table in ``docs/reference/insight.md``; ``closes_when``: when it
         closes; ``limitations``: the limits of the rule.

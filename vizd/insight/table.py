@@ -35,7 +35,7 @@ def markdown() -> str:
 
 
 def page_module() -> str:
-    """Return the content of ``vizd/web/static/symbols.js``."""
+    """Return the content of ``vizd/page/text/symbols.js``."""
     lines = [f"  {json.dumps(rule.name)}: {json.dumps(rule.symbol)}," for rule in RULES]
     return "\n".join([f"{_PAGE_MODULE_HEAD}export const SYMBOLS = {{", *lines, "};"]) + "\n"
 

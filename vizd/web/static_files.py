@@ -12,6 +12,7 @@ from pathlib import Path
 
 from twisted.web.server import NOT_DONE_YET, Request
 
+import vizd
 from vizd.web.accept_header import accepts_gzip
 from vizd.web.admission import Admission
 from vizd.web.page_bundle import bundle_modules, bundle_styles
@@ -19,7 +20,7 @@ from vizd.web.site import Endpoint, header
 
 __all__ = ["STATIC_FOLDER", "FileEndpoint", "page_files"]
 
-STATIC_FOLDER = Path(__file__).with_name("static")
+STATIC_FOLDER = Path(vizd.__file__).with_name("page")
 
 MEDIA_TYPES = {
     ".css": "text/css; charset=utf-8",

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 
-import { ClusterHistory } from "../../../vizd/web/static/clusterhistory.js";
+import { ClusterHistory } from "../../../vizd/page/data/cluster-history.js";
 import { away, led, leaderless, moved, node } from "./said.mjs";
 
 function told(...statuses) {

@@ -2,11 +2,11 @@ import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { test } from "node:test";
 
-import { describe } from "../../../vizd/web/static/describe.js";
-import { EventList } from "../../../vizd/web/static/eventlist.js";
-import { DEFAULT_TYPES, parseFilter } from "../../../vizd/web/static/filter.js";
-import { Time } from "../../../vizd/web/static/time.js";
-import { readUrl, writeUrl } from "../../../vizd/web/static/url.js";
+import { describe } from "../../../vizd/page/text/describe.js";
+import { EventList } from "../../../vizd/page/story/event-list.js";
+import { DEFAULT_TYPES, parseFilter } from "../../../vizd/page/story/filter.js";
+import { Time } from "../../../vizd/page/time.js";
+import { readUrl, writeUrl } from "../../../vizd/page/url.js";
 import { asked, compaction, elected, granted, lsm, moved, stall, steppedDown, swim } from "./said.mjs";
 
 // The time stands still in this process.

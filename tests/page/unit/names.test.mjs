@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 
-import { MOST_COLOURED, atBeginning, compareNatural, cutDistinct, cutMiddle, nodeColour, visible } from "../../../vizd/web/static/names.js";
+import { MOST_COLOURED, atBeginning, compareNatural, cutDistinct, cutMiddle, nodeColour, visible } from "../../../vizd/page/text/names.js";
 
 const width = (text) => [...text].length;
 

@@ -4,8 +4,8 @@ import { test } from "node:test";
 // Set before the first Date is created, because the expected times are local to this zone.
 process.env.TZ = "Europe/Berlin";
 
-const numbers = await import("../../../vizd/web/static/numbers.js");
-const { longZoneName, zone, zoneName } = await import("../../../vizd/web/static/zone.js");
+const numbers = await import("../../../vizd/page/text/numbers.js");
+const { longZoneName, zone, zoneName } = await import("../../../vizd/page/text/zone.js");
 
 const SECOND = 1_000;
 const MINUTE = 60 * SECOND;

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 
-import { Series } from "../../../vizd/web/static/series.js";
+import { Series } from "../../../vizd/page/data/series.js";
 import { timeline } from "./said.mjs";
 
 const BASE = 1_765_000_000_000;

@@ -1,11 +1,11 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 
-import { modelAt, severityOf } from "../../../vizd/web/static/model.js";
-import { NodeLabels } from "../../../vizd/web/static/nodelabels.js";
-import { shardLabel, shardState } from "../../../vizd/web/static/shardlabel.js";
-import { Storage } from "../../../vizd/web/static/storage.js";
-import { Store, placed } from "../../../vizd/web/static/store.js";
+import { modelAt, severityOf } from "../../../vizd/page/data/model.js";
+import { NodeLabels } from "../../../vizd/page/data/node-labels.js";
+import { shardLabel, shardState } from "../../../vizd/page/shards/label.js";
+import { Storage } from "../../../vizd/page/data/storage.js";
+import { Store, placed } from "../../../vizd/page/data/store.js";
 import { away, cache, compaction, heat, leaderless, led, moved, node, pressure, stall, timeline } from "./said.mjs";
 
 const BASE = 1_765_000_000_000;

@@ -1,0 +1,54 @@
+/**
+ * The browser tab: its title and icon, and notifications. They also change while the tab is in the background, where
+ * browsers do not draw the page.
+ */
+import { isFine } from "../data/incidents.js";
+import { formatMinute } from "../text/numbers.js";
+
+const MARKS = { critical: "✖ ", warning: "▲ " };
+/** Shapes and colours that can be read at 16 pixels on light and dark tabs. */
+const ICONS = {
+  critical: '<path d="M0 0h16v16H0z" fill="#d62b3c"/><path d="m4 4 8 8m0-8-8 8" stroke="#fff" stroke-width="2.4"/>',
+  warning: '<path d="M8 0l8 16H0z" fill="#e08a00"/><path d="M8 6v5m0 1.5V14" stroke="#fff" stroke-width="2"/>',
+  fine: '<circle cx="8" cy="8" r="7" fill="none" stroke="#8a95a2" stroke-width="2"/><path d="m5 8 2 2 4-4" fill="none" stroke="#8a95a2" stroke-width="2"/>',
+  nodata: '<path d="M1 1h14v14H1z" fill="none" stroke="#8a95a2" stroke-width="2"/><path d="M1 10l9-9M6 15l9-9" stroke="#8a95a2" stroke-width="2"/>',
+};
+
+export class Tab {
+  #icon;
+  #notified;
+
+  constructor(page) {
+    this.page = page;
+  }
+
+  draw() {
+    const { page } = this;
+    const { time, summary } = page;
+    const hasData = summary !== undefined && !(page.isStale && time.isLive) && !page.isRefused;
+    const title = hasData ? `${time.isLive ? (MARKS[summary.severity] ?? "") : `${formatMinute(time.at)} `}${summary.short} - NoriKV` : "No data - NoriKV";
+    if (document.title !== title) document.title = title;
+    this.#drawIcon(hasData ? (summary.severity ?? (isFine(summary) ? "fine" : "nodata")) : "nodata");
+    if (hasData && time.isLive) this.#notify(summary);
+  }
+
+  #drawIcon(name) {
+    if (name === this.#icon) return;
+    this.#icon = name;
+    const picture = `<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 16 16">${ICONS[name] ?? ICONS.warning}</svg>`;
+    document.querySelector("link[rel=icon]").href = `data:image/svg+xml,${encodeURIComponent(picture)}`;
+  }
+
+  /** One notification for each new problem, if the user has allowed them and the page does not have the focus. */
+  #notify({ severity, short, rest }) {
+    const problem = severity ? short : undefined;
+    if (problem === this.#notified) return;
+    this.#notified = problem;
+    if (!problem || document.hasFocus() || !Tab.canNotify) return;
+    new Notification(short, { body: rest, tag: "norikv" });
+  }
+
+  static get canNotify() {
+    return globalThis.Notification?.permission === "granted";
+  }
+}

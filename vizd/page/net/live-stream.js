@@ -1,0 +1,103 @@
+/**
+ * The live stream from the daemon: passes its messages to the store.
+ */
+import { answered } from "./api.js";
+import { Connection } from "./connection.js";
+import { askForToken } from "../frame/prompt.js";
+import { readTheme } from "../ui/theme.js";
+
+const MAX_KBPS = "150";
+
+const differs = (one, other) => JSON.stringify(one) !== JSON.stringify(other);
+
+export class LiveStream {
+  constructor(page) {
+    this.page = page;
+    this.connection = undefined;
+  }
+
+  /** Connect; again after a token was given. */
+  start() {
+    const { page } = this;
+    const query = new URLSearchParams({ json: "true", max_kbps: MAX_KBPS, incidents: "true" });
+    this.connection?.close();
+    this.connection = new Connection(query, { message: (message, receivedMs) => this.#receive(message, receivedMs), status: () => this.#status() });
+    this.connection.open();
+    page.fetches.start(() => this.#refused());
+    page.events.start();
+  }
+
+  #receive(message, receivedMs) {
+    const { page } = this;
+    const { time, store } = page;
+    switch (message.type) {
+      case "connected":
+        time.synchronize(message.server_time_ms, receivedMs);
+        page.oldestAt = message.oldest_timestamp_ms ?? undefined;
+        if (!time.isLive) this.connection.send({ type: "pause" });
+        if (!page.hasHistory) page.fetches.again();
+        if (!time.isLive) page.settle();
+        break;
+      case "pong":
+        time.synchronize(message.timestamp_ms + (this.connection.roundTripMs ?? 0) / 2, receivedMs);
+        break;
+      case "batch":
+        this.#batch(message);
+        break;
+      case "gap":
+        if (message.reason === "restart") {
+          store.forget();
+          page.hasHistory = false;
+        }
+        page.fetches.again();
+        break;
+      case "incident":
+        store.incidents.update(message);
+        break;
+      case "summary":
+        if (message.severity !== null || differs(message.nodes, store.incidents.summary?.nodes)) page.fetches.endCalm();
+        if (["title", "nodes", "shards"].some((field) => differs(message[field], store.incidents.summary?.[field]))) page.fetches.changed();
+        store.incidents.summary = message;
+        page.scene.tab.draw();
+        break;
+    }
+    page.changed();
+  }
+
+  #batch(message) {
+    const { page } = this;
+    // The first events of an empty daemon: from now on there is a history to request.
+    if (page.oldestAt === undefined && message.data.events.length) {
+      page.oldestAt = message.data.window_start;
+      page.fetches.again();
+    }
+    page.store.batch(message);
+    if (message.provisional) page.fetches.endCalm();
+    if (message.data.events.some(({ event }) => event.type === "Raft" || event.type === "Swim")) page.fetches.changed();
+  }
+
+  #status() {
+    const { page } = this;
+    const { isStale, time } = page;
+    // Without the stream, the daemon's time comes from an HTTP answer.
+    if (page.isBlocked && !time.isKnown && answered.serverMs) time.synchronize(answered.serverMs, answered.at);
+    if (isStale !== document.documentElement.hasAttribute("data-stale")) {
+      document.documentElement.toggleAttribute("data-stale", isStale);
+      readTheme();
+      if (!isStale) page.fetches.soon();
+    }
+    page.invalidate();
+  }
+
+  #refused() {
+    const { page } = this;
+    if (page.isRefused) return;
+    page.isRefused = true;
+    this.connection?.close();
+    page.invalidate();
+    askForToken(() => {
+      page.isRefused = false;
+      this.start();
+    });
+  }
+}

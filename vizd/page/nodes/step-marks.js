@@ -1,0 +1,66 @@
+/**
+ * The numbers of an incident's steps, in the plots: at their time, in the row of the node or in the lane of the shards.
+ */
+import { byId, element, pool, setAttribute, setStyle, setText } from "../ui/dom.js";
+
+const SIZE = 18;
+const GAP = 1;
+
+export class StepMarks {
+  constructor(page) {
+    this.page = page;
+    this.box = byId("marks");
+  }
+
+  /** @param {{scale: Function, layout: object, lane: number, cutAfter?: number, from: number, to: number}} plot */
+  draw({ scale, layout, lane, cutAfter, from, to }) {
+    const { page } = this;
+    const { place, incident, pointedStep } = page;
+    const byY = new Map();
+    incident?.steps.forEach((step, index) => {
+      const y = rowOf(step.subject, layout, lane, cutAfter);
+      if (y === undefined || step.at_ms < from || step.at_ms > to) return;
+      if (!byY.has(y)) byY.set(y, []);
+      byY.get(y).push({ step, y, number: index + 1, x: scale(step.at_ms) - SIZE / 2 });
+    });
+    const marks = [...byY.values()].flatMap((row) => apart(beside(row), place.x, place.x + place.width));
+    const spans = pool(this.box, marks.length, () => element("span", "number"));
+    marks.forEach(({ step, number, x, y }, index) => {
+      setText(spans[index], String(number));
+      setAttribute(spans[index], "data-pointed", step === pointedStep);
+      setAttribute(spans[index], "data-open", !step.over && incident.open);
+      setStyle(spans[index], "transform", `translate(${Math.round(x)}px, ${Math.round(y)}px)`);
+    });
+  }
+}
+
+/** The upper edge of the number of a step about `subject`; undefined: its row is not shown. */
+function rowOf(subject, { rows, height }, lane, cutAfter) {
+  if (subject.shard !== undefined || subject.shards) return (lane - SIZE) / 2;
+  if (subject.nodes && cutAfter !== undefined) return lane + cutAfter * height - SIZE / 2;
+  const index = rows.findIndex((each) => each.id === (subject.node ?? subject.nodes?.[0]));
+  return index < 0 ? undefined : lane + index * height + 8;
+}
+
+/** The first number is left of its time and the last one right of it, so that they do not hide the span between. */
+function beside(row) {
+  row.sort((one, other) => one.x - other.x);
+  row[0].x -= SIZE / 2;
+  if (row.length > 1) row.at(-1).x += SIZE / 2;
+  return row;
+}
+
+/** Move the numbers of a row apart, so that each can be read. Those without room are left out. */
+function apart(row, left, right) {
+  let free = left - SIZE;
+  for (const each of row) {
+    each.x = Math.max(each.x, free);
+    free = each.x + SIZE + GAP;
+  }
+  let end = right + SIZE / 2;
+  for (const each of [...row].reverse()) {
+    each.x = Math.min(each.x, end - SIZE);
+    end = each.x - GAP;
+  }
+  return row.filter((each) => each.x >= left - SIZE);
+}

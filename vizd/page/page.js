@@ -1,0 +1,380 @@
+/**
+ * The page: its data, the shown time, and the selection. Its parts read this state, and call the page when the user
+ * does something.
+ */
+import { ApiError, answered, download } from "./net/api.js";
+import { copyText } from "./ui/clipboard.js";
+import { Events } from "./story/events.js";
+import { Fetches } from "./net/fetches.js";
+import { endOf, lasts, neighbour, worstOf } from "./data/incidents.js";
+import { LiveStream } from "./net/live-stream.js";
+import { NodeLabels } from "./data/node-labels.js";
+import { Scene } from "./scene.js";
+import { Store } from "./data/store.js";
+import { Time } from "./time.js";
+import { readUrl, writeUrl } from "./url.js";
+import { zone } from "./text/zone.js";
+
+const HOUR_MS = 3_600_000;
+/** The buffer is trimmed in pieces, so it may exceed whole hours by this share before the time line grows. */
+const PART_OF_HOUR = 0.1;
+const PHONE_WIDTH = 720;
+/** Requests to the daemon wait until the user has stopped moving. */
+const SETTLES_MS = 120;
+/** Browsers limit the rate of URL changes, so only the last change of a drag is written. */
+const REMEMBERS_MS = 200;
+/** During playback, an answer about an earlier time stays valid for this long. */
+const PAST_HOLDS_MS = 1_500;
+/** If a proxy blocks the stream, requests show whether the daemon is available. There are several each second. */
+const ANSWERED_WITHIN_MS = 4_000;
+/** Nothing selected. */
+const NOTHING = { incident: undefined, node: undefined, secondNode: undefined, shard: undefined, span: undefined, hasEvents: false };
+
+export class Page {
+  constructor() {
+    this.time = new Time();
+    this.store = new Store();
+    this.nodeLabels = new NodeLabels();
+    this.selection = { ...NOTHING };
+    this.degraded = [];
+    this.fetches = new Fetches(this);
+    this.liveStream = new LiveStream(this);
+    this.events = new Events(this);
+    this.scene = new Scene(this);
+    this.#restore();
+    window.addEventListener("popstate", () => this.#restore());
+  }
+
+  #url;
+  #rememberTimer;
+  #settleTimer;
+  #wasLive = true;
+
+  /** Connect. */
+  start() {
+    this.liveStream.start();
+  }
+
+  tryNow() {
+    this.connection?.open();
+    this.invalidate();
+  }
+
+  invalidate() {
+    this.scene?.invalidate();
+  }
+
+  changed() {
+    this.scene.changed();
+  }
+
+  // State that the parts read.
+
+  /** Whether nothing has been received from the daemon for a while. */
+  get isStale() {
+    return (this.connection?.isStale ?? false) && !(this.isBlocked && performance.now() - answered.at < ANSWERED_WITHIN_MS);
+  }
+
+  /** Whether a proxy does not pass WebSockets. The page requests new data then. */
+  get isBlocked() {
+    return this.connection?.isBlocked ?? false;
+  }
+
+  get connection() {
+    return this.liveStream.connection;
+  }
+
+  get isPhone() {
+    return innerWidth < PHONE_WIDTH;
+  }
+
+  /** When the page last received data, by the daemon's clock. */
+  get receivedAt() {
+    const receivedAt = Math.max(this.connection?.receivedAt ?? 0, this.isBlocked ? answered.at : 0);
+    return this.time.now - (performance.now() - receivedAt);
+  }
+
+  /** Stalls and limits at the shown time, as far as they are known. */
+  get writePressure() {
+    return this.time.isLive ? this.store.writePressure : (this.pastWritePressure ?? this.store.writePressure);
+  }
+
+  get isEmpty() {
+    return this.nodeLabels.nodes.length === 0 && this.stats?.total_events_received === 0;
+  }
+
+  /** When the buffer begins, if the page shows a time before it. */
+  get before() {
+    return !this.time.isLive && this.time.instant < this.oldestAt ? this.oldestAt : undefined;
+  }
+
+  /** What the daemon has answered about the shown time in the past; undefined: nothing yet. */
+  get pastThen() {
+    return this.past && Math.abs(this.past.at - this.time.instant) < PAST_HOLDS_MS ? this.past : undefined;
+  }
+
+  /** The daemon's summary at the shown time; undefined: it has not arrived yet. */
+  get summary() {
+    return this.time.isLive ? this.store.incidents.summary : this.pastThen?.summary;
+  }
+
+  /** Whether answers about the shown time have not arrived yet, so that what is drawn is incomplete. */
+  get isLoading() {
+    return this.summary === undefined || (!this.time.isLive && !this.hasHistory);
+  }
+
+  /** The incidents at the shown time, as they were then. */
+  get incidentsThen() {
+    return this.time.isLive ? [...this.store.incidents.byId.values()] : (this.pastThen?.incidents ?? []);
+  }
+
+  /** The reachability between nodes at the shown time. */
+  get reachability() {
+    return this.time.isLive ? this.store.reachability : this.pastThen?.reachability;
+  }
+
+  /** The incident that the page shows: the selected one, or the worst one at the shown time. In its newest version. */
+  get incident() {
+    const { incidents } = this.store;
+    if (this.selection.incident !== undefined) return incidents.get(this.selection.incident);
+    // The summary changes once a second: until then, it may be about an incident that has just ended.
+    const found = worstOf(this.incidentsThen, this.summary?.title) ?? (this.summary?.severity ? this.incidentsThen.find((each) => each.open) : undefined);
+    return found && (incidents.get(found.id) ?? found);
+  }
+
+  /** The time up to which the page has data. */
+  knownUntil() {
+    return this.isStale ? this.receivedAt : this.time.now;
+  }
+
+  /** [from, to) of the time line: an hour, or as many as the buffer has. */
+  bufferRange() {
+    const { now } = this.time;
+    const hours = Math.max(1, Math.ceil((now - (this.oldestAt ?? now)) / HOUR_MS - PART_OF_HOUR));
+    const to = Math.ceil(now / 1_000) * 1_000;
+    return [to - hours * HOUR_MS, to];
+  }
+
+  // User actions.
+
+  /** Open a node in the story, or close it. @param {boolean} isSecond beside the one that is open */
+  openNode(node, isSecond = false) {
+    const { selection } = this;
+    if (isSecond && selection.node !== undefined && selection.node !== node) this.#open({ node: selection.node, secondNode: selection.secondNode === node ? undefined : node });
+    else this.#open(selection.node === node && selection.secondNode === undefined ? {} : { node });
+  }
+
+  openShard(shard) {
+    this.#open(this.selection.shard === shard ? {} : { shard });
+  }
+
+  openEvents(isOpen = !this.selection.hasEvents) {
+    this.#open(isOpen ? { hasEvents: true } : {});
+  }
+
+  /** Compare [from, to] with the time before it. */
+  compare(from, to) {
+    this.#open({ span: [from, to] });
+  }
+
+  #open(what) {
+    this.selection = { ...NOTHING, incident: this.selection.incident, ...what };
+    this.fetches.details();
+    this.remember();
+    this.invalidate();
+  }
+
+  /** Show an incident, and the time in which it happened. */
+  openIncident(incident) {
+    this.selection = { ...NOTHING, incident: incident.id };
+    const end = endOf(incident);
+    this.time.frame(incident.from_ms, end ?? this.time.now);
+    if (lasts(incident)) this.time.goLive();
+    else {
+      this.time.isPlaying = false;
+      // At its beginning, the daemon did not know of the problem yet.
+      this.time.goTo((incident.from_ms + Math.min(end, incident.from_ms + this.time.widthMs)) / 2);
+    }
+    this.#moved();
+  }
+
+  /** A link to an incident shows the same window as the page that it was copied from. */
+  restoreWindow() {
+    const linked = this.#linkedIncident && this.store.incidents.get(this.#linkedIncident);
+    this.#linkedIncident = undefined;
+    if (!linked || this.time.isLive) return;
+    this.time.showBegin(linked.from_ms);
+    this.settle();
+  }
+
+  #linkedIncident;
+
+  /** The next or previous incident; after the newest one, the present. */
+  toIncident(sign) {
+    const { time } = this;
+    const found = this.incidentBeside(sign);
+    if (found) this.openIncident(found);
+    else if (sign > 0 && !time.isLive) this.goLive();
+  }
+
+  incidentBeside(sign) {
+    const { incident } = this;
+    return neighbour([...this.store.incidents.byId.values()], incident?.from_ms ?? this.time.at, sign, incident?.id);
+  }
+
+  /** The next or previous step of the shown incident. */
+  toStep(sign) {
+    const at = this.time.at;
+    const steps = (this.incident?.steps ?? []).filter((each) => (each.at_ms - at) * sign > 0);
+    const next = steps.sort((one, other) => (one.at_ms - other.at_ms) * sign)[0];
+    if (next) this.goToStep(next);
+    else this.toIncident(sign);
+  }
+
+  /** Show the time of a step. Its incident stays selected, also if the daemon had not opened it at that time. */
+  goToStep(step) {
+    this.selection.incident = this.incident?.id;
+    this.goTo(step.at_ms);
+  }
+
+  pointAtNode(node) {
+    this.pointedNode = node;
+    this.invalidate();
+  }
+
+  pointAtStep(step) {
+    this.pointedStep = step;
+    this.invalidate();
+  }
+
+  hover(at) {
+    if (this.time.hover === at) return;
+    this.time.hover = at;
+    this.invalidate();
+  }
+
+  goTo(at) {
+    if (!Number.isFinite(at)) return;
+    this.time.isPlaying = false;
+    this.time.goTo(at);
+    const chosen = this.store.incidents.get(this.selection.incident);
+    // The selected incident stays while the time is near it.
+    if (chosen && (at < chosen.from_ms - this.time.widthMs || at > (endOf(chosen) ?? Infinity) + this.time.widthMs)) this.selection.incident = undefined;
+    this.#moved();
+  }
+
+  goLive() {
+    this.selection.incident = undefined;
+    if (this.time.isLive) return this.invalidate();
+    this.time.goLive();
+    this.#moved();
+  }
+
+  togglePlay() {
+    const { time } = this;
+    if (time.isLive || time.isPlaying) {
+      time.hold();
+      this.#moved();
+    } else {
+      time.play();
+      this.invalidate();
+    }
+  }
+
+  setWindow(seconds) {
+    this.time.setWindow(seconds);
+    this.fetches.window();
+    this.remember();
+    this.invalidate();
+  }
+
+  setUtc(isUtc) {
+    zone.isUtc = isUtc;
+    this.remember();
+    this.invalidate();
+  }
+
+  /** Whether something is open in the story's place. */
+  get hasPanel() {
+    const { node, shard, span, hasEvents } = this.selection;
+    return hasEvents || [node, shard, span].some((each) => each !== undefined);
+  }
+
+  /** Esc: close what is open, then go back to the present. */
+  close() {
+    if (this.hasPanel) this.#open({});
+    else this.goLive();
+    this.remember();
+  }
+
+  /** Save the events around the shown incident as a file. */
+  async saveFile() {
+    const incident = this.incident ?? this.store.incidents.newestFirst()[0];
+    if (!incident) return;
+    const name = `${incident.id}.vizd`;
+    this.scene.story.notify("Loading the events.");
+    try {
+      await download(`api/incidents/${incident.id}/file`, name);
+      this.scene.story.notify(`Saved as ${name}.`);
+    } catch (error) {
+      if (!(error instanceof ApiError)) throw error;
+      this.scene.story.notify(`Not saved: ${error.message}`);
+    }
+  }
+
+  async copyLink() {
+    this.remember(true);
+    this.scene.story.notify((await copyText(location.href)) ? "The link is copied." : "The browser does not allow copying: copy the address of this page.");
+  }
+
+  /** Save the current view in the URL. */
+  remember(isNow = false) {
+    const { time, selection, events } = this;
+    const search = writeUrl({ ...selection, at: time.instant, seconds: time.seconds, types: events.types, text: events.text, isUtc: zone.isUtc });
+    if (search === this.#url && !isNow) return;
+    this.#url = search;
+    clearTimeout(this.#rememberTimer);
+    const write = () => history.replaceState(null, "", search || location.pathname);
+    if (isNow) write();
+    else this.#rememberTimer = setTimeout(write, REMEMBERS_MS);
+  }
+
+  #restore() {
+    const { at, seconds, types, text, isUtc, isWall, ...selection } = readUrl(location.search);
+    this.isWall = isWall ?? false;
+    if (seconds) this.time.setWindow(seconds);
+    if (at !== undefined) this.time.instant = at;
+    zone.isUtc = isUtc ?? false;
+    this.selection = { ...NOTHING, ...selection };
+    this.#linkedIncident = selection.incident;
+    this.events.restore({ types, text });
+    this.invalidate();
+  }
+
+  #moved() {
+    if (this.#wasLive !== this.time.isLive) {
+      this.#wasLive = this.time.isLive;
+      this.connection?.send({ type: this.time.isLive ? "resume" : "pause" });
+    }
+    this.pastWritePressure = undefined;
+    if (this.time.isLive) this.past = undefined;
+    clearTimeout(this.#settleTimer);
+    this.#settleTimer = setTimeout(() => this.settle(), this.time.isLive ? 0 : SETTLES_MS);
+    this.events.moved();
+    this.remember();
+    this.invalidate();
+  }
+
+  /** Request the data for the shown time. */
+  settle() {
+    this.fetches.window();
+    this.fetches.past();
+    this.fetches.details();
+    this.invalidate();
+  }
+
+  /** Advance the time during playback. */
+  advance(ms) {
+    if (this.time.advance(ms) && this.time.isLive) this.#moved();
+  }
+}

@@ -1,0 +1,118 @@
+/**
+ * When the page is drawn, and in which order its parts are: at most once a frame, and only if something has changed.
+ */
+import { Controls } from "./frame/controls.js";
+import { byId, setAttribute, setHidden } from "./ui/dom.js";
+import { Empty } from "./frame/empty.js";
+import { Header } from "./frame/header.js";
+import { measure } from "./ui/layout.js";
+import { modelAt } from "./data/model.js";
+import { Nodes } from "./nodes/nodes.js";
+import { Shards } from "./shards/shards.js";
+import { Story } from "./story/story.js";
+import { Tab } from "./frame/tab.js";
+import { watchTheme } from "./ui/theme.js";
+import { Timeline } from "./frame/timeline.js";
+import { Wall } from "./frame/wall.js";
+
+/** New data is drawn at this interval; user actions are drawn immediately. */
+const DATA_EVERY_MS = 200;
+const TICK_MS = 100;
+/** The longest step of playback, so that a tab that was hidden continues where it was. */
+const MAX_STEP_MS = 1_000;
+
+export class Scene {
+  #frame;
+  #soon;
+  #drawnAt = -Infinity;
+  #pixel;
+
+  constructor(page) {
+    this.page = page;
+    this.tab = new Tab(page);
+    this.header = new Header(page);
+    this.nodes = new Nodes(page);
+    this.shards = new Shards(page);
+    this.story = new Story(page);
+    this.timeline = new Timeline(page);
+    this.controls = new Controls(page);
+    this.wall = new Wall(page);
+    this.empty = new Empty();
+    watchTheme(() => this.invalidate());
+    new ResizeObserver(() => this.invalidate()).observe(document.body);
+    setInterval(() => this.#tick(), TICK_MS);
+  }
+
+  /** Draw with the next frame: the user waits for it. */
+  invalidate() {
+    this.#frame ??= requestAnimationFrame((now) => this.#draw(now));
+  }
+
+  /** Draw new data soon, together with other data that arrives until then. */
+  changed() {
+    this.invalidateIn(DATA_EVERY_MS);
+    if (document.hidden) this.tab.draw();
+  }
+
+  /** Draw no sooner than `ms` after the last time. */
+  invalidateIn(ms) {
+    if (this.#frame !== undefined || this.#soon !== undefined) return;
+    const draw = () => {
+      this.#soon = undefined;
+      this.invalidate();
+    };
+    this.#soon = setTimeout(draw, Math.max(0, this.#drawnAt + ms - performance.now()));
+  }
+
+  /** Time passes: draw when a plot has moved by a pixel, or the clock by a second. */
+  #tick() {
+    const { time, place } = this.page;
+    const perPixel = time.widthMs / (place?.width ?? 800);
+    const pixel = `${time.isLive ? Math.floor(time.now / perPixel) : ""}/${Math.floor(time.now / 1_000)}`;
+    if (pixel !== this.#pixel || time.isPlaying) this.invalidateIn(TICK_MS);
+    this.#pixel = pixel;
+  }
+
+  #draw(now) {
+    this.#frame = undefined;
+    const { page } = this;
+    const { time, store, nodeLabels } = page;
+    if (time.isPlaying) {
+      page.advance(Math.min(MAX_STEP_MS, now - this.#drawnAt));
+      this.invalidate();
+    }
+    this.#drawnAt = now;
+    if (nodeLabels.update(store.clusterHistory.names)) page.events.named();
+    const modelOf = (at) => modelAt(store, nodeLabels, page.writePressure, at, page.oldestAt);
+    const model = modelOf(time.isLive ? page.knownUntil() : time.at);
+    page.readouts = time.hover === undefined ? undefined : modelOf(time.hover);
+    this.#drawMode();
+    this.tab.draw();
+    if (page.isWall) {
+      this.wall.draw(model);
+      return;
+    }
+    this.header.draw();
+    this.empty.draw(page.isEmpty, page.stats);
+    page.place = measure(page, model);
+    if (!page.isEmpty) {
+      this.nodes.draw(model);
+      this.shards.draw(model);
+      this.story.draw(model);
+    }
+    this.timeline.draw();
+    this.controls.draw();
+  }
+
+  /** One attribute has the state of the page; styles and tests read it. */
+  #drawMode() {
+    const { isRefused, time, isStale, isEmpty, isWall } = this.page;
+    const mode = isRefused ? "refused" : !time.isLive ? "past" : isStale ? "stale" : isEmpty ? "empty" : "live";
+    setAttribute(document.documentElement, "data-mode", mode);
+    setAttribute(byId("page"), "data-past", !time.isLive);
+    setAttribute(byId("page"), "data-empty", isEmpty);
+    setHidden(byId("missing"), true);
+    setHidden(byId("page"), isWall);
+    setHidden(byId("wall"), !isWall);
+  }
+}

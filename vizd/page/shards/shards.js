@@ -1,0 +1,73 @@
+/**
+ * The verdict and the leader of each shard. The available space decides the view: a grid, a history, cells, or a raster.
+ */
+import { byId, element, setAttribute, setHidden, setPieces } from "../ui/dom.js";
+import { unknownShards } from "../data/incidents.js";
+import { MAX_ROWS, SHARD_COLUMN } from "../ui/layout.js";
+import { formatCount } from "../text/numbers.js";
+import { ShardCells } from "./cells.js";
+import { changesOf } from "./changes.js";
+import { ShardGrid } from "./grid.js";
+import { ShardHistory } from "./history.js";
+import { writesKeys } from "./label.js";
+import { ShardRaster } from "./raster.js";
+
+/** More shards have no room for their numbers. */
+const MAX_CELLS = 96;
+
+export class Shards {
+  constructor(page) {
+    this.page = page;
+    const box = byId("shards-body");
+    this.views = { grid: new ShardGrid(page, box), history: new ShardHistory(page, box), cells: new ShardCells(page, box), raster: new ShardRaster(page, box) };
+  }
+
+  draw(model) {
+    const changes = changesOf(this.page, model);
+    const kind = this.#kind(model);
+    setAttribute(byId("shards"), "data-view", kind);
+    for (const [name, view] of Object.entries(this.views)) setHidden(view.node, name !== kind);
+    this.views[kind].draw(model, changes);
+    this.#drawNote(model, changes, kind);
+  }
+
+  #kind({ shards, nodes }) {
+    const { place } = this.page;
+    if (shards.length > MAX_CELLS) return "raster";
+    if (place.isPhone || nodes.length > MAX_ROWS) return "cells";
+    const rowsHeight = 70 + nodes.length * place.row;
+    if (place.isLarge && place.height - rowsHeight - 60 >= shards.length * ShardHistory.LEAST_ROW) return "history";
+    return shards.length * SHARD_COLUMN <= place.width ? "grid" : "cells";
+  }
+
+  /** The counts of the summary, each with the number of the step that reports it. */
+  #drawNote({ shards }, { moved }, kind) {
+    const { page } = this;
+    const steps = page.incident?.steps ?? [];
+    const stepOf = (ids) => {
+      const isAbout = ({ subject }) => (subject.shards ?? [subject.shard]).some((each) => ids.has(each));
+      return steps.findLastIndex((each) => isAbout(each) && each.at_ms <= page.time.at) + 1;
+    };
+    const pieces = [];
+    const add = (ids, text, className) => {
+      const step = stepOf(ids);
+      if (step) pieces.push([`number${steps[step - 1] === page.pointedStep ? " pointed" : ""}`, String(step)]);
+      pieces.push([className, text]);
+    };
+    const { summary } = page;
+    const { total, with_writes: working, without_writes: stopped } = summary?.shards ?? {};
+    const idsOf = (writes) => new Set(shards.filter((each) => each.writes === writes).map((each) => each.id));
+    if (total === 0) pieces.push(["count", "no node has reported a shard"]);
+    else if (total && working === total) pieces.push(["count", total === 1 ? "it takes writes" : `all ${formatCount(total)} take writes`]);
+    if (stopped) add(idsOf("no"), `${formatCount(stopped)} without writes`, "red");
+    if (total && unknownShards(summary)) add(idsOf("unknown"), `${formatCount(unknownShards(summary))} not known`, "count");
+    if (moved.size) add(new Set(moved.keys()), "new leaders", "count");
+    setPieces(byId("shards-note"), pieces);
+    const legend = byId("shards-legend");
+    const keys = [...(this.views[kind].legend ?? []), ...writesKeys(shards)];
+    const shown = JSON.stringify(keys);
+    if (legend.dataset.shown === shown) return;
+    legend.dataset.shown = shown;
+    legend.replaceChildren(...keys.toReversed().map(([className, text]) => element("span", "key", [element("i", className), text])));
+  }
+}
