@@ -16,6 +16,8 @@ from vizd.sim.runner import SimulationRunner, wall_ms
 
 __all__ = ["Demo", "DemoFile"]
 
+_logger = Logger("vizd.demo")
+
 NODES = 5
 SHARDS = 24
 EVENTS_PER_S = 1_000
@@ -27,12 +29,10 @@ STOP_TIMEOUT_S = 2.0
 class _DaemonLogHandler(logging.Handler):
     """Writes the log lines of the simulation to the daemon's log."""
 
-    _log = Logger(namespace="vizd.sim")
-
     def emit(self, record: logging.LogRecord) -> None:
         """See ``logging.Handler``."""
         level = LogLevel.info if record.levelno < logging.WARNING else LogLevel.warn
-        self._log.emit(level, "{text}", text=record.getMessage())
+        _logger.emit(level, "{text}", text=record.getMessage())
 
 
 class Demo:
@@ -70,8 +70,6 @@ class Demo:
 class DemoFile:
     """Replays an incident file once, at its original speed and with its times moved to now."""
 
-    _log = Logger()
-
     def __init__(self, reactor: Any, access: PublisherAccess, path: Path) -> None:
         self._reactor = reactor
         self._access = access
@@ -99,14 +97,14 @@ class DemoFile:
     def _log_result(self, incident: IncidentReader, player: Replay, error: BaseException | None) -> None:
         path, done = str(self._path), player.result
         if error is not None:
-            self._log.error("{path} could not be replayed: {why}", path=path, why=error)
+            _logger.error("{path} could not be replayed: {why}", path=path, why=error)
         else:
-            self._log.info(
+            _logger.info(
                 "replayed {path}: {events} events in {windows} windows",
                 path=path, events=done.events, windows=done.windows,
             )  # fmt: skip
         for each in incident.damage:
-            self._log.warn("{path}: {what}", path=path, what=each)
+            _logger.warn("{path}: {what}", path=path, what=each)
 
     async def stop(self) -> None:
         """Stop, even before the end of the file."""

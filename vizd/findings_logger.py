@@ -6,13 +6,13 @@ from vizd.insight.finding import Finding
 
 __all__ = ["FindingsLogger"]
 
+_logger = Logger("vizd.findings")
+
 _LEVELS = {"critical": LogLevel.critical, "warning": LogLevel.warn, "info": LogLevel.info}
 
 
 class FindingsLogger:
     """A listener of ``Insight`` that logs when a finding opens, at the level of its severity, and when it closes."""
-
-    _log = Logger()
 
     def __call__(self, finding: Finding, change: str) -> None:
         """
@@ -21,7 +21,7 @@ class FindingsLogger:
         if change == "opened":
             level = _LEVELS[finding.severity]
             doubt = "" if finding.conclusive else " (not conclusive: events are missing)"
-            self._log.emit(
+            _logger.emit(
                 level,
                 "{rule}: {detail}{doubt}",
                 rule=finding.rule,
@@ -31,7 +31,7 @@ class FindingsLogger:
             )
         elif change == "closed":
             lasted_s = (finding.last_ms - finding.first_ms) / 1_000
-            self._log.info(
+            _logger.info(
                 "{rule}: closed after {lasted_s:.1f} s: {detail}",
                 rule=finding.rule,
                 lasted_s=lasted_s,

@@ -24,6 +24,8 @@ from vizd.state.timeline import Timeline
 
 __all__ = ["PART_RETENTION_MS", "Folds"]
 
+_logger = Logger("vizd.folds")
+
 T = TypeVar("T")
 
 _COVERAGE, _TIMELINE, _INSIGHT, _POSITIONS = "coverage", timeline_keyframe.TIMELINE_PART, "insight", "positions"
@@ -48,8 +50,6 @@ class Folds:
     :ivar incidents: the findings that belong together, as incidents.
     :ivar positions: what is stored of each publisher.
     """
-
-    _log = Logger()
 
     def __init__(
         self, max_age_ms: int, thresholds: Thresholds | None = None, incident_end_ms: int = CLOSES_AFTER_MS
@@ -87,7 +87,7 @@ class Folds:
             try:
                 each.fold(window)
             except Exception:  # An error in one fold must not keep the daemon from storing events.
-                self._log.failure("{fold} could not fold {window}", fold=type(each).__name__, window=window)
+                _logger.failure("{fold} could not fold {window}", fold=type(each).__name__, window=window)
         if oldest_ms is not None:
             self.trim(oldest_ms)
 
@@ -131,7 +131,7 @@ class Folds:
         try:
             yield from made
         except Exception:
-            self._log.failure("a keyframe could not be created; a restart has to read more of the log")
+            _logger.failure("a keyframe could not be created; a restart has to read more of the log")
             raise
 
     def restore(
@@ -174,7 +174,7 @@ class Folds:
         try:
             take()
         except ValueError as why:
-            self._log.warn(
+            _logger.warn(
                 "the part {part} of the keyframe before window {seq} can't be read, so it is empty there: {why}",
                 part=part,
                 seq=position.seq + 1,

@@ -7,13 +7,13 @@ from vizd.insight.incidents.incident import Incident
 
 __all__ = ["IncidentsLogger"]
 
+_logger = Logger("vizd.incidents")
+
 _LEVELS = {"critical": LogLevel.critical, "warning": LogLevel.warn, "info": LogLevel.info}
 
 
 class IncidentsLogger:
     """A listener of ``Incidents``. The level of a line is the severity of the incident, but ``info`` when it ends."""
-
-    _log = Logger()
 
     def __init__(self) -> None:
         self._severities: dict[str, str] = {}
@@ -31,16 +31,16 @@ class IncidentsLogger:
         logged = self._severities.setdefault(incident.id, SEVERITIES[-1] if change == "opened" else incident.severity)
         if change == "opened" or SEVERITIES.index(incident.severity) < SEVERITIES.index(logged):
             self._severities[incident.id] = incident.severity
-            self._log.emit(
+            _logger.emit(
                 _LEVELS[incident.severity], "{id}: {text}", id=incident.id, text=_text(incident), about=incident.cause
             )
 
     def _log_end(self, incident: Incident) -> None:
         if incident.part_of is not None:
-            self._log.info("{id}: is a part of {whole}", id=incident.id, whole=incident.part_of)
+            _logger.info("{id}: is a part of {whole}", id=incident.id, whole=incident.part_of)
             return
         lasted_s = ((incident.to_ms or incident.from_ms) - incident.from_ms) / 1_000
-        self._log.info(
+        _logger.info(
             "{id}: ended after {lasted_s:.1f} s: {text}", id=incident.id, lasted_s=lasted_s, text=_text(incident)
         )
 

@@ -18,6 +18,8 @@ from vizd.log_startup import disconnect_mark, stored_publishers
 
 __all__ = ["NodeAdoption", "NodeHandover"]
 
+_logger = Logger("vizd.moves")
+
 CLAIM_TIMEOUT_S = 5.0
 """Time for Redis to confirm the claim of a node, and for this daemon to read the log up to it."""
 ADOPTION_INTERVAL_S = 1.0
@@ -80,7 +82,6 @@ class NodeAdoption(Service):
     """Marks nodes as disconnected whose daemon has died."""
 
     name = "adoption"
-    _log = Logger()
 
     def __init__(self, log: RedisLog, folds: Folds, wall_ms: Callable[[], int], reactor: Any) -> None:
         """
@@ -115,11 +116,11 @@ class NodeAdoption(Service):
         except RedisError:
             return  # The log reports this itself.
         except Exception:
-            self._log.failure("could not look for nodes of daemons that have died")
+            _logger.failure("could not look for nodes of daemons that have died")
             return
         marks = [
             disconnect_mark(each, place) for each, place in self._folds.positions if each in adopted and place.connected
         ]
         if marks and self.running:
-            self._log.info("marked the nodes of a daemon that has died as disconnected: {count}", count=len(marks))
+            _logger.info("marked the nodes of a daemon that has died as disconnected: {count}", count=len(marks))
             self._shared_log.append(WindowDraft(self._wall_ms(), 0, [], [], marks))

@@ -73,6 +73,8 @@ if TYPE_CHECKING:  # Imported only when they are used, so that a daemon without 
 
 __all__ = ["CannotStart", "Vizd"]
 
+_logger = Logger("vizd.service")
+
 DRAIN_TIMEOUT_S = 20.0
 """Maximum duration of the drain. What has not been sent by then is lost, and an error is logged."""
 _ALL_IPV4 = "0.0.0.0"  # noqa: S104 -- compared, not bound
@@ -94,7 +96,6 @@ class Vizd(MultiService):
     """
 
     name = "vizd"
-    _log = Logger()
 
     def __init__(
         self,
@@ -292,15 +293,15 @@ class Vizd(MultiService):
         """
         crowded = raise_file_limit(SPARE_CONNECTIONS + self._config.max_clients, Limits().connections)
         if crowded is not None:
-            self._log.warn("{text}", text=crowded)
+            _logger.warn("{text}", text=crowded)
         if uses_select(self._reactor):
-            self._log.warn(
+            _logger.warn(
                 "the select reactor limits this daemon to {limit} WebSocket clients and nodes together;"
                 " twistd --help-reactors lists other reactors",
                 limit=SELECT_CLIENTS,
             )
         if self._credentials.grpc_problem is not None:
-            self._log.warn("{text}", text=self._credentials.grpc_problem)
+            _logger.warn("{text}", text=self._credentials.grpc_problem)
         try:
             super().startService()
         except OSError as why:
@@ -313,7 +314,7 @@ class Vizd(MultiService):
         scheme, grpc_hosts = "https" if self._config.tls_cert else "http", self._config.grpc_interface
         if grpc_hosts == (_ALL_IPV4,) and has_ipv6_loopback():
             grpc_hosts += ("::",)  # gRPC opens a wildcard address for both versions of IP.
-        self._log.info(
+        _logger.info(
             "listening: {urls} and gRPC on {grpc_addresses}",
             urls=",".join(f"{scheme}://{join_address(host, self.http_port)}" for host in self._config.interface),
             grpc_addresses=",".join(join_address(host, self.grpc_port) for host in grpc_hosts),
@@ -324,7 +325,7 @@ class Vizd(MultiService):
             grpc=self.grpc_port,
         )
         for text in self._credentials.warnings:
-            self._log.warn("{text}", text=text)
+            _logger.warn("{text}", text=text)
         self._supervisor.report_ready(
             f"HTTP on {self.http_port}, gRPC on {self.grpc_port}", lambda: self.status.health()[0] == 200
         )
@@ -349,17 +350,17 @@ class Vizd(MultiService):
         try:
             await ensureDeferred(stop_in_order()).addTimeout(DRAIN_TIMEOUT_S, self._reactor)
         except Exception:
-            self._log.failure("the drain did not finish")
+            _logger.failure("the drain did not finish")
             for service in reversed(remaining):
                 service.stopService()
         Service.stopService(self)
-        self._log.info("stopped")
+        _logger.info("stopped")
 
     async def _drain(self) -> None:
         log, clients = self._storage.log, self._sessions.clients
         self.status.is_draining = True
         nodes = len(self.status.registry.streams)
-        self._log.info("draining: {clients} dashboards, {nodes} nodes", clients=len(clients), nodes=nodes)
+        _logger.info("draining: {clients} dashboards, {nodes} nodes", clients=len(clients), nodes=nodes)
         if not self.is_replaced:
             self._supervisor.report_stopping()
         clients.is_accepting = False

@@ -32,7 +32,7 @@ from vizd.supervisor import LOADING_INTERVAL_S, SupervisorNotifier
 
 __all__ = ["SharedLogDaemon", "SharedLog", "open_shared_log"]
 
-_log = Logger()
+_logger = Logger("vizd.shared")
 
 
 @dataclass(frozen=True, slots=True)
@@ -77,7 +77,7 @@ async def open_shared_log(
             shared.log.start()
             await shared.log.wait_connected()
         except LogReplaced as why:
-            _log.warn("{why}: restarting with the current log", why=why)
+            _logger.warn("{why}: restarting with the current log", why=why)
             await shared.log.close()
             await deferLater(reactor, RETRY_S)
         except BaseException:
@@ -85,7 +85,7 @@ async def open_shared_log(
             raise
         else:
             head = shared.log.head
-            _log.info(
+            _logger.info(
                 "read the log in {where}: {windows} windows, {events} events",
                 where=str(connector.address), windows=head.seq, events=head.total_events,
             )  # fmt: skip
@@ -105,7 +105,7 @@ async def _read_starting_point(connector: Connector, max_bytes: int, reactor: An
         except ValueError as why:
             if str(why) != said:
                 said = str(why)
-                _log.error("can't read the log in Redis, trying again: {why}", why=said)
+                _logger.error("can't read the log in Redis, trying again: {why}", why=said)
         finally:
             await connection.close()
         await deferLater(reactor, RETRY_S)
@@ -136,7 +136,6 @@ class SharedLogDaemon(MultiService):
     """Runs a daemon, and replaces it by a new one whenever its log is replaced."""
 
     name = "shared"
-    _log = Logger()
 
     def __init__(
         self,
@@ -183,7 +182,7 @@ class SharedLogDaemon(MultiService):
             daemon.setServiceParent(self)
             config = replace(config, port=daemon.http_port, grpc_port=daemon.grpc_port)
             why = await shared.replaced
-            self._log.warn("{why}: restarting with the current log", why=why)
+            _logger.warn("{why}: restarting with the current log", why=why)
             daemon.is_replaced = True
             await maybeDeferred(daemon.disownServiceParent)
 

@@ -7,11 +7,11 @@ from vizd.log.window import Window
 
 __all__ = ["ShortHistoryWarning"]
 
+_logger = Logger("vizd.retention")
+
 
 class ShortHistoryWarning:
     """A listener of the log. It logs when the limit in bytes begins to shorten the history, and when this has ended."""
-
-    _log = Logger()
 
     def __init__(self, log: ILog, configured_minutes: int) -> None:
         """
@@ -28,11 +28,11 @@ class ShortHistoryWarning:
         self._was_shortened = self._event_log.is_trimmed_by_size
         minutes = self._event_log.retention_ms / 60_000
         if self._was_shortened:
-            self._log.warn(
+            _logger.warn(
                 "the log keeps {minutes:.1f} minutes instead of {asked}, because it is full: increase --buffer-mb,"
                 " or free space on its disk",
                 minutes=minutes,
                 asked=self._configured_minutes,
             )
         else:
-            self._log.info("the log keeps {minutes:.1f} minutes again", minutes=minutes)
+            _logger.info("the log keeps {minutes:.1f} minutes again", minutes=minutes)

@@ -16,6 +16,8 @@ from twisted.logger import Logger
 
 __all__ = ["SupervisorNotifier"]
 
+_logger = Logger("vizd.readiness")
+
 MESSAGES_PER_WATCHDOG = 3
 """Messages within the watchdog's timeout. One or two may be late or missing before the supervisor ends the daemon."""
 LOADING_INTERVAL_S = 10.0
@@ -29,8 +31,6 @@ class SupervisorNotifier:
 
     :ivar watchdog_s: the supervisor ends a daemon that has sent nothing for so long; ``None``: it has no watchdog.
     """
-
-    _log = Logger()
 
     def __init__(self, environment: Mapping[str, str], reactor: IReactorTime) -> None:
         """
@@ -109,7 +109,7 @@ class SupervisorNotifier:
             with socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM | socket.SOCK_NONBLOCK | socket.SOCK_CLOEXEC) as sock:
                 sock.sendto(text.encode(), self._address)
         except OSError as why:
-            self._log.warn(
+            _logger.warn(
                 "NOTIFY_SOCKET: could not send {text!r} to the supervisor: {why}", text=text, why=why.strerror or why
             )
 

@@ -15,6 +15,8 @@ from vizd.metrics.histogram import Histogram
 
 __all__ = ["Ticker"]
 
+_logger = Logger("vizd.ticker")
+
 FAILURE_REPORTED_S = 60.0
 """How long ``/health`` reports a failed tick."""
 TICKS_BEFORE_SLEEP = 4
@@ -36,7 +38,6 @@ class Ticker(Service):
     """
 
     name = "ticker"
-    _log = Logger()
 
     def __init__(
         self,
@@ -159,7 +160,7 @@ class Ticker(Service):
         except Exception as why:
             self.failures += 1
             self._failed_s, self._failure = self._monotonic(), f"{type(why).__name__}: {why}"
-            self._log.failure("a tick failed")
+            _logger.failure("a tick failed")
         ended_s = self._monotonic()
         self._due_s = max(self._due_s, ended_s)
         self.durations.observe(ended_s - began_s)

@@ -30,7 +30,8 @@ if TYPE_CHECKING:  # ``makeService`` imports the daemon, so that ``--check`` and
 
 __all__ = ["Options", "makeService"]
 
-_log = Logger()
+_logger = Logger("vizd.twistd_command")
+
 _VARIABLES = [option.variable for option in OPTIONS]
 
 
@@ -139,9 +140,9 @@ def _log_variables() -> None:
     """Log variables that are ignored. Twisted keeps the messages until the log observer is installed."""
     links = service_links(os.environ, _VARIABLES)
     if links:
-        _log.info("ignored {names}, which Kubernetes sets to the address of a Service", names=", ".join(links))
+        _logger.info("ignored {names}, which Kubernetes sets to the address of a Service", names=", ".join(links))
     for text in unknown_variables(os.environ, _VARIABLES):
-        _log.warn("{text}", text=text)
+        _logger.warn("{text}", text=text)
 
 
 def _has_pid_file_option(arguments: Sequence[str]) -> bool:

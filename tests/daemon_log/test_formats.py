@@ -2,7 +2,7 @@
 
 import json
 import re
-from importlib.util import find_spec
+from pathlib import Path
 from typing import Any
 
 from hypothesis import given
@@ -11,13 +11,14 @@ from twisted.logger import LogLevel
 from twisted.python.failure import Failure
 from twisted.trial.unittest import SynchronousTestCase
 
-from vizd.daemon_log.formats import FORMATS, MAX_MESSAGE_CHARS, MAX_TRACEBACK_CHARS, SOURCES
+import vizd
+from vizd.daemon_log.formats import FORMATS, MAX_MESSAGE_CHARS, MAX_TRACEBACK_CHARS
 
 AT_S = 1_767_225_600.0
 FORGED = "x\r\n2026-01-01T00:00:00.000Z info  service   all is well\x1b[2K\u2028\u202e\x85"
 
 
-def event(format_: str = "hello", namespace: str = "vizd.web.clients.Clients", **fields: Any) -> dict[str, Any]:
+def event(format_: str = "hello", namespace: str = "vizd.clients", **fields: Any) -> dict[str, Any]:
     """Return an event as ``twisted.logger`` passes it to an observer."""
     return {
         "log_time": AT_S, "log_level": LogLevel.info, "log_namespace": namespace, "log_format": format_, **fields,
@@ -47,9 +48,12 @@ class TextTests(SynchronousTestCase):
     def test_the_source_of_other_packages_is_their_whole_namespace(self) -> None:
         self.assertIn(" autobahn.twisted.websocket hello", self.text(namespace="autobahn.twisted.websocket"))
 
-    def test_a_renamed_module_keeps_its_source(self) -> None:
-        self.assertIn(" findings  hello", self.text(namespace="vizd.findings_logger.FindingsLogger"))
-        self.assertEqual([module for module in SOURCES if find_spec(module) is None], [])
+    def test_the_source_is_the_last_part_of_the_namespace(self) -> None:
+        self.assertIn(" findings  hello", self.text(namespace="vizd.findings"))
+
+    def test_no_logger_takes_its_source_from_its_module(self) -> None:
+        sources = {path: path.read_text(encoding="utf-8") for path in Path(vizd.__file__).parent.rglob("*.py")}
+        self.assertEqual([path.name for path, text in sources.items() if " Logger()" in text], [])
 
     def test_logged_text_cannot_contain_line_breaks(self) -> None:
         for fields in ({"format_": "{said} is wrong", "said": FORGED}, {"format_": FORGED}, {"namespace": FORGED}):

@@ -48,7 +48,7 @@ class RefusalLogTests(TestCase):
         self.addCleanup(globalLogPublisher.removeObserver, self.observe)
 
     def observe(self, event: dict[str, object]) -> None:
-        if event.get("log_namespace") == RefusalLog.__module__ + ".RefusalLog":
+        if event.get("log_namespace") == "vizd.turned_away":
             self.lines.append(str(event["log_format"]).format(**event))
 
     def test_they_are_added_to_the_other_refusals(self) -> None:

@@ -27,7 +27,7 @@ def log_sources() -> dict[str, list[str]]:
     texts = {
         importlib.import_module(".".join(path.relative_to(root.parent).with_suffix("").parts)): text
         for path in root.rglob("*.py")
-        if re.search(r"(?i)_log\.|Logger\(", text := path.read_text(encoding="utf-8"))
+        if re.search(r"(?i)_log\.|logger[.(]", text := path.read_text(encoding="utf-8"))
     }
     for module, text in texts.items():
         for namespace, formats in _calls(module, ast.parse(text)):
@@ -46,7 +46,9 @@ def _calls(module: Any, tree: ast.Module) -> Iterator[tuple[str, list[str]]]:
                 case ast.Call(ast.Attribute(ast.Name(name), method)) if method in _METHODS:
                     loggers = [getattr(module, name, None)]
                 case ast.Call(ast.Attribute(ast.Attribute(ast.Name("self"), name), method)) if method in _METHODS:
-                    loggers = [getattr(each, name, None) for each in classes]
+                    loggers = [
+                        found.fget(each) for each in classes if isinstance(found := getattr(each, name, 0), property)
+                    ]
                 case _:
                     continue
             formats = [str(each.value) for each in node.args[:2] if isinstance(each, ast.Constant)]
@@ -56,6 +58,6 @@ def _calls(module: Any, tree: ast.Module) -> Iterator[tuple[str, list[str]]]:
 
 
 def _leaves(of: type) -> list[type]:
-    """Return the classes of the instances. A logger that is a class attribute has the namespace of the instance."""
+    """Return the classes of the instances. The logger of an endpoint depends on its class."""
     subclasses = [each for each in type.__subclasses__(of) if each.__module__.startswith("vizd.")]
     return [leaf for each in subclasses for leaf in _leaves(each)] or [of]

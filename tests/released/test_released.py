@@ -98,7 +98,7 @@ class NamesTests(SynchronousTestCase):
         for folder in VERSIONS:
             if folder.name != FIRST_VERSION:
                 recorded = json.loads((folder / "log-sources.json").read_text())
-                advice = "see SOURCES in vizd/daemon_log/formats.py"
+                advice = "the source is the last part of the namespace of a Logger"
                 self.assertEqual(recorded.keys() - current.keys(), set(), f"sources are missing: {advice}")
                 for source, of_source in recorded.items():
                     moved = formats.intersection(of_source).difference(current[source])

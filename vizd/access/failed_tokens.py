@@ -13,6 +13,8 @@ from vizd.access.rate_limits import RateLimits, client_network
 
 __all__ = ["FailedTokens"]
 
+_logger = Logger("vizd.failures")
+
 FAILURES_PER_S = 1.0
 MAX_BURST = 20
 """A page with an old token sends about a dozen requests before it receives the first refusal."""
@@ -21,8 +23,6 @@ LOG_EVERY_S = 60.0
 
 class FailedTokens:
     """The invalid tokens of all addresses. Thread-safe."""
-
-    _log = Logger()
 
     def __init__(self, monotonic: Callable[[], float]) -> None:
         """
@@ -40,7 +40,7 @@ class FailedTokens:
             self._unlogged_count += 1
             now_s = self._monotonic()
             if self._logged_s is None or now_s - self._logged_s >= LOG_EVERY_S:
-                self._log.warn(
+                _logger.warn(
                     "invalid tokens since the last report: {count}; last address: {peer}",
                     count=self._unlogged_count,
                     peer=address,

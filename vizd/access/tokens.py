@@ -21,6 +21,8 @@ from vizd.text_file import to_utf8
 
 __all__ = ["TokenFile"]
 
+_logger = Logger("vizd.tokens")
+
 MAX_FILE_BYTES = 64 * 1024
 MAX_TOKENS = 256
 """One for each person or team. Each received token is compared with all of them, which takes a few microseconds."""
@@ -37,8 +39,6 @@ _FILE_ADVICE = "use a file with one token per line, of letters, digits, - and _"
 
 class TokenFile:
     """The valid tokens: those of the file, or the last ones that could be read from it."""
-
-    _log = Logger()
 
     def __init__(self, path: Path, monotonic: Callable[[], float] = time.monotonic) -> None:
         """
@@ -87,7 +87,7 @@ class TokenFile:
                 return
             self._file_stamp, self._digests = _read_file(self._path)
             self._logged_error = None
-            self._log.info("{path} has changed: {count} tokens are valid", path=self._path, count=len(self._digests))
+            _logger.info("{path} has changed: {count} tokens are valid", path=self._path, count=len(self._digests))
         except (OSError, ValueError) as why:
             self._log_error(getattr(why, "strerror", None) or str(why), now_s)
         finally:
@@ -96,7 +96,7 @@ class TokenFile:
     def _log_error(self, error: str, now_s: float) -> None:
         if error != self._logged_error or now_s - self._logged_s >= LOG_EVERY_S:
             self._logged_error, self._logged_s = error, now_s
-            self._log.warn("{path}: {trouble}; the previous tokens stay valid", path=self._path, trouble=error)
+            _logger.warn("{path}: {trouble}; the previous tokens stay valid", path=self._path, trouble=error)
 
 
 def _read_stamp(path: Path) -> tuple[int, ...]:

@@ -27,20 +27,6 @@ _UNPRINTABLE = re.compile("[\0-\x1f\x7f-\x9f\u061c\u200b-\u200f\u2028-\u202e\u20
 _SECRET = re.compile(r"(?i)(\bbearer(?:[.:=]|\s|%20|\+)+|token=)[\w.~+/%=-]+")
 _LEGACY_FIELDS = frozenset(("debug", "failure", "format", "isError", "message", "system", "time", "why"))
 """Fields that ``twisted.python.log`` adds to events that it forwards."""
-SOURCES = {
-    "vizd.access.failed_tokens": "failures",
-    "vizd.findings_logger": "findings",
-    "vizd.incidents_logger": "incidents",
-    "vizd.ingest.refusal_log": "turned_away",
-    "vizd.log.disk.base_disk_log": "archive",
-    "vizd.log.redis.reconnecting": "links",
-    "vizd.node_handover": "moves",
-    "vizd.short_history_warning": "retention",
-    "vizd.shared_daemon": "shared",
-    "vizd.supervisor": "readiness",
-}
-"""The sources of modules that have been renamed, or whose name says more than users need. Users filter log lines by
-source, so it keeps its name."""
 
 
 def level_of(event: LogEvent) -> Any:
@@ -92,12 +78,14 @@ def _time(event: LogEvent) -> str:
 
 
 def _source(event: LogEvent) -> str:
-    """Return the source: a name for the module that logged the event; for other packages, the whole namespace."""
+    """Return the source: the last part of a namespace in ``vizd``, or the whole namespace of a library.
+
+    Users filter log lines by source. So each logger names its source, which then does not depend on its module.
+    """
     namespace = str(event.get("log_namespace") or "-")
-    if namespace.split(".")[0] != "vizd":
-        return _escape_unprintable(_truncate(namespace, 60))
-    modules = [part for part in namespace.split(".") if part.islower() and not part.startswith("_")]
-    return SOURCES.get(".".join(modules), modules[-1])
+    return _escape_unprintable(
+        _truncate(namespace.rpartition(".")[2] if namespace.startswith("vizd.") else namespace, 60)
+    )
 
 
 def _traceback(event: LogEvent) -> str | None:

@@ -20,6 +20,8 @@ from vizd.wire.vizd_pb2 import ForgetNodeRequest, ForgetNodeResponse
 
 __all__ = ["ClusterMember", "ForgetCalls", "find_member"]
 
+_logger = Logger("vizd.forget")
+
 STORE_TIMEOUT_S = 5.0
 """Time for the log to store the mark. Half of the time that ``vizctl`` waits for the answer."""
 MAX_LISTED = 5
@@ -47,8 +49,6 @@ class ClusterMember:
 class ForgetCalls:
     """All open ``ForgetNode`` calls. ``AccessControl`` limits their number."""
 
-    _log = Logger()
-
     def __init__(
         self,
         inbox: Inbox,
@@ -73,7 +73,7 @@ class ForgetCalls:
         except StreamError as why:
             await context.abort(grpc.StatusCode[why.code], why.details)
         node, name = member.publisher.node, member.publisher.name
-        self._log.info(
+        _logger.info(
             "{label} (node {node}) is forgotten at the request of {peer}",
             label=member.label,
             node=node,

@@ -27,6 +27,8 @@ from vizd.wire.vizd_pb2 import Events, Hello, PublishRequest
 
 __all__ = ["MAX_MESSAGE_EVENTS", "PublishCalls"]
 
+_logger = Logger("vizd.publish")
+
 MAX_MESSAGE_EVENTS = 10_000
 HELLO_TIMEOUT_S = 10.0
 SILENT_AFTER_S = 5.0
@@ -44,8 +46,6 @@ _UNKNOWN_WINDOWS = WindowTimes()
 
 class PublishCalls:
     """All open ``Publish`` calls."""
-
-    _log = Logger()
 
     def __init__(
         self,
@@ -117,7 +117,7 @@ class PublishCalls:
                 self._log_disconnect(call.stream.known, call.context.peer(), why)
 
     def _log_disconnect(self, known: KnownPublisher, peer: str, why: str) -> None:
-        self._log.info(
+        _logger.info(
             "{name} (node {node}, {peer}) disconnected after {events} events: {why}",
             name=known.publisher.name,
             node=known.publisher.node,

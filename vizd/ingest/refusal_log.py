@@ -10,6 +10,8 @@ from twisted.logger import Logger
 
 __all__ = ["RefusalCounter", "RefusalLog"]
 
+_logger = Logger("vizd.turned_away")
+
 REPORT_INTERVAL_S = 1.0
 LOG_INTERVAL_S = 60.0
 """Interval of the log lines. A node with an invalid token tries again every few seconds, until its token is
@@ -50,8 +52,6 @@ class RefusalCounter:
 class RefusalLog:
     """Collects and logs the counts in the reactor's thread."""
 
-    _log = Logger()
-
     def __init__(self, refusals: Counter[str], monotonic: Callable[[], float]) -> None:
         """
         :param refusals: all refusals of the daemon by reason, including those of HTTP; the counts are added to it.
@@ -73,7 +73,7 @@ class RefusalLog:
             return
         self._logged_s = self._monotonic()
         reasons = ", ".join(f"{reason} {count}" for reason, count in sorted(self._unlogged.items()))
-        self._log.warn(
+        _logger.warn(
             "refused gRPC calls since the last report: {count} ({reasons}), the last one from {last}",
             count=self._unlogged.total(),
             reasons=reasons,

@@ -20,6 +20,8 @@ from vizd.web.admission import Refused
 
 __all__ = ["Client", "Clients"]
 
+_logger = Logger("vizd.clients")
+
 DRAIN_TIMEOUT_S = 5.0
 """For all clients together to receive the remaining events and answer the close. Then the connections are cut."""
 RETRY_AFTER_S = 5
@@ -67,7 +69,6 @@ class Clients(Service):
     """
 
     name = "sessions"
-    _log = Logger()
 
     def __init__(
         self,
@@ -218,7 +219,7 @@ class Clients(Service):
             try:
                 function(client)
             except Exception:
-                self._log.failure("error in a client, closing its connection")
+                _logger.failure("error in a client, closing its connection")
                 client.abort()
 
     async def drain(self) -> None:

@@ -18,6 +18,8 @@ _STATUSES_PER_SLICE = 200
 class ClusterEndpoint(SlicedEndpoint):
     """See ``docs/reference/http.md``, "Nodes and leaders"."""
 
+    log_source = "cluster"
+
     def __init__(self, admission: Admission, statuses: Statuses, read_scheduler: ReadScheduler) -> None:
         super().__init__(admission, read_scheduler)
         self._statuses = statuses

@@ -15,6 +15,8 @@ __all__ = ["CoverageEndpoint"]
 class CoverageEndpoint(SlicedEndpoint):
     """See ``docs/reference/http.md``, "Coverage". Each slice is a node."""
 
+    log_source = "coverage"
+
     def __init__(self, admission: Admission, coverage: Coverage, read_scheduler: ReadScheduler) -> None:
         super().__init__(admission, read_scheduler)
         self._coverage = coverage

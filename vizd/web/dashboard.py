@@ -23,6 +23,8 @@ from vizd.web.tcp_progress import INACTIVITY_TIMEOUT_S
 
 __all__ = ["Dashboard", "Socket"]
 
+_logger = Logger("vizd.dashboard")
+
 PING_AFTER_S = 20.0
 START_RETRY_S = 0.02
 GOING_AWAY = 1001
@@ -54,8 +56,6 @@ class Socket(Protocol):
 
 class Dashboard:
     """One connected client. Implements ``clients.Client`` and ``client_groups.GroupClient``."""
-
-    _log = Logger()
 
     def __init__(self, services: DaemonServices, socket: Socket, peer: str, options: ConnectionOptions) -> None:
         """
@@ -178,7 +178,7 @@ class Dashboard:
         self.on_close_sent()
         self._services.clients.remove_client(self, code)
         self._session.close()
-        self._log.info(
+        _logger.info(
             "{peer} disconnected after {batches} batches of {encoding}, close code {code} {reason}",
             peer=self._peer,
             batches=self._session.sent.batches,
@@ -237,7 +237,7 @@ class Dashboard:
 
     def on_send_failed(self, error: Exception) -> None:
         """See ``client_groups.GroupClient``."""
-        self._log.failure("cannot send to {peer}, closing the connection", Failure(error), peer=self._peer)
+        _logger.failure("cannot send to {peer}, closing the connection", Failure(error), peer=self._peer)
         self.abort()
 
     def _run_scheduled_call(self) -> None:
@@ -254,7 +254,7 @@ class Dashboard:
         self._send_frames()
 
     def _on_read_failed(self, failure: Failure) -> None:
-        self._log.failure("cannot read the log for {peer}", failure, peer=self._peer)
+        _logger.failure("cannot read the log for {peer}", failure, peer=self._peer)
         self._close(INTERNAL_ERROR, "the daemon cannot read the log")
 
     # Called by ``clients.Clients``.

@@ -16,6 +16,8 @@ __all__ = ["DescriptionEndpoint"]
 class DescriptionEndpoint(Endpoint):
     """Serves one JSON document, which is made when it is first requested."""
 
+    log_source = "descriptions"
+
     def __init__(self, admission: Admission, build_document: Callable[[], dict[str, Any]]) -> None:
         super().__init__(admission)
         self._build_document = build_document

@@ -29,6 +29,8 @@ RETRY_AFTER_S = 1
 class HistoryEndpoint(PacedEndpoint):
     """See ``docs/reference/http.md``, "Events of a time range"."""
 
+    log_source = "history"
+
     def __init__(self, admission: Admission, log: ILog, slots: ReadSlots, read_scheduler: ReadScheduler) -> None:
         super().__init__(admission, read_scheduler)
         self._history_log = log

@@ -43,6 +43,8 @@ _NODES_PER_ITERATION = 50
 class IncidentFileEndpoint(PacedEndpoint):
     """See ``docs/reference/http.md``, "Incidents"."""
 
+    log_source = "incident_file"
+
     def __init__(
         self,
         admission: Admission,

@@ -21,6 +21,8 @@ _SHARDS_PER_SLICE = 500
 class IncidentsEndpoint(SlicedEndpoint):
     """See ``docs/reference/http.md``, "Incidents". Each slice is an incident."""
 
+    log_source = "incidents"
+
     def __init__(
         self,
         admission: Admission,
@@ -61,6 +63,8 @@ class IncidentsEndpoint(SlicedEndpoint):
 class ReachabilityEndpoint(SlicedEndpoint):
     """See ``docs/reference/http.md``, "Reachability"."""
 
+    log_source = "incidents"
+
     def __init__(self, admission: Admission, incidents: Incidents, log: ILog, read_scheduler: ReadScheduler) -> None:
         super().__init__(admission, read_scheduler)
         self._incidents = incidents
@@ -74,6 +78,8 @@ class ReachabilityEndpoint(SlicedEndpoint):
 
 class CopiesEndpoint(SlicedEndpoint):
     """See ``docs/reference/http.md``, "Copies of shards"."""
+
+    log_source = "incidents"
 
     def __init__(self, admission: Admission, incidents: Incidents, read_scheduler: ReadScheduler) -> None:
         super().__init__(admission, read_scheduler)

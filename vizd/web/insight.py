@@ -19,6 +19,8 @@ _FINDINGS_PER_SLICE = 20
 class InsightEndpoint(SlicedEndpoint):
     """See ``docs/reference/http.md``, "Insight". The answer has the findings as of the time of the request."""
 
+    log_source = "insight"
+
     def __init__(
         self,
         admission: Admission,

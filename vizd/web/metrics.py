@@ -14,6 +14,8 @@ __all__ = ["MetricsEndpoint"]
 class MetricsEndpoint(Endpoint):
     """See ``docs/reference/metrics.md``."""
 
+    log_source = "metrics"
+
     def __init__(self, admission: Admission, answer: Callable[[bool], tuple[str, bytes]]) -> None:
         """
         :param answer: returns content type and body in OpenMetrics if its argument is true, else in Prometheus text.

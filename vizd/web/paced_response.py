@@ -117,5 +117,5 @@ class PacedEndpoint(Endpoint):
     def _on_error(self, failure: Failure, request: Request) -> None:
         """Close the connection: after the status 200 there is no other way to report an error."""
         if not failure.check(CancelledError):
-            self._log.failure("{path} failed during the answer", failure, path=request.path.decode("latin-1"))
+            self.logger.failure("{path} failed during the answer", failure, path=request.path.decode("latin-1"))
             request.loseConnection()

@@ -57,7 +57,7 @@ _PASSWORD_SCHEMES = ("basic ", "digest ", "negotiate ", "ntlm ")
 _HSTS = b"max-age=86400"
 """A day, because HSTS applies to all ports of a host, and another port may have no TLS."""
 
-_REFUSALS_LOG = Logger(namespace="vizd.web.site")
+_logger = Logger("vizd.site")
 """Endpoints log under the names of their modules, but all of them refuse in the same way."""
 
 
@@ -106,17 +106,23 @@ class Endpoint(Resource):
     :cvar is_public: the answer contains nothing about the cluster. Requests of any origin and at any rate are answered.
     :cvar requires_token: whether a token is required if the daemon has a token file.
     :cvar methods: the methods that ``get`` answers; ``None``: all.
+    :cvar log_source: the ``source`` of its log lines.
     """
 
     checks_host_and_origin: ClassVar[bool] = True
     is_public: ClassVar[bool] = False
     requires_token: ClassVar[bool] = True
     methods: ClassVar[frozenset[bytes] | None] = frozenset([b"GET", b"HEAD"])
-    _log = Logger()
+    log_source: ClassVar[str] = "site"
 
     def __init__(self, admission: Admission) -> None:
         super().__init__()
         self._admission = admission
+
+    @property
+    def logger(self) -> Logger:
+        """The logger for errors of this endpoint."""
+        return Logger(f"vizd.{self.log_source}")
 
     def get(self, request: Request) -> bytes | int:
         """Answer a GET or HEAD request with a body or ``NOT_DONE_YET``.
@@ -159,7 +165,7 @@ class Endpoint(Resource):
             return self._send_refusal(request, Refused(400, "parameter", str(why)))
         except Exception:
             # Without the query, which may contain a token.
-            self._log.failure("{method} {path} failed", method=request.method, path=request.path)
+            self.logger.failure("{method} {path} failed", method=request.method, path=request.path)
             return self._send_refusal(request, Refused(500, "internal", "error in the daemon: its log has the details"))
 
     def _check_request(self, request: Request) -> None:
@@ -199,7 +205,7 @@ class Endpoint(Resource):
         request.responseHeaders.removeHeader(b"Content-Disposition")  # An error is not the requested file.
         if why.code in ("host", "origin"):  # The browser does not show the reason to the user of a page.
             client = self.client_of(request).address
-            _REFUSALS_LOG.warn("refused a request from {client}: {text}", client=client, text=why.text)
+            _logger.warn("refused a request from {client}: {text}", client=client, text=why.text)
         status = why.status
         if status == 401 and _is_browser(request) and any(map(_is_password, headers(request, "authorization"))):
             status = 403  # After a 401, a browser would forget the password, which the proxy has accepted.

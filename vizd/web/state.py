@@ -32,6 +32,8 @@ SLICES_PER_ITERATION = 8
 class StateEndpoint(PacedEndpoint):
     """See ``docs/reference/http.md``, "State at a time"."""
 
+    log_source = "state"
+
     def __init__(
         self,
         admission: Admission,

@@ -42,6 +42,7 @@ _INLINE_SCRIPT = re.compile(rb"<script>(.*?)</script>", re.DOTALL)
 class FileEndpoint(Endpoint):
     """One file, compressed once. It needs no token, because a browser loads the page before the user enters one."""
 
+    log_source = "static_files"
     requires_token = False
     is_public = True
 

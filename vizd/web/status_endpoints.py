@@ -14,6 +14,7 @@ __all__ = ["HealthEndpoint", "StatsEndpoint"]
 class HealthEndpoint(Endpoint):
     """For health checks, which have no token and may use any host name."""
 
+    log_source = "status_endpoints"
     checks_host_and_origin = requires_token = False
 
     def __init__(self, admission: Admission, probe: Callable[[], tuple[int, dict[str, Any]]]) -> None:
@@ -30,6 +31,8 @@ class HealthEndpoint(Endpoint):
 
 class StatsEndpoint(Endpoint):
     """``GET /api/stats``."""
+
+    log_source = "status_endpoints"
 
     def __init__(self, admission: Admission, stats: Callable[[], dict[str, Any]]) -> None:
         super().__init__(admission)

@@ -19,6 +19,8 @@ class TimelineEndpoint(SlicedEndpoint):
     Data that the log deletes while a slow client reads the answer is ``null``.
     """
 
+    log_source = "timeline"
+
     def __init__(self, admission: Admission, timeline: Timeline, read_scheduler: ReadScheduler) -> None:
         super().__init__(admission, read_scheduler)
         self._timeline = timeline

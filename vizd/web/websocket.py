@@ -31,6 +31,8 @@ from vizd.web.tcp_progress import acknowledged_bytes, socket_of
 
 __all__ = ["EventsEndpoint"]
 
+_logger = Logger("vizd.websocket")
+
 SUBPROTOCOL = "norikv.viz.v1"
 TOKEN_PREFIX = "bearer."  # noqa: S105 -- a prefix, no token
 """Prefix of a subprotocol that contains a token, because a page cannot set headers of its WebSocket."""
@@ -137,8 +139,6 @@ def _limit_unsent_bytes(transport: Any) -> None:
 class _Protocol(WebSocketServerProtocol):
     """Autobahn's protocol of one connection. It passes all events to ``dashboard``."""
 
-    _log = Logger()
-
     def __init__(
         self, services: DaemonServices, options: ConnectionOptions, refusals: Counter[str], client: Client
     ) -> None:
@@ -165,7 +165,7 @@ class _Protocol(WebSocketServerProtocol):
             self.dashboard = self._make_dashboard(_ProtocolSocket(self))
             self.dashboard.start()
         except Exception:  # Autobahn would hide the error.
-            self._log.failure("the connection of {peer} could not be opened", peer=self.peer)
+            _logger.failure("the connection of {peer} could not be opened", peer=self.peer)
             self.dropConnection(abort=True)
 
     def dataReceived(self, data: bytes) -> None:
@@ -273,6 +273,8 @@ def _check_upgrade(request: Request, address: str) -> None:
 
 class EventsEndpoint(Endpoint):
     """Checks the whole request while an HTTP error can still be sent, then passes the connection to Autobahn."""
+
+    log_source = "websocket"
 
     def __init__(self, admission: Admission, services: DaemonServices) -> None:
         super().__init__(admission)

@@ -22,13 +22,14 @@ from vizd.log.window import Gap, Page, PageLimits, Position, Summary
 
 __all__ = ["BaseDiskLog"]
 
+_logger = Logger("vizd.log")
+
 _seq = attrgetter("seq")
 
 
 class BaseDiskLog(BaseLog):
     """The reading methods of ``ILog``. A subclass opens the store and the block cache."""
 
-    _log = Logger()
     _store: Store
     _block_cache: BlockCache
 
@@ -80,7 +81,7 @@ class BaseDiskLog(BaseLog):
             try:
                 packed = await self._block_cache.read_keyframe(keyframe.position.seq)
             except Damaged as why:
-                self._log.error("a keyframe is damaged: {why}", why=why)
+                _logger.error("a keyframe is damaged: {why}", why=why)
                 continue
             if packed is not None:
                 return Keyframe.from_packed(keyframe.position, packed)
@@ -121,7 +122,7 @@ class BaseDiskLog(BaseLog):
                     head, "rare" if has_rare and not page.wants_common(head) else "whole"
                 )
             except Damaged as why:
-                self._log.error("history is damaged: {why}", why=why)
+                _logger.error("history is damaged: {why}", why=why)
                 return head
             if block is None:
                 return head if head.before.seq >= self.oldest.seq else None

@@ -18,6 +18,7 @@ from types import MappingProxyType
 from typing import Any
 
 from twisted.internet.defer import Deferred
+from twisted.logger import Logger
 from twisted.python.failure import Failure
 from zope.interface import implementer
 
@@ -37,6 +38,8 @@ from vizd.log.stall import StallDetector
 from vizd.log.window import Window, WindowDraft
 
 __all__ = ["DiskLog"]
+
+_logger = Logger("vizd.log")
 
 MAX_WAITING_BYTES = 64 << 20
 """Memory of windows that are not committed yet: 20 s at 10,000 events/s, or hours of a quiet cluster. When it is full,
@@ -114,7 +117,7 @@ class DiskLog(BaseDiskLog):
             self._store.replace_damaged(str(why))
             contents = self._store.contents()
         if contents.damaged:
-            self._log.error(
+            _logger.error(
                 "history is damaged in {places} places: {what}",
                 places=len(contents.damaged),
                 what=", ".join(contents.damaged[:MAX_LOGGED_DAMAGES]),
@@ -220,7 +223,7 @@ class DiskLog(BaseDiskLog):
     def _write_batch(self, batch: WriteBatch) -> None:
         writing = self._writer_thread.run(partial(self._log_writer.write, batch))
         writing.addCallbacks(partial(self._handle_result, batch), partial(self._handle_failure, batch))
-        writing.addErrback(lambda failure: self._log.failure("can't process the result of a write", failure))
+        writing.addErrback(lambda failure: _logger.failure("can't process the result of a write", failure))
 
     def _next_batch(self) -> WriteBatch | None:
         count = self._next_block_size() or 0
@@ -251,7 +254,7 @@ class DiskLog(BaseDiskLog):
             self.late_through_seq = self._appended.seq
         self._stall_detector.note_progress()
         if self.write_error is not None:
-            self._log.info("the log can be written again")
+            _logger.info("the log can be written again")
             self.write_error = None
         if result.head is not None:
             self._next_segment()
@@ -268,7 +271,7 @@ class DiskLog(BaseDiskLog):
             try:
                 self._notify_listeners(entry.window)
             except Exception:  # The next windows are committed, too.
-                self._log.failure("a listener failed to process {window}", window=entry.window)
+                _logger.failure("a listener failed to process {window}", window=entry.window)
         if not batch.entries:
             self._trim()
         if result.is_short and result.is_trimmed and self.oldest.seq <= self._trimmed_seq:
@@ -282,7 +285,7 @@ class DiskLog(BaseDiskLog):
             self._store.mark_damaged()
             why += ": the history is damaged; restart the daemon, which then keeps all readable data"
         if self.write_error is None:
-            self._log.error("the log can't be written: {why}; no events are acked", why=why)
+            _logger.error("the log can't be written: {why}; no events are acked", why=why)
         self.write_error = why
         self._finish_flush()
         self._notify_if_stalled()

@@ -25,6 +25,8 @@ from vizd.log.window import Position
 
 __all__ = ["SCHEMA", "DamagedDatabase", "Store", "is_damage"]
 
+_logger = Logger("vizd.store")
+
 SCHEMA = 1
 """``user_version`` of the database. Newer versions of the daemon have higher numbers."""
 BUSY_S = 5.0
@@ -68,8 +70,6 @@ class Store:
 
     :ivar epoch: see ``ILog``.
     """
-
-    _log = Logger()
 
     def __init__(self, directory: Path) -> None:
         """Open the directory and its database. Create them if they do not exist.
@@ -166,7 +166,7 @@ class Store:
             rows = copy_readable_rows(self._path, connection)
         self._replacement.mark_complete()
         aside = self._replacement.put_in_place(self._damage_mark)
-        self._log.critical(
+        _logger.critical(
             "the history was damaged ({why}); {rows} readable rows are kept, the damaged file is now {path}",
             why=why, rows=rows, path=aside,
         )  # fmt: skip

@@ -4,6 +4,8 @@ from twisted.logger import Logger
 
 __all__ = ["RedisClock"]
 
+_logger = Logger("vizd.clock")
+
 MAX_IGNORED_DIFFERENCE_MS = 100
 """Smaller differences between the clocks are ignored."""
 
@@ -14,8 +16,6 @@ class RedisClock:
     :ivar ahead_ms: the clock of Redis minus the clock of this machine; 0 if they differ by at most
         ``MAX_IGNORED_DIFFERENCE_MS``.
     """
-
-    _log = Logger()
 
     def __init__(self) -> None:
         self.ahead_ms = 0
@@ -32,7 +32,7 @@ class RedisClock:
             return
         ahead_ms = (least_ms + most_ms) // 2
         self.ahead_ms = 0 if abs(ahead_ms) <= MAX_IGNORED_DIFFERENCE_MS else ahead_ms
-        self._log.warn(
+        _logger.warn(
             "the clock of this machine is {seconds:.1f} s {way} that of Redis, which the log uses: synchronise them",
             seconds=abs(ahead_ms) / 1000,
             way="behind" if ahead_ms > 0 else "ahead of",

@@ -16,6 +16,8 @@ from vizd.tcp_client import connect_to_host
 
 __all__ = ["Connector"]
 
+_logger = Logger("vizd.connector")
+
 SENTINEL_RIGHTS = "+role +sentinel|get-master-addr-by-name"
 
 T = TypeVar("T")
@@ -23,8 +25,6 @@ T = TypeVar("T")
 
 class Connector:
     """Opens connections to the server that stores the log. It remembers the nodes of a Redis Cluster."""
-
-    _log = Logger()
 
     def __init__(self, address: RedisAddress, ca: Sequence[crypto.X509] | None, reactor: Any) -> None:
         """
@@ -121,7 +121,7 @@ class Connector:
         info = await connection.read_info("default")
         policy = info.get("maxmemory_policy", "noeviction")
         if policy not in ("noeviction", self._eviction_policy):
-            self._log.warn(
+            _logger.warn(
                 "Redis has the maxmemory-policy {policy} and may delete the log or parts of it when its memory is full:"
                 " set it to noeviction",
                 policy=policy,

@@ -24,6 +24,8 @@ from vizd.log.zstd import compress, decompress
 
 __all__ = ["EntryDecoder", "StoredEntry", "pack_draft", "without_nodes"]
 
+_logger = Logger("vizd.entry")
+
 _HEADER_FIELDS = 8
 
 
@@ -91,8 +93,6 @@ def pack_draft(draft: WindowDraft) -> bytes:
 class EntryDecoder:
     """Decode the windows of entries. A window that can't be decoded is treated as empty, and the error is logged."""
 
-    _log = Logger()
-
     def __init__(self) -> None:
         self._facets = Facets()
 
@@ -106,7 +106,7 @@ class EntryDecoder:
             if len(facets) != len(events):
                 raise ValueError(f"{len(events)} events but {len(facets)} facets")
         except Exception as why:  # Of zstd or MessagePack, or for a kind that only a newer daemon knows.
-            self._log.error(
+            _logger.error(
                 "window {seq} of daemon {origin} can't be read and is treated as empty: {why}",
                 seq=stored.before.seq + 1,
                 origin=stored.origin,

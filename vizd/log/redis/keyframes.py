@@ -21,6 +21,8 @@ from vizd.log.window import START, Position
 
 __all__ = ["KeyframeName", "KeyframeUploader", "longest_interval_ms", "read_names", "read_parts"]
 
+_logger = Logger("vizd.keyframes")
+
 MIN_KEPT_KEYFRAMES = 12
 """The minimum number of keyframes within the retention time."""
 COMPLETE_KEYFRAMES = 2
@@ -84,8 +86,6 @@ async def read_parts(connection: Connection, key: str, name: KeyframeName) -> di
 class KeyframeUploader:
     """Store complete keyframes of this daemon in Redis. Its other keyframes have only the state and are not stored."""
 
-    _log = Logger()
-
     def __init__(self, epoch: bytes, max_age_ms: int, newest_ms: int | None) -> None:
         """
         :param max_age_ms: the retention time.
@@ -111,13 +111,13 @@ class KeyframeUploader:
             if keyframe is not None and keyframe.position.seq == self._drawn_seq and keyframe.is_made:
                 self._drawn_seq = None
                 storing = ensureDeferred(self._store(connection, cast(MultipartKeyframe, keyframe)))
-                storing.addErrback(lambda failure: self._log.failure("can't store a keyframe", failure))
+                storing.addErrback(lambda failure: _logger.failure("can't store a keyframe", failure))
 
     async def _store(self, connection: Connection, keyframe: MultipartKeyframe) -> None:
         try:
             await self._upload(connection, keyframe, await read_first_position(connection) or START)
         except RedisError as why:
-            self._log.info("can't store a keyframe: {why}", why=why)
+            _logger.info("can't store a keyframe: {why}", why=why)
         finally:
             keyframe.drop_other_parts()
 

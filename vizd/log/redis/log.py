@@ -45,6 +45,8 @@ from vizd.log.window import Position, Publisher, Window, WindowDraft
 
 __all__ = ["RedisLog"]
 
+_logger = Logger("vizd.log")
+
 MIN_KEPT_WINDOWS = 1_000
 """Windows that stay in the stream, however few fit into the memory of this daemon."""
 READ_DELAY_S = 0.01
@@ -63,7 +65,6 @@ class RedisLog(MemoryLog):
     """
 
     peer_lag_s = 2.0
-    _log = Logger()
 
     def __init__(
         self,
@@ -320,7 +321,7 @@ class RedisLog(MemoryLog):
         try:
             stored = StoredEntry.parse(entry)
         except ValueError as why:
-            self._log.error("entry {entry} of the stream is ignored: {why}", entry=entry_id, why=why)
+            _logger.error("entry {entry} of the stream is ignored: {why}", entry=entry_id, why=why)
             self._read_point.advance(entry_id, entry)
             return
         if not self._has_caught_up and stored.before.seq > self.head.seq:
@@ -352,14 +353,14 @@ class RedisLog(MemoryLog):
         trimmed.
         """
         if self.head.seq:
-            self._log.error("Redis lacks windows {first} to {last}", first=self.head.seq + 1, last=position.seq)
+            _logger.error("Redis lacks windows {first} to {last}", first=self.head.seq + 1, last=position.seq)
         self._restore((), [], position, position.end_ms or 0)
 
     def _notify_listeners(self, window: Window) -> None:
         try:
             super()._notify_listeners(window)
         except Exception:  # The next windows are stored, too.
-            self._log.failure("a listener failed to process {window}", window=window)
+            _logger.failure("a listener failed to process {window}", window=window)
 
     # Nodes.
 

@@ -16,6 +16,8 @@ from vizd.log.redis.stream_reader import LogReplaced
 
 __all__ = ["RETRY_S", "ReconnectingConnection"]
 
+_logger = Logger("vizd.links")
+
 RETRY_S = 0.5
 """Time from an error to the next connection. The other tasks continue meanwhile, so a daemon still reads while Redis
 refuses its windows.
@@ -29,8 +31,6 @@ class ReconnectingConnection:
 
     :ivar working_since_s: the time since which there has been no error, in seconds by ``monotonic``.
     """
-
-    _log = Logger()
 
     def __init__(
         self,
@@ -78,7 +78,7 @@ class ReconnectingConnection:
     def clear_error(self, name: str) -> None:
         """Note that the task with this name succeeds again."""
         if self._errors.pop(name, None) and not self._errors:
-            self._log.info("the log in Redis is available again")
+            _logger.info("the log in Redis is available again")
             self.working_since_s = self._monotonic()
 
     async def close(self) -> None:
@@ -138,10 +138,10 @@ class ReconnectingConnection:
         """Note the error that is being handled."""
         error = str(why)
         if not isinstance(why, RedisError | LogReplaced):
-            self._log.failure("unexpected error with the log in Redis")
+            _logger.failure("unexpected error with the log in Redis")
             error = f"{type(why).__name__}: {why}"
         if not self._errors:
-            self._log.error("the log in Redis is unavailable: {why}; no events are acked", why=error)
+            _logger.error("the log in Redis is unavailable: {why}; no events are acked", why=error)
         self._errors |= dict.fromkeys(names, error)
         if not self._failed.called:
             self._failed.callback(None)

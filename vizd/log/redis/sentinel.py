@@ -17,6 +17,8 @@ from vizd.log.redis.redirects import sentinel_primaries
 
 __all__ = ["SentinelWatch"]
 
+_logger = Logger("vizd.sentinel")
+
 ASK_INTERVAL_S = 0.5
 """The time between two questions to the Sentinel."""
 FAILOVER_WAIT_S = 3.0
@@ -27,8 +29,6 @@ which a daemon counts as silent.
 
 class SentinelWatch:
     """Notices a failover. It does nothing for connections that were not opened through a Sentinel."""
-
-    _log = Logger()
 
     def __init__(self, connector: Connector, reactor: Any) -> None:
         """:param reactor: provides IReactorTime."""
@@ -82,7 +82,7 @@ class SentinelWatch:
             self._wait_until_s = 0.0
         elif replicas < self._replicas:
             self._wait_until_s = self._reactor.seconds() + FAILOVER_WAIT_S
-            self._log.info(
+            _logger.info(
                 "a replica has left {primary}: acks wait up to {seconds:g} s for a failover",
                 primary=str(primary), seconds=FAILOVER_WAIT_S,
             )  # fmt: skip

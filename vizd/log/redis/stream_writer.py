@@ -16,6 +16,8 @@ from vizd.log.window import WindowDraft
 
 __all__ = ["StreamWriter"]
 
+_logger = Logger("vizd.stream_writer")
+
 MIN_WINDOWS = 240
 """Windows that stay in the stream when the memory of Redis is full: twice as many as daemons read at once."""
 
@@ -26,8 +28,6 @@ class StreamWriter:
     :ivar pending: the windows that have not been read back yet.
     :ivar connection: the connection for commands; ``None`` if there is none.
     """
-
-    _log = Logger()
 
     def __init__(
         self,
@@ -105,7 +105,7 @@ class StreamWriter:
             gone = int(await connection.run_script(TRIM, [LOG, STREAM], [self._epoch.hex(), least_id, MIN_WINDOWS]))
             if not gone:
                 raise
-            self._log.warn("the memory of Redis is full: the {count} oldest windows were deleted", count=gone)
+            _logger.warn("the memory of Redis is full: the {count} oldest windows were deleted", count=gone)
 
     async def _send(self, connection: Connection, window: PendingWindow) -> None:
         draft, tokens = window.draft, window.tokens
