@@ -15,11 +15,11 @@ from itertools import cycle, islice
 from bench.daemon import cpu_s
 from bench.redis_server import RedisServer
 from bench.simulated import NODES, SHARDS, START_MS, TICK_MS, SimulatedMessages
-from vizd.log.redis.entry import pack_draft
-from vizd.log.redis.scripts import APPEND, CLAIM, LOG, OPEN, STREAM, daemon_key
-from vizd.log.redis.scripts import NODES as OWNERS
-from vizd.log.redis.stream_reader import FIRST_ID, PAGE_ENTRIES
-from vizd.log.window import WindowDraft
+from vizd.eventlog.redis.entry import pack_draft
+from vizd.eventlog.redis.reader import FIRST_ID, PAGE_ENTRIES
+from vizd.eventlog.redis.scripts import APPEND, CLAIM, LOG, OPEN, STREAM, daemon_key
+from vizd.eventlog.redis.scripts import NODES as OWNERS
+from vizd.eventlog.window import WindowDraft
 from vizd.sim.cluster import SimulatedCluster
 
 __all__ = ["HEAD", "flood"]

@@ -10,10 +10,10 @@ from collections import Counter
 from collections.abc import Iterator
 
 from bench.simulated import NODES, SHARDS, START_MS, TICK_MS, SimulatedMessages
+from vizd.eventlog.memory import MemoryLog
+from vizd.eventlog.window import CLOSED, Publisher, PublisherMark, Window
+from vizd.eventlog.window_builder import Coalescer, ReceivedMessage
 from vizd.folds import Folds
-from vizd.log.coalescer import Coalescer, ReceivedMessage
-from vizd.log.memory import MemoryLog
-from vizd.log.window import CLOSED, Publisher, PublisherMark, Window
 from vizd.sim.cluster import SimulatedCluster
 
 _MAX_AGE_MS = 3_600_000

@@ -13,7 +13,7 @@ from bench.simulated import NODES
 from bench.speed.fresh import in_fresh_process
 from bench.speed.logged import Filler
 from vizd.config import Config
-from vizd.log.redis.scripts import FOLDS, KEYFRAMES, STREAM
+from vizd.eventlog.redis.scripts import FOLDS, KEYFRAMES, STREAM
 
 __all__ = ["late"]
 

@@ -52,13 +52,13 @@ def _log(pipe: Connection, asked: Asked) -> None:
     from twisted.internet.defer import ensureDeferred
     from twisted.internet.task import deferLater
 
+    from vizd.eventlog.redis.address import parse_address
+    from vizd.eventlog.redis.connector import Connector
+    from vizd.eventlog.redis.log import RedisLog
+    from vizd.eventlog.redis.startup import find_starting_point
+    from vizd.eventlog.window import Publisher, PublisherMark, Window, WindowDraft
     from vizd.events.catalogue import KINDS
     from vizd.events.facet import Facets
-    from vizd.log.redis.address import parse_address
-    from vizd.log.redis.connector import Connector
-    from vizd.log.redis.log import RedisLog
-    from vizd.log.redis.startup import find_starting_point
-    from vizd.log.window import Publisher, PublisherMark, Window, WindowDraft
 
     reactor: Any = global_reactor
     latencies: list[float] = []

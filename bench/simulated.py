@@ -2,10 +2,10 @@
 
 from collections.abc import Iterable, Mapping
 
+from vizd.eventlog.window import Publisher, PublisherMark
+from vizd.eventlog.window_builder import ReceivedMessage
 from vizd.events.decode import Decoder
 from vizd.events.facet import Facets
-from vizd.log.coalescer import ReceivedMessage
-from vizd.log.window import Publisher, PublisherMark
 from vizd.wire.vizd_pb2 import VizEvent
 
 __all__ = ["NODES", "SHARDS", "START_MS", "TICK_MS", "SimulatedMessages"]

@@ -33,9 +33,9 @@ from bench.measured import spread
 from bench.raw import upgrade
 from bench.simulated import NODES, SHARDS, START_MS, TICK_MS, SimulatedMessages
 from vizd.client.publisher import Publisher as NodePublisher
+from vizd.eventlog.memory import MemoryLog
+from vizd.eventlog.window_builder import Coalescer
 from vizd.folds import Folds
-from vizd.log.coalescer import Coalescer
-from vizd.log.memory import MemoryLog
 from vizd.sim.cluster import SimulatedCluster
 from vizd.wire.vizd_pb2 import SlotHeatEvt, VizEvent
 

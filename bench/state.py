@@ -16,9 +16,9 @@ from typing import Any
 
 import zstandard
 
+from vizd.eventlog.window import Window, WindowDraft
 from vizd.events.catalogue import KINDS
 from vizd.events.facet import Facet, Facets
-from vizd.log.window import Window, WindowDraft
 from vizd.state.keyframe import encode_view, restore_projection
 from vizd.state.keys import Keys
 from vizd.state.projection import Projection

@@ -10,9 +10,9 @@ import time
 from collections.abc import Iterator
 from random import Random
 
+from vizd.eventlog.window import Publisher, PublisherMark, Window, WindowDraft
 from vizd.events.catalogue import KINDS
 from vizd.events.facet import Facet, Facets
-from vizd.log.window import Publisher, PublisherMark, Window, WindowDraft
 from vizd.state.coverage import Coverage
 from vizd.state.timeline import Timeline
 from vizd.state.timeline_json import timeline_json

@@ -10,10 +10,10 @@ import sys
 import time
 from collections.abc import Iterable, Sequence
 
+from vizd.eventlog.window import CLOSED, Publisher, PublisherMark, Window, WindowDraft
 from vizd.events.decode import Decoder
 from vizd.events.facet import Facets
 from vizd.folds import Folds
-from vizd.log.window import CLOSED, Publisher, PublisherMark, Window, WindowDraft
 from vizd.wire.vizd_pb2 import SWIM_KIND_CONFIRM, SWIM_KIND_SUSPECT, SwimKind, VizEvent
 
 _START_MS, _HOUR_MS, _WINDOW_MS = 1_765_000_000_000, 3_600_000, 50

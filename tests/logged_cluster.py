@@ -4,9 +4,9 @@ from collections.abc import Sequence
 
 from tests.state.windows import mark
 from tests.stream.made import Made, made
+from vizd.eventlog.memory import MemoryLog
+from vizd.eventlog.window import PublisherMark, WindowDraft
 from vizd.folds import Folds
-from vizd.log.memory import MemoryLog
-from vizd.log.window import PublisherMark, WindowDraft
 
 __all__ = ["EPOCH", "START_MS", "LoggedCluster"]
 

@@ -35,8 +35,8 @@ FIRST_GROUPS = (
     ("tests.daemon.test_invariants",),
     ("tests.insight.test_scenarios",),
     ("tests.cli.test_vizctl",),
-    ("tests.bench.test_durability", "tests.log.redis.test_log", "tests.daemon.test_paused"),
-    ("tests.incident_file.test_recorded", "tests.web.test_schemathesis", "tests.log.disk.test_log"),
+    ("tests.bench.test_durability", "tests.eventlog.redis.test_log", "tests.daemon.test_paused"),
+    ("tests.incident_file.test_recorded", "tests.web.test_schemathesis", "tests.eventlog.disk.test_log"),
 )  # fmt: skip
 """These take longest, so they begin first. The modules of a group share a process, and with it a browser."""
 TEST_TIMEOUT_S = 600

@@ -29,7 +29,7 @@ __all__ = ["PreloadedProcess", "can_run", "run"]
 
 MODULES = (
     "twisted.scripts.twistd", "twisted.plugins.vizd_plugin", "vizd.twistd_command", "vizd.service",
-    "vizd.log.disk.log", "vizd.cli.main",
+    "vizd.eventlog.disk.log", "vizd.cli.main",
     "vizd.cli.top.screen", "vizd.client.api", "vizd.client.subscriber", "rich.table", "rich.progress",
     "vizd.sim.runner", "vizd.sim.cluster",
 )  # fmt: skip

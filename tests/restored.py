@@ -6,9 +6,9 @@ from typing import Any
 import msgspec
 
 from tests.state.test_keyframe import everything
+from vizd.eventlog.window import START, Position, Window
 from vizd.folds import PART_RETENTION_MS, Folds
 from vizd.insight.thresholds import Thresholds
-from vizd.log.window import START, Position, Window
 from vizd.state.timeline_json import timeline_json
 
 MAX_AGE_MS = 3_000

@@ -13,8 +13,8 @@ from tests.access.authority import Authority
 from tests.search import examples
 from vizd import config as config_module
 from vizd.config import OPTIONS, Config, ConfigError
+from vizd.eventlog.redis.address import RedisAddress
 from vizd.insight.thresholds import Thresholds
-from vizd.log.redis.address import RedisAddress
 from vizd.twistd_command import Options
 
 FILES = Path(__file__).parent

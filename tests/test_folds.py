@@ -4,18 +4,18 @@ from typing import Any, cast
 
 from twisted.trial.unittest import SynchronousTestCase
 
-from tests.log.machine import now
-from tests.log.test_memory import seal_early
+from tests.eventlog.machine import now
+from tests.eventlog.test_memory import seal_early
 from tests.logged_cluster import LoggedCluster
 from tests.state.test_keyframe import everything
 from tests.state.windows import mark
 from tests.stream.made import Made, fsyncs, made
 from vizd import folds
+from vizd.eventlog.memory import MemoryLog
+from vizd.eventlog.segment import Segment
+from vizd.eventlog.window import START, Publisher, PublisherMark, Window, WindowDraft
+from vizd.eventlog.window_builder import Coalescer, ReceivedMessage
 from vizd.folds import Folds
-from vizd.log.coalescer import Coalescer, ReceivedMessage
-from vizd.log.memory import MemoryLog
-from vizd.log.segment import Segment
-from vizd.log.window import START, Publisher, PublisherMark, Window, WindowDraft
 from vizd.state.keyframe import restore_projection
 from vizd.state.timeline import Timeline
 

@@ -66,7 +66,7 @@ ALLOWED_DEPENDENCIES = {
 PURE = ("events", "log", "state", "insight", "insight/incidents", "stream", "api")
 FORBIDDEN_IN_PURE = {"asyncio", "datetime", "selectors", "socket", "sqlite3", "subprocess", "threading", "time"}
 """Modules of the standard library. Clocks, threads and sockets are passed to pure packages as arguments."""
-EXCEPTIONS = {"vizd.log.zstd": {"threading"}}
+EXCEPTIONS = {"vizd.eventlog.zstd": {"threading"}}
 """The module starts no thread, but several threads use it."""
 NOT_LOADED_WITH_PURE = ("autobahn", "grpc", "sqlite3", "twisted", "txaio", "vizd.client", "vizd.ingest", "vizd.web")
 
@@ -80,7 +80,7 @@ def modules(package: str = "") -> Iterator[Path]:
 
 
 def name_of(path: Path) -> str:
-    """Return the module's name for its file, such as ``vizd.log.window``."""
+    """Return the module's name for its file, such as ``vizd.eventlog.window``."""
     parts = path.relative_to(ROOT.parent).with_suffix("").parts
     return ".".join(parts[:-1] if parts[-1] == "__init__" else parts)
 

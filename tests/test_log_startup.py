@@ -10,23 +10,23 @@ from hypothesis import strategies as st
 from twisted.internet.task import Clock
 from twisted.trial.unittest import SynchronousTestCase
 
+from tests.eventlog.disk.directories import Here
+from tests.eventlog.machine import now
+from tests.eventlog.test_memory import seal_early
 from tests.insight.test_insight import LOUD, SPICES, spiced
 from tests.insight.test_shard_writes import elected, stepped_down
-from tests.log.disk.directories import Here
-from tests.log.machine import now
-from tests.log.test_memory import seal_early
 from tests.restored import answers
 from tests.search import examples
 from tests.state.streams import Chronicle, Step, steps
 from tests.state.windows import mark
 from tests.stream.made import draft
 from vizd.config import Config
+from vizd.eventlog import segment_boundaries
+from vizd.eventlog.disk.log import DiskLog
+from vizd.eventlog.segment import Segment
+from vizd.eventlog.window import WindowDraft
 from vizd.folds import Folds
 from vizd.ingest.registry import Registry
-from vizd.log import segment_boundaries
-from vizd.log.disk.log import DiskLog
-from vizd.log.segment import Segment
-from vizd.log.window import WindowDraft
 from vizd.log_startup import open_log
 
 

@@ -3,9 +3,9 @@
 from twisted.internet.task import Clock
 from twisted.trial.unittest import TestCase
 
-from tests.log.drafts import draft
-from vizd.log.base_log import BLOCK_BYTES
-from vizd.log.memory import MemoryLog
+from tests.eventlog.drafts import draft
+from vizd.eventlog.base import BLOCK_BYTES
+from vizd.eventlog.memory import MemoryLog
 from vizd.memory_release import SEAL_INTERVAL_S, TRIMMED_BYTES, MemoryRelease, free_memory_trimmer
 
 BURST_MS = 10_000

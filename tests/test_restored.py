@@ -16,6 +16,7 @@ from tests.search import examples
 from tests.state.streams import Chronicle, Step, steps
 from tests.state.windows import Windows, mark
 from tests.stream.made import Made, fsyncs, made
+from vizd.eventlog.window import PublisherMark, Window
 from vizd.events.catalogue import KINDS
 from vizd.folds import PART_RETENTION_MS, Folds
 from vizd.insight import keyframe as insight_keyframe
@@ -26,7 +27,6 @@ from vizd.insight.shards import Shards
 from vizd.insight.status import Statuses
 from vizd.insight.subjects import Subjects
 from vizd.insight.thresholds import parse_thresholds
-from vizd.log.window import PublisherMark, Window
 from vizd.state import copied_dict, timeline_keyframe
 from vizd.state.stored_publishers import StoredPublishers
 

@@ -14,7 +14,7 @@ from tests.daemon.process import Publisher, close_of, hear, hear_events
 from tests.events.build import event_of
 from tests.stream.made import said
 from vizd.config import Config
-from vizd.log.window import PublisherMark
+from vizd.eventlog.window import PublisherMark
 from vizd.service import CannotStart, Vizd
 
 HOUR_MS = 3_600_000

@@ -13,8 +13,8 @@ from tests.state.test_keyframe import everything
 from tests.stream.made import fsyncs, made
 from vizd.client.publisher import Publisher as Client
 from vizd.config import Config
-from vizd.log.redis.scripts import KEYFRAMES
-from vizd.log.window import Publisher, PublisherMark, WindowDraft
+from vizd.eventlog.redis.scripts import KEYFRAMES
+from vizd.eventlog.window import Publisher, PublisherMark, WindowDraft
 from vizd.service import Vizd
 from vizd.shared_daemon import SharedLog, open_shared_log
 

@@ -3,8 +3,8 @@
 from twisted.logger import capturedLogs
 from twisted.trial.unittest import TestCase
 
-from tests.log.drafts import draft
-from vizd.log.memory import MemoryLog
+from tests.eventlog.drafts import draft
+from vizd.eventlog.memory import MemoryLog
 from vizd.short_history_warning import ShortHistoryWarning
 
 

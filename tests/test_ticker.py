@@ -3,11 +3,11 @@
 from twisted.internet.task import Clock
 from twisted.trial.unittest import SynchronousTestCase
 
-from tests.log.drafts import received
+from tests.eventlog.drafts import received
 from tests.stream.made import memory_log
+from vizd.eventlog.window import Window
+from vizd.eventlog.window_builder import Coalescer
 from vizd.ingest.inbox import Inbox
-from vizd.log.coalescer import Coalescer
-from vizd.log.window import Window
 from vizd.ticker import Ticker
 
 

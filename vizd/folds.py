@@ -9,12 +9,12 @@ from typing import TypeVar
 
 from twisted.logger import Logger
 
+from vizd.eventlog.interfaces import ILog
+from vizd.eventlog.multipart_keyframe import STATE
+from vizd.eventlog.window import Position, Window
 from vizd.insight.incidents.incidents import CLOSES_AFTER_MS, Incidents
 from vizd.insight.insight import Insight
 from vizd.insight.thresholds import Thresholds
-from vizd.log.interfaces import ILog
-from vizd.log.multipart_keyframe import STATE
-from vizd.log.window import Position, Window
 from vizd.state import timeline_keyframe
 from vizd.state.coverage import Coverage
 from vizd.state.keyframe import encode_view, restore_projection

@@ -6,13 +6,13 @@ from typing import Any
 
 from vizd import __version__
 from vizd.api.stats import STATS, read_fields
+from vizd.eventlog.interfaces import ILog
+from vizd.eventlog.stall import as_stalling
 from vizd.ingest.inbox import Inbox
 from vizd.ingest.registry import Registry, Stream, Totals
 from vizd.ingest.service import IngestService
 from vizd.insight.insight import Insight
 from vizd.insight.publisher_streams import DaemonLate
-from vizd.log.interfaces import ILog
-from vizd.log.stall import as_stalling
 from vizd.stream.traffic import Traffic
 from vizd.ticker import Ticker
 from vizd.web.admission import Admission

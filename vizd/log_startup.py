@@ -9,11 +9,11 @@ from twisted.application.service import Service
 from twisted.internet.defer import Deferred, ensureDeferred
 
 from vizd.config import Config
+from vizd.eventlog.interfaces import EPOCH_BYTES, ILog
+from vizd.eventlog.memory import MemoryLog
+from vizd.eventlog.window import INTERRUPTED, Publisher, PublisherMark, WindowDraft
 from vizd.folds import PART_RETENTION_MS, Folds
 from vizd.ingest.registry import KnownPublisher, Registry
-from vizd.log.interfaces import EPOCH_BYTES, ILog
-from vizd.log.memory import MemoryLog
-from vizd.log.window import INTERRUPTED, Publisher, PublisherMark, WindowDraft
 from vizd.state.stored_publishers import StoredPublisher
 
 __all__ = ["LogService", "disconnect_mark", "stored_publishers", "open_log"]
@@ -40,7 +40,7 @@ def open_log(
             epoch=secrets.token_bytes(EPOCH_BYTES),
             keyframe=folds.state_pieces,
         )
-    from vizd.log.disk.log import DiskLog  # With SQLite, it takes memory that other daemons do not need.
+    from vizd.eventlog.disk.log import DiskLog  # With SQLite, it takes memory that other daemons do not need.
 
     log = DiskLog(
         config.data_dir, origin, max_age_ms, max_bytes, reactor, folds.keyframe_parts, PART_RETENTION_MS, monotonic

@@ -12,8 +12,8 @@ from typing import Any
 from twisted.application.service import Service
 from twisted.internet.interfaces import IDelayedCall
 
-from vizd.log.interfaces import ILog
-from vizd.log.window import Window
+from vizd.eventlog.interfaces import ILog
+from vizd.eventlog.window import Window
 
 __all__ = ["TRIMMED_BYTES", "MemoryRelease", "free_memory_trimmer"]
 

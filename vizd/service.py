@@ -27,6 +27,10 @@ from twisted.logger import Logger
 from vizd.access.forwarded import join_address
 from vizd.config import Config, has_ipv6_loopback
 from vizd.credentials import Credentials
+from vizd.eventlog.interfaces import ILog, UnusableDirectory
+from vizd.eventlog.stall import as_stalling
+from vizd.eventlog.window import Publisher
+from vizd.eventlog.window_builder import Coalescer
 from vizd.file_limit import SELECT_CLIENTS, SELECT_CONNECTIONS, raise_file_limit, uses_select
 from vizd.findings_logger import FindingsLogger
 from vizd.folds import Folds
@@ -40,10 +44,6 @@ from vizd.ingest.publish_call import WindowTimes
 from vizd.ingest.refusal_log import RefusalLog
 from vizd.ingest.registry import Registry, StreamError
 from vizd.ingest.service import IngestService
-from vizd.log.coalescer import Coalescer
-from vizd.log.interfaces import ILog, UnusableDirectory
-from vizd.log.stall import as_stalling
-from vizd.log.window import Publisher
 from vizd.log_startup import LogService, open_log
 from vizd.memory_release import MemoryRelease, free_memory_trimmer
 from vizd.metrics.tally import Tally

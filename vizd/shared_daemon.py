@@ -19,15 +19,15 @@ from twisted.python.failure import Failure
 
 from vizd.config import Config
 from vizd.credentials import Credentials
+from vizd.eventlog.interfaces import EPOCH_BYTES
+from vizd.eventlog.multipart_keyframe import STATE
+from vizd.eventlog.redis.connection import RedisError
+from vizd.eventlog.redis.connector import Connector
+from vizd.eventlog.redis.log import RedisLog
+from vizd.eventlog.redis.reader import LogReplaced
+from vizd.eventlog.redis.reconnecting import RETRY_S
+from vizd.eventlog.redis.startup import StartingPoint, find_starting_point
 from vizd.folds import Folds
-from vizd.log.interfaces import EPOCH_BYTES
-from vizd.log.multipart_keyframe import STATE
-from vizd.log.redis.connection import RedisError
-from vizd.log.redis.connector import Connector
-from vizd.log.redis.log import RedisLog
-from vizd.log.redis.reconnecting import RETRY_S
-from vizd.log.redis.startup import StartingPoint, find_starting_point
-from vizd.log.redis.stream_reader import LogReplaced
 from vizd.supervisor import LOADING_INTERVAL_S, SupervisorNotifier
 
 __all__ = ["SharedLogDaemon", "SharedLog", "open_shared_log"]

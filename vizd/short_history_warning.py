@@ -2,8 +2,8 @@
 
 from twisted.logger import Logger
 
-from vizd.log.interfaces import ILog
-from vizd.log.window import Window
+from vizd.eventlog.interfaces import ILog
+from vizd.eventlog.window import Window
 
 __all__ = ["ShortHistoryWarning"]
 

@@ -9,8 +9,8 @@ from twisted.internet.interfaces import IDelayedCall, IReactorTime
 from twisted.internet.task import LoopingCall
 from twisted.logger import Logger
 
+from vizd.eventlog.window_builder import Coalescer
 from vizd.ingest.inbox import Inbox
-from vizd.log.coalescer import Coalescer
 from vizd.metrics.histogram import Histogram
 
 __all__ = ["Ticker"]

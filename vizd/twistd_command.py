@@ -108,7 +108,7 @@ def makeService(options: Options, reactor: Any = None) -> IService:
     config = options.config
     for module, is_used in (
         ("vizd.service", True),
-        ("vizd.log.disk.log", config.data_dir),
+        ("vizd.eventlog.disk.log", config.data_dir),
         ("vizd.demo", config.demo or config.demo_file),
         ("vizd.node_handover", config.redis_url),
     ):

@@ -14,8 +14,8 @@ from bench.daemon import Daemon
 from bench.durability.writing import RATE, Inline, size_bytes
 from bench.speed.fresh import in_fresh_process
 from bench.speed.logged import Filler
+from vizd.eventlog.disk.log import DiskLog
 from vizd.folds import PART_RETENTION_MS, Folds
-from vizd.log.disk.log import DiskLog
 
 __all__ = ["Hour", "hour"]
 

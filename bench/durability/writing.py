@@ -13,8 +13,8 @@ from twisted.internet.task import Clock
 
 from bench.speed.fresh import in_fresh_process
 from bench.speed.logged import Filler, unbounded_log
-from vizd.log.disk.log import DiskLog
-from vizd.log.disk.log_writer import LogWriter, WriteBatch, WriteResult
+from vizd.eventlog.disk.log import DiskLog
+from vizd.eventlog.disk.writer import LogWriter, WriteBatch, WriteResult
 
 __all__ = ["RATE", "Inline", "Writing", "size_bytes", "write_times"]
 

@@ -16,7 +16,7 @@ __all__ = ["FAULTS", "Lives"]
 
 _BEFORE = """
 import random, time
-from vizd.log.disk.log_writer import LogWriter
+from vizd.eventlog.disk.writer import LogWriter
 _write = LogWriter.write
 def write(self, turn):
     is_time = time.monotonic() % {every_s} < {for_s}

@@ -33,7 +33,7 @@ FLAT_SHARE = 0.15
 FLAT_FROM_S = 240.0
 
 _KEEP_LESS = """
-from vizd.log.segment import Segment
+from vizd.eventlog.segment import Segment
 Segment.MAX_AGE_MS = {segment_ms}
 import vizd.log_startup
 _log = vizd.log_startup.MemoryLog

@@ -9,9 +9,9 @@ from statistics import median
 from bench.speed.fresh import in_fresh_process
 from bench.speed.logged import Filler, unbounded_log
 from bench.speed.table import Row
+from vizd.eventlog.memory import MemoryLog
+from vizd.eventlog.zstd import decompress
 from vizd.events.catalogue import TYPES
-from vizd.log.memory import MemoryLog
-from vizd.log.zstd import decompress
 from vizd.stream.filter import Filter
 from vizd.stream.history_cursor import PAGE_LIMITS
 from vizd.stream.messages_to_clients import select_events

@@ -5,8 +5,8 @@ from collections.abc import Iterator
 from dataclasses import replace
 
 from bench.simulated import NODES, SHARDS, START_MS, TICK_MS, SimulatedMessages
-from vizd.log.coalescer import Coalescer, ReceivedMessage
-from vizd.log.memory import MemoryLog
+from vizd.eventlog.memory import MemoryLog
+from vizd.eventlog.window_builder import Coalescer, ReceivedMessage
 from vizd.sim.cluster import SimulatedCluster
 
 __all__ = ["Filler", "unbounded_log"]

@@ -21,7 +21,7 @@ from bench.speed.logged import Filler
 from bench.speed.publisher import Publisher
 from bench.speed.servers import daemon
 from bench.speed.table import Row
-from vizd.log.memory import MemoryLog
+from vizd.eventlog.memory import MemoryLog
 
 __all__ = ["Beside", "measure", "put_an_hour_into", "rows"]
 

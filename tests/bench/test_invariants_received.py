@@ -8,9 +8,9 @@ from bench.invariants.events import id_of
 from bench.invariants.received import record_of
 from bench.invariants.transcript import Batch, Note, Record, ids_of
 from tests.bench.made import FORMS
+from vizd.eventlog.window import Window, WindowDraft
 from vizd.events.decode import Decoder
 from vizd.events.facet import Facets
-from vizd.log.window import Window, WindowDraft
 from vizd.stream.encoding import JSON, MESSAGEPACK
 from vizd.stream.filter import Filter
 from vizd.stream.messages_to_clients import Frame, make_batch, select_events

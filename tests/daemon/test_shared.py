@@ -591,7 +591,7 @@ class KilledTests(SharedCase):
         node.send(numbered(0, 10))
         node.wait_stored()
         one.kill()
-        # ``tests.log.redis.test_many`` checks when, in simulated time.
+        # ``tests.eventlog.redis.test_many`` checks when, in simulated time.
         two.wait_until(lambda: any(each["disconnected"] for each in two.get("/api/coverage")[1]["nodes"]))
         # The node can still reconnect, and stored events are not stored again.
         again = self.publisher(two)

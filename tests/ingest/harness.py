@@ -16,13 +16,13 @@ import grpc
 from twisted.trial.unittest import TestCase
 
 from tests.channels import close_channel
+from vizd.eventlog.memory import MemoryLog
+from vizd.eventlog.window import PublisherMark, Window
+from vizd.eventlog.window_builder import Coalescer
 from vizd.ingest.access import AccessRules
 from vizd.ingest.inbox import Inbox
 from vizd.ingest.registry import Registry
 from vizd.ingest.server import SERVICE, GrpcServer
-from vizd.log.coalescer import Coalescer
-from vizd.log.memory import MemoryLog
-from vizd.log.window import PublisherMark, Window
 from vizd.wire.vizd_pb2 import Ack, Events, Hello, PublishRequest, PublishResponse, VizEvent, Welcome
 
 PATIENCE_S = 60.0

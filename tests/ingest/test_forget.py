@@ -2,12 +2,12 @@
 
 from twisted.trial.unittest import SynchronousTestCase
 
+from vizd.eventlog.redis.claims import Claim, Claims
+from vizd.eventlog.redis.node_owners import NodeOwners
+from vizd.eventlog.window import FORGOTTEN, Publisher, PublisherMark, Window, WindowDraft
 from vizd.folds import Folds
 from vizd.ingest.forget import ClusterMember, find_member
 from vizd.ingest.stream_errors import StreamError
-from vizd.log.redis.claims import Claim, Claims
-from vizd.log.redis.node_owners import NodeOwners
-from vizd.log.window import FORGOTTEN, Publisher, PublisherMark, Window, WindowDraft
 
 MEMBERS = [
     ClusterMember(Publisher(node, name, 1), label, is_talking=node == 1)

@@ -4,9 +4,9 @@ import threading
 
 from twisted.trial.unittest import TestCase
 
-from tests.log.drafts import mark, received
+from tests.eventlog.drafts import mark, received
+from vizd.eventlog.window_builder import ReceivedMessage
 from vizd.ingest.inbox import Inbox
-from vizd.log.coalescer import ReceivedMessage
 
 
 class InboxTests(TestCase):

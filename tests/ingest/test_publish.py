@@ -8,8 +8,8 @@ from grpc import StatusCode
 
 from tests.ingest.harness import NOW_MS, PATIENCE_S, Node, RawNode, ServerTests, fsync, said
 from vizd import __version__
+from vizd.eventlog.window import Publisher
 from vizd.ingest import publish
-from vizd.log.window import Publisher
 from vizd.wire.vizd_pb2 import Events, Hello, PublishRequest, VizEvent
 
 BAD = VizEvent(compaction={"level": 256, "start": {}})

@@ -2,8 +2,8 @@
 
 from twisted.trial.unittest import SynchronousTestCase
 
+from vizd.eventlog.window import Publisher, PublisherMark
 from vizd.ingest.refused_publishers import RefusedPublishers
-from vizd.log.window import Publisher, PublisherMark
 
 
 def refused(node: int = 1, incarnation: int = 1) -> PublisherMark:

@@ -9,10 +9,10 @@ from hypothesis.stateful import RuleBasedStateMachine, invariant, precondition, 
 from twisted.trial.unittest import TestCase
 
 from tests.search import examples
+from vizd.eventlog.window import Publisher, PublisherMark
 from vizd.ingest import registry as registry_module
 from vizd.ingest.registry import MAX_NAME_BYTES, KnownPublisher, MessageAccount, Registry, Stream, StreamError
 from vizd.ingest.stream_errors import MAX_SEQ
-from vizd.log.window import Publisher, PublisherMark
 
 ONE = Publisher(1, "one", 0xA)
 U64_MAX = 2**64 - 1

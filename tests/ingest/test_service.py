@@ -7,13 +7,13 @@ from twisted.internet import reactor
 from twisted.internet.task import deferLater
 from twisted.trial.unittest import TestCase
 
+from tests.eventlog.drafts import draft, mark
 from tests.ingest.harness import NOW_MS, PATIENCE_S, Node
-from tests.log.drafts import draft, mark
+from vizd.eventlog.window import Publisher, Window
 from vizd.ingest import service as service_module
 from vizd.ingest.inbox import Inbox
 from vizd.ingest.registry import Registry
 from vizd.ingest.service import IngestService
-from vizd.log.window import Publisher, Window
 
 HOUR_S = 3_600
 

@@ -10,10 +10,10 @@ from twisted.trial.unittest import SynchronousTestCase
 
 from tests.state.windows import Windows, mark
 from tests.stream.made import Made, made
+from vizd.eventlog.window import CLOSED, FORGOTTEN, SILENT, PublisherMark, Window
 from vizd.folds import Folds
 from vizd.insight.incidents.incident import Incident
 from vizd.insight.thresholds import Thresholds
-from vizd.log.window import CLOSED, FORGOTTEN, SILENT, PublisherMark, Window
 
 START_MS = 1_765_000_000_000
 HOUR_MS = 3_600_000

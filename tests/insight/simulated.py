@@ -9,14 +9,14 @@ from collections.abc import Callable
 from typing import Self
 
 from tests.insight.process import MANY_EVENTS, Process
+from vizd.eventlog.memory import MemoryLog
+from vizd.eventlog.window import Position, Window
+from vizd.eventlog.window_builder import Coalescer
 from vizd.folds import Folds
 from vizd.ingest.inbox import Inbox
 from vizd.ingest.publish import PublishCalls
 from vizd.ingest.registry import Registry
 from vizd.insight.finding import Finding
-from vizd.log.coalescer import Coalescer
-from vizd.log.memory import MemoryLog
-from vizd.log.window import Position, Window
 from vizd.sim.cluster import SimulatedCluster
 from vizd.sim.encoded import EncodedEvent
 from vizd.wire.vizd_pb2 import Hello

@@ -15,7 +15,7 @@ from typing import Any
 
 from tests.insight.simulated import SEED, START_MS, troubled_node
 from tests.sim.chronicle import Chronicle, Entry
-from vizd.log.window import PublisherMark, Window
+from vizd.eventlog.window import PublisherMark, Window
 from vizd.sim.cluster import SimulatedCluster
 from vizd.sim.scenarios import SCENARIOS
 

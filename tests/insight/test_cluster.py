@@ -4,10 +4,10 @@ from twisted.trial.unittest import SynchronousTestCase
 
 from tests.state.windows import Windows, mark
 from tests.stream.made import Made, made, said
+from vizd.eventlog.window import PublisherMark
 from vizd.insight.cluster import Cluster
 from vizd.insight.event import read_event
 from vizd.insight.thresholds import Thresholds
-from vizd.log.window import PublisherMark
 from vizd.state.coverage import Coverage
 from vizd.state.timeline import Timeline
 

@@ -14,6 +14,7 @@ from tests.search import examples
 from tests.state.streams import Chronicle, Step, steps
 from tests.state.windows import mark
 from tests.stream.made import fsyncs, made
+from vizd.eventlog.window import PublisherMark, Window, WindowDraft
 from vizd.events.catalogue import KINDS
 from vizd.insight.cases import Cases
 from vizd.insight.finding import SEVERITIES, Finding
@@ -23,7 +24,6 @@ from vizd.insight.members import Members
 from vizd.insight.rules import RULES
 from vizd.insight.subjects import Subjects
 from vizd.insight.thresholds import Thresholds
-from vizd.log.window import PublisherMark, Window, WindowDraft
 
 HASTY = Thresholds(
     {rule.name: {each.name: each.minimum for each in rule.thresholds if each.name != "within_s"} for rule in RULES}

@@ -14,9 +14,9 @@ from twisted.trial.unittest import SynchronousTestCase
 from tests.insight.test_shard_writes import elected
 from tests.state.windows import mark
 from tests.stream.made import Made, draft
+from vizd.eventlog.window import Position, PublisherMark, Window, WindowDraft
 from vizd.folds import Folds
 from vizd.insight.status import NodeStatus, ShardStatus
-from vizd.log.window import Position, PublisherMark, Window, WindowDraft
 
 KEYFRAME = Path(__file__).with_name("keyframe-1.msgpack")
 HOUR_MS = 3_600_000

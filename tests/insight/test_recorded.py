@@ -8,6 +8,7 @@ from typing import Any
 
 from twisted.trial.unittest import SynchronousTestCase
 
+from vizd.eventlog.window import Publisher, PublisherMark, Window, WindowDraft
 from vizd.events.decode import Decoder
 from vizd.events.facet import Facets
 from vizd.events.parse import event_from_json
@@ -15,7 +16,6 @@ from vizd.folds import Folds
 from vizd.incident_file.reader import IncidentReader
 from vizd.insight.finding import Finding
 from vizd.insight.status import NodeStatus, ShardStatus
-from vizd.log.window import Publisher, PublisherMark, Window, WindowDraft
 
 REAL = Path(__file__).parent.parent / "real"
 HOUR_MS = 3_600_000

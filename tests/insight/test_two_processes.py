@@ -3,8 +3,8 @@
 from tests.insight.watched import START_MS, RuleTests
 from tests.state.streams import sealed
 from tests.state.windows import Windows, mark
+from vizd.eventlog.window import Publisher, PublisherMark
 from vizd.ingest.refused_publishers import RefusedPublishers
-from vizd.log.window import Publisher, PublisherMark
 
 
 def refused(name: str = "node-2", incarnation: int = 1) -> PublisherMark:

@@ -7,10 +7,10 @@ from twisted.trial.unittest import SynchronousTestCase
 
 from tests.state.windows import Windows, mark
 from tests.stream.made import Made
+from vizd.eventlog.window import PublisherMark, Window
 from vizd.insight.finding import Finding
 from vizd.insight.insight import Insight
 from vizd.insight.thresholds import Thresholds
-from vizd.log.window import PublisherMark, Window
 from vizd.state.coverage import Coverage
 from vizd.state.timeline import Timeline
 

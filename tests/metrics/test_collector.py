@@ -13,13 +13,13 @@ from tests.state.windows import mark
 from tests.stream.made import Made, draft, fsyncs, made, memory_log
 from tests.web.sockets import House, Person
 from vizd.config import Config
+from vizd.eventlog.window import Publisher, PublisherMark, Window, WindowDraft
+from vizd.eventlog.window_builder import Coalescer
 from vizd.folds import Folds
 from vizd.health import DaemonStatus
 from vizd.ingest.inbox import Inbox
 from vizd.ingest.registry import Registry
 from vizd.ingest.service import IngestService
-from vizd.log.coalescer import Coalescer
-from vizd.log.window import Publisher, PublisherMark, Window, WindowDraft
 from vizd.metrics import cluster
 from vizd.metrics import collector as collector_module
 from vizd.metrics.catalogue import METRICS, Kind

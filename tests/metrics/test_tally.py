@@ -4,7 +4,7 @@ from twisted.trial.unittest import SynchronousTestCase
 
 from tests.insight.watched import Watched
 from tests.stream.made import draft, fsyncs, made, memory_log
-from vizd.log.window import Publisher, PublisherMark, WindowDraft
+from vizd.eventlog.window import Publisher, PublisherMark, WindowDraft
 from vizd.metrics.tally import Tally
 
 

@@ -6,12 +6,12 @@ from pathlib import Path
 from twisted.internet.defer import ensureDeferred
 from twisted.internet.task import Clock
 
-from tests.log.disk.directories import Here
+from tests.eventlog.disk.directories import Here
 from tests.state.windows import mark
 from tests.stream.made import Made
+from vizd.eventlog.disk.log import DiskLog
+from vizd.eventlog.window import WindowDraft
 from vizd.folds import PART_RETENTION_MS, Folds
-from vizd.log.disk.log import DiskLog
-from vizd.log.window import WindowDraft
 
 __all__ = ["write_log"]
 

@@ -10,11 +10,11 @@ from unittest.mock import patch
 from twisted.internet.defer import ensureDeferred
 from twisted.internet.task import Clock
 
+from tests.eventlog.disk.directories import Here
 from tests.insight.simulated import Simulation
-from tests.log.disk.directories import Here
+from vizd.eventlog.disk.log import DiskLog
+from vizd.eventlog.window import Window, WindowDraft
 from vizd.folds import PART_RETENTION_MS, Folds
-from vizd.log.disk.log import DiskLog
-from vizd.log.window import Window, WindowDraft
 from vizd.sim.healthy_scenarios import start_healthy_activity
 from vizd.sim.node_scenarios import _crash
 from vizd.sim.scenario import MINUTE_MS, Scenario, ScenarioCluster

@@ -6,9 +6,9 @@ from collections.abc import Iterator
 from dataclasses import dataclass, field
 from typing import Any
 
+from vizd.eventlog.window import PublisherMark, Window
 from vizd.events.catalogue import KINDS
 from vizd.events.definitions import LOG_AGE
-from vizd.log.window import PublisherMark, Window
 
 TRANSITIONS, PHASES, GAUGES = "transition", "phase", "gauge"
 

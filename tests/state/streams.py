@@ -9,11 +9,11 @@ from typing import Any
 from hypothesis import strategies as st
 
 from tests.stream.made import Made, made
+from vizd.eventlog.block import Block, FacetTable
+from vizd.eventlog.sealed_window import SealedWindow, UnpackedCache
+from vizd.eventlog.window import START, Publisher, PublisherMark, Window, WindowDraft
 from vizd.events.catalogue import KINDS, OWNER_SHARD, TYPES, Kind
 from vizd.events.facet import Facet
-from vizd.log.block import Block, FacetTable
-from vizd.log.sealed_window import SealedWindow, UnpackedCache
-from vizd.log.window import START, Publisher, PublisherMark, Window, WindowDraft
 
 FORGED = 2**32 - 1
 NODES = (1, 2, FORGED)

@@ -9,7 +9,7 @@ from twisted.trial.unittest import SynchronousTestCase
 
 from tests.search import examples
 from tests.state.windows import Windows, mark
-from vizd.log.window import Publisher, PublisherMark, Window
+from vizd.eventlog.window import Publisher, PublisherMark, Window
 from vizd.state.coverage import Coverage, RangeCoverage
 
 

@@ -6,7 +6,7 @@ from twisted.trial.unittest import TestCase
 
 from tests.state.model import walked
 from tests.stream.made import made
-from vizd.log.window import Position
+from vizd.eventlog.window import Position
 from vizd.state.newest_entries import EntryChain, entry_bytes
 from vizd.state.view import ChainView, View
 

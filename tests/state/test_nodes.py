@@ -2,7 +2,7 @@
 
 from twisted.trial.unittest import TestCase
 
-from vizd.log.window import Publisher, PublisherMark
+from vizd.eventlog.window import Publisher, PublisherMark
 from vizd.state.nodes import Node, Nodes
 
 

@@ -12,8 +12,8 @@ from tests.state.model import Model, walked
 from tests.state.streams import RAFT, Chronicle, Step, sealed, steps, steps_of_one_subject
 from tests.state.windows import Windows
 from tests.stream.made import Made, fsyncs, made
+from vizd.eventlog.window import Window, WindowDraft
 from vizd.events.catalogue import KINDS
-from vizd.log.window import Window, WindowDraft
 from vizd.state import keys
 from vizd.state.projection import Projection
 from vizd.state.view import Slice, View

@@ -8,9 +8,9 @@ from twisted.trial.unittest import SynchronousTestCase
 
 from tests.search import examples
 from tests.state.windows import Windows
+from vizd.eventlog.window import Publisher, PublisherMark
 from vizd.ingest import registry as ingest
 from vizd.ingest.registry import KnownPublisher, Registry, StreamError
-from vizd.log.window import Publisher, PublisherMark
 from vizd.state.stored_publishers import StoredPublishers
 
 PUBLISHERS = [Publisher(node, name, process) for node in (1, 2) for name in ("a", "b") for process in (7, 8)]

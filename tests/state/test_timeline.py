@@ -12,8 +12,8 @@ from twisted.trial.unittest import SynchronousTestCase
 from tests.search import examples
 from tests.state.windows import Windows, mark
 from tests.stream.made import Made, fsyncs, made
-from vizd.log.memory import MemoryLog
-from vizd.log.window import END, START, PublisherMark, Window, WindowDraft
+from vizd.eventlog.memory import MemoryLog
+from vizd.eventlog.window import END, START, PublisherMark, Window, WindowDraft
 from vizd.state.coverage import Coverage
 from vizd.state.histogram import ERROR
 from vizd.state.timeline import Timeline

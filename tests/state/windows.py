@@ -3,7 +3,7 @@
 from collections.abc import Sequence
 
 from tests.stream.made import Made
-from vizd.log.window import CLOSED, Publisher, PublisherMark, Window, WindowDraft
+from vizd.eventlog.window import CLOSED, Publisher, PublisherMark, Window, WindowDraft
 
 
 class Windows:

@@ -6,7 +6,7 @@ from twisted.trial.unittest import SynchronousTestCase
 
 from tests.stream.conversation import Conversation
 from tests.stream.made import Made, draft, followed, made, memory_log
-from vizd.log.memory import MemoryLog
+from vizd.eventlog.memory import MemoryLog
 from vizd.stream.conflated_streams import ConflatedStreams
 from vizd.stream.conflation_source import ConflationSource
 from vizd.stream.encoding import JSON

@@ -6,8 +6,8 @@ from typing import Any
 import msgpack
 
 from tests.stream.made import draft, fsyncs
-from vizd.log.memory import MemoryLog
-from vizd.log.window import Page, Position
+from vizd.eventlog.memory import MemoryLog
+from vizd.eventlog.window import Page, Position
 from vizd.state.projection import Projection
 from vizd.state.view import View
 from vizd.stream.budget_cursor import BudgetCursor

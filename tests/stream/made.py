@@ -5,12 +5,12 @@ from functools import lru_cache
 from typing import Any
 
 from tests.events.build import event_of
+from vizd.eventlog.memory import MemoryLog
+from vizd.eventlog.window import PublisherMark, Window, WindowDraft
 from vizd.events.catalogue import KINDS, OWNER_SHARD, Kind
 from vizd.events.decode import Decoder
 from vizd.events.facet import Facet, Facets
 from vizd.folds import Folds
-from vizd.log.memory import MemoryLog
-from vizd.log.window import PublisherMark, Window, WindowDraft
 from vizd.state.projection import Projection
 from vizd.stream.cluster_updates import ClusterUpdates
 from vizd.stream.messages_to_clients import FrameCache

@@ -3,11 +3,11 @@
 from collections.abc import Callable
 from typing import Any
 
-from tests.log.test_memory import seal_early
+from tests.eventlog.test_memory import seal_early
 from tests.stream.budget_case import StreamCase, batches, events_of, heats, slots_of, swims
 from tests.stream.conversation import Conversation
 from tests.stream.made import made, memory_log
-from vizd.log.segment import Segment
+from vizd.eventlog.segment import Segment
 from vizd.stream import catch_up_reader as passing_module
 from vizd.stream import conflated_stream as conflated_module
 from vizd.stream.encoding import JSON, MESSAGEPACK

@@ -15,13 +15,13 @@ from hypothesis import strategies as st
 from hypothesis.stateful import RuleBasedStateMachine, initialize, invariant, rule, run_state_machine_as_test
 from twisted.trial.unittest import SynchronousTestCase
 
-from tests.log.test_memory import seal_early
+from tests.eventlog.test_memory import seal_early
 from tests.search import examples
 from tests.stream.conversation import Conversation
 from tests.stream.made import Made, draft, followed, made, memory_log
 from tests.stream.reference import passes
+from vizd.eventlog.segment import Segment
 from vizd.events.catalogue import TYPES, EventClass
-from vizd.log.segment import Segment
 from vizd.state.keys import Keys
 from vizd.stream import conflated_stream as conflated_module
 from vizd.stream import initial_state as beside_module

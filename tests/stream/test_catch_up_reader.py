@@ -4,7 +4,7 @@ import json
 from typing import Any
 
 from tests.stream.test_conflated_stream import StreamCase, heats, swims
-from vizd.log.window import Page, Position
+from vizd.eventlog.window import Page, Position
 from vizd.stream import catch_up_reader as passing_module
 from vizd.stream.catch_up_reader import CatchUpReader
 from vizd.stream.encoding import JSON

@@ -4,7 +4,7 @@ import json
 from itertools import pairwise
 from typing import Any
 
-from tests.log.test_memory import seal_early
+from tests.eventlog.test_memory import seal_early
 from tests.stream.budget_case import StreamCase, batches, events_of, heats, slots_of, swims
 from tests.stream.conversation import Conversation
 from tests.stream.made import fsyncs, made

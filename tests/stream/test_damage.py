@@ -8,11 +8,11 @@ from typing import Any
 from twisted.internet.task import Clock
 from twisted.trial.unittest import SynchronousTestCase
 
-from tests.log.disk.directories import opened_here
-from tests.log.test_memory import seal_early
+from tests.eventlog.disk.directories import opened_here
+from tests.eventlog.test_memory import seal_early
 from tests.stream.conversation import Conversation, append, now, numbers
-from vizd.log.disk.log import DiskLog
-from vizd.log.window import START
+from vizd.eventlog.disk.log import DiskLog
+from vizd.eventlog.window import START
 from vizd.stream.position import position_to_text
 
 WINDOWS = 60

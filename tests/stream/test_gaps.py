@@ -2,12 +2,12 @@
 
 from twisted.trial.unittest import SynchronousTestCase
 
-from tests.log.test_memory import seal_early
+from tests.eventlog.test_memory import seal_early
 from tests.stream.conversation import append
 from tests.stream.made import memory_log
-from vizd.log.memory import MemoryLog
-from vizd.log.segment import Segment
-from vizd.log.window import START, Gap, Position
+from vizd.eventlog.memory import MemoryLog
+from vizd.eventlog.segment import Segment
+from vizd.eventlog.window import START, Gap, Position
 from vizd.stream.gaps import gap_fields, skipped_gap, trimmed_gap
 
 

@@ -7,7 +7,7 @@ import msgpack
 from twisted.trial.unittest import TestCase
 
 from tests.stream.made import draft, fsyncs, made, memory_log
-from vizd.log.memory import MemoryLog
+from vizd.eventlog.memory import MemoryLog
 from vizd.stream.encoding import JSON, MESSAGEPACK
 from vizd.stream.filter import Filter
 from vizd.stream.history_cursor import PAGE_LIMITS, HistoryCursor, ReadSlots

@@ -5,7 +5,7 @@ from typing import Any
 
 from tests.stream.budget_case import StreamCase, heats, swims
 from tests.stream.made import Made, made
-from vizd.log.window import Position
+from vizd.eventlog.window import Position
 from vizd.stream.client_budget import ClientBudget
 from vizd.stream.conflated_stream import STATE_BUDGET_SHARE
 from vizd.stream.encoding import JSON, MESSAGEPACK

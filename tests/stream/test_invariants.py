@@ -14,13 +14,13 @@ from hypothesis import strategies as st
 from hypothesis.stateful import RuleBasedStateMachine, initialize, precondition, rule, run_state_machine_as_test
 from twisted.trial.unittest import SynchronousTestCase
 
-from tests.log.test_memory import seal_early
+from tests.eventlog.test_memory import seal_early
 from tests.search import examples
 from tests.stream.conversation import Conversation
 from tests.stream.made import draft, followed, made, memory_log
 from tests.stream.reference import passes
-from vizd.log.segment import Segment
-from vizd.log.window import PageLimits, Position, WindowDraft
+from vizd.eventlog.segment import Segment
+from vizd.eventlog.window import PageLimits, Position, WindowDraft
 from vizd.state.projection import Projection
 from vizd.stream import head_reader as near_module
 from vizd.stream import history_cursor as history_module

@@ -4,12 +4,12 @@ from typing import Any
 
 from twisted.trial.unittest import SynchronousTestCase
 
-from tests.log.test_memory import seal_early
+from tests.eventlog.test_memory import seal_early
 from tests.stream.conversation import Conversation, append, numbers
 from tests.stream.made import draft, made, memory_log
-from vizd.log.memory import MemoryLog
-from vizd.log.segment import Segment
-from vizd.log.window import Position
+from vizd.eventlog.memory import MemoryLog
+from vizd.eventlog.segment import Segment
+from vizd.eventlog.window import Position
 from vizd.stream import live_cursor as live_module
 from vizd.stream.encoding import MESSAGEPACK
 from vizd.stream.filter import Filter

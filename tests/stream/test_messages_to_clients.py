@@ -8,8 +8,8 @@ import msgpack
 from twisted.trial.unittest import SynchronousTestCase
 
 from tests.stream.made import draft, fsyncs, made, memory_log, window
-from vizd.log.memory import MemoryLog
-from vizd.log.window import Window
+from vizd.eventlog.memory import MemoryLog
+from vizd.eventlog.window import Window
 from vizd.stream.encoding import JSON, MESSAGEPACK
 from vizd.stream.filter import Filter
 from vizd.stream.messages_to_clients import Frame, FrameCache, make_batch, select_events

@@ -6,7 +6,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 from twisted.trial.unittest import SynchronousTestCase
 
-from vizd.log.window import START, Position
+from vizd.eventlog.window import START, Position
 from vizd.stream.position import is_before_state, position_from_text, position_to_text, unsent_after_ms
 
 EPOCH, OTHER = bytes(range(8)), bytes(8)

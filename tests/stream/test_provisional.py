@@ -8,14 +8,14 @@ from twisted.internet.task import Clock
 from twisted.trial.unittest import SynchronousTestCase
 
 from bench.proxy import Proxy
-from tests.log.disk.directories import Here
-from tests.log.disk.test_restart import Held
-from tests.log.redis.logs import Logs
+from tests.eventlog.disk.directories import Here
+from tests.eventlog.disk.test_restart import Held
+from tests.eventlog.redis.logs import Logs
 from tests.stream.budget_case import heats, swims
 from tests.stream.conversation import Conversation, now
 from tests.stream.made import draft, followed, fsyncs
 from tests.stream.test_client_groups import Listener
-from vizd.log.disk.log import DiskLog
+from vizd.eventlog.disk.log import DiskLog
 from vizd.stream.client_groups import ClientGroups
 from vizd.stream.conflated_streams import ConflatedStreams
 from vizd.stream.conflation_source import ConflationSource

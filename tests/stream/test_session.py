@@ -3,10 +3,10 @@
 import msgpack
 from twisted.trial.unittest import SynchronousTestCase
 
-from tests.log.test_memory import seal_early
+from tests.eventlog.test_memory import seal_early
 from tests.stream.conversation import Conversation, append, numbers
 from tests.stream.made import memory_log
-from vizd.log.window import PageLimits
+from vizd.eventlog.window import PageLimits
 from vizd.stream import history_cursor as history_module
 from vizd.stream import live_cursor as live_module
 from vizd.stream.encoding import JSON, MESSAGEPACK

@@ -7,7 +7,7 @@ from twisted.trial.unittest import SynchronousTestCase
 
 from tests.stream.conversation import Conversation
 from tests.stream.made import Made, draft, followed, made, memory_log
-from vizd.log.window import Position
+from vizd.eventlog.window import Position
 from vizd.stream import snapshot as snapshot_module
 from vizd.stream import state_scan as walk_module
 from vizd.stream.encoding import JSON, MESSAGEPACK

@@ -9,8 +9,8 @@ from twisted.trial.unittest import SynchronousTestCase
 
 from tests.stream.made import Made, draft, fsyncs, made, window
 from tests.stream.reference import EVENTS, LIMITS, passes
+from vizd.eventlog.window import Window
 from vizd.events.catalogue import TYPES, EventClass
-from vizd.log.window import Window
 from vizd.state.keys import Keys
 from vizd.stream.filter import Filter
 from vizd.stream.window_digest import WindowDigest, make_digest

@@ -7,7 +7,7 @@ import msgpack
 from twisted.internet.task import Clock
 
 from tests.stream.made import draft, followed, fsyncs, memory_log, updates_of
-from vizd.log.memory import MemoryLog
+from vizd.eventlog.memory import MemoryLog
 from vizd.state.projection import Projection
 from vizd.stream.conflated_streams import ConflatedStreams
 from vizd.stream.conflation_source import ConflationSource

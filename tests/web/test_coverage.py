@@ -5,7 +5,7 @@ from twisted.trial.unittest import SynchronousTestCase
 
 from tests.state.windows import Windows, mark
 from tests.web.wire import Answer, Browser
-from vizd.log.window import PublisherMark
+from vizd.eventlog.window import PublisherMark
 from vizd.state.coverage import Coverage
 from vizd.web.admission import Admission
 from vizd.web.coverage import CoverageEndpoint

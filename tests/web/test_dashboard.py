@@ -10,8 +10,8 @@ from tests.web.sockets import WALL_MS, House, Person
 from tests.web.test_history import SlowLog
 from tests.web.wire import step
 from vizd import __version__
-from vizd.log.memory import MemoryLog
-from vizd.log.window import Position
+from vizd.eventlog.memory import MemoryLog
+from vizd.eventlog.window import Position
 from vizd.stream import client_groups as audience_module
 from vizd.stream import head_reader as near_module
 from vizd.stream import live_cursor as live_module

@@ -12,8 +12,8 @@ from twisted.trial.unittest import SynchronousTestCase
 
 from tests.stream.made import draft, fsyncs, made
 from tests.web.wire import Answer, Browser, step
-from vizd.log.memory import MemoryLog
-from vizd.log.window import Page, PageLimits
+from vizd.eventlog.memory import MemoryLog
+from vizd.eventlog.window import Page, PageLimits
 from vizd.stream.history_cursor import ReadSlots
 from vizd.web.admission import Admission
 from vizd.web.history import HistoryEndpoint

@@ -6,7 +6,7 @@ import msgpack
 from twisted.trial.unittest import TestCase
 from zope.interface.verify import verifyObject
 
-from vizd.log.window import Gap
+from vizd.eventlog.window import Gap
 from vizd.stream.messages_to_clients import SelectedEvents
 from vizd.web.history_formats import FORMATS, select_format
 from vizd.web.interfaces import IFormat

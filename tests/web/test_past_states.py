@@ -11,18 +11,18 @@ from twisted.internet.defer import CancelledError, Deferred, ensureDeferred
 from twisted.internet.task import Clock
 from twisted.trial.unittest import SynchronousTestCase
 
-from tests.log.disk.directories import opened_here
-from tests.log.test_memory import seal_early
+from tests.eventlog.disk.directories import opened_here
+from tests.eventlog.test_memory import seal_early
 from tests.search import examples
 from tests.state.streams import Chronicle, Step, steps
 from tests.state.test_keyframe import everything
 from tests.stream.conversation import now
 from tests.stream.made import Made, draft, fsyncs, made
 from tests.web.wire import step
+from vizd.eventlog.memory import MemoryLog
+from vizd.eventlog.segment import Segment
+from vizd.eventlog.window import START, Page, Position, Window, WindowDraft
 from vizd.folds import Folds
-from vizd.log.memory import MemoryLog
-from vizd.log.segment import Segment
-from vizd.log.window import START, Page, Position, Window, WindowDraft
 from vizd.state import keyframe as keyframe_module
 from vizd.state.projection import Projection
 from vizd.state.view import View

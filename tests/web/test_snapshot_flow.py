@@ -18,7 +18,7 @@ from twisted.internet.threads import blockingCallFromThread, deferToThread
 from twisted.trial.unittest import SynchronousTestCase
 from websockets.sync.client import ClientConnection
 
-from tests.log.test_memory import seal_early
+from tests.eventlog.test_memory import seal_early
 from tests.state.model import Model
 from tests.stream.conversation import Conversation, append
 from tests.stream.made import Made, followed, fsyncs, made, memory_log
@@ -26,9 +26,9 @@ from tests.stream.reference import passes
 from tests.web import test_websocket
 from tests.web.test_past_states import HOUR_MS, Recorded
 from tests.web.test_websocket import TIMEOUT_S, hear
-from vizd.log.keyframe import Keyframe
-from vizd.log.segment import Segment
-from vizd.log.window import Position
+from vizd.eventlog.keyframe import Keyframe
+from vizd.eventlog.segment import Segment
+from vizd.eventlog.window import Position
 from vizd.state.projection import Projection
 from vizd.stream.position import position_from_text, position_to_text
 

@@ -10,7 +10,7 @@ from twisted.internet.defer import Deferred
 from twisted.internet.task import Clock
 from twisted.trial.unittest import SynchronousTestCase
 
-from tests.log.test_memory import seal_early
+from tests.eventlog.test_memory import seal_early
 from tests.state.model import Model
 from tests.state.streams import VALUES, Chronicle, Step, all_of
 from tests.state.windows import mark
@@ -19,9 +19,9 @@ from tests.stream.made import fsyncs, made
 from tests.stream.reference import passes
 from tests.web.test_past_states import HOUR_MS, Recorded, busy
 from tests.web.wire import Answer, Browser, step
+from vizd.eventlog.segment import Segment
+from vizd.eventlog.window import PublisherMark, WindowDraft
 from vizd.events.catalogue import KINDS
-from vizd.log.segment import Segment
-from vizd.log.window import PublisherMark, WindowDraft
 from vizd.state.projection import Projection
 from vizd.stream.position import position_from_text, position_to_text
 from vizd.web.admission import Admission

@@ -10,7 +10,7 @@ from cryptography.hazmat.primitives.asymmetric import ec, rsa
 from cryptography.hazmat.primitives.asymmetric.types import PrivateKeyTypes
 from cryptography.x509.oid import NameOID, PublicKeyAlgorithmOID
 
-from vizd.text_file import to_utf8
+from vizd.util.text_file import to_utf8
 
 __all__ = [
     "certificates_pem",

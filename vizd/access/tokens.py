@@ -17,7 +17,7 @@ from pathlib import Path
 
 from twisted.logger import Logger
 
-from vizd.text_file import to_utf8
+from vizd.util.text_file import to_utf8
 
 __all__ = ["TokenFile"]
 

@@ -8,7 +8,7 @@ import ssl
 from pathlib import Path
 from typing import TYPE_CHECKING
 
-from vizd.text_file import to_utf8
+from vizd.util.text_file import to_utf8
 
 if TYPE_CHECKING:
     import grpc

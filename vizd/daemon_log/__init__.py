@@ -1,1 +1,1 @@
-"""The daemon's own log lines: formats, levels, rate limits and outputs. (The log of windows is ``vizd.log``.)"""
+"""The daemon's own log lines: formats, levels, rate limits and outputs. (The log of windows is ``vizd.eventlog``.)"""

@@ -6,7 +6,7 @@ The gRPC thread appends all received events, and each tick removes them in the r
 from collections import deque
 from collections.abc import Callable
 
-from vizd.log.coalescer import ReceivedMessage
+from vizd.eventlog.window_builder import ReceivedMessage
 
 __all__ = ["Inbox"]
 

@@ -5,8 +5,8 @@ from typing import Protocol
 
 from twisted.internet.defer import Deferred
 
+from vizd.eventlog.window import Publisher
 from vizd.ingest.registry import KnownPublisher, StreamError
-from vizd.log.window import Publisher
 
 __all__ = ["NODE_MOVED", "INodeOwnership"]
 

@@ -13,6 +13,8 @@ import grpc
 from google.protobuf.message import DecodeError
 from twisted.logger import Logger
 
+from vizd.eventlog.window import CLOSED, INTERRUPTED, Publisher, PublisherMark
+from vizd.eventlog.window_builder import ReceivedMessage
 from vizd.events.decode import Decoder
 from vizd.events.facet import Facets
 from vizd.ingest.inbox import Inbox
@@ -20,9 +22,7 @@ from vizd.ingest.node_ownership import NODE_MOVED
 from vizd.ingest.publish_call import PublishCall, WindowTimes
 from vizd.ingest.refused_publishers import RefusedPublishers
 from vizd.ingest.registry import IdentityTaken, KnownPublisher, Registry, Stream, StreamError
-from vizd.log.coalescer import ReceivedMessage
-from vizd.log.listening_time import ListeningTime
-from vizd.log.window import CLOSED, INTERRUPTED, Publisher, PublisherMark
+from vizd.util.listening_time import ListeningTime
 from vizd.wire.vizd_pb2 import Events, Hello, PublishRequest
 
 __all__ = ["MAX_MESSAGE_EVENTS", "PublishCalls"]

@@ -4,7 +4,7 @@ With these marks, a rule finds two processes with the same identity. They are li
 again repeatedly, and an attacker as often as the network allows.
 """
 
-from vizd.log.window import PublisherMark
+from vizd.eventlog.window import PublisherMark
 
 __all__ = ["RefusedPublishers"]
 

@@ -8,8 +8,8 @@ from collections import OrderedDict
 from collections.abc import Callable, Iterable
 from dataclasses import dataclass, field
 
+from vizd.eventlog.window import CLOSED, SILENT, Publisher, PublisherMark
 from vizd.ingest.stream_errors import IdentityTaken, StreamError, check_number
-from vizd.log.window import CLOSED, SILENT, Publisher, PublisherMark
 
 __all__ = [
     "MAX_KNOWN",

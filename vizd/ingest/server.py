@@ -16,6 +16,7 @@ import grpc
 from grpc_health.v1 import health, health_pb2
 
 from vizd.access.forwarded import join_address
+from vizd.eventlog.window import Publisher, PublisherMark
 from vizd.ingest.access import AccessControl, AccessRules
 from vizd.ingest.forget import ClusterMember, ForgetCalls
 from vizd.ingest.inbox import Inbox
@@ -25,7 +26,6 @@ from vizd.ingest.reflection import SERVICES as REFLECTION_SERVICES
 from vizd.ingest.reflection import Reflection
 from vizd.ingest.refusal_log import RefusalCounter
 from vizd.ingest.registry import KnownPublisher, Registry
-from vizd.log.window import Publisher, PublisherMark
 from vizd.wire import vizd_pb2
 
 __all__ = ["SERVICE", "GrpcServer"]

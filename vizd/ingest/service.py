@@ -11,6 +11,7 @@ from twisted.application.service import Service
 from twisted.internet.defer import Deferred, maybeDeferred
 from twisted.internet.interfaces import IDelayedCall
 
+from vizd.eventlog.window import Publisher, PublisherMark, Window
 from vizd.ingest.access import AccessRules
 from vizd.ingest.forget import ClusterMember
 from vizd.ingest.inbox import Inbox
@@ -19,7 +20,6 @@ from vizd.ingest.publish_call import WindowTimes
 from vizd.ingest.refusal_log import RefusalLog
 from vizd.ingest.registry import KnownPublisher, Registry
 from vizd.ingest.server import GrpcServer
-from vizd.log.window import Publisher, PublisherMark, Window
 
 __all__ = ["ACK_INTERVAL_S", "IngestService"]
 

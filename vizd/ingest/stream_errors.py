@@ -1,6 +1,6 @@
 """Errors that end the stream of a node, and the check of the numbers that it sends."""
 
-from vizd.log.window import Publisher, PublisherMark
+from vizd.eventlog.window import Publisher, PublisherMark
 
 __all__ = ["MAX_SEQ", "StreamError", "IdentityTaken", "check_number"]
 

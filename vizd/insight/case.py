@@ -4,8 +4,8 @@ from typing import Any
 
 import msgspec
 
+from vizd.eventlog.window import Position
 from vizd.insight.finding import Finding
-from vizd.log.window import Position
 
 __all__ = ["Case"]
 

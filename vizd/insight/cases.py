@@ -8,12 +8,12 @@ subject. A finding therefore never opens twice in one window, and its id can con
 from collections.abc import Iterable, Mapping
 from typing import Any, NamedTuple
 
+from vizd.eventlog.window import Position
 from vizd.insight.case import Case
 from vizd.insight.cluster import Cluster
 from vizd.insight.finding import Finding
 from vizd.insight.finding_store import FindingStore
 from vizd.insight.schedule import Schedule
-from vizd.log.window import Position
 from vizd.state.copied_dict import CopiedDict
 
 __all__ = ["LAPSED", "OVER", "CaseChange", "Cases"]

@@ -4,11 +4,11 @@ from typing import Any
 
 import msgspec
 
+from vizd.eventlog.window import Position
 from vizd.insight.cluster import Cluster
 from vizd.insight.event import Event
 from vizd.insight.rule import NodeRule, Threshold, Wording, after_s
 from vizd.insight.subjects import Subjects
-from vizd.log.window import Position
 
 __all__ = ["CompactionUnfinished", "CompactionFailing"]
 

@@ -2,10 +2,10 @@
 
 import msgspec
 
+from vizd.eventlog.window import Position
 from vizd.insight.event import Event
 from vizd.insight.rule import Rule, Wording, after_s
 from vizd.insight.subjects import Subjects
-from vizd.log.window import Position
 
 __all__ = ["CutoverWithoutSnapshot"]
 

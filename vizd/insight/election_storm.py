@@ -2,11 +2,11 @@
 
 import msgspec
 
+from vizd.eventlog.window import Position
 from vizd.insight.event import Event
 from vizd.insight.phrases import duration_text
 from vizd.insight.rule import Rule, Threshold, Wording
 from vizd.insight.subjects import Subjects
-from vizd.log.window import Position
 
 __all__ = ["ElectionStorm"]
 

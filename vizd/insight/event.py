@@ -5,8 +5,8 @@ from typing import Any, NamedTuple
 
 import msgspec
 
+from vizd.eventlog.window import START, Position, Window
 from vizd.events.facet import Facet
-from vizd.log.window import START, Position, Window
 
 __all__ = ["Event", "LogTime", "read_event"]
 

@@ -4,7 +4,7 @@ from collections.abc import Callable
 from dataclasses import dataclass
 from typing import Any
 
-from vizd.log.window import Position
+from vizd.eventlog.window import Position
 
 __all__ = ["SEVERITIES", "Finding"]
 

@@ -7,6 +7,7 @@ needs are decoded.
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from itertools import compress
 
+from vizd.eventlog.window import PublisherMark, Window
 from vizd.events.catalogue import KINDS, Kind
 from vizd.events.facet import Facet
 from vizd.insight.cluster import Cluster
@@ -19,7 +20,6 @@ from vizd.insight.rules import RULES
 from vizd.insight.shard_writes import ShardWithoutLeader
 from vizd.insight.status import DEAD, FORGOTTEN, LEFT, NodeStatus, SubjectStatus
 from vizd.insight.thresholds import Thresholds
-from vizd.log.window import PublisherMark, Window
 from vizd.state.coverage import Coverage
 from vizd.state.timeline import Timeline
 

@@ -12,6 +12,7 @@ import msgspec
 from msgspec import Raw, Struct
 from msgspec.structs import replace
 
+from vizd.eventlog.window import Position
 from vizd.insight.event import LogTime
 from vizd.insight.leaders import Election, Leadership
 from vizd.insight.members import Member
@@ -30,7 +31,6 @@ from vizd.insight.status import (
     ShardStatus,
     SubjectStatus,
 )
-from vizd.log.window import Position
 from vizd.state.keyframe_codec import KeyframeCodec
 from vizd.state.leadership import ShardTerm
 from vizd.state.nodes import Node

@@ -9,6 +9,7 @@ from statistics import median_low
 
 import msgspec
 
+from vizd.eventlog.window import CLOSED, FORGOTTEN, INTERRUPTED, SILENT, Publisher, PublisherMark
 from vizd.insight.event import Event, LogTime
 from vizd.insight.phrases import Labels
 from vizd.insight.reports import CONFIRMED, SUSPECTED, Reachability, Report, Reports, find_isolated, find_sides
@@ -25,7 +26,6 @@ from vizd.insight.status import (
     NodeStatus,
     Statuses,
 )
-from vizd.log.window import CLOSED, FORGOTTEN, INTERRUPTED, SILENT, Publisher, PublisherMark
 
 __all__ = ["GONE", "SEEN", "SILENCE_MS", "UNSEEN", "VOUCHED", "FormerMember", "Member", "Members"]
 

@@ -8,13 +8,13 @@ from collections.abc import Mapping
 from dataclasses import dataclass
 from typing import Any, ClassVar
 
+from vizd.eventlog.window import PublisherMark
 from vizd.insight.cases import Cases
 from vizd.insight.cluster import Cluster
 from vizd.insight.event import Event
 from vizd.insight.finding_store import FindingStore
 from vizd.insight.status import NodeStatus, ShardStatus
 from vizd.insight.subjects import Subjects
-from vizd.log.window import PublisherMark
 
 __all__ = ["NodeRule", "Rule", "Threshold", "Wording", "after_s"]
 

@@ -7,6 +7,7 @@ has passed.
 from collections import Counter
 from collections.abc import Collection, Iterable
 
+from vizd.eventlog.window import INTERRUPTED, Position
 from vizd.events.catalogue import KINDS, OWNER_SHARD
 from vizd.events.facet import Facet
 from vizd.insight.event import Event, LogTime
@@ -15,7 +16,6 @@ from vizd.insight.members import GONE, Members
 from vizd.insight.replicas import USUAL_SIZE, Disk, Disks, Group
 from vizd.insight.shard_verdict import Judge, Shard
 from vizd.insight.status import FORGOTTEN, ShardStatus, Statuses
-from vizd.log.window import INTERRUPTED, Position
 from vizd.state.copied_dict import CopiedDict
 
 __all__ = ["Shards"]

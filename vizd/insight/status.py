@@ -11,7 +11,7 @@ from typing import Any, ClassVar
 
 import msgspec
 
-from vizd.log.window import CLOSED, FORGOTTEN, INTERRUPTED, SILENT
+from vizd.eventlog.window import CLOSED, FORGOTTEN, INTERRUPTED, SILENT
 
 __all__ = [
     "DEAD",

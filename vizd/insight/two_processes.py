@@ -1,7 +1,7 @@
 """A rule about two processes with the same node number."""
 
+from vizd.eventlog.window import PublisherMark
 from vizd.insight.rule import Rule, Threshold, Wording
-from vizd.log.window import PublisherMark
 
 __all__ = ["TwoProcesses"]
 

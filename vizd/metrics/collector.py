@@ -21,6 +21,7 @@ from prometheus_client.registry import Collector
 
 from vizd import __version__
 from vizd.config import Config
+from vizd.eventlog.stall import as_stalling
 from vizd.health import DaemonStatus
 from vizd.ingest.inbox import Inbox
 from vizd.insight.finding import SEVERITIES
@@ -28,7 +29,6 @@ from vizd.insight.incidents.incidents import Incidents
 from vizd.insight.insight import Insight
 from vizd.insight.rules import RULES
 from vizd.insight.status import VERDICTS, WRITES_REASONS
-from vizd.log.stall import as_stalling
 from vizd.metrics import catalogue as the
 from vizd.metrics.catalogue import Kind, Metric
 from vizd.metrics.cluster import fsync_seconds, labelled_nodes

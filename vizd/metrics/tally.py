@@ -2,9 +2,9 @@
 
 from collections import Counter
 
+from vizd.eventlog.window import Window
 from vizd.events.catalogue import TYPES
 from vizd.insight.finding import Finding
-from vizd.log.window import Window
 from vizd.metrics.cluster import escape_controls
 
 __all__ = ["Tally"]

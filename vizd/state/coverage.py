@@ -19,7 +19,7 @@ from typing import Any
 
 import msgspec
 
-from vizd.log.window import PublisherMark, Window
+from vizd.eventlog.window import PublisherMark, Window
 from vizd.state.copied_dict import CopiedDict, Entries
 from vizd.state.keyframe_codec import KeyframeCodec
 from vizd.state.node_coverage import COMPLETE, DISCONNECTED, LOSSY, NodeCoverage, RangeCoverage, new_node_dict

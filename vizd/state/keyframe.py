@@ -12,8 +12,8 @@ from dataclasses import astuple
 
 import msgspec
 
+from vizd.eventlog.window import Position
 from vizd.events.facet import FacetRow, Facets
-from vizd.log.window import Position
 from vizd.state.keyframe_codec import KeyframeCodec, batched
 from vizd.state.leadership import ShardTerm
 from vizd.state.nodes import Node

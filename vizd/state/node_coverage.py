@@ -3,7 +3,7 @@
 from dataclasses import dataclass, field
 from typing import Any
 
-from vizd.log.window import Publisher
+from vizd.eventlog.window import Publisher
 from vizd.state.copied_dict import CopiedDict
 from vizd.state.received_counts import ReceivedCounts
 from vizd.state.time_spans import Span, Spans

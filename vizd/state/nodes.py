@@ -3,7 +3,7 @@
 from collections.abc import Mapping
 from dataclasses import dataclass
 
-from vizd.log.window import FORGOTTEN, PublisherMark
+from vizd.eventlog.window import FORGOTTEN, PublisherMark
 from vizd.state.snapshot_dict import SnapshotDict
 
 __all__ = ["Node", "Nodes"]

@@ -8,9 +8,9 @@ from bisect import bisect_right
 from collections.abc import Iterable, Sequence
 from itertools import accumulate, compress
 
+from vizd.eventlog.window import FORGOTTEN, START, Position, PublisherMark, Window
 from vizd.events.catalogue import KINDS
 from vizd.events.facet import Facet
-from vizd.log.window import FORGOTTEN, START, Position, PublisherMark, Window
 from vizd.state.expiry import Expiry
 from vizd.state.keys import KEYED_CLASSES, Key, Keys, term_of, ts_of
 from vizd.state.leadership import Leadership, ShardTerm

@@ -8,7 +8,7 @@ from collections.abc import Iterable, Iterator
 
 import msgspec
 
-from vizd.log.window import Publisher, PublisherMark, Window
+from vizd.eventlog.window import Publisher, PublisherMark, Window
 from vizd.state.copied_dict import CopiedDict, Entries
 from vizd.state.keyframe_codec import KeyframeCodec
 

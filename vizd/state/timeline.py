@@ -9,8 +9,8 @@ import struct
 from collections import deque
 from collections.abc import Container, Iterable, Iterator, Sequence
 
+from vizd.eventlog.window import Window, known_counts
 from vizd.events.catalogue import TYPES
-from vizd.log.window import Window, known_counts
 from vizd.state.coverage import Coverage
 from vizd.state.fsync_tally import FsyncTally
 from vizd.state.series import Series, finest_width_s

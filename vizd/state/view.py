@@ -5,8 +5,8 @@ from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from itertools import chain, compress
 
+from vizd.eventlog.window import Position
 from vizd.events.facet import Facet
-from vizd.log.window import Position
 from vizd.state.leadership import ShardTerm
 from vizd.state.newest_entries import Chunk
 from vizd.state.nodes import Node

@@ -19,8 +19,8 @@ from typing import Any
 
 from zope.interface import implementer
 
-from vizd.log.interfaces import ILog
-from vizd.log.window import END, Gap, Page, PageLimits, Position
+from vizd.eventlog.interfaces import ILog
+from vizd.eventlog.window import END, Gap, Page, PageLimits, Position
 from vizd.stream.budget_reader import BudgetReader
 from vizd.stream.catch_up_reader import CatchUpReader
 from vizd.stream.client_budget import ClientBudget

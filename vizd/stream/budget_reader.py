@@ -10,7 +10,7 @@ from operator import attrgetter
 
 from zope.interface import implementer
 
-from vizd.log.window import Position
+from vizd.eventlog.window import Position
 from vizd.stream.client_budget import ClientBudget
 from vizd.stream.conflated_batch import ConflatedBatch, JoinPoint
 from vizd.stream.conflated_stream import ConflatedStream

@@ -2,8 +2,8 @@
 
 from collections.abc import Sequence
 
+from vizd.eventlog.window import Page, Position, Window
 from vizd.events.catalogue import TYPES
-from vizd.log.window import Page, Position, Window
 from vizd.stream.conflation_source import ConflationSource
 from vizd.stream.filter import Filter
 from vizd.stream.interfaces import IEncoder

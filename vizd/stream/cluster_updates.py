@@ -8,9 +8,9 @@ from collections import deque
 from collections.abc import Callable, Iterable, Iterator
 from typing import Generic, Protocol, TypeVar
 
+from vizd.eventlog.interfaces import ILog
 from vizd.insight.incidents.incidents import Incidents
 from vizd.insight.insight import Insight
-from vizd.log.interfaces import ILog
 from vizd.stream.interfaces import IEncoder
 from vizd.stream.latest_summary import LatestSummary
 from vizd.stream.messages_to_clients import Frame, FrameCache

@@ -3,7 +3,7 @@
 from collections.abc import Sequence
 from dataclasses import dataclass, field, replace
 
-from vizd.log.window import Position
+from vizd.eventlog.window import Position
 from vizd.stream.messages_to_clients import Frame
 from vizd.stream.window_digest import PlacedEvent
 

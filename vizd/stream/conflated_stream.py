@@ -11,8 +11,8 @@ Invariants (``docs/reference/websocket.md``, "Budgets"): each event is counted, 
 from collections import deque
 from collections.abc import Callable
 
+from vizd.eventlog.window import Position, Window
 from vizd.events.catalogue import TYPES
-from vizd.log.window import Position, Window
 from vizd.stream.byte_budget import ByteBudget, max_credit_bytes
 from vizd.stream.conflated_batch import ConflatedBatch, JoinPoint
 from vizd.stream.conflation import Conflation

@@ -6,17 +6,17 @@ A window is digested once for each filter, whatever the budgets of its readers.
 from collections.abc import Callable, Sequence
 from typing import Any
 
+from vizd.eventlog.interfaces import ILog
+from vizd.eventlog.stall import as_stalling
+from vizd.eventlog.window import Position, Window
 from vizd.events.facet import Facet
-from vizd.log.interfaces import ILog
-from vizd.log.stall import as_stalling
-from vizd.log.window import Position, Window
 from vizd.state.keys import Keys
 from vizd.state.view import View
-from vizd.stream.bounded_cache import BoundedCache
 from vizd.stream.filter import Filter
 from vizd.stream.interfaces import IEncoder
 from vizd.stream.messages_to_clients import Frame, FrameCache
 from vizd.stream.window_digest import WindowDigest, make_digest
+from vizd.util.bounded import BoundedCache
 
 __all__ = ["ConflationSource"]
 

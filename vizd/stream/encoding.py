@@ -10,8 +10,8 @@ import msgpack
 import msgspec
 from zope.interface import implementer
 
+from vizd.eventlog.window import split_events
 from vizd.events.catalogue import TYPES
-from vizd.log.window import split_events
 from vizd.stream.interfaces import IEncoder
 
 __all__ = ["JSON", "MESSAGEPACK"]

@@ -7,9 +7,9 @@ from collections.abc import Iterable
 from dataclasses import dataclass, field
 from weakref import WeakValueDictionary
 
+from vizd.eventlog.window import Summary
 from vizd.events.catalogue import TYPES, TYPES_BY_NAME, EventClass
 from vizd.events.facet import Facet
-from vizd.log.window import Summary
 
 __all__ = ["MAX_ID", "Filter", "ids_from_text"]
 

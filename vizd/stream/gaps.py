@@ -2,8 +2,8 @@
 
 from typing import Any
 
-from vizd.log.interfaces import ILog
-from vizd.log.window import Gap, Position
+from vizd.eventlog.interfaces import ILog
+from vizd.eventlog.window import Gap, Position
 
 __all__ = ["GAP_REASONS", "gap_fields", "skipped_gap", "trimmed_gap"]
 

@@ -5,9 +5,9 @@ from copy import copy
 
 from zope.interface import implementer
 
-from vizd.log.interfaces import ILog
-from vizd.log.stall import as_stalling
-from vizd.log.window import Position, Window
+from vizd.eventlog.interfaces import ILog
+from vizd.eventlog.stall import as_stalling
+from vizd.eventlog.window import Position, Window
 from vizd.stream.filter import Filter
 from vizd.stream.interfaces import IEncoder, IReader, TooFarBehind
 from vizd.stream.messages_to_clients import MAX_BYTES, MAX_EVENTS, Frame, FrameCache, SelectedEvents

@@ -8,8 +8,8 @@ from collections.abc import Callable
 from dataclasses import dataclass
 from typing import Any
 
-from vizd.log.interfaces import ILog
-from vizd.log.window import Page, PageLimits, Position, Summary
+from vizd.eventlog.interfaces import ILog
+from vizd.eventlog.window import Page, PageLimits, Position, Summary
 from vizd.stream.filter import Filter
 from vizd.stream.gaps import gap_fields, trimmed_gap
 from vizd.stream.interfaces import IEncoder

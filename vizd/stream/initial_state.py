@@ -11,9 +11,9 @@ from collections.abc import Sequence
 from itertools import groupby
 from typing import Any
 
+from vizd.eventlog.window import Position, count_by_type
 from vizd.events.catalogue import EventClass
 from vizd.events.facet import Facet
-from vizd.log.window import Position, count_by_type
 from vizd.state.view import View
 from vizd.stream.client_budget import ClientBudget
 from vizd.stream.conflated_stream import MAX_MEASURED_EVENTS

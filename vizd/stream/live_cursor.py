@@ -18,9 +18,9 @@ from typing import Any
 
 from zope.interface import implementer
 
-from vizd.log.interfaces import ILog
-from vizd.log.stall import as_stalling
-from vizd.log.window import END, Gap, Page, PageLimits, Position
+from vizd.eventlog.interfaces import ILog
+from vizd.eventlog.stall import as_stalling
+from vizd.eventlog.window import END, Gap, Page, PageLimits, Position
 from vizd.state.view import View
 from vizd.stream.filter import Filter
 from vizd.stream.gaps import skipped_gap

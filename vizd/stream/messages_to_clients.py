@@ -7,15 +7,15 @@ from collections.abc import Callable, Sequence
 from dataclasses import dataclass, field
 from typing import Any
 
+from vizd.eventlog.window import Gap, Position, Window
 from vizd.insight.finding import Finding
 from vizd.insight.incidents.incident import Incident, Summary
-from vizd.log.window import Gap, Position, Window
-from vizd.stream.bounded_cache import BoundedCache
 from vizd.stream.encoding import JSON
 from vizd.stream.filter import Filter
 from vizd.stream.gaps import gap_fields
 from vizd.stream.interfaces import IEncoder
 from vizd.stream.position import position_to_text
+from vizd.util.bounded import BoundedCache
 
 __all__ = [
     "MAX_BYTES",

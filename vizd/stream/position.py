@@ -18,8 +18,8 @@ import re
 import struct
 import zlib
 
-from vizd.log.interfaces import EPOCH_BYTES, ILog
-from vizd.log.window import Position
+from vizd.eventlog.interfaces import EPOCH_BYTES, ILog
+from vizd.eventlog.window import Position
 
 __all__ = [
     "UNSENT_CHARACTERS",

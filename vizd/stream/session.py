@@ -16,8 +16,8 @@ from collections import deque
 from collections.abc import Callable
 from typing import Any
 
-from vizd.log.interfaces import ILog
-from vizd.log.window import Page
+from vizd.eventlog.interfaces import ILog
+from vizd.eventlog.window import Page
 from vizd.state.view import View
 from vizd.stream.client_groups import ClientGroups, GroupClient, GroupMembership
 from vizd.stream.cluster_updates import ClientUpdates

@@ -12,7 +12,7 @@ from collections import Counter
 from dataclasses import dataclass
 from typing import Any, Protocol
 
-from vizd.log.window import Position, count_by_type
+from vizd.eventlog.window import Position, count_by_type
 from vizd.state.view import View
 from vizd.stream.filter import Filter
 from vizd.stream.interfaces import IEncoder

@@ -9,7 +9,7 @@ connection continues with it, at any daemon of the log.
 
 from collections.abc import Iterable
 
-from vizd.log.window import Position
+from vizd.eventlog.window import Position
 from vizd.stream.position import is_before_state, position_to_text, unsent_after_ms
 
 __all__ = ["UnsentState"]

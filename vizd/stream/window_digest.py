@@ -7,9 +7,9 @@ place in the log, so that waiting events can be sorted again.
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 
+from vizd.eventlog.window import Window, count_by_type
 from vizd.events.catalogue import EventClass
 from vizd.events.facet import Facet
-from vizd.log.window import Window, count_by_type
 from vizd.state.keys import Keys
 
 __all__ = ["WindowDigest", "PlacedEvent", "make_digest"]

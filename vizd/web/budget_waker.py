@@ -10,7 +10,7 @@ from twisted.application.service import Service
 from twisted.internet.interfaces import IReactorTime
 from twisted.internet.task import LoopingCall
 
-from vizd.log.interfaces import ILog
+from vizd.eventlog.interfaces import ILog
 from vizd.stream.conflated_streams import ConflatedStreams
 
 __all__ = ["BudgetWaker"]

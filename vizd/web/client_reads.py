@@ -9,8 +9,8 @@ from collections.abc import Callable
 from twisted.internet.defer import CancelledError, Deferred, ensureDeferred
 from twisted.python.failure import Failure
 
-from vizd.log.interfaces import ILog
-from vizd.log.window import Page
+from vizd.eventlog.interfaces import ILog
+from vizd.eventlog.window import Page
 from vizd.state.view import View
 from vizd.stream.history_cursor import PageRequest
 from vizd.stream.session import Cursor, Session

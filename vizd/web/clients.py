@@ -11,9 +11,9 @@ from twisted.internet.interfaces import IDelayedCall, IReactorTime
 from twisted.internet.task import LoopingCall
 from twisted.logger import Logger
 
-from vizd.log.interfaces import ILog
-from vizd.log.stall import as_stalling
-from vizd.log.window import Window
+from vizd.eventlog.interfaces import ILog
+from vizd.eventlog.stall import as_stalling
+from vizd.eventlog.window import Window
 from vizd.stream.client_groups import ClientGroups
 from vizd.stream.traffic import Traffic
 from vizd.web.admission import Refused

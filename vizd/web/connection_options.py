@@ -5,7 +5,7 @@ from dataclasses import dataclass
 
 from twisted.internet.interfaces import IReactorTime
 
-from vizd.log.interfaces import ILog
+from vizd.eventlog.interfaces import ILog
 from vizd.stream.budget_cursor import BudgetCursor
 from vizd.stream.cluster_updates import ClusterUpdates
 from vizd.stream.conflated_streams import ConflatedStreams

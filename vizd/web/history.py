@@ -8,8 +8,8 @@ from collections.abc import Iterator
 
 from twisted.web.server import NOT_DONE_YET, Request
 
-from vizd.log.interfaces import ILog
-from vizd.log.window import Page
+from vizd.eventlog.interfaces import ILog
+from vizd.eventlog.window import Page
 from vizd.stream.filter import Filter
 from vizd.stream.gaps import trimmed_gap
 from vizd.stream.history_cursor import PAGE_LIMITS, ReadSlots

@@ -8,7 +8,7 @@ from typing import Any
 
 from zope.interface import implementer
 
-from vizd.log.window import Gap
+from vizd.eventlog.window import Gap
 from vizd.stream.encoding import JSON, MESSAGEPACK
 from vizd.stream.gaps import gap_fields
 from vizd.stream.messages_to_clients import SelectedEvents

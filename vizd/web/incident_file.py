@@ -10,11 +10,11 @@ from urllib.parse import unquote_to_bytes
 from twisted.web.server import NOT_DONE_YET, Request
 from zope.interface import implementer
 
+from vizd.eventlog.interfaces import ILog
+from vizd.eventlog.window import Gap
 from vizd.incident_file.writer import IncidentWriter
 from vizd.insight.incidents.incident import Incident
 from vizd.insight.incidents.incidents import Incidents
-from vizd.log.interfaces import ILog
-from vizd.log.window import Gap
 from vizd.state.coverage import Coverage
 from vizd.state.view import View
 from vizd.stream.encoding import MESSAGEPACK

@@ -3,8 +3,8 @@
 import json
 from collections.abc import Callable, Iterator
 
+from vizd.eventlog.window import Position
 from vizd.insight.insight import Insight
-from vizd.log.window import Position
 from vizd.web.admission import Admission
 from vizd.web.query import Query
 from vizd.web.read_scheduler import ReadScheduler

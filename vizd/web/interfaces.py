@@ -5,7 +5,7 @@ from typing import Any
 
 from zope.interface import Attribute, Interface
 
-from vizd.log.window import Gap
+from vizd.eventlog.window import Gap
 from vizd.stream.messages_to_clients import SelectedEvents
 
 __all__ = ["IFormat"]

@@ -10,8 +10,8 @@ from collections.abc import Callable
 
 from twisted.internet.defer import DeferredLock
 
-from vizd.log.interfaces import ILog
-from vizd.log.window import PageLimits, Position
+from vizd.eventlog.interfaces import ILog
+from vizd.eventlog.window import PageLimits, Position
 from vizd.state.keyframe import restore_projection
 from vizd.state.projection import Projection
 from vizd.state.view import View

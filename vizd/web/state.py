@@ -5,9 +5,9 @@ from itertools import compress, islice
 
 from twisted.web.server import NOT_DONE_YET, Request
 
+from vizd.eventlog.interfaces import ILog
+from vizd.eventlog.window import Position
 from vizd.insight.status import NodeStatus, ShardStatus, Statuses, SubjectStatus
-from vizd.log.interfaces import ILog
-from vizd.log.window import Position
 from vizd.state.view import View
 from vizd.stream.encoding import JSON
 from vizd.stream.filter import Filter

@@ -3,8 +3,8 @@
 from functools import cache
 
 from tests.insight.simulated import SEED, START_MS, Simulation
+from vizd.eventlog.window import Window
 from vizd.insight.incidents.incident import Incident, Summary
-from vizd.log.window import Window
 
 __all__ = ["START_MS", "Run", "run"]
 

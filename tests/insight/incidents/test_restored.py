@@ -12,6 +12,7 @@ from tests.insight.test_insight import HASTY, LOUD, SPICES, spiced
 from tests.restored import Keyframes, fold
 from tests.search import examples
 from tests.state.streams import Chronicle, Step, steps
+from vizd.eventlog.window import Window
 from vizd.folds import Folds
 from vizd.insight.cases import Cases
 from vizd.insight.finding_store import FindingStore
@@ -20,7 +21,6 @@ from vizd.insight.incidents.grouping import Groups
 from vizd.insight.incidents.incidents import Incidents
 from vizd.insight.reports import Reports
 from vizd.insight.thresholds import parse_thresholds
-from vizd.log.window import Window
 from vizd.state import copied_dict
 
 KEPT_MS = 3_600_000

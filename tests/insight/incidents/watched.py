@@ -1,10 +1,10 @@
 """A cluster whose windows are folded one by one, and the incidents in it."""
 
 from tests.insight.watched import Watched
+from vizd.eventlog.window import Window
 from vizd.insight.incidents.incident import Incident
 from vizd.insight.incidents.incidents import Incidents
 from vizd.insight.thresholds import Thresholds
-from vizd.log.window import Window
 
 __all__ = ["WatchedIncidents"]
 

@@ -35,7 +35,7 @@ from vizd.client.credentials import read_authorities
 from vizd.client.follower import Connection, Follower
 from vizd.client.handshake import not_connected
 from vizd.client.tx.connection import WebSocket, why_not
-from vizd.tcp_client import connect_to_host
+from vizd.util.tcp_client import connect_to_host
 
 __all__ = ["TxSubscriber"]
 

@@ -10,6 +10,7 @@ from typing import NamedTuple
 
 import msgspec
 
+from vizd.eventlog.window import CLOSED, INTERRUPTED, SILENT, Position
 from vizd.insight.cluster import Cluster
 from vizd.insight.reports import CONFIRMED, Link, Report
 from vizd.insight.status import (
@@ -24,7 +25,6 @@ from vizd.insight.status import (
     NodeStatus,
     ShardStatus,
 )
-from vizd.log.window import CLOSED, INTERRUPTED, SILENT, Position
 
 __all__ = ["Absence", "Absences", "Handover", "Turn"]
 

@@ -3,6 +3,7 @@
 from collections.abc import Iterator, Sequence
 from typing import NamedTuple
 
+from vizd.eventlog.window import CLOSED, SILENT
 from vizd.insight.cluster import Cluster
 from vizd.insight.incidents.absences import Absence
 from vizd.insight.incidents.effects import MAX_NUMBERS, AffectedShards, other_effects, shard_count
@@ -14,7 +15,6 @@ from vizd.insight.incidents.steps import steps_of
 from vizd.insight.phrases import duration_text, inflected
 from vizd.insight.reports import Link, Sides
 from vizd.insight.status import DEAD, LEFT, PARTITIONED, UNREACHABLE
-from vizd.log.window import CLOSED, SILENT
 
 __all__ = ["MAX_EFFECTS", "describe"]
 

@@ -4,8 +4,8 @@ from collections.abc import Callable, Mapping
 from dataclasses import dataclass, field, replace
 from typing import Any
 
+from vizd.eventlog.window import Position
 from vizd.insight.phrases import duration_text
-from vizd.log.window import Position
 
 __all__ = ["AGE", "Change", "Effect", "Headline", "Impact", "Incident", "Step", "Summary"]
 

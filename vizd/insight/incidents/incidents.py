@@ -7,6 +7,7 @@ a new version at most once a second. A window in which nothing changes costs a f
 from collections.abc import Callable, Iterable, Iterator
 from dataclasses import replace
 
+from vizd.eventlog.window import Window
 from vizd.insight.finding import SEVERITIES, Finding
 from vizd.insight.incidents.absences import Absences
 from vizd.insight.incidents.describe import describe
@@ -19,7 +20,6 @@ from vizd.insight.incidents.record import ABSENCE_RULES, WRITES_RULES, Problem, 
 from vizd.insight.incidents.summary import early_problems, summarize, summarize_stored
 from vizd.insight.insight import Insight
 from vizd.insight.reports import Reachability
-from vizd.log.window import Window
 
 __all__ = ["CLOSES_AFTER_MS", "Incidents"]
 

@@ -7,12 +7,12 @@ from typing import Any
 
 import msgspec
 
+from vizd.eventlog.window import Position
 from vizd.insight import keyframe_v1
 from vizd.insight.incidents.absences import Absence, Handover
 from vizd.insight.incidents.history import History
 from vizd.insight.incidents.incident import Headline, Impact, Incident, Summary
 from vizd.insight.incidents.record import RULES_BY_NAME, Problem, Record
-from vizd.log.window import Position
 from vizd.state.keyframe_codec import KeyframeCodec, batched
 
 __all__ = ["VERSION", "Place", "Stored", "keyframe_pieces", "read_keyframe"]

@@ -7,12 +7,12 @@ import re
 from collections.abc import Iterable, Mapping, Sequence
 from itertools import pairwise
 
+from vizd.eventlog.window import CLOSED, SILENT
 from vizd.insight.incidents.absences import Absence
 from vizd.insight.incidents.record import Problem
 from vizd.insight.phrases import Labels, inflected, joined, shards_text
 from vizd.insight.reports import Link, Sides, find_sides
 from vizd.insight.status import DEAD, LEFT, PARTITIONED, UNREACHABLE
-from vizd.log.window import CLOSED, SILENT
 
 __all__ = ["absence_clause", "main_absences", "past_kind", "problem_clause", "sides_of"]
 

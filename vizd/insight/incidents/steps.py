@@ -3,6 +3,7 @@
 from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
 from typing import Any, TypeVar
 
+from vizd.eventlog.window import CLOSED, SILENT
 from vizd.insight.cases import LAPSED, OVER
 from vizd.insight.incidents.absences import Absence, Turn
 from vizd.insight.incidents.incident import Step
@@ -10,7 +11,6 @@ from vizd.insight.incidents.record import ABSENCE_RULES, RULES_BY_NAME, Problem,
 from vizd.insight.incidents.sentences import problem_clause
 from vizd.insight.phrases import Labels, shards_text
 from vizd.insight.status import DEAD, LEFT, PARTITIONED, UNREACHABLE
-from vizd.log.window import CLOSED, SILENT
 
 __all__ = ["MAX_STEPS", "steps_of"]
 

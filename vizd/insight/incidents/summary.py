@@ -2,6 +2,7 @@
 
 from collections.abc import Iterable, Iterator, Sequence
 
+from vizd.eventlog.window import INTERRUPTED
 from vizd.insight.cluster import Cluster
 from vizd.insight.finding import SEVERITIES
 from vizd.insight.incidents.absences import Absences
@@ -13,7 +14,6 @@ from vizd.insight.members import SEEN, VOUCHED
 from vizd.insight.phrases import duration_text, inflected
 from vizd.insight.rule import Rule
 from vizd.insight.status import LEFT, TALKING, UP, NodeStatus, ShardStatus, SubjectStatus
-from vizd.log.window import INTERRUPTED
 
 __all__ = ["early_problems", "summarize", "summarize_stored"]
 

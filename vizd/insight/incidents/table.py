@@ -4,10 +4,10 @@
 docs/generate.py`` writes it.
 """
 
+from vizd.eventlog.window import START
 from vizd.insight.incidents.record import ABSENCE_RULES, CAUSES, RULES_BY_NAME, Problem
 from vizd.insight.incidents.sentences import problem_clause
 from vizd.insight.phrases import Labels
-from vizd.log.window import START
 
 __all__ = ["markdown"]
 

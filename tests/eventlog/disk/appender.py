@@ -1,0 +1,63 @@
+"""``python -m tests.eventlog.disk.appender DIRECTORY``: append to the log in this directory until the process is killed.
+
+A line is printed for each window when the listeners receive it. Only then the daemon would ack its events.
+"""
+
+import sys
+from pathlib import Path
+from typing import Any
+
+from twisted.internet import reactor
+from twisted.internet.task import LoopingCall
+
+from tests.eventlog.test_memory import SMALL, made
+from vizd.eventlog import base as base_log
+from vizd.eventlog.disk.log import DiskLog
+from vizd.eventlog.multipart_keyframe import STATE
+from vizd.eventlog.segment import Segment
+from vizd.eventlog.window import Window, WindowDraft
+
+MAX_AGE_MS = 20_000
+"""400 windows of ``numbered``, so that there is always something to trim."""
+
+
+def numbered(seq: int) -> WindowDraft:
+    """Return the draft of window ``seq``, which is the same in each process."""
+    return made(seq)
+
+
+def seal_early() -> None:
+    """Lower the limits, so that a short run also writes blocks and keyframes."""
+    for name, value in SMALL.items():
+        setattr(base_log, name, value)
+    Segment.MAX_AGE_MS = 1_000
+
+
+def main() -> None:
+    seal_early()
+    directory: Any = Path(sys.argv[1])
+    folded: list[int] = []
+    log = DiskLog(
+        directory, "here", MAX_AGE_MS, 1 << 30, reactor, lambda: ((STATE, b"%d" % seq) for seq in folded[-50:])
+    )
+    appended = log.head.seq
+
+    def append() -> None:
+        nonlocal appended
+        while log.can_append and appended < log.head.seq + 20:
+            appended += 1
+            log.append(numbered(appended))
+
+    def tell(window: Window) -> None:
+        folded.append(window.seq)
+        sys.stdout.write(f"{window.seq} {window.start_ms}\n")
+        sys.stdout.flush()
+
+    log.listen(tell)
+    log.start()
+    LoopingCall(append).start(0.001)
+    reactor.run()  # type: ignore[attr-defined]
+
+
+if __name__ == "__main__":
+    main()

@@ -1,0 +1,258 @@
+"""Tests with damaged files. The log can be opened, and readers receive the original data or a gap."""
+
+import os
+import random
+import shutil
+import sqlite3
+from contextlib import closing
+from pathlib import Path
+
+from twisted.internet.task import Clock
+from twisted.trial.unittest import SynchronousTestCase
+
+from tests import preloaded
+from tests.eventlog.disk import killed_store
+from tests.eventlog.disk.directories import opened_here
+from tests.eventlog.machine import Wanted, now
+from tests.eventlog.test_memory import made, seal_early
+from vizd.eventlog.disk.log import DiskLog
+from vizd.eventlog.segment import Segment
+from vizd.eventlog.window import Gap, PageLimits, Position, Window, WindowDraft
+
+WINDOWS = 120
+ROUNDS = 60
+everything = Wanted(empty=True)
+
+
+class DamageCase(SynchronousTestCase):
+    """A closed log with some blocks, segments and plain windows."""
+
+    def setUp(self) -> None:
+        seal_early(self.patch)
+        self.patch(Segment, "MAX_AGE_MS", 1_000)
+        self.directory = Path(self.mktemp())
+        log = self.open()
+        self.epoch = log.epoch
+        for number in range(WINDOWS):
+            log.append(made(number))
+        self.head = log.head
+        now(log.close())
+        self.file = self.directory / "log.sqlite3"
+
+    def open(self) -> DiskLog:
+        return opened_here(self.directory, Clock(), 3_600_000, 1 << 30)
+
+    def change(self, statement: str, *values: object) -> None:
+        with closing(sqlite3.connect(self.file)) as connection:
+            self.assertEqual(connection.execute(statement, values).rowcount, 1)
+            connection.commit()
+
+    def read(self, log: DiskLog) -> tuple[list[Gap], list[Window]]:
+        """Read the whole log, and check its windows and gaps."""
+        gaps: list[Gap] = []
+        windows: list[Window] = []
+        position = log.oldest
+        while position.seq < log.head.seq:
+            page = now(log.read_page(position, log.head, everything))
+            if page.gap:
+                gaps.append(page.gap)
+                self.assertEqual((page.gap.reason, page.gap.from_ms), ("corrupt", position.end_ms))
+                self.assertEqual(list(page.windows), [])
+                self.assertEqual(page.gap.windows, page.position.seq - position.seq)
+                self.assertEqual(page.gap.events, page.position.total_events - position.total_events)
+            else:
+                self.assertEqual(
+                    [window.seq for window in page.windows], list(range(position.seq + 1, page.position.seq + 1))
+                )
+            self.assertGreater(page.position.seq, position.seq)
+            windows += page.windows
+            position = page.position
+        for window in windows:
+            self.check(window)
+        return gaps, windows
+
+    def check(self, window: Window) -> None:
+        """Check that the window has its original content."""
+        draft: WindowDraft = made(window.seq - 1)
+        self.assertEqual(list(window.fragments), list(draft.fragments))
+        self.assertEqual(list(window.marks), list(draft.marks))
+        self.assertEqual([str(each.kind) for each in window.facets], [str(each.kind) for each in draft.facets])
+
+
+class SingleDamageTests(DamageCase):
+    def test_an_undamaged_log_has_no_gaps(self) -> None:
+        log = self.open()
+        gaps, windows = self.read(log)
+        self.assertEqual((gaps, len(windows), log.head), ([], WINDOWS, self.head))
+        now(log.close())
+
+    def test_a_block_with_damaged_events_is_a_gap_and_the_rest_is_readable(self) -> None:
+        for column in ("whole", "rest"):
+            self.change(f"UPDATE blocks SET {column} = randomblob(500) WHERE seq = 4")
+            log = self.open()
+            gaps, windows = self.read(log)
+            self.assertEqual(log.head, self.head)
+            self.assertEqual([(gap.windows, gap.to_ms) for gap in gaps], [(3, windows[3].start_ms)])
+            self.assertEqual(len(windows), WINDOWS - 3)
+            now(log.close())
+
+    def test_a_reader_with_small_pages_continues_after_the_gap(self) -> None:
+        self.change("UPDATE blocks SET whole = x'00' WHERE seq = 4")
+        log = self.open()
+        for limits in (PageLimits(scanned=1), PageLimits(windows=1), PageLimits(memory_bytes=1)):
+            position, gaps = log.oldest, 0
+            while position.seq < log.head.seq:
+                page = now(log.read_page(position, log.head, everything, limits))
+                self.assertGreater(page.position.seq, position.seq)
+                gaps += page.gap is not None
+                position = page.position
+            self.assertEqual(gaps, 1)
+        now(log.close())
+
+    def test_a_reader_that_does_not_want_the_block_receives_no_gap(self) -> None:
+        self.change("UPDATE blocks SET whole = x'00' WHERE seq = 4")
+        log = self.open()
+        page = now(log.read_page(log.oldest, log.head, lambda _: False))
+        self.assertIsNone(page.gap)
+        now(log.close())
+
+    def test_a_block_with_a_damaged_header_is_a_gap_of_the_same_size(self) -> None:
+        self.change("UPDATE blocks SET head = x'0011' WHERE seq = 4")
+        log = self.open()
+        gaps, windows = self.read(log)
+        self.assertEqual((log.head, log.epoch), (self.head, self.epoch))
+        self.assertEqual([gap.windows for gap in gaps], [3])
+        at_ms = windows[3].start_ms - 1
+        self.assertIn(log.position_before_ms(at_ms).seq, (3, 6))
+        now(log.close())
+
+    def test_data_of_another_row_is_detected(self) -> None:
+        with closing(sqlite3.connect(self.file)) as connection:
+            whole, *_ = connection.execute("SELECT whole FROM blocks WHERE seq = 7").fetchone()
+        self.change("UPDATE blocks SET whole = ? WHERE seq = 4", whole)
+        log = self.open()
+        self.assertEqual([gap.windows for gap in self.read(log)[0]], [3])
+        now(log.close())
+
+    def test_a_damaged_newest_window_is_a_gap_and_the_head_is_kept(self) -> None:
+        for seq in (WINDOWS, WINDOWS - 1):
+            self.change("UPDATE blocks SET whole = x'00' WHERE seq = ?", seq)
+            log = self.open()
+            gaps, windows = self.read(log)
+            self.assertEqual((log.head, log.epoch), (self.head, self.epoch))
+            self.assertEqual(sum(gap.windows or 0 for gap in gaps), WINDOWS - len(windows))
+            now(log.close())
+        log = self.open()
+        log.append(made(WINDOWS))
+        self.assertEqual(log.head.seq, WINDOWS + 1)
+        self.assertEqual(len(self.read(log)[1]), WINDOWS - 1)
+        now(log.close())
+
+    def test_a_damaged_end_is_deleted_and_the_epoch_changes(self) -> None:
+        self.change("UPDATE blocks SET head = x'00' WHERE seq = ?", WINDOWS)
+        log = self.open()
+        self.assertEqual(log.head.seq, WINDOWS - 1)
+        self.assertNotEqual(log.epoch, self.epoch)
+        log.append(made(WINDOWS - 1))
+        gaps, windows = self.read(log)
+        self.assertEqual((gaps, len(windows)), ([], WINDOWS))
+        now(log.close())
+
+    def test_a_missing_row_is_a_gap(self) -> None:
+        self.change("DELETE FROM blocks WHERE seq = 4")
+        log = self.open()
+        self.assertEqual([gap.windows for gap in self.read(log)[0]], [3])
+        now(log.close())
+
+    def test_a_damaged_keyframe_is_not_used(self) -> None:
+        log = self.open()
+        keyframe = now(log.read_keyframe(self.head))
+        now(log.close())
+        self.change("UPDATE keyframes SET pieces = x'00' WHERE seq = ? AND part = 'state'", keyframe.position.seq)
+        log = self.open()
+        self.assertLess(now(log.read_keyframe(self.head)).position.seq, keyframe.position.seq)
+        now(log.close())
+
+
+class RandomDamageTests(DamageCase):
+    """Damage at random places, with fixed seeds."""
+
+    def setUp(self) -> None:
+        super().setUp()
+        self.sound = Path(self.mktemp())
+        shutil.copytree(self.directory, self.sound)
+        self.size_bytes = self.file.stat().st_size
+
+    def damage(self, chance: random.Random) -> None:
+        """Overwrite some bytes at random places."""
+        shutil.rmtree(self.directory)
+        shutil.copytree(self.sound, self.directory)
+        with self.file.open("r+b") as file:
+            for _ in range(chance.choice((1, 1, 3, 30))):
+                file.seek(chance.randrange(self.size_bytes))
+                file.write(chance.randbytes(chance.choice((1, 8, 100, 4_096))))
+            if chance.random() < 0.1:
+                file.truncate(chance.randrange(self.size_bytes))
+
+    def test_overwritten_bytes_never_become_wrong_data(self) -> None:
+        kept = whole = 0
+        for seed in range(ROUNDS):
+            self.damage(random.Random(seed))
+            log = self.open()
+            gaps, windows = self.read(log)
+            kept += len(windows)
+            whole += not gaps and len(windows) == WINDOWS
+            for number in range(log.head.seq, log.head.seq + 10):
+                log.append(made(number))
+            if log.write_error is None:
+                self.read(log)
+            else:
+                self.assertTrue((self.directory / "log.sqlite3.suspect").exists(), log.write_error)
+            now(log.close())
+            again = self.open()
+            self.read(again)
+            self.assertIsNone(again.write_error)
+            now(again.close())
+        self.assertGreater(kept, ROUNDS * WINDOWS // 3)
+        self.assertLess(whole, ROUNDS)
+
+
+class KilledDuringRepairTests(DamageCase):
+    def test_nothing_is_lost_at_any_line_of_the_code(self) -> None:
+        sound = Path(self.mktemp())
+        shutil.copytree(self.directory, sound)
+        (sound / "log.sqlite3.suspect").touch()
+        lines = 0
+        was_killed = True
+        while was_killed:
+            lines += 1 + lines // 10
+            shutil.rmtree(self.directory)
+            shutil.copytree(sound, self.directory)
+            was_killed = self.killed_after(lines)
+            log = self.open()
+            gaps, windows = self.read(log)
+            self.assertEqual((gaps, len(windows)), ([], WINDOWS), f"killed after {lines} lines")
+            self.assertNotEqual(log.epoch, self.epoch)
+            now(log.close())
+            self.assertEqual(
+                sorted(path.name for path in self.directory.iterdir()),
+                ["lock", "log.sqlite3", "log.sqlite3.damaged-1"],
+            )
+        self.assertGreater(lines, 100)
+
+    def killed_after(self, lines: int) -> bool:
+        """Open the log in another process that ends after ``lines`` lines. Return whether it ended early."""
+        arguments = str(self.directory.absolute()), str(lines)
+        child = preloaded.run(killed_store.__name__, *arguments, environment=os.environ, timeout=60)
+        self.assertIn(child.returncode, (0, killed_store.KILLED), child.stderr)
+        return child.returncode == killed_store.KILLED
+
+
+class PositionTests(DamageCase):
+    def test_a_position_inside_lost_windows_continues_after_them(self) -> None:
+        self.change("UPDATE blocks SET head = x'00' WHERE seq = 4")
+        log = self.open()
+        page = now(log.read_page(Position(4, 0, 200), log.head, everything))
+        self.assertIsNotNone(page.gap)
+        self.assertEqual((page.gap.windows, page.position.seq), (2, 6))
+        now(log.close())

@@ -1,0 +1,105 @@
+"""Tests with a nearly full filesystem: the oldest windows are trimmed early. If that is not enough, nothing is stored.
+
+They use a small filesystem of their own if it can be mounted, otherwise the one of the test directory.
+"""
+
+import os
+import subprocess
+from pathlib import Path
+
+from twisted.internet.task import Clock
+from twisted.trial.unittest import SynchronousTestCase
+
+from bench.programs import program
+from tests.eventlog.disk.directories import Here
+from tests.eventlog.machine import Wanted, now
+from tests.eventlog.test_memory import seal_early
+from tests.stream.made import draft, fsyncs
+from vizd.eventlog.disk.log import RETRY_S, DiskLog
+from vizd.eventlog.segment import Segment
+
+MIB = 1 << 20
+HOUR_MS = 3_600_000
+
+
+class FreeSpaceTests(SynchronousTestCase):
+    def setUp(self) -> None:
+        seal_early(self.patch)
+        self.patch(Segment, "MAX_AGE_MS", 1_000)
+        self.place = Path(self.mktemp()).absolute()
+        self.place.mkdir()
+        mounted = subprocess.run(
+            [program("mount"), "-t", "tmpfs", "-o", "size=64m", "vizd-test", str(self.place)],
+            capture_output=True,
+            check=False,
+        )
+        if mounted.returncode == 0:
+            self.addCleanup(subprocess.run, ["umount", "--lazy", str(self.place)], check=True)
+        self.clock = Clock()
+        self.log = DiskLog(
+            self.place / "data", "here", HOUR_MS, 1 << 30, self.clock,
+            monotonic=self.clock.seconds, min_free_bytes=self.free_bytes() - 24 * MIB,
+        )  # fmt: skip
+        self.log._start(Here(), [Here()])
+
+    def tearDown(self) -> None:
+        now(self.log.close())
+
+    def free_bytes(self) -> int:
+        filesystem = os.statvfs(self.place)
+        return filesystem.f_bavail * filesystem.f_frsize
+
+    def use_space(self, size_bytes: int) -> None:
+        """Write another file of this size."""
+        with (self.place / "ballast").open("wb") as file:
+            os.posix_fallocate(file.fileno(), 0, size_bytes)
+
+    def free_space(self) -> None:
+        (self.place / "ballast").unlink()
+
+    def append(self, windows: int) -> None:
+        """Append windows of 25 kB each, which hardly compress."""
+        for _ in range(windows):
+            number = self.log._appended.seq
+            events = [(facet, text[:-1] + b',"x":"%s"}' % os.urandom(64).hex().encode())
+                      for facet, text in fsyncs(150, 1, number * 150)]  # fmt: skip
+            self.log.append(draft(50 * number, events))
+            self.clock.advance(0.05)
+
+    def file_bytes(self) -> int:
+        return (self.place / "data" / "log.sqlite3").stat().st_size
+
+    def test_with_enough_space_nothing_is_trimmed_early(self) -> None:
+        self.append(200)
+        self.assertEqual((self.log.oldest.seq, self.log.head.seq, self.log.stall), (0, 200, None))
+
+    def test_with_little_space_the_oldest_windows_are_trimmed_and_the_file_shrinks(self) -> None:
+        self.append(400)
+        before = self.file_bytes()
+        self.use_space(self.free_bytes() - self.log._min_free_bytes + MIB)
+        self.append(300)
+        self.assertIsNone(self.log.stall)
+        self.assertEqual(self.log.head.seq, 700)
+        self.assertGreater(self.log.oldest.seq, 100)
+        self.assertTrue(self.log.is_trimmed_by_size)
+        self.assertLess(self.file_bytes(), before)
+        kept = self.log.oldest
+        self.append(40)
+        self.assertLess(self.log.oldest.seq, self.log.head.seq - 100, "no more than necessary is trimmed")
+        page = now(self.log.read_page(kept, self.log.head, Wanted(empty=True)))
+        self.assertTrue(page.windows)
+
+    def test_without_space_nothing_is_stored_until_there_is_some(self) -> None:
+        self.append(100)
+        self.use_space(40 * MIB)
+        self.append(100)
+        stall = self.log.stall
+        assert stall is not None
+        self.assertRegex(stall.reason, r"\d+ MiB are free on the filesystem of .*/data, but \d+ MiB are required")
+        stored = self.log.head.seq
+        self.append(20)
+        self.assertEqual(self.log.head.seq, stored)
+        self.assertEqual(self.log.waiting_count, self.log._appended.seq - stored)
+        self.free_space()
+        self.clock.advance(RETRY_S)
+        self.assertEqual((self.log.stall, self.log.head.seq), (None, 220))

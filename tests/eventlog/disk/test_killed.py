@@ -1,0 +1,93 @@
+"""A process that is killed at any moment loses no window that its listeners have received.
+
+``SEARCH=20 trial tests.eventlog.disk.test_killed`` kills 100 processes.
+"""
+
+import os
+import random
+import threading
+from pathlib import Path
+
+from twisted.internet.task import Clock
+from twisted.trial.unittest import SynchronousTestCase
+
+from tests.eventlog.disk.appender import MAX_AGE_MS, numbered
+from tests.eventlog.disk.directories import opened_here
+from tests.eventlog.machine import Wanted, now
+from tests.preloaded import PreloadedProcess
+from tests.search import SEARCH
+from vizd.eventlog.disk.log import DiskLog
+from vizd.eventlog.window import Window
+
+ROUNDS = max(5, round(5 * SEARCH))
+TIMEOUT_S = 60
+
+
+class KilledTests(SynchronousTestCase):
+    def test_no_reported_window_is_lost(self) -> None:
+        directory = Path(self.mktemp()).absolute()
+        chance = random.Random(7)
+        told: dict[int, int] = {}
+        epochs = set()
+        for _ in range(ROUNDS):
+            before = len(told)
+            self.run_and_kill(directory, chance.randrange(1, 400), told)
+            self.assertGreater(len(told), before)
+            log = opened_here(directory, Clock(), MAX_AGE_MS, 1 << 30)
+            epochs.add(log.epoch)
+            self.check(log, told)
+            now(log.close())
+            trimmed = log.oldest.seq
+        self.assertEqual(len(epochs), 1)
+        self.assertGreater(trimmed, 0, "some windows were trimmed")
+        self.assertEqual(set(told), set(range(1, max(told) + 1)))
+
+    def run_and_kill(self, directory: Path, windows: int, told: dict[int, int]) -> None:
+        """Run the appender until it has reported ``windows`` windows, then kill it. Add the reported windows to
+        ``told``.
+        """
+        reading, writing = os.pipe()
+        child = PreloadedProcess(
+            "tests.eventlog.disk.appender", str(directory), cwd=str(Path.cwd()), environment=os.environ,
+            stdout=writing, stderr=2,
+        )  # fmt: skip
+        os.close(writing)
+        output = os.fdopen(reading)
+        stuck = threading.Timer(TIMEOUT_S, child.kill)
+        stuck.start()
+        lines = []
+        try:
+            for line in output:
+                lines.append(line)
+                if len(lines) == windows:
+                    child.kill()
+        finally:
+            child.kill()
+            child.wait()
+            stuck.cancel()
+            output.close()
+        for line in lines:
+            if line.endswith("\n"):
+                seq, start_ms = map(int, line.split())
+                self.assertNotIn(seq, told, "each position is used once")
+                told[seq] = start_ms
+
+    def check(self, log: DiskLog, told: dict[int, int]) -> None:
+        """Check that the log has no gaps, and has the original content of all reported windows that are not trimmed."""
+        newest = max(told)
+        self.assertGreaterEqual(log.head.seq, newest)
+        self.assertLess(log.oldest.seq, newest - 200 if newest > 1_000 else 1_000)
+        position, windows = log.oldest, list[Window]()
+        while position.seq < log.head.seq:
+            page = now(log.read_page(position, log.head, Wanted(empty=True)))
+            self.assertIsNone(page.gap)
+            windows += page.windows
+            position = page.position
+        self.assertEqual([window.seq for window in windows], list(range(log.oldest.seq + 1, log.head.seq + 1)))
+        starts = [window.start_ms for window in windows]
+        self.assertEqual(starts, sorted(set(starts)))
+        for window in windows:
+            self.assertEqual(list(window.fragments), list(numbered(window.seq).fragments))
+            self.assertEqual(list(window.marks), list(numbered(window.seq).marks))
+            told.setdefault(window.seq, window.start_ms)
+            self.assertEqual(told[window.seq], window.start_ms)

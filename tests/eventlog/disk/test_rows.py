@@ -1,0 +1,103 @@
+"""Tests of ``vizd.eventlog.disk.rows``."""
+
+from hypothesis import given
+from hypothesis import strategies as st
+from twisted.trial.unittest import SynchronousTestCase
+
+from tests.eventlog.drafts import mark
+from tests.eventlog.machine import EVENTS
+from vizd.eventlog.block import Block, FacetTable
+from vizd.eventlog.disk.rows import Damaged, Row, add_checksum, block_of, check_and_decode, head_of, row_of, window_of
+from vizd.eventlog.window import Position, Window, WindowDraft
+from vizd.events.facet import Facets
+
+BEFORE = Position(41, 1_000, 7_000)
+DRAFTS = st.lists(EVENTS, min_size=1, max_size=8)
+
+
+def block(drafts: list[list]) -> Block:
+    """Return a block of windows with these events."""
+    windows: list[Window] = []
+    position = BEFORE
+    for number, facets in enumerate(drafts):
+        fragments = [b'{"ts":%d,"is":%d}' % (number, place) for place in range(len(facets))]
+        given_ = WindowDraft(8_000 + 50 * number, 50, facets, fragments, [mark(number + 1, len(facets))])
+        windows.append(
+            Window(position.seq + 1, given_.opened_ms, f"origin {number % 2}", given_, position.total_events)
+        )
+        position = windows[-1].position
+    return Block(BEFORE, windows, FacetTable(), 9_999)
+
+
+def decoded(row: Row, column: str = "whole") -> Block:
+    """Return the block of ``row``."""
+    head = head_of(row.seq, row.head, {})
+    return block_of(head, row.rest, row.whole if column == "whole" else row.rare, column, Facets())
+
+
+class RowTests(SynchronousTestCase):
+    @given(DRAFTS)
+    def test_a_decoded_block_is_equal_to_the_original_one(self, drafts: list) -> None:
+        before = block(drafts)
+        row = row_of(before)
+        after = decoded(row)
+        self.assertEqual(row.seq, 42)
+        for name in (
+            "before",
+            "behind",
+            "latest_before_ms",
+            "latest_ms",
+            "origins",
+            "starts",
+            "ends",
+            "counts_by_type",
+        ):
+            self.assertEqual(getattr(before, name), getattr(after, name), name)
+        for summary in ("everything", "common"):
+            for name in ("types", "nodes", "shards"):
+                self.assertEqual(getattr(getattr(before, summary), name), getattr(getattr(after, summary), name))
+        self.assertEqual(before.marks(), after.marks())
+        self.assertEqual(row.rare is None, before.everything.types == before.common.types)
+        for packed, found in ((before.all, after.all), (before.rare, decoded(row, "rare").all if row.rare else None)):
+            if packed is not None and found is not None:
+                for index in range(len(drafts)):
+                    self.assertEqual(packed.unpack().events_text(index), found.unpack().events_text(index))
+                    self.assertEqual(packed.unpack().facet_indexes(index), found.unpack().facet_indexes(index))
+
+    @given(EVENTS)
+    def test_a_decoded_window_is_equal_to_the_original_one(self, facets: list) -> None:
+        written = block([facets])
+        window = window_of(decoded(row_of(written)))
+        self.assertEqual((window.position, window.start_ms), (written.behind, 8_000))
+        self.assertEqual([str(each.kind) for each in window.facets], [str(each.kind) for each in facets])
+        self.assertEqual(len(window.fragments), len(facets))
+        self.assertEqual(list(window.marks), written.marks()[0])
+
+    def test_headers_share_equal_summaries(self) -> None:
+        shared: dict = {}
+        rows = [row_of(block([[]])), row_of(block([[]]))]
+        heads = [head_of(row.seq, row.head, shared) for row in rows]
+        self.assertIs(heads[0].everything, heads[1].everything)
+
+
+class ChecksumTests(SynchronousTestCase):
+    @given(st.binary(max_size=100), st.data())
+    def test_any_changed_byte_is_detected(self, body: bytes, data: st.DataObject) -> None:
+        sealed = bytearray(add_checksum(body, 7, "whole"))
+        self.assertEqual(check_and_decode(bytes(sealed), 7, "whole", bytes), body)
+        sealed[data.draw(st.integers(0, len(sealed) - 1))] ^= data.draw(st.integers(1, 255))
+        with self.assertRaises(Damaged) as raised:
+            check_and_decode(bytes(sealed), 7, "whole", bytes)
+        self.assertIn("row 7, whole", str(raised.exception))
+
+    def test_data_of_another_row_or_column_is_detected(self) -> None:
+        sealed = add_checksum(b"something", 7, "whole")
+        for wrong in (
+            (sealed, 8, "whole"),
+            (sealed, 7, "rare"),
+            (None, 7, "whole"),
+            (b"", 7, "whole"),
+            (3, 7, "whole"),
+        ):
+            with self.assertRaises(Damaged):
+                check_and_decode(*wrong, bytes)

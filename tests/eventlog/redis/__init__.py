@@ -1,0 +1,1 @@
+"""Tests of ``vizd.eventlog.redis``, with a real Redis server."""

@@ -1,0 +1,69 @@
+"""Host names of Redis, and what the daemon says about a server."""
+
+import socket
+from typing import Any
+
+from twisted.logger import capturedLogs, formatEvent
+
+from tests.eventlog.redis.logs import Logs, reactor
+from tests.host_names import install_hosts
+from vizd.eventlog.redis.address import parse_address
+from vizd.eventlog.redis.connection import refusal_text
+from vizd.eventlog.redis.connector import Connector
+
+
+class HostNameTests(Logs):
+    KEEPS = False
+
+    async def test_a_name_may_contain_an_underscore(self) -> None:
+        install_hosts(self, redis_cache=[self.redis().port])
+        self.assertIsNone((await self.opened("redis://redis_cache")).stall)
+
+    async def test_the_next_address_is_used_if_a_server_accepts_connections_and_hangs(self) -> None:
+        hanging = socket.create_server(("127.0.0.1", 0))
+        self.addCleanup(hanging.close)
+        install_hosts(self, servers=[hanging.getsockname()[1], self.redis().port])
+        self.assertIsNone((await self.opened("redis://servers")).stall)
+
+    async def test_the_answer_of_a_server_is_reported_rather_than_an_address_without_one(self) -> None:
+        gone, server = self.redis(), self.redis(password="right")
+        gone.kill()
+        install_hosts(self, servers=[gone.port, server.port])
+        self.assertIn("login failed", await self.connect_error("redis://:wrong@servers"))
+
+    async def test_a_name_without_an_address_is_an_error(self) -> None:
+        install_hosts(self)
+        self.assertIn("no address was found for nowhere", await self.connect_error("redis://nowhere"))
+        self.assertIn("invalid host name: a..b", await self.connect_error("redis://a..b"))
+
+
+class ServerTests(Logs):
+    KEEPS = False
+
+    async def test_a_policy_that_evicts_is_named_once(self) -> None:
+        server = self.redis()
+        connector = Connector(parse_address(server.url), None, reactor)
+        events: Any
+        with capturedLogs() as events:
+            for policy in ("noeviction", "allkeys-lru", "allkeys-lru"):
+                server.ask("CONFIG", "SET", "maxmemory-policy", policy)
+                await (await connector.connect()).close()
+        [line] = map(formatEvent, events)
+        self.assertRegex(line, "maxmemory-policy allkeys-lru .* set it to noeviction")
+
+    async def test_errors_contain_neither_the_user_nor_the_password(self) -> None:
+        server = self.redis("--rename-command", "AUTH", "")
+        error = await self.connect_error(f"redis://secretname:secretword@127.0.0.1:{server.port}")
+        self.assertIn("unknown command", error)
+        self.assertNotIn("secret", error)
+        server = self.redis()
+        server.ask("ACL", "SETUSER", "secretname", "on", ">secretword", "+@connection")
+        error = await self.connect_error(f"redis://secretname:secretword@127.0.0.1:{server.port}")
+        self.assertIn("has no permissions to run the 'hlen' command", error)
+        self.assertNotIn("secret", error)
+
+    def test_the_user_is_removed_from_the_answers_of_redis_7_2_and_newer(self) -> None:
+        self.assertEqual(
+            refusal_text("NOPERM User secretname has no permissions to run the 'eval' command"),
+            "Redis answered with an error: NOPERM User has no permissions to run the 'eval' command",
+        )

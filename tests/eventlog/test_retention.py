@@ -1,0 +1,17 @@
+"""Tests of ``vizd.eventlog.retention``."""
+
+from twisted.trial.unittest import SynchronousTestCase
+
+from vizd.eventlog.retention import Retention
+
+
+class RetentionTests(SynchronousTestCase):
+    def test_windows_are_trimmed_when_they_are_too_old_or_the_log_is_too_large(self) -> None:
+        retention = Retention(max_age_ms=1_000, max_bytes=500)
+        for end_ms, memory_bytes, reason in (
+            (4_000, 500, None),
+            (3_999, 500, "age"),
+            (4_000, 501, "size"),
+            (3_999, 501, "age"),
+        ):
+            self.assertEqual(retention.reason_to_trim(end_ms, 5_000, memory_bytes), reason, (end_ms, memory_bytes))

@@ -1,1 +1,0 @@
-"""Tests of ``vizd.log.redis``, with a real Redis server."""

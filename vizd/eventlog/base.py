@@ -1,0 +1,372 @@
+"""The part that all logs have in common: plain windows and the headers of blocks, in memory.
+
+    oldest ◀── segments of compressed blocks ──▶ ◀── plain windows ──▶ head
+
+The newest windows are plain (not compressed), because every live reader needs them. Older windows are sealed: about a
+second of them is compressed into a block. Blocks are grouped into segments, which are trimmed as a whole. The only
+clock is the time of the windows.
+"""
+
+from bisect import bisect_left, bisect_right
+from collections import deque
+from collections.abc import Callable, Iterable
+from dataclasses import dataclass
+from operator import attrgetter
+
+from vizd.eventlog.block_head import BlockHead
+from vizd.eventlog.keyframe import BEGINNING, Keyframe
+from vizd.eventlog.retention import Retention
+from vizd.eventlog.segment import Segment
+from vizd.eventlog.segment_boundaries import SegmentBoundaries
+from vizd.eventlog.window import START, Gap, Position, Window, WindowDraft
+
+__all__ = ["BaseLog"]
+
+PLAIN_WINDOWS = 40
+PLAIN_MS = 12_000
+"""The newest PLAIN_WINDOWS windows and those of the last PLAIN_MS stay plain. By default a live client may lag by 10 s,
+and reading plain windows needs no decompression.
+"""
+SEPARATE_WINDOWS = 20
+"""In all but the newest windows, the events are one text, see ``Window.join_events``. Live clients that are not behind
+read only the newest windows."""
+PLAIN_SHARE = 3
+"""Plain windows use at most 1/PLAIN_SHARE of the limit in bytes. With a small limit, fewer windows are plain."""
+BLOCK_WINDOWS = 20
+BLOCK_EVENTS = 1_000
+BLOCK_WINDOWS_QUIET = 200
+BLOCK_BYTES = 512 * 1024
+"""A block is sealed when it has BLOCK_WINDOWS windows and BLOCK_EVENTS events, or BLOCK_WINDOWS_QUIET windows, or
+BLOCK_BYTES of memory. The last limit keeps the time for sealing a block at about 3 ms.
+"""
+BLOCK_AGE_SHARE = 8
+"""A block covers at most 1/BLOCK_AGE_SHARE of the retention time. Otherwise windows would be too old before they are
+sealed.
+"""
+MAX_TRIMMED_AT_ONCE = 4
+"""Segments that one append may trim. A jump of the clock makes all segments too old at once, and trimming one takes
+less than a millisecond.
+"""
+SEGMENTS_IN_BOUND = 32
+"""A segment has at most 1/SEGMENTS_IN_BOUND of the limit in bytes, so that a small log is trimmed in small steps."""
+
+_start_ms = attrgetter("start_ms")
+
+
+@dataclass(slots=True)
+class _PartialBlock:
+    """The oldest plain windows, as far as they are known not to fill a block. They are not counted at each append.
+
+    :ivar bounds: the seq of the tail and the number of windows until the next segment, for which this holds.
+    """
+
+    bounds: tuple[int, int | None] = (0, None)
+    windows: int = 0
+    events: int = 0
+    memory_bytes: int = 0
+
+
+class BaseLog:
+    """The methods of ``ILog`` that do not depend on where blocks are stored."""
+
+    peer_lag_s = 0.0
+
+    def __init__(
+        self,
+        origin: str,
+        max_age_ms: int,
+        max_bytes: int,
+        epoch: bytes,
+        create_boundaries: Callable[[int], SegmentBoundaries],
+    ) -> None:
+        """
+        :param origin: the name of this daemon, for the windows that it appends.
+        :param max_age_ms: see ``Retention``. :param max_bytes: the same.
+        :param epoch: see ``ILog``; random if clients receive positions.
+        :param create_boundaries: creates the segment boundaries from the maximum size of a segment in bytes.
+        """
+        self.epoch = epoch
+        self._origin = origin
+        self._retention = Retention(max_age_ms, max_bytes)
+        self._listeners: list[Callable[[Window], None]] = []
+        self._boundaries = create_boundaries(max_bytes // SEGMENTS_IN_BOUND)
+        self._segments: deque[Segment] = deque()
+        self._heads: list[BlockHead] = []
+        self._plain: list[Window] = []
+        self._plain_bytes = 0
+        self._partial_block = _PartialBlock()
+        self._trimmed_latest_ms = 0
+        self.head = START
+        self.tail = START
+        self.oldest = START
+        self.newest_event_ms: int | None = None
+        self.is_trimmed_by_size = False
+
+    def _restore(
+        self, segments: Iterable[Segment], plain: list[Window], before: Position, latest_before_ms: int
+    ) -> None:
+        """Continue with stored windows.
+
+        :param segments: segments with blocks.
+        :param plain: the windows after these segments.
+        :param before: the position before ``plain``.
+        :param latest_before_ms: the latest end of all earlier windows.
+        """
+        self._segments = deque(segments)
+        self._heads = [head for segment in self._segments for head in segment.blocks]
+        self._plain = plain
+        self._plain_bytes = sum(window.memory_bytes for window in plain)
+        self._trimmed_latest_ms = latest_before_ms
+        self.tail = before
+        self.oldest = self._heads[0].before if self._heads else before
+        self.head = plain[-1].position if plain else before
+        sealed = ((head, index) for head in reversed(self._heads) for index in reversed(range(len(head))))
+        self.newest_event_ms = next((window.end_ms for window in reversed(plain) if window.types), None)
+        if self.newest_event_ms is None:
+            self.newest_event_ms = next((head.ends[index] for head, index in sealed if any(head.counts(index))), None)
+
+    @property
+    def retention_ms(self) -> int:
+        """See ``ILog``."""
+        oldest_ms = self.oldest_start_ms
+        return 0 if oldest_ms is None else (self.head.end_ms or 0) - oldest_ms
+
+    @property
+    def oldest_start_ms(self) -> int | None:
+        """See ``ILog``."""
+        if self._heads:
+            return self._heads[0].starts[0]
+        return self._plain[0].start_ms if self._plain else None
+
+    @property
+    def memory_bytes(self) -> int:
+        """See ``ILog``."""
+        return (
+            self._plain_bytes + self._boundaries.memory_bytes + sum(segment.memory_bytes for segment in self._segments)
+        )
+
+    @property
+    def uncompressed_bytes(self) -> int:
+        """See ``ILog``."""
+        return self._plain_bytes
+
+    @property
+    def oldest_event_ms(self) -> int | None:
+        """See ``ILog``."""
+        if self.head.total_events == self.oldest.total_events:
+            return None
+        for head in self._heads:
+            if head.everything.types:
+                return next(head.bounds(index)[0] for index in range(len(head)) if any(head.counts(index)))
+        return next((window.start_ms for window in self._plain if window.types), None)
+
+    def listen(self, listener: Callable[[Window], None]) -> None:
+        """See ``ILog``."""
+        self._listeners.append(listener)
+
+    # Writing.
+
+    def _make_window(self, draft: WindowDraft, position: Position, newest_start_ms: int | None) -> Window:
+        """Return ``draft`` as the window after ``position``. Its start is after ``newest_start_ms``."""
+        start_ms = draft.opened_ms if newest_start_ms is None else max(draft.opened_ms, newest_start_ms + 1)
+        return Window(position.seq + 1, start_ms, self._origin, draft, position.total_events)
+
+    def _newest_start_ms(self) -> int | None:
+        if self._plain:
+            return self._plain[-1].start_ms
+        return self._heads[-1].starts[-1] if self._heads else None
+
+    @property
+    def has_unsealed_block(self) -> bool:
+        """See ``ILog``."""
+        return False
+
+    def seal_block(self) -> None:
+        """See ``ILog``."""
+
+    def _add_to_head(self, window: Window) -> None:
+        """Make ``window`` the newest window of the log."""
+        self._boundaries.update_at_head(self.head, self._segments[-1] if self._segments else None)
+        self._plain.append(window)
+        self._plain_bytes += window.memory_bytes
+        if len(self._plain) > SEPARATE_WINDOWS:
+            self._plain[-1 - SEPARATE_WINDOWS].join_events()
+        self.head = window.position
+        if window.types:
+            self.newest_event_ms = window.end_ms
+
+    def _notify_listeners(self, window: Window) -> None:
+        for listener in self._listeners:
+            listener(window)
+
+    def _next_segment(self) -> Segment:
+        """Return the segment for the next block. Begin a new one if there is a boundary at the tail."""
+        segment = self._boundaries.begin_segment(self.tail)
+        if segment or not self._segments:
+            self._segments.append(segment or Segment())
+        return self._segments[-1]
+
+    def _add_block(self, head: BlockHead) -> None:
+        """Replace the oldest plain windows by the block ``head`` in the last segment."""
+        sealed, self._plain = self._plain[: len(head)], self._plain[len(head) :]
+        self._plain_bytes -= sum(window.memory_bytes for window in sealed)
+        self._segments[-1].add_block(head)
+        self._heads.append(head)
+        self.tail = head.behind
+
+    def _latest_sealed_ms(self) -> int:
+        return self._heads[-1].latest_ms if self._heads else self._trimmed_latest_ms
+
+    def _next_block_size(self) -> int | None:
+        """Return how many plain windows fill the next block; ``None`` if they are too few or too new."""
+        too_new = PLAIN_WINDOWS
+        too_new_ms = (self.head.end_ms or 0) - PLAIN_MS
+        if self._plain_bytes > self._retention.max_bytes // PLAIN_SHARE:
+            too_new, too_new_ms = 1, self.head.end_ms or 0
+        room = self._boundaries.windows_to_next(self.tail)
+        if self._partial_block.bounds != (self.tail.seq, room):
+            self._partial_block = _PartialBlock((self.tail.seq, room))
+        block = self._partial_block
+        for count in range(block.windows + 1, len(self._plain) - too_new + 1):
+            window = self._plain[count - 1]
+            if window.end_ms > too_new_ms:
+                return None
+            events, memory_bytes = block.events + sum(window.counts), block.memory_bytes + window.memory_bytes
+            if (
+                count == room
+                or (count >= BLOCK_WINDOWS and events >= BLOCK_EVENTS)
+                or count >= BLOCK_WINDOWS_QUIET
+                or memory_bytes >= BLOCK_BYTES
+                or window.end_ms - self._plain[0].start_ms >= self._retention.max_age_ms // BLOCK_AGE_SHARE
+            ):
+                return count
+            block.windows, block.events, block.memory_bytes = count, events, memory_bytes
+        return None
+
+    def _trim(self) -> None:
+        """Trim windows that are too old, and the oldest ones while the log is too large."""
+        newest_end_ms = self.head.end_ms or 0
+        memory_bytes = self.memory_bytes
+        for _ in range(MAX_TRIMMED_AT_ONCE):
+            if not self._segments:
+                break
+            segment = self._segments[0]
+            end_ms = segment.blocks[-1].behind.end_ms or 0
+            reason = self._retention.reason_to_trim(end_ms, newest_end_ms, memory_bytes)
+            if reason is None:
+                break
+            self.is_trimmed_by_size = reason == "size"
+            self._trim_segment()
+            memory_bytes -= segment.memory_bytes
+        if not self._segments:
+            self._trim_plain(newest_end_ms, memory_bytes)
+        if self.head.total_events == self.oldest.total_events:
+            self.newest_event_ms = None
+
+    def _trim_segment(self) -> None:
+        """Trim the oldest segment."""
+        segment = self._segments.popleft()
+        self._trimmed_latest_ms = segment.blocks[-1].latest_ms
+        del self._heads[: len(segment.blocks)]
+        self.oldest = segment.blocks[-1].behind
+
+    def _trim_segment_early(self) -> None:
+        """Trim the oldest segment before it is too old, unless it is the only one."""
+        if len(self._segments) > 1:
+            self.is_trimmed_by_size = True
+            self._trim_segment()
+            if self.head.total_events == self.oldest.total_events:
+                self.newest_event_ms = None
+
+    def _trim_plain(self, newest_end_ms: int, memory_bytes: int) -> None:
+        count = 0
+        for window in self._plain[:-1]:
+            reason = self._retention.reason_to_trim(window.end_ms, newest_end_ms, memory_bytes)
+            if reason is None:
+                break
+            self.is_trimmed_by_size = reason == "size"
+            memory_bytes -= window.memory_bytes
+            self._plain_bytes -= window.memory_bytes
+            self._trimmed_latest_ms = max(self._trimmed_latest_ms, window.end_ms)
+            self.oldest = self.tail = window.position
+            count += 1
+        del self._plain[:count]
+
+    # Reading.
+
+    def window_after(self, position: Position) -> Window | None:
+        """See ``ILog``."""
+        if position.seq >= self.head.seq:
+            return None
+        if position.seq < self.tail.seq:
+            raise LookupError(f"window {position.seq + 1} is not plain: the plain windows begin at {self.tail.seq + 1}")
+        return self._plain[position.seq - self.tail.seq]
+
+    def position_after(self, seq: int) -> Position | None:
+        """See ``ILog``."""
+        if not self.oldest.seq <= seq <= self.head.seq:
+            return None
+        if seq == self.oldest.seq:
+            return self.oldest
+        if seq > self.tail.seq:
+            return self._plain[seq - self.tail.seq - 1].position
+        head = self._heads[self._block_index(seq)]
+        found = head.position(seq - head.before.seq - 1)
+        return found if found.seq == seq else None
+
+    def _skip_trimmed(self, position: Position, stop: Position) -> tuple[Gap | None, Position]:
+        """Return the gap for a reader that reads from ``position`` to ``stop``, and the position where it continues."""
+        if position.seq >= self.oldest.seq:
+            return None, position
+        if stop.seq < self.oldest.seq:
+            return Gap.between(position, stop, stop.end_ms, "trimmed"), stop
+        return Gap.between(position, self.oldest, self.oldest_start_ms, "trimmed"), self.oldest
+
+    def _block_index(self, seq: int) -> int:
+        """Return the index of the block with the window ``seq``; the number of blocks if none has it."""
+        return bisect_left(self._heads, seq, key=lambda head: head.behind.seq)
+
+    def position_before_ms(self, start_ms: int) -> Position:
+        """See ``ILog``."""
+        at = bisect_left(self._plain, start_ms, key=_start_ms)
+        if at > 0:
+            return self._plain[at - 1].position
+        at = bisect_left(self._heads, start_ms, key=lambda head: head.starts[0])
+        if at == 0:
+            return self.oldest
+        head = self._heads[at - 1]
+        return head.position(bisect_left(head.starts, start_ms) - 1)
+
+    def position_ended_by(self, at_ms: int) -> Position:
+        """See ``ILog``."""
+        if at_ms < self._trimmed_latest_ms:
+            raise LookupError(f"windows that ended after {at_ms} have been trimmed")
+        at = bisect_right(self._heads, at_ms, key=lambda head: head.latest_ms)
+        if at < len(self._heads):
+            head = self._heads[at]
+            return head.position(next(index for index in range(len(head)) if head.bounds(index)[1] > at_ms) - 1)
+        behind = self.tail
+        for window in self._plain:
+            if window.end_ms > at_ms:
+                break
+            behind = window.position
+        return behind
+
+    def _keyframes_before(self, position: Position) -> Iterable[Keyframe]:
+        """Return the usable keyframes at or before ``position``, newest first."""
+        for keyframe in reversed(self._boundaries.pending_keyframes):
+            if self.oldest.seq <= keyframe.position.seq <= position.seq and not keyframe.has_failed:
+                yield keyframe
+        for segment in reversed(self._segments):
+            found = segment.keyframe
+            if found and found.position.seq <= position.seq and not found.has_failed:
+                yield found
+
+    def _first_keyframe(self, position: Position) -> Keyframe:
+        """Return the empty keyframe of the start of the log.
+
+        :raises LookupError: the start of the log has been trimmed.
+        """
+        if self.oldest.seq:
+            raise LookupError(f"the state after window {position.seq} is unknown: earlier windows have been trimmed")
+        return BEGINNING

@@ -1,0 +1,259 @@
+"""Blocks: about a second of windows, compressed.
+
+    events    the JSON of all events in one zstd frame, separated by commas. Clients receive parts of it unchanged
+    facets    the facet of each event as an index into the segment's table, in a second frame
+    rare      both again for the rare events only: a reader of elections does not decompress thousands of fsyncs
+    marks     of all windows
+
+The bounds and counts of each window, and the set of facets in the block, are not compressed. So a reader can skip
+windows without decompressing anything.
+"""
+
+from array import array
+from collections.abc import Iterable, Sequence
+from dataclasses import dataclass
+from functools import cached_property
+from itertools import accumulate
+from itertools import compress as compress_by
+
+import msgspec
+
+from vizd.eventlog.block_head import BlockHead
+from vizd.eventlog.window import Position, PublisherMark, Window
+from vizd.eventlog.zstd import compress, decompress
+from vizd.events.catalogue import TYPES
+from vizd.events.facet import Facet
+
+__all__ = ["Block", "FacetTable", "FacetSummary", "PackedEvents", "UnpackedEvents"]
+
+RARE_SHARE = 0.05
+"""Types that together have at most this share of a block's events are also stored separately. This needs a twentieth
+more bytes and makes reading them twenty times faster.
+"""
+_BLOCK_OVERHEAD_BYTES = 2_500
+"""The objects of a block: measured as about 2,300."""
+_FACET_BYTES = 400
+"""A facet and its entries in a table."""
+
+_BITS = bytes.maketrans(b"01", bytes([0, 1]))
+_encode_marks = msgspec.msgpack.Encoder().encode
+_decode_marks = msgspec.msgpack.Decoder(list[list[PublisherMark]]).decode
+
+
+class FacetTable(dict[Facet, int]):
+    """The facets of a segment. ``table[facet]`` returns the index of a facet and adds it if it is new.
+
+    Equal facets have the same index. The table is a dict because it is used once for each event.
+
+    :ivar facets: by index.
+    """
+
+    def __init__(self) -> None:
+        self.facets: list[Facet] = []
+        self._by_value: dict[tuple[object, ...], int] = {}
+
+    def __missing__(self, facet: Facet) -> int:
+        index = self[facet] = self._by_value.setdefault((facet.kind, facet.nodes, facet.shard), len(self.facets))
+        if index == len(self.facets):
+            self.facets.append(facet)
+        return index
+
+    @property
+    def memory_bytes(self) -> int:
+        """The estimated size."""
+        return _FACET_BYTES * len(self)
+
+
+class FacetSummary:
+    """The ``Summary`` of a block, as a bit mask of its facets."""
+
+    __slots__ = ("_mask", "_table", "types")
+
+    def __init__(self, indexes: set[int], table: FacetTable) -> None:
+        self._table = table
+        self._mask = 0
+        self.types = 0
+        for index in indexes:
+            self._mask |= 1 << index
+            self.types |= 1 << table.facets[index].kind.type.index
+
+    def _facets(self) -> Iterable[Facet]:
+        bits = f"{self._mask:b}"[::-1].encode().translate(_BITS)  # Each shift would copy the whole mask.
+        return compress_by(self._table.facets, bits)
+
+    @property
+    def nodes(self) -> frozenset[int]:
+        """See ``Summary``."""
+        return frozenset(node for facet in self._facets() for node in facet.nodes)
+
+    @property
+    def shards(self) -> frozenset[int | None]:
+        """See ``Summary``."""
+        return frozenset(facet.shard for facet in self._facets())
+
+    @property
+    def memory_bytes(self) -> int:
+        """The estimated size."""
+        return 100 + self._mask.bit_length() // 8
+
+
+class UnpackedEvents:
+    """Events of a block, which are decompressed when they are first needed."""
+
+    def __init__(self, packed: "PackedEvents") -> None:
+        self._packed = packed
+
+    @cached_property
+    def _text(self) -> bytes:
+        return decompress(self._packed.events)
+
+    @cached_property
+    def _text_ends(self) -> Sequence[int]:
+        """The offsets in ``_text`` at which the events of each window begin, and the end of the last one."""
+        return list(accumulate(self._packed.sizes, initial=0))
+
+    @cached_property
+    def _facets(self) -> "array[int]":
+        indexes = array("I")
+        indexes.frombytes(decompress(self._packed.facets))
+        return indexes
+
+    @cached_property
+    def _facet_ends(self) -> Sequence[int]:
+        return list(accumulate(self._packed.counts, initial=0))
+
+    def unpack_all(self) -> None:
+        """Decompress everything now, so that later calls do not block their thread."""
+        _ = self._text, self._facets
+
+    def events_text(self, window: int) -> bytes:
+        """Return the events of the window with this index, separated by commas."""
+        return self._text[self._text_ends[window] : max(self._text_ends[window], self._text_ends[window + 1] - 1)]
+
+    def facet_indexes(self, window: int) -> "array[int]":
+        """Return the facet indexes of these events."""
+        return self._facets[self._facet_ends[window] : self._facet_ends[window + 1]]
+
+
+@dataclass(frozen=True, slots=True)
+class PackedEvents:
+    """Compressed events of a block.
+
+    :ivar sizes: the bytes of each window's events, with a comma after each event.
+    :ivar counts: the number of events in each window.
+    """
+
+    events: bytes
+    facets: bytes
+    sizes: "array[int]"
+    counts: "array[int]"
+
+    @classmethod
+    def pack(cls, events: Sequence[Sequence[bytes]], facets: Sequence[Sequence[int]]) -> "PackedEvents":
+        """Compress events.
+
+        :param events: the events of each window, as in ``Window.chunks``.
+        :param facets: the indexes of their facets.
+        """
+        texts = [b",".join(window) + b"," if window else b"" for window in events]
+        indexes = array("I", [index for window in facets for index in window])
+        return cls(
+            compress(b"".join(texts)),
+            compress(indexes.tobytes()),
+            array("I", map(len, texts)),
+            array("I", map(len, facets)),
+        )
+
+    def unpack(self) -> UnpackedEvents:
+        """Return the events, which are decompressed when they are needed."""
+        return UnpackedEvents(self)
+
+    @property
+    def memory_bytes(self) -> int:
+        """The estimated size."""
+        return len(self.events) + len(self.facets) + self.sizes.itemsize * 2 * len(self.sizes)
+
+
+class Block(BlockHead):
+    """Consecutive windows, compressed. Immutable.
+
+    :ivar table: the facets of the block; blocks of one segment share it.
+    :ivar all: all events.
+    :ivar rare: the events of rare types, which are also in ``all``; ``None`` if there are none.
+    :ivar packed_marks: the compressed marks.
+    """
+
+    __slots__ = ("all", "packed_marks", "rare", "table")
+
+    def __init__(
+        self, before: Position, windows: Sequence[Window], table: FacetTable, latest_before_ms: int = 0
+    ) -> None:
+        """:param latest_before_ms: the latest end of all earlier windows."""
+        self.table = table
+        self.packed_marks = compress(_encode_marks([window.marks for window in windows]))
+        indexes = [list(map(table.__getitem__, window.facets)) for window in windows]
+        different = {index for window in indexes for index in window}
+        everything = FacetSummary(different, table)
+        self.all = PackedEvents.pack([window.chunks for window in windows], indexes)
+        rare = _rare_types([sum(window.counts[index] for window in windows) for index in range(len(TYPES))])
+        rare_indexes = {index for index in different if rare >> table.facets[index].kind.type.index & 1}
+        common = FacetSummary(different - rare_indexes, table)
+        self.rare = _pack_some(windows, indexes, rare_indexes) if rare_indexes else None
+        counts_by_type = array("I", [count for window in windows for count in window.counts])
+        super().__init__(
+            before,
+            latest_before_ms,
+            [window.origin for window in windows],
+            array("Q", [window.start_ms for window in windows]),
+            array("Q", [window.end_ms for window in windows]),
+            counts_by_type,
+            everything,
+            common,
+            self.all.memory_bytes
+            + (self.rare.memory_bytes if self.rare else 0)
+            + len(self.packed_marks)
+            + 4 * len(counts_by_type)
+            + 24 * len(windows)
+            + everything.memory_bytes
+            + common.memory_bytes
+            + _BLOCK_OVERHEAD_BYTES,
+        )
+
+    def marks(self) -> list[list[PublisherMark]]:
+        """Return the marks of each window."""
+        return _decode_marks(decompress(self.packed_marks))
+
+    @classmethod
+    def from_parts(cls, head: BlockHead, table: FacetTable, events: "PackedEvents", packed_marks: bytes) -> "Block":
+        """Return a block that was stored elsewhere.
+
+        :param events: becomes ``all`` of the block. These are only the rare events if the reader needs no others.
+        """
+        block = cls.__new__(cls)
+        BlockHead.__init__(
+            block, head.before, head.latest_before_ms, head.origins, head.starts, head.ends, head.counts_by_type,
+            head.everything, head.common, head.memory_bytes,
+        )  # fmt: skip
+        block.table, block.all, block.rare, block.packed_marks = table, events, None, packed_marks
+        return block
+
+
+def _pack_some(windows: Sequence[Window], indexes: Sequence[Sequence[int]], wanted: set[int]) -> PackedEvents:
+    """Compress only the events whose facet index is in ``wanted``."""
+    kept = [[at for at, index in enumerate(window) if index in wanted] for window in indexes]
+    return PackedEvents.pack(
+        [[window.fragments[at] for at in places] for window, places in zip(windows, kept, strict=True)],
+        [[window[at] for at in places] for window, places in zip(indexes, kept, strict=True)],
+    )
+
+
+def _rare_types(counts: Sequence[int]) -> int:
+    """Return the types that are rare together, as a bit mask."""
+    room = int(sum(counts) * RARE_SHARE)
+    mask = 0
+    for count, index in sorted((count, index) for index, count in enumerate(counts) if count):
+        room -= count
+        if room < 0:
+            break
+        mask |= 1 << index
+    return mask

@@ -1,0 +1,176 @@
+"""Connections to a Redis server over txredisapi, with readable errors and a time limit for each answer."""
+
+import re
+from collections.abc import Sequence
+from typing import Any
+
+import txredisapi
+from OpenSSL import SSL, crypto
+from twisted.internet.defer import CancelledError, Deferred
+from twisted.internet.endpoints import wrapClientTLS
+from twisted.internet.interfaces import IHandshakeListener
+from twisted.internet.protocol import Factory, connectionDone
+from twisted.python.failure import Failure
+from zope.interface import implementer
+
+from vizd.eventlog.redis.address import RedisAddress
+from vizd.eventlog.redis.tls import TlsToRedis
+
+__all__ = ["CONNECT_TIMEOUT_S", "Connection", "RedisRefusal", "RedisError", "open_connection", "refusal_text"]
+
+CONNECT_TIMEOUT_S = 5.0
+REPLY_TIMEOUT_S = 5.0
+"""A connection on which an answer takes longer is closed."""
+_ADVICE = {
+    "OOM ": "the memory of Redis is full: increase its maxmemory",
+    "READONLY ": "--redis-url leads to a read-only replica: use the address of the primary",
+    "SELECT is not allowed in cluster mode": "a Redis Cluster has only database 0: remove the number from --redis-url",
+}
+"""What would be right, by a part of the answer of Redis."""
+_CREDENTIALS = re.compile(r"(?<=\bUser) \S+(?= has no permissions)|, with args beginning with.*", re.DOTALL)
+"""Redis 7.2 and newer name the user who lacks a right. Redis repeats the arguments of an unknown command, also AUTH."""
+
+
+class RedisError(Exception):
+    """Redis can't be reached or does not answer. The message contains the reason."""
+
+
+class RedisRefusal(RedisError):
+    """Redis answered with an error."""
+
+    @property
+    def is_out_of_memory(self) -> bool:
+        """Whether Redis has too little memory to store the data."""
+        return "OOM " in str(self)
+
+
+@implementer(IHandshakeListener)
+class _Protocol(txredisapi.RedisProtocol):
+    """The protocol of txredisapi, with deferreds for the handshake and the end.
+
+    :ivar secured: fires when the TLS handshake is complete, or fails if it does not succeed.
+    :ivar disconnected: fires when the connection is lost.
+    """
+
+    def __init__(self) -> None:
+        # Do not convert the bytes of answers to text or numbers.
+        super().__init__(charset=None, convertNumbers=False, replyTimeout=REPLY_TIMEOUT_S)
+        self.secured: Deferred[None] = Deferred()
+        self.disconnected: Deferred[None] = Deferred()
+
+    def handshakeCompleted(self) -> None:
+        self.secured.callback(None)
+
+    def connectionLost(self, reason: Failure = connectionDone) -> None:
+        super().connectionLost(reason)
+        if not self.secured.called:
+            self.secured.addErrback(lambda _: None)
+            self.secured.errback(reason)
+        self.disconnected.callback(None)
+
+
+class _Factory(Factory):
+    """The methods of a factory that txredisapi's protocol needs."""
+
+    noisy = False
+    isLazy = False
+
+    def buildProtocol(self, address: object) -> _Protocol:
+        protocol = _Protocol()
+        protocol.factory = self
+        return protocol
+
+    def stopTrying(self) -> None:
+        """Do nothing: this factory does not reconnect."""
+
+    def connectionError(self, why: object) -> None:
+        """Do nothing: callers that wait for an answer receive the error."""
+
+
+class Connection:
+    """An open connection. Commands are answered in order.
+
+    :ivar address: of the server.
+    :ivar is_from_sentinel: a Sentinel has named this server as the primary.
+    """
+
+    def __init__(self, protocol: Any, address: RedisAddress) -> None:
+        self._protocol = protocol
+        self.address = address
+        self.is_from_sentinel = False
+
+    async def call(self, *words: str | bytes | int) -> Any:
+        """Send a command and return the answer.
+
+        :raises RedisRefusal: the answer is an error.
+        :raises RedisError: there is no answer.
+        """
+        return await self._answer(lambda: self._protocol.execute_command(*words))
+
+    async def run_script(self, script: str, keys: list[str], words: list[str | bytes | int]) -> Any:
+        """Run a Lua script and return its result. Raises the same errors as ``call``."""
+        return await self._answer(lambda: self._protocol.eval(script, keys, words))
+
+    async def read_info(self, section: str) -> dict[str, str]:
+        """Return the values of a section of INFO by their names. Raises the same errors as ``call``."""
+        lines = (await self.call("INFO", section)).decode(errors="replace").splitlines()
+        return dict(line.split(":", 1) for line in lines if ":" in line)
+
+    async def _answer(self, send: Any) -> Any:
+        try:
+            return await send()
+        except txredisapi.ResponseError as why:
+            raise RedisRefusal(refusal_text(str(why))) from None
+        except txredisapi.TimeoutError:
+            raise RedisError(f"Redis has not answered for {REPLY_TIMEOUT_S:g} s") from None
+        except txredisapi.RedisError:
+            raise RedisError("the connection to Redis is lost") from None
+
+    def abort(self) -> None:
+        """Close the connection immediately. Commands without an answer fail."""
+        self._protocol.transport.abortConnection()
+
+    async def close(self) -> None:
+        """The same as ``abort``, but return when the connection is closed."""
+        self.abort()
+        await self._protocol.disconnected
+
+
+async def open_connection(
+    endpoint: Any, address: RedisAddress, ca: Sequence[crypto.X509] | None, reactor: Any
+) -> Connection:
+    """Return a connection, after the TLS handshake if ``address`` requires one.
+
+    :param endpoint: leads to one IP address of the host.
+    :param ca: trusted certificates for TLS; ``None``: those that the machine trusts.
+    :raises ConnectError: the server can't be reached.
+    :raises RedisError: TLS failed.
+    """
+    if not address.is_tls:
+        return Connection(await endpoint.connect(_Factory()), address)
+    tls = TlsToRedis(address.host, ca)
+    protocol: Any = await wrapClientTLS(tls, endpoint).connect(_Factory())
+    connection = Connection(protocol, address)
+    try:
+        await protocol.secured.addTimeout(CONNECT_TIMEOUT_S, reactor)
+        tls.check_host()
+    except Exception as why:
+        await connection.close()
+        if isinstance(why, CancelledError):
+            raise
+        raise RedisError(f"{address}: TLS failed: {_error_text(why)}") from None
+    return connection
+
+
+def refusal_text(answer: str) -> str:
+    """Return the text for an error that Redis has answered: with advice, and without the user and the password."""
+    said = f"Redis answered with an error: {_CREDENTIALS.sub('', answer)}"
+    advice = next((text for code, text in _ADVICE.items() if code in answer), None)
+    return f"{advice} ({said})" if advice else said
+
+
+def _error_text(why: Exception) -> str:
+    """Return the text of ``why``. The errors of OpenSSL are lists of triples."""
+    if isinstance(why, SSL.Error) and why.args and isinstance(why.args[0], list):
+        return "; ".join(str(reason) for *_, reason in why.args[0]) or "the connection was closed"
+    return str(why) or type(why).__name__

@@ -1,0 +1,148 @@
+"""The connection of a log to Redis. It is opened again after each error, and the current error is known.
+
+All tasks of the log share one connection. With several, they could use different servers after a failover.
+"""
+
+from collections.abc import Callable, Coroutine
+from typing import Any
+
+from twisted.internet.defer import CancelledError, Deferred, ensureDeferred
+from twisted.internet.task import deferLater
+from twisted.logger import Logger
+
+from vizd.eventlog.redis.connection import Connection, RedisError
+from vizd.eventlog.redis.connector import Connector
+from vizd.eventlog.redis.reader import LogReplaced
+
+__all__ = ["RETRY_S", "ReconnectingConnection"]
+
+_logger = Logger("vizd.links")
+
+RETRY_S = 0.5
+"""Time from an error to the next connection. The other tasks continue meanwhile, so a daemon still reads while Redis
+refuses its windows.
+"""
+
+Work = Callable[[Connection], Coroutine[Any, Any, None]]
+
+
+class ReconnectingConnection:
+    """Runs tasks on a connection. When one of them fails, all begin again on a new connection.
+
+    :ivar working_since_s: the time since which there has been no error, in seconds by ``monotonic``.
+    """
+
+    def __init__(
+        self,
+        connector: Connector,
+        reactor: Any,
+        monotonic: Callable[[], float],
+        on_error: Callable[[], object],
+        on_replaced: Callable[[Connection, LogReplaced], Coroutine[Any, Any, None]],
+    ) -> None:
+        """
+        :param on_error: is called when there is an error.
+        :param on_replaced: is called if Redis contains another log. It raises ``RedisError`` if it can't handle that.
+        """
+        self._connector = connector
+        self._reactor = reactor
+        self._monotonic = monotonic
+        self._on_error = on_error
+        self._on_replaced = on_replaced
+        self._works: list[tuple[str, Work]] = []
+        self._loop: Deferred[None] | None = None
+        self._connection: Connection | None = None
+        self._tasks: list[Deferred[None]] = []
+        self._failed: Deferred[None] = Deferred()
+        self._errors: dict[str, str] = {}
+        self.working_since_s = monotonic()
+        self._is_over = False
+
+    @property
+    def error(self) -> str | None:
+        """The current error; ``None`` if there is none."""
+        return next(iter(self._errors.values()), None)
+
+    def keep_running(self, name: str, work: Work) -> None:
+        """Run ``work`` with one connection after the other, until ``close``.
+
+        :param name: of its error, which lasts until ``clear_error`` is called with this name. An answer to another
+            command is not enough: Redis can answer and refuse all writes.
+        """
+        self._works.append((name, work))
+        if self._connection is not None:
+            self._tasks.append(ensureDeferred(self._run_task(name, work, self._connection)))
+        elif self._loop is None:
+            self._loop = ensureDeferred(self._run_until_closed())
+
+    def clear_error(self, name: str) -> None:
+        """Note that the task with this name succeeds again."""
+        if self._errors.pop(name, None) and not self._errors:
+            _logger.info("the log in Redis is available again")
+            self.working_since_s = self._monotonic()
+
+    async def close(self) -> None:
+        """End all tasks and close the connection."""
+        self._is_over = True
+        loop, self._loop = self._loop, None
+        if loop is not None:
+            loop.cancel()
+            await loop
+
+    async def _run_until_closed(self) -> None:
+        while not self._is_over:
+            try:
+                await self._run_once()
+            except CancelledError:
+                return
+
+    async def _run_once(self) -> None:
+        self._failed = Deferred()
+        try:
+            try:
+                connection = self._connection = await self._connector.connect()
+            except CancelledError:
+                raise
+            except Exception as why:
+                self._fail([name for name, _ in self._works], why)
+            else:
+                self._tasks = [ensureDeferred(self._run_task(name, work, connection)) for name, work in self._works]
+            await self._failed
+            await deferLater(self._reactor, RETRY_S)
+        finally:
+            await self._end_connection()
+
+    async def _end_connection(self) -> None:
+        connection, self._connection = self._connection, None
+        tasks, self._tasks = self._tasks, []
+        for task in tasks:
+            task.cancel()
+        for task in tasks:
+            await task
+        if connection is not None:
+            await connection.close()
+
+    async def _run_task(self, name: str, work: Work, connection: Connection) -> None:
+        try:
+            try:
+                await work(connection)
+            except LogReplaced as why:
+                await self._on_replaced(connection, why)
+                raise
+        except CancelledError:
+            return
+        except Exception as why:
+            self._fail([name], why)
+
+    def _fail(self, names: list[str], why: Exception) -> None:
+        """Note the error that is being handled."""
+        error = str(why)
+        if not isinstance(why, RedisError | LogReplaced):
+            _logger.failure("unexpected error with the log in Redis")
+            error = f"{type(why).__name__}: {why}"
+        if not self._errors:
+            _logger.error("the log in Redis is unavailable: {why}; no events are acked", why=error)
+        self._errors |= dict.fromkeys(names, error)
+        if not self._failed.called:
+            self._failed.callback(None)
+        self._on_error()
