@@ -19,9 +19,9 @@ import zstandard
 from vizd.eventlog.window import Window, WindowDraft
 from vizd.events.catalogue import KINDS
 from vizd.events.facet import Facet, Facets
-from vizd.state.keyframe import encode_view, restore_projection
-from vizd.state.keys import Keys
-from vizd.state.projection import Projection
+from vizd.state.newest.keyframe import encode_view, restore_projection
+from vizd.state.newest.keys import Keys
+from vizd.state.newest.projection import Projection
 
 MAX_AGE_MS = 3_600_000
 WINDOW_EVENTS = 10_000

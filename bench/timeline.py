@@ -14,8 +14,8 @@ from vizd.eventlog.window import Publisher, PublisherMark, Window, WindowDraft
 from vizd.events.catalogue import KINDS
 from vizd.events.facet import Facet, Facets
 from vizd.state.coverage import Coverage
-from vizd.state.timeline import Timeline
-from vizd.state.timeline_json import timeline_json
+from vizd.state.timeline.answer import timeline_json
+from vizd.state.timeline.fold import Timeline
 
 _TICK_MS = 50
 _BEGIN_MS = 1_765_000_000_000

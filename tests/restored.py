@@ -5,11 +5,11 @@ from typing import Any
 
 import msgspec
 
-from tests.state.test_keyframe import everything
+from tests.state.newest.test_keyframe import everything
 from vizd.eventlog.window import START, Position, Window
 from vizd.folds import PART_RETENTION_MS, Folds
 from vizd.insight.thresholds import Thresholds
-from vizd.state.timeline_json import timeline_json
+from vizd.state.timeline.answer import timeline_json
 
 MAX_AGE_MS = 3_000
 _STEPS_MS = (None, 5_000, 60_000)

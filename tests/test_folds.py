@@ -7,7 +7,7 @@ from twisted.trial.unittest import SynchronousTestCase
 from tests.eventlog.machine import now
 from tests.eventlog.test_memory import seal_early
 from tests.logged_cluster import LoggedCluster
-from tests.state.test_keyframe import everything
+from tests.state.newest.test_keyframe import everything
 from tests.state.windows import mark
 from tests.stream.made import Made, fsyncs, made
 from vizd import folds
@@ -16,8 +16,8 @@ from vizd.eventlog.segment import Segment
 from vizd.eventlog.window import START, Publisher, PublisherMark, Window, WindowDraft
 from vizd.eventlog.window_builder import Coalescer, ReceivedMessage
 from vizd.folds import Folds
-from vizd.state.keyframe import restore_projection
-from vizd.state.timeline import Timeline
+from vizd.state.newest.keyframe import restore_projection
+from vizd.state.timeline.fold import Timeline
 
 
 class Refusal(Exception):

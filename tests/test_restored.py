@@ -27,8 +27,9 @@ from vizd.insight.shards import Shards
 from vizd.insight.status import Statuses
 from vizd.insight.subjects import Subjects
 from vizd.insight.thresholds import parse_thresholds
-from vizd.state import copied_dict, timeline_keyframe
+from vizd.state import snapshots as copied_dict
 from vizd.state.stored_publishers import StoredPublishers
+from vizd.state.timeline import keyframe as timeline_keyframe
 
 
 class AnyLogTests(SynchronousTestCase):

@@ -9,7 +9,7 @@ from twisted.internet.threads import deferToThread
 from twisted.trial.unittest import TestCase
 
 from bench.redis_server import RedisServer
-from tests.state.test_keyframe import everything
+from tests.state.newest.test_keyframe import everything
 from tests.stream.made import fsyncs, made
 from vizd.client.publisher import Publisher as Client
 from vizd.config import Config

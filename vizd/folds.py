@@ -15,12 +15,12 @@ from vizd.eventlog.window import Position, Window
 from vizd.insight.incidents.incidents import CLOSES_AFTER_MS, Incidents
 from vizd.insight.insight import Insight
 from vizd.insight.thresholds import Thresholds
-from vizd.state import timeline_keyframe
 from vizd.state.coverage import Coverage
-from vizd.state.keyframe import encode_view, restore_projection
-from vizd.state.projection import Projection
+from vizd.state.newest.keyframe import encode_view, restore_projection
+from vizd.state.newest.projection import Projection
 from vizd.state.stored_publishers import StoredPublishers
-from vizd.state.timeline import Timeline
+from vizd.state.timeline import keyframe as timeline_keyframe
+from vizd.state.timeline.fold import Timeline
 
 __all__ = ["PART_RETENTION_MS", "Folds"]
 

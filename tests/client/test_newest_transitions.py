@@ -10,7 +10,7 @@ from vizd.client.newest_transitions import MAX_EVENT_BYTES, NewestTransitions
 from vizd.events.catalogue import EventClass
 from vizd.events.decode import Decoder
 from vizd.events.facet import Facets
-from vizd.state.keys import Keys
+from vizd.state.newest.keys import Keys
 from vizd.wire.vizd_pb2 import SWIM_KIND_ALIVE, SWIM_KIND_SUSPECT, CacheEvt, SwimEvt, SwimKind, VizEvent
 
 TRANSITIONS = good().filter(lambda sent: event_class_of(sent.event) is EventClass.TRANSITION)

@@ -9,7 +9,7 @@ from vizd.insight.cluster import Cluster
 from vizd.insight.event import read_event
 from vizd.insight.thresholds import Thresholds
 from vizd.state.coverage import Coverage
-from vizd.state.timeline import Timeline
+from vizd.state.timeline.fold import Timeline
 
 
 class ClusterTests(SynchronousTestCase):

@@ -12,7 +12,7 @@ from vizd.insight.finding import Finding
 from vizd.insight.insight import Insight
 from vizd.insight.thresholds import Thresholds
 from vizd.state.coverage import Coverage
-from vizd.state.timeline import Timeline
+from vizd.state.timeline.fold import Timeline
 
 START_MS = 1_000_000
 

@@ -8,8 +8,8 @@ import msgpack
 from tests.stream.made import draft, fsyncs
 from vizd.eventlog.memory import MemoryLog
 from vizd.eventlog.window import Page, Position
-from vizd.state.projection import Projection
-from vizd.state.view import View
+from vizd.state.newest.projection import Projection
+from vizd.state.newest.view import View
 from vizd.stream.budget_cursor import BudgetCursor
 from vizd.stream.conflated_streams import ConflatedStreams
 from vizd.stream.conflation_source import ConflationSource

@@ -11,7 +11,7 @@ from vizd.events.catalogue import KINDS, OWNER_SHARD, Kind
 from vizd.events.decode import Decoder
 from vizd.events.facet import Facet, Facets
 from vizd.folds import Folds
-from vizd.state.projection import Projection
+from vizd.state.newest.projection import Projection
 from vizd.stream.cluster_updates import ClusterUpdates
 from vizd.stream.messages_to_clients import FrameCache
 

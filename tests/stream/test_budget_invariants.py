@@ -22,7 +22,7 @@ from tests.stream.made import Made, draft, followed, made, memory_log
 from tests.stream.reference import passes
 from vizd.eventlog.segment import Segment
 from vizd.events.catalogue import TYPES, EventClass
-from vizd.state.keys import Keys
+from vizd.state.newest.keys import Keys
 from vizd.stream import conflated_stream as conflated_module
 from vizd.stream import initial_state as beside_module
 from vizd.stream import state_scan as walk_module

@@ -8,7 +8,7 @@ from twisted.trial.unittest import SynchronousTestCase
 
 from tests.logged_cluster import EPOCH, START_MS, LoggedCluster
 from tests.stream.made import fsyncs, made
-from vizd.state.projection import Projection
+from vizd.state.newest.projection import Projection
 from vizd.stream.cluster_updates import ClientUpdates, ClusterUpdates
 from vizd.stream.encoding import JSON, MESSAGEPACK
 from vizd.stream.filter import Filter

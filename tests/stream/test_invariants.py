@@ -21,7 +21,7 @@ from tests.stream.made import draft, followed, made, memory_log
 from tests.stream.reference import passes
 from vizd.eventlog.segment import Segment
 from vizd.eventlog.window import PageLimits, Position, WindowDraft
-from vizd.state.projection import Projection
+from vizd.state.newest.projection import Projection
 from vizd.stream import head_reader as near_module
 from vizd.stream import history_cursor as history_module
 from vizd.stream import live_cursor as live_module

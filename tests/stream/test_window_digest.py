@@ -11,7 +11,7 @@ from tests.stream.made import Made, draft, fsyncs, made, window
 from tests.stream.reference import EVENTS, LIMITS, passes
 from vizd.eventlog.window import Window
 from vizd.events.catalogue import TYPES, EventClass
-from vizd.state.keys import Keys
+from vizd.state.newest.keys import Keys
 from vizd.stream.filter import Filter
 from vizd.stream.window_digest import WindowDigest, make_digest
 

@@ -8,7 +8,7 @@ from twisted.internet.task import Clock
 
 from tests.stream.made import draft, followed, fsyncs, memory_log, updates_of
 from vizd.eventlog.memory import MemoryLog
-from vizd.state.projection import Projection
+from vizd.state.newest.projection import Projection
 from vizd.stream.conflated_streams import ConflatedStreams
 from vizd.stream.conflation_source import ConflationSource
 from vizd.stream.encoding import JSON

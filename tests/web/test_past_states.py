@@ -14,8 +14,8 @@ from twisted.trial.unittest import SynchronousTestCase
 from tests.eventlog.disk.directories import opened_here
 from tests.eventlog.test_memory import seal_early
 from tests.search import examples
+from tests.state.newest.test_keyframe import everything
 from tests.state.streams import Chronicle, Step, steps
-from tests.state.test_keyframe import everything
 from tests.stream.conversation import now
 from tests.stream.made import Made, draft, fsyncs, made
 from tests.web.wire import step
@@ -23,9 +23,9 @@ from vizd.eventlog.memory import MemoryLog
 from vizd.eventlog.segment import Segment
 from vizd.eventlog.window import START, Page, Position, Window, WindowDraft
 from vizd.folds import Folds
-from vizd.state import keyframe as keyframe_module
-from vizd.state.projection import Projection
-from vizd.state.view import View
+from vizd.state.newest import keyframe as keyframe_module
+from vizd.state.newest.projection import Projection
+from vizd.state.newest.view import View
 from vizd.web.past_states import PastStates
 from vizd.web.read_scheduler import ReadScheduler
 

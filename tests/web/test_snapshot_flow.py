@@ -29,7 +29,7 @@ from tests.web.test_websocket import TIMEOUT_S, hear
 from vizd.eventlog.keyframe import Keyframe
 from vizd.eventlog.segment import Segment
 from vizd.eventlog.window import Position
-from vizd.state.projection import Projection
+from vizd.state.newest.projection import Projection
 from vizd.stream.position import position_from_text, position_to_text
 
 reactor: Any = installed_reactor

@@ -22,7 +22,7 @@ from tests.web.wire import Answer, Browser, step
 from vizd.eventlog.segment import Segment
 from vizd.eventlog.window import PublisherMark, WindowDraft
 from vizd.events.catalogue import KINDS
-from vizd.state.projection import Projection
+from vizd.state.newest.projection import Projection
 from vizd.stream.position import position_from_text, position_to_text
 from vizd.web.admission import Admission
 from vizd.web.past_states import PastStates

@@ -10,7 +10,7 @@ from tests.state.windows import Windows, mark
 from tests.stream.made import made
 from tests.web.wire import Answer, Browser, step
 from vizd.state.coverage import Coverage
-from vizd.state.timeline import Timeline
+from vizd.state.timeline.fold import Timeline
 from vizd.web.admission import Admission
 from vizd.web.read_scheduler import ReadScheduler
 from vizd.web.site import Root, with_gzip

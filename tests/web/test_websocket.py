@@ -17,7 +17,7 @@ from websockets.frames import Frame, Opcode
 from websockets.sync.client import ClientConnection, connect
 
 from tests.stream.made import draft, followed, fsyncs, memory_log, updates_of
-from vizd.state.projection import Projection
+from vizd.state.newest.projection import Projection
 from vizd.stream.conflated_streams import ConflatedStreams
 from vizd.stream.conflation_source import ConflationSource
 from vizd.stream.history_cursor import ReadSlots

@@ -25,7 +25,7 @@ from vizd.events.catalogue import TYPES
 from vizd.insight.rules import RULES
 from vizd.insight.status import NODE_STATES, SHARD_REASONS, SHARD_STATES, STREAMS, VERDICTS, WRITES, WRITES_REASONS
 from vizd.state.coverage import COMPLETE, DISCONNECTED, LOSSY
-from vizd.state.timeline import LIVENESS
+from vizd.state.timeline.fold import LIVENESS
 
 __all__ = ["response_schemas"]
 

@@ -14,7 +14,7 @@ from vizd.insight.cluster import Cluster
 from vizd.insight.finding import Finding
 from vizd.insight.finding_store import FindingStore
 from vizd.insight.schedule import Schedule
-from vizd.state.copied_dict import CopiedDict
+from vizd.state.snapshots import CopiedDict
 
 __all__ = ["LAPSED", "OVER", "CaseChange", "Cases"]
 

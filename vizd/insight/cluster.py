@@ -9,7 +9,7 @@ from vizd.insight.shards import Shards
 from vizd.insight.status import Statuses
 from vizd.insight.thresholds import Thresholds
 from vizd.state.coverage import COMPLETE, Coverage
-from vizd.state.timeline import Timeline
+from vizd.state.timeline.fold import Timeline
 
 __all__ = ["Cluster"]
 

@@ -1,7 +1,7 @@
 """Rules about fsyncs that are slow, or have stopped."""
 
 from vizd.insight.rule import NodeRule, Threshold, Wording, after_s
-from vizd.state.storage_reading import StorageReading
+from vizd.state.timeline.readings import StorageReading
 
 __all__ = ["FsyncStopped", "SlowFsync"]
 

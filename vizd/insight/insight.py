@@ -21,7 +21,7 @@ from vizd.insight.shard_writes import ShardWithoutLeader
 from vizd.insight.status import DEAD, FORGOTTEN, LEFT, NodeStatus, SubjectStatus
 from vizd.insight.thresholds import Thresholds
 from vizd.state.coverage import Coverage
-from vizd.state.timeline import Timeline
+from vizd.state.timeline.fold import Timeline
 
 __all__ = ["Insight"]
 

@@ -20,8 +20,8 @@ from vizd.insight.replicas import Disk
 from vizd.insight.reports import EndedReport, Report
 from vizd.insight.rule import Rule
 from vizd.insight.status import SubjectStatus
-from vizd.state.copied_dict import Entries
-from vizd.state.keyframe_codec import KeyframeCodec, batched
+from vizd.state.codec import KeyframeCodec, batched
+from vizd.state.snapshots import Entries
 
 __all__ = ["VERSION", "keyframe_pieces", "restore_keyframe"]
 

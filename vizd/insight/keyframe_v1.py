@@ -31,8 +31,8 @@ from vizd.insight.status import (
     ShardStatus,
     SubjectStatus,
 )
-from vizd.state.keyframe_codec import KeyframeCodec
-from vizd.state.leadership import ShardTerm
+from vizd.state.codec import KeyframeCodec
+from vizd.state.newest.leadership import ShardTerm
 from vizd.state.nodes import Node
 
 __all__ = ["OLD_LEADERS", "Content", "Place", "incidents_codec", "read_evidence", "rows_of"]

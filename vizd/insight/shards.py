@@ -16,7 +16,7 @@ from vizd.insight.members import GONE, Members
 from vizd.insight.replicas import USUAL_SIZE, Disk, Disks, Group
 from vizd.insight.shard_verdict import Judge, Shard
 from vizd.insight.status import FORGOTTEN, ShardStatus, Statuses
-from vizd.state.copied_dict import CopiedDict
+from vizd.state.snapshots import CopiedDict
 
 __all__ = ["Shards"]
 

@@ -3,7 +3,7 @@
 from collections.abc import Hashable
 from typing import TypeVar
 
-from vizd.state.copied_dict import CopiedDict
+from vizd.state.snapshots import CopiedDict
 
 __all__ = ["Subjects"]
 

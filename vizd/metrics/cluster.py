@@ -5,8 +5,8 @@ from collections.abc import Iterator
 from heapq import nsmallest
 
 from vizd.insight.status import TALKING, NodeStatus, Statuses
-from vizd.state.storage_reading import StorageReading
-from vizd.state.timeline import Timeline
+from vizd.state.timeline.fold import Timeline
+from vizd.state.timeline.readings import StorageReading
 
 __all__ = ["MAX_NODES", "escape_controls", "fsync_seconds", "labelled_nodes"]
 

@@ -34,7 +34,7 @@ from vizd.metrics.catalogue import Kind, Metric
 from vizd.metrics.cluster import fsync_seconds, labelled_nodes
 from vizd.metrics.histogram import Histogram
 from vizd.metrics.tally import Tally
-from vizd.state.timeline import Timeline
+from vizd.state.timeline.fold import Timeline
 from vizd.stream.encoding import JSON, MESSAGEPACK
 from vizd.stream.gaps import GAP_REASONS
 from vizd.stream.traffic import SentCounts

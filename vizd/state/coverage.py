@@ -20,9 +20,9 @@ from typing import Any
 import msgspec
 
 from vizd.eventlog.window import PublisherMark, Window
-from vizd.state.copied_dict import CopiedDict, Entries
-from vizd.state.keyframe_codec import KeyframeCodec
+from vizd.state.codec import KeyframeCodec
 from vizd.state.node_coverage import COMPLETE, DISCONNECTED, LOSSY, NodeCoverage, RangeCoverage, new_node_dict
+from vizd.state.snapshots import CopiedDict, Entries
 from vizd.state.time_spans import merge_adjacent
 
 __all__ = ["COMPLETE", "DISCONNECTED", "LOSSY", "Coverage", "RangeCoverage"]

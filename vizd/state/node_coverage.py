@@ -4,8 +4,8 @@ from dataclasses import dataclass, field
 from typing import Any
 
 from vizd.eventlog.window import Publisher
-from vizd.state.copied_dict import CopiedDict
 from vizd.state.received_counts import ReceivedCounts
+from vizd.state.snapshots import CopiedDict
 from vizd.state.time_spans import Span, Spans
 
 __all__ = ["COMPLETE", "DISCONNECTED", "LOSSY", "RangeCoverage", "NodeCoverage", "new_node_dict"]

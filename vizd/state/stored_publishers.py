@@ -9,8 +9,8 @@ from collections.abc import Iterable, Iterator
 import msgspec
 
 from vizd.eventlog.window import Publisher, PublisherMark, Window
-from vizd.state.copied_dict import CopiedDict, Entries
-from vizd.state.keyframe_codec import KeyframeCodec
+from vizd.state.codec import KeyframeCodec
+from vizd.state.snapshots import CopiedDict, Entries
 
 __all__ = ["StoredPublisher", "StoredPublishers"]
 

@@ -10,8 +10,8 @@ from vizd.eventlog.interfaces import ILog
 from vizd.eventlog.stall import as_stalling
 from vizd.eventlog.window import Position, Window
 from vizd.events.facet import Facet
-from vizd.state.keys import Keys
-from vizd.state.view import View
+from vizd.state.newest.keys import Keys
+from vizd.state.newest.view import View
 from vizd.stream.filter import Filter
 from vizd.stream.interfaces import IEncoder
 from vizd.stream.messages_to_clients import Frame, FrameCache

@@ -14,7 +14,7 @@ from typing import Any
 from vizd.eventlog.window import Position, count_by_type
 from vizd.events.catalogue import EventClass
 from vizd.events.facet import Facet
-from vizd.state.view import View
+from vizd.state.newest.view import View
 from vizd.stream.client_budget import ClientBudget
 from vizd.stream.conflated_stream import MAX_MEASURED_EVENTS
 from vizd.stream.conflation_source import ConflationSource

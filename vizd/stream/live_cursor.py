@@ -21,7 +21,7 @@ from zope.interface import implementer
 from vizd.eventlog.interfaces import ILog
 from vizd.eventlog.stall import as_stalling
 from vizd.eventlog.window import END, Gap, Page, PageLimits, Position
-from vizd.state.view import View
+from vizd.state.newest.view import View
 from vizd.stream.filter import Filter
 from vizd.stream.gaps import skipped_gap
 from vizd.stream.head_reader import HeadReader

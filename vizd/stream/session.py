@@ -18,7 +18,7 @@ from typing import Any
 
 from vizd.eventlog.interfaces import ILog
 from vizd.eventlog.window import Page
-from vizd.state.view import View
+from vizd.state.newest.view import View
 from vizd.stream.client_groups import ClientGroups, GroupClient, GroupMembership
 from vizd.stream.cluster_updates import ClientUpdates
 from vizd.stream.filter import Filter

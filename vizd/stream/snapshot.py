@@ -13,7 +13,7 @@ from dataclasses import dataclass
 from typing import Any, Protocol
 
 from vizd.eventlog.window import Position, count_by_type
-from vizd.state.view import View
+from vizd.state.newest.view import View
 from vizd.stream.filter import Filter
 from vizd.stream.interfaces import IEncoder
 from vizd.stream.messages_to_clients import Frame, FrameCache

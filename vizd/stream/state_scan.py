@@ -5,9 +5,9 @@ from collections.abc import Callable, Sequence
 from itertools import compress, pairwise
 
 from vizd.events.facet import Facet
-from vizd.state.keys import KEYED_CLASSES
-from vizd.state.oldest_first import slices_oldest_first
-from vizd.state.view import Slice, View
+from vizd.state.newest.keys import KEYED_CLASSES
+from vizd.state.newest.oldest_first import slices_oldest_first
+from vizd.state.newest.view import Slice, View
 from vizd.stream.filter import Filter
 
 __all__ = ["OrderedStateScan", "StateScan"]

@@ -10,7 +10,7 @@ from dataclasses import dataclass
 from vizd.eventlog.window import Window, count_by_type
 from vizd.events.catalogue import EventClass
 from vizd.events.facet import Facet
-from vizd.state.keys import Keys
+from vizd.state.newest.keys import Keys
 
 __all__ = ["WindowDigest", "PlacedEvent", "make_digest"]
 

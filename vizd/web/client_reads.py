@@ -11,7 +11,7 @@ from twisted.python.failure import Failure
 
 from vizd.eventlog.interfaces import ILog
 from vizd.eventlog.window import Page
-from vizd.state.view import View
+from vizd.state.newest.view import View
 from vizd.stream.history_cursor import PageRequest
 from vizd.stream.session import Cursor, Session
 from vizd.stream.snapshot import ScanStep, ViewRequest

@@ -16,7 +16,7 @@ from vizd.incident_file.writer import IncidentWriter
 from vizd.insight.incidents.incident import Incident
 from vizd.insight.incidents.incidents import Incidents
 from vizd.state.coverage import Coverage
-from vizd.state.view import View
+from vizd.state.newest.view import View
 from vizd.stream.encoding import MESSAGEPACK
 from vizd.stream.filter import Filter
 from vizd.stream.gaps import gap_fields

@@ -12,9 +12,9 @@ from twisted.internet.defer import DeferredLock
 
 from vizd.eventlog.interfaces import ILog
 from vizd.eventlog.window import PageLimits, Position
-from vizd.state.keyframe import restore_projection
-from vizd.state.projection import Projection
-from vizd.state.view import View
+from vizd.state.newest.keyframe import restore_projection
+from vizd.state.newest.projection import Projection
+from vizd.state.newest.view import View
 from vizd.web.read_scheduler import ReadScheduler
 
 __all__ = ["PastStates"]

@@ -2,8 +2,8 @@
 
 from collections.abc import Iterator
 
-from vizd.state.timeline import Timeline
-from vizd.state.timeline_json import timeline_json
+from vizd.state.timeline.answer import timeline_json
+from vizd.state.timeline.fold import Timeline
 from vizd.stream.filter import ids_from_text
 from vizd.web.admission import Admission
 from vizd.web.query import Query

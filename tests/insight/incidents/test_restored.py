@@ -21,7 +21,7 @@ from vizd.insight.incidents.grouping import Groups
 from vizd.insight.incidents.incidents import Incidents
 from vizd.insight.reports import Reports
 from vizd.insight.thresholds import parse_thresholds
-from vizd.state import copied_dict
+from vizd.state import snapshots as copied_dict
 
 KEPT_MS = 3_600_000
 

@@ -13,7 +13,7 @@ from vizd.insight.incidents.absences import Absence, Handover
 from vizd.insight.incidents.history import History
 from vizd.insight.incidents.incident import Headline, Impact, Incident, Summary
 from vizd.insight.incidents.record import RULES_BY_NAME, Problem, Record
-from vizd.state.keyframe_codec import KeyframeCodec, batched
+from vizd.state.codec import KeyframeCodec, batched
 
 __all__ = ["VERSION", "Place", "Stored", "keyframe_pieces", "read_keyframe"]
 

@@ -11,7 +11,7 @@ from vizd.insight.incidents.incident import Change
 from vizd.insight.incidents.record import Measured, Record
 from vizd.insight.phrases import Labels
 from vizd.insight.status import ShardStatus
-from vizd.state.storage_reading import StorageReading
+from vizd.state.timeline.readings import StorageReading
 
 __all__ = ["MAX_CHANGES", "Measurements", "describe_change", "larger_changes"]
 

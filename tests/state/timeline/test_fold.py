@@ -1,4 +1,4 @@
-"""Tests of ``vizd.state.timeline`` and ``vizd.state.timeline_json``."""
+"""Tests of ``vizd.state.timeline.fold`` and ``vizd.state.timeline.answer``."""
 
 import json
 from dataclasses import dataclass, field
@@ -15,9 +15,9 @@ from tests.stream.made import Made, fsyncs, made
 from vizd.eventlog.memory import MemoryLog
 from vizd.eventlog.window import END, START, PublisherMark, Window, WindowDraft
 from vizd.state.coverage import Coverage
-from vizd.state.histogram import ERROR
-from vizd.state.timeline import Timeline
-from vizd.state.timeline_json import timeline_json
+from vizd.state.timeline.answer import timeline_json
+from vizd.state.timeline.fold import Timeline
+from vizd.state.timeline.histogram import ERROR
 
 NAMES = ["wal", "compaction", "lsm", "raft", "swim", "shard", "cache", "heat"]
 OF_A_NODE = ["node", "name", "fsync_p50", "fsync_p99", "fsync_max", "pressure", "liveness", "coverage"]

@@ -21,9 +21,9 @@ from typing import Any
 
 from vizd.events.catalogue import TYPES
 from vizd.events.numbers import f32_text
-from vizd.state.storage_reading import StorageReading
-from vizd.state.timeline import LIVENESS, Timeline, TimelineNode, unpack_counts
-from vizd.state.timeline_steps import Steps
+from vizd.state.timeline.fold import LIVENESS, Timeline, TimelineNode, unpack_counts
+from vizd.state.timeline.readings import StorageReading
+from vizd.state.timeline.steps import Steps
 
 __all__ = ["timeline_json"]
 

@@ -12,10 +12,10 @@ from itertools import chain
 
 import msgspec
 
-from vizd.state.keyframe_codec import KeyframeCodec, batched
-from vizd.state.liveness_history import LivenessHistory
-from vizd.state.series import TIERS, Columns, Series, SeriesExtent
-from vizd.state.timeline_node import TimelineNode
+from vizd.state.codec import KeyframeCodec, batched
+from vizd.state.timeline.liveness_history import LivenessHistory
+from vizd.state.timeline.node import TimelineNode
+from vizd.state.timeline.series import TIERS, Columns, Series, SeriesExtent
 
 __all__ = [
     "COUNTS_INDEX",

@@ -11,12 +11,12 @@ from itertools import accumulate, compress
 from vizd.eventlog.window import FORGOTTEN, START, Position, PublisherMark, Window
 from vizd.events.catalogue import KINDS
 from vizd.events.facet import Facet
-from vizd.state.expiry import Expiry
-from vizd.state.keys import KEYED_CLASSES, Key, Keys, term_of, ts_of
-from vizd.state.leadership import Leadership, ShardTerm
-from vizd.state.newest_entries import EntryChain, entry_bytes
+from vizd.state.newest.entries import EntryChain, entry_bytes
+from vizd.state.newest.expiry import Expiry
+from vizd.state.newest.keys import KEYED_CLASSES, Key, Keys, term_of, ts_of
+from vizd.state.newest.leadership import Leadership, ShardTerm
+from vizd.state.newest.view import ChainView, Slice, View
 from vizd.state.nodes import Node, Nodes
-from vizd.state.view import ChainView, Slice, View
 
 __all__ = ["Projection"]
 

@@ -1,4 +1,4 @@
-"""Tests of ``vizd.state.keyframe_codec``."""
+"""Tests of ``vizd.state.codec``."""
 
 from collections.abc import Sequence
 
@@ -7,7 +7,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 from twisted.trial.unittest import SynchronousTestCase
 
-from vizd.state.keyframe_codec import KeyframeCodec
+from vizd.state.codec import KeyframeCodec
 
 
 class Line(msgspec.Struct, array_like=True, tag="line"):

@@ -1,9 +1,9 @@
-"""Tests of ``vizd.state.leadership``."""
+"""Tests of ``vizd.state.newest.leadership``."""
 
 from twisted.trial.unittest import TestCase
 
 from tests.stream.made import made
-from vizd.state.leadership import Leadership, ShardTerm
+from vizd.state.newest.leadership import Leadership, ShardTerm
 from vizd.state.nodes import Node
 
 KEY = b"shard 1"

@@ -1,4 +1,4 @@
-"""Tests of ``vizd.state.keys``: the keys match those of the model, which parses the events."""
+"""Tests of ``vizd.state.newest.keys``: the keys match those of the model, which parses the events."""
 
 import json
 from typing import Any
@@ -13,7 +13,7 @@ from tests.stream.made import made
 from vizd.events.catalogue import KINDS
 from vizd.events.decode import Decoder
 from vizd.events.facet import Facet, Facets
-from vizd.state.keys import Keys, term_of
+from vizd.state.newest.keys import Keys, term_of
 
 _FACETS = Facets()
 

@@ -1,4 +1,4 @@
-"""Tests of ``vizd.state.newest_entries``: a chain is an ordered dict whose earlier versions can be read."""
+"""Tests of ``vizd.state.newest.entries``: a chain is an ordered dict whose earlier versions can be read."""
 
 from hypothesis import given
 from hypothesis import strategies as st
@@ -7,8 +7,8 @@ from twisted.trial.unittest import TestCase
 from tests.state.model import walked
 from tests.stream.made import made
 from vizd.eventlog.window import Position
-from vizd.state.newest_entries import EntryChain, entry_bytes
-from vizd.state.view import ChainView, View
+from vizd.state.newest.entries import EntryChain, entry_bytes
+from vizd.state.newest.view import ChainView, View
 
 FACET, _ = made("Wal.Fsync")
 KEYS = [b"%d" % number for number in range(12)]

@@ -1,4 +1,4 @@
-"""Tests of ``vizd.state.projection``."""
+"""Tests of ``vizd.state.newest.projection``."""
 
 from collections.abc import Iterator, Sequence
 
@@ -14,9 +14,9 @@ from tests.state.windows import Windows
 from tests.stream.made import Made, fsyncs, made
 from vizd.eventlog.window import Window, WindowDraft
 from vizd.events.catalogue import KINDS
-from vizd.state import keys
-from vizd.state.projection import Projection
-from vizd.state.view import Slice, View
+from vizd.state.newest import keys
+from vizd.state.newest.projection import Projection
+from vizd.state.newest.view import Slice, View
 
 MAX_AGE_MS = 3_000
 key_of = keys.Keys().key_of

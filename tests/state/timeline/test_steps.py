@@ -1,11 +1,11 @@
-"""Tests of ``vizd.state.timeline_steps``."""
+"""Tests of ``vizd.state.timeline.steps``."""
 
 from hypothesis import given
 from hypothesis import strategies as st
 from twisted.trial.unittest import SynchronousTestCase
 
-from vizd.state.series import finest_width_s
-from vizd.state.timeline_steps import MAX_STEPS, Steps, steps_of
+from vizd.state.timeline.series import finest_width_s
+from vizd.state.timeline.steps import MAX_STEPS, Steps, steps_of
 
 NOW_S = 1_765_000_123
 

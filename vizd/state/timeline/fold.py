@@ -12,12 +12,12 @@ from collections.abc import Container, Iterable, Iterator, Sequence
 from vizd.eventlog.window import Window, known_counts
 from vizd.events.catalogue import TYPES
 from vizd.state.coverage import Coverage
-from vizd.state.fsync_tally import FsyncTally
-from vizd.state.series import Series, finest_width_s
-from vizd.state.storage_reading import StorageReading
-from vizd.state.timeline_keyframe import COUNTS_INDEX, Place, decode_timeline, encode_parts, restore_records
-from vizd.state.timeline_node import LIVENESS, TimelineNode
-from vizd.state.timeline_steps import Steps, steps_of
+from vizd.state.timeline.fsync_tally import FsyncTally
+from vizd.state.timeline.keyframe import COUNTS_INDEX, Place, decode_timeline, encode_parts, restore_records
+from vizd.state.timeline.node import LIVENESS, TimelineNode
+from vizd.state.timeline.readings import StorageReading
+from vizd.state.timeline.series import Series, finest_width_s
+from vizd.state.timeline.steps import Steps, steps_of
 
 __all__ = ["LIVENESS", "TimelineNode", "Timeline", "unpack_counts"]
 

@@ -1,10 +1,10 @@
-"""Tests of ``vizd.state.storage_reading``."""
+"""Tests of ``vizd.state.timeline.readings``."""
 
 from hypothesis import given
 from hypothesis import strategies as st
 from twisted.trial.unittest import SynchronousTestCase
 
-from vizd.state.storage_reading import StorageReading, merge_readings
+from vizd.state.timeline.readings import StorageReading, merge_readings
 
 READINGS = st.builds(
     StorageReading,

@@ -9,8 +9,8 @@ from collections.abc import Iterator
 from itertools import compress
 
 from vizd.events.facet import Facet
-from vizd.state.newest_entries import Chunk
-from vizd.state.view import Slice, View
+from vizd.state.newest.entries import Chunk
+from vizd.state.newest.view import Slice, View
 
 __all__ = ["slices_oldest_first"]
 

@@ -7,8 +7,8 @@ from itertools import chain, compress
 
 from vizd.eventlog.window import Position
 from vizd.events.facet import Facet
-from vizd.state.leadership import ShardTerm
-from vizd.state.newest_entries import Chunk
+from vizd.state.newest.entries import Chunk
+from vizd.state.newest.leadership import ShardTerm
 from vizd.state.nodes import Node
 
 __all__ = ["ChainView", "Slice", "View"]

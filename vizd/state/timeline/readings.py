@@ -5,7 +5,7 @@ import struct
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass, field
 
-from vizd.state.histogram import percentiles
+from vizd.state.timeline.histogram import percentiles
 
 __all__ = ["StorageReading", "merge_readings"]
 

@@ -1,12 +1,12 @@
-"""Tests of ``vizd.state.view``."""
+"""Tests of ``vizd.state.newest.view``."""
 
 import gc
 
 from twisted.trial.unittest import TestCase
 
 from tests.stream.made import fsyncs, window
-from vizd.state.projection import Projection
-from vizd.state.view import View
+from vizd.state.newest.projection import Projection
+from vizd.state.newest.view import View
 
 
 def of_fsyncs(count: int) -> View:

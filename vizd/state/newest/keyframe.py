@@ -14,11 +14,11 @@ import msgspec
 
 from vizd.eventlog.window import Position
 from vizd.events.facet import FacetRow, Facets
-from vizd.state.keyframe_codec import KeyframeCodec, batched
-from vizd.state.leadership import ShardTerm
+from vizd.state.codec import KeyframeCodec, batched
+from vizd.state.newest.leadership import ShardTerm
+from vizd.state.newest.projection import Projection
+from vizd.state.newest.view import Slice, View
 from vizd.state.nodes import Node
-from vizd.state.projection import Projection
-from vizd.state.view import Slice, View
 
 __all__ = ["VERSION", "encode_view", "restore_projection"]
 

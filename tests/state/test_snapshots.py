@@ -1,4 +1,4 @@
-"""Tests of ``vizd.state.copied_dict``."""
+"""Tests of ``vizd.state.snapshots``."""
 
 from typing import Any
 
@@ -6,8 +6,8 @@ from hypothesis import given
 from hypothesis import strategies as st
 from twisted.trial.unittest import SynchronousTestCase
 
-from vizd.state import copied_dict
-from vizd.state.copied_dict import CopiedDict, Entries
+from vizd.state import snapshots as copied_dict
+from vizd.state.snapshots import CopiedDict, Entries
 
 KEYS = st.integers(0, 5)
 CHANGES = st.lists(

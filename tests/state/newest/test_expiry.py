@@ -1,9 +1,9 @@
-"""Tests of ``vizd.state.expiry``."""
+"""Tests of ``vizd.state.newest.expiry``."""
 
 from twisted.trial.unittest import SynchronousTestCase
 
 from tests.stream.made import made
-from vizd.state.expiry import Expiry
+from vizd.state.newest.expiry import Expiry
 
 
 class ExpiryTests(SynchronousTestCase):

@@ -1,4 +1,4 @@
-"""Tests of ``vizd.state.keyframe``: a restored projection is equal to the original."""
+"""Tests of ``vizd.state.newest.keyframe``: a restored projection is equal to the original."""
 
 from collections.abc import Sequence
 
@@ -7,13 +7,13 @@ from hypothesis import strategies as st
 from twisted.trial.unittest import TestCase
 
 from tests.state.model import Model
+from tests.state.newest.test_projection import MAX_AGE_MS, Small, holds, nodes
 from tests.state.streams import RAFT, Chronicle, Step, steps
-from tests.state.test_projection import MAX_AGE_MS, Small, holds, nodes
 from tests.stream.made import fsyncs, made, window
 from vizd.events.catalogue import KINDS
-from vizd.state.keyframe import encode_view, restore_projection
-from vizd.state.projection import Projection
-from vizd.state.view import View
+from vizd.state.newest.keyframe import encode_view, restore_projection
+from vizd.state.newest.projection import Projection
+from vizd.state.newest.view import View
 
 
 def restored(keyframe: Sequence[bytes], max_keys: int = 10**6, max_bytes: int = 1 << 30) -> Projection:

@@ -1,8 +1,8 @@
 """The data of one node in the timeline."""
 
-from vizd.state.liveness_history import LivenessHistory
-from vizd.state.series import Series
-from vizd.state.storage_reading import merge_readings
+from vizd.state.timeline.liveness_history import LivenessHistory
+from vizd.state.timeline.readings import merge_readings
+from vizd.state.timeline.series import Series
 
 __all__ = ["LIVENESS", "TimelineNode"]
 

@@ -1,4 +1,4 @@
-"""Tests of ``vizd.state.series``."""
+"""Tests of ``vizd.state.timeline.series``."""
 
 from collections.abc import Iterable
 
@@ -7,7 +7,7 @@ from hypothesis import strategies as st
 from twisted.trial.unittest import SynchronousTestCase
 
 from tests.search import examples
-from vizd.state.series import TIERS, Series, finest_width_s
+from vizd.state.timeline.series import TIERS, Series, finest_width_s
 
 FEW = ((1, 20), (5, 100), (10, 400))
 """Small tiers, for short tests."""

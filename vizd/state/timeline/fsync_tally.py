@@ -11,7 +11,7 @@ from operator import add, getitem
 
 from vizd.events.catalogue import KINDS
 from vizd.events.facet import Facet
-from vizd.state.histogram import BINS, bin_of, middle_of
+from vizd.state.timeline.histogram import BINS, bin_of, middle_of
 
 __all__ = ["EXACT_MS", "FsyncTally"]
 

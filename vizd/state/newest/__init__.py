@@ -1,0 +1,1 @@
+"""The state: the newest event of each key."""

@@ -1,0 +1,1 @@
+"""The timeline: counts and measurements for each second, and in wider steps for older times."""
