@@ -5,7 +5,7 @@ from dataclasses import replace
 from twisted.logger import capturedLogs, formatEvent
 from twisted.trial.unittest import TestCase
 
-from tests.insight.incidents.watched import WatchedIncidents
+from tests.incidents.watched import WatchedIncidents
 from tests.stream.made import made
 from vizd.incidents_logger import IncidentsLogger
 

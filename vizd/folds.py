@@ -12,7 +12,7 @@ from twisted.logger import Logger
 from vizd.eventlog.interfaces import ILog
 from vizd.eventlog.multipart_keyframe import STATE
 from vizd.eventlog.window import Position, Window
-from vizd.insight.incidents.incidents import CLOSES_AFTER_MS, Incidents
+from vizd.incidents.fold import CLOSES_AFTER_MS, Incidents
 from vizd.insight.insight import Insight
 from vizd.insight.thresholds import Thresholds
 from vizd.state.coverage import Coverage

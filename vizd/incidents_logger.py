@@ -2,8 +2,8 @@
 
 from twisted.logger import Logger, LogLevel
 
+from vizd.incidents.incident import Incident
 from vizd.insight.finding import SEVERITIES
-from vizd.insight.incidents.incident import Incident
 
 __all__ = ["IncidentsLogger"]
 

@@ -5,7 +5,7 @@ import inspect
 import msgspec
 from twisted.trial.unittest import SynchronousTestCase
 
-from tests.insight.incidents.simulated import run
+from tests.incidents.simulated import run
 from vizd.client import incidents as types
 from vizd.client.messages import IncidentUpdate, Summary, message_from_json, message_from_messagepack
 

@@ -12,7 +12,7 @@ from tests.state.windows import Windows, mark
 from tests.stream.made import Made, made
 from vizd.eventlog.window import CLOSED, FORGOTTEN, SILENT, PublisherMark, Window
 from vizd.folds import Folds
-from vizd.insight.incidents.incident import Incident
+from vizd.incidents.incident import Incident
 from vizd.insight.thresholds import Thresholds
 
 START_MS = 1_765_000_000_000

@@ -23,9 +23,9 @@ from vizd import __version__
 from vizd.config import Config
 from vizd.eventlog.stall import as_stalling
 from vizd.health import DaemonStatus
+from vizd.incidents.fold import Incidents
 from vizd.ingest.inbox import Inbox
 from vizd.insight.finding import SEVERITIES
-from vizd.insight.incidents.incidents import Incidents
 from vizd.insight.insight import Insight
 from vizd.insight.rules import RULES
 from vizd.insight.status import VERDICTS, WRITES_REASONS

@@ -9,7 +9,7 @@ from collections.abc import Callable, Iterable, Iterator
 from typing import Generic, Protocol, TypeVar
 
 from vizd.eventlog.interfaces import ILog
-from vizd.insight.incidents.incidents import Incidents
+from vizd.incidents.fold import Incidents
 from vizd.insight.insight import Insight
 from vizd.stream.interfaces import IEncoder
 from vizd.stream.latest_summary import LatestSummary

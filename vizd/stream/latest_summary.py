@@ -1,8 +1,8 @@
 """The summary that all clients receive. It is made only while a client needs it."""
 
 from vizd.eventlog.interfaces import ILog
-from vizd.insight.incidents.incident import Summary
-from vizd.insight.incidents.incidents import Incidents
+from vizd.incidents.fold import Incidents
+from vizd.incidents.incident import Summary
 
 __all__ = ["LatestSummary"]
 

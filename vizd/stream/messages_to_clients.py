@@ -8,8 +8,8 @@ from dataclasses import dataclass, field
 from typing import Any
 
 from vizd.eventlog.window import Gap, Position, Window
+from vizd.incidents.incident import Incident, Summary
 from vizd.insight.finding import Finding
-from vizd.insight.incidents.incident import Incident, Summary
 from vizd.stream.encoding import JSON
 from vizd.stream.filter import Filter
 from vizd.stream.gaps import gap_fields

@@ -13,8 +13,8 @@ from zope.interface import implementer
 from vizd.eventlog.interfaces import ILog
 from vizd.eventlog.window import Gap
 from vizd.incident_file.writer import IncidentWriter
-from vizd.insight.incidents.incident import Incident
-from vizd.insight.incidents.incidents import Incidents
+from vizd.incidents.fold import Incidents
+from vizd.incidents.incident import Incident
 from vizd.state.coverage import Coverage
 from vizd.state.newest.view import View
 from vizd.stream.encoding import MESSAGEPACK

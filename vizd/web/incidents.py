@@ -4,8 +4,8 @@ from collections.abc import Callable, Iterator
 
 from vizd.eventlog.interfaces import ILog
 from vizd.eventlog.window import Position
-from vizd.insight.incidents.incident import Incident, Summary
-from vizd.insight.incidents.incidents import Incidents
+from vizd.incidents.fold import Incidents
+from vizd.incidents.incident import Incident, Summary
 from vizd.stream.encoding import JSON
 from vizd.web.admission import Admission
 from vizd.web.query import Query

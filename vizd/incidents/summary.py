@@ -3,13 +3,13 @@
 from collections.abc import Iterable, Iterator, Sequence
 
 from vizd.eventlog.window import INTERRUPTED
+from vizd.incidents.absences import Absences
+from vizd.incidents.describe import describe
+from vizd.incidents.effects import AffectedShards
+from vizd.incidents.incident import AGE, Incident, Summary
+from vizd.incidents.record import Problem, Record
 from vizd.insight.cluster import Cluster
 from vizd.insight.finding import SEVERITIES
-from vizd.insight.incidents.absences import Absences
-from vizd.insight.incidents.describe import describe
-from vizd.insight.incidents.effects import AffectedShards
-from vizd.insight.incidents.incident import AGE, Incident, Summary
-from vizd.insight.incidents.record import Problem, Record
 from vizd.insight.members import SEEN, VOUCHED
 from vizd.insight.phrases import duration_text, inflected
 from vizd.insight.rule import Rule

@@ -8,8 +8,8 @@ from collections.abc import Iterable, Mapping, Sequence
 from itertools import pairwise
 
 from vizd.eventlog.window import CLOSED, SILENT
-from vizd.insight.incidents.absences import Absence
-from vizd.insight.incidents.record import Problem
+from vizd.incidents.absences import Absence
+from vizd.incidents.record import Problem
 from vizd.insight.phrases import Labels, inflected, joined, shards_text
 from vizd.insight.reports import Link, Sides, find_sides
 from vizd.insight.status import DEAD, LEFT, PARTITIONED, UNREACHABLE

@@ -4,11 +4,11 @@ from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, S
 from typing import Any, TypeVar
 
 from vizd.eventlog.window import CLOSED, SILENT
+from vizd.incidents.absences import Absence, Turn
+from vizd.incidents.incident import Step
+from vizd.incidents.record import ABSENCE_RULES, RULES_BY_NAME, Problem, Record
+from vizd.incidents.sentences import problem_clause
 from vizd.insight.cases import LAPSED, OVER
-from vizd.insight.incidents.absences import Absence, Turn
-from vizd.insight.incidents.incident import Step
-from vizd.insight.incidents.record import ABSENCE_RULES, RULES_BY_NAME, Problem, Record
-from vizd.insight.incidents.sentences import problem_clause
 from vizd.insight.phrases import Labels, shards_text
 from vizd.insight.status import DEAD, LEFT, PARTITIONED, UNREACHABLE
 

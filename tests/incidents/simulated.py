@@ -4,7 +4,7 @@ from functools import cache
 
 from tests.insight.simulated import SEED, START_MS, Simulation
 from vizd.eventlog.window import Window
-from vizd.insight.incidents.incident import Incident, Summary
+from vizd.incidents.incident import Incident, Summary
 
 __all__ = ["START_MS", "Run", "run"]
 

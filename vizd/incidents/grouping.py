@@ -5,10 +5,10 @@
 
 from collections.abc import Iterable, Iterator
 
+from vizd.incidents.absences import Absence, Absences
+from vizd.incidents.record import ABSENCE_RULES, WRITES_RULES, Problem, Record
 from vizd.insight.cases import CaseChange
 from vizd.insight.cluster import Cluster
-from vizd.insight.incidents.absences import Absence, Absences
-from vizd.insight.incidents.record import ABSENCE_RULES, WRITES_RULES, Problem, Record
 from vizd.insight.rule import Rule
 from vizd.insight.status import PARTITIONED, UNREACHABLE
 

@@ -4,14 +4,14 @@ from collections.abc import Iterator, Sequence
 from typing import NamedTuple
 
 from vizd.eventlog.window import CLOSED, SILENT
+from vizd.incidents.absences import Absence
+from vizd.incidents.effects import MAX_NUMBERS, AffectedShards, other_effects, shard_count
+from vizd.incidents.incident import Effect, Headline, Impact, Incident
+from vizd.incidents.measurements import describe_change
+from vizd.incidents.record import ABSENCE_RULES, RULES_BY_NAME, WRITES_RULES, Problem, Record, cause_of, worst
+from vizd.incidents.sentences import absence_clause, main_absences, past_kind, problem_clause, sides_of
+from vizd.incidents.steps import steps_of
 from vizd.insight.cluster import Cluster
-from vizd.insight.incidents.absences import Absence
-from vizd.insight.incidents.effects import MAX_NUMBERS, AffectedShards, other_effects, shard_count
-from vizd.insight.incidents.incident import Effect, Headline, Impact, Incident
-from vizd.insight.incidents.measurements import describe_change
-from vizd.insight.incidents.record import ABSENCE_RULES, RULES_BY_NAME, WRITES_RULES, Problem, Record, cause_of, worst
-from vizd.insight.incidents.sentences import absence_clause, main_absences, past_kind, problem_clause, sides_of
-from vizd.insight.incidents.steps import steps_of
 from vizd.insight.phrases import duration_text, inflected
 from vizd.insight.reports import Link, Sides
 from vizd.insight.status import DEAD, LEFT, PARTITIONED, UNREACHABLE

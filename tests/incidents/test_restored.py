@@ -7,18 +7,19 @@ from hypothesis import given
 from hypothesis import strategies as st
 from twisted.trial.unittest import SynchronousTestCase
 
-from tests.insight.incidents.simulated import run
+from tests.incidents.simulated import run
 from tests.insight.test_insight import HASTY, LOUD, SPICES, spiced
 from tests.restored import Keyframes, fold
 from tests.search import examples
 from tests.state.streams import Chronicle, Step, steps
 from vizd.eventlog.window import Window
 from vizd.folds import Folds
+from vizd.incidents import keyframe, record
+from vizd.incidents import versions as history
+from vizd.incidents.fold import Incidents
+from vizd.incidents.grouping import Groups
 from vizd.insight.cases import Cases
 from vizd.insight.finding_store import FindingStore
-from vizd.insight.incidents import history, keyframe, record
-from vizd.insight.incidents.grouping import Groups
-from vizd.insight.incidents.incidents import Incidents
 from vizd.insight.reports import Reports
 from vizd.insight.thresholds import parse_thresholds
 from vizd.state import snapshots as copied_dict

@@ -2,9 +2,9 @@
 
 from collections.abc import Iterable, Iterator, Sequence
 
+from vizd.incidents.incident import Effect
+from vizd.incidents.record import Problem
 from vizd.insight.cluster import Cluster
-from vizd.insight.incidents.incident import Effect
-from vizd.insight.incidents.record import Problem
 from vizd.insight.phrases import MAX_LISTED, inflected, shards_text
 from vizd.insight.reports import Sides
 from vizd.insight.status import UNREACHABLE

@@ -9,7 +9,7 @@ from dataclasses import dataclass, replace
 
 from twisted.trial.unittest import SynchronousTestCase
 
-from tests.insight.incidents.simulated import START_MS, Run, run
+from tests.incidents.simulated import START_MS, Run, run
 from tests.insight.simulated import SEED, Simulation
 from tests.insight.stories import STORIES, Story, Subject
 from tests.sim.chronicle import Entry

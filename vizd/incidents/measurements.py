@@ -6,9 +6,9 @@ from itertools import groupby
 from math import log2
 from statistics import median
 
+from vizd.incidents.incident import Change
+from vizd.incidents.record import Measured, Record
 from vizd.insight.cluster import Cluster
-from vizd.insight.incidents.incident import Change
-from vizd.insight.incidents.record import Measured, Record
 from vizd.insight.phrases import Labels
 from vizd.insight.status import ShardStatus
 from vizd.state.timeline.readings import StorageReading

@@ -5,10 +5,10 @@ from collections.abc import Iterable
 import msgspec
 
 from vizd.eventlog.window import START, Position
+from vizd.incidents.absences import Absence
+from vizd.incidents.incident import Step
 from vizd.insight.case import Case
 from vizd.insight.finding import SEVERITIES
-from vizd.insight.incidents.absences import Absence
-from vizd.insight.incidents.incident import Step
 from vizd.insight.rule import Rule
 from vizd.insight.rules import RULES
 

@@ -1,12 +1,12 @@
 """The sentences for each rule, as examples about node 2 and shard 7.
 
-``python -m vizd.insight.incidents.table`` prints the table in ``docs/reference/incidents.md``; ``python
+``python -m vizd.incidents.table`` prints the table in ``docs/reference/incidents.md``; ``python
 docs/generate.py`` writes it.
 """
 
 from vizd.eventlog.window import START
-from vizd.insight.incidents.record import ABSENCE_RULES, CAUSES, RULES_BY_NAME, Problem
-from vizd.insight.incidents.sentences import problem_clause
+from vizd.incidents.record import ABSENCE_RULES, CAUSES, RULES_BY_NAME, Problem
+from vizd.incidents.sentences import problem_clause
 from vizd.insight.phrases import Labels
 
 __all__ = ["markdown"]

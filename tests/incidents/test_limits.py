@@ -3,8 +3,8 @@
 import json
 
 from tests.insight.scripted import Scripted, ScriptedTests
-from vizd.insight.incidents.incident import Incident
-from vizd.insight.incidents.incidents import Incidents
+from vizd.incidents.fold import Incidents
+from vizd.incidents.incident import Incident
 
 MAX_BYTES = 64 * 1024
 

@@ -8,16 +8,16 @@ from collections.abc import Callable, Iterable, Iterator
 from dataclasses import replace
 
 from vizd.eventlog.window import Window
+from vizd.incidents.absences import Absences
+from vizd.incidents.describe import describe
+from vizd.incidents.grouping import Groups
+from vizd.incidents.incident import Incident, Summary
+from vizd.incidents.keyframe import Place, Stored, keyframe_pieces, read_keyframe
+from vizd.incidents.measurements import Measurements, larger_changes
+from vizd.incidents.record import ABSENCE_RULES, WRITES_RULES, Problem, Record, worst
+from vizd.incidents.summary import early_problems, summarize, summarize_stored
+from vizd.incidents.versions import History
 from vizd.insight.finding import SEVERITIES, Finding
-from vizd.insight.incidents.absences import Absences
-from vizd.insight.incidents.describe import describe
-from vizd.insight.incidents.grouping import Groups
-from vizd.insight.incidents.history import History
-from vizd.insight.incidents.incident import Incident, Summary
-from vizd.insight.incidents.keyframe import Place, Stored, keyframe_pieces, read_keyframe
-from vizd.insight.incidents.measurements import Measurements, larger_changes
-from vizd.insight.incidents.record import ABSENCE_RULES, WRITES_RULES, Problem, Record, worst
-from vizd.insight.incidents.summary import early_problems, summarize, summarize_stored
 from vizd.insight.insight import Insight
 from vizd.insight.reports import Reachability
 

@@ -1,7 +1,7 @@
 """The summary of the cluster, now and at earlier instants."""
 
 from tests.insight.scripted import START_MS, Scripted, ScriptedTests
-from vizd.insight.incidents import history
+from vizd.incidents import versions as history
 from vizd.insight.thresholds import parse_thresholds
 
 

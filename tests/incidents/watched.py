@@ -2,8 +2,8 @@
 
 from tests.insight.watched import Watched
 from vizd.eventlog.window import Window
-from vizd.insight.incidents.incident import Incident
-from vizd.insight.incidents.incidents import Incidents
+from vizd.incidents.fold import Incidents
+from vizd.incidents.incident import Incident
 from vizd.insight.thresholds import Thresholds
 
 __all__ = ["WatchedIncidents"]

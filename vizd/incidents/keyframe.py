@@ -8,11 +8,11 @@ from typing import Any
 import msgspec
 
 from vizd.eventlog.window import Position
+from vizd.incidents.absences import Absence, Handover
+from vizd.incidents.incident import Headline, Impact, Incident, Summary
+from vizd.incidents.record import RULES_BY_NAME, Problem, Record
+from vizd.incidents.versions import History
 from vizd.insight import keyframe_v1
-from vizd.insight.incidents.absences import Absence, Handover
-from vizd.insight.incidents.history import History
-from vizd.insight.incidents.incident import Headline, Impact, Incident, Summary
-from vizd.insight.incidents.record import RULES_BY_NAME, Problem, Record
 from vizd.state.codec import KeyframeCodec, batched
 
 __all__ = ["VERSION", "Place", "Stored", "keyframe_pieces", "read_keyframe"]

@@ -7,7 +7,7 @@ from twisted.trial.unittest import SynchronousTestCase
 
 from tests.insight import test_recorded
 from vizd.incident_file.reader import IncidentReader
-from vizd.insight.incidents.incident import Incident
+from vizd.incidents.incident import Incident
 
 
 class RecordedTests(SynchronousTestCase):
