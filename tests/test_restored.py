@@ -22,14 +22,14 @@ from vizd.folds import PART_RETENTION_MS, Folds
 from vizd.insight import keyframe as insight_keyframe
 from vizd.insight.cases import Cases
 from vizd.insight.finding_store import FindingStore
-from vizd.insight.members import Members
-from vizd.insight.shards import Shards
-from vizd.insight.status import Statuses
 from vizd.insight.subjects import Subjects
 from vizd.insight.thresholds import parse_thresholds
 from vizd.state import snapshots as copied_dict
 from vizd.state.stored_publishers import StoredPublishers
 from vizd.state.timeline import keyframe as timeline_keyframe
+from vizd.verdicts.members import Members
+from vizd.verdicts.shards import Shards
+from vizd.verdicts.status import Statuses
 
 
 class AnyLogTests(SynchronousTestCase):

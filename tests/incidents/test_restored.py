@@ -20,9 +20,9 @@ from vizd.incidents.fold import Incidents
 from vizd.incidents.grouping import Groups
 from vizd.insight.cases import Cases
 from vizd.insight.finding_store import FindingStore
-from vizd.insight.reports import Reports
 from vizd.insight.thresholds import parse_thresholds
 from vizd.state import snapshots as copied_dict
+from vizd.verdicts.reports import Reports
 
 KEPT_MS = 3_600_000
 

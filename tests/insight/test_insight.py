@@ -20,10 +20,10 @@ from vizd.insight.cases import Cases
 from vizd.insight.finding import SEVERITIES, Finding
 from vizd.insight.finding_store import FindingStore
 from vizd.insight.insight import Insight
-from vizd.insight.members import Members
 from vizd.insight.rules import RULES
 from vizd.insight.subjects import Subjects
 from vizd.insight.thresholds import Thresholds
+from vizd.verdicts.members import Members
 
 HASTY = Thresholds(
     {rule.name: {each.name: each.minimum for each in rule.thresholds if each.name != "within_s"} for rule in RULES}

@@ -16,7 +16,7 @@ from tests.state.windows import mark
 from tests.stream.made import Made, draft
 from vizd.eventlog.window import Position, PublisherMark, Window, WindowDraft
 from vizd.folds import Folds
-from vizd.insight.status import NodeStatus, ShardStatus
+from vizd.verdicts.status import NodeStatus, ShardStatus
 
 KEYFRAME = Path(__file__).with_name("keyframe-1.msgpack")
 HOUR_MS = 3_600_000

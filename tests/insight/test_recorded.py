@@ -15,7 +15,7 @@ from vizd.events.parse import event_from_json
 from vizd.folds import Folds
 from vizd.incident_file.reader import IncidentReader
 from vizd.insight.finding import Finding
-from vizd.insight.status import NodeStatus, ShardStatus
+from vizd.verdicts.status import NodeStatus, ShardStatus
 
 REAL = Path(__file__).parent.parent / "real"
 HOUR_MS = 3_600_000

@@ -9,7 +9,7 @@ from tests.recipes.copied_tree import CopiedTree
 RULE = '''"""A rule about nodes that leave."""
 
 from vizd.insight.rule import Rule, Wording
-from vizd.insight.status import NodeStatus
+from vizd.verdicts.status import NodeStatus
 
 __all__ = ["NodeLeft"]
 

@@ -23,9 +23,9 @@ from vizd.api.schema import (
 from vizd.api.stats import CLIENT_SCHEMA, PUBLISHER_FIELDS, STATS, fields_schema
 from vizd.events.catalogue import TYPES
 from vizd.insight.rules import RULES
-from vizd.insight.status import NODE_STATES, SHARD_REASONS, SHARD_STATES, STREAMS, VERDICTS, WRITES, WRITES_REASONS
 from vizd.state.coverage import COMPLETE, DISCONNECTED, LOSSY
 from vizd.state.timeline.fold import LIVENESS
+from vizd.verdicts.status import NODE_STATES, SHARD_REASONS, SHARD_STATES, STREAMS, VERDICTS, WRITES, WRITES_REASONS
 
 __all__ = ["response_schemas"]
 

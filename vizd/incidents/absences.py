@@ -11,9 +11,9 @@ from typing import NamedTuple
 import msgspec
 
 from vizd.eventlog.window import CLOSED, INTERRUPTED, SILENT, Position
-from vizd.insight.cluster import Cluster
-from vizd.insight.reports import CONFIRMED, Link, Report
-from vizd.insight.status import (
+from vizd.verdicts.cluster import Cluster
+from vizd.verdicts.reports import CONFIRMED, Link, Report
+from vizd.verdicts.status import (
     DEAD,
     FORGOTTEN,
     LEFT,

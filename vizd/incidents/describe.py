@@ -11,10 +11,10 @@ from vizd.incidents.measurements import describe_change
 from vizd.incidents.record import ABSENCE_RULES, RULES_BY_NAME, WRITES_RULES, Problem, Record, cause_of, worst
 from vizd.incidents.sentences import absence_clause, main_absences, past_kind, problem_clause, sides_of
 from vizd.incidents.steps import steps_of
-from vizd.insight.cluster import Cluster
-from vizd.insight.phrases import duration_text, inflected
-from vizd.insight.reports import Link, Sides
-from vizd.insight.status import DEAD, LEFT, PARTITIONED, UNREACHABLE
+from vizd.verdicts.cluster import Cluster
+from vizd.verdicts.phrases import duration_text, inflected
+from vizd.verdicts.reports import Link, Sides
+from vizd.verdicts.status import DEAD, LEFT, PARTITIONED, UNREACHABLE
 
 __all__ = ["MAX_EFFECTS", "describe"]
 

@@ -4,10 +4,10 @@ from collections.abc import Iterable, Iterator, Sequence
 
 from vizd.incidents.incident import Effect
 from vizd.incidents.record import Problem
-from vizd.insight.cluster import Cluster
-from vizd.insight.phrases import MAX_LISTED, inflected, shards_text
-from vizd.insight.reports import Sides
-from vizd.insight.status import UNREACHABLE
+from vizd.verdicts.cluster import Cluster
+from vizd.verdicts.phrases import MAX_LISTED, inflected, shards_text
+from vizd.verdicts.reports import Sides
+from vizd.verdicts.status import UNREACHABLE
 
 __all__ = ["MAX_NUMBERS", "AffectedShards", "other_effects", "shard_count"]
 

@@ -19,7 +19,7 @@ from vizd.incidents.summary import early_problems, summarize, summarize_stored
 from vizd.incidents.versions import History
 from vizd.insight.finding import SEVERITIES, Finding
 from vizd.insight.insight import Insight
-from vizd.insight.reports import Reachability
+from vizd.verdicts.reports import Reachability
 
 __all__ = ["CLOSES_AFTER_MS", "Incidents"]
 

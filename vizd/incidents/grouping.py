@@ -8,9 +8,9 @@ from collections.abc import Iterable, Iterator
 from vizd.incidents.absences import Absence, Absences
 from vizd.incidents.record import ABSENCE_RULES, WRITES_RULES, Problem, Record
 from vizd.insight.cases import CaseChange
-from vizd.insight.cluster import Cluster
 from vizd.insight.rule import Rule
-from vizd.insight.status import PARTITIONED, UNREACHABLE
+from vizd.verdicts.cluster import Cluster
+from vizd.verdicts.status import PARTITIONED, UNREACHABLE
 
 __all__ = ["Groups"]
 

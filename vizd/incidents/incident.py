@@ -5,7 +5,7 @@ from dataclasses import dataclass, field, replace
 from typing import Any
 
 from vizd.eventlog.window import Position
-from vizd.insight.phrases import duration_text
+from vizd.verdicts.phrases import duration_text
 
 __all__ = ["AGE", "Change", "Effect", "Headline", "Impact", "Incident", "Step", "Summary"]
 

@@ -8,10 +8,10 @@ from statistics import median
 
 from vizd.incidents.incident import Change
 from vizd.incidents.record import Measured, Record
-from vizd.insight.cluster import Cluster
-from vizd.insight.phrases import Labels
-from vizd.insight.status import ShardStatus
 from vizd.state.timeline.readings import StorageReading
+from vizd.verdicts.cluster import Cluster
+from vizd.verdicts.phrases import Labels
+from vizd.verdicts.status import ShardStatus
 
 __all__ = ["MAX_CHANGES", "Measurements", "describe_change", "larger_changes"]
 

@@ -10,9 +10,9 @@ from itertools import pairwise
 from vizd.eventlog.window import CLOSED, SILENT
 from vizd.incidents.absences import Absence
 from vizd.incidents.record import Problem
-from vizd.insight.phrases import Labels, inflected, joined, shards_text
-from vizd.insight.reports import Link, Sides, find_sides
-from vizd.insight.status import DEAD, LEFT, PARTITIONED, UNREACHABLE
+from vizd.verdicts.phrases import Labels, inflected, joined, shards_text
+from vizd.verdicts.reports import Link, Sides, find_sides
+from vizd.verdicts.status import DEAD, LEFT, PARTITIONED, UNREACHABLE
 
 __all__ = ["absence_clause", "main_absences", "past_kind", "problem_clause", "sides_of"]
 

@@ -9,8 +9,8 @@ from vizd.incidents.incident import Step
 from vizd.incidents.record import ABSENCE_RULES, RULES_BY_NAME, Problem, Record
 from vizd.incidents.sentences import problem_clause
 from vizd.insight.cases import LAPSED, OVER
-from vizd.insight.phrases import Labels, shards_text
-from vizd.insight.status import DEAD, LEFT, PARTITIONED, UNREACHABLE
+from vizd.verdicts.phrases import Labels, shards_text
+from vizd.verdicts.status import DEAD, LEFT, PARTITIONED, UNREACHABLE
 
 __all__ = ["MAX_STEPS", "steps_of"]
 

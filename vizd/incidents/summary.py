@@ -8,12 +8,12 @@ from vizd.incidents.describe import describe
 from vizd.incidents.effects import AffectedShards
 from vizd.incidents.incident import AGE, Incident, Summary
 from vizd.incidents.record import Problem, Record
-from vizd.insight.cluster import Cluster
 from vizd.insight.finding import SEVERITIES
-from vizd.insight.members import SEEN, VOUCHED
-from vizd.insight.phrases import duration_text, inflected
 from vizd.insight.rule import Rule
-from vizd.insight.status import LEFT, TALKING, UP, NodeStatus, ShardStatus, SubjectStatus
+from vizd.verdicts.cluster import Cluster
+from vizd.verdicts.members import SEEN, VOUCHED
+from vizd.verdicts.phrases import duration_text, inflected
+from vizd.verdicts.status import LEFT, TALKING, UP, NodeStatus, ShardStatus, SubjectStatus
 
 __all__ = ["early_problems", "summarize", "summarize_stored"]
 

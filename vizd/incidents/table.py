@@ -7,7 +7,7 @@ docs/generate.py`` writes it.
 from vizd.eventlog.window import START
 from vizd.incidents.record import ABSENCE_RULES, CAUSES, RULES_BY_NAME, Problem
 from vizd.incidents.sentences import problem_clause
-from vizd.insight.phrases import Labels
+from vizd.verdicts.phrases import Labels
 
 __all__ = ["markdown"]
 

@@ -10,11 +10,11 @@ from typing import Any, NamedTuple
 
 from vizd.eventlog.window import Position
 from vizd.insight.case import Case
-from vizd.insight.cluster import Cluster
 from vizd.insight.finding import Finding
 from vizd.insight.finding_store import FindingStore
 from vizd.insight.schedule import Schedule
 from vizd.state.snapshots import CopiedDict
+from vizd.verdicts.cluster import Cluster
 
 __all__ = ["LAPSED", "OVER", "CaseChange", "Cases"]
 

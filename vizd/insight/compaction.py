@@ -5,10 +5,10 @@ from typing import Any
 import msgspec
 
 from vizd.eventlog.window import Position
-from vizd.insight.cluster import Cluster
-from vizd.insight.event import Event
 from vizd.insight.rule import NodeRule, Threshold, Wording, after_s
 from vizd.insight.subjects import Subjects
+from vizd.verdicts.cluster import Cluster
+from vizd.verdicts.event import Event
 
 __all__ = ["CompactionUnfinished", "CompactionFailing"]
 

@@ -3,10 +3,10 @@
 import msgspec
 
 from vizd.eventlog.window import Position
-from vizd.insight.event import Event
-from vizd.insight.phrases import duration_text
 from vizd.insight.rule import Rule, Threshold, Wording
 from vizd.insight.subjects import Subjects
+from vizd.verdicts.event import Event
+from vizd.verdicts.phrases import duration_text
 
 __all__ = ["ElectionStorm"]
 

@@ -10,18 +10,18 @@ from itertools import compress
 from vizd.eventlog.window import PublisherMark, Window
 from vizd.events.catalogue import KINDS, Kind
 from vizd.events.facet import Facet
-from vizd.insight.cluster import Cluster
-from vizd.insight.event import read_event
 from vizd.insight.finding import Finding
 from vizd.insight.finding_store import FindingStore
 from vizd.insight.keyframe import keyframe_pieces, restore_keyframe
 from vizd.insight.rule import Rule
 from vizd.insight.rules import RULES
 from vizd.insight.shard_writes import ShardWithoutLeader
-from vizd.insight.status import DEAD, FORGOTTEN, LEFT, NodeStatus, SubjectStatus
 from vizd.insight.thresholds import Thresholds
 from vizd.state.coverage import Coverage
 from vizd.state.timeline.fold import Timeline
+from vizd.verdicts.cluster import Cluster
+from vizd.verdicts.event import read_event
+from vizd.verdicts.status import DEAD, FORGOTTEN, LEFT, NodeStatus, SubjectStatus
 
 __all__ = ["Insight"]
 

@@ -11,17 +11,17 @@ from msgspec.structs import replace
 
 from vizd.insight import keyframe_v1
 from vizd.insight.case import Case
-from vizd.insight.cluster import Cluster
-from vizd.insight.event import LogTime
 from vizd.insight.finding import Finding
 from vizd.insight.finding_store import FindingStore
-from vizd.insight.members import FormerMember, Member
-from vizd.insight.replicas import Disk
-from vizd.insight.reports import EndedReport, Report
 from vizd.insight.rule import Rule
-from vizd.insight.status import SubjectStatus
 from vizd.state.codec import KeyframeCodec, batched
 from vizd.state.snapshots import Entries
+from vizd.verdicts.cluster import Cluster
+from vizd.verdicts.event import LogTime
+from vizd.verdicts.members import FormerMember, Member
+from vizd.verdicts.replicas import Disk
+from vizd.verdicts.reports import EndedReport, Report
+from vizd.verdicts.status import SubjectStatus
 
 __all__ = ["VERSION", "keyframe_pieces", "restore_keyframe"]
 

@@ -13,14 +13,17 @@ from msgspec import Raw, Struct
 from msgspec.structs import replace
 
 from vizd.eventlog.window import Position
-from vizd.insight.event import LogTime
-from vizd.insight.leaders import Election, Leadership
-from vizd.insight.members import Member
-from vizd.insight.phrases import short_name
-from vizd.insight.replicas import Group, Replica
-from vizd.insight.reports import EndedReport, Report
-from vizd.insight.shard_verdict import Shard
-from vizd.insight.status import (
+from vizd.state.codec import KeyframeCodec
+from vizd.state.newest.leadership import ShardTerm
+from vizd.state.nodes import Node
+from vizd.verdicts.event import LogTime
+from vizd.verdicts.leaders import Election, Leadership
+from vizd.verdicts.members import Member
+from vizd.verdicts.phrases import short_name
+from vizd.verdicts.replicas import Group, Replica
+from vizd.verdicts.reports import EndedReport, Report
+from vizd.verdicts.shard_verdict import Shard
+from vizd.verdicts.status import (
     DEAD,
     ENDED,
     LEFT,
@@ -31,9 +34,6 @@ from vizd.insight.status import (
     ShardStatus,
     SubjectStatus,
 )
-from vizd.state.codec import KeyframeCodec
-from vizd.state.newest.leadership import ShardTerm
-from vizd.state.nodes import Node
 
 __all__ = ["OLD_LEADERS", "Content", "Place", "incidents_codec", "read_evidence", "rows_of"]
 

@@ -4,11 +4,11 @@ from collections.abc import Mapping
 from typing import ClassVar
 
 from vizd.eventlog.window import Position
-from vizd.insight.event import Event
-from vizd.insight.phrases import duration_text
 from vizd.insight.rule import Rule, Threshold, Wording
-from vizd.insight.status import DEAD, NOT_REPORTING, PARTITIONED, UNREACHABLE, NodeStatus
 from vizd.insight.subjects import Subjects
+from vizd.verdicts.event import Event
+from vizd.verdicts.phrases import duration_text
+from vizd.verdicts.status import DEAD, NOT_REPORTING, PARTITIONED, UNREACHABLE, NodeStatus
 
 __all__ = ["NodeDead", "NodeSuspected", "SwimFlapping"]
 

@@ -3,10 +3,10 @@ that reads them late.
 """
 
 from vizd.eventlog.window import CLOSED, SILENT, PublisherMark
-from vizd.insight.phrases import duration_text
 from vizd.insight.rule import NodeRule, Rule, Threshold, Wording, after_s
-from vizd.insight.status import ENDED, FORGOTTEN, LEFT, TALKING, NodeStatus
 from vizd.insight.subjects import Subjects
+from vizd.verdicts.phrases import duration_text
+from vizd.verdicts.status import ENDED, FORGOTTEN, LEFT, TALKING, NodeStatus
 
 __all__ = ["NodeSilent", "NodeLossy", "ClockSkew", "DaemonLate"]
 

@@ -10,11 +10,11 @@ from typing import Any, ClassVar
 
 from vizd.eventlog.window import PublisherMark
 from vizd.insight.cases import Cases
-from vizd.insight.cluster import Cluster
-from vizd.insight.event import Event
 from vizd.insight.finding_store import FindingStore
-from vizd.insight.status import NodeStatus, ShardStatus
 from vizd.insight.subjects import Subjects
+from vizd.verdicts.cluster import Cluster
+from vizd.verdicts.event import Event
+from vizd.verdicts.status import NodeStatus, ShardStatus
 
 __all__ = ["NodeRule", "Rule", "Threshold", "Wording", "after_s"]
 

@@ -1,7 +1,7 @@
 """Rules about shards that take no writes. ``shards`` decides which these are."""
 
 from vizd.insight.rule import Rule, Wording, after_s
-from vizd.insight.status import FORGOTTEN, ShardStatus
+from vizd.verdicts.status import FORGOTTEN, ShardStatus
 
 __all__ = ["ShardWithoutMajority", "ShardWithoutLeader"]
 

@@ -1,8 +1,8 @@
 """Rules about storage engines whose writes stall."""
 
-from vizd.insight.event import Event
 from vizd.insight.rule import NodeRule, Wording, after_s
 from vizd.insight.subjects import Subjects
+from vizd.verdicts.event import Event
 
 __all__ = ["StallWithoutCompaction", "WritePressure"]
 

@@ -3,9 +3,9 @@
 import msgspec
 
 from vizd.eventlog.window import Position
-from vizd.insight.event import Event
 from vizd.insight.rule import Rule, Threshold, Wording
 from vizd.insight.subjects import Subjects
+from vizd.verdicts.event import Event
 
 __all__ = ["TermBack"]
 

@@ -4,9 +4,9 @@ import re
 from collections.abc import Iterator
 from heapq import nsmallest
 
-from vizd.insight.status import TALKING, NodeStatus, Statuses
 from vizd.state.timeline.fold import Timeline
 from vizd.state.timeline.readings import StorageReading
+from vizd.verdicts.status import TALKING, NodeStatus, Statuses
 
 __all__ = ["MAX_NODES", "escape_controls", "fsync_seconds", "labelled_nodes"]
 

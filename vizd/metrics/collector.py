@@ -28,7 +28,6 @@ from vizd.ingest.inbox import Inbox
 from vizd.insight.finding import SEVERITIES
 from vizd.insight.insight import Insight
 from vizd.insight.rules import RULES
-from vizd.insight.status import VERDICTS, WRITES_REASONS
 from vizd.metrics import catalogue as the
 from vizd.metrics.catalogue import Kind, Metric
 from vizd.metrics.cluster import fsync_seconds, labelled_nodes
@@ -38,6 +37,7 @@ from vizd.state.timeline.fold import Timeline
 from vizd.stream.encoding import JSON, MESSAGEPACK
 from vizd.stream.gaps import GAP_REASONS
 from vizd.stream.traffic import SentCounts
+from vizd.verdicts.status import VERDICTS, WRITES_REASONS
 
 __all__ = ["DaemonCollector"]
 

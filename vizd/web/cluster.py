@@ -3,7 +3,7 @@
 import json
 from collections.abc import Iterator, Sequence
 
-from vizd.insight.status import Statuses, SubjectStatus, status_fields
+from vizd.verdicts.status import Statuses, SubjectStatus, status_fields
 from vizd.web.admission import Admission
 from vizd.web.query import Query
 from vizd.web.read_scheduler import ReadScheduler

@@ -7,11 +7,11 @@ from twisted.web.server import NOT_DONE_YET, Request
 
 from vizd.eventlog.interfaces import ILog
 from vizd.eventlog.window import Position
-from vizd.insight.status import NodeStatus, ShardStatus, Statuses, SubjectStatus
 from vizd.state.newest.view import View
 from vizd.stream.encoding import JSON
 from vizd.stream.filter import Filter
 from vizd.stream.position import position_to_text
+from vizd.verdicts.status import NodeStatus, ShardStatus, Statuses, SubjectStatus
 from vizd.web.admission import Admission, Refused
 from vizd.web.cluster import json_items
 from vizd.web.paced_response import PacedEndpoint, PacedResponse

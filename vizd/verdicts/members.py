@@ -10,10 +10,10 @@ from statistics import median_low
 import msgspec
 
 from vizd.eventlog.window import CLOSED, FORGOTTEN, INTERRUPTED, SILENT, Publisher, PublisherMark
-from vizd.insight.event import Event, LogTime
-from vizd.insight.phrases import Labels
-from vizd.insight.reports import CONFIRMED, SUSPECTED, Reachability, Report, Reports, find_isolated, find_sides
-from vizd.insight.status import (
+from vizd.verdicts.event import Event, LogTime
+from vizd.verdicts.phrases import Labels
+from vizd.verdicts.reports import CONFIRMED, SUSPECTED, Reachability, Report, Reports, find_isolated, find_sides
+from vizd.verdicts.status import (
     DEAD,
     ENDED,
     LEFT,

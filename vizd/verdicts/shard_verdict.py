@@ -8,12 +8,12 @@ from typing import Any
 import msgspec
 
 from vizd.eventlog.window import Position
-from vizd.insight.event import LogTime
-from vizd.insight.leaders import Election, Leadership
-from vizd.insight.members import GONE, SEEN, UNSEEN, VOUCHED, Members
-from vizd.insight.quorum import Quorum, count_quorum
-from vizd.insight.replicas import USUAL_SIZE, Disks, Group
-from vizd.insight.status import LEFT, WRITES_REASONS, ShardStatus, Statuses
+from vizd.verdicts.event import LogTime
+from vizd.verdicts.leaders import Election, Leadership
+from vizd.verdicts.members import GONE, SEEN, UNSEEN, VOUCHED, Members
+from vizd.verdicts.quorum import Quorum, count_quorum
+from vizd.verdicts.replicas import USUAL_SIZE, Disks, Group
+from vizd.verdicts.status import LEFT, WRITES_REASONS, ShardStatus, Statuses
 
 __all__ = ["Judge", "Shard"]
 

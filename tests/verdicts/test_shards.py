@@ -1,8 +1,8 @@
-"""Tests of ``vizd.insight.shards``, ``quorum``, ``leaders`` and ``replicas``: the verdict about each shard."""
+"""Tests of ``vizd.verdicts.shards``, ``quorum``, ``leaders`` and ``replicas``: the verdict about each shard."""
 
 from tests.insight.scripted import Scripted, ScriptedTests
-from vizd.insight.shards import Shards
 from vizd.insight.thresholds import Thresholds, parse_thresholds
+from vizd.verdicts.shards import Shards
 
 
 class ShardTests(ScriptedTests):

@@ -1,6 +1,6 @@
 """Whatever fails in a simulated cluster, the verdicts do not contradict its truth for longer than ``score`` allows.
 
-``python -m tests.insight.test_random_faults SEED`` prints the faults of one example, and its errors.
+``python -m tests.verdicts.test_random_faults SEED`` prints the faults of one example, and its errors.
 """
 
 import sys
@@ -14,7 +14,7 @@ from twisted.trial.unittest import SynchronousTestCase
 from tests.insight.score import SAMPLE_MS, Sample, Score, known_share
 from tests.insight.simulated import Simulation
 from tests.search import SEARCH
-from vizd.insight.members import GONE, SEEN
+from vizd.verdicts.members import GONE, SEEN
 
 EXAMPLES = 8
 _TICK_MS = 250

@@ -1,15 +1,15 @@
-"""Tests of ``vizd.insight.cluster``."""
+"""Tests of ``vizd.verdicts.cluster``."""
 
 from twisted.trial.unittest import SynchronousTestCase
 
 from tests.state.windows import Windows, mark
 from tests.stream.made import Made, made, said
 from vizd.eventlog.window import PublisherMark
-from vizd.insight.cluster import Cluster
-from vizd.insight.event import read_event
 from vizd.insight.thresholds import Thresholds
 from vizd.state.coverage import Coverage
 from vizd.state.timeline.fold import Timeline
+from vizd.verdicts.cluster import Cluster
+from vizd.verdicts.event import read_event
 
 
 class ClusterTests(SynchronousTestCase):

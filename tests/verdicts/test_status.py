@@ -1,8 +1,8 @@
-"""Tests of ``vizd.insight.status``."""
+"""Tests of ``vizd.verdicts.status``."""
 
 from twisted.trial.unittest import SynchronousTestCase
 
-from vizd.insight.status import NodeStatus, Statuses
+from vizd.verdicts.status import NodeStatus, Statuses
 
 START_MS = 1_000_000
 

@@ -6,7 +6,7 @@ wiped or does not store them. So a later election in a lower term counts as soon
 
 import msgspec
 
-from vizd.insight.members import Members
+from vizd.verdicts.members import Members
 
 __all__ = ["MAX_CANDIDATES", "Election", "Leadership"]
 

@@ -6,8 +6,8 @@ Many shards have the same replicas and leader, so one count serves them all.
 from collections.abc import Collection
 from dataclasses import dataclass
 
-from vizd.insight.members import GONE, SEEN, UNSEEN, VOUCHED, Members
-from vizd.insight.reports import CONFIRMED
+from vizd.verdicts.members import GONE, SEEN, UNSEEN, VOUCHED, Members
+from vizd.verdicts.reports import CONFIRMED
 
 __all__ = ["Quorum", "count_quorum"]
 

@@ -1,10 +1,10 @@
-"""Tests of ``vizd.insight.reports``: the sides of a partition."""
+"""Tests of ``vizd.verdicts.reports``: the sides of a partition."""
 
 from itertools import permutations, product
 
 from twisted.trial.unittest import SynchronousTestCase
 
-from vizd.insight.reports import find_isolated, find_sides
+from vizd.verdicts.reports import find_isolated, find_sides
 
 NODES = (1, 2, 3, 4, 5)
 

@@ -3,13 +3,13 @@
 from collections.abc import Iterable, Mapping
 from typing import Any
 
-from vizd.insight.event import Event, LogTime
-from vizd.insight.members import Members
-from vizd.insight.shards import Shards
-from vizd.insight.status import Statuses
 from vizd.insight.thresholds import Thresholds
 from vizd.state.coverage import COMPLETE, Coverage
 from vizd.state.timeline.fold import Timeline
+from vizd.verdicts.event import Event, LogTime
+from vizd.verdicts.members import Members
+from vizd.verdicts.shards import Shards
+from vizd.verdicts.status import Statuses
 
 __all__ = ["Cluster"]
 

@@ -1,4 +1,4 @@
-"""Tests of ``vizd.insight.phrases``: a name cannot change the text around it."""
+"""Tests of ``vizd.verdicts.phrases``: a name cannot change the text around it."""
 
 import unicodedata
 
@@ -6,7 +6,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 from twisted.trial.unittest import SynchronousTestCase
 
-from vizd.insight.phrases import MAX_NAME, Labels, duration_text, joined, shards_text, short_name
+from vizd.verdicts.phrases import MAX_NAME, Labels, duration_text, joined, shards_text, short_name
 
 
 class NodeNameTests(SynchronousTestCase):

@@ -10,13 +10,13 @@ from collections.abc import Collection, Iterable
 from vizd.eventlog.window import INTERRUPTED, Position
 from vizd.events.catalogue import KINDS, OWNER_SHARD
 from vizd.events.facet import Facet
-from vizd.insight.event import Event, LogTime
-from vizd.insight.leaders import Election
-from vizd.insight.members import GONE, Members
-from vizd.insight.replicas import USUAL_SIZE, Disk, Disks, Group
-from vizd.insight.shard_verdict import Judge, Shard
-from vizd.insight.status import FORGOTTEN, ShardStatus, Statuses
 from vizd.state.snapshots import CopiedDict
+from vizd.verdicts.event import Event, LogTime
+from vizd.verdicts.leaders import Election
+from vizd.verdicts.members import GONE, Members
+from vizd.verdicts.replicas import USUAL_SIZE, Disk, Disks, Group
+from vizd.verdicts.shard_verdict import Judge, Shard
+from vizd.verdicts.status import FORGOTTEN, ShardStatus, Statuses
 
 __all__ = ["Shards"]
 

@@ -1,9 +1,9 @@
-"""Tests of ``vizd.insight.members``: the verdict about each node, and who is a member."""
+"""Tests of ``vizd.verdicts.members``: the verdict about each node, and who is a member."""
 
 from tests.insight.scripted import HOUR_MS, Scripted, ScriptedTests
 from vizd.eventlog.window import INTERRUPTED
-from vizd.insight.members import Members
 from vizd.insight.thresholds import Thresholds
+from vizd.verdicts.members import Members
 
 DAY_S = 86_400
 ALL_UP = "All 3 nodes are up, all 12 shards take writes."
