@@ -13,8 +13,8 @@ from twisted.trial.unittest import SynchronousTestCase
 from tests.eventlog.disk.directories import Here
 from tests.eventlog.machine import now
 from tests.eventlog.test_memory import seal_early
-from tests.insight.test_insight import LOUD, SPICES, spiced
-from tests.insight.test_shard_writes import elected, stepped_down
+from tests.insight.rules.test_shard_writes import elected, stepped_down
+from tests.insight.test_fold import LOUD, SPICES, spiced
 from tests.restored import answers
 from tests.search import examples
 from tests.state.streams import Chronicle, Step, steps

@@ -9,8 +9,8 @@ from hypothesis import strategies as st
 from twisted.logger import ILogObserver, LogEvent, formatEvent, globalLogPublisher
 from twisted.trial.unittest import SynchronousTestCase
 
-from tests.insight.test_insight import HASTY, LOUD, SPICES, spiced
-from tests.insight.test_shard_writes import elected, stepped_down
+from tests.insight.rules.test_shard_writes import elected, stepped_down
+from tests.insight.test_fold import HASTY, LOUD, SPICES, spiced
 from tests.restored import MAX_AGE_MS, Keyframes, answers, fold
 from tests.search import examples
 from tests.state.streams import Chronicle, Step, steps

@@ -13,7 +13,7 @@ from vizd.eventlog.interfaces import ILog
 from vizd.eventlog.multipart_keyframe import STATE
 from vizd.eventlog.window import Position, Window
 from vizd.incidents.fold import CLOSES_AFTER_MS, Incidents
-from vizd.insight.insight import Insight
+from vizd.insight.fold import Insight
 from vizd.insight.thresholds import Thresholds
 from vizd.state.coverage import Coverage
 from vizd.state.newest.keyframe import encode_view, restore_projection

@@ -11,8 +11,8 @@ from vizd.eventlog.stall import as_stalling
 from vizd.ingest.inbox import Inbox
 from vizd.ingest.registry import Registry, Stream, Totals
 from vizd.ingest.service import IngestService
-from vizd.insight.insight import Insight
-from vizd.insight.publisher_streams import DaemonLate
+from vizd.insight.fold import Insight
+from vizd.insight.rules.publisher_streams import DaemonLate
 from vizd.stream.traffic import Traffic
 from vizd.ticker import Ticker
 from vizd.web.admission import Admission

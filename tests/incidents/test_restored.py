@@ -8,7 +8,7 @@ from hypothesis import strategies as st
 from twisted.trial.unittest import SynchronousTestCase
 
 from tests.incidents.simulated import run
-from tests.insight.test_insight import HASTY, LOUD, SPICES, spiced
+from tests.insight.test_fold import HASTY, LOUD, SPICES, spiced
 from tests.restored import Keyframes, fold
 from tests.search import examples
 from tests.state.streams import Chronicle, Step, steps

@@ -11,7 +11,7 @@ from pathlib import Path
 import msgspec
 from twisted.trial.unittest import SynchronousTestCase
 
-from tests.insight.test_shard_writes import elected
+from tests.insight.rules.test_shard_writes import elected
 from tests.state.windows import mark
 from tests.stream.made import Made, draft
 from vizd.eventlog.window import Position, PublisherMark, Window, WindowDraft

@@ -27,7 +27,7 @@ class RulesTests(SynchronousTestCase):
                 if each.__module__ == module.__name__
             }
             if rules:
-                self.assertIn(name, MODULES, "add the module to MODULES in vizd/insight/rules.py")
+                self.assertIn(name, MODULES, "add the module to MODULES in vizd/insight/rules/__init__.py")
                 self.assertEqual(set(module.__all__), rules, f"list the rules in __all__ of vizd/insight/{name}.py")
 
     def test_every_rule_is_declared_completely(self) -> None:

@@ -9,7 +9,7 @@ from tests.state.windows import Windows, mark
 from tests.stream.made import Made
 from vizd.eventlog.window import PublisherMark, Window
 from vizd.insight.finding import Finding
-from vizd.insight.insight import Insight
+from vizd.insight.fold import Insight
 from vizd.insight.thresholds import Thresholds
 from vizd.state.coverage import Coverage
 from vizd.state.timeline.fold import Timeline

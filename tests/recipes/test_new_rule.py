@@ -59,7 +59,7 @@ class NewRuleTests(SynchronousTestCase):
             "tests.docs.test_generated",
         )
         (tree.root / "vizd/insight/node_left.py").write_text(RULE)
-        tree.insert("vizd/insight/rules.py", '    "node_left",\n', before='    "two_processes",\n')
+        tree.insert("vizd/insight/rules/__init__.py", '    "node_left",\n', before='    "two_processes",\n')
         output = tree.run_tests(*tests, expected_status=1)
         self.assertIn('add one to vizd/sim/*_scenarios.py, with findings=("node-left",)', output)
         self.assertIn("run: python docs/generate.py", output)

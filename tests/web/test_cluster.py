@@ -5,7 +5,7 @@ from typing import Any
 from twisted.internet.task import Clock
 from twisted.trial.unittest import SynchronousTestCase
 
-from tests.insight.test_shard_writes import elected
+from tests.insight.rules.test_shard_writes import elected
 from tests.insight.watched import START_MS, Watched
 from tests.state.windows import mark
 from tests.stream.made import made

@@ -18,7 +18,7 @@ from vizd.incidents.record import ABSENCE_RULES, WRITES_RULES, Problem, Record, 
 from vizd.incidents.summary import early_problems, summarize, summarize_stored
 from vizd.incidents.versions import History
 from vizd.insight.finding import SEVERITIES, Finding
-from vizd.insight.insight import Insight
+from vizd.insight.fold import Insight
 from vizd.verdicts.reports import Reachability
 
 __all__ = ["CLOSES_AFTER_MS", "Incidents"]

@@ -26,7 +26,7 @@ from vizd.health import DaemonStatus
 from vizd.incidents.fold import Incidents
 from vizd.ingest.inbox import Inbox
 from vizd.insight.finding import SEVERITIES
-from vizd.insight.insight import Insight
+from vizd.insight.fold import Insight
 from vizd.insight.rules import RULES
 from vizd.metrics import catalogue as the
 from vizd.metrics.catalogue import Kind, Metric

@@ -10,7 +10,7 @@ from typing import Generic, Protocol, TypeVar
 
 from vizd.eventlog.interfaces import ILog
 from vizd.incidents.fold import Incidents
-from vizd.insight.insight import Insight
+from vizd.insight.fold import Insight
 from vizd.stream.interfaces import IEncoder
 from vizd.stream.latest_summary import LatestSummary
 from vizd.stream.messages_to_clients import Frame, FrameCache

@@ -4,7 +4,7 @@ import json
 from collections.abc import Callable, Iterator
 
 from vizd.eventlog.window import Position
-from vizd.insight.insight import Insight
+from vizd.insight.fold import Insight
 from vizd.web.admission import Admission
 from vizd.web.query import Query
 from vizd.web.read_scheduler import ReadScheduler

@@ -1,4 +1,4 @@
-"""Tests of ``vizd.insight.storage_engine``."""
+"""Tests of ``vizd.insight.rules.storage_engine``."""
 
 from tests.insight.watched import START_MS, RuleTests
 from tests.state.windows import mark

@@ -1,6 +1,6 @@
-"""Tests of ``vizd.insight.two_leaders``."""
+"""Tests of ``vizd.insight.rules.two_leaders``."""
 
-from tests.insight.test_shard_writes import elected
+from tests.insight.rules.test_shard_writes import elected
 from tests.insight.watched import START_MS, RuleTests, restated
 from tests.state.windows import mark
 

@@ -1,6 +1,6 @@
-"""Tests of ``vizd.insight.term_back``."""
+"""Tests of ``vizd.insight.rules.term_back``."""
 
-from tests.insight.test_shard_writes import asked, elected, stepped_down
+from tests.insight.rules.test_shard_writes import asked, elected, stepped_down
 from tests.insight.watched import START_MS, RuleTests, restated
 from tests.state.windows import mark
 from tests.stream.made import Made, made

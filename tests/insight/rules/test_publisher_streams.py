@@ -1,4 +1,4 @@
-"""Tests of ``vizd.insight.publisher_streams``."""
+"""Tests of ``vizd.insight.rules.publisher_streams``."""
 
 from tests.insight.watched import START_MS, RuleTests
 from tests.state.windows import mark

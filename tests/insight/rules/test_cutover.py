@@ -1,4 +1,4 @@
-"""Tests of ``vizd.insight.cutover``."""
+"""Tests of ``vizd.insight.rules.cutover``."""
 
 from tests.insight.watched import START_MS, RuleTests, restated
 from tests.state.windows import mark

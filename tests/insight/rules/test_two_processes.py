@@ -1,4 +1,4 @@
-"""Tests of ``vizd.insight.two_processes``."""
+"""Tests of ``vizd.insight.rules.two_processes``."""
 
 from tests.insight.watched import START_MS, RuleTests
 from tests.state.streams import sealed

@@ -1,4 +1,4 @@
-"""Tests of ``vizd.insight.insight``, ``cases`` and ``finding_store``: what applies to all rules."""
+"""Tests of ``vizd.insight.fold``, ``cases`` and ``finding_store``: what applies to all rules."""
 
 from collections.abc import Iterable, Sequence
 from dataclasses import replace
@@ -8,7 +8,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 from twisted.trial.unittest import SynchronousTestCase
 
-from tests.insight.test_shard_writes import elected, stepped_down
+from tests.insight.rules.test_shard_writes import elected, stepped_down
 from tests.insight.watched import START_MS, Watched
 from tests.search import examples
 from tests.state.streams import Chronicle, Step, steps
@@ -19,7 +19,7 @@ from vizd.events.catalogue import KINDS
 from vizd.insight.cases import Cases
 from vizd.insight.finding import SEVERITIES, Finding
 from vizd.insight.finding_store import FindingStore
-from vizd.insight.insight import Insight
+from vizd.insight.fold import Insight
 from vizd.insight.rules import RULES
 from vizd.insight.subjects import Subjects
 from vizd.insight.thresholds import Thresholds

@@ -1,6 +1,6 @@
-"""Tests of ``vizd.insight.election_storm``."""
+"""Tests of ``vizd.insight.rules.election_storm``."""
 
-from tests.insight.test_shard_writes import asked, elected
+from tests.insight.rules.test_shard_writes import asked, elected
 from tests.insight.watched import START_MS, RuleTests, restated
 from tests.state.windows import mark
 

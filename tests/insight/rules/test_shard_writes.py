@@ -1,4 +1,4 @@
-"""Tests of ``vizd.insight.shard_writes``."""
+"""Tests of ``vizd.insight.rules.shard_writes``."""
 
 from tests.insight.watched import START_MS, RuleTests, restated
 from tests.state.windows import mark

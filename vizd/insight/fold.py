@@ -15,7 +15,7 @@ from vizd.insight.finding_store import FindingStore
 from vizd.insight.keyframe import keyframe_pieces, restore_keyframe
 from vizd.insight.rule import Rule
 from vizd.insight.rules import RULES
-from vizd.insight.shard_writes import ShardWithoutLeader
+from vizd.insight.rules.shard_writes import ShardWithoutLeader
 from vizd.insight.thresholds import Thresholds
 from vizd.state.coverage import Coverage
 from vizd.state.timeline.fold import Timeline

@@ -1,6 +1,6 @@
-"""Tests of ``vizd.insight.compaction``."""
+"""Tests of ``vizd.insight.rules.compaction``."""
 
-from tests.insight.test_storage_engine import compaction
+from tests.insight.rules.test_storage_engine import compaction
 from tests.insight.watched import START_MS, RuleTests
 from tests.state.windows import mark
 from tests.stream.made import made

@@ -1,4 +1,4 @@
-"""Tests of ``vizd.insight.fsync``."""
+"""Tests of ``vizd.insight.rules.fsync``."""
 
 from tests.insight.watched import START_MS, RuleTests
 from tests.state.windows import mark

@@ -1,4 +1,4 @@
-"""Tests of ``vizd.insight.membership``."""
+"""Tests of ``vizd.insight.rules.membership``."""
 
 from tests.insight.watched import START_MS, RuleTests, restated
 from tests.state.windows import mark
