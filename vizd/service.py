@@ -49,11 +49,11 @@ from vizd.memory_release import MemoryRelease, free_memory_trimmer
 from vizd.metrics.tally import Tally
 from vizd.routes import create_root
 from vizd.short_history_warning import ShortHistoryWarning
-from vizd.stream.cluster_updates import ClusterUpdates
-from vizd.stream.conflated_streams import ConflatedStreams
-from vizd.stream.conflation_source import ConflationSource
-from vizd.stream.history_cursor import ReadSlots
-from vizd.stream.messages_to_clients import FrameCache
+from vizd.stream.budget.conflated_streams import ConflatedStreams
+from vizd.stream.budget.conflation_source import ConflationSource
+from vizd.stream.frames import FrameCache
+from vizd.stream.history import ReadSlots
+from vizd.stream.updates import ClusterUpdates
 from vizd.supervisor import SupervisorNotifier
 from vizd.ticker import Ticker
 from vizd.web.admission import Admission

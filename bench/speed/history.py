@@ -13,8 +13,8 @@ from vizd.eventlog.memory import MemoryLog
 from vizd.eventlog.zstd import decompress
 from vizd.events.catalogue import TYPES
 from vizd.stream.filter import Filter
-from vizd.stream.history_cursor import PAGE_LIMITS
-from vizd.stream.messages_to_clients import select_events
+from vizd.stream.frames import select_events
+from vizd.stream.history import PAGE_LIMITS
 from vizd.web.history_formats import select_format
 
 __all__ = ["Reading", "read_times", "rows"]

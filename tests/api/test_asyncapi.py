@@ -10,7 +10,7 @@ from twisted.trial.unittest import SynchronousTestCase
 
 from tests.api.closed import Described, references
 from vizd.api.asyncapi import build_document
-from vizd.stream.messages_from_clients import ClientMessage, parse_message
+from vizd.stream.requests import ClientMessage, parse_message
 
 
 class AsyncApiTests(SynchronousTestCase):

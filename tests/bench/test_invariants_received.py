@@ -13,7 +13,7 @@ from vizd.events.decode import Decoder
 from vizd.events.facet import Facets
 from vizd.stream.encoding import JSON, MESSAGEPACK
 from vizd.stream.filter import Filter
-from vizd.stream.messages_to_clients import Frame, make_batch, select_events
+from vizd.stream.frames import Frame, make_batch, select_events
 
 IDS = [id_of(1, seq) for seq in range(1, 300)]
 

@@ -14,7 +14,7 @@ from tests.events.strategies import REJECTED, UNKNOWN
 from tests.fuzz.seeded import mutated, rounds
 from vizd.events.decode import Decoder
 from vizd.events.facet import Facets
-from vizd.stream.messages_from_clients import InvalidMessage, parse_message
+from vizd.stream.requests import InvalidMessage, parse_message
 from vizd.wire.vizd_pb2 import Events, Hello, PublishRequest, VizEvent
 
 GOOD = [

@@ -7,10 +7,10 @@ from twisted.trial.unittest import SynchronousTestCase
 from tests.stream.conversation import Conversation
 from tests.stream.made import Made, draft, followed, made, memory_log
 from vizd.eventlog.memory import MemoryLog
-from vizd.stream.conflated_streams import ConflatedStreams
-from vizd.stream.conflation_source import ConflationSource
+from vizd.stream.budget.conflated_streams import ConflatedStreams
+from vizd.stream.budget.conflation_source import ConflationSource
 from vizd.stream.encoding import JSON
-from vizd.stream.messages_to_clients import FrameCache
+from vizd.stream.frames import FrameCache
 
 _HEAT, _ = made("SlotHeat")
 _SUSPECT, _ = made("Swim.Suspect")

@@ -12,8 +12,8 @@ from vizd.events.decode import Decoder
 from vizd.events.facet import Facet, Facets
 from vizd.folds import Folds
 from vizd.state.newest.projection import Projection
-from vizd.stream.cluster_updates import ClusterUpdates
-from vizd.stream.messages_to_clients import FrameCache
+from vizd.stream.frames import FrameCache
+from vizd.stream.updates import ClusterUpdates
 
 Made = tuple[Facet, bytes]
 """An event as a window has it."""

@@ -12,7 +12,7 @@ from tests.stream.made import made, window
 from tests.stream.reference import EVENTS, LIMITS, expected
 from vizd.events.catalogue import KINDS
 from vizd.stream.filter import MAX_ID, Filter, ids_from_text
-from vizd.stream.messages_to_clients import select_events
+from vizd.stream.frames import select_events
 
 
 def passed(by: Filter, *events: tuple[Any, bytes]) -> list[bool]:

@@ -23,13 +23,13 @@ from vizd.eventlog.segment import Segment
 from vizd.eventlog.window import PageLimits, Position, WindowDraft
 from vizd.state.newest.projection import Projection
 from vizd.stream import head_reader as near_module
-from vizd.stream import history_cursor as history_module
-from vizd.stream import live_cursor as live_module
+from vizd.stream import history as history_module
+from vizd.stream import live as live_module
 from vizd.stream import snapshot as snapshot_module
 from vizd.stream import state_scan as walk_module
 from vizd.stream.encoding import JSON, MESSAGEPACK
 from vizd.stream.filter import Filter
-from vizd.stream.history_cursor import PageRequest, ReadSlots
+from vizd.stream.history import PageRequest, ReadSlots
 from vizd.stream.position import is_before_state, position_from_text, position_to_text
 from vizd.stream.snapshot import ScanStep, StateRequest, ViewRequest
 

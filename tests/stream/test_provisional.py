@@ -14,14 +14,14 @@ from tests.eventlog.redis.logs import Logs
 from tests.stream.budget_case import heats, swims
 from tests.stream.conversation import Conversation, now
 from tests.stream.made import draft, followed, fsyncs
-from tests.stream.test_client_groups import Listener
+from tests.stream.test_groups import Listener
 from vizd.eventlog.disk.log import DiskLog
-from vizd.stream.client_groups import ClientGroups
-from vizd.stream.conflated_streams import ConflatedStreams
-from vizd.stream.conflation_source import ConflationSource
+from vizd.stream.budget.conflated_streams import ConflatedStreams
+from vizd.stream.budget.conflation_source import ConflationSource
 from vizd.stream.encoding import JSON, MESSAGEPACK
 from vizd.stream.filter import Filter
-from vizd.stream.messages_to_clients import FrameCache
+from vizd.stream.frames import FrameCache
+from vizd.stream.groups import ClientGroups
 
 
 def times(messages: list[dict[str, Any]]) -> list[int]:

@@ -7,11 +7,11 @@ from tests.eventlog.test_memory import seal_early
 from tests.stream.conversation import Conversation, append, numbers
 from tests.stream.made import memory_log
 from vizd.eventlog.window import PageLimits
-from vizd.stream import history_cursor as history_module
-from vizd.stream import live_cursor as live_module
+from vizd.stream import history as history_module
+from vizd.stream import live as live_module
 from vizd.stream.encoding import JSON, MESSAGEPACK
 from vizd.stream.filter import Filter
-from vizd.stream.history_cursor import ReadSlots
+from vizd.stream.history import ReadSlots
 
 
 class FilterMessageTests(SynchronousTestCase):

@@ -12,7 +12,7 @@ from vizd.stream import snapshot as snapshot_module
 from vizd.stream import state_scan as walk_module
 from vizd.stream.encoding import JSON, MESSAGEPACK
 from vizd.stream.filter import Filter
-from vizd.stream.messages_to_clients import FrameCache
+from vizd.stream.frames import FrameCache
 from vizd.stream.position import position_from_text, position_to_text
 from vizd.stream.snapshot import StateRequest
 

@@ -9,12 +9,12 @@ from twisted.internet.task import Clock
 from tests.stream.made import draft, followed, fsyncs, memory_log, updates_of
 from vizd.eventlog.memory import MemoryLog
 from vizd.state.newest.projection import Projection
-from vizd.stream.conflated_streams import ConflatedStreams
-from vizd.stream.conflation_source import ConflationSource
+from vizd.stream.budget.conflated_streams import ConflatedStreams
+from vizd.stream.budget.conflation_source import ConflationSource
 from vizd.stream.encoding import JSON
 from vizd.stream.filter import Filter
-from vizd.stream.history_cursor import ReadSlots
-from vizd.stream.messages_to_clients import Frame, FrameCache
+from vizd.stream.frames import Frame, FrameCache
+from vizd.stream.history import ReadSlots
 from vizd.stream.snapshot import StateRequest
 from vizd.web.clients import Clients
 from vizd.web.connection_options import ConnectionOptions, DaemonServices

@@ -14,7 +14,7 @@ from tests.state.windows import mark
 from tests.stream.budget_case import events_of, heats, slots_of, swims
 from tests.stream.made import Made, draft, fsyncs, made
 from tests.web.test_websocket import TIMEOUT_S, UPGRADE, Case, hear, read_frame
-from vizd.stream.conflated_stream import KEPT_FRAMES
+from vizd.stream.budget.conflated_stream import KEPT_FRAMES
 from vizd.web import dashboard as dashboard_module
 
 reactor: Any = installed_reactor

@@ -12,9 +12,9 @@ from tests.web.wire import step
 from vizd import __version__
 from vizd.eventlog.memory import MemoryLog
 from vizd.eventlog.window import Position
-from vizd.stream import client_groups as audience_module
+from vizd.stream import groups as audience_module
 from vizd.stream import head_reader as near_module
-from vizd.stream import live_cursor as live_module
+from vizd.stream import live as live_module
 from vizd.stream.encoding import MESSAGEPACK
 from vizd.stream.filter import Filter
 from vizd.stream.position import position_to_text

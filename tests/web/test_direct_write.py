@@ -11,7 +11,7 @@ from twisted.internet.testing import StringTransport
 from twisted.internet.threads import deferToThread
 from twisted.trial.unittest import SynchronousTestCase, TestCase
 
-from vizd.stream.messages_to_clients import Frame
+from vizd.stream.frames import Frame
 from vizd.web.direct_write import frame_writer
 
 MANY = 2_000_000

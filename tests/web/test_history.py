@@ -14,7 +14,7 @@ from tests.stream.made import draft, fsyncs, made
 from tests.web.wire import Answer, Browser, step
 from vizd.eventlog.memory import MemoryLog
 from vizd.eventlog.window import Page, PageLimits
-from vizd.stream.history_cursor import ReadSlots
+from vizd.stream.history import ReadSlots
 from vizd.web.admission import Admission
 from vizd.web.history import HistoryEndpoint
 from vizd.web.read_scheduler import ReadScheduler

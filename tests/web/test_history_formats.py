@@ -7,7 +7,7 @@ from twisted.trial.unittest import TestCase
 from zope.interface.verify import verifyObject
 
 from vizd.eventlog.window import Gap
-from vizd.stream.messages_to_clients import SelectedEvents
+from vizd.stream.frames import SelectedEvents
 from vizd.web.history_formats import FORMATS, select_format
 from vizd.web.interfaces import IFormat
 

@@ -14,7 +14,7 @@ from tests.logged_cluster import START_MS, LoggedCluster
 from tests.stream.made import fsyncs, said
 from tests.web.wire import Answer, Browser
 from vizd.incident_file.reader import IncidentReader
-from vizd.stream.history_cursor import ReadSlots
+from vizd.stream.history import ReadSlots
 from vizd.web.admission import Admission
 from vizd.web.incident_file import MARGIN_MS, IncidentFileEndpoint
 from vizd.web.past_states import PastStates

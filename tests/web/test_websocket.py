@@ -18,10 +18,10 @@ from websockets.sync.client import ClientConnection, connect
 
 from tests.stream.made import draft, followed, fsyncs, memory_log, updates_of
 from vizd.state.newest.projection import Projection
-from vizd.stream.conflated_streams import ConflatedStreams
-from vizd.stream.conflation_source import ConflationSource
-from vizd.stream.history_cursor import ReadSlots
-from vizd.stream.messages_to_clients import FrameCache
+from vizd.stream.budget.conflated_streams import ConflatedStreams
+from vizd.stream.budget.conflation_source import ConflationSource
+from vizd.stream.frames import FrameCache
+from vizd.stream.history import ReadSlots
 from vizd.web import websocket as websocket_module
 from vizd.web.admission import Admission
 from vizd.web.clients import Clients

@@ -11,7 +11,7 @@ from vizd.api.events import event_schemas
 from vizd.api.messages import CLIENT_EXAMPLES, SERVER_EXAMPLES, client_schemas, server_schemas
 from vizd.api.openapi import filter_schemas
 from vizd.api.schema import BOOLEAN, STRING, Schema, integer, object_with, string_enum, with_description
-from vizd.stream.byte_budget import MAX_KBPS, MIN_KBPS
+from vizd.stream.budget.byte_budget import MAX_KBPS, MIN_KBPS
 from vizd.stream.head_reader import MAX_INTERVAL_MS
 
 __all__ = ["SERVER_MESSAGE_SUMMARIES", "build_document"]

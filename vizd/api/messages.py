@@ -24,7 +24,7 @@ from vizd.api.schema import (
     with_description,
 )
 from vizd.events.catalogue import TYPES
-from vizd.stream.messages_from_clients import ClientMessage
+from vizd.stream.requests import ClientMessage
 
 __all__ = ["CLIENT_EXAMPLES", "SERVER_EXAMPLES", "client_schemas", "server_schemas"]
 

@@ -9,8 +9,8 @@ from vizd.eventlog.interfaces import ILog
 from vizd.eventlog.stall import as_stalling
 from vizd.eventlog.window import Position, Window
 from vizd.stream.filter import Filter
+from vizd.stream.frames import MAX_BYTES, MAX_EVENTS, Frame, FrameCache, SelectedEvents
 from vizd.stream.interfaces import IEncoder, IReader, TooFarBehind
-from vizd.stream.messages_to_clients import MAX_BYTES, MAX_EVENTS, Frame, FrameCache, SelectedEvents
 
 __all__ = ["NEAR_WINDOWS", "MAX_INTERVAL_MS", "POSITION_INTERVAL_MS", "HeadReader"]
 

@@ -19,12 +19,12 @@ from typing import Any
 from vizd.eventlog.interfaces import ILog
 from vizd.eventlog.window import Page
 from vizd.state.newest.view import View
-from vizd.stream.client_groups import ClientGroups, GroupClient, GroupMembership
-from vizd.stream.cluster_updates import ClientUpdates
 from vizd.stream.filter import Filter
-from vizd.stream.history_cursor import HistoryCursor, PageRequest, ReadSlots
+from vizd.stream.frames import Frame, FrameCache
+from vizd.stream.groups import ClientGroups, GroupClient, GroupMembership
+from vizd.stream.history import HistoryCursor, PageRequest, ReadSlots
 from vizd.stream.interfaces import ICursor, IEncoder
-from vizd.stream.messages_from_clients import (
+from vizd.stream.requests import (
     ClientMessage,
     FilterMessage,
     HistoryCancelMessage,
@@ -35,9 +35,9 @@ from vizd.stream.messages_from_clients import (
     ResumeMessage,
     parse_message,
 )
-from vizd.stream.messages_to_clients import Frame, FrameCache
 from vizd.stream.snapshot import ScanStep, StateRequest, ViewRequest
 from vizd.stream.traffic import SentCounts, Traffic
+from vizd.stream.updates import ClientUpdates
 
 __all__ = ["Cursor", "Session"]
 

@@ -15,8 +15,8 @@ from typing import Any, Protocol
 from vizd.eventlog.window import Position, count_by_type
 from vizd.state.newest.view import View
 from vizd.stream.filter import Filter
+from vizd.stream.frames import Frame, FrameCache
 from vizd.stream.interfaces import IEncoder
-from vizd.stream.messages_to_clients import Frame, FrameCache
 from vizd.stream.state_scan import OrderedStateScan
 
 __all__ = ["ScanStep", "Snapshot", "StateRequest", "ViewRequest"]

@@ -4,7 +4,7 @@ from collections import Counter
 from copy import deepcopy
 from dataclasses import dataclass, field, replace
 
-from vizd.stream.messages_to_clients import Frame
+from vizd.stream.frames import Frame
 
 __all__ = ["SentCounts", "Traffic"]
 

@@ -11,7 +11,7 @@ from twisted.internet.interfaces import IReactorTime
 from twisted.internet.task import LoopingCall
 
 from vizd.eventlog.interfaces import ILog
-from vizd.stream.conflated_streams import ConflatedStreams
+from vizd.stream.budget.conflated_streams import ConflatedStreams
 
 __all__ = ["BudgetWaker"]
 

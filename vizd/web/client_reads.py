@@ -12,7 +12,7 @@ from twisted.python.failure import Failure
 from vizd.eventlog.interfaces import ILog
 from vizd.eventlog.window import Page
 from vizd.state.newest.view import View
-from vizd.stream.history_cursor import PageRequest
+from vizd.stream.history import PageRequest
 from vizd.stream.session import Cursor, Session
 from vizd.stream.snapshot import ScanStep, ViewRequest
 from vizd.web.past_states import PastStates

@@ -14,7 +14,7 @@ from twisted.logger import Logger
 from vizd.eventlog.interfaces import ILog
 from vizd.eventlog.stall import as_stalling
 from vizd.eventlog.window import Window
-from vizd.stream.client_groups import ClientGroups
+from vizd.stream.groups import ClientGroups
 from vizd.stream.traffic import Traffic
 from vizd.web.admission import Refused
 

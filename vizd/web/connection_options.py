@@ -6,16 +6,16 @@ from dataclasses import dataclass
 from twisted.internet.interfaces import IReactorTime
 
 from vizd.eventlog.interfaces import ILog
-from vizd.stream.budget_cursor import BudgetCursor
-from vizd.stream.cluster_updates import ClusterUpdates
-from vizd.stream.conflated_streams import ConflatedStreams
+from vizd.stream.budget.conflated_streams import ConflatedStreams
+from vizd.stream.budget.cursor import BudgetCursor
 from vizd.stream.filter import Filter
-from vizd.stream.history_cursor import ReadSlots
+from vizd.stream.frames import FrameCache
+from vizd.stream.history import ReadSlots
 from vizd.stream.interfaces import ICursor, IEncoder
 from vizd.stream.lag_limit import MAX_LAG_MS
-from vizd.stream.live_cursor import LiveCursor
-from vizd.stream.messages_to_clients import FrameCache
+from vizd.stream.live import LiveCursor
 from vizd.stream.snapshot import StateRequest
+from vizd.stream.updates import ClusterUpdates
 from vizd.web.clients import Clients
 from vizd.web.past_states import PastStates
 from vizd.web.read_scheduler import ReadScheduler

@@ -12,8 +12,8 @@ from twisted.logger import Logger
 from twisted.python.failure import Failure
 
 from vizd import __version__
-from vizd.stream.client_groups import MAX_BYTES_PER_ITERATION
-from vizd.stream.messages_to_clients import Frame
+from vizd.stream.frames import Frame
+from vizd.stream.groups import MAX_BYTES_PER_ITERATION
 from vizd.stream.position import is_after_head as is_ahead_of
 from vizd.stream.session import Session
 from vizd.stream.traffic import Traffic

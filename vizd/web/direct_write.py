@@ -13,7 +13,7 @@ from typing import Any
 
 from twisted.internet.tcp import Server
 
-from vizd.stream.messages_to_clients import Frame
+from vizd.stream.frames import Frame
 
 __all__ = ["frame_writer"]
 

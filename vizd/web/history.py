@@ -11,9 +11,9 @@ from twisted.web.server import NOT_DONE_YET, Request
 from vizd.eventlog.interfaces import ILog
 from vizd.eventlog.window import Page
 from vizd.stream.filter import Filter
+from vizd.stream.frames import select_events
 from vizd.stream.gaps import trimmed_gap
-from vizd.stream.history_cursor import PAGE_LIMITS, ReadSlots
-from vizd.stream.messages_to_clients import select_events
+from vizd.stream.history import PAGE_LIMITS, ReadSlots
 from vizd.web.admission import Admission, Refused
 from vizd.web.history_formats import select_format
 from vizd.web.interfaces import IFormat

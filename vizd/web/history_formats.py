@@ -10,8 +10,8 @@ from zope.interface import implementer
 
 from vizd.eventlog.window import Gap
 from vizd.stream.encoding import JSON, MESSAGEPACK
+from vizd.stream.frames import SelectedEvents
 from vizd.stream.gaps import gap_fields
-from vizd.stream.messages_to_clients import SelectedEvents
 from vizd.web.accept_header import parse_weights
 from vizd.web.interfaces import IFormat
 

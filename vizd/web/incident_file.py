@@ -19,9 +19,9 @@ from vizd.state.coverage import Coverage
 from vizd.state.newest.view import View
 from vizd.stream.encoding import MESSAGEPACK
 from vizd.stream.filter import Filter
+from vizd.stream.frames import SelectedEvents
 from vizd.stream.gaps import gap_fields
-from vizd.stream.history_cursor import PAGE_LIMITS, ReadSlots
-from vizd.stream.messages_to_clients import SelectedEvents
+from vizd.stream.history import PAGE_LIMITS, ReadSlots
 from vizd.web.admission import Admission, Refused
 from vizd.web.history import HistoryAnswer, take_slot, write_answer
 from vizd.web.interfaces import IFormat

@@ -6,7 +6,7 @@ from typing import Any
 from zope.interface import Attribute, Interface
 
 from vizd.eventlog.window import Gap
-from vizd.stream.messages_to_clients import SelectedEvents
+from vizd.stream.frames import SelectedEvents
 
 __all__ = ["IFormat"]
 

@@ -5,7 +5,7 @@ Unknown parameters are ignored, like unknown keys of messages, so that a newer c
 
 from collections.abc import Mapping
 
-from vizd.stream.byte_budget import MAX_KBPS, MIN_KBPS
+from vizd.stream.budget.byte_budget import MAX_KBPS, MIN_KBPS
 from vizd.stream.filter import Filter, ids_from_text
 from vizd.stream.head_reader import MAX_INTERVAL_MS
 from vizd.stream.snapshot import StateRequest

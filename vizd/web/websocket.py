@@ -18,8 +18,8 @@ from vizd import __version__
 from vizd.access.forwarded import Client
 from vizd.access.rate_limits import RateLimits
 from vizd.stream.encoding import JSON, MESSAGEPACK
+from vizd.stream.frames import Frame
 from vizd.stream.lag_limit import MAX_LAG_MS
-from vizd.stream.messages_to_clients import Frame
 from vizd.web.admission import Admission, Refused
 from vizd.web.connection_options import ConnectionOptions, DaemonServices
 from vizd.web.dashboard import Dashboard

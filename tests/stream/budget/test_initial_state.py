@@ -1,0 +1,206 @@
+"""Tests of ``vizd.stream.budget.initial_state``."""
+
+import json
+from typing import Any
+
+from tests.stream.budget_case import StreamCase, heats, swims
+from tests.stream.made import Made, made
+from vizd.eventlog.window import Position
+from vizd.stream.budget.client_budget import ClientBudget
+from vizd.stream.budget.conflated_stream import STATE_BUDGET_SHARE
+from vizd.stream.budget.initial_state import InitialState, RemainingState
+from vizd.stream.budget.unsent_state import UnsentState
+from vizd.stream.encoding import JSON, MESSAGEPACK
+from vizd.stream.filter import Filter
+from vizd.stream.frames import Frame
+from vizd.stream.position import position_to_text
+
+ALL = 2**63
+
+
+def suspects(count: int) -> list[Made]:
+    """Return transitions of ``count`` nodes."""
+    return [made("Swim.Suspect", node=number) for number in range(count)]
+
+
+def message(frame: Frame | None) -> dict[str, Any]:
+    assert frame is not None
+    parsed: dict[str, Any] = json.loads(frame.payload)
+    return parsed
+
+
+def types_of(batch: dict[str, Any]) -> list[str]:
+    return [each["event"]["type"] for each in batch["data"]["events"]]
+
+
+class InitialStateTests(StreamCase):
+    """The part of the state that is sent before the live stream."""
+
+    def first(self, kbps: int = 20, most: int = ALL, encoder: Any = JSON, **limits: list[int]) -> InitialState:
+        self.budget = ClientBudget(kbps / STATE_BUDGET_SHARE, 0)
+        self.unsent = UnsentState(self.log.epoch, is_in_positions=False)
+        view = self.projection.view()
+        return InitialState(view, Filter.of(**limits), most, encoder, self.budget, self.unsent)
+
+    def all_of(self, first: InitialState) -> list[dict[str, Any]]:
+        heard = []
+        while not first.ended:
+            if first.is_due():
+                self.assertIsNone(first.next_request())
+                heard.append(message(first.pull(0)))
+            else:
+                self.assertIsNone(first.pull(0))
+                self.assertIsNotNone(first.next_request())
+                first.scan_entries()
+        self.assertEqual((first.next_request(), first.is_due(), first.pull(0)), (None, False, None))
+        return heard
+
+    @property
+    def head(self) -> str:
+        return position_to_text(self.log.epoch, self.log.head)
+
+    def test_a_state_that_the_budget_allows_is_one_batch_with_a_position(self) -> None:
+        self.window(*heats(range(3)), *suspects(2), made("Lsm.L0Stall"))
+        [batch] = self.all_of(self.first())
+        self.assertEqual(types_of(batch), ["Swim", "Swim", "Lsm", "SlotHeat", "SlotHeat", "SlotHeat"])
+        self.assertEqual((batch["snapshot"], batch["position"], "truncated" in batch), (True, self.head, False))
+        self.assertEqual((batch["data"]["window_start"], batch["data"]["window_end"]), (1_000_050, 1_000_050))
+        self.assertEqual(batch["data"]["summary"]["heat_count"], 3)
+
+    def test_transitions_are_sent_even_if_they_exceed_the_budget_and_are_a_debt(self) -> None:
+        self.window(*suspects(2_500), *heats(range(50)))
+        first = self.first()
+        heard = self.all_of(first)
+        self.assertEqual([len(each["data"]["events"]) for each in heard], [1_000, 1_000, 500])
+        self.assertEqual(["position" in each for each in heard], [False, False, True])
+        self.assertEqual((heard[-1]["truncated"], self.unsent.is_partial, self.unsent.sent), (True, True, frozenset()))
+        self.assertLess(self.budget.state_bytes(0), -100_000)
+
+    def test_other_events_are_sent_as_far_as_the_budget_allows(self) -> None:
+        self.window(*suspects(1), *heats(range(500)))
+        first = self.first()
+        [batch] = self.all_of(first)
+        self.assertGreater(len(self.unsent.sent), 5)
+        self.assertEqual(len(self.unsent.sent), len(batch["data"]["events"]) - 1)
+        self.assertTrue(self.unsent.is_partial and batch["truncated"])
+        self.assertGreaterEqual(self.budget.state_bytes(0), -len(swims(1)[0][1]), "only the transition is a debt")
+
+    def test_an_empty_state_is_a_position(self) -> None:
+        for limits in ({}, {"nodes": [99]}):
+            first = self.first(**limits)
+            self.assertEqual(self.all_of(first), [{"type": "position", "position": self.head}])
+            self.assertFalse(self.unsent.is_partial)
+            self.window(*heats(range(3)))
+
+    def test_if_the_budget_allows_no_event_a_position_is_sent_and_the_rest_follows(self) -> None:
+        self.window(*heats(range(3)))
+        first = self.first(kbps=1)
+        self.assertEqual([each["type"] for each in self.all_of(first)], ["position"])
+        self.assertTrue(self.unsent.is_partial)
+
+    def test_no_more_events_are_sent_than_requested(self) -> None:
+        self.window(*heats(range(10)))
+        [batch] = self.all_of(self.first(10_000, most=4))
+        self.assertEqual((len(batch["data"]["events"]), batch["truncated"]), (4, True))
+
+    def test_the_budget_applies_to_the_encoded_size(self) -> None:
+        self.window(*heats(range(500)))
+        sizes = []
+        for encoder in (JSON, MESSAGEPACK):
+            first = self.first(encoder=encoder)
+            while not first.is_due():
+                first.scan_entries()
+            frame = first.pull(0)
+            assert frame is not None
+            sizes.append(frame.events)
+            self.assertGreaterEqual(self.budget.state_bytes(0), 0)
+        self.assertGreater(sizes[1], sizes[0])
+
+
+class RemainingStateTests(StreamCase):
+    """The part of the state that is sent beside the live stream."""
+
+    def rest(self, kbps: int = 20, since: Position | None = None) -> RemainingState:
+        """Return the rest of the whole state, or the changes after ``since``."""
+        budget = ClientBudget(kbps / STATE_BUDGET_SHARE, self.now_ms)
+        self.position = self.log.head
+        self.unsent = UnsentState(self.log.epoch, is_in_positions=True)
+        self.unsent.is_partial = since is None
+        if since:
+            self.unsent.add_values_after(since)
+        return RemainingState(self.source, Filter.of(), ALL, JSON, budget, self.unsent)
+
+    def pull(self, rest: RemainingState) -> dict[str, Any] | None:
+        while rest.next_request():
+            rest.scan_entries()
+        frame = rest.pull(self.position, None, self.now_ms)
+        return message(frame) if frame else None
+
+    def through(self, rest: RemainingState, most_s: int = 100) -> list[dict[str, Any]]:
+        """Return all batches while time passes."""
+        heard = []
+        for _ in range(most_s * 10):
+            if batch := self.pull(rest):
+                heard.append(batch)
+            if rest.ended:
+                return heard
+            self.pass_time(100)
+        raise AssertionError("the state does not end")
+
+    def slots(self, heard: list[dict[str, Any]]) -> list[int]:
+        return [each["event"]["data"]["slot"] for batch in heard for each in batch["data"]["events"]]
+
+    def test_phases_and_gauges_are_sent_newest_first_as_snapshots_without_a_position(self) -> None:
+        self.window(*heats(range(60)))
+        self.window(*suspects(3))
+        heard = self.through(self.rest())
+        self.assertEqual(self.slots(heard), list(range(59, -1, -1)))
+        for batch in heard:
+            self.assertEqual(list(batch), ["type", "data", "snapshot"])
+            self.assertEqual(batch["data"]["window_end"], 1_000_100)
+
+    def test_it_takes_as_long_as_the_budget_requires(self) -> None:
+        self.window(*heats(range(300)))
+        began_ms = self.now_ms
+        heard = self.through(self.rest(20))
+        took_bytes = sum(len(json.dumps(each, separators=(",", ":"))) for each in heard)
+        self.assertGreater(self.now_ms - began_ms, (took_bytes - 2_500) / 2.5)
+
+    def test_a_batch_waits_until_it_has_a_useful_size(self) -> None:
+        self.window(*heats(range(100)))
+        heard = self.through(self.rest(20))
+        sizes = [len(json.dumps(each, separators=(",", ":"))) for each in heard]
+        self.assertGreater(min(sizes[:-1]), 1_300)
+
+    def test_events_that_were_sent_before_are_not_sent_again(self) -> None:
+        self.window(*heats(range(20)))
+        rest = self.rest()
+        self.unsent.add_sent(text for _, text in heats(range(0, 20, 2)))
+        self.assertEqual(self.slots(self.through(rest)), list(range(19, 0, -2)))
+
+    def test_keys_that_have_changed_meanwhile_are_left_to_the_stream(self) -> None:
+        self.window(*heats(range(200)))
+        rest = self.rest(20)
+        first = self.pull(rest)
+        assert first is not None
+        self.window(*heats(range(100), ts=2))
+        heard = self.through(rest)
+        self.assertEqual(sorted(self.slots([first, *heard])), list(range(100, 200)))
+
+    def test_an_event_that_is_larger_than_the_budget_allows_is_sent_too(self) -> None:
+        self.window(made("Cache", name="x" * 250))
+        heard = self.through(self.rest(2))
+        self.assertEqual([len(each["data"]["events"]) for each in heard], [1])
+
+    def test_changes_since_a_position_are_part_of_the_stream_and_count_nothing(self) -> None:
+        self.window(*heats(range(10)))
+        since = self.log.head
+        self.window(*heats(range(3), ts=2), *swims(2))
+        [batch] = self.through(self.rest(since=since))
+        self.assertEqual(self.slots([batch]), [2, 1, 0])
+        self.assertEqual((batch["sent"], batch["of"], "snapshot" in batch), (3, 0, False))
+        self.assertEqual(batch["position"], position_to_text(self.log.epoch, self.position))
+
+    def test_it_ends_without_a_message_if_nothing_is_left(self) -> None:
+        self.window(*suspects(5))
+        self.assertEqual(self.through(self.rest()), [])

@@ -1,0 +1,1 @@
+"""The live stream of clients with a budget (``max_kbps``)."""

@@ -1,0 +1,125 @@
+"""The events that wait until a budget allows them.
+
+    transitions    all of them, for a short time
+    phases         the newest of each key
+    gauges         the newest of each key
+    logs           the newest ``MAX_LOGS``
+
+A key that changes while it waits keeps its place in the queue, so keys that change often do not delay others. Phases,
+gauges and logs are served in turns, so a flood of gauges does not delay the others. All events are counted, whether
+they are sent or not.
+"""
+
+from collections.abc import Callable, Mapping, Sequence
+from itertools import chain, islice
+from operator import itemgetter
+from typing import Any
+
+from vizd.events.catalogue import TYPES
+from vizd.stream.budget.window_digest import PlacedEvent, WindowDigest
+
+__all__ = ["Conflation"]
+
+MAX_LOGS = 500
+"""The maximum number of waiting log events. A newer one replaces the oldest."""
+
+
+def _select_waiting(
+    waiting: Mapping[bytes, PlacedEvent], newer: Mapping[bytes, PlacedEvent], max_others: int
+) -> Mapping[bytes, PlacedEvent]:
+    """Return what may wait of ``newer``: keys that wait already, and up to ``max_others`` others."""
+    if len(newer) <= max_others:
+        return newer
+    others = islice((key for key in newer if key not in waiting), max(0, max_others))
+    return {key: newer[key] for key in (*(newer.keys() & waiting.keys()), *others)}
+
+
+class Conflation:
+    """The waiting events of one stream.
+
+    :ivar events: how many have passed the filter since the last batch.
+    :ivar counts: the same by type, in the order of the catalogue.
+    :ivar transitions: those that were not sent yet, in order.
+    """
+
+    def __init__(self) -> None:
+        self.events = 0
+        self.counts: Sequence[int] = [0] * len(TYPES)
+        self.transitions: list[bytes] = []
+        self._phases: dict[bytes, PlacedEvent] = {}
+        self._gauges: dict[bytes, PlacedEvent] = {}
+        self._logs: dict[int, PlacedEvent] = {}
+        self._first_class = 0
+
+    def __len__(self) -> int:
+        """Return how many phases, gauges and logs wait."""
+        return len(self._phases) + len(self._gauges) + len(self._logs)
+
+    @property
+    def has_values(self) -> bool:
+        """Whether phases or gauges wait."""
+        return bool(self._phases or self._gauges)
+
+    def oldest_place(self) -> int:
+        """Return the place in the log of the oldest waiting event. It reads each event, and at least one must wait."""
+        return min(map(itemgetter(0), chain(self._phases.values(), self._gauges.values(), self._logs.values())))
+
+    def add_digest(self, digest: WindowDigest, max_keys: int) -> None:
+        """Add the events of the next window.
+
+        :param max_keys: how many keys may wait. Further ones are only counted, and may wait when they change again. A
+            phase may wait as long as it can replace a gauge.
+        """
+        self.events += digest.events
+        self.counts = list(map(sum, zip(self.counts, digest.counts, strict=True)))
+        self.transitions += digest.transitions
+        phases, gauges = self._phases, self._gauges
+        before = len(phases)
+        phases.update(_select_waiting(phases, digest.phases, max_keys - before))
+        # A phase replaces the gauge that came last, since there may be a flood of gauges.
+        over = len(phases) + len(gauges) - max_keys
+        for _ in range(min(over, len(phases) - before, len(gauges))):
+            gauges.popitem()
+        gauges.update(_select_waiting(gauges, digest.gauges, max_keys - len(phases) - len(gauges)))
+        self._logs.update((each[0], each) for each in digest.logs)
+        for place in list(islice(self._logs, max(0, len(self._logs) - MAX_LOGS))):
+            del self._logs[place]
+
+    def waiting_bytes(self) -> int:
+        """Return the approximate size of the waiting events as JSON. It reads each event, so call it only for a few."""
+        lines: Sequence[dict[Any, PlacedEvent]] = (self._phases, self._gauges, self._logs)
+        return sum(len(event) + 1 for line in lines for _, event in line.values())
+
+    def take_events(
+        self, available_bytes: int, max_available_bytes: int, max_events: int, encode: Callable[[bytes], bytes]
+    ) -> list[PlacedEvent]:
+        """Remove as many waiting events as fit, and return them encoded, in order of arrival.
+
+        :param available_bytes: an event needs one byte more than its size.
+        :param max_available_bytes: the most that ``available_bytes`` can ever be. A larger event is dropped.
+        """
+        lines: Sequence[dict[Any, PlacedEvent]] = (self._phases, self._gauges, self._logs)
+        taken: list[PlacedEvent] = []
+        for turn in range(len(lines)):
+            line = lines[(self._first_class + turn) % len(lines)]
+            served = []
+            # Deleted together: a dict that loses its first entries one by one is searched from its beginning each time.
+            for key, (place, event) in line.items():
+                encoded = encode(event)
+                size_bytes = len(encoded) + 1
+                if size_bytes <= max_available_bytes:
+                    if size_bytes > available_bytes or len(taken) >= max_events:
+                        break
+                    available_bytes -= size_bytes
+                    taken.append((place, encoded))
+                served.append(key)
+            for key in served:
+                del line[key]
+        self._first_class += 1
+        return sorted(taken)
+
+    def reset_counts(self) -> None:
+        """Begin new counts after a batch has reported the old ones. Waiting events stay."""
+        self.events = 0
+        self.counts = [0] * len(TYPES)
+        self.transitions = []

@@ -1,0 +1,168 @@
+"""A reader of one conflated stream, for one client with a budget or for several equal ones.
+
+A reader passes on only the events that came after it joined. Its client may have received earlier ones from another
+stream, on another connection or in a state. While such events wait in the stream, the reader makes frames of its own.
+"""
+
+from collections.abc import Hashable
+from copy import copy
+from operator import attrgetter
+
+from zope.interface import implementer
+
+from vizd.eventlog.window import Position
+from vizd.stream.budget.client_budget import ClientBudget
+from vizd.stream.budget.conflated_batch import ConflatedBatch, JoinPoint
+from vizd.stream.budget.conflated_stream import ConflatedStream
+from vizd.stream.budget.conflation_source import ConflationSource
+from vizd.stream.budget.unsent_state import UnsentState
+from vizd.stream.frames import Frame, make_position_message
+from vizd.stream.head_reader import POSITION_INTERVAL_MS
+from vizd.stream.interfaces import IEncoder, IReader
+
+__all__ = ["BudgetReader"]
+
+_seq = attrgetter("seq")
+
+
+@implementer(IReader)
+class BudgetReader:
+    """See the module docstring and ``IReader``. The owner joins and leaves the stream.
+
+    :ivar stream: the stream that it reads.
+    :ivar position: the last position that was sent.
+    :ivar waiting_since: phases or gauges after this position were counted and not sent; ``None``: all were sent.
+    """
+
+    def __init__(
+        self,
+        stream: ConflatedStream,
+        source: ConflationSource,
+        encoder: IEncoder,
+        join_point: JoinPoint,
+        unsent: UnsentState,
+        position_sent_ms: float,
+    ) -> None:
+        """
+        :param position_sent_ms: when the client last received its position.
+        """
+        self.stream = stream
+        self._source = source
+        self._encoder = encoder
+        self._unsent = unsent
+        self._join_point = join_point if stream.has_unsent_events else None
+        self._next_number = join_point.number
+        self.position = join_point.position
+        self.waiting_since: Position | None = None
+        self.position_sent_ms = position_sent_ms
+        self._delayed: tuple[ConflatedBatch, Frame] | None = None
+
+    # Groups.
+
+    @property
+    def can_be_shared(self) -> bool:
+        """Whether its next frames do not depend on when it has joined."""
+        return self._join_point is None and self.has_read_all
+
+    @property
+    def key(self) -> Hashable:
+        """See ``IReader``."""
+        return self.stream, self._unsent.is_in_positions
+
+    def copy(self) -> "BudgetReader":
+        """See ``IReader``."""
+        twin = copy(self)
+        twin._unsent = copy(self._unsent)  # The client's own changes after it has left the group.
+        return twin
+
+    def is_at_position_of(self, other: "BudgetReader") -> bool:
+        """See ``IReader``."""
+        return self._next_number == other._next_number
+
+    def merge_reader(self, other: "BudgetReader") -> None:
+        """See ``IReader``. No event between the two positions is for these clients."""
+        self.position = max(self.position, other.position, key=_seq)
+        self.waiting_since = min(filter(None, (self.waiting_since, other.waiting_since)), key=_seq, default=None)
+        self.position_sent_ms = min(self.position_sent_ms, other.position_sent_ms)
+
+    def move_to(self, other: "BudgetReader") -> None:
+        """See ``IReader``."""
+        self._next_number, self.waiting_since = other._next_number, other.waiting_since
+        self.position, self.position_sent_ms = other.position, other.position_sent_ms
+
+    def due_in_ms(self, now_ms: float) -> None:
+        """See ``IReader``. ``BudgetWaker`` wakes these readers."""
+
+    def pull(self, now_ms: float) -> Frame | None:
+        """See ``IReader``."""
+        return self.pull_batch(now_ms) or self.pull_position(now_ms)
+
+    # Reading.
+
+    @property
+    def is_delayed(self) -> bool:
+        """Whether the next batch waits for the client's budget."""
+        return self._delayed is not None
+
+    @property
+    def is_due(self) -> bool:
+        """Whether ``pull`` may have a message."""
+        return self.stream.has_windows_to_read() or not (self.has_read_all or self.is_delayed)
+
+    @property
+    def has_read_all(self) -> bool:
+        """Whether it has read all batches of the stream."""
+        return not self.stream.has_made_batch(self._next_number)
+
+    @property
+    def has_unread_transitions(self) -> bool:
+        """Whether a batch that it has not read has a transition."""
+        return self._next_number <= self.stream.last_transition_batch
+
+    def pull_batch(self, now_ms: float, budget: ClientBudget | None = None) -> Frame | None:
+        """Return the next batch, and advance; ``None``: there is none yet, or ``budget`` delays it.
+
+        :raises TooFarBehind: the stream no longer has this batch.
+        """
+        self.stream.read_windows(now_ms)
+        while shared := self.stream.get_batch(self._next_number):
+            batch, frame = self._delayed or self._select_own_part(shared)
+            can_wait = bool(batch.others) or not batch.transitions
+            if frame and budget and not budget.spend_on_stream(len(frame.payload), now_ms, can_wait=can_wait):
+                self._delayed = batch, frame
+                return None
+            self._next_number += 1
+            self._delayed = None
+            if self._join_point:
+                self._join_point = self._join_point.after_batch(shared)
+            if frame and not batch.is_provisional:  # A provisional batch has no position.
+                self.position, self.position_sent_ms = batch.position, now_ms
+                self.waiting_since = batch.values_since
+            if frame:
+                return frame
+        return None
+
+    def _select_own_part(self, shared: ConflatedBatch) -> tuple[ConflatedBatch, Frame | None]:
+        batch = shared.without_events_before(self._join_point) if self._join_point else shared
+        return batch, None if batch.is_empty else self._make_frame(batch)
+
+    def _make_frame(self, batch: ConflatedBatch) -> Frame:
+        unsent = self._unsent
+        has_own_position = unsent.is_in_positions and (unsent.has_values or batch.values_since)
+        if batch.frame and (batch.is_provisional or not has_own_position):
+            return batch.frame
+        text = unsent.position_text(batch.position, batch.values_since)
+        frame = batch.frames_by_position.get(text) or self._source.make_batch(
+            batch.start_ms, batch.position, batch.events, batch.counts, self._encoder, text
+        )
+        if not unsent.has_values:  # Then all readers have the same text, so a batch keeps at most one.
+            batch.frames_by_position[text] = frame
+        return frame
+
+    def pull_position(self, now_ms: float) -> Frame | None:
+        """Return a ``position`` message if one is due and no event since the last batch was for this client."""
+        is_time = now_ms - self.position_sent_ms >= POSITION_INTERVAL_MS
+        if not is_time or self.stream.has_unreported_events or self.stream.position.seq == self.position.seq:
+            return None
+        self.position, self.position_sent_ms = self.stream.position, now_ms
+        return make_position_message(self._unsent.position_text(self.position, self.waiting_since), self._encoder)

@@ -1,0 +1,162 @@
+"""Groups of clients that receive the same frames: each frame is made once and sent to all members.
+
+    join_group     a client needs no messages of its own: it becomes a member
+    send_frames    the log has grown: each frame is sent to all members
+    leave_group    a client sends a message, its socket is full, or it disconnects: it continues alone, from the same
+                   position
+
+Each client costs one iteration of the loop in ``ClientGroup._send_frame``. That loop checks and counts nothing, since
+it would do so twenty times a second for each of a thousand clients. What a client was sent is the difference between
+the totals of the group when the client leaves and when it joined.
+"""
+
+from collections.abc import Callable, Hashable
+from typing import Any, Protocol
+
+from vizd.stream.frames import Frame
+from vizd.stream.interfaces import TooFarBehind
+from vizd.stream.traffic import SentCounts
+
+__all__ = ["MAX_BYTES_PER_ITERATION", "ClientGroup", "ClientGroups", "GroupClient", "GroupMembership"]
+
+MAX_BYTES_PER_ITERATION = 1 << 20
+"""The maximum that is sent to one client before others are served. A group that has more to send is dissolved."""
+
+
+class GroupClient(Protocol):
+    """A client, as this module needs it."""
+
+    def on_send_failed(self, error: Exception) -> None:
+        """Leave the group and close the connection: a frame could not be made or sent."""
+
+    def on_group_dissolved(self) -> None:
+        """Leave the group, and pull frames alone."""
+
+
+class GroupMembership:
+    """The membership of one client, until it leaves.
+
+    :ivar client: the client.
+    """
+
+    __slots__ = ("_group", "_reader", "_sent", "_sent_before", "client")
+
+    def __init__(self, group: "ClientGroup", reader: Any, sent: SentCounts, client: GroupClient) -> None:
+        """
+        :param reader: the client's own reader.
+        :param sent: the client's own counts.
+        """
+        self._group = group
+        self._reader = reader
+        self._sent = sent
+        self._sent_before = group.sent.copy()
+        self.client = client
+
+    def update_client(self) -> None:
+        """Bring the client's own reader and counts up to date with the group."""
+        self._reader.move_to(self._group.reader)
+        self._sent.add_counts(self._group.sent.difference_to(self._sent_before))
+        self._sent_before = self._group.sent.copy()
+
+    def leave_group(self) -> None:
+        """Leave the group; the client's own reader continues at the position of the group."""
+        self.update_client()
+        self._group.remove_member(self)
+
+
+class ClientGroup:
+    """Clients that share one reader.
+
+    :ivar reader: the shared reader.
+    :ivar sent: what was sent to each member since the group began.
+    """
+
+    def __init__(self, reader: Any) -> None:
+        self.reader = reader.copy()
+        self.sent = SentCounts()
+        self._members: dict[GroupMembership, Callable[[Frame], None]] = {}
+        self._senders: tuple[Callable[[Frame], None], ...] | None = None
+
+    def __len__(self) -> int:
+        return len(self._members)
+
+    def add_member(
+        self, reader: Any, sent: SentCounts, send: Callable[[Frame], None], client: GroupClient
+    ) -> GroupMembership:
+        """See ``ClientGroups.join_group``."""
+        self.reader.merge_reader(reader)
+        membership = GroupMembership(self, reader, sent, client)
+        self._members[membership] = send
+        self._senders = None
+        return membership
+
+    def remove_member(self, membership: GroupMembership) -> None:
+        """Remove a member that leaves."""
+        del self._members[membership]
+        self._senders = None
+
+    def send_frames(self, now_ms: float) -> None:
+        """Send all available frames to all members."""
+        given_bytes = 0
+        try:
+            while self._members and (frame := self.reader.pull(now_ms)):
+                self.sent.add_frame(frame)
+                self._send_frame(frame)
+                given_bytes += len(frame.payload)
+                if given_bytes >= MAX_BYTES_PER_ITERATION:
+                    return self._dissolve()
+        except TooFarBehind:
+            self._dissolve()
+        except Exception as error:  # The reader may have moved, so its clients would miss events without a gap.
+            for membership in list(self._members):
+                membership.client.on_send_failed(error)
+
+    def _send_frame(self, frame: Frame) -> None:
+        if self._senders is None:  # A copy, because members leave during the loop if their sockets are full.
+            self._senders = tuple(self._members.values())
+        for send in self._senders:
+            try:
+                send(frame)
+            except Exception as error:  # An error of one client must not affect the others.
+                for membership in [each for each, own in self._members.items() if own is send]:
+                    membership.client.on_send_failed(error)
+
+    def _dissolve(self) -> None:
+        for membership in list(self._members):
+            membership.client.on_group_dissolved()
+
+
+class ClientGroups:
+    """All groups of one daemon, one for each different reader. Empty groups are removed when another one is made."""
+
+    def __init__(self) -> None:
+        self._groups: dict[Hashable, ClientGroup] = {}
+
+    def join_group(
+        self, reader: Any, sent: SentCounts, send: Callable[[Frame], None], client: GroupClient
+    ) -> GroupMembership | None:
+        """Add a client to the group of those at the position of ``reader``.
+
+        :param reader: an ``IReader``.
+        :param sent: the client's own counts, updated by ``GroupMembership.update_client``.
+        :param send: sends a frame to the client.
+        :returns: the membership; ``None``: the group is about to continue, so the client has to try again.
+        """
+        group = self._groups.get(reader.key)
+        if group is None or not len(group):
+            self._groups = {key: each for key, each in self._groups.items() if len(each)}
+            group = self._groups[reader.key] = ClientGroup(reader)
+        elif not group.reader.is_at_position_of(reader):
+            return None
+        return group.add_member(reader, sent, send, client)
+
+    def send_frames(self, now_ms: float) -> float | None:
+        """Send all available frames: the log has grown, or a budget or an interval may allow more.
+
+        :returns: in how many milliseconds to call this again if the log does not grow; ``None``: no group needs it.
+        """
+        groups = list(self._groups.values())
+        for group in groups:
+            group.send_frames(now_ms)
+        dues_ms = [group.reader.due_in_ms(now_ms) for group in groups if len(group)]
+        return min((each for each in dues_ms if each is not None), default=None)

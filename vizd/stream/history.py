@@ -1,0 +1,186 @@
+"""A history: a range of the log that a client has requested, oldest window first, beside its live stream.
+
+The cursor does no I/O. Its owner reads the pages that ``next_request`` returns, and passes them to ``add_page``.
+"""
+
+from collections import deque
+from collections.abc import Callable
+from dataclasses import dataclass
+from typing import Any
+
+from vizd.eventlog.interfaces import ILog
+from vizd.eventlog.window import Page, PageLimits, Position, Summary
+from vizd.stream.filter import Filter
+from vizd.stream.frames import Frame, FrameCache, SelectedEvents, make_batch, select_events
+from vizd.stream.gaps import gap_fields, trimmed_gap
+from vizd.stream.interfaces import IEncoder
+from vizd.stream.snapshot import ScanStep, Snapshot, StateRequest, ViewRequest
+
+__all__ = ["PAGE_LIMITS", "HistoryCursor", "ReadSlots", "PageRequest"]
+
+PAGE_LIMITS = PageLimits()
+"""One page is read in each reactor iteration, for all readers behind the head together."""
+
+
+class ReadSlots:
+    """The limit of histories that are read at the same time, by WebSocket and HTTP together.
+
+    :cvar MAX: keeps histories from delaying live streams (``docs/reference/websocket.md``, "History").
+    """
+
+    MAX = 8
+
+    def __init__(self) -> None:
+        self.taken = 0
+
+    def take_slot(self) -> bool:
+        """Take a slot, and return whether one was free."""
+        if self.taken >= self.MAX:
+            return False
+        self.taken += 1
+        return True
+
+    def release_slot(self) -> None:
+        """Release a slot that ``take_slot`` has granted."""
+        self.taken -= 1
+
+
+@dataclass(frozen=True, slots=True)
+class PageRequest:
+    """The page that a reader needs next: the arguments of ``ILog.read_page``."""
+
+    position: Position
+    stop: Position
+    wanted: Callable[[Summary], bool]
+    limits: PageLimits
+
+
+class HistoryCursor:
+    """One requested history, with the log and the filter as they were at the time of the request."""
+
+    def __init__(
+        self,
+        log: ILog,
+        slots: ReadSlots,
+        frames: FrameCache,
+        event_filter: Filter,
+        encoder: IEncoder,
+        from_ms: int,
+        to_ms: int,
+        speed: float | None = None,
+        state_request: StateRequest = StateRequest.NONE,
+    ) -> None:
+        """
+        :param slots: one of them must have been taken for this history.
+        :param speed: a multiple of real time, from the first window that is sent; ``None``: as fast as the client
+            reads.
+        :param state_request: how much of the state is sent first.
+        """
+        self._slots = slots
+        self._holds_slot = True
+        self._filter = event_filter
+        self._encoder = encoder
+        self._range_ms = (from_ms, to_ms)
+        self._speed = speed
+        self._position = log.position_before_ms(from_ms)
+        self._stop = log.position_before_ms(to_ms)
+        self._gap = trimmed_gap(log, from_ms, to_ms)
+        self._parts: deque[SelectedEvents] = deque()
+        self._snapshot = (
+            Snapshot(self._position, event_filter, state_request, encoder, frames)
+            if state_request is not StateRequest.NONE
+            else None
+        )
+        self._started_at: tuple[int, float] | None = None
+        self._batches = 0
+        self._events = 0
+        self.ended = False
+
+    def next_request(self) -> PageRequest | ViewRequest | ScanStep | None:
+        """Return what the cursor needs to continue; ``None``: nothing, or no slot is free."""
+        if self.ended or self._gap or self._parts:
+            return None
+        if self._snapshot:
+            return self._snapshot.next_request()
+        if self._position.seq >= self._stop.seq:
+            return None
+        if not self._holds_slot:
+            self._holds_slot = self._slots.take_slot()
+            if not self._holds_slot:
+                return None
+        return PageRequest(self._position, self._stop, self._filter.may_match, PAGE_LIMITS)
+
+    def skip_state(self) -> None:
+        """Continue without the state, which is no longer available. A ``gap`` of the history reports why."""
+        self._snapshot = None
+
+    def add_page(self, page: Page) -> None:
+        """Add the page that the cursor has requested."""
+        if self.ended:
+            return
+        self._gap = page.gap
+        self._parts.extend(part for window in page.windows if (part := select_events(window, self._filter)))
+        self._position = page.position
+        if self._speed is not None:  # A history with a speed needs a slot only while it reads.
+            self._release_slot()
+
+    def due_in_ms(self, now_ms: float) -> float | None:
+        """Return in how many milliseconds, from 0, ``pull`` has a message; ``None``: not before ``add_page``.
+
+        :param now_ms: by the monotonic clock.
+        """
+        if self.ended:
+            return None
+        if self._snapshot and not self._gap:
+            return 0 if self._snapshot.is_due() else None
+        if self._gap or not self._parts:
+            return 0 if self._gap or self._position.seq >= self._stop.seq else None
+        if self._speed is None or self._started_at is None:
+            return 0
+        first_ms, began_ms = self._started_at
+        return max(0, began_ms + (self._parts[0].start_ms - first_ms) / self._speed - now_ms)
+
+    def pull(self, now_ms: float) -> Frame | None:
+        """Return the next message, if one is due; the last one is ``history_end``."""
+        if self.due_in_ms(now_ms) != 0:
+            return None
+        if self._gap:
+            gap, self._gap = self._gap, None
+            return self._make_frame({"type": "gap", **gap_fields(gap), "history": True})
+        if self._snapshot:
+            frame = self._snapshot.pull(in_history=True)
+            if self._snapshot.ended:
+                self._snapshot = None
+            return frame
+        if not self._parts:
+            return self.end(cancelled=False)
+        part = self._parts.popleft()
+        self._started_at = self._started_at or (part.start_ms, now_ms)
+        frame = make_batch([part], self._encoder.events(part.fragments), self._encoder, {"history": True})
+        self._batches += 1
+        self._events += frame.events
+        return frame
+
+    def end(self, *, cancelled: bool) -> Frame:
+        """End the history, complete or not, and return its ``history_end``."""
+        self.ended = True
+        self._parts.clear()
+        self._snapshot = None
+        self._release_slot()
+        from_ms, to_ms = self._range_ms
+        return self._make_frame({
+            "type": "history_end",
+            "from_ms": from_ms,
+            "to_ms": to_ms,
+            "batches": self._batches,
+            "events": self._events,
+            "cancelled": cancelled,
+        })  # fmt: skip
+
+    def _release_slot(self) -> None:
+        if self._holds_slot:
+            self._holds_slot = False
+            self._slots.release_slot()
+
+    def _make_frame(self, fields: dict[str, Any]) -> Frame:
+        return Frame(self._encoder.message(fields), self._encoder.is_binary)

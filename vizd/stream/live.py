@@ -1,0 +1,380 @@
+"""The live stream of a client without a budget, at any position of the log.
+
+The cursor is in one of these states:
+
+    state             it sends the state as of its position, if the client does not have it
+    near the head     it sends each window when it arrives, in frames that equal clients share
+    further behind    it reads pages, with ``next_request`` and ``add_page``, until it is near the head
+    held              the client has paused it
+
+See ``ICursor`` for what happens to events that a client does not read. A page that was read and not sent can be dropped
+at any time, because the position does not change before the page is sent.
+"""
+
+from collections import Counter
+from collections.abc import Callable
+from dataclasses import dataclass
+from typing import Any
+
+from zope.interface import implementer
+
+from vizd.eventlog.interfaces import ILog
+from vizd.eventlog.stall import as_stalling
+from vizd.eventlog.window import END, Gap, Page, PageLimits, Position
+from vizd.state.newest.view import View
+from vizd.stream.filter import Filter
+from vizd.stream.frames import EncodedPage, Frame, FrameCache, make_gap_message
+from vizd.stream.gaps import skipped_gap
+from vizd.stream.head_reader import HeadReader
+from vizd.stream.history import PageRequest
+from vizd.stream.interfaces import ICursor, IEncoder
+from vizd.stream.lag_limit import LagLimit
+from vizd.stream.position import is_before_state, parse_position_of
+from vizd.stream.snapshot import ScanStep, Snapshot, StateRequest, ViewRequest
+
+__all__ = ["LiveCursor"]
+
+MAX_STATE_DELAY_MS = 1_000
+"""By the log's time. Each filter message restarts the state. If the live stream has waited this long for the state,
+a part of it is sent first: up to the head or, further behind, a page. So it continues however often the filter
+changes."""
+CATCH_UP_WINDOWS = 100
+CATCH_UP_BYTES = {(True, False): 640 << 10, (False, False): 384 << 10, (True, True): 96 << 10, (False, True): 128 << 10}
+"""The maximum size of a page further behind, by (whether the filter is open, whether the encoding is binary). It
+depends on the cost: without a filter the text is copied, with one it is split into events, and a binary encoding is
+made from the text. A page is one message, and does not exceed the limits of one. In each reactor iteration one page is
+read, for all readers behind the head together, so a live batch waits for one page at most: about 1 ms."""
+
+
+@dataclass(frozen=True, slots=True)
+class PostponedState:
+    """A state that is sent after the live stream has continued from ``position``."""
+
+    state_request: StateRequest
+    changed_after_ms: int | None
+    position: Position
+
+
+@implementer(ICursor)
+class LiveCursor:
+    """See the module docstring and ``ICursor``.
+
+    :ivar state_request: how much of the state is sent after a gap.
+    """
+
+    def __init__(
+        self,
+        log: ILog,
+        view: Callable[[], View],
+        frames: FrameCache,
+        encoder: IEncoder,
+        event_filter: Filter,
+        max_lag_ms: int,
+        state_request: StateRequest,
+        interval_ms: int = 0,
+    ) -> None:
+        """
+        :param view: returns the state at the head.
+        :param max_lag_ms: see ``LagLimit``.
+        :param state_request: how much of the state is sent first if the client has no position, and after each gap.
+        :param interval_ms: see ``HeadReader``. This time does not count as lag.
+        """
+        self._log = log
+        self._view = view
+        self._frames = frames
+        self._encoder = encoder
+        self._stalling = as_stalling(log)
+        self._head_reader = HeadReader(log, frames, encoder, event_filter, log.head, interval_ms)
+        self._lag_limit = LagLimit(max_lag_ms and max_lag_ms + interval_ms)
+        self.state_request = state_request
+        self._snapshot: Snapshot | None = None
+        self._delayed_since: Position | None = None
+        self._postponed: PostponedState | None = None
+        self._unsent_page: EncodedPage | None = None
+        self._after_damage: Position | None = None
+        self.is_paused = False
+        self.gaps: Counter[str] = Counter()
+
+    @property
+    def filter(self) -> Filter:
+        """See ``ICursor``."""
+        return self._head_reader.filter
+
+    @property
+    def position(self) -> Position:
+        """See ``ICursor``."""
+        return self._head_reader.position
+
+    # Requests of the client.
+
+    def start_at(self, text: str | None, now_ms: float) -> tuple[str | None, Frame | None]:
+        """See ``ICursor``."""
+        gap = None
+        if text is None:
+            self._start_state(self.state_request)
+        else:
+            try:
+                self._head_reader.position = parse_position_of(self._log, text)
+                if is_before_state(text):
+                    self._start_state(self.explicit_state_request)
+                if self.position.seq < self._log.oldest.seq:
+                    gap = self._skip_to(self._log.oldest, "trimmed")
+                self._lag_limit.start_catching_up(self.lag_ms())
+            except ValueError:
+                gap = self._make_gap(Gap(None, self._log.head.end_ms, None, None, "restart"))
+        self._head_reader.record_position_sent(now_ms)
+        return (None if gap or self._snapshot else self._position_text()), gap
+
+    def set_filter(self, event_filter: Filter, *, with_state: bool) -> None:
+        """See ``ICursor``. A state that is not complete begins again under the new filter."""
+        self._head_reader.filter = event_filter
+        self._unsent_page = None
+        state_request, after_ms = (self.explicit_state_request, None) if with_state else self._pending_state
+        held_up_ms = (self._log.head.end_ms or 0) - (self._delayed_since.end_ms or 0) if self._delayed_since else 0
+        if (
+            state_request is StateRequest.NONE
+            or self.is_paused
+            or self._head_reader.is_at_head
+            or held_up_ms <= MAX_STATE_DELAY_MS
+        ):
+            self._start_state(state_request, after_ms)
+        else:
+            self._postpone_state(state_request, after_ms)
+
+    @property
+    def _pending_state(self) -> tuple[StateRequest, int | None]:
+        """How much of the state was requested and is not complete: the first two arguments of ``_start_state``."""
+        pending = self._postponed or self._snapshot
+        return (pending.state_request, pending.changed_after_ms) if pending else (StateRequest.NONE, None)
+
+    def _postpone_state(self, state_request: StateRequest, after_ms: int | None) -> None:
+        """Send a part of the live stream before the state."""
+        self._snapshot = None
+        self._postponed = PostponedState(state_request, after_ms, self.position)
+        self._head_reader.is_before_state = True
+        self._lag_limit.start_catching_up(self.lag_ms())
+
+    @property
+    def explicit_state_request(self) -> StateRequest:
+        """See ``ICursor``."""
+        return self.state_request.explicit
+
+    def _start_state(self, state_request: StateRequest, after_ms: int | None = None) -> None:
+        """Begin to send the state as of the position, before later events. ``StateRequest.NONE`` cancels it.
+
+        :param after_ms: see ``Snapshot``.
+        """
+        before, self._snapshot, self._postponed = self._snapshot, None, None
+        self._head_reader.is_before_state = False
+        if state_request is StateRequest.NONE:
+            return
+        self._delayed_since = self._delayed_since or self._log.head
+        self._snapshot = Snapshot(self.position, self.filter, state_request, self._encoder, self._frames, after_ms)
+        for view in (before.view if before else None, self._view()):
+            if view and view.position.seq == self.position.seq:
+                self._snapshot.set_view(view)
+                break
+
+    def pause(self) -> None:
+        """See ``ICursor``. The state is still sent."""
+        self.is_paused = True
+        self._unsent_page = None
+        if self._postponed:
+            self._start_state(*self._pending_state)
+
+    def resume(self, *, catch_up: bool) -> Frame | None:
+        """See ``ICursor``."""
+        if not self.is_paused:
+            return None
+        self.is_paused = False
+        first = self._log.oldest if catch_up else self._log.head
+        gap = self._skip_to(first, "paused") if self.position.seq < first.seq else None
+        self._lag_limit.start_catching_up(self.lag_ms())
+        return gap
+
+    # Sending.
+
+    def due_in_ms(self, now_ms: float) -> float | None:
+        """See ``ICursor``."""
+        if self._snapshot:
+            return 0 if self._snapshot.is_due() else None
+        if self.is_paused:
+            return None
+        if self._unsent_page is not None or self._is_postponed_state_due or self._required_skip() is not None:
+            return 0
+        return self._head_reader.due_in_ms(now_ms) if self._head_reader.is_near else None
+
+    def send_immediately(self) -> None:
+        """See ``ICursor``."""
+        self._head_reader.interval_ms = 0
+
+    @property
+    def _is_postponed_state_due(self) -> bool:
+        """Whether the postponed state is next: live events were sent and, near the head, all of them."""
+        if self._postponed is None or self.position.seq == self._postponed.position.seq:
+            return False
+        return self._head_reader.is_at_head or not self._head_reader.is_near
+
+    def shared_reader(self) -> HeadReader | None:
+        """See ``ICursor``."""
+        if self._snapshot or self._postponed or self.is_paused or self._unsent_page or self._lag_limit.is_catching_up:
+            return None
+        return (
+            self._head_reader
+            if self._head_reader.is_at_head and not self._head_reader.has_provisional_windows
+            else None
+        )
+
+    def pull(self, now_ms: float) -> Frame | None:
+        """See ``ICursor``."""
+        if self._snapshot:
+            return self._pull_state(self._snapshot, now_ms)
+        if self.is_paused:
+            return None
+        skip = self._required_skip()
+        frame = self._skip_to(*skip) if skip else None
+        frame = frame or self._pull_page()
+        if frame is not None:
+            self._head_reader.record_position_sent(now_ms)
+        else:
+            frame = (
+                self._head_reader.pull(now_ms) if self._head_reader.is_near else self._head_reader.pull_position(now_ms)
+            )
+        self._record_lag()
+        if self._postponed and self._is_postponed_state_due:
+            self._delayed_since = None
+            self._start_state(*self._pending_state)
+        return frame
+
+    def _pull_state(self, snapshot: Snapshot, now_ms: float) -> Frame | None:
+        frame = snapshot.pull()
+        if snapshot.ended:
+            self._snapshot = self._delayed_since = None
+            # Events that arrive while the state is sent are no reason for a gap.
+            self._lag_limit.start_catching_up(self.lag_ms())
+            self._head_reader.record_position_sent(now_ms)
+        return frame
+
+    def _pull_page(self) -> Frame | None:
+        page, self._unsent_page = self._unsent_page, None
+        if page is None:
+            return None
+        self._head_reader.position = page.position
+        return page.frame
+
+    def next_request(self) -> PageRequest | ViewRequest | ScanStep | None:
+        """See ``ICursor``."""
+        if self._snapshot:
+            return self._snapshot.next_request()
+        if self.is_paused or self._unsent_page or self._head_reader.is_near:
+            return None
+        size_bytes = CATCH_UP_BYTES[self.filter.matches_all, self._encoder.is_binary]
+        return PageRequest(
+            self.position, END, self.filter.may_match, PageLimits(CATCH_UP_WINDOWS, memory_bytes=size_bytes)
+        )
+
+    def skip_state(self) -> Frame | None:
+        """See ``ICursor``. The stream continues at the head."""
+        gap = self._skip_to(self._log.head, "trimmed")
+        if gap is None:
+            self._snapshot = None
+        return gap
+
+    def add_page(self, page: Page) -> None:
+        """See ``ICursor``."""
+        if page.gap:  # The next ``pull`` reports the gap, and reading continues after it.
+            self._after_damage = page.position if page.gap.reason == "corrupt" else None
+            return
+        read = self._frames.encode_page(
+            page.windows,
+            self.position,
+            self.filter,
+            self._encoder,
+            page.position,
+            is_before_state=self._head_reader.is_before_state,
+        )
+        self._set_page(read)
+
+    def use_cached_page(self) -> bool:
+        """See ``ICursor``."""
+        is_before_state = self._head_reader.is_before_state
+        page = self._frames.cached_page(self.position, self.filter, self._encoder, is_before_state=is_before_state)
+        if page is None:
+            return False
+        self._set_page(page)
+        return True
+
+    def _set_page(self, page: EncodedPage) -> None:
+        if page.frame is None:
+            self._head_reader.position = page.position
+            self._record_lag()
+        else:
+            self._unsent_page = page
+
+    def _record_lag(self) -> None:
+        if self._lag_limit.is_catching_up and not self._snapshot:
+            self._lag_limit.record_lag(self.lag_ms())
+
+    def close(self) -> None:
+        """See ``ICursor``. There is nothing to release."""
+
+    # Lag.
+
+    def stats_fields(self) -> dict[str, Any]:
+        """See ``ICursor``."""
+        return {}
+
+    def lag_windows(self) -> int:
+        """See ``ICursor``."""
+        return self._log.head.seq - self.position.seq
+
+    def lag_ms(self) -> int:
+        """See ``ICursor``."""
+        if self.position.seq >= self._log.head.seq:
+            return 0
+        waits_ms = self.position.end_ms or self._log.oldest_start_ms or 0
+        if self.position.seq >= self._log.tail.seq and (window := self._log.window_after(self.position)):
+            waits_ms = window.end_ms  # After a jump of the clock, this is later than the end of the window before it.
+        return max(0, (self._log.head.end_ms or 0) - waits_ms)
+
+    def _required_skip(self) -> tuple[Position, str] | None:
+        """Return the position where the stream has to continue, and the reason; ``None``: it can continue as it is."""
+        is_late = self.position.seq < self._stalling.late_through_seq
+        if not is_late and self._lag_limit.is_exceeded(self.lag_ms()):
+            return self._log.head, "slow"
+        if self.position.seq < self._log.oldest.seq:
+            return self._log.oldest, "trimmed"
+        if self._after_damage and self._after_damage.seq > self.position.seq:
+            return self._after_damage, "corrupt"
+        return None
+
+    # Gaps.
+
+    def _skip_to(self, position: Position, reason: str) -> Frame | None:
+        """Continue at ``position``. Return the ``gap`` frame if events are missing."""
+        gap = skipped_gap(self._log, self.position, position, reason)
+        after_ms = self.position.end_ms
+        self._head_reader.position = position
+        self._unsent_page = self._after_damage = None
+        if gap and (gap.events or reason == "trimmed"):
+            return self._make_gap(gap, after_ms)
+        if gap and self._snapshot:  # It is as of the previous position, for which the log may have no state.
+            self._start_state(*self._pending_state)
+        return None
+
+    def _make_gap(self, gap: Gap, after_ms: int | None = None) -> Frame:
+        """
+        :param after_ms: the end of the last window before the gap; ``None``: it is not known.
+        """
+        self.gaps[gap.reason] += 1
+        self._head_reader.record_position_sent()
+        self._delayed_since = None
+        if self._pending_state[0] is not StateRequest.NONE:  # A state that was requested is still sent.
+            self._start_state(*self._pending_state)
+        else:
+            self._start_state(self.state_request, after_ms if self.state_request is StateRequest.ONCE else None)
+        text = self._frames.position_text(self.position, is_before_state=self._snapshot is not None)
+        return make_gap_message(gap, text, self._encoder)
+
+    def _position_text(self) -> str:
+        return self._frames.position_text(self.position)

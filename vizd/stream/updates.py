@@ -1,0 +1,153 @@
+"""What clients receive about problems in the cluster: findings, incidents and the summary.
+
+A client first receives all that are open, then each change. There is no queue: if something changes several times while
+the client does not read, only the newest version is sent.
+"""
+
+from collections import deque
+from collections.abc import Callable, Iterable, Iterator
+from typing import Generic, Protocol, TypeVar
+
+from vizd.eventlog.interfaces import ILog
+from vizd.incidents.fold import Incidents
+from vizd.insight.fold import Insight
+from vizd.stream.frames import Frame, FrameCache
+from vizd.stream.interfaces import IEncoder
+from vizd.stream.latest_summary import LatestSummary
+
+__all__ = ["ClientUpdates", "ClusterUpdates"]
+
+
+class _Versioned(Protocol):
+    """A finding or an incident.
+
+    :ivar change: the number of the change that made this version.
+    """
+
+    @property
+    def change(self) -> int: ...
+
+
+T = TypeVar("T", bound=_Versioned)
+S = TypeVar("S", bound=_Versioned, covariant=True)
+
+
+class _Source(Protocol[S]):
+    """``Insight`` or ``Incidents``."""
+
+    @property
+    def change_count(self) -> int: ...
+
+    def changed_since(self, change: int) -> Iterator[S]: ...
+
+
+class _Updates(Protocol):
+    """One kind of updates for one client."""
+
+    def is_due(self) -> bool:
+        """Return whether ``pull`` may have a message."""
+
+    def pull(self) -> Frame | None:
+        """Return the next message; ``None``: there is none."""
+
+
+class _ItemUpdates(Generic[T]):
+    """The findings or the incidents for one client, in the order of their changes."""
+
+    def __init__(self, source: _Source[T], open_items: Iterable[T], make_frame: Callable[[T], Frame]) -> None:
+        self._source = source
+        self._make_frame = make_frame
+        self._initial_items = deque(open_items)  # No more than can be open at the same time.
+        self._sent_change = source.change_count
+
+    def is_due(self) -> bool:
+        """See ``_Updates``."""
+        return bool(self._initial_items) or self._source.change_count > self._sent_change
+
+    def pull(self) -> Frame | None:
+        """See ``_Updates``."""
+        if self._initial_items:
+            return self._make_frame(self._initial_items.popleft())
+        if not self.is_due():
+            return None
+        item = next(self._source.changed_since(self._sent_change), None)
+        self._sent_change = item.change if item else self._source.change_count
+        return self._make_frame(item) if item else None
+
+
+class _SummaryUpdates:
+    """The summary for one client."""
+
+    def __init__(self, summary: LatestSummary, frames: FrameCache, encoder: IEncoder) -> None:
+        self._summary = summary
+        self._frames = frames
+        self._encoder = encoder
+        self._sent_change = 0
+
+    def is_due(self) -> bool:
+        """See ``_Updates``."""
+        return self._summary.change_count() > self._sent_change
+
+    def pull(self) -> Frame | None:
+        """See ``_Updates``."""
+        if not self.is_due():
+            return None
+        self._sent_change = self._summary.change_count()
+        return self._frames.summary_message(self._summary.newest(), self._sent_change, self._encoder)
+
+
+class ClientUpdates:
+    """All updates that one client has requested."""
+
+    def __init__(self, parts: Iterable[_Updates]) -> None:
+        """
+        :param parts: those whose messages are sent first come first.
+        """
+        self._parts = tuple(parts)
+
+    def is_due(self) -> bool:
+        """Return whether ``pull`` may have a message."""
+        return any(each.is_due() for each in self._parts)
+
+    def pull(self) -> Frame | None:
+        """Return the next message; ``None``: there is none."""
+        return next((frame for each in self._parts if (frame := each.pull())), None)
+
+
+class ClusterUpdates:
+    """The sources of the updates for all clients."""
+
+    def __init__(self, insight: Insight, incidents: Incidents, log: ILog, frames: FrameCache) -> None:
+        self._insight = insight
+        self._incidents = incidents
+        self._summary = LatestSummary(incidents, log)
+        self._frames = frames
+
+    def change_count(self) -> int:
+        """Return a number that increases with each update."""
+        return self._insight.change_count + self._incidents.change_count + self._summary.change_count()
+
+    def for_client(self, encoder: IEncoder, *, findings: bool, incidents: bool) -> ClientUpdates | None:
+        """Return the updates for a client; ``None``: it has requested none.
+
+        :param incidents: the incidents and the summary.
+        """
+        frames, parts = self._frames, list[_Updates]()
+        if incidents:
+            parts.append(_SummaryUpdates(self._summary, frames, encoder))
+            parts.append(
+                _ItemUpdates(
+                    self._incidents,
+                    self._incidents.open_incidents(),
+                    lambda incident: frames.incident_message(incident, encoder),
+                )
+            )
+        if findings:
+            parts.append(
+                _ItemUpdates(
+                    self._insight,
+                    self._insight.open_findings(),
+                    lambda finding: frames.finding_message(finding, encoder),
+                )
+            )
+        return ClientUpdates(parts) if parts else None
