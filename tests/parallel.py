@@ -36,7 +36,7 @@ FIRST_GROUPS = (
     ("tests.insight.test_scenarios",),
     ("tests.cli.test_vizctl",),
     ("tests.bench.test_durability", "tests.eventlog.redis.test_log", "tests.daemon.test_paused"),
-    ("tests.incident_file.test_recorded", "tests.web.test_schemathesis", "tests.eventlog.disk.test_log"),
+    ("tests.incident_file.test_recorded", "tests.web.endpoints.test_schemathesis", "tests.eventlog.disk.test_log"),
 )  # fmt: skip
 """These take longest, so they begin first. The modules of a group share a process, and with it a browser."""
 TEST_TIMEOUT_S = 600

@@ -24,7 +24,7 @@ from vizd.ingest.registry import Registry
 from vizd.ingest.service import IngestService
 from vizd.ticker import Ticker
 from vizd.web.admission import Admission
-from vizd.web.clients import Clients
+from vizd.web.websocket.clients import Clients
 
 
 class StatusTests(SynchronousTestCase):

@@ -132,7 +132,7 @@ class ImportGraph(TestCase):
 
     def test_only_the_websocket_module_imports_autobahn(self) -> None:
         users = {name_of(path) for path in modules() if any(is_within(name, "autobahn") for name in imports(path))}
-        self.assertLessEqual(users, {"vizd.web.websocket"})
+        self.assertLessEqual(users, {"vizd.web.websocket.protocol"})
 
     def test_pure_packages_import_no_clocks_threads_or_sockets(self) -> None:
         for package in PURE:

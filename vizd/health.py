@@ -16,7 +16,7 @@ from vizd.insight.rules.publisher_streams import DaemonLate
 from vizd.stream.traffic import Traffic
 from vizd.ticker import Ticker
 from vizd.web.admission import Admission
-from vizd.web.clients import Clients
+from vizd.web.websocket.clients import Clients
 
 __all__ = ["StatsSource", "DaemonStatus"]
 

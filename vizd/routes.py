@@ -10,21 +10,21 @@ from vizd.health import DaemonStatus
 from vizd.metrics.collector import DaemonCollector
 from vizd.metrics.exposition import Exposition
 from vizd.metrics.tally import Tally
-from vizd.web.cluster import ClusterEndpoint
-from vizd.web.connection_options import DaemonServices
-from vizd.web.coverage import CoverageEndpoint
-from vizd.web.descriptions import DescriptionEndpoint
-from vizd.web.history import HistoryEndpoint
-from vizd.web.incident_file import IncidentFileEndpoint
-from vizd.web.incidents import CopiesEndpoint, IncidentsEndpoint, ReachabilityEndpoint
-from vizd.web.insight import InsightEndpoint
-from vizd.web.metrics import MetricsEndpoint
+from vizd.web.endpoints.cluster import ClusterEndpoint
+from vizd.web.endpoints.coverage import CoverageEndpoint
+from vizd.web.endpoints.descriptions import DescriptionEndpoint
+from vizd.web.endpoints.history import HistoryEndpoint
+from vizd.web.endpoints.incident_file import IncidentFileEndpoint
+from vizd.web.endpoints.incidents import CopiesEndpoint, IncidentsEndpoint, ReachabilityEndpoint
+from vizd.web.endpoints.insight import InsightEndpoint
+from vizd.web.endpoints.metrics import MetricsEndpoint
+from vizd.web.endpoints.state import StateEndpoint
+from vizd.web.endpoints.static_files import page_files
+from vizd.web.endpoints.status import HealthEndpoint, StatsEndpoint
+from vizd.web.endpoints.timeline import TimelineEndpoint
 from vizd.web.site import Root, with_gzip
-from vizd.web.state import StateEndpoint
-from vizd.web.static_files import page_files
-from vizd.web.status_endpoints import HealthEndpoint, StatsEndpoint
-from vizd.web.timeline import TimelineEndpoint
-from vizd.web.websocket import EventsEndpoint
+from vizd.web.websocket.connection_options import DaemonServices
+from vizd.web.websocket.protocol import EventsEndpoint
 
 __all__ = ["create_root"]
 

@@ -57,15 +57,15 @@ from vizd.stream.updates import ClusterUpdates
 from vizd.supervisor import SupervisorNotifier
 from vizd.ticker import Ticker
 from vizd.web.admission import Admission
-from vizd.web.budget_waker import BudgetWaker
-from vizd.web.clients import Clients
-from vizd.web.connection_options import DaemonServices
 from vizd.web.connections import SPARE_CONNECTIONS
 from vizd.web.past_states import PastStates
-from vizd.web.read_scheduler import ReadScheduler
+from vizd.web.scheduling import ReadScheduler
 from vizd.web.service import HttpService
 from vizd.web.site import make_site
 from vizd.web.tls import tls_site
+from vizd.web.websocket.budget_waker import BudgetWaker
+from vizd.web.websocket.clients import Clients
+from vizd.web.websocket.connection_options import DaemonServices
 
 if TYPE_CHECKING:  # Imported only when they are used, so that a daemon without them starts sooner.
     from vizd.demo import Demo, DemoFile

@@ -11,7 +11,7 @@ from vizd.events.catalogue import KINDS
 from vizd.insight.finding import SEVERITIES
 from vizd.insight.rule import Rule
 from vizd.insight.rules import MODULES, RULES
-from vizd.web.static_files import STATIC_FOLDER
+from vizd.web.endpoints.static_files import STATIC_FOLDER
 
 INPUTS = {str(kind) for kind in KINDS} | {kind.type.name for kind in KINDS} | {"Hello", "sent_ms"}
 

@@ -16,11 +16,11 @@ from vizd.stream.filter import Filter
 from vizd.stream.frames import Frame, FrameCache
 from vizd.stream.history import ReadSlots
 from vizd.stream.snapshot import StateRequest
-from vizd.web.clients import Clients
-from vizd.web.connection_options import ConnectionOptions, DaemonServices
-from vizd.web.dashboard import Dashboard
 from vizd.web.past_states import PastStates
-from vizd.web.read_scheduler import ReadScheduler
+from vizd.web.scheduling import ReadScheduler
+from vizd.web.websocket.clients import Clients
+from vizd.web.websocket.connection_options import ConnectionOptions, DaemonServices
+from vizd.web.websocket.dashboard import Dashboard
 
 WALL_MS = 1_765_000_000_000
 

@@ -5,9 +5,9 @@ from twisted.trial.unittest import SynchronousTestCase
 
 from tests.web.wire import Answer, Browser
 from vizd.web.admission import Admission, Refused
+from vizd.web.endpoints.static_files import page_files
+from vizd.web.endpoints.status import HealthEndpoint, StatsEndpoint
 from vizd.web.site import Endpoint, Root, with_gzip
-from vizd.web.static_files import page_files
-from vizd.web.status_endpoints import HealthEndpoint, StatsEndpoint
 
 
 class _Busy(Endpoint):

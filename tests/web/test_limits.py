@@ -24,10 +24,10 @@ from tests.web.wire import Browser
 from vizd.access.rate_limits import RateLimits
 from vizd.web.admission import Admission
 from vizd.web.connections import SPARE_CONNECTIONS
-from vizd.web.http_connection import MAX_HEADER_BYTES, REQUESTS_PER_ITERATION
+from vizd.web.endpoints.status import HealthEndpoint, StatsEndpoint
+from vizd.web.http_channel import MAX_HEADER_BYTES, REQUESTS_PER_ITERATION
 from vizd.web.site import Root
-from vizd.web.status_endpoints import HealthEndpoint, StatsEndpoint
-from vizd.web.websocket import MAX_FRAGMENTS, MAX_FRAME_BURST
+from vizd.web.websocket.protocol import MAX_FRAGMENTS, MAX_FRAME_BURST
 
 
 class RateTests(SynchronousTestCase):

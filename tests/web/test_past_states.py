@@ -27,7 +27,7 @@ from vizd.state.newest import keyframe as keyframe_module
 from vizd.state.newest.projection import Projection
 from vizd.state.newest.view import View
 from vizd.web.past_states import PastStates
-from vizd.web.read_scheduler import ReadScheduler
+from vizd.web.scheduling import ReadScheduler
 
 HOUR_MS = 3_600_000
 

@@ -8,7 +8,8 @@ from twisted.web.server import Request
 
 from tests.web.wire import Browser
 from vizd.web.admission import Admission, Refused
-from vizd.web.http_connection import (
+from vizd.web.endpoints.status import HealthEndpoint, StatsEndpoint
+from vizd.web.http_channel import (
     HEADERS_TIMEOUT_S,
     MAX_HEADER_BYTES,
     MAX_INVALID_ESCAPES,
@@ -16,7 +17,6 @@ from vizd.web.http_connection import (
     REQUEST_TIMEOUT_S,
 )
 from vizd.web.site import Endpoint, Root, with_gzip
-from vizd.web.status_endpoints import HealthEndpoint, StatsEndpoint
 
 
 class _Broken(Endpoint):

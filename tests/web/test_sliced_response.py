@@ -10,7 +10,7 @@ from twisted.trial.unittest import SynchronousTestCase
 from tests.web.wire import Browser, step
 from vizd.web.admission import Admission
 from vizd.web.query import Query
-from vizd.web.read_scheduler import ReadScheduler
+from vizd.web.scheduling import ReadScheduler
 from vizd.web.site import Root, with_gzip
 from vizd.web.sliced_response import SlicedEndpoint
 

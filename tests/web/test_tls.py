@@ -18,8 +18,8 @@ from twisted.trial.unittest import TestCase
 
 from tests.access.authority import Authority
 from tests.daemon.process import Daemon
-from tests.web import test_websocket
-from tests.web.test_websocket import TIMEOUT_S, Case, hear
+from tests.web.websocket import test_protocol as test_websocket
+from tests.web.websocket.test_protocol import TIMEOUT_S, Case, hear
 from vizd.web.tls import HANDSHAKES_PER_ITERATION, TlsConnectionCreator, tls_site
 
 

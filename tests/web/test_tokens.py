@@ -15,10 +15,10 @@ from tests.web.wire import Browser
 from vizd.access.failed_tokens import MAX_BURST, FailedTokens
 from vizd.access.tokens import TokenFile
 from vizd.web.admission import Admission
+from vizd.web.endpoints.static_files import page_files
+from vizd.web.endpoints.status import HealthEndpoint, StatsEndpoint
 from vizd.web.site import Endpoint, Root
-from vizd.web.static_files import page_files
-from vizd.web.status_endpoints import HealthEndpoint, StatsEndpoint
-from vizd.web.websocket import SUBPROTOCOL
+from vizd.web.websocket.protocol import SUBPROTOCOL
 
 TOKEN = "Viewers-token_0123456789"
 PATHS = ("/api/stats", "/api/history", "/api/state", "/api/timeline", "/api/coverage", "/api/insight", "/ws/events")

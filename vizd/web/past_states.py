@@ -15,7 +15,7 @@ from vizd.eventlog.window import PageLimits, Position
 from vizd.state.newest.keyframe import restore_projection
 from vizd.state.newest.projection import Projection
 from vizd.state.newest.view import View
-from vizd.web.read_scheduler import ReadScheduler
+from vizd.web.scheduling import ReadScheduler
 
 __all__ = ["PastStates"]
 

@@ -19,7 +19,7 @@ from vizd.access.forwarded import Client, find_client
 from vizd.web.accept_header import accepts_gzip
 from vizd.web.admission import Admission, Refused, is_loopback
 from vizd.web.connections import SPARE_CONNECTIONS, Connections
-from vizd.web.http_connection import (
+from vizd.web.http_channel import (
     MAX_PARAMETERS,
     REQUEST_TIMEOUT_S,
     REQUESTS_PER_ITERATION,

@@ -4,8 +4,8 @@ from collections.abc import Iterator
 
 from twisted.web.server import NOT_DONE_YET, Request
 
-from vizd.web.paced_response import PacedEndpoint, PacedResponse
 from vizd.web.query import Query
+from vizd.web.responses import PacedEndpoint, PacedResponse
 
 __all__ = ["SlicedEndpoint", "write_slices"]
 

@@ -1,0 +1,84 @@
+"""Tests of ``vizd.web.endpoints.cluster``."""
+
+from typing import Any
+
+from twisted.internet.task import Clock
+from twisted.trial.unittest import SynchronousTestCase
+
+from tests.insight.rules.test_shard_writes import elected
+from tests.insight.watched import START_MS, Watched
+from tests.state.windows import mark
+from tests.stream.made import made
+from tests.web.wire import Browser
+from vizd.web.admission import Admission
+from vizd.web.endpoints.cluster import ClusterEndpoint
+from vizd.web.scheduling import ReadScheduler
+from vizd.web.site import Root
+
+
+class ClusterTests(SynchronousTestCase):
+    def setUp(self) -> None:
+        self.watched, self.clock = Watched(), Clock()
+        self.root = Root(Admission())
+        endpoint = ClusterEndpoint(Admission(), self.watched.insight.statuses, ReadScheduler(self.clock))
+        self.root.add_endpoint("/api/cluster", endpoint)
+
+    def get(self, query: str = "", status: int = 200) -> Any:
+        browser = Browser(self.root, self.clock)
+        browser.ask(f"/api/cluster?{query}")
+        self.clock.advance(0)
+        answer = browser.heard()
+        self.assertEqual(answer.status, status, answer.body)
+        return answer.json
+
+    def states(self, query: str = "") -> list[tuple[int, str]]:
+        return [(each.get("node", each.get("shard")), each["state"]) for each in self.get(query)["statuses"]]
+
+    def test_an_empty_log_has_no_statuses(self) -> None:
+        self.assertEqual(self.get(), {"change": 0, "statuses": []})
+
+    def test_the_answer_contains_nodes_and_shards(self) -> None:
+        self.watched.connect(1)
+        self.watched.happen([elected(1, 5)])
+        node, shard = self.get()["statuses"]
+        self.assertEqual(
+            node,
+            {
+                "node": 1, "name": "node-1", "state": "connected", "since_ms": START_MS + 50, "verdict": "up",
+                "stream": "talking", "label": "node 1", "changed_ms": START_MS + 50,
+            },
+        )  # fmt: skip
+        self.assertEqual(
+            shard,
+            {
+                "shard": 7, "state": "led", "reason": "elected", "since_ms": START_MS + 100, "leader": 1,
+                "last_leader": None, "term": 5, "candidates": 0, "writes": "yes", "writes_reason": "majority",
+                "writes_detail": "", "replicas": [], "changed_ms": START_MS + 100,
+            },
+        )  # fmt: skip
+
+    def test_statuses_of_a_time_range_and_after_a_change(self) -> None:
+        self.watched.connect(1)
+        self.watched.happen([elected(1, 5)])
+        change = self.get()["change"]
+        self.watched.disconnect(1)
+        self.assertEqual(self.states(), [(1, "disconnected"), (7, "unknown")])
+        self.assertEqual(self.states(f"to={START_MS + 60}"), [(1, "connected")])
+        self.assertEqual(
+            self.states(f"from={START_MS + 110}"),
+            [(1, "connected"), (7, "led"), (1, "disconnected"), (7, "unknown")],
+        )
+        self.assertEqual(self.states(f"after={change}"), [(1, "disconnected"), (7, "unknown")])
+        self.assertEqual(self.states(f"after={change + 2}"), [])
+
+    def test_after_a_change_of_another_log_all_statuses_are_returned(self) -> None:
+        self.watched.connect(1, 2)
+        self.assertEqual(self.states("after=1000"), [(1, "connected"), (2, "connected")])
+
+    def test_many_statuses_are_sent_in_slices(self) -> None:
+        self.watched.happen([made("Swim.Alive", node=node) for node in range(1, 1_001)], mark(1, events=1_000))
+        self.assertEqual(len(self.get()["statuses"]), 1_000)
+
+    def test_errors_name_the_parameter(self) -> None:
+        for query, words in (("after=x", "after:"), ("from=2&to=1", "from:")):
+            self.assertIn(words, self.get(query, 400)["error"]["message"])

@@ -1,0 +1,118 @@
+"""``GET /api/history``: the events of a time range, written as fast as the client reads.
+
+The answer is created page by page. While the client's socket is full, nothing is read from the log, so memory does not
+grow with the range. The reactor does other work between two pages, so live windows are not delayed.
+"""
+
+from collections.abc import Iterator
+
+from twisted.web.server import NOT_DONE_YET, Request
+
+from vizd.eventlog.interfaces import ILog
+from vizd.eventlog.window import Page
+from vizd.stream.filter import Filter
+from vizd.stream.frames import select_events
+from vizd.stream.gaps import trimmed_gap
+from vizd.stream.history import PAGE_LIMITS, ReadSlots
+from vizd.web.admission import Admission, Refused
+from vizd.web.endpoints.history_formats import select_format
+from vizd.web.endpoints.interfaces import IFormat
+from vizd.web.query import Query
+from vizd.web.responses import PacedEndpoint, PacedResponse
+from vizd.web.scheduling import ReadScheduler
+
+__all__ = ["HistoryAnswer", "HistoryEndpoint", "take_slot", "write_answer"]
+
+RETRY_AFTER_S = 1
+
+
+class HistoryEndpoint(PacedEndpoint):
+    """See ``docs/reference/http.md``, "Events of a time range"."""
+
+    log_source = "history"
+
+    def __init__(self, admission: Admission, log: ILog, slots: ReadSlots, read_scheduler: ReadScheduler) -> None:
+        super().__init__(admission, read_scheduler)
+        self._history_log = log
+        self._slots = slots
+
+    def get(self, request: Request) -> int:
+        """See ``Endpoint``."""
+        query = Query(request.args or {})
+        (from_ms, to_ms), limit, by = query.range_ms(), query.count("limit"), query.filter()
+        form = select_format(request.requestHeaders.getRawHeaders(b"Accept", []))
+        if self.start_response(request, form.content_type, b"Accept, Accept-Encoding"):
+            take_slot(self._slots)
+            answer = HistoryAnswer(self._history_log, by, from_ms, to_ms, limit, form)
+            running = self.run_response(request, write_answer(answer, PacedResponse(request, self._read_scheduler)))
+            running.addBoth(lambda _: self._slots.release_slot())
+        return NOT_DONE_YET
+
+
+def take_slot(slots: ReadSlots) -> None:
+    """Take one of the slots for reading the log.
+
+    :raises Refused: 503: all are taken.
+    """
+    if not slots.take_slot():
+        raise Refused(503, "busy", f"{slots.MAX} histories are being read: try again", RETRY_AFTER_S)
+
+
+class HistoryAnswer:
+    """The content of an answer, page by page."""
+
+    def __init__(
+        self, log: ILog, event_filter: Filter, from_ms: int | None, to_ms: int | None, limit: int | None, form: IFormat
+    ) -> None:
+        self.log = log
+        self.filter = event_filter
+        self.form = form
+        self.position = log.position_before_ms(from_ms or 0)
+        self.end_position = log.head if to_ms is None else log.position_before_ms(to_ms)
+        self._gap_before_range = None if from_ms is None else trimmed_gap(log, from_ms, to_ms)
+        self._limit = limit
+        self._events = 0
+        self._batches = 0
+        self._next_from: int | None = None
+
+    @property
+    def is_complete(self) -> bool:
+        """Whether nothing is left to read."""
+        return self._next_from is not None or self.position.seq >= self.end_position.seq
+
+    def format_start(self) -> bytes:
+        """Return the beginning of the answer."""
+        return self.form.format_start() + (
+            self.form.format_gap(self._gap_before_range) if self._gap_before_range else b""
+        )
+
+    def format_page(self, page: Page) -> Iterator[bytes]:
+        """Yield the windows of ``page``, in pieces."""
+        self.position = page.position
+        if page.gap:
+            yield self.form.format_gap(page.gap)
+        for window in page.windows:
+            part = select_events(window, self.filter)
+            if part is None:
+                continue
+            if self._limit is not None and self._batches and self._events + part.events > self._limit:
+                self._next_from = window.start_ms
+                return
+            self._batches += 1
+            self._events += part.events
+            yield from self.form.format_batch(part)
+
+    def format_end(self) -> bytes:
+        """Return the end of the answer."""
+        return self.form.format_end({"total_events": self._events, "next_from": self._next_from})
+
+
+async def write_answer(answer: HistoryAnswer, paced: PacedResponse) -> None:
+    """Write the answer as fast as the client reads, and finish it."""
+    paced.write(answer.format_start())
+    while not answer.is_complete:
+        await paced.wait_until_ready()
+        page = await answer.log.read_page(answer.position, answer.end_position, answer.filter.may_match, PAGE_LIMITS)
+        paced.write(b"".join(answer.format_page(page)))
+    await paced.wait_until_ready()
+    paced.finish(answer.format_end())

@@ -1,0 +1,121 @@
+"""Long HTTP answers, written as fast as the client reads. They share the reactor with other readers of old data."""
+
+from collections.abc import Coroutine
+from typing import Any, cast
+
+from twisted.internet.defer import CancelledError, Deferred, ensureDeferred
+from twisted.internet.interfaces import IPushProducer
+from twisted.internet.task import LoopingCall
+from twisted.python.failure import Failure
+from twisted.web.server import Request
+from zope.interface import implementer
+
+from vizd.web.admission import Admission
+from vizd.web.http_channel import HttpConnection
+from vizd.web.scheduling import ReadScheduler
+from vizd.web.site import Endpoint
+from vizd.web.tcp_progress import INACTIVITY_TIMEOUT_S, acknowledged_bytes, socket_of
+
+__all__ = ["PacedResponse", "PacedEndpoint"]
+
+CHECK_EVERY_S = 10.0
+
+
+@implementer(IPushProducer)
+class PacedResponse:
+    """The body of one answer. Nothing is created while the socket is full, so memory does not grow with the answer."""
+
+    def __init__(self, request: Request, read_scheduler: ReadScheduler) -> None:
+        self._request = request
+        self._read_scheduler = read_scheduler
+        self._resumed: Deferred[None] | None = None
+        self._acknowledged_bytes: int | None = None
+        self._stalled_s = 0.0
+        self._check_loop = LoopingCall(self._check_progress)
+        self._check_loop.clock = read_scheduler.reactor
+        request.registerProducer(self, True)
+        request.notifyFinish().addBoth(lambda _: self._stop_checks())
+
+    def pauseProducing(self) -> None:
+        """The socket is full."""
+        if self._resumed is None:
+            self._resumed = Deferred()
+            self._acknowledged_bytes, self._stalled_s = self._read_acknowledged_bytes(), 0.0
+            self._check_loop.start(CHECK_EVERY_S, now=False)
+
+    def resumeProducing(self) -> None:
+        """The socket accepts data again."""
+        self._stop_checks()
+        resumed, self._resumed = self._resumed, None
+        if resumed is not None:
+            resumed.callback(None)
+
+    def stopProducing(self) -> None:
+        """Do nothing: ``notifyFinish`` reports the end of the connection."""
+
+    def _stop_checks(self) -> None:
+        if self._check_loop.running:
+            self._check_loop.stop()
+
+    def _read_acknowledged_bytes(self) -> int | None:
+        connection = socket_of(self._request.channel.transport)
+        return None if connection is None else acknowledged_bytes(connection)
+
+    def _check_progress(self) -> None:
+        """Close the connection if the client has acknowledged nothing for ``INACTIVITY_TIMEOUT_S``.
+
+        This is only called while the socket is full, which can take long on a slow connection.
+        """
+        before, self._acknowledged_bytes = self._acknowledged_bytes, self._read_acknowledged_bytes()
+        self._stalled_s = self._stalled_s + CHECK_EVERY_S if self._acknowledged_bytes == before else 0.0
+        if self._stalled_s >= INACTIVITY_TIMEOUT_S:
+            self._stop_checks()
+            cast(HttpConnection, self._request.channel).close_immediately()
+
+    async def wait_until_ready(self) -> None:
+        """Wait until the socket accepts data and the scheduler allows the next part."""
+        if self._resumed is not None:
+            await self._resumed
+        await self._read_scheduler.schedule_read()
+
+    def write(self, data: bytes) -> None:
+        """Write the next part; an empty one is ignored."""
+        if data:
+            self._request.write(data)
+
+    def finish(self, data: bytes = b"") -> None:
+        """Write the last part and end the answer."""
+        self.write(data)
+        self._request.unregisterProducer()
+        self._request.finish()
+
+
+class PacedEndpoint(Endpoint):
+    """An endpoint with long answers."""
+
+    def __init__(self, admission: Admission, read_scheduler: ReadScheduler) -> None:
+        super().__init__(admission)
+        self._read_scheduler = read_scheduler
+
+    def start_response(
+        self, request: Request, content_type: bytes = b"application/json", vary: bytes = b"Accept-Encoding"
+    ) -> bool:
+        """Set the headers. Return false for a HEAD request, which is then already answered."""
+        request.setHeader(b"Content-Type", content_type)
+        request.responseHeaders.addRawHeader(b"Vary", vary)
+        if request.method == b"HEAD":
+            request.finish()
+            return False
+        return True
+
+    def run_response(self, request: Request, answering: Coroutine[Deferred[None], Any, None]) -> Deferred[None]:
+        """Run ``answering`` until it ends or the client disconnects. The result then fires, always without an error."""
+        running = ensureDeferred(answering)
+        request.notifyFinish().addErrback(lambda _: running.cancel())
+        return running.addErrback(self._on_error, request)
+
+    def _on_error(self, failure: Failure, request: Request) -> None:
+        """Close the connection: after the status 200 there is no other way to report an error."""
+        if not failure.check(CancelledError):
+            self.logger.failure("{path} failed during the answer", failure, path=request.path.decode("latin-1"))
+            request.loseConnection()

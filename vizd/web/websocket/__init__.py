@@ -1,0 +1,1 @@
+"""``/ws/events``: the connections of dashboards."""

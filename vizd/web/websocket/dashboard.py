@@ -1,0 +1,317 @@
+"""One WebSocket client: sends the frames of its session to its socket, and disconnects it if it does not respond.
+
+While the socket is full, no frames are created, and nothing is read from the client. This module knows the reactor and
+the time, but of the socket only ``Socket``.
+"""
+
+from typing import Any, Protocol
+
+from twisted.internet.defer import Deferred
+from twisted.internet.interfaces import IDelayedCall
+from twisted.logger import Logger
+from twisted.python.failure import Failure
+
+from vizd import __version__
+from vizd.stream.frames import Frame
+from vizd.stream.groups import MAX_BYTES_PER_ITERATION
+from vizd.stream.position import is_after_head as is_ahead_of
+from vizd.stream.session import Session
+from vizd.stream.traffic import Traffic
+from vizd.web.tcp_progress import INACTIVITY_TIMEOUT_S
+from vizd.web.websocket.client_reads import ClientReads
+from vizd.web.websocket.connection_options import ConnectionOptions, DaemonServices
+
+__all__ = ["Dashboard", "Socket"]
+
+_logger = Logger("vizd.dashboard")
+
+PING_AFTER_S = 20.0
+START_RETRY_S = 0.02
+GOING_AWAY = 1001
+INTERNAL_ERROR = 1011
+TOO_SLOW = 4008
+
+
+class Socket(Protocol):
+    """A WebSocket, as this module needs it."""
+
+    def send(self, frame: Frame, /) -> None:
+        """Send one message."""
+
+    def ping(self) -> None:
+        """Send a ping."""
+
+    def set_reading(self, is_reading: bool) -> None:
+        """Start or stop reading from the client."""
+
+    def acknowledged_bytes(self) -> int | None:
+        """Return how many bytes the client has acknowledged, or ``None`` if that is not known."""
+
+    def close(self, code: int, reason: str) -> None:
+        """Send a close frame, and wait for the answer for a limited time."""
+
+    def abort(self) -> None:
+        """Close the connection immediately."""
+
+
+class Dashboard:
+    """One connected client. Implements ``clients.Client`` and ``client_groups.GroupClient``."""
+
+    def __init__(self, services: DaemonServices, socket: Socket, peer: str, options: ConnectionOptions) -> None:
+        """
+        :param peer: the address of the client, for log lines and ``/api/stats``.
+        """
+        self._services = services
+        self._socket = socket
+        self._peer = peer
+        self._position = options.position
+        self._starts_paused = options.paused
+        self._session = Session(
+            services.log,
+            services.frames,
+            services.read_slots,
+            options.encoder,
+            options.create_cursor(services),
+            services.updates.for_client(options.encoder, findings=options.findings, incidents=options.incidents),
+        )
+        self._is_full = False
+        self._reads = ClientReads(
+            self._session,
+            services.log,
+            services.past_states,
+            services.read_scheduler,
+            self._on_read,
+            self._on_read_failed,
+        )
+        self._is_finishing = False
+        self._is_closing = False
+        self._scheduled_call: IDelayedCall | None = None
+        self._has_started = self._is_waiting_for_log = False
+        self._start_deadline_s = 0.0
+        self._early_messages: list[
+            tuple[bytes, bool]
+        ] = []  # Received before the start. Reading has stopped, so they are few.
+        self._disconnected: Deferred[None] = Deferred()
+        self._last_received_s = self._last_progress_s = self._last_ping_s = services.monotonic()
+        self._acknowledged_bytes: int | None = None
+
+    def start(self) -> None:
+        """Send ``connected`` and start the live stream.
+
+        If the client's position is ahead of this log, because another daemon has issued it, first wait until the log
+        reaches it, for at most ``peer_lag_s``.
+        """
+        self._services.clients.add_client(self)
+        self._start_deadline_s = self._services.monotonic() + self._services.log.peer_lag_s
+        self._start_when_log_is_ready()
+
+    def _start_when_log_is_ready(self) -> None:
+        services, self._scheduled_call = self._services, None
+        is_ahead = self._position is not None and is_ahead_of(services.log, self._position)
+        if is_ahead and services.monotonic() < self._start_deadline_s:
+            if not self._is_waiting_for_log:
+                self._is_waiting_for_log = True
+                self._socket.set_reading(is_reading=False)
+            self._scheduled_call = services.reactor.callLater(START_RETRY_S, self._start_when_log_is_ready)
+            return
+        self._start_session()
+        if self._is_waiting_for_log and not self._is_full:
+            self._socket.set_reading(is_reading=True)
+        early, self._early_messages = self._early_messages, []
+        for payload, is_binary in early:
+            self.on_message(payload, is_binary)
+
+    def _start_session(self) -> None:
+        services = self._services
+        self._has_started = True
+        greeting = {
+            "version": __version__,
+            "oldest_timestamp_ms": services.log.oldest_event_ms,
+            "newest_timestamp_ms": services.log.newest_event_ms,
+            "server_time_ms": services.wall_ms(),
+            "coalesce_ms": services.coalesce_ms,
+        }
+        self._session.start_stream(greeting, self._position, services.monotonic() * 1000, is_paused=self._starts_paused)
+        self._send_frames()
+
+    # Called by the socket.
+
+    def on_message(self, payload: bytes, is_binary: bool) -> None:
+        """Process a message of the client."""
+        self.record_activity()
+        if not self._has_started:
+            self._early_messages.append((payload, is_binary))
+        elif not self._is_closing:
+            self.leave_group()
+            self._session.receive(payload, is_binary, self._services.wall_ms())
+            self._send_frames()
+
+    def record_activity(self) -> None:
+        """Record that the client is alive."""
+        self._last_received_s = self._services.monotonic()
+
+    def on_socket_full(self) -> None:
+        """The socket is full."""
+        if not self._is_full:
+            self.leave_group()
+            self._is_full = True
+            self._last_progress_s = self._services.monotonic()
+            self._socket.set_reading(is_reading=False)
+
+    def on_socket_drained(self) -> None:
+        """The socket accepts data again."""
+        if self._is_full:
+            self._is_full = False
+            self._last_progress_s = self._services.monotonic()
+            self._socket.set_reading(is_reading=True)
+            self._send_frames()
+
+    def on_close_sent(self) -> None:
+        """A close frame was sent. Nothing may follow it."""
+        self._is_closing = True
+        self._cancel_scheduled_call()
+        self._reads.cancel()
+        self.leave_group()
+
+    def on_disconnected(self, code: int, reason: str) -> None:
+        """The connection has ended."""
+        self.on_close_sent()
+        self._services.clients.remove_client(self, code)
+        self._session.close()
+        _logger.info(
+            "{peer} disconnected after {batches} batches of {encoding}, close code {code} {reason}",
+            peer=self._peer,
+            batches=self._session.sent.batches,
+            encoding=self.encoding,
+            code=code,
+            reason=reason,
+        )
+        self._disconnected.callback(None)
+
+    # From the session to the socket.
+
+    def _send_frames(self) -> None:
+        """Send the available frames until the socket is full, then schedule the next call."""
+        if self._is_closing or not self._has_started:
+            return
+        session = self._session
+        monotonic_ms = self._services.monotonic() * 1000
+        room = MAX_BYTES_PER_ITERATION
+        while room > 0 and not self._is_full:
+            try:
+                frame = session.pull(monotonic_ms)
+            except Exception as error:  # The cursor may have moved, so the client would miss events without a gap.
+                self.on_send_failed(error)
+                return
+            if frame is None:
+                break
+            room -= len(frame.payload)
+            self._socket.send(frame)
+        if not self._is_full:
+            self._schedule_next_call(session.due_in_ms(monotonic_ms))
+
+    def _schedule_next_call(self, due_ms: float | None) -> None:
+        """Schedule the next call of ``_send_frames``, and read the old data that the session needs meanwhile."""
+        self._cancel_scheduled_call()
+        is_reading = self._reads.start()
+        if due_ms is not None:
+            self._scheduled_call = self._services.reactor.callLater(due_ms / 1000, self._run_scheduled_call)
+        elif is_reading:
+            return
+        elif self._is_finishing:
+            self._close(GOING_AWAY, "the daemon is shutting down")
+        elif self._session.join_group(self._services.clients.client_groups, self._socket.send, self):
+            self._services.clients.stop_waking(self, until_update=self._session.has_updates)
+
+    def leave_group(self) -> None:
+        """See ``clients.Client``."""
+        self._session.leave_group()
+        self._services.clients.resume_waking(self)
+
+    # Called by client groups.
+
+    def on_group_dissolved(self) -> None:
+        """See ``client_groups.GroupClient``."""
+        self.leave_group()
+        self._schedule_next_call(0)
+
+    def on_send_failed(self, error: Exception) -> None:
+        """See ``client_groups.GroupClient``."""
+        _logger.failure("cannot send to {peer}, closing the connection", Failure(error), peer=self._peer)
+        self.abort()
+
+    def _run_scheduled_call(self) -> None:
+        self._scheduled_call = None
+        self._send_frames()
+
+    def _cancel_scheduled_call(self) -> None:
+        if self._scheduled_call is not None:
+            self._scheduled_call.cancel()
+            self._scheduled_call = None
+
+    def _on_read(self) -> None:
+        self.leave_group()  # The client may have joined a group meanwhile, if it no longer needed the data.
+        self._send_frames()
+
+    def _on_read_failed(self, failure: Failure) -> None:
+        _logger.failure("cannot read the log for {peer}", failure, peer=self._peer)
+        self._close(INTERNAL_ERROR, "the daemon cannot read the log")
+
+    # Called by ``clients.Clients``.
+
+    @property
+    def encoding(self) -> str:
+        """See ``clients.Client``."""
+        return self._session.encoding
+
+    def lag_ms(self) -> int:
+        """See ``clients.Client``."""
+        return self._session.lag_ms()
+
+    def add_traffic_to(self, traffic: Traffic) -> None:
+        """See ``clients.Client``."""
+        self._session.add_to(traffic)
+
+    def stats_fields(self) -> dict[str, Any]:
+        """See ``clients.Client``."""
+        return {"peer": self._peer, **self._session.stats_fields()}
+
+    def wake(self) -> None:
+        """See ``clients.Client``."""
+        self._send_frames()
+
+    def check_liveness(self, now_s: float) -> None:
+        """See ``clients.Client``."""
+        if self._is_full:
+            taken = self._socket.acknowledged_bytes()
+            if taken != self._acknowledged_bytes:
+                self._acknowledged_bytes, self._last_progress_s = taken, now_s
+            if now_s - self._last_progress_s > INACTIVITY_TIMEOUT_S:
+                self._close(TOO_SLOW, f"read nothing for {INACTIVITY_TIMEOUT_S:g} s")
+        elif now_s - max(self._last_received_s, self._last_progress_s) > INACTIVITY_TIMEOUT_S:
+            self._close(TOO_SLOW, f"sent nothing for {INACTIVITY_TIMEOUT_S:g} s, not even a pong")
+        elif now_s - self._last_ping_s >= PING_AFTER_S and not self._is_closing:
+            self._last_ping_s = now_s
+            self._socket.ping()
+
+    def drain_and_close(self) -> Deferred[None]:
+        """See ``clients.Client``."""
+        if not self._has_started:  # It has received nothing, so it can resume with its position.
+            self._close(GOING_AWAY, "the daemon is shutting down")
+            return self._disconnected
+        self._is_finishing = True
+        self.leave_group()
+        self._session.finish()
+        self._send_frames()
+        return self._disconnected
+
+    def abort(self) -> None:
+        """See ``clients.Client``."""
+        self.on_close_sent()
+        self._socket.abort()
+
+    def _close(self, code: int, reason: str) -> None:
+        if not self._is_closing:
+            self.on_close_sent()
+            self._socket.set_reading(is_reading=True)  # Otherwise the answer to the close frame would not be read.
+            self._socket.close(code, reason)
