@@ -6,14 +6,12 @@ from typing import Any
 from twisted.internet.task import Clock
 from twisted.trial.unittest import SynchronousTestCase
 
-from tests.api.closed import Described
 from tests.eventlog.disk.directories import Here
 from tests.eventlog.machine import now
+from tests.schema.closed import Described
 from tests.state.windows import mark
 from tests.stream.made import draft, fsyncs, memory_log
 from vizd import __version__
-from vizd.api.openapi import build_document
-from vizd.api.schema import ref
 from vizd.eventlog.disk.log import RETRY_S, DiskLog
 from vizd.eventlog.window import Publisher, WindowDraft
 from vizd.eventlog.window_builder import Coalescer
@@ -22,6 +20,8 @@ from vizd.health import DaemonStatus
 from vizd.ingest.inbox import Inbox
 from vizd.ingest.registry import Registry
 from vizd.ingest.service import IngestService
+from vizd.schema.openapi import build_document
+from vizd.schema.schema import ref
 from vizd.ticker import Ticker
 from vizd.web.admission import Admission
 from vizd.web.websocket.clients import Clients

@@ -5,7 +5,6 @@ from dataclasses import dataclass
 from typing import Any
 
 from vizd import __version__
-from vizd.api.stats import STATS, read_fields
 from vizd.eventlog.interfaces import ILog
 from vizd.eventlog.stall import as_stalling
 from vizd.ingest.inbox import Inbox
@@ -13,6 +12,7 @@ from vizd.ingest.registry import Registry, Stream, Totals
 from vizd.ingest.service import IngestService
 from vizd.insight.fold import Insight
 from vizd.insight.rules.publisher_streams import DaemonLate
+from vizd.schema.stats import STATS, read_fields
 from vizd.stream.traffic import Traffic
 from vizd.ticker import Ticker
 from vizd.web.admission import Admission
@@ -98,7 +98,7 @@ class DaemonStatus:
         return 200, {"status": "ready"}
 
     def stats(self) -> dict[str, Any]:
-        """Return the body of ``/api/stats``. ``vizd/api/stats.py`` declares its fields."""
+        """Return the body of ``/api/stats``. ``vizd/schema/stats.py`` declares its fields."""
         source = StatsSource(
             uptime_ms=int((self.monotonic() - self.started_s) * 1000),
             log=self.log,

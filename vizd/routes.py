@@ -2,14 +2,14 @@
 
 from twisted.web.resource import IResource, Resource
 
-from vizd.api.asyncapi import build_document as asyncapi
-from vizd.api.openapi import build_document as openapi
 from vizd.config import Config
 from vizd.folds import Folds
 from vizd.health import DaemonStatus
 from vizd.metrics.collector import DaemonCollector
 from vizd.metrics.exposition import Exposition
 from vizd.metrics.tally import Tally
+from vizd.schema.asyncapi import build_document as asyncapi
+from vizd.schema.openapi import build_document as openapi
 from vizd.web.endpoints.cluster import ClusterEndpoint
 from vizd.web.endpoints.coverage import CoverageEndpoint
 from vizd.web.endpoints.descriptions import DescriptionEndpoint

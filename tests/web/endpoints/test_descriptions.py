@@ -12,12 +12,12 @@ import msgpack
 from twisted.trial.unittest import SynchronousTestCase
 from websockets.sync.client import ClientConnection
 
-from tests.api.closed import Described
-from tests.api.test_openapi import VALUES
 from tests.daemon.process import TIMEOUT_S, Daemon, hear
 from tests.events.build import event_of
+from tests.schema.closed import Described
+from tests.schema.test_openapi import VALUES
 from tests.stream.made import said
-from vizd.api.schema import ref
+from vizd.schema.schema import ref
 from vizd.wire.vizd_pb2 import VizEvent
 
 TOKEN = "a-token-of-the-tests"

@@ -6,12 +6,12 @@ from typing import Any
 from twisted.internet.task import Clock
 from twisted.trial.unittest import SynchronousTestCase
 
-from tests.api.closed import Described
 from tests.logged_cluster import EPOCH, START_MS, LoggedCluster
+from tests.schema.closed import Described
 from tests.stream.made import made
 from tests.web.wire import Browser
-from vizd.api.openapi import build_document
-from vizd.api.schema import ref
+from vizd.schema.openapi import build_document
+from vizd.schema.schema import ref
 from vizd.stream.position import position_to_text
 from vizd.web.admission import Admission
 from vizd.web.endpoints.incidents import CopiesEndpoint, IncidentsEndpoint, ReachabilityEndpoint

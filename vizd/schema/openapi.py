@@ -1,17 +1,17 @@
 """The OpenAPI 3.1 document of the HTTP interface.
 
-``python -m vizd.api.openapi`` prints it.
+``python -m vizd.schema.openapi`` prints it.
 """
 
 import json
 from typing import Any
 
 from vizd import __version__
-from vizd.api.events import event_schemas
-from vizd.api.incidents import INCIDENT_ID
-from vizd.api.responses import response_schemas
-from vizd.api.schema import BOOLEAN, STRING, U32, Schema, array, integer, ref, string_enum
 from vizd.events.catalogue import TYPES
+from vizd.schema.events import event_schemas
+from vizd.schema.incidents import INCIDENT_ID
+from vizd.schema.responses import response_schemas
+from vizd.schema.schema import BOOLEAN, STRING, U32, Schema, array, integer, ref, string_enum
 
 __all__ = ["build_document", "filter_schemas"]
 

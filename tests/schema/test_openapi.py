@@ -1,4 +1,4 @@
-"""Tests of ``vizd.api.openapi``, ``vizd.api.responses`` and ``vizd.api.events``."""
+"""Tests of ``vizd.schema.openapi``, ``vizd.schema.responses`` and ``vizd.schema.events``."""
 
 import json
 from pathlib import Path
@@ -8,10 +8,10 @@ from openapi_spec_validator.validation.exceptions import OpenAPIValidationError
 from twisted.trial.unittest import SynchronousTestCase
 
 import tests.events
-from tests.api.closed import Described, references
-from vizd.api.openapi import build_document
-from vizd.api.schema import ref
+from tests.schema.closed import Described, references
 from vizd.events.catalogue import KINDS
+from vizd.schema.openapi import build_document
+from vizd.schema.schema import ref
 
 VALUES = json.loads(Path(tests.events.__file__).with_name("values.json").read_text())
 

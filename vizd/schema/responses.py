@@ -1,8 +1,10 @@
 """The schemas of the bodies of HTTP answers."""
 
-from vizd.api.events import gap_fields
-from vizd.api.incidents import COPIES, INCIDENT, REACHABILITY, SUMMARY
-from vizd.api.schema import (
+from vizd.events.catalogue import TYPES
+from vizd.insight.rules import RULES
+from vizd.schema.events import gap_fields
+from vizd.schema.incidents import COPIES, INCIDENT, REACHABILITY, SUMMARY
+from vizd.schema.schema import (
     BOOLEAN,
     COUNT,
     MAX_U64,
@@ -20,9 +22,7 @@ from vizd.api.schema import (
     string_enum,
     with_description,
 )
-from vizd.api.stats import CLIENT_SCHEMA, PUBLISHER_FIELDS, STATS, fields_schema
-from vizd.events.catalogue import TYPES
-from vizd.insight.rules import RULES
+from vizd.schema.stats import CLIENT_SCHEMA, PUBLISHER_FIELDS, STATS, fields_schema
 from vizd.state.coverage import COMPLETE, DISCONNECTED, LOSSY
 from vizd.state.timeline.fold import LIVENESS
 from vizd.verdicts.status import NODE_STATES, SHARD_REASONS, SHARD_STATES, STREAMS, VERDICTS, WRITES, WRITES_REASONS

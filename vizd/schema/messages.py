@@ -7,9 +7,10 @@ from typing import Any
 
 import msgspec
 
-from vizd.api.events import finding_fields, gap_fields
-from vizd.api.incidents import INCIDENT, SUMMARY
-from vizd.api.schema import (
+from vizd.events.catalogue import TYPES
+from vizd.schema.events import finding_fields, gap_fields
+from vizd.schema.incidents import INCIDENT, SUMMARY
+from vizd.schema.schema import (
     BOOLEAN,
     COUNT,
     MS,
@@ -23,7 +24,6 @@ from vizd.api.schema import (
     string_enum,
     with_description,
 )
-from vizd.events.catalogue import TYPES
 from vizd.stream.requests import ClientMessage
 
 __all__ = ["CLIENT_EXAMPLES", "SERVER_EXAMPLES", "client_schemas", "server_schemas"]

@@ -4,7 +4,9 @@ The OpenAPI and AsyncAPI documents use the schemas, and ``python docs/generate.p
 ``docs/reference/http.md``.
 """
 
-from vizd.api.schema import (
+from vizd.insight.finding import SEVERITIES
+from vizd.insight.rules import RULES
+from vizd.schema.schema import (
     BOOLEAN,
     COUNT,
     MS,
@@ -19,8 +21,6 @@ from vizd.api.schema import (
     string_enum,
     with_description,
 )
-from vizd.insight.finding import SEVERITIES
-from vizd.insight.rules import RULES
 
 __all__ = ["COPIES", "INCIDENT", "INCIDENT_ID", "REACHABILITY", "SUMMARY", "markdown"]
 

@@ -1,16 +1,16 @@
 """The AsyncAPI 3.0 document of the WebSocket interface.
 
-``python -m vizd.api.asyncapi`` prints it.
+``python -m vizd.schema.asyncapi`` prints it.
 """
 
 import json
 from typing import Any
 
 from vizd import __version__
-from vizd.api.events import event_schemas
-from vizd.api.messages import CLIENT_EXAMPLES, SERVER_EXAMPLES, client_schemas, server_schemas
-from vizd.api.openapi import filter_schemas
-from vizd.api.schema import BOOLEAN, STRING, Schema, integer, object_with, string_enum, with_description
+from vizd.schema.events import event_schemas
+from vizd.schema.messages import CLIENT_EXAMPLES, SERVER_EXAMPLES, client_schemas, server_schemas
+from vizd.schema.openapi import filter_schemas
+from vizd.schema.schema import BOOLEAN, STRING, Schema, integer, object_with, string_enum, with_description
 from vizd.stream.budget.byte_budget import MAX_KBPS, MIN_KBPS
 from vizd.stream.head_reader import MAX_INTERVAL_MS
 

@@ -9,7 +9,8 @@ from dataclasses import dataclass
 from typing import Any
 
 from vizd import __version__
-from vizd.api.schema import (
+from vizd.events.catalogue import TYPES
+from vizd.schema.schema import (
     BOOLEAN,
     COUNT,
     MAX_U64,
@@ -25,7 +26,6 @@ from vizd.api.schema import (
     string_enum,
     with_description,
 )
-from vizd.events.catalogue import TYPES
 
 __all__ = ["STATS", "PUBLISHER_FIELDS", "CLIENT_SCHEMA", "Field", "fields_schema", "markdown", "read_fields"]
 

@@ -2,7 +2,11 @@
 
 from collections.abc import Iterable
 
-from vizd.api.schema import (
+from vizd.events.catalogue import OWNER_SHARD, TYPES, EventType, Field, Kind
+from vizd.events.writers import FLUSH_REASONS, MAX_STRING_BYTES
+from vizd.insight.finding import SEVERITIES
+from vizd.insight.rules import RULES
+from vizd.schema.schema import (
     BOOLEAN,
     COUNT,
     MS,
@@ -19,10 +23,6 @@ from vizd.api.schema import (
     string_enum,
     with_description,
 )
-from vizd.events.catalogue import OWNER_SHARD, TYPES, EventType, Field, Kind
-from vizd.events.writers import FLUSH_REASONS, MAX_STRING_BYTES
-from vizd.insight.finding import SEVERITIES
-from vizd.insight.rules import RULES
 from vizd.stream.gaps import GAP_REASONS
 
 __all__ = ["event_schemas", "finding_fields", "gap_fields"]

@@ -1,4 +1,4 @@
-"""Tests of ``vizd.api.asyncapi`` and ``vizd.api.messages``.
+"""Tests of ``vizd.schema.asyncapi`` and ``vizd.schema.messages``.
 
 The official schema of AsyncAPI 3.0.0 is only available from npm, so these tests check the structure. The document was
 validated with that schema by hand.
@@ -8,8 +8,8 @@ import json
 
 from twisted.trial.unittest import SynchronousTestCase
 
-from tests.api.closed import Described, references
-from vizd.api.asyncapi import build_document
+from tests.schema.closed import Described, references
+from vizd.schema.asyncapi import build_document
 from vizd.stream.requests import ClientMessage, parse_message
 
 
