@@ -32,10 +32,10 @@ FIRST_GROUPS = (
     ("tests.page.test_live", "tests.page.test_past", "tests.page.test_history", "tests.page.test_token"),
     ("tests.page.test_incident", "tests.page.test_accessibility", "tests.web.test_proxies",
      "tests.insight.test_everywhere"),
-    ("tests.daemon.test_invariants",),
+    ("tests.system.test_invariants",),
     ("tests.insight.test_scenarios",),
     ("tests.cli.test_vizctl",),
-    ("tests.bench.test_durability", "tests.eventlog.redis.test_log", "tests.daemon.test_paused"),
+    ("tests.bench.test_durability", "tests.eventlog.redis.test_log", "tests.system.test_paused"),
     ("tests.incident_file.test_recorded", "tests.web.endpoints.test_schemathesis", "tests.eventlog.disk.test_log"),
 )  # fmt: skip
 """These take longest, so they begin first. The modules of a group share a process, and with it a browser."""

@@ -6,7 +6,7 @@ The same happens by chance if a signal arrives just before that call. Python run
 import ctypes
 from pathlib import Path
 
-from tests.daemon.process import Daemon
+from tests.system.process import Daemon
 
 __all__ = ["signal_other_thread"]
 

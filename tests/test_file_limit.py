@@ -8,7 +8,7 @@ from pathlib import Path
 
 from twisted.trial.unittest import TestCase
 
-from tests.daemon.process import TIMEOUT_S, TWISTD, Daemon, environment
+from tests.system.process import TIMEOUT_S, TWISTD, Daemon, environment
 from vizd.file_limit import SELECT_CLIENTS
 
 _MADE = """

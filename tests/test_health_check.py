@@ -9,7 +9,7 @@ from pathlib import Path
 from twisted.trial.unittest import SynchronousTestCase
 
 from tests.access.authority import Authority
-from tests.daemon.process import TIMEOUT_S, Daemon, environment
+from tests.system.process import TIMEOUT_S, Daemon, environment
 from vizd.config import OPTIONS
 from vizd.health_check import daemon_address, unhealthy_reason
 

@@ -10,9 +10,9 @@ from twisted.internet.threads import blockingCallFromThread, deferToThread
 from twisted.trial.unittest import TestCase
 from websockets.sync.client import connect
 
-from tests.daemon.process import Publisher, close_of, hear, hear_events
 from tests.events.build import event_of
 from tests.stream.made import said
+from tests.system.process import Publisher, close_of, hear, hear_events
 from vizd.config import Config
 from vizd.eventlog.window import PublisherMark
 from vizd.service import CannotStart, Vizd

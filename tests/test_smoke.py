@@ -21,7 +21,7 @@ from twisted.trial.unittest import TestCase
 from websockets.sync.client import connect
 
 from tests.access.authority import Authority
-from tests.daemon.process import TWISTD, Daemon, hear
+from tests.system.process import TWISTD, Daemon, hear
 from vizd.cli.main import main, vizctl
 from vizd.client.messages import Connected
 from vizd.client.tx.subscriber import TxSubscriber

@@ -14,7 +14,7 @@ from pathlib import Path
 from twisted.internet.task import Clock
 from twisted.trial.unittest import SynchronousTestCase
 
-from tests.daemon.process import Daemon
+from tests.system.process import Daemon
 from vizd import supervisor as supervisor_module
 from vizd.supervisor import SupervisorNotifier
 

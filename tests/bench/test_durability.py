@@ -7,7 +7,7 @@ from pathlib import Path
 
 from twisted.trial.unittest import SynchronousTestCase
 
-from tests.daemon.process import environment
+from tests.system.process import environment
 
 TIMEOUT_S = 400
 ROOT = Path(__file__).parents[2]

@@ -9,7 +9,7 @@ from bench.redis_server import RedisServer
 from tests.access.authority import Authority
 from tests.cli.test_vizctl import Case
 from tests.client.peer import ScriptedPeer, store_all
-from tests.daemon.process import TIMEOUT_S, Daemon, Publisher
+from tests.system.process import TIMEOUT_S, Daemon, Publisher
 from vizd.client.credentials import tls_credentials
 from vizd.client.publisher import Publisher as Client
 from vizd.wire.vizd_pb2 import SWIM_KIND_CONFIRM, SwimEvt, VizEvent

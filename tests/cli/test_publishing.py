@@ -5,8 +5,8 @@ from pathlib import Path
 from tests.access.authority import Authority
 from tests.cli.test_vizctl import NAME, Case
 from tests.client.peer import ScriptedPeer, store_all
-from tests.daemon.process import Daemon
 from tests.sim.test_main import run as simulate
+from tests.system.process import Daemon
 from vizd.cli import publishing_options
 from vizd.cli.common_options import CommonOptions
 from vizd.cli.publishing_options import connected_nodes_over_http

@@ -20,7 +20,7 @@ from twisted.trial.unittest import SynchronousTestCase
 
 from bench.speed.durations import timed
 from tests.cli.test_vizctl import NAME, VIZCTL, Case, environment
-from tests.daemon.process import TIMEOUT_S, Daemon
+from tests.system.process import TIMEOUT_S, Daemon
 from vizd.cli.top.model import MAX_FINDINGS, RATES_KEPT_S, Model
 from vizd.cli.top.screen import KEYS, draw
 from vizd.client.messages import Batch, Connected, Disconnected, FindingUpdate, Gap, Summary, Windows

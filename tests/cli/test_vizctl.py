@@ -18,7 +18,7 @@ from twisted.trial.unittest import SynchronousTestCase
 from bench.programs import program
 from bench.proxy import Proxy
 from tests import preloaded
-from tests.daemon.process import TIMEOUT_S, Daemon
+from tests.system.process import TIMEOUT_S, Daemon
 from vizd.wire.vizd_pb2 import (
     SWIM_KIND_ALIVE,
     SWIM_KIND_CONFIRM,

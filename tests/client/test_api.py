@@ -12,7 +12,7 @@ from twisted.trial.unittest import TestCase
 from bench.proxy import Proxy
 from tests.access.authority import Authority
 from tests.client.test_subscriber import fsyncs
-from tests.daemon.process import TIMEOUT_S, Daemon
+from tests.system.process import TIMEOUT_S, Daemon
 from vizd.client.api import Api
 from vizd.client.errors import DaemonError
 

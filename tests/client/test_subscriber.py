@@ -16,8 +16,8 @@ from bench.proxy import Proxy
 from bench.speed.durations import timed
 from tests.access.authority import Authority
 from tests.client.stepped_loop import SteppedLoop, run_stepped
-from tests.daemon.process import Daemon
 from tests.host_names import install_hosts
+from tests.system.process import Daemon
 from vizd.client.errors import DaemonError
 from vizd.client.follower import Follower
 from vizd.client.handshake import CLOSE_WITHIN_S, MAX_WAITING_MESSAGES

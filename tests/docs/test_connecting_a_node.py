@@ -10,8 +10,8 @@ from google.protobuf import json_format
 from twisted.trial.unittest import SynchronousTestCase
 
 from tests.channels import close_channel
-from tests.daemon.process import TIMEOUT_S, Daemon
 from tests.docs import DOCS
+from tests.system.process import TIMEOUT_S, Daemon
 from vizd.events.catalogue import KINDS
 from vizd.wire.vizd_pb2 import PublishRequest, PublishResponse
 

@@ -13,11 +13,11 @@ from typing import Any
 from twisted.trial.unittest import SynchronousTestCase
 
 from bench.programs import program
-from tests.daemon.process import Daemon, hear, hear_events
 from tests.docs import DOCS
 from tests.events.build import event_of
 from tests.metrics.scrape import Scrape
 from tests.stream.made import said
+from tests.system.process import Daemon, hear, hear_events
 from vizd.metrics.catalogue import METRICS, Kind
 
 ALERTS = DOCS / "alerts.yml"

@@ -9,7 +9,7 @@ from twisted.trial.unittest import SynchronousTestCase
 from bench.proxy import Proxy
 from bench.soak import unexplained
 from bench.speed.durations import record_duration
-from tests.daemon.process import Daemon
+from tests.system.process import Daemon
 from tests.web.test_limits import Steady, descriptors, rss_mb
 from vizd.wire.vizd_pb2 import VizEvent
 

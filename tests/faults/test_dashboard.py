@@ -9,8 +9,8 @@ from websockets.exceptions import InvalidHandshake, InvalidMessage, WebSocketExc
 from websockets.sync.client import connect
 
 from bench.proxy import Proxy
-from tests.daemon.process import TIMEOUT_S, Publisher, hear
 from tests.faults.case import FaultCase, numbered, numbers
+from tests.system.process import TIMEOUT_S, Publisher, hear
 
 PART = 2_000
 PARTS = 10

@@ -3,8 +3,8 @@
 from collections.abc import Callable
 
 from bench.proxy import Proxy
-from tests.daemon.process import TIMEOUT_S
 from tests.faults.case import FaultCase, numbered
+from tests.system.process import TIMEOUT_S
 from vizd.client.publisher import Publisher
 
 PART = 500

@@ -6,8 +6,8 @@ from collections.abc import Callable
 from typing import Any
 
 from bench.proxy import Proxy
-from tests.daemon.process import TIMEOUT_S
 from tests.faults.case import FaultCase, numbered, numbers
+from tests.system.process import TIMEOUT_S
 
 EVENTS = 20_000
 """2 MB of history: more than all buffers on the way can hold."""

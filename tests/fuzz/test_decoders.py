@@ -9,9 +9,9 @@ from google.protobuf.message import DecodeError
 from twisted.trial.unittest import SynchronousTestCase
 
 from tests.channels import close_channel
-from tests.daemon.process import TIMEOUT_S, Daemon
 from tests.events.strategies import REJECTED, UNKNOWN
 from tests.fuzz.seeded import mutated, rounds
+from tests.system.process import TIMEOUT_S, Daemon
 from vizd.events.decode import Decoder
 from vizd.events.facet import Facets
 from vizd.stream.requests import InvalidMessage, parse_message

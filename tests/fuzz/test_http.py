@@ -7,8 +7,8 @@ import socket
 from twisted.trial.unittest import SynchronousTestCase
 from websockets.frames import Opcode
 
-from tests.daemon.process import TIMEOUT_S, Daemon, hear
 from tests.fuzz.seeded import mutated, rounds
+from tests.system.process import TIMEOUT_S, Daemon, hear
 
 PATHS = (
     "/", "/health", "/ready", "/metrics", "/api/stats", "/api/history", "/api/state", "/api/coverage", "/api/timeline",

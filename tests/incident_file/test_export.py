@@ -9,9 +9,9 @@ from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 
 from twisted.trial.unittest import SynchronousTestCase
 
-from tests.daemon.process import Daemon
 from tests.events.build import event_of
 from tests.stream.made import said
+from tests.system.process import Daemon
 from vizd.client.api import Api
 from vizd.incident_file.export import Exported, export
 

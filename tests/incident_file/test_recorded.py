@@ -4,8 +4,8 @@ import io
 import shutil
 from pathlib import Path
 
-from tests.daemon.process import run_to_end
 from tests.incident_file.test_replay import Case, events_in, exported
+from tests.system.process import run_to_end
 
 RECORDED = Path(__file__).with_name("node-crash.viz")
 

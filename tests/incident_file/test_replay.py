@@ -10,7 +10,7 @@ from typing import Any
 
 from twisted.trial.unittest import SynchronousTestCase
 
-from tests.daemon.process import TIMEOUT_S, Daemon
+from tests.system.process import TIMEOUT_S, Daemon
 from vizd.client.api import Api
 from vizd.incident_file.chunks import Head, write_chunk, write_file_header
 from vizd.incident_file.export import export

@@ -19,10 +19,10 @@ from zlib import crc32
 from twisted.trial.unittest import SynchronousTestCase
 
 from tests import preloaded
-from tests.daemon.process import TIMEOUT_S, Daemon, environment
 from tests.events.build import event_of
 from tests.page.browser import open_page
 from tests.stream.made import said
+from tests.system.process import TIMEOUT_S, Daemon, environment
 from vizd.client.publisher import Publisher
 
 THRESHOLDS = {rule: {"after_s": 0} for rule in ("shard-without-leader", "stall-without-compaction", "write-pressure")}

@@ -7,12 +7,12 @@ from typing import Any
 
 from twisted.trial.unittest import SynchronousTestCase
 
-from tests.daemon.process import Daemon
 from tests.events.build import event_of
 from tests.page.browser import open_page
 from tests.page.cluster import Cluster
 from tests.page.content import PATIENCE_S, PageContent
 from tests.stream.made import said
+from tests.system.process import Daemon
 from vizd.client.publisher import Publisher
 
 __all__ = ["PageTestCase", "alive", "elected"]

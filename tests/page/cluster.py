@@ -3,8 +3,8 @@
 import os
 from pathlib import Path
 
-from tests.daemon.process import TIMEOUT_S, environment
 from tests.preloaded import PreloadedProcess
+from tests.system.process import TIMEOUT_S, environment
 
 __all__ = ["Cluster"]
 

@@ -16,12 +16,12 @@ from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass, replace
 from pathlib import Path
 
-from tests.daemon.process import Daemon
 from tests.page.browser import open_page
 from tests.page.cluster import Cluster
 from tests.page.content import PageContent
 from tests.page.firefox import open_in_firefox
 from tests.page.simulated_hour import write_hour
+from tests.system.process import Daemon
 from vizd.sim.scenarios import SCENARIOS
 
 AT_ONCE = 6

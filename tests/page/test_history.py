@@ -8,11 +8,11 @@ from typing import Any
 from selenium.webdriver import ActionChains
 from selenium.webdriver.common.keys import Keys
 
-from tests.daemon.process import Daemon
 from tests.page.browser import Page
 from tests.page.case import PageTestCase, alive, elected
 from tests.page.recorded_log import write_log
 from tests.stream.made import Made, made, said
+from tests.system.process import Daemon
 
 SECOND_MS = 1_000
 MANY_EVENTS = 6_000

@@ -7,12 +7,12 @@ from urllib.parse import parse_qs, urlsplit
 from selenium.webdriver import ActionChains
 from selenium.webdriver.common.keys import Keys
 
-from tests.daemon.process import Daemon
 from tests.page.browser import Page
 from tests.page.case import PageTestCase, alive, elected
 from tests.page.content import PATIENCE_S
 from tests.page.proxy import Proxy
 from tests.stream.made import said
+from tests.system.process import Daemon
 from vizd.client.publisher import Publisher
 
 SHARDS = 24

@@ -10,11 +10,11 @@ from urllib.parse import parse_qs, urlsplit
 from selenium.webdriver import ActionChains
 from selenium.webdriver.common.keys import Keys
 
-from tests.daemon.process import Daemon
 from tests.page.browser import Page
 from tests.page.case import PageTestCase, alive, elected
 from tests.page.recorded_log import write_log
 from tests.stream.made import Made, made
+from tests.system.process import Daemon
 
 STEP_MS = 1_000
 """The step of an arrow key."""

@@ -26,10 +26,10 @@ from pathlib import Path
 from typing import Any
 
 from bench.redis_server import RedisServer
-from tests.daemon.process import Daemon, hear
 from tests.released.events import events_of_all_kinds
 from tests.released.log_sources import log_sources
 from tests.released.names import documented, public_names
+from tests.system.process import Daemon, hear
 
 FOLDER = Path(__file__).parent
 NODES = {1: "node-1", 2: "node-2"}

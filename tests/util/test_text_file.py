@@ -10,7 +10,7 @@ from hypothesis import strategies as st
 from twisted.trial.unittest import SynchronousTestCase
 
 from tests.access.authority import Authority
-from tests.daemon.process import TIMEOUT_S, Daemon
+from tests.system.process import TIMEOUT_S, Daemon
 from vizd.access.tokens import TokenFile
 from vizd.client.address import Address
 from vizd.client.credentials import first_token, tls_credentials

@@ -19,7 +19,7 @@ from twisted.trial.unittest import SynchronousTestCase, TestCase
 from websockets.frames import Frame, Opcode
 
 from bench.speed.durations import record_duration
-from tests.daemon.process import TIMEOUT_S, Daemon, close_of, hear
+from tests.system.process import TIMEOUT_S, Daemon, close_of, hear
 from tests.web.wire import Browser
 from vizd.access.rate_limits import RateLimits
 from vizd.web.admission import Admission

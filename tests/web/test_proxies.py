@@ -18,10 +18,10 @@ from websockets.sync.client import connect
 from websockets.typing import Origin
 
 from tests.access.authority import Authority
-from tests.daemon.process import TIMEOUT_S, Daemon, hear
 from tests.events.build import event_of
 from tests.page.browser import open_page
 from tests.stream.made import said
+from tests.system.process import TIMEOUT_S, Daemon, hear
 from tests.web.proxies import EXAMPLES, HAProxy, Nginx
 from vizd.client.publisher import Publisher
 

@@ -17,7 +17,7 @@ from twisted.internet.threads import deferToThread
 from twisted.trial.unittest import TestCase
 
 from tests.access.authority import Authority
-from tests.daemon.process import Daemon
+from tests.system.process import Daemon
 from tests.web.websocket import test_protocol as test_websocket
 from tests.web.websocket.test_protocol import TIMEOUT_S, Case, hear
 from vizd.web.tls import HANDSHAKES_PER_ITERATION, TlsConnectionCreator, tls_site

@@ -10,7 +10,7 @@ from twisted.trial.unittest import SynchronousTestCase, TestCase
 from twisted.web.server import Request
 from websockets.exceptions import InvalidStatus
 
-from tests.daemon.process import Daemon, hear, run_to_end
+from tests.system.process import Daemon, hear, run_to_end
 from tests.web.wire import Browser
 from vizd.access.failed_tokens import MAX_BURST, FailedTokens
 from vizd.access.tokens import TokenFile

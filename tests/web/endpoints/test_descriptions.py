@@ -12,11 +12,11 @@ import msgpack
 from twisted.trial.unittest import SynchronousTestCase
 from websockets.sync.client import ClientConnection
 
-from tests.daemon.process import TIMEOUT_S, Daemon, hear
 from tests.events.build import event_of
 from tests.schema.closed import Described
 from tests.schema.test_openapi import VALUES
 from tests.stream.made import said
+from tests.system.process import TIMEOUT_S, Daemon, hear
 from vizd.schema.schema import ref
 from vizd.wire.vizd_pb2 import VizEvent
 

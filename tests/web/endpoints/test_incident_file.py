@@ -7,11 +7,11 @@ from typing import Any
 from twisted.internet.task import Clock
 from twisted.trial.unittest import SynchronousTestCase
 
-from tests.daemon.process import TIMEOUT_S, Daemon
 from tests.events.build import event_of
 from tests.incident_file.test_replay import exported
 from tests.logged_cluster import START_MS, LoggedCluster
 from tests.stream.made import fsyncs, said
+from tests.system.process import TIMEOUT_S, Daemon
 from tests.web.wire import Answer, Browser
 from vizd.incident_file.reader import IncidentReader
 from vizd.stream.history import ReadSlots

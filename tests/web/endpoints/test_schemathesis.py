@@ -8,7 +8,7 @@ from pathlib import Path
 
 from twisted.trial.unittest import SynchronousTestCase
 
-from tests.daemon.process import Daemon
+from tests.system.process import Daemon
 from tests.web.endpoints.test_descriptions import published
 
 SEED = 9

@@ -11,7 +11,7 @@ from urllib.parse import urljoin
 
 from twisted.trial.unittest import SynchronousTestCase
 
-from tests.daemon.process import TIMEOUT_S, Daemon
+from tests.system.process import TIMEOUT_S, Daemon
 from tests.web.wire import Answer, Browser
 from vizd.access.rate_limits import RateLimits
 from vizd.web.admission import Admission

@@ -11,9 +11,9 @@ from pathlib import Path
 import msgpack
 from twisted.trial.unittest import SynchronousTestCase
 
-from tests.daemon.process import TIMEOUT_S, Daemon
 from tests.events.build import event_of
 from tests.stream.made import said
+from tests.system.process import TIMEOUT_S, Daemon
 
 OBSERVED_TWISTD = [sys.executable, "-P", str(Path(__file__).with_name("observed_twistd.py")), "-n"]
 

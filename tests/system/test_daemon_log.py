@@ -16,9 +16,9 @@ from websockets.exceptions import InvalidStatus
 from websockets.sync.client import connect
 
 from tests.channels import close_channel
-from tests.daemon.process import TIMEOUT_S, TWISTD, Daemon, environment, hear, run_to_end
 from tests.events.build import event_of
 from tests.stream.made import said
+from tests.system.process import TIMEOUT_S, TWISTD, Daemon, environment, hear, run_to_end
 
 _LINE = re.compile(r"\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d\.\d{3}Z (debug|info|warn|error|critical) +(\S+) +\S.*")
 SECRET = "s3cr3tT0kenThatNobodyMaySee"

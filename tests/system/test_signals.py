@@ -8,7 +8,7 @@ from pathlib import Path
 from twisted.trial.unittest import SynchronousTestCase
 
 from bench.programs import program
-from tests.daemon.process import TIMEOUT_S, TWISTD, Daemon, environment
+from tests.system.process import TIMEOUT_S, TWISTD, Daemon, environment
 
 
 class HangupTests(SynchronousTestCase):

@@ -13,7 +13,7 @@ from twisted.trial.unittest import SynchronousTestCase
 
 from bench.invariants.shared import SHARED_FAULTS
 from bench.programs import program
-from tests.daemon.process import environment
+from tests.system.process import environment
 
 TIMEOUT_S = 240
 ROOT = Path(__file__).parents[2]

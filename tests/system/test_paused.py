@@ -3,8 +3,8 @@
 import signal
 import time
 
-from tests.daemon.process import Daemon
-from tests.daemon.test_shared import SharedCase
+from tests.system.process import Daemon
+from tests.system.test_shared import SharedCase
 from vizd.ingest.publish import SILENT_AFTER_S
 
 

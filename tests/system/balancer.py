@@ -8,7 +8,7 @@ from pathlib import Path
 
 from bench.programs import program
 from bench.redis_server import free_port, wait_for_port
-from tests.daemon.process import Daemon
+from tests.system.process import Daemon
 
 GUIDE = Path(__file__).parents[2] / "docs/howto/scale-out.md"
 _BLOCK = re.compile(r"```haproxy\n(.*?)```", re.DOTALL)

@@ -7,7 +7,7 @@ from twisted.trial.unittest import SynchronousTestCase
 
 from bench.redis_server import RedisServer
 from tests.access.authority import Authority
-from tests.daemon.process import Daemon, run_to_end
+from tests.system.process import Daemon, run_to_end
 from vizd.eventlog.redis.scripts import NODES
 
 OLD, NEW = "old-token-0123456789", "the-new-token-0123456789"

@@ -12,8 +12,8 @@ from twisted.trial.unittest import TestCase
 from websockets.sync.client import connect
 
 from tests.access.authority import Authority
-from tests.daemon import without_executable_memory
-from tests.daemon.process import TIMEOUT_S, Daemon, hear
+from tests.system import without_executable_memory
+from tests.system.process import TIMEOUT_S, Daemon, hear
 from vizd.client.credentials import tls_credentials
 from vizd.client.publisher import Publisher
 from vizd.wire.vizd_pb2 import SWIM_KIND_ALIVE, SwimEvt, VizEvent

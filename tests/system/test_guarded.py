@@ -13,9 +13,9 @@ from websockets.sync.client import connect
 
 from tests.access.authority import Authority
 from tests.channels import close_channel
-from tests.daemon.process import TIMEOUT_S, Daemon, close_of, run_to_end
 from tests.events.build import event_of
 from tests.stream.made import said
+from tests.system.process import TIMEOUT_S, Daemon, close_of, run_to_end
 from vizd.config import OPTIONS
 from vizd.wire.vizd_pb2 import Events, Hello, PublishRequest, PublishResponse
 

@@ -17,11 +17,11 @@ from websockets.sync.client import connect
 from bench.proxy import Proxy
 from bench.redis_server import RedisServer
 from tests.access.authority import Authority
-from tests.daemon.balancer import GUIDE, Balancer
-from tests.daemon.process import LISTENING, TIMEOUT_S, Daemon, Publisher, hear, hear_events, run_to_end
 from tests.events.build import event_of
 from tests.faults.case import numbered, numbers
 from tests.stream.made import said
+from tests.system.balancer import GUIDE, Balancer
+from tests.system.process import LISTENING, TIMEOUT_S, Daemon, Publisher, hear, hear_events, run_to_end
 from vizd.client.connected_nodes import request_connected_nodes
 from vizd.client.publisher import Publisher as Client
 from vizd.wire.vizd_pb2 import Hello, PublishRequest

@@ -9,9 +9,9 @@ from typing import Any
 
 from twisted.trial.unittest import SynchronousTestCase
 
-from tests.daemon.process import Daemon, Publisher, hear, run_to_end
 from tests.events.build import event_of
 from tests.stream.made import said
+from tests.system.process import Daemon, Publisher, hear, run_to_end
 
 
 class RestartTests(SynchronousTestCase):

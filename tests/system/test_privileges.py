@@ -16,7 +16,7 @@ from unittest import SkipTest
 from twisted.trial.unittest import SynchronousTestCase
 
 from tests.access.authority import Authority
-from tests.daemon.process import TIMEOUT_S, Daemon
+from tests.system.process import TIMEOUT_S, Daemon
 from tests.test_packaging import ROOT
 
 NOBODY = 65_534

@@ -11,9 +11,9 @@ from pathlib import Path
 import grpc
 from twisted.trial.unittest import SynchronousTestCase
 
-from tests.daemon.process import TWISTD, Daemon, close_of, hear, hear_events, run_to_end
 from tests.events.build import event_of
 from tests.stream.made import said
+from tests.system.process import TWISTD, Daemon, close_of, hear, hear_events, run_to_end
 from vizd import __version__
 from vizd.config import OPTIONS, has_ipv6_loopback
 
