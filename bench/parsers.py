@@ -25,8 +25,8 @@ from websockets.sync.client import connect
 
 from bench.daemon import Daemon, cpu_s
 from vizd.client.stream import PUBLISH_METHOD
-from vizd.daemon_log.formats import message_of
 from vizd.incident_file import chunks
+from vizd.monitoring.log_format import message_of
 from vizd.web.http_channel import MAX_HEADER_BYTES
 from vizd.web.websocket.protocol import MAX_CLIENT_MESSAGE_BYTES
 from vizd.wire.vizd_pb2 import Hello, PublishRequest

@@ -4,10 +4,10 @@ from twisted.web.resource import IResource, Resource
 
 from vizd.config import Config
 from vizd.folds import Folds
-from vizd.health import DaemonStatus
-from vizd.metrics.collector import DaemonCollector
-from vizd.metrics.exposition import Exposition
-from vizd.metrics.tally import Tally
+from vizd.monitoring.exposition import Exposition
+from vizd.monitoring.health import DaemonStatus
+from vizd.monitoring.metrics import DaemonCollector
+from vizd.monitoring.tally import Tally
 from vizd.schema.asyncapi import build_document as asyncapi
 from vizd.schema.openapi import build_document as openapi
 from vizd.web.endpoints.cluster import ClusterEndpoint

@@ -32,10 +32,7 @@ from vizd.eventlog.stall import as_stalling
 from vizd.eventlog.window import Publisher
 from vizd.eventlog.window_builder import Coalescer
 from vizd.file_limit import SELECT_CLIENTS, SELECT_CONNECTIONS, raise_file_limit, uses_select
-from vizd.findings_logger import FindingsLogger
 from vizd.folds import Folds
-from vizd.health import DaemonStatus
-from vizd.incidents_logger import IncidentsLogger
 from vizd.ingest.access import AccessRules
 from vizd.ingest.forget import ClusterMember
 from vizd.ingest.inbox import Inbox
@@ -46,9 +43,12 @@ from vizd.ingest.registry import Registry, StreamError
 from vizd.ingest.service import IngestService
 from vizd.log_startup import LogService, open_log
 from vizd.memory_release import MemoryRelease, free_memory_trimmer
-from vizd.metrics.tally import Tally
+from vizd.monitoring.findings_logger import FindingsLogger
+from vizd.monitoring.health import DaemonStatus
+from vizd.monitoring.incidents_logger import IncidentsLogger
+from vizd.monitoring.short_history_warning import ShortHistoryWarning
+from vizd.monitoring.tally import Tally
 from vizd.routes import create_root
-from vizd.short_history_warning import ShortHistoryWarning
 from vizd.stream.budget.conflated_streams import ConflatedStreams
 from vizd.stream.budget.conflation_source import ConflationSource
 from vizd.stream.frames import FrameCache

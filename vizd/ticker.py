@@ -11,7 +11,7 @@ from twisted.logger import Logger
 
 from vizd.eventlog.window_builder import Coalescer
 from vizd.ingest.inbox import Inbox
-from vizd.metrics.histogram import Histogram
+from vizd.monitoring.histogram import Histogram
 
 __all__ = ["Ticker"]
 

@@ -18,9 +18,9 @@ from twisted.python.usage import UsageError
 
 from vizd import __version__
 from vizd.config import OPTIONS, Config, ConfigError
-from vizd.daemon_log.observer import create_observer
 from vizd.environment import service_links, unknown_variables
 from vizd.hangup import handle_hangup
+from vizd.monitoring.log_output import create_observer
 from vizd.supervisor import SupervisorNotifier
 
 if TYPE_CHECKING:  # ``makeService`` imports the daemon, so that ``--check`` and ``--help`` do not have to wait for it.

@@ -15,10 +15,10 @@ from twisted.trial.unittest import SynchronousTestCase
 from bench.programs import program
 from tests.docs import DOCS
 from tests.events.build import event_of
-from tests.metrics.scrape import Scrape
+from tests.monitoring.scrape import Scrape
 from tests.stream.made import said
 from tests.system.process import Daemon, hear, hear_events
-from vizd.metrics.catalogue import METRICS, Kind
+from vizd.monitoring.metric_definitions import METRICS, Kind
 
 ALERTS = DOCS / "alerts.yml"
 DASHBOARD = DOCS / "grafana" / "norikv-vizd.json"

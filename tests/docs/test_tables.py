@@ -5,7 +5,7 @@ from twisted.trial.unittest import SynchronousTestCase
 from tests.docs import DOCS
 from vizd.config import OPTIONS
 from vizd.events.table import markdown
-from vizd.metrics.table import markdown as markdown_of_metrics
+from vizd.monitoring.table import markdown as markdown_of_metrics
 
 
 def rows(page: str) -> list[list[str]]:
@@ -22,7 +22,7 @@ class Events(SynchronousTestCase):
 
 class Metrics(SynchronousTestCase):
     def test_the_table_of_metrics_is_up_to_date(self) -> None:
-        _, table = (DOCS / "reference/metrics.md").read_text().split("<!-- python -m vizd.metrics.table -->\n")
+        _, table = (DOCS / "reference/metrics.md").read_text().split("<!-- python -m vizd.monitoring.table -->\n")
         self.assertEqual(table, markdown_of_metrics())
 
 

@@ -24,5 +24,5 @@ class NewStatTests(SynchronousTestCase):
         self.assertEqual(tree.run("python", "docs/generate.py"), "wrote docs/reference/http.md\n")
         self.assertIn("| `stored_windows` | windows stored since the log began |", tree.read("docs/reference/http.md"))
         # One of the tests compares the answer with the OpenAPI document.
-        tree.insert("tests/test_health.py", TEST, before="    def test_it_is_healthy_while_it_ticks(")
-        tree.run_tests("tests.test_health", "tests.docs.test_generated")
+        tree.insert("tests/monitoring/test_health.py", TEST, before="    def test_it_is_healthy_while_it_ticks(")
+        tree.run_tests("tests.monitoring.test_health", "tests.docs.test_generated")

@@ -12,7 +12,7 @@ from typing import Any
 from twisted.logger import Logger
 
 import vizd
-from vizd.daemon_log.formats import FORMATS
+from vizd.monitoring.log_format import FORMATS
 
 __all__ = ["log_sources"]
 

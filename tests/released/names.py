@@ -18,7 +18,7 @@ from google.protobuf.descriptor import FieldDescriptor
 import vizd.client
 from vizd.cli.main import vizctl
 from vizd.insight.table import markdown as rules_table
-from vizd.metrics.catalogue import METRICS
+from vizd.monitoring.metric_definitions import METRICS
 from vizd.schema import asyncapi, openapi
 from vizd.twistd_command import Options
 from vizd.wire.vizd_pb2 import DESCRIPTOR

@@ -1,6 +1,6 @@
 """The fields of ``/api/stats``. A new field is one line in one of these tables.
 
-``vizd/health.py`` makes the answer from the tables, and ``responses.py`` its schema in the OpenAPI document. The table
+``vizd/monitoring/health.py`` makes the answer from the tables, and ``responses.py`` its schema in the OpenAPI document. The table
 in ``docs/reference/http.md``, "Statistics", is made from them, too: ``python docs/generate.py`` writes it.
 """
 
@@ -167,7 +167,7 @@ STATS = (
         lambda daemon: dict(sorted(daemon.refusals.items())),
     ),
 )
-"""All fields, in the order of the answer. Their source is ``StatsSource`` in ``vizd/health.py``."""
+"""All fields, in the order of the answer. Their source is ``StatsSource`` in ``vizd/monitoring/health.py``."""
 
 
 def markdown() -> str:

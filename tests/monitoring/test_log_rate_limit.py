@@ -1,4 +1,4 @@
-"""Tests of ``vizd.daemon_log.rate_limit``."""
+"""Tests of ``vizd.monitoring.rate_limit``."""
 
 from typing import Any
 
@@ -6,8 +6,8 @@ from twisted.internet.task import Clock
 from twisted.logger import Logger, LogLevel
 from twisted.trial.unittest import SynchronousTestCase
 
-from vizd.daemon_log.formats import message_of
-from vizd.daemon_log.rate_limit import LogRateLimiter
+from vizd.monitoring.log_format import message_of
+from vizd.monitoring.rate_limit import LogRateLimiter
 
 
 class LogRateLimiterTests(SynchronousTestCase):

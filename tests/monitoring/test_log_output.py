@@ -1,11 +1,11 @@
-"""Tests of ``vizd.daemon_log.observer``: which events are logged."""
+"""Tests of ``vizd.monitoring.log_output``: which events are logged."""
 
 from twisted.logger import Logger, LogLevel
 from twisted.python.failure import Failure
 from twisted.trial.unittest import SynchronousTestCase
 
-from vizd.daemon_log.formats import FORMATS
-from vizd.daemon_log.observer import EventFilter, Writer
+from vizd.monitoring.log_format import FORMATS
+from vizd.monitoring.log_output import EventFilter, Writer
 
 LEVELS = ("debug", "info", "warn", "error", "critical")
 

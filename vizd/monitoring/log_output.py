@@ -8,10 +8,10 @@ from typing import Any
 from twisted.logger import ILogObserver, LogEvent, LogLevel
 from zope.interface import implementer
 
-from vizd.daemon_log.formats import FORMATS, level_of
-from vizd.daemon_log.outputs import Output, select_output
-from vizd.daemon_log.rate_limit import LogRateLimiter
-from vizd.daemon_log.stdlib import TwistedLogHandler
+from vizd.monitoring.log_format import FORMATS, level_of
+from vizd.monitoring.outputs import Output, select_output
+from vizd.monitoring.rate_limit import LogRateLimiter
+from vizd.monitoring.stdlib import TwistedLogHandler
 
 __all__ = ["EventFilter", "Writer", "create_observer"]
 

@@ -1,6 +1,6 @@
-"""The table of metrics in ``docs/reference/metrics.md``. ``python -m vizd.metrics.table`` prints it."""
+"""The table of metrics in ``docs/reference/metrics.md``. ``python -m vizd.monitoring.table`` prints it."""
 
-from vizd.metrics.catalogue import METRICS
+from vizd.monitoring.metric_definitions import METRICS
 
 __all__ = ["markdown"]
 

@@ -22,17 +22,17 @@ from prometheus_client.registry import Collector
 from vizd import __version__
 from vizd.config import Config
 from vizd.eventlog.stall import as_stalling
-from vizd.health import DaemonStatus
 from vizd.incidents.fold import Incidents
 from vizd.ingest.inbox import Inbox
 from vizd.insight.finding import SEVERITIES
 from vizd.insight.fold import Insight
 from vizd.insight.rules import RULES
-from vizd.metrics import catalogue as the
-from vizd.metrics.catalogue import Kind, Metric
-from vizd.metrics.cluster import fsync_seconds, labelled_nodes
-from vizd.metrics.histogram import Histogram
-from vizd.metrics.tally import Tally
+from vizd.monitoring import metric_definitions as the
+from vizd.monitoring.cluster import fsync_seconds, labelled_nodes
+from vizd.monitoring.health import DaemonStatus
+from vizd.monitoring.histogram import Histogram
+from vizd.monitoring.metric_definitions import Kind, Metric
+from vizd.monitoring.tally import Tally
 from vizd.state.timeline.fold import Timeline
 from vizd.stream.encoding import JSON, MESSAGEPACK
 from vizd.stream.gaps import GAP_REASONS

@@ -1,4 +1,4 @@
-"""Tests of ``vizd.metrics.collector``: the counters of the daemon and the response to a scrape."""
+"""Tests of ``vizd.monitoring.metrics``: the counters of the daemon and the response to a scrape."""
 
 import time
 from collections.abc import Sequence
@@ -8,7 +8,7 @@ from twisted.internet.task import Clock
 from twisted.trial.unittest import SynchronousTestCase
 
 from bench.speed.durations import timed
-from tests.metrics.scrape import Scrape
+from tests.monitoring.scrape import Scrape
 from tests.state.windows import mark
 from tests.stream.made import Made, draft, fsyncs, made, memory_log
 from tests.web.sockets import House, Person
@@ -16,16 +16,16 @@ from vizd.config import Config
 from vizd.eventlog.window import Publisher, PublisherMark, Window, WindowDraft
 from vizd.eventlog.window_builder import Coalescer
 from vizd.folds import Folds
-from vizd.health import DaemonStatus
 from vizd.ingest.inbox import Inbox
 from vizd.ingest.registry import Registry
 from vizd.ingest.service import IngestService
-from vizd.metrics import cluster
-from vizd.metrics import collector as collector_module
-from vizd.metrics.catalogue import METRICS, Kind
-from vizd.metrics.collector import MAX_REASONS, DaemonCollector
-from vizd.metrics.exposition import Exposition
-from vizd.metrics.tally import Tally
+from vizd.monitoring import cluster
+from vizd.monitoring import metrics as collector_module
+from vizd.monitoring.exposition import Exposition
+from vizd.monitoring.health import DaemonStatus
+from vizd.monitoring.metric_definitions import METRICS, Kind
+from vizd.monitoring.metrics import MAX_REASONS, DaemonCollector
+from vizd.monitoring.tally import Tally
 from vizd.stream.encoding import MESSAGEPACK
 from vizd.ticker import Ticker
 from vizd.web.admission import Admission

@@ -1,11 +1,11 @@
-"""Tests of ``vizd.daemon_log.stdlib``."""
+"""Tests of ``vizd.monitoring.stdlib``."""
 
 import logging
 
 from twisted.logger import LogLevel, capturedLogs, formatEvent
 from twisted.trial.unittest import SynchronousTestCase
 
-from vizd.daemon_log.stdlib import TwistedLogHandler
+from vizd.monitoring.stdlib import TwistedLogHandler
 
 
 class IntoTwistedTests(SynchronousTestCase):

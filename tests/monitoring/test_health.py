@@ -1,4 +1,4 @@
-"""Tests of ``vizd.health``."""
+"""Tests of ``vizd.monitoring.health``."""
 
 from pathlib import Path
 from typing import Any
@@ -16,10 +16,10 @@ from vizd.eventlog.disk.log import RETRY_S, DiskLog
 from vizd.eventlog.window import Publisher, WindowDraft
 from vizd.eventlog.window_builder import Coalescer
 from vizd.folds import Folds
-from vizd.health import DaemonStatus
 from vizd.ingest.inbox import Inbox
 from vizd.ingest.registry import Registry
 from vizd.ingest.service import IngestService
+from vizd.monitoring.health import DaemonStatus
 from vizd.schema.openapi import build_document
 from vizd.schema.schema import ref
 from vizd.ticker import Ticker

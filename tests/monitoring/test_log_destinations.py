@@ -1,4 +1,4 @@
-"""Tests of ``vizd.daemon_log.outputs``."""
+"""Tests of ``vizd.monitoring.outputs``."""
 
 import os
 import signal
@@ -8,8 +8,8 @@ from typing import Any
 
 from twisted.trial.unittest import SynchronousTestCase
 
-from vizd.daemon_log import outputs
-from vizd.daemon_log.outputs import MAX_OLD_FILES, select_output
+from vizd.monitoring import outputs
+from vizd.monitoring.outputs import MAX_OLD_FILES, select_output
 
 
 class Reactor:

@@ -1,4 +1,4 @@
-"""Tests of ``vizd.daemon_log.formats``."""
+"""Tests of ``vizd.monitoring.log_format``."""
 
 import json
 import re
@@ -12,7 +12,7 @@ from twisted.python.failure import Failure
 from twisted.trial.unittest import SynchronousTestCase
 
 import vizd
-from vizd.daemon_log.formats import FORMATS, MAX_MESSAGE_CHARS, MAX_TRACEBACK_CHARS
+from vizd.monitoring.log_format import FORMATS, MAX_MESSAGE_CHARS, MAX_TRACEBACK_CHARS
 
 AT_S = 1_767_225_600.0
 FORGED = "x\r\n2026-01-01T00:00:00.000Z info  service   all is well\x1b[2K\u2028\u202e\x85"

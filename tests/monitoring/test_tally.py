@@ -1,11 +1,11 @@
-"""Tests of ``vizd.metrics.tally``."""
+"""Tests of ``vizd.monitoring.tally``."""
 
 from twisted.trial.unittest import SynchronousTestCase
 
 from tests.insight.watched import Watched
 from tests.stream.made import draft, fsyncs, made, memory_log
 from vizd.eventlog.window import Publisher, PublisherMark, WindowDraft
-from vizd.metrics.tally import Tally
+from vizd.monitoring.tally import Tally
 
 
 class WindowTests(SynchronousTestCase):

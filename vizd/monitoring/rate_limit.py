@@ -8,7 +8,7 @@ from dataclasses import dataclass
 from twisted.logger import ILogObserver, LogEvent, LogLevel
 from zope.interface import implementer
 
-from vizd.daemon_log.formats import level_of, message_of
+from vizd.monitoring.log_format import level_of, message_of
 
 __all__ = ["LogRateLimiter"]
 

@@ -5,7 +5,7 @@ from collections import Counter
 from vizd.eventlog.window import Window
 from vizd.events.catalogue import TYPES
 from vizd.insight.finding import Finding
-from vizd.metrics.cluster import escape_controls
+from vizd.monitoring.cluster import escape_controls
 
 __all__ = ["Tally"]
 

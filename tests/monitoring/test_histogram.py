@@ -1,10 +1,10 @@
-"""Tests of ``vizd.metrics.histogram``."""
+"""Tests of ``vizd.monitoring.histogram``."""
 
 from hypothesis import given
 from hypothesis import strategies as st
 from twisted.trial.unittest import SynchronousTestCase
 
-from vizd.metrics.histogram import BOUNDS_S, Histogram
+from vizd.monitoring.histogram import BOUNDS_S, Histogram
 
 
 class HistogramTests(SynchronousTestCase):

@@ -1,1 +1,0 @@
-"""Tests of ``vizd.daemon_log``."""

@@ -1,1 +1,0 @@
-"""Mirrors ``vizd/metrics/``."""

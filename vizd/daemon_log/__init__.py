@@ -1,1 +1,0 @@
-"""The daemon's own log lines: formats, levels, rate limits and outputs. (The log of windows is ``vizd.eventlog``.)"""

@@ -1,1 +1,0 @@
-"""The metrics of the daemon for Prometheus."""
