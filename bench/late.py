@@ -12,7 +12,7 @@ from bench.redis_server import RedisServer
 from bench.simulated import NODES
 from bench.speed.fresh import in_fresh_process
 from bench.speed.logged import Filler
-from vizd.config import Config
+from vizd.config.options import Config
 from vizd.eventlog.redis.scripts import FOLDS, KEYFRAMES, STREAM
 
 __all__ = ["late"]

@@ -13,7 +13,7 @@ import yaml
 from twisted.trial.unittest import SynchronousTestCase
 
 from bench.programs import program
-from vizd.config import OPTIONS, Config
+from vizd.config.options import OPTIONS, Config
 from vizd.monitoring.health import MAX_LATE_S
 from vizd.service import DRAIN_TIMEOUT_S
 from vizd.supervisor import MESSAGES_PER_WATCHDOG

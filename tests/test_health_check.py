@@ -10,7 +10,7 @@ from twisted.trial.unittest import SynchronousTestCase
 
 from tests.access.authority import Authority
 from tests.system.process import TIMEOUT_S, Daemon, environment
-from vizd.config import OPTIONS
+from vizd.config.options import OPTIONS
 from vizd.health_check import daemon_address, unhealthy_reason
 
 

@@ -20,7 +20,7 @@ from tests.search import examples
 from tests.state.streams import Chronicle, Step, steps
 from tests.state.windows import mark
 from tests.stream.made import draft
-from vizd.config import Config
+from vizd.config.options import Config
 from vizd.eventlog import segment_boundaries
 from vizd.eventlog.disk.log import DiskLog
 from vizd.eventlog.segment import Segment

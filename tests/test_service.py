@@ -13,7 +13,7 @@ from websockets.sync.client import connect
 from tests.events.build import event_of
 from tests.stream.made import said
 from tests.system.process import Publisher, close_of, hear, hear_events
-from vizd.config import Config
+from vizd.config.options import Config
 from vizd.eventlog.window import PublisherMark
 from vizd.service import CannotStart, Vizd
 

@@ -12,7 +12,7 @@ from bench.redis_server import RedisServer
 from tests.state.newest.test_keyframe import everything
 from tests.stream.made import fsyncs, made
 from vizd.client.publisher import Publisher as Client
-from vizd.config import Config
+from vizd.config.options import Config
 from vizd.eventlog.redis.scripts import KEYFRAMES
 from vizd.eventlog.window import Publisher, PublisherMark, WindowDraft
 from vizd.service import Vizd

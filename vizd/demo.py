@@ -8,7 +8,7 @@ from typing import Any
 from twisted.internet.threads import deferToThreadPool
 from twisted.logger import Logger, LogLevel
 
-from vizd.credentials import PublisherAccess
+from vizd.config.credentials import PublisherAccess
 from vizd.incident_file.reader import IncidentReader
 from vizd.incident_file.replay import Replay
 from vizd.sim.cluster import SimulatedCluster

@@ -11,7 +11,7 @@ import ssl
 import sys
 from collections.abc import Mapping
 
-from vizd.environment import is_service_link
+from vizd.config.environment import is_service_link
 
 __all__ = ["daemon_address", "unhealthy_reason"]
 

@@ -8,7 +8,7 @@ from typing import Any
 from twisted.application.service import Service
 from twisted.internet.defer import Deferred, ensureDeferred
 
-from vizd.config import Config
+from vizd.config.options import Config
 from vizd.eventlog.interfaces import EPOCH_BYTES, ILog
 from vizd.eventlog.memory import MemoryLog
 from vizd.eventlog.window import INTERRUPTED, Publisher, PublisherMark, WindowDraft

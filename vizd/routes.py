@@ -2,7 +2,7 @@
 
 from twisted.web.resource import IResource, Resource
 
-from vizd.config import Config
+from vizd.config.options import Config
 from vizd.folds import Folds
 from vizd.monitoring.exposition import Exposition
 from vizd.monitoring.health import DaemonStatus

@@ -25,8 +25,8 @@ from twisted.internet.defer import Deferred, ensureDeferred, maybeDeferred
 from twisted.logger import Logger
 
 from vizd.access.forwarded import join_address
-from vizd.config import Config, has_ipv6_loopback
-from vizd.credentials import Credentials
+from vizd.config.credentials import Credentials
+from vizd.config.options import Config, has_ipv6_loopback
 from vizd.eventlog.interfaces import ILog, UnusableDirectory
 from vizd.eventlog.stall import as_stalling
 from vizd.eventlog.window import Publisher

@@ -17,8 +17,8 @@ from twisted.internet.task import deferLater
 from twisted.logger import Logger
 from twisted.python.failure import Failure
 
-from vizd.config import Config
-from vizd.credentials import Credentials
+from vizd.config.credentials import Credentials
+from vizd.config.options import Config
 from vizd.eventlog.interfaces import EPOCH_BYTES
 from vizd.eventlog.multipart_keyframe import STATE
 from vizd.eventlog.redis.connection import RedisError

@@ -17,14 +17,14 @@ from twisted.python.usage import Options as UsageOptions
 from twisted.python.usage import UsageError
 
 from vizd import __version__
-from vizd.config import OPTIONS, Config, ConfigError
-from vizd.environment import service_links, unknown_variables
+from vizd.config.environment import service_links, unknown_variables
+from vizd.config.options import OPTIONS, Config, ConfigError
 from vizd.hangup import handle_hangup
 from vizd.monitoring.log_output import create_observer
 from vizd.supervisor import SupervisorNotifier
 
 if TYPE_CHECKING:  # ``makeService`` imports the daemon, so that ``--check`` and ``--help`` do not have to wait for it.
-    from vizd.credentials import Credentials
+    from vizd.config.credentials import Credentials
     from vizd.service import Vizd
     from vizd.shared_daemon import SharedLog
 
@@ -103,7 +103,7 @@ def makeService(options: Options, reactor: Any = None) -> IService:
     """
     from twisted.internet import reactor as running_reactor
 
-    from vizd.credentials import Credentials
+    from vizd.config.credentials import Credentials
 
     config = options.config
     for module, is_used in (

@@ -5,7 +5,7 @@ import re
 from twisted.trial.unittest import SynchronousTestCase
 
 from tests.docs import DOCS
-from vizd.config import OPTIONS
+from vizd.config.options import OPTIONS
 
 RUNBOOKS = (DOCS / "howto/alerts.md").read_text()
 PAGES = (DOCS / "howto/operations.md").read_text() + RUNBOOKS

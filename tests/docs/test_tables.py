@@ -3,7 +3,7 @@
 from twisted.trial.unittest import SynchronousTestCase
 
 from tests.docs import DOCS
-from vizd.config import OPTIONS
+from vizd.config.options import OPTIONS
 from vizd.events.table import markdown
 from vizd.monitoring.table import markdown as markdown_of_metrics
 

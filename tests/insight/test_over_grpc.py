@@ -18,7 +18,7 @@ from twisted.trial.unittest import TestCase
 
 from tests.insight.simulated import troubled_node
 from tests.sim.fast_cluster import FastCluster
-from vizd.config import Config
+from vizd.config.options import Config
 from vizd.ingest import publish
 from vizd.insight.thresholds import Thresholds
 from vizd.service import Vizd

@@ -12,7 +12,7 @@ from tests.monitoring.scrape import Scrape
 from tests.state.windows import mark
 from tests.stream.made import Made, draft, fsyncs, made, memory_log
 from tests.web.sockets import House, Person
-from vizd.config import Config
+from vizd.config.options import Config
 from vizd.eventlog.window import Publisher, PublisherMark, Window, WindowDraft
 from vizd.eventlog.window_builder import Coalescer
 from vizd.folds import Folds

@@ -16,7 +16,7 @@ from tests.channels import close_channel
 from tests.events.build import event_of
 from tests.stream.made import said
 from tests.system.process import TIMEOUT_S, Daemon, close_of, run_to_end
-from vizd.config import OPTIONS
+from vizd.config.options import OPTIONS
 from vizd.wire.vizd_pb2 import Events, Hello, PublishRequest, PublishResponse
 
 TOKENS = {"token": "a-token-of-a-viewer", "publish-token": "a-token-of-a-node"}

@@ -15,7 +15,7 @@ from tests.events.build import event_of
 from tests.stream.made import said
 from tests.system.process import TWISTD, Daemon, close_of, hear, hear_events, run_to_end
 from vizd import __version__
-from vizd.config import OPTIONS, has_ipv6_loopback
+from vizd.config.options import OPTIONS, has_ipv6_loopback
 
 
 def some(count: int, first: int = 0) -> list[dict]:

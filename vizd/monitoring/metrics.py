@@ -20,7 +20,7 @@ from prometheus_client.metrics_core import (
 from prometheus_client.registry import Collector
 
 from vizd import __version__
-from vizd.config import Config
+from vizd.config.options import Config
 from vizd.eventlog.stall import as_stalling
 from vizd.incidents.fold import Incidents
 from vizd.ingest.inbox import Inbox

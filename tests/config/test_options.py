@@ -1,4 +1,4 @@
-"""Tests of ``vizd.config``, and of how ``vizd.twistd_command`` reports errors."""
+"""Tests of ``vizd.config.options``, and of how ``vizd.twistd_command`` reports errors."""
 
 import os
 from ipaddress import ip_network
@@ -11,8 +11,8 @@ from twisted.trial.unittest import SynchronousTestCase, TestCase
 
 from tests.access.authority import Authority
 from tests.search import examples
-from vizd import config as config_module
-from vizd.config import OPTIONS, Config, ConfigError
+from vizd.config import options as config_module
+from vizd.config.options import OPTIONS, Config, ConfigError
 from vizd.eventlog.redis.address import RedisAddress
 from vizd.insight.thresholds import Thresholds
 from vizd.twistd_command import Options

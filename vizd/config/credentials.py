@@ -11,7 +11,7 @@ from OpenSSL.crypto import X509
 
 from vizd.access.certificates import host_name_of, read_certificates
 from vizd.access.tokens import TokenFile
-from vizd.config import Config
+from vizd.config.options import Config
 from vizd.ingest.credentials import ServerTls
 from vizd.web.tls import TlsConnectionCreator
 

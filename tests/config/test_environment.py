@@ -1,9 +1,9 @@
-"""Tests of ``vizd.environment``."""
+"""Tests of ``vizd.config.environment``."""
 
 from twisted.trial.unittest import SynchronousTestCase
 
-from vizd.config import OPTIONS
-from vizd.environment import is_service_link, service_links, unknown_variables
+from vizd.config.environment import is_service_link, service_links, unknown_variables
+from vizd.config.options import OPTIONS
 
 VARIABLES = [option.variable for option in OPTIONS]
 KUBERNETES = {

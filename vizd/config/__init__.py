@@ -1,0 +1,1 @@
+"""The configuration of the daemon: options, environment variables, tokens and certificates."""
