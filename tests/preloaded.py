@@ -28,7 +28,7 @@ from typing import Any
 __all__ = ["PreloadedProcess", "can_run", "run"]
 
 MODULES = (
-    "twisted.scripts.twistd", "twisted.plugins.vizd_plugin", "vizd.twistd_command", "vizd.service",
+    "twisted.scripts.twistd", "twisted.plugins.vizd_plugin", "vizd.tap", "vizd.service",
     "vizd.eventlog.disk.log", "vizd.cli.main",
     "vizd.cli.top.screen", "vizd.client.api", "vizd.client.subscriber", "rich.table", "rich.progress",
     "vizd.sim.runner", "vizd.sim.cluster",
@@ -158,7 +158,7 @@ def _set_process_option(option: int, value: int) -> None:
 
 def _serve(connection: socket.socket) -> None:
     """Fork this process for each request, until the connection is closed."""
-    os.environ.setdefault("GRPC_VERBOSITY", "ERROR")  # As in ``vizd.twistd_command``, which sets it after this import.
+    os.environ.setdefault("GRPC_VERBOSITY", "ERROR")  # As in ``vizd.tap``, which sets it after this import.
     for name in MODULES:
         importlib.import_module(name)
     assert "twisted.internet.reactor" not in sys.modules, "the programs would share its epoll descriptor"

@@ -14,9 +14,9 @@ from twisted.trial.unittest import SynchronousTestCase
 
 from bench.programs import program
 from vizd.config.options import OPTIONS, Config
+from vizd.daemon.systemd import MESSAGES_PER_WATCHDOG
 from vizd.monitoring.health import MAX_LATE_S
 from vizd.service import DRAIN_TIMEOUT_S
-from vizd.supervisor import MESSAGES_PER_WATCHDOG
 
 DEPLOY = Path(__file__).parents[1] / "deploy"
 EXAMPLES = DEPLOY / "examples"

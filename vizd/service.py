@@ -25,13 +25,18 @@ from twisted.internet.defer import Deferred, ensureDeferred, maybeDeferred
 from twisted.logger import Logger
 
 from vizd.access.forwarded import join_address
+from vizd.coalescer import Ticker
 from vizd.config.credentials import Credentials
 from vizd.config.options import Config, has_ipv6_loopback
+from vizd.daemon.file_limit import SELECT_CLIENTS, SELECT_CONNECTIONS, raise_file_limit, uses_select
+from vizd.daemon.log_service import LogService, open_log
+from vizd.daemon.memory_release import MemoryRelease, free_memory_trimmer
+from vizd.daemon.routes import create_root
+from vizd.daemon.systemd import SupervisorNotifier
 from vizd.eventlog.interfaces import ILog, UnusableDirectory
 from vizd.eventlog.stall import as_stalling
 from vizd.eventlog.window import Publisher
 from vizd.eventlog.window_builder import Coalescer
-from vizd.file_limit import SELECT_CLIENTS, SELECT_CONNECTIONS, raise_file_limit, uses_select
 from vizd.folds import Folds
 from vizd.ingest.access import AccessRules
 from vizd.ingest.forget import ClusterMember
@@ -41,21 +46,16 @@ from vizd.ingest.publish_call import WindowTimes
 from vizd.ingest.refusal_log import RefusalLog
 from vizd.ingest.registry import Registry, StreamError
 from vizd.ingest.service import IngestService
-from vizd.log_startup import LogService, open_log
-from vizd.memory_release import MemoryRelease, free_memory_trimmer
 from vizd.monitoring.findings_logger import FindingsLogger
 from vizd.monitoring.health import DaemonStatus
 from vizd.monitoring.incidents_logger import IncidentsLogger
 from vizd.monitoring.short_history_warning import ShortHistoryWarning
 from vizd.monitoring.tally import Tally
-from vizd.routes import create_root
 from vizd.stream.budget.conflated_streams import ConflatedStreams
 from vizd.stream.budget.conflation_source import ConflationSource
 from vizd.stream.frames import FrameCache
 from vizd.stream.history import ReadSlots
 from vizd.stream.updates import ClusterUpdates
-from vizd.supervisor import SupervisorNotifier
-from vizd.ticker import Ticker
 from vizd.web.admission import Admission
 from vizd.web.connections import SPARE_CONNECTIONS
 from vizd.web.past_states import PastStates
@@ -68,8 +68,8 @@ from vizd.web.websocket.clients import Clients
 from vizd.web.websocket.connection_options import DaemonServices
 
 if TYPE_CHECKING:  # Imported only when they are used, so that a daemon without them starts sooner.
-    from vizd.demo import Demo, DemoFile
-    from vizd.shared_daemon import SharedLog
+    from vizd.daemon.demo import Demo, DemoFile
+    from vizd.daemon.shared import SharedLog
 
 __all__ = ["CannotStart", "Vizd"]
 
@@ -201,7 +201,7 @@ class Vizd(MultiService):
         config, credentials = self._config, self._credentials
         node_handover = None
         if shared is not None:
-            from vizd.node_handover import NodeHandover
+            from vizd.daemon.node_handover import NodeHandover
 
             node_handover = NodeHandover(shared.log, shared.folds, self._ticker.tick, self._reactor)
         ingest = IngestService(
@@ -231,7 +231,7 @@ class Vizd(MultiService):
         ]
 
     def _create_adoption(self, shared: "SharedLog") -> Service:
-        from vizd.node_handover import NodeAdoption
+        from vizd.daemon.node_handover import NodeAdoption
 
         return NodeAdoption(shared.log, shared.folds, self._wall_ms, self._reactor)
 
@@ -270,7 +270,7 @@ class Vizd(MultiService):
     def _create_demo(self) -> "Demo | DemoFile | None":
         if not self._config.demo and self._config.demo_file is None:
             return None
-        from vizd.demo import Demo, DemoFile
+        from vizd.daemon.demo import Demo, DemoFile
 
         if self._config.demo_file is not None:
             return DemoFile(self._reactor, self._credentials.publisher_access(), self._config.demo_file)

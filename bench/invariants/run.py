@@ -35,9 +35,9 @@ FLAT_FROM_S = 240.0
 _KEEP_LESS = """
 from vizd.eventlog.segment import Segment
 Segment.MAX_AGE_MS = {segment_ms}
-import vizd.log_startup
-_log = vizd.log_startup.MemoryLog
-vizd.log_startup.MemoryLog = lambda **options: _log(**options | {{"max_age_ms": {age_ms}}})
+import vizd.daemon.log_service
+_log = vizd.daemon.log_service.MemoryLog
+vizd.daemon.log_service.MemoryLog = lambda **options: _log(**options | {{"max_age_ms": {age_ms}}})
 """
 """Python code that the daemon's process runs first. It reduces the retention to less than the minimum of one minute."""
 

@@ -38,10 +38,10 @@ ADDED_MIB = 64
 _PUT_AN_HOUR = """
 import sys
 sys.path.insert(0, {tree!r})
-import vizd.log_startup
+import vizd.daemon.log_service
 from bench.speed.past import put_an_hour_into
-_log = vizd.log_startup.MemoryLog
-vizd.log_startup.MemoryLog = lambda **options: put_an_hour_into(_log(**options))
+_log = vizd.daemon.log_service.MemoryLog
+vizd.daemon.log_service.MemoryLog = lambda **options: put_an_hour_into(_log(**options))
 """
 """Python code that the daemon's process runs first."""
 _READ_FOR_EVER = """

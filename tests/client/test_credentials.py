@@ -12,7 +12,7 @@ from vizd.client.backoff import Backoff
 from vizd.client.credentials import first_token, tls_credentials
 from vizd.client.publisher import Publisher
 from vizd.ingest.access import AccessRules
-from vizd.ingest.credentials import ServerTls
+from vizd.ingest.tls import ServerTls
 
 
 class CredentialsTests(ServerTests):

@@ -1,4 +1,4 @@
-"""Tests of ``vizd.config.options``, and of how ``vizd.twistd_command`` reports errors."""
+"""Tests of ``vizd.config.options``, and of how ``vizd.tap`` reports errors."""
 
 import os
 from ipaddress import ip_network
@@ -15,7 +15,7 @@ from vizd.config import options as config_module
 from vizd.config.options import OPTIONS, Config, ConfigError
 from vizd.eventlog.redis.address import RedisAddress
 from vizd.insight.thresholds import Thresholds
-from vizd.twistd_command import Options
+from vizd.tap import Options
 
 FILES = Path(__file__).parent
 TOKENS = FILES / "tokens"

@@ -13,9 +13,9 @@ from tests.access.authority import Authority, key_pem
 from tests.ingest.harness import PATIENCE_S, Node, ServerTests
 from vizd.client.credentials import tls_credentials
 from vizd.ingest.access import AccessRules
-from vizd.ingest.credentials import ServerTls, check_certificate_name
 from vizd.ingest.limits import Limits
 from vizd.ingest.registry import StreamError
+from vizd.ingest.tls import ServerTls, check_certificate_name
 
 UNAVAILABLE = grpc.StatusCode.UNAVAILABLE
 

@@ -12,6 +12,7 @@ from tests.schema.closed import Described
 from tests.state.windows import mark
 from tests.stream.made import draft, fsyncs, memory_log
 from vizd import __version__
+from vizd.coalescer import Ticker
 from vizd.eventlog.disk.log import RETRY_S, DiskLog
 from vizd.eventlog.window import Publisher, WindowDraft
 from vizd.eventlog.window_builder import Coalescer
@@ -22,7 +23,6 @@ from vizd.ingest.service import IngestService
 from vizd.monitoring.health import DaemonStatus
 from vizd.schema.openapi import build_document
 from vizd.schema.schema import ref
-from vizd.ticker import Ticker
 from vizd.web.admission import Admission
 from vizd.web.websocket.clients import Clients
 

@@ -12,6 +12,7 @@ from tests.monitoring.scrape import Scrape
 from tests.state.windows import mark
 from tests.stream.made import Made, draft, fsyncs, made, memory_log
 from tests.web.sockets import House, Person
+from vizd.coalescer import Ticker
 from vizd.config.options import Config
 from vizd.eventlog.window import Publisher, PublisherMark, Window, WindowDraft
 from vizd.eventlog.window_builder import Coalescer
@@ -27,7 +28,6 @@ from vizd.monitoring.metric_definitions import METRICS, Kind
 from vizd.monitoring.metrics import MAX_REASONS, DaemonCollector
 from vizd.monitoring.tally import Tally
 from vizd.stream.encoding import MESSAGEPACK
-from vizd.ticker import Ticker
 from vizd.web.admission import Admission
 
 

@@ -20,7 +20,7 @@ from vizd.cli.main import vizctl
 from vizd.insight.table import markdown as rules_table
 from vizd.monitoring.metric_definitions import METRICS
 from vizd.schema import asyncapi, openapi
-from vizd.twistd_command import Options
+from vizd.tap import Options
 from vizd.wire.vizd_pb2 import DESCRIPTOR
 
 __all__ = ["Names", "documented", "public_names"]

@@ -2,4 +2,4 @@
 
 from twisted.application.service import ServiceMaker
 
-vizd = ServiceMaker("norikv-vizd", "vizd.twistd_command", "Live view into a running NoriKV cluster.", "vizd")
+vizd = ServiceMaker("norikv-vizd", "vizd.tap", "Live view into a running NoriKV cluster.", "vizd")

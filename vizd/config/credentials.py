@@ -12,7 +12,7 @@ from OpenSSL.crypto import X509
 from vizd.access.certificates import host_name_of, read_certificates
 from vizd.access.tokens import TokenFile
 from vizd.config.options import Config
-from vizd.ingest.credentials import ServerTls
+from vizd.ingest.tls import ServerTls
 from vizd.web.tls import TlsConnectionCreator
 
 __all__ = ["Credentials", "PublisherAccess"]

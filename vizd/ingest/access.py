@@ -16,9 +16,9 @@ import grpc
 from vizd.access.forwarded import Network, find_client
 from vizd.access.rate_limits import RateLimits, client_network
 from vizd.access.tokens import TokenFile
-from vizd.ingest.credentials import ServerTls, check_certificate_name
 from vizd.ingest.limits import Limits
 from vizd.ingest.registry import StreamError
+from vizd.ingest.tls import ServerTls, check_certificate_name
 
 __all__ = ["AccessRules", "AccessControl", "peer_address"]
 

@@ -5,6 +5,7 @@ from dataclasses import dataclass
 from typing import Any
 
 from vizd import __version__
+from vizd.coalescer import Ticker
 from vizd.eventlog.interfaces import ILog
 from vizd.eventlog.stall import as_stalling
 from vizd.ingest.inbox import Inbox
@@ -14,7 +15,6 @@ from vizd.insight.fold import Insight
 from vizd.insight.rules.publisher_streams import DaemonLate
 from vizd.schema.stats import STATS, read_fields
 from vizd.stream.traffic import Traffic
-from vizd.ticker import Ticker
 from vizd.web.admission import Admission
 from vizd.web.websocket.clients import Clients
 

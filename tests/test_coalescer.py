@@ -1,14 +1,14 @@
-"""Tests of ``vizd.ticker``."""
+"""Tests of ``vizd.coalescer``."""
 
 from twisted.internet.task import Clock
 from twisted.trial.unittest import SynchronousTestCase
 
 from tests.eventlog.drafts import received
 from tests.stream.made import memory_log
+from vizd.coalescer import Ticker
 from vizd.eventlog.window import Window
 from vizd.eventlog.window_builder import Coalescer
 from vizd.ingest.inbox import Inbox
-from vizd.ticker import Ticker
 
 
 class TickerTests(SynchronousTestCase):

@@ -1,4 +1,4 @@
-"""Tests of ``vizd.twistd_command``: an error at the start is one line."""
+"""Tests of ``vizd.tap``: an error at the start is one line."""
 
 import subprocess
 import sys
@@ -9,7 +9,7 @@ from tests.system.process import TIMEOUT_S, environment
 
 _PROGRAM = """
 import sys
-from vizd.twistd_command import Options, makeService
+from vizd.tap import Options, makeService
 options = Options()
 options.parseOptions(sys.argv[1:])
 makeService(options)

@@ -19,14 +19,14 @@ from twisted.python.usage import UsageError
 from vizd import __version__
 from vizd.config.environment import service_links, unknown_variables
 from vizd.config.options import OPTIONS, Config, ConfigError
-from vizd.hangup import handle_hangup
+from vizd.daemon.hangup import handle_hangup
+from vizd.daemon.systemd import SupervisorNotifier
 from vizd.monitoring.log_output import create_observer
-from vizd.supervisor import SupervisorNotifier
 
 if TYPE_CHECKING:  # ``makeService`` imports the daemon, so that ``--check`` and ``--help`` do not have to wait for it.
     from vizd.config.credentials import Credentials
+    from vizd.daemon.shared import SharedLog
     from vizd.service import Vizd
-    from vizd.shared_daemon import SharedLog
 
 __all__ = ["Options", "makeService"]
 
@@ -109,8 +109,8 @@ def makeService(options: Options, reactor: Any = None) -> IService:
     for module, is_used in (
         ("vizd.service", True),
         ("vizd.eventlog.disk.log", config.data_dir),
-        ("vizd.demo", config.demo or config.demo_file),
-        ("vizd.node_handover", config.redis_url),
+        ("vizd.daemon.demo", config.demo or config.demo_file),
+        ("vizd.daemon.node_handover", config.redis_url),
     ):
         if is_used:
             import_module(module)
@@ -126,7 +126,7 @@ def makeService(options: Options, reactor: Any = None) -> IService:
     if config.redis_url is None:
         _CreatedAtStart(partial(_create_alone, config, reactor, credentials)).setServiceParent(daemon)
     else:
-        from vizd.shared_daemon import SharedLogDaemon  # Redis needs modules that other daemons do not.
+        from vizd.daemon.shared import SharedLogDaemon  # Redis needs modules that other daemons do not.
 
         create_daemon = partial(_create_daemon, reactor)
         SharedLogDaemon(config, reactor, credentials, create_daemon, os.environ, _exit_with_error).setServiceParent(

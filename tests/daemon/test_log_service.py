@@ -1,4 +1,4 @@
-"""Tests of ``vizd.log_startup``: a daemon restores what an earlier one has stored in its directory."""
+"""Tests of ``vizd.daemon.log_service``: a daemon restores what an earlier one has stored in its directory."""
 
 import random
 from dataclasses import replace
@@ -21,13 +21,13 @@ from tests.state.streams import Chronicle, Step, steps
 from tests.state.windows import mark
 from tests.stream.made import draft
 from vizd.config.options import Config
+from vizd.daemon.log_service import open_log
 from vizd.eventlog import segment_boundaries
 from vizd.eventlog.disk.log import DiskLog
 from vizd.eventlog.segment import Segment
 from vizd.eventlog.window import WindowDraft
 from vizd.folds import Folds
 from vizd.ingest.registry import Registry
-from vizd.log_startup import open_log
 
 
 class RestartTests(SynchronousTestCase):

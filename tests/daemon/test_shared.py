@@ -13,10 +13,10 @@ from tests.state.newest.test_keyframe import everything
 from tests.stream.made import fsyncs, made
 from vizd.client.publisher import Publisher as Client
 from vizd.config.options import Config
+from vizd.daemon.shared import SharedLog, open_shared_log
 from vizd.eventlog.redis.scripts import KEYFRAMES
 from vizd.eventlog.window import Publisher, PublisherMark, WindowDraft
 from vizd.service import Vizd
-from vizd.shared_daemon import SharedLog, open_shared_log
 
 BEGAN_MS = 1_700_000_000_000
 NODE = Publisher(1, "one", 7)

@@ -1,4 +1,4 @@
-"""Tests of ``vizd.supervisor``, over real sockets."""
+"""Tests of ``vizd.daemon.systemd``, over real sockets."""
 
 import contextlib
 import os
@@ -15,8 +15,8 @@ from twisted.internet.task import Clock
 from twisted.trial.unittest import SynchronousTestCase
 
 from tests.system.process import Daemon
-from vizd import supervisor as supervisor_module
-from vizd.supervisor import SupervisorNotifier
+from vizd.daemon import systemd as supervisor_module
+from vizd.daemon.systemd import SupervisorNotifier
 
 PATIENCE_S = 60
 LINES = "READY=1\nSTATUS=HTTP on {http}, gRPC on {grpc}"
@@ -157,9 +157,7 @@ class DaemonTests(SynchronousTestCase):
         directory = Path(self.mktemp()).absolute()
         directory.mkdir()
         (directory / "log.sqlite3").write_bytes(b"damaged" * 10_000)
-        program = (
-            "import vizd.supervisor as s; s.LOADING_INTERVAL_S = 0.001\nfrom twisted.scripts.twistd import run; run()"
-        )
+        program = "import vizd.daemon.systemd as s; s.LOADING_INTERVAL_S = 0.001\nfrom twisted.scripts.twistd import run; run()"
         extensions: list[str] = []
 
         def read_until_ready() -> None:

@@ -19,6 +19,7 @@ from twisted.python.failure import Failure
 
 from vizd.config.credentials import Credentials
 from vizd.config.options import Config
+from vizd.daemon.systemd import LOADING_INTERVAL_S, SupervisorNotifier
 from vizd.eventlog.interfaces import EPOCH_BYTES
 from vizd.eventlog.multipart_keyframe import STATE
 from vizd.eventlog.redis.connection import RedisError
@@ -28,7 +29,6 @@ from vizd.eventlog.redis.reader import LogReplaced
 from vizd.eventlog.redis.reconnecting import RETRY_S
 from vizd.eventlog.redis.startup import StartingPoint, find_starting_point
 from vizd.folds import Folds
-from vizd.supervisor import LOADING_INTERVAL_S, SupervisorNotifier
 
 __all__ = ["SharedLogDaemon", "SharedLog", "open_shared_log"]
 

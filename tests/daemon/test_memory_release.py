@@ -1,12 +1,12 @@
-"""Tests of ``vizd.memory_release``."""
+"""Tests of ``vizd.daemon.memory_release``."""
 
 from twisted.internet.task import Clock
 from twisted.trial.unittest import TestCase
 
 from tests.eventlog.drafts import draft
+from vizd.daemon.memory_release import SEAL_INTERVAL_S, TRIMMED_BYTES, MemoryRelease, free_memory_trimmer
 from vizd.eventlog.base import BLOCK_BYTES
 from vizd.eventlog.memory import MemoryLog
-from vizd.memory_release import SEAL_INTERVAL_S, TRIMMED_BYTES, MemoryRelease, free_memory_trimmer
 
 BURST_MS = 10_000
 

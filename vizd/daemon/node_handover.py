@@ -9,12 +9,12 @@ from twisted.internet.defer import TimeoutError as DeferredTimeout
 from twisted.internet.task import LoopingCall
 from twisted.logger import Logger
 
+from vizd.daemon.log_service import disconnect_mark, stored_publishers
 from vizd.eventlog.redis.connection import RedisError
 from vizd.eventlog.redis.log import RedisLog
 from vizd.eventlog.window import Publisher, WindowDraft
 from vizd.folds import Folds
 from vizd.ingest.registry import IdentityTaken, KnownPublisher, StreamError
-from vizd.log_startup import disconnect_mark, stored_publishers
 
 __all__ = ["NodeAdoption", "NodeHandover"]
 
