@@ -10,7 +10,7 @@ from rich.console import Console
 
 from tests.incident_file.test_recorded import RECORDED
 from tests.system.process import Daemon
-from vizd.cli.common_options import CommonOptions
+from vizd.cli.options import CommonOptions
 from vizd.cli.top.run import Top
 from vizd.client.subscription import Subscription
 

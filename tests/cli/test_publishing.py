@@ -8,7 +8,7 @@ from tests.client.peer import ScriptedPeer, store_all
 from tests.sim.test_main import run as simulate
 from tests.system.process import Daemon
 from vizd.cli import publishing_options
-from vizd.cli.common_options import CommonOptions
+from vizd.cli.options import CommonOptions
 from vizd.cli.publishing_options import connected_nodes_over_http
 from vizd.client.publisher import Publisher
 from vizd.wire.vizd_pb2 import SWIM_KIND_ALIVE, SwimEvt, VizEvent

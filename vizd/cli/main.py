@@ -7,14 +7,14 @@ from typing import Any, NoReturn
 import click
 
 from vizd import __version__
-from vizd.cli.common_options import common_options, store_options
-from vizd.cli.event_commands import history, tail
-from vizd.cli.forget_command import forget
-from vizd.cli.incident_file_commands import export, replay
-from vizd.cli.incidents_command import incidents
+from vizd.cli.commands.events import history, tail
+from vizd.cli.commands.forget import forget
+from vizd.cli.commands.incident_files import export, replay
+from vizd.cli.commands.incidents import incidents
+from vizd.cli.commands.simulate import simulate
+from vizd.cli.commands.status import findings, state, stats
+from vizd.cli.options import common_options, store_options
 from vizd.cli.run_command import INTERRUPTED, exit_with_error
-from vizd.cli.simulate import simulate
-from vizd.cli.status_commands import findings, state, stats
 from vizd.cli.top.run import top
 
 __all__ = ["main", "vizctl"]

@@ -13,7 +13,7 @@ from rich.console import Console
 from rich.table import Table
 from rich.text import Text
 
-from vizd.cli.event_text import SHORT_TYPES, escape_unprintable, event_text, kind_of, subject_text, with_known_nodes
+from vizd.cli.text import SHORT_TYPES, escape_unprintable, event_text, kind_of, subject_text, with_known_nodes
 from vizd.client.messages import Disconnected
 from vizd.client.timestamps import clock
 from vizd.events.catalogue import TYPES_BY_NAME, EventClass

@@ -8,7 +8,7 @@ from typing import Any
 
 import click
 
-from vizd.cli.common_options import CommonOptions
+from vizd.cli.options import CommonOptions
 from vizd.client.errors import DaemonError
 
 __all__ = ["connected_nodes_over_http", "with_publish_token", "with_publishing_options"]

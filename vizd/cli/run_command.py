@@ -9,7 +9,7 @@ from typing import Any, NoReturn, cast
 
 import click
 
-from vizd.cli.event_text import escape_unprintable
+from vizd.cli.text import escape_unprintable
 from vizd.client.errors import DaemonError
 
 __all__ = ["INTERRUPTED", "PIPE_CLOSED", "exit_with_error", "run_to_end"]

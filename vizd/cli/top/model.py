@@ -9,8 +9,8 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Any
 
-from vizd.cli.event_text import kind_of
 from vizd.cli.incident_text import join_sentences
+from vizd.cli.text import kind_of
 from vizd.client.messages import Batch, Connected, Disconnected, FindingUpdate, Gap, Message, Summary
 from vizd.events.catalogue import TYPES
 

@@ -16,7 +16,7 @@ import click
 from rich.console import Console, Group
 from rich.live import Live
 
-from vizd.cli.common_options import CommonOptions, with_common_options
+from vizd.cli.options import CommonOptions, with_common_options
 from vizd.cli.output import Output
 from vizd.cli.run_command import run_to_end
 from vizd.cli.times import now_ms

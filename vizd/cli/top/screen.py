@@ -5,7 +5,7 @@ from collections.abc import Iterator, Sequence
 
 from rich.text import Text
 
-from vizd.cli.event_text import SHORT_TYPES, WRITES_TEXTS, escape_unprintable
+from vizd.cli.text import SHORT_TYPES, WRITES_TEXTS, escape_unprintable
 from vizd.cli.times import duration_text
 from vizd.cli.top.model import Model, Node
 from vizd.client.messages import FindingUpdate

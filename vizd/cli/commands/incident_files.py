@@ -6,7 +6,7 @@ from typing import Any
 
 import click
 
-from vizd.cli.common_options import CommonOptions, with_common_options
+from vizd.cli.options import CommonOptions, with_common_options
 from vizd.cli.output import Output
 from vizd.cli.progress import progress_bar
 from vizd.cli.publishing_options import with_publishing_options
@@ -113,6 +113,6 @@ def replay(
     The daemon must not have a connection to one of these nodes. This is checked at --url, by default port 9090 of the
     host in --grpc. --ca is for both ports; without --ca the connection to the gRPC port is not encrypted.
     """
-    from vizd.cli.replay_command import replay_file  # Imported here because it loads gRPC, which is slow.
+    from vizd.cli.commands.replay import replay_file  # Imported here because it loads gRPC, which is slow.
 
     replay_file(options, file, grpc, speed, keep_times, force, publish_token_file)

@@ -10,7 +10,7 @@ from typing import Any, BinaryIO, NoReturn
 
 import click
 
-from vizd.cli.common_options import CommonOptions
+from vizd.cli.options import CommonOptions
 from vizd.cli.output import Output
 from vizd.cli.progress import progress_bar
 from vizd.cli.publishing_options import connected_nodes_over_http

@@ -6,7 +6,7 @@ from pathlib import Path
 
 import click
 
-from vizd.cli.common_options import CommonOptions, with_common_options
+from vizd.cli.options import CommonOptions, with_common_options
 from vizd.cli.publishing_options import connected_nodes_over_http, with_publishing_options
 from vizd.cli.run_command import PIPE_CLOSED
 

@@ -8,9 +8,9 @@ from typing import Any
 
 import click
 
-from vizd.cli.common_options import CommonOptions, with_common_options
 from vizd.cli.filter_options import with_filter_options
 from vizd.cli.node_names import load_node_names
+from vizd.cli.options import CommonOptions, with_common_options
 from vizd.cli.output import Output
 from vizd.cli.progress import progress_bar
 from vizd.cli.run_command import run_to_end

@@ -5,8 +5,8 @@ from typing import cast
 import click
 import msgspec
 
-from vizd.cli.common_options import CommonOptions, with_common_options
 from vizd.cli.incident_text import FollowedIncidents, detail_lines, join_sentences, title_line
+from vizd.cli.options import CommonOptions, with_common_options
 from vizd.cli.output import Output
 from vizd.cli.run_command import run_to_end
 from vizd.cli.times import INSTANT, now_ms

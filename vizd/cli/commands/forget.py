@@ -7,7 +7,7 @@ from urllib.parse import urlsplit
 import click
 from click.core import ParameterSource
 
-from vizd.cli.common_options import CommonOptions, with_common_options
+from vizd.cli.options import CommonOptions, with_common_options
 from vizd.cli.output import Output
 from vizd.cli.publishing_options import with_publish_token
 from vizd.cli.run_command import exit_with_error
