@@ -10,7 +10,7 @@ import grpc
 from vizd.client.buffer import SendBuffer
 from vizd.client.encode import events_message, framed, hello_message
 from vizd.ingest.publish import PublishCalls
-from vizd.sim.encoded import EncodedEvent
+from vizd.sim.model.encoded import EncodedEvent
 from vizd.wire.vizd_pb2 import Hello, PublishResponse
 
 MANY_EVENTS, _MANY_BYTES = 100_000, 16 << 20

@@ -18,7 +18,7 @@ from vizd.ingest.publish import PublishCalls
 from vizd.ingest.registry import Registry
 from vizd.insight.finding import Finding
 from vizd.sim.cluster import SimulatedCluster
-from vizd.sim.encoded import EncodedEvent
+from vizd.sim.model.encoded import EncodedEvent
 from vizd.wire.vizd_pb2 import Hello
 
 START_MS = 1_765_000_000_000

@@ -8,7 +8,7 @@ from twisted.trial.unittest import TestCase
 from tests.insight.simulated import Simulation
 from tests.insight.stories import STORIES, Evidence, Story, story_of
 from tests.search import SEARCH
-from tests.sim.test_today import EMITTED
+from tests.sim.model.test_real_nodes import EMITTED
 from vizd.insight.finding import Finding
 from vizd.insight.rules import RULES
 from vizd.sim.scenarios import SCENARIOS

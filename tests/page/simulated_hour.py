@@ -15,10 +15,10 @@ from tests.insight.simulated import Simulation
 from vizd.eventlog.disk.log import DiskLog
 from vizd.eventlog.window import Window, WindowDraft
 from vizd.folds import PART_RETENTION_MS, Folds
-from vizd.sim.healthy_scenarios import start_healthy_activity
-from vizd.sim.node_scenarios import _crash
-from vizd.sim.scenario import MINUTE_MS, Scenario, ScenarioCluster
 from vizd.sim.scenarios import SCENARIOS
+from vizd.sim.scenarios.base import MINUTE_MS, Scenario, ScenarioCluster
+from vizd.sim.scenarios.healthy import start_healthy_activity
+from vizd.sim.scenarios.nodes import _crash
 
 __all__ = ["write_hour"]
 

@@ -60,7 +60,7 @@ CONSISTENCY_TESTS = (
     "tests.events.test_text_template",
     "tests.events.test_writers",
     "tests.sim.test_cluster.SimulatedClusterTests.test_every_released_kind_of_event_occurs_within_four_minutes",
-    "tests.sim.test_today",
+    "tests.sim.model.test_real_nodes",
     "tests.state.newest.test_keys",
     "tests.state.newest.test_projection.ComparisonWithTheModel.test_any_log",
     "tests.wire",

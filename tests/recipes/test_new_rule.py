@@ -64,8 +64,8 @@ class NewRuleTests(SynchronousTestCase):
         self.assertIn('add one to vizd/sim/*_scenarios.py, with findings=("node-left",)', output)
         self.assertIn("run: python docs/generate.py", output)
 
-        tree.insert("vizd/sim/node_scenarios.py", SCENARIO, before="SCENARIOS: Mapping[str, Scenario] = {\n")
-        tree.insert("vizd/sim/node_scenarios.py", SCENARIO_ENTRY, before='    "node-crash": Scenario(\n')
+        tree.insert("vizd/sim/scenarios/nodes.py", SCENARIO, before="SCENARIOS: Mapping[str, Scenario] = {\n")
+        tree.insert("vizd/sim/scenarios/nodes.py", SCENARIO_ENTRY, before='    "node-crash": Scenario(\n')
         tree.run("python", "docs/generate.py")
         tree.run_tests(*tests)
         self.assertIn('"node-left": "left"', tree.read("vizd/page/text/symbols.js"))

@@ -1,7 +1,7 @@
 """A simulated cluster whose time runs faster than the clock, so that tests in real time do not wait for a scenario."""
 
 from vizd.sim.cluster import SimulatedCluster
-from vizd.sim.encoded import EncodedEvent
+from vizd.sim.model.encoded import EncodedEvent
 from vizd.sim.runner import wall_ms
 
 

@@ -15,9 +15,9 @@ from tests.client.test_publisher import aborting
 from tests.signals import signal_other_thread
 from vizd.sim.__main__ import parse_options
 from vizd.sim.cluster import SimulatedCluster
+from vizd.sim.model.real_nodes import node_number
 from vizd.sim.scenarios import SCENARIOS, possible_scenarios
-from vizd.sim.today import node_number
-from vizd.sim.today_scenarios import TODAYS_SCENARIOS
+from vizd.sim.scenarios.real_nodes import TODAYS_SCENARIOS
 
 COMMAND = [sys.executable, "-m", "vizd.sim"]
 # The process has to find this package, also when trial runs in its own directory.

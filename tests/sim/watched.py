@@ -3,9 +3,9 @@
 from random import Random
 
 from vizd.events.decode import kind_of
-from vizd.sim.context import SimulationContext
-from vizd.sim.pace import Pace
-from vizd.sim.timeline import Timeline
+from vizd.sim.model.context import SimulationContext
+from vizd.sim.model.pace import Pace
+from vizd.sim.model.scheduler import Timeline
 from vizd.wire.vizd_pb2 import VizEvent
 
 START_MS = 1_765_000_000_000

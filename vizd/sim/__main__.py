@@ -25,11 +25,11 @@ from vizd.client.credentials import first_token, tls_credentials
 from vizd.client.errors import DaemonError
 from vizd.sim.accounting import Accounting
 from vizd.sim.cluster import MAX_NODES, MAX_RATE, MAX_SHARDS, MIN_RATE, SimulatedCluster
+from vizd.sim.model.real_nodes import default_rate
 from vizd.sim.runner import SimulationRunner, wall_ms
-from vizd.sim.scenario import Scenario
 from vizd.sim.scenarios import DEFAULT_SCENARIO, SCENARIOS, possible_scenarios
-from vizd.sim.today import default_rate
-from vizd.sim.today_scenarios import TODAYS_SCENARIOS
+from vizd.sim.scenarios.base import Scenario
+from vizd.sim.scenarios.real_nodes import TODAYS_SCENARIOS
 
 __all__ = ["main"]
 

@@ -8,23 +8,23 @@ from collections.abc import Mapping, Set
 from random import Random
 from typing import cast
 
-from vizd.sim.context import SimulationContext
-from vizd.sim.disk import Disk
-from vizd.sim.encoded import EncodedEvent, decode_event, encode_event, shift_timestamp
-from vizd.sim.engine import StorageEngine
-from vizd.sim.membership import Membership
-from vizd.sim.pace import Pace
-from vizd.sim.raft import ElectionSchedule, RaftGroup
-from vizd.sim.readings import Readings
-from vizd.sim.scenario import ScenarioCluster
+from vizd.sim.model.context import SimulationContext
+from vizd.sim.model.disk import Disk
+from vizd.sim.model.encoded import EncodedEvent, decode_event, encode_event, shift_timestamp
+from vizd.sim.model.engine import StorageEngine
+from vizd.sim.model.membership import Membership
+from vizd.sim.model.pace import Pace
+from vizd.sim.model.raft import ElectionSchedule, RaftGroup
+from vizd.sim.model.readings import Readings
+from vizd.sim.model.real_nodes import is_reported_today, node_number, raft_server_number, todays_pace
+from vizd.sim.model.scheduler import Timeline
+from vizd.sim.model.shard_moves import ShardMoves
+from vizd.sim.model.shard_opener import ShardOpener
+from vizd.sim.model.today_engine import TodaysEngine
+from vizd.sim.model.today_raft import TodaysRaftGroup
+from vizd.sim.model.uplink import Uplink
 from vizd.sim.scenarios import DEFAULT_SCENARIO, possible_scenarios
-from vizd.sim.shard_moves import ShardMoves
-from vizd.sim.shard_opener import ShardOpener
-from vizd.sim.timeline import Timeline
-from vizd.sim.today import is_reported_today, node_number, raft_server_number, todays_pace
-from vizd.sim.today_engine import TodaysEngine
-from vizd.sim.today_raft import TodaysRaftGroup
-from vizd.sim.uplink import Uplink
+from vizd.sim.scenarios.base import ScenarioCluster
 from vizd.wire.vizd_pb2 import VizEvent
 
 __all__ = ["MAX_NODES", "MAX_RATE", "MAX_SHARDS", "MIN_RATE", "SimulatedCluster"]

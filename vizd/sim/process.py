@@ -6,8 +6,8 @@ from typing import Any
 
 from vizd.client.publisher import Publisher
 from vizd.sim.accounting import NodeAccount
-from vizd.sim.encoded import EncodedEvent
-from vizd.sim.uplink import Uplink
+from vizd.sim.model.encoded import EncodedEvent
+from vizd.sim.model.uplink import Uplink
 
 __all__ = ["NodeProcess", "PublisherMaker"]
 

@@ -19,7 +19,7 @@ from vizd.client.stream import StreamTiming
 from vizd.client.thread import PublisherThread
 from vizd.sim.accounting import Accounting
 from vizd.sim.cluster import SimulatedCluster
-from vizd.sim.encoded import EncodedEvent
+from vizd.sim.model.encoded import EncodedEvent
 from vizd.sim.process import NodeProcess
 
 __all__ = ["SimulationRunner", "wall_ms"]

@@ -1,0 +1,1 @@
+"""The parts of a simulated cluster: Raft, Swim, storage engines and disks, in simulated time."""

@@ -1,0 +1,302 @@
+"""The storage engine of one shard on one node, with a write-ahead log (WAL), a memtable and LSM levels.
+
+The engine flushes its memtable from time to time, and each flush is followed by a compaction. Write pressure can lead
+to a stall. The caller takes the frequent readings (fsync, slot heat, write pressure) at the rate that it needs.
+"""
+
+from collections.abc import Callable
+
+from vizd.sim.model.compaction import LEVELS, Compactor
+from vizd.sim.model.context import SimulationContext
+from vizd.sim.model.disk import Disk
+from vizd.sim.model.heat import SLOTS, Heat
+from vizd.sim.model.replica import Replica
+from vizd.wire.vizd_pb2 import (
+    FLUSH_REASON_MANUAL,
+    FLUSH_REASON_MEMTABLE_SIZE,
+    FLUSH_REASON_WAL_AGE,
+    LsmEvt,
+    SlotHeatEvt,
+    VizEvent,
+    WalEvt,
+)
+
+__all__ = ["HIGH_PRESSURE", "L0_STALL_THRESHOLD", "StorageEngine"]
+
+HEAT_LEVELS = 2
+HIGH_PRESSURE = 0.8
+_CALM_PRESSURE = 0.25
+_HIGH_PRESSURE_SLOWNESS = 6
+_L0_FILES_USUAL, L0_STALL_THRESHOLD, _MAX_L0_FILES = 8, 12, 36
+_MEMTABLE_BYTES = 64 * 1024 * 1024
+_FLUSH_REASONS = (FLUSH_REASON_MEMTABLE_SIZE,) * 6 + (FLUSH_REASON_WAL_AGE,) * 2 + (FLUSH_REASON_MANUAL,)
+_FLUSHED_LEVELS = (0, *range(1, LEVELS), 1)
+_PRESSURE_OFFSETS = (0.0, 0.02, -0.01, 0.03, -0.02, 0.01, -0.03, 0.0, 0.04, -0.04)
+_BUSY_RETRY_MS = 500
+_QUICK_QUARTER_MS = 500
+_FAILED_RETRY_MS = 10_000
+_TRIES_PER_FLUSH = 3
+_PILE_UP_MS = 2_000
+_PILE_UP_EVENTS = 6
+
+
+class StorageEngine:
+    """The storage engine of one replica.
+
+    :ivar node: the node on which it runs.
+    :ivar shard: the shard that it stores.
+    :ivar is_busy: whether it is flushing, compacting, or under too many writes.
+    :ivar is_behind: whether its compactions are far behind its writes.
+    :ivar is_open: whether it is running, provided that its node is up.
+    """
+
+    compactor_type: type[Compactor] = Compactor
+
+    def __init__(self, context: SimulationContext, node: int, shard: int, disk: Disk) -> None:
+        """
+        :param context: the objects that all parts of the cluster share.
+        :param disk: the disk of the node.
+        """
+        rng = context.rng
+        self.node = node
+        self.shard = shard
+        self.is_busy = False
+        self.is_behind = False
+        self.is_open = True
+        self._context = context
+        self._disk = disk
+        self._replica = Replica(context, node, shard)
+        self._heat = Heat(rng)
+        self._compactor = self.compactor_type(self._replica, self._heat)
+        self._segment = rng.randint(1, 40)
+        self._encoded_fsyncs: dict[int, bytes] = {}
+        self._encoded_heat: dict[int, bytes] = {}
+        self._file = rng.randint(100, 400)
+        self._seqno = rng.randint(10_000, 90_000)
+        self._pressure = self._usual_pressure = rng.uniform(0.1, _CALM_PRESSURE)
+        self._waiting_files: list[int] = []
+        self._pressure_offset_index = rng.randrange(len(_PRESSURE_OFFSETS))
+        self._heat_index = rng.randrange(SLOTS * HEAT_LEVELS)
+
+    # Readings. Nearly all events come from these methods, so they are optimised for speed. Each returns a serialized
+    # VizEvent without a timestamp.
+
+    def encode_fsync(self, usual_ms: float) -> bytes:
+        """Return a Wal.Fsync event.
+
+        :param usual_ms: the duration on a normal disk without write pressure.
+        """
+        slowness = (
+            self._disk.slowness if self._pressure <= HIGH_PRESSURE else _HIGH_PRESSURE_SLOWNESS * self._disk.slowness
+        )
+        duration_ms = round(usual_ms * slowness)
+        encoded = self._encoded_fsyncs.get(duration_ms)
+        if encoded is None:
+            wal = WalEvt(node=self.node, seg=self._segment, fsync=WalEvt.Fsync(ms=duration_ms))
+            encoded = VizEvent(owner_shard=self.shard, wal=wal).SerializeToString()
+            self._encoded_fsyncs[duration_ms] = encoded
+        return encoded
+
+    def encode_slot_heat(self) -> bytes:
+        """Return a SlotHeat event of the next slot, in rotation."""
+        turn = self._heat_index = (self._heat_index + 1) % (SLOTS * HEAT_LEVELS)
+        encoded = self._encoded_heat.get(turn)
+        if encoded is None:
+            level, slot = divmod(turn, SLOTS)
+            heat = self._heat.heat_of_slot(slot) / (1 + level)
+            reading = SlotHeatEvt(node=self.node, level=level + 1, slot=slot, heat=heat, k=1 if heat > 0.5 else 4)
+            encoded = VizEvent(owner_shard=self.shard, slot_heat=reading).SerializeToString()
+            self._encoded_heat[turn] = encoded
+        return encoded
+
+    def encode_write_pressure(self) -> bytes:
+        """Return an Lsm.WritePressureUpdate event."""
+        return VizEvent(owner_shard=self.shard, lsm=self._write_pressure_event()).SerializeToString()
+
+    def _write_pressure_event(self) -> LsmEvt:
+        turn = self._pressure_offset_index = (self._pressure_offset_index + 1) % len(_PRESSURE_OFFSETS)
+        ratio = round(min(1.0, max(0.0, self._pressure + _PRESSURE_OFFSETS[turn])), 2)
+        reading = LsmEvt.WritePressureUpdate(ratio=ratio, high=ratio > HIGH_PRESSURE, threshold=HIGH_PRESSURE)
+        return LsmEvt(node=self.node, write_pressure_update=reading)
+
+    # State changes.
+
+    def move_hot_slot(self) -> None:
+        """Make a neighbour of the hot slot the new hot slot."""
+        self._heat.move_hot_slot()
+        self._encoded_heat.clear()
+
+    def reset(self) -> None:
+        """Reset the engine because the node's process has ended. Scheduled work is cancelled."""
+        self._replica.cancel_calls()
+        self.is_busy = self.is_behind = False
+        self._pressure = self._usual_pressure
+        self._waiting_files.clear()
+
+    def report_truncated_log(self) -> None:
+        """Report that the end of the log was damaged by a crash and has been cut off."""
+        self._replica.report_wal(WalEvt(seg=self._segment, corruption_truncated=WalEvt.CorruptionTruncated()))
+
+    def flush(self) -> None:
+        """Start a flush, followed by a compaction. Do nothing if the engine is busy."""
+        if not self.is_busy:
+            self.is_busy = True
+            self._flush_memtable(then=self._admit_and_compact)
+
+    def raise_write_pressure(self, max_pressure: float, stalled_ms: float) -> None:
+        """Raise the write pressure in steps, stall, and relieve the pressure with a flush. Do nothing if busy.
+
+        :param max_pressure: the highest pressure, 0 to 1.
+        :param stalled_ms: the duration of the L0 stall.
+        """
+        if not self.is_busy:
+            self.is_busy = True
+            self._raise_pressure_step(max_pressure, stalled_ms)
+
+    def delay_compaction(self, for_ms: float, compacting: bool = True) -> None:
+        """Let files accumulate in L0 and writes stall in bursts, then compact them. Wait first if the engine is busy.
+
+        :param for_ms: the duration of the delay.
+        :param compacting: the cause of the delay: ``True`` for one slow compaction, ``False`` for no compaction at all.
+        """
+
+        def begin() -> None:
+            if compacting:
+                self._compactor.compact(0, for_ms / 4, then=self._compact_waiting_files)
+            else:
+                self._replica.after(for_ms, self._compact_waiting_files)
+            self._accumulate_l0_files(_L0_FILES_USUAL)
+
+        self._start_when_idle(begin)
+
+    def hang_compaction(self, for_ms: float) -> None:
+        """Run a compaction that makes no progress for ``for_ms`` and then finishes. If busy, wait first."""
+        self._start_when_idle(
+            lambda: self._compactor.compact(1, _QUICK_QUARTER_MS, then=self._become_idle, hangs_ms=for_ms)
+        )
+
+    def fail_compactions(self, for_ms: float) -> None:
+        """Let compactions fail for ``for_ms``, with a retry every 10 s, and then let one finish.
+
+        Wait first if the engine is busy.
+        """
+
+        def compact(tries: int) -> None:
+            if tries * _FAILED_RETRY_MS > for_ms:
+                self._compactor.compact(0, _QUICK_QUARTER_MS, then=self._compact_waiting_files)
+                return
+            self._compactor.start_failing_compaction(0)
+            if tries % _TRIES_PER_FLUSH == 0:
+                self._flush_memtable(then=self._waiting_files.append)
+            self._replica.after(_FAILED_RETRY_MS, lambda: compact(tries + 1))
+
+        self._start_when_idle(lambda: compact(1))
+
+    def _start_when_idle(self, begin: Callable[[], object]) -> None:
+        if self.is_busy:
+            self._replica.after(_BUSY_RETRY_MS, lambda: self._start_when_idle(begin))
+        else:
+            self.is_busy = self.is_behind = True
+            begin()
+
+    def _become_idle(self) -> None:
+        self.is_busy = self.is_behind = False
+
+    def _flush_memtable(self, then: Callable[[int], object]) -> None:
+        """Flush the memtable in steps, then call ``then`` with the number of the new file."""
+        rng, after = self._context.rng, self._replica.after
+        memtable_bytes = round(_MEMTABLE_BYTES * rng.uniform(0.6, 1.0))
+        first_seqno = self._seqno
+        self._seqno += rng.randint(2_000, 20_000)
+        reason = rng.choice(_FLUSH_REASONS)
+        triggered = LsmEvt.FlushTriggered(reason=reason, memtable_bytes=memtable_bytes)
+        self._replica.report_lsm(LsmEvt(flush_triggered=triggered))
+
+        def start() -> None:
+            started = LsmEvt.FlushStart(seqno_min=first_seqno, seqno_max=self._seqno - 1)
+            self._replica.report_lsm(LsmEvt(flush_start=started))
+            self._segment += 1
+            self._encoded_fsyncs.clear()
+            self._replica.report_wal(WalEvt(seg=self._segment, segment_roll=WalEvt.SegmentRoll(bytes=memtable_bytes)))
+            after(rng.uniform(80, 500), complete)
+
+        def complete() -> None:
+            self._file += 1
+            file, entries = self._file, self._seqno - first_seqno
+            written = LsmEvt.FlushComplete(file_number=file, bytes=memtable_bytes // 2, entries=entries)
+            self._replica.report_lsm(LsmEvt(flush_complete=written))
+            self._replica.report_lsm(LsmEvt(l0_admission_start=LsmEvt.L0AdmissionStart(file_number=file)))
+            then(file)
+
+        after(rng.uniform(2, 10), start)
+
+    def _admit_and_compact(self, file: int) -> None:
+        rng, after = self._context.rng, self._replica.after
+
+        def admitted() -> None:
+            self._report_admitted(file)
+            after(rng.uniform(50, 200), collected)
+
+        def collected() -> None:
+            self._replica.report_wal(WalEvt(seg=self._segment - 1, segment_gc=WalEvt.SegmentGc()))
+            self._compactor.compact(rng.choice(_FLUSHED_LEVELS), rng.uniform(300, 1_500), then=self._become_idle)
+
+        after(rng.uniform(5, 40), admitted)
+
+    def _report_admitted(self, file: int) -> None:
+        slot = self._context.rng.randrange(SLOTS)
+        admitted = LsmEvt.L0AdmissionComplete(file_number=file, target_slot=slot)
+        self._replica.report_lsm(LsmEvt(l0_admission_complete=admitted))
+
+    def _raise_pressure_step(self, max_pressure: float, stalled_ms: float) -> None:
+        self._set_pressure(min(max_pressure, self._pressure + 0.12))
+        if self._pressure < max_pressure:
+            self._replica.after(500, lambda: self._raise_pressure_step(max_pressure, stalled_ms))
+        else:
+            self._report_stalls_until(
+                self._l0_files_at_stall(), self._context.timeline.now_ms + stalled_ms, then=self._relieve_pressure
+            )
+
+    def _l0_files_at_stall(self) -> int:
+        """Return the number of L0 files at which write pressure ends in a stall."""
+        return L0_STALL_THRESHOLD + self._context.rng.randint(1, 6)
+
+    def _relieve_pressure(self) -> None:
+        self._set_pressure(self._usual_pressure)
+        self._flush_memtable(then=self._admit_and_compact)
+
+    def _set_pressure(self, pressure: float) -> None:
+        self._pressure = pressure
+        self._replica.report_lsm(self._write_pressure_event())
+
+    def _report_stalls_until(self, files: int, until_ms: float, then: Callable[[], object]) -> None:
+        if self._context.timeline.now_ms >= until_ms:
+            then()
+            return
+        self._replica.report_lsm(LsmEvt(l0_stall=LsmEvt.L0Stall(file_count=files, threshold=L0_STALL_THRESHOLD)))
+        self._replica.after(self._context.pace.stall_ms, lambda: self._report_stalls_until(files, until_ms, then))
+
+    def _accumulate_l0_files(self, files: int) -> None:
+        if not self.is_behind:
+            return
+        step_ms = max(_PILE_UP_MS, _PILE_UP_EVENTS * self._context.pace.stall_ms)
+        self._set_pressure(min(0.95, self._pressure + 0.2))
+        if files < _MAX_L0_FILES:
+            files += 1
+            self._flush_memtable(then=self._waiting_files.append)
+        if files > L0_STALL_THRESHOLD:
+            self._report_stalls_until(files, self._context.timeline.now_ms + 0.6 * step_ms, then=lambda: None)
+        self._replica.after(step_ms, lambda: self._accumulate_l0_files(files))
+
+    def _compact_waiting_files(self) -> None:
+        """Run short compactions until L0 has admitted all waiting files and the pressure is back to normal."""
+        self.is_behind = False
+        rng, waiting = self._context.rng, self._waiting_files
+        for file in waiting[:L0_STALL_THRESHOLD]:
+            self._report_admitted(file)
+        del waiting[:L0_STALL_THRESHOLD]
+        self._set_pressure(max(self._usual_pressure, self._pressure - 0.2))
+        if waiting or self._pressure > self._usual_pressure:
+            self._compactor.compact(0, rng.uniform(150, 300), then=self._compact_waiting_files)
+        else:
+            self._become_idle()

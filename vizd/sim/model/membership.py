@@ -1,0 +1,144 @@
+"""The faults of the nodes of a simulated cluster: they crash, leave, freeze, are cut off, and return.
+
+This module has the truth, and ``swim`` what the nodes report about it. The callbacks change leaders and engines.
+"""
+
+from collections.abc import Callable, Collection, Sequence
+from itertools import chain, cycle
+
+from vizd.sim.model.context import SimulationContext
+from vizd.sim.model.swim import Swim
+
+__all__ = ["Membership"]
+
+_HANDOVER_MS = 400
+"""The time in which a node that leaves gives up its shards. No node suspects it so soon."""
+
+
+class Membership:
+    """The nodes and their faults, in any combination. A fault that a node has already is ignored.
+
+    :ivar down_nodes: nodes whose processes do not run: dead or departed.
+    :ivar frozen_nodes: nodes whose processes are stopped, and keep their connections.
+    :ivar unreachable_nodes: nodes that take no part in Raft: down, frozen, cut off from all, or with a disk that hangs.
+    :ivar isolated_nodes: one side of a network partition. These nodes reach each other, but not the rest.
+    """
+
+    def __init__(
+        self,
+        context: SimulationContext,
+        nodes: Sequence[int],
+        on_ended: Callable[[int], object],
+        on_started: Callable[[int, bool], object],
+        on_changed: Callable[[], object],
+    ) -> None:
+        """
+        :param nodes: the numbers of all nodes, which are alive at first.
+        :param on_ended: called with a node whose process has ended.
+        :param on_started: called with a node that has a new process, and whether the previous one had crashed.
+        :param on_changed: called after these, and after each other change.
+        """
+        self.down_nodes: set[int] = set()
+        self.frozen_nodes: set[int] = set()
+        self.unreachable_nodes: set[int] = set()
+        self.isolated_nodes: set[int] = set()
+        self._cut_off_nodes: set[int] = set()
+        self._hung_nodes: set[int] = set()
+        self._silent_nodes: set[int] = set()
+        """The nodes that answer no probe."""
+        self._context = context
+        self._nodes = nodes
+        self._on_ended = on_ended
+        self._on_started = on_started
+        self._on_changed = on_changed
+        self._swim = Swim(context, nodes, self._reaches)
+        # Each fault occurs once within the first minutes, so that a viewer sees all of them. Later, most are harmless.
+        stories = (self.suspect_temporarily, self.crash, self.leave)
+        self._faults = chain(stories, cycle((*stories, self.suspect_temporarily, self.suspect_temporarily)))
+
+    def report_all_alive(self) -> None:
+        """Report each node as alive."""
+        self._swim.report_all_alive()
+
+    def disturb_random_node(self) -> None:
+        """Apply the next fault to a random node, unless a node is away or the cluster has only one."""
+        if len(self._nodes) > 1 and not self.unreachable_nodes:
+            next(self._faults)(self._context.rng.choice(self._nodes))
+
+    def suspect_temporarily(self, node: int) -> None:
+        """Make ``node`` unreachable for 2 to 5 s, too short for a confirmation. It continues to run."""
+        self._add_for(self._cut_off_nodes, {node}, self._context.rng.uniform(2_000, 5_000))
+
+    def freeze(self, node: int, for_ms: float) -> None:
+        """Stop the process of ``node`` for ``for_ms``, as SIGSTOP does."""
+        self._add_for(self.frozen_nodes, {node} - self.down_nodes, for_ms)
+
+    def hang_disk(self, node: int, for_ms: float) -> None:
+        """Let no fsync of ``node`` end for ``for_ms``. Its Raft groups wait for the disk, but it answers probes."""
+        self._add_for(self._hung_nodes, {node}, for_ms)
+
+    def partition_network(self, side: Collection[int], for_ms: float) -> None:
+        """Separate ``side`` from the other nodes for ``for_ms``. During a partition, these nodes join its side."""
+        self._add_for(self.isolated_nodes, set(side), for_ms)
+
+    def crash(self, node: int, for_ms: float | None = None, then: Callable[[], object] = lambda: None) -> None:
+        """Kill the process of ``node``, and start a new one later.
+
+        :param for_ms: the time until then; ``None``: 8 to 15 s.
+        :param then: called when it has returned.
+        """
+        self._end_process(node, for_ms or self._context.rng.uniform(8_000, 15_000), then, crashed=True)
+
+    def leave(self, node: int) -> None:
+        """Restart ``node`` in an orderly way: it gives up its shards, reports that it leaves, and returns later."""
+
+        def go() -> None:
+            if node not in self._silent_nodes:
+                self._swim.leave(node, [each for each in self._nodes if each != node and self._reaches(each, node)])
+                self._end_process(node, self._context.rng.uniform(4_500, 8_500), lambda: None, crashed=False)
+
+        self._add_for(self._cut_off_nodes, {node}, _HANDOVER_MS)
+        self._context.timeline.after(_HANDOVER_MS, go)
+
+    def _add_for(self, faulty: set[int], nodes: set[int], for_ms: float) -> None:
+        nodes -= faulty
+
+        def recover() -> None:
+            faulty.difference_update(nodes)
+            self._process_change()
+
+        faulty.update(nodes)
+        self._context.timeline.after(for_ms, recover)
+        self._process_change()
+
+    def _end_process(self, node: int, for_ms: float, then: Callable[[], object], *, crashed: bool) -> None:
+        def start() -> None:
+            self.down_nodes.discard(node)
+            self._update_sets()
+            self._swim.join(node)
+            self._on_started(node, crashed)
+            self._process_change()
+            then()
+
+        if node not in self.down_nodes:
+            self.down_nodes.add(node)
+            self.frozen_nodes.discard(node)
+            self._context.timeline.after(for_ms, start)
+            self._on_ended(node)
+            self._process_change()
+
+    def _update_sets(self) -> None:
+        self._silent_nodes = self.down_nodes | self.frozen_nodes | self._cut_off_nodes
+        self.unreachable_nodes.clear()  # Raft groups have a reference to it.
+        self.unreachable_nodes.update(self._silent_nodes, self._hung_nodes)
+
+    def _process_change(self) -> None:
+        self._update_sets()
+        self._swim.probe(self._nodes if self.isolated_nodes else self._silent_nodes)
+        self._on_changed()
+
+    def _reaches(self, observer: int, subject: int) -> bool | None:
+        if observer in self._silent_nodes:
+            return None
+        is_same_side = (observer in self.isolated_nodes) == (subject in self.isolated_nodes)
+        return is_same_side and subject not in self._silent_nodes

@@ -1,0 +1,101 @@
+"""What the nodes of a simulated cluster report about each other. Each node has its own view.
+
+As in real SWIM, a node can't tell a dead node from one that is frozen or on the other side of a partition.
+"""
+
+from collections.abc import Callable, Collection, Iterable, Sequence
+from functools import partial
+from itertools import islice
+
+from vizd.sim.model.context import SimulationContext
+from vizd.wire.vizd_pb2 import (
+    SWIM_KIND_ALIVE,
+    SWIM_KIND_CONFIRM,
+    SWIM_KIND_LEAVE,
+    SWIM_KIND_SUSPECT,
+    SwimEvt,
+    SwimKind,
+    VizEvent,
+)
+
+__all__ = ["Swim"]
+
+_MAX_OBSERVERS = 8
+"""The most nodes that report the same node, so that the reports of a large cluster do not exceed its rate."""
+_FIRST_PROBE_MS, _LAST_PROBE_MS = 500, 4_500
+_CONFIRM_MS = 4_500, 5_500
+_ALIVE_MS = 10, 400
+
+
+class Swim:
+    """Reports changes of who reaches whom, with the delays of real nodes."""
+
+    def __init__(
+        self, context: SimulationContext, nodes: Sequence[int], reaches: Callable[[int, int], bool | None]
+    ) -> None:
+        """
+        :param reaches: returns whether the first node reaches the second; ``None`` if it does not probe at present.
+        """
+        self._context = context
+        self._nodes = nodes
+        self._reaches = reaches
+        self._missed: dict[int, dict[int, int | None]] = {}
+        """By node, the observers that miss it: with the time at which they confirm it, or ``None`` after that."""
+
+    def probe(self, subjects: Iterable[int]) -> None:
+        """Let the others notice a change: these nodes may be missing, and the missed ones may be back."""
+        rng, after = self._context.rng, self._context.timeline.after
+        observers = rng.sample(self._nodes, len(self._nodes))
+        for subject in sorted({*subjects, *self._missed}):
+            known = self._missed.get(subject, {})
+            new = (each for each in observers if each not in known and self._reaches(each, subject) is False)
+            for observer in (*known, *islice(new, max(0, _MAX_OBSERVERS - len(known)))):
+                if self._reaches(observer, subject):
+                    delay_ms = rng.uniform(*_ALIVE_MS)
+                else:  # Half of the nodes notice it within a second.
+                    delay_ms = _FIRST_PROBE_MS + (_LAST_PROBE_MS - _FIRST_PROBE_MS) * rng.random() ** 3
+                after(delay_ms, partial(self._update_view, observer, subject))
+
+    def join(self, node: int) -> None:
+        """Start a new process of ``node``. It reports nothing about other nodes until it has reached them."""
+        self._report(node, node, SWIM_KIND_ALIVE)
+        for subject in self._nodes:
+            self._forget(node, subject)
+            if self._reaches(node, subject) is False:
+                self._missed.setdefault(subject, {})[node] = None
+
+    def leave(self, node: int, observers: Collection[int]) -> None:
+        """Report that ``node`` leaves. The ``observers`` receive its message, and do not suspect it."""
+        self._report(node, node, SWIM_KIND_LEAVE)
+        for observer in islice(observers, _MAX_OBSERVERS):
+            self._missed.setdefault(node, {})[observer] = None
+            self._report(observer, node, SWIM_KIND_LEAVE)
+
+    def report_all_alive(self) -> None:
+        """Let each node report itself as alive."""
+        for node in self._nodes:
+            self._report(node, node, SWIM_KIND_ALIVE)
+
+    def _update_view(self, observer: int, subject: int) -> None:
+        reaches, timeline = self._reaches(observer, subject), self._context.timeline
+        missed = self._missed.get(subject, {})
+        if reaches and observer in missed:
+            self._forget(observer, subject)
+            self._report(observer, subject, SWIM_KIND_ALIVE)
+        elif reaches is False and observer not in missed and len(missed) < _MAX_OBSERVERS:
+            delay_ms = round(self._context.rng.uniform(*_CONFIRM_MS))
+            self._missed.setdefault(subject, {})[observer] = timeline.now_ms + delay_ms
+            self._report(observer, subject, SWIM_KIND_SUSPECT)
+            timeline.after(delay_ms, partial(self._update_view, observer, subject))
+        elif reaches is False and (due_ms := missed.get(observer)) is not None and due_ms <= timeline.now_ms:
+            missed[observer] = None
+            self._report(observer, subject, SWIM_KIND_CONFIRM)
+
+    def _forget(self, observer: int, subject: int) -> None:
+        if subject in self._missed:
+            self._missed[subject].pop(observer, None)
+            if not self._missed[subject]:
+                del self._missed[subject]
+
+    def _report(self, node: int, subject: int, kind: SwimKind) -> None:
+        self._context.report(node, VizEvent(swim=SwimEvt(node=subject, kind=kind)))

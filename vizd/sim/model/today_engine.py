@@ -1,0 +1,105 @@
+"""The storage engine of a shard as real nodes have it today. Some of its events differ from those of planned nodes."""
+
+from math import inf
+
+from vizd.sim.model.compaction import Compactor
+from vizd.sim.model.context import SimulationContext
+from vizd.sim.model.disk import Disk
+from vizd.sim.model.engine import L0_STALL_THRESHOLD, StorageEngine
+from vizd.wire.vizd_pb2 import CompEvt, LsmEvt, VizEvent, WalEvt
+
+__all__ = ["TodaysEngine"]
+
+_RAFT_LOG_NODE = 0
+"""The node number in WAL events of a Raft log, which does not know its node."""
+_HIGH_SHARE = 0.5
+_MOST_WRITES = 0.52
+"""The share of writes at the highest pressure. It is never 1, because clients always read, too."""
+_READ_SHARE = 0.1
+"""The part of the distance to the target share that each read removes."""
+_MAX_ENCODED_FSYNCS = 1_000
+
+
+class TodaysCompactor(Compactor):
+    """Reports a slot's numbers from before the selection. A slot that was never selected has an infinite score."""
+
+    def _selection_event(self, slot: int, explored: bool) -> CompEvt.BanditSelection:
+        selection = super()._selection_event(slot, explored)
+        selection.selection_count -= 1
+        if not selection.selection_count:
+            selection.ucb_score, selection.avg_reward = inf, 0
+        return selection
+
+
+class TodaysEngine(StorageEngine):
+    """A storage engine that is closed until ``open`` is called, and again after the node's process has ended."""
+
+    compactor_type = TodaysCompactor
+
+    def __init__(self, context: SimulationContext, node: int, shard: int, disk: Disk) -> None:
+        """Create a closed engine. The parameters are those of ``StorageEngine``."""
+        super().__init__(context, node, shard, disk)
+        self.is_open = False
+        self.is_busy = True  # Until it is open, scenarios wait for it or leave it out.
+        self._segment = self._file = 0
+        self._seqno = 1
+        self._has_logs = False
+        self._truncated: dict[int, int] = {}
+        self._write_share = _MOST_WRITES * self._pressure
+        self._is_raft_log = False
+        self._raft_log_fsyncs: dict[bytes, bytes] = {}
+
+    def open(self, after_kill: bool) -> None:
+        """Start the engine.
+
+        :param after_kill: whether the previous process was killed and therefore did not close its logs.
+        """
+        self.is_open = True
+        self.is_busy = False
+        if after_kill and self._has_logs:
+            self.report_truncated_log()
+        self._has_logs = True
+
+    def reset(self) -> None:
+        """Close the engine, because the node's process has ended."""
+        super().reset()
+        self.is_open = False
+        self.is_busy = True
+
+    def report_truncated_log(self) -> None:
+        """Report that the zeros after the last record of both logs were cut off; once per segment."""
+        for node, segment in ((self.node, self._segment), (_RAFT_LOG_NODE, 0)):
+            if self._truncated.get(node) != segment:
+                self._truncated[node] = segment
+                wal = WalEvt(node=node, seg=segment, corruption_truncated=WalEvt.CorruptionTruncated())
+                self._context.report(self.node, VizEvent(owner_shard=self.shard, wal=wal))
+
+    def encode_fsync(self, usual_ms: float) -> bytes:
+        """Return a Wal.Fsync event, alternately of the engine's log and of the Raft log."""
+        encoded = super().encode_fsync(usual_ms)
+        self._is_raft_log = not self._is_raft_log
+        if not self._is_raft_log:
+            return encoded
+        if encoded not in self._raft_log_fsyncs:
+            if len(self._raft_log_fsyncs) >= _MAX_ENCODED_FSYNCS:
+                self._raft_log_fsyncs.clear()
+            event = VizEvent.FromString(encoded)
+            event.wal.node, event.wal.seg = _RAFT_LOG_NODE, 0
+            self._raft_log_fsyncs[encoded] = event.SerializeToString()
+        return self._raft_log_fsyncs[encoded]
+
+    def move_hot_slot(self) -> None:
+        """Let clients read: the hot slot moves, and the share of writes falls."""
+        super().move_hot_slot()
+        self._write_share += _READ_SHARE * (_MOST_WRITES * self._pressure - self._write_share)
+
+    def _write_pressure_event(self) -> LsmEvt:
+        """Return the share of writes among all operations. It only changes when there are operations."""
+        self._write_share = max(self._write_share, _MOST_WRITES * self._pressure)
+        ratio = round(self._write_share, 4)
+        reading = LsmEvt.WritePressureUpdate(ratio=ratio, high=ratio > _HIGH_SHARE, threshold=_HIGH_SHARE)
+        return LsmEvt(node=self.node, write_pressure_update=reading)
+
+    def _l0_files_at_stall(self) -> int:
+        """Return a number below the threshold, because such stalls are caused by a full memtable."""
+        return self._context.rng.randrange(L0_STALL_THRESHOLD)

@@ -1,0 +1,37 @@
+"""The scenarios of simulated clusters. Each one repeats until the simulation ends.
+
+A scenario is a function that takes a ``ScenarioCluster``. The scenarios are in modules by subject, each with a sentence
+that describes it. This module gives them their names.
+"""
+
+from collections.abc import Mapping
+
+from vizd.sim.scenarios import engines as engine_scenarios
+from vizd.sim.scenarios import healthy as healthy_scenarios
+from vizd.sim.scenarios import nodes as node_scenarios
+from vizd.sim.scenarios import publishing as publishing_scenarios
+from vizd.sim.scenarios import shards as shard_scenarios
+from vizd.sim.scenarios.base import Scenario
+from vizd.sim.scenarios.real_nodes import TODAYS_SCENARIOS
+
+__all__ = ["DEFAULT_SCENARIO", "SCENARIOS", "possible_scenarios"]
+
+DEFAULT_SCENARIO = "lively"
+
+SCENARIOS: Mapping[str, Scenario] = {
+    **healthy_scenarios.SCENARIOS,
+    **node_scenarios.SCENARIOS,
+    **shard_scenarios.SCENARIOS,
+    **engine_scenarios.SCENARIOS,
+    **publishing_scenarios.SCENARIOS,
+}
+"""The scenarios by name, without those that need ``--as-of-today``."""
+
+
+def possible_scenarios(as_of_today: bool) -> Mapping[str, Scenario]:
+    """Return the scenarios that today's nodes can have, or else those of nodes with all planned features."""
+    if not as_of_today:
+        return SCENARIOS
+    return {
+        name: each for name, each in (*SCENARIOS.items(), *TODAYS_SCENARIOS.items()) if not each.needs_planned_nodes
+    }

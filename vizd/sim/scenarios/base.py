@@ -1,0 +1,101 @@
+"""The parts of a cluster that a scenario can change, and the definition of a scenario."""
+
+from collections import Counter
+from collections.abc import Callable, Mapping, Sequence
+from dataclasses import dataclass
+
+from vizd.sim.model.context import SimulationContext
+from vizd.sim.model.disk import Disk
+from vizd.sim.model.engine import StorageEngine
+from vizd.sim.model.membership import Membership
+from vizd.sim.model.raft import RaftGroup
+from vizd.sim.model.shard_moves import ShardMoves
+from vizd.sim.model.uplink import Uplink
+
+__all__ = ["MINUTE_MS", "ScenarioCluster", "Scenario"]
+
+MINUTE_MS = 60_000
+
+
+@dataclass(frozen=True, slots=True)
+class ScenarioCluster:
+    """The parts of a simulated cluster.
+
+    :ivar nodes: the node numbers.
+    :ivar engines: the storage engines by node and shard. They change when replicas move.
+    :ivar disks: by node. :ivar uplinks: by node.
+    :ivar clock_errors_ms: by node, the error of its clock (its time minus the correct time), if it has one.
+    :ivar rate: events per second of the whole cluster.
+    """
+
+    context: SimulationContext
+    nodes: Sequence[int]
+    membership: Membership
+    groups: Sequence[RaftGroup]
+    shard_moves: ShardMoves
+    engines: Mapping[tuple[int, int], StorageEngine]
+    disks: Mapping[int, Disk]
+    uplinks: Mapping[int, Uplink]
+    clock_errors_ms: dict[int, int]
+    rate: int
+
+    @property
+    def has_open_engine(self) -> bool:
+        """Whether a running node has an open engine."""
+        down = self.membership.down_nodes
+        return any(engine.is_open and engine.node not in down for engine in self.engines.values())
+
+    def random_engine(self) -> StorageEngine:
+        """Return a random open engine of a running node. There must be one."""
+        rng, down = self.context.rng, self.membership.down_nodes
+        while True:
+            group = rng.choice(self.groups)
+            node = rng.choice(group.replicas)
+            if node not in down and self.engines[node, group.shard].is_open:
+                return self.engines[node, group.shard]
+
+    def random_uplink(self) -> Uplink:
+        """Return the uplink of a random node."""
+        return self.uplinks[self.context.rng.choice(self.nodes)]
+
+    def engines_of(self, node: int) -> list[StorageEngine]:
+        """Return the engines of ``node``."""
+        return [engine for (where, _), engine in self.engines.items() if where == node]
+
+    def groups_led_by(self, node: int) -> list[RaftGroup]:
+        """Return the groups of the shards that ``node`` leads."""
+        return [group for group in self.groups if group.leader == node]
+
+    def busiest_leader(self) -> int:
+        """Return the node that leads most shards, because a fault of this node has the most visible effects."""
+        leaders = Counter(group.leader for group in self.groups if group.leader is not None)
+        return max(self.nodes, key=leaders.__getitem__)
+
+    def schedule_repeatedly(self, first_ms: float, every_ms: float, act: Callable[["ScenarioCluster"], object]) -> None:
+        """Call ``act`` after ``first_ms``, and then every ``every_ms``."""
+
+        def once() -> None:
+            act(self)
+            self.context.timeline.after(every_ms, once)
+
+        self.context.timeline.after(first_ms, once)
+
+
+@dataclass(frozen=True, slots=True)
+class Scenario:
+    """A scenario of a simulated cluster.
+
+    :ivar description: what happens, and when; for the help text.
+    :ivar start: called once, after the cluster has reported its initial state.
+    :ivar findings: the rules of ``vizd/insight/`` that detect the fault: first the rule that the scenario is for, then
+        all others. ``tests/insight/test_scenarios.py`` tests each rule with its scenario. Empty: the scenario is not
+        for a rule.
+    :ivar min_nodes: the smallest cluster in which it works.
+    :ivar needs_planned_nodes: whether it needs features that real nodes do not have yet.
+    """
+
+    description: str
+    start: Callable[[ScenarioCluster], object]
+    findings: tuple[str, ...] = ()
+    min_nodes: int = 1
+    needs_planned_nodes: bool = False

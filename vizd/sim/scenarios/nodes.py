@@ -1,0 +1,119 @@
+"""Scenarios in which nodes fail: they crash, freeze, are partitioned, or repeatedly appear to fail."""
+
+from collections.abc import Mapping, Sequence
+from functools import partial
+
+from vizd.sim.model.raft import RaftGroup
+from vizd.sim.scenarios.base import MINUTE_MS, Scenario, ScenarioCluster
+from vizd.sim.scenarios.healthy import start_healthy_activity
+
+__all__ = ["SCENARIOS"]
+
+_LARGEST_MINORITY = 20
+"""The number of nodes in a rack."""
+_CATCH_UP_MS = 6_000
+_FLAPS = 6
+_FLAP_MS = 8_000
+"""Longer than one suspicion, so that the node is seen alive between two of them."""
+
+
+def _node_crash(cluster: ScenarioCluster) -> None:
+    start_healthy_activity(cluster)
+    cluster.schedule_repeatedly(5_000, MINUTE_MS, _crash)
+
+
+def _crash(cluster: ScenarioCluster) -> None:
+    victim = cluster.busiest_leader()
+    led = cluster.groups_led_by(victim)
+    cluster.membership.crash(victim, then=lambda: _catch_up(cluster, victim, led))
+
+
+def _catch_up(cluster: ScenarioCluster, node: int, led: Sequence[RaftGroup]) -> None:
+    """Flush what the node missed, then return the leaderships that it had."""
+    after, pace = cluster.context.timeline.after, cluster.context.pace
+    flushes = cluster.engines_of(node)[: round(_CATCH_UP_MS / pace.cycle_ms)]
+    for turn, engine in enumerate(flushes):
+        after(turn * pace.cycle_ms, engine.flush)
+    for turn, group in enumerate(led):
+        after(_CATCH_UP_MS + turn * max(200, pace.election_ms), partial(group.transfer_leadership, node))
+
+
+def _lost_majority(cluster: ScenarioCluster) -> None:
+    start_healthy_activity(cluster)
+    for group in cluster.groups:
+        group.checks_quorum = False
+    cluster.schedule_repeatedly(5_000, MINUTE_MS, _crash_followers)
+
+
+def _crash_followers(cluster: ScenarioCluster) -> None:
+    group = cluster.groups[0]
+    for node in [node for node in group.replicas if node != group.leader][:2]:
+        cluster.membership.crash(node, 20_000)
+
+
+def _node_freeze(cluster: ScenarioCluster) -> None:
+    start_healthy_activity(cluster)
+    cluster.schedule_repeatedly(
+        5_000, MINUTE_MS, lambda cluster: cluster.membership.freeze(cluster.busiest_leader(), 20_000)
+    )
+
+
+def _partition(cluster: ScenarioCluster) -> None:
+    start_healthy_activity(cluster)
+    cluster.schedule_repeatedly(5_000, MINUTE_MS, _isolate_minority)
+
+
+def _isolate_minority(cluster: ScenarioCluster) -> None:
+    first = cluster.busiest_leader()
+    others = [node for node in cluster.nodes if node != first]
+    minority = min((len(cluster.nodes) - 1) // 2, _LARGEST_MINORITY)
+    cluster.membership.partition_network([first, *cluster.context.rng.sample(others, minority - 1)], for_ms=15_000)
+
+
+def _flapping(cluster: ScenarioCluster) -> None:
+    start_healthy_activity(cluster)
+    cluster.schedule_repeatedly(5_000, 10 * MINUTE_MS, _flap)
+
+
+def _flap(cluster: ScenarioCluster) -> None:
+    node = cluster.context.rng.choice(cluster.nodes)
+    for turn in range(_FLAPS):
+        cluster.context.timeline.after(turn * _FLAP_MS, partial(cluster.membership.suspect_temporarily, node))
+
+
+SCENARIOS: Mapping[str, Scenario] = {
+    "node-crash": Scenario(
+        "after 5 s and then every minute, the node that leads most shards dies: it is suspected and confirmed dead, "
+        "and its shards elect other leaders; 8 to 15 s later it restarts, catches up and becomes leader again",
+        _node_crash,
+        findings=("node-dead", "node-suspected", "node-silent"),
+        min_nodes=3,
+    ),
+    "lost-majority": Scenario(
+        "after 5 s and then every minute, two nodes die for 20 s: the shards with replicas on both take no writes, and "
+        "their leaders do not step down",
+        _lost_majority,
+        findings=("shard-without-majority", "shard-without-leader", "node-dead", "node-suspected", "node-silent"),
+        min_nodes=3,
+    ),
+    "node-freeze": Scenario(
+        "after 5 s and then every minute, the node that leads most shards is stopped for 20 s: its stream stays open, "
+        "it is confirmed dead, and its shards elect other leaders; then the same process continues",
+        _node_freeze,
+        min_nodes=3,
+    ),
+    "partition": Scenario(
+        "after 5 s and then every minute, a minority of the nodes is cut off for 15 s: both sides suspect and confirm "
+        "each other, leaders without a majority step down, and each shard elects a leader on the side with its "
+        "majority",
+        _partition,
+        min_nodes=3,
+    ),
+    "flapping": Scenario(
+        "after 5 s and then every ten minutes, one node is suspected and seen alive again, six times within 50 s; then "
+        "it stays alive",
+        _flapping,
+        findings=("swim-flapping", "node-suspected"),
+        min_nodes=3,
+    ),
+}
