@@ -19,7 +19,7 @@ INPUTS = {str(kind) for kind in KINDS} | {kind.type.name for kind in KINDS} | {"
 class RulesTests(SynchronousTestCase):
     def test_the_table_contains_all_rules(self) -> None:
         for _, name, _ in iter_modules(vizd.insight.__path__):
-            module = import_module(f"vizd.insight.{name}")
+            module = import_module(f"vizd.insight.rules.{name}")
             rules = {
                 each.__name__
                 for each in vars(module).values()

@@ -46,9 +46,7 @@ def _calls(module: Any, tree: ast.Module) -> Iterator[tuple[str, list[str]]]:
                 case ast.Call(ast.Attribute(ast.Name(name), method)) if method in _METHODS:
                     loggers = [getattr(module, name, None)]
                 case ast.Call(ast.Attribute(ast.Attribute(ast.Name("self"), name), method)) if method in _METHODS:
-                    loggers = [
-                        found.fget(each) for each in classes if isinstance(found := getattr(each, name, 0), property)
-                    ]
+                    loggers = [each.logger.fget(each) for each in classes if name == "logger"]
                 case _:
                     continue
             formats = [str(each.value) for each in node.args[:2] if isinstance(each, ast.Constant)]

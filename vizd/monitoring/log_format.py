@@ -83,9 +83,8 @@ def _source(event: LogEvent) -> str:
     Users filter log lines by source. So each logger names its source, which then does not depend on its module.
     """
     namespace = str(event.get("log_namespace") or "-")
-    return _escape_unprintable(
-        _truncate(namespace.rpartition(".")[2] if namespace.startswith("vizd.") else namespace, 60)
-    )
+    source = namespace.rpartition(".")[2] if namespace.startswith("vizd.") else namespace
+    return _escape_unprintable(_truncate(source, 60))
 
 
 def _traceback(event: LogEvent) -> str | None:

@@ -19,12 +19,12 @@ MODULES = (
     "fsync",
     "compaction",
 )
-"""The modules in ``vizd/insight/`` that contain rules, in the order of the documentation. The ``__all__`` of each lists
+"""The modules that contain rules, in the order of the documentation. The ``__all__`` of each lists
 its rules."""
 
 
 def _rules_of(module_name: str) -> list[type[Rule]]:
-    module = import_module(f"vizd.insight.{module_name}")
+    module = import_module(f"{__name__}.{module_name}")
     return [getattr(module, name) for name in module.__all__]
 
 
