@@ -11,8 +11,8 @@ from collections.abc import Iterator
 
 from bench.simulated import NODES, SHARDS, START_MS, TICK_MS, SimulatedMessages
 from vizd.eventlog.memory import MemoryLog
-from vizd.eventlog.window import CLOSED, Publisher, PublisherMark, Window
-from vizd.eventlog.window_builder import Coalescer, ReceivedMessage
+from vizd.eventlog.window import CLOSED, PublisherId, PublisherMark, Window
+from vizd.eventlog.window_builder import ReceivedMessage, WindowBuilder
 from vizd.folds import Folds
 from vizd.sim.cluster import SimulatedCluster
 
@@ -21,7 +21,9 @@ _NAMES = ("projection", "coverage", "timeline", "insight", "incidents", "positio
 
 
 def _mark(node: int, name: str, *, is_connected: bool) -> PublisherMark:
-    return PublisherMark(Publisher(node, name, node), 1, 0, connected=is_connected, end="" if is_connected else CLOSED)
+    return PublisherMark(
+        PublisherId(node, name, node), 1, 0, connected=is_connected, end="" if is_connected else CLOSED
+    )
 
 
 def _windows(scenario: str, seconds: int, rate: int) -> Iterator[Window]:
@@ -30,7 +32,7 @@ def _windows(scenario: str, seconds: int, rate: int) -> Iterator[Window]:
     messages, windows = SimulatedMessages(cluster.names), list[Window]()
     log = MemoryLog("bench", _MAX_AGE_MS, 1 << 30)
     log.listen(windows.append)
-    coalescer = Coalescer(log, START_MS, 0)
+    builder = WindowBuilder(log, START_MS, 0)
     connected = set[int]()
     for now_ms in range(START_MS + TICK_MS, START_MS + seconds * 1_000, TICK_MS):
         arrived = messages.of(cluster.advance(now_ms), now_ms)
@@ -40,7 +42,7 @@ def _windows(scenario: str, seconds: int, rate: int) -> Iterator[Window]:
             for node in sorted(running ^ connected)
         ]
         connected = running
-        coalescer.tick([*changed, *arrived], now_ms, now_ms - START_MS)
+        builder.tick([*changed, *arrived], now_ms, now_ms - START_MS)
         yield from windows
         windows.clear()
 

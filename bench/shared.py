@@ -56,7 +56,7 @@ def _log(pipe: Connection, asked: Asked) -> None:
     from vizd.eventlog.redis.connector import Connector
     from vizd.eventlog.redis.log import RedisLog
     from vizd.eventlog.redis.startup import find_starting_point
-    from vizd.eventlog.window import Publisher, PublisherMark, Window, WindowDraft
+    from vizd.eventlog.window import PublisherId, PublisherMark, Window, WindowDraft
     from vizd.events.catalogue import KINDS
     from vizd.events.facet import Facets
 
@@ -88,7 +88,7 @@ def _log(pipe: Connection, asked: Asked) -> None:
             await deferLater(reactor, 0.01)
         pipe.recv()
         began_cpu_s = time.process_time()
-        publisher = Publisher(NODE, "bench", 1)
+        publisher = PublisherId(NODE, "bench", 1)
         for number in range(asked.windows if asked.appends else 0):
             last = (number + 1) * asked.events
             fragments = [b'{"ts":%d' % time.monotonic_ns() + text % (number, at) for at in range(asked.events)]

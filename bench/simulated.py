@@ -2,7 +2,7 @@
 
 from collections.abc import Iterable, Mapping
 
-from vizd.eventlog.window import Publisher, PublisherMark
+from vizd.eventlog.window import PublisherId, PublisherMark
 from vizd.eventlog.window_builder import ReceivedMessage
 from vizd.events.decode import Decoder
 from vizd.events.facet import Facets
@@ -22,7 +22,7 @@ class SimulatedMessages:
         """:param names: names of the nodes, by id."""
         facets = Facets()
         self._decoders = {node: Decoder(node, facets) for node in names}
-        self._publishers = {node: Publisher(node, name, node) for node, name in names.items()}
+        self._publishers = {node: PublisherId(node, name, node) for node, name in names.items()}
         self._seqs = dict.fromkeys(names, 0)
 
     def of(self, events: Iterable[tuple[int, VizEvent]], now_ms: int) -> list[ReceivedMessage]:

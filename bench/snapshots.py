@@ -34,7 +34,7 @@ from bench.raw import upgrade
 from bench.simulated import NODES, SHARDS, START_MS, TICK_MS, SimulatedMessages
 from vizd.client.publisher import Publisher as NodePublisher
 from vizd.eventlog.memory import MemoryLog
-from vizd.eventlog.window_builder import Coalescer
+from vizd.eventlog.window_builder import WindowBuilder
 from vizd.folds import Folds
 from vizd.sim.cluster import SimulatedCluster
 from vizd.wire.vizd_pb2 import SlotHeatEvt, VizEvent
@@ -80,7 +80,7 @@ def fill(log: MemoryLog, keys: int, rate: int, minutes: float) -> list[float]:
     heats_per_s = HEATS_PER_S if keys else 0
     cluster = SimulatedCluster(NODES, SHARDS, rate - heats_per_s, 1, START_MS)
     simulated, chance = SimulatedMessages({**cluster.names, HEAT_NODE: "heats"}), random.Random(1)
-    coalescer = Coalescer(log, START_MS, 0)
+    builder = WindowBuilder(log, START_MS, 0)
     fresh, lasted_ms = iter(range(keys)), []
     for now_ms in range(START_MS + TICK_MS, START_MS + int(minutes * 60_000), TICK_MS):
         events = list(cluster.advance(now_ms))
@@ -90,7 +90,7 @@ def fill(log: MemoryLog, keys: int, rate: int, minutes: float) -> list[float]:
             events += [(HEAT_NODE, heat(key, now_ms)) for key in wanted]
         messages = simulated.of(events, now_ms)
         began_s = time.thread_time()
-        coalescer.tick(messages, now_ms, now_ms - START_MS)
+        builder.tick(messages, now_ms, now_ms - START_MS)
         lasted_ms.append((time.thread_time() - began_s) * 1000)
     return lasted_ms
 

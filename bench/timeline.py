@@ -10,7 +10,7 @@ import time
 from collections.abc import Iterator
 from random import Random
 
-from vizd.eventlog.window import Publisher, PublisherMark, Window, WindowDraft
+from vizd.eventlog.window import PublisherId, PublisherMark, Window, WindowDraft
 from vizd.events.catalogue import KINDS
 from vizd.events.facet import Facet, Facets
 from vizd.state.coverage import Coverage
@@ -41,7 +41,7 @@ def _patterns(
         marks: list[PublisherMark] = []
         for node in range(1, nodes + 1):
             count = rate * _TICK_MS // 1_000 // nodes
-            marks.append(PublisherMark(Publisher(node, f"node-{node}", node), 1, count, events=count))
+            marks.append(PublisherMark(PublisherId(node, f"node-{node}", node), 1, count, events=count))
             for number in range(count):
                 shard = rng.randrange(shards)
                 if number == 0 and rng.random() < 0.1:

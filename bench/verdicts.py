@@ -10,7 +10,7 @@ import sys
 import time
 from collections.abc import Iterable, Sequence
 
-from vizd.eventlog.window import CLOSED, Publisher, PublisherMark, Window, WindowDraft
+from vizd.eventlog.window import CLOSED, PublisherId, PublisherMark, Window, WindowDraft
 from vizd.events.decode import Decoder
 from vizd.events.facet import Facets
 from vizd.folds import Folds
@@ -105,8 +105,8 @@ class _Cluster:
         self.start(self.nodes[-1])
 
 
-def _publisher(node: int) -> Publisher:
-    return Publisher(node, f"pod-{node}", 1)
+def _publisher(node: int) -> PublisherId:
+    return PublisherId(node, f"pod-{node}", 1)
 
 
 def _measure_failovers() -> bool:

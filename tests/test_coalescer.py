@@ -5,13 +5,13 @@ from twisted.trial.unittest import SynchronousTestCase
 
 from tests.eventlog.drafts import received
 from tests.stream.made import memory_log
-from vizd.coalescer import Ticker
+from vizd.coalescer import Coalescer
 from vizd.eventlog.window import Window
-from vizd.eventlog.window_builder import Coalescer
+from vizd.eventlog.window_builder import WindowBuilder
 from vizd.ingest.inbox import Inbox
 
 
-class TickerTests(SynchronousTestCase):
+class CoalescerTests(SynchronousTestCase):
     def setUp(self) -> None:
         self.clock = Clock()
         self.inbox = Inbox()
@@ -19,16 +19,16 @@ class TickerTests(SynchronousTestCase):
         self.windows: list[Window] = []
         self.log.listen(self.windows.append)
         self.wall_ms = 1_000_000
-        self.coalescer = Coalescer(self.log, self.wall_ms, 0)
-        self.ticker = Ticker(self.inbox, self.coalescer, 50, self.clock, self.clock.seconds, lambda: self.wall_ms)
+        self.builder = WindowBuilder(self.log, self.wall_ms, 0)
+        self.coalescer = Coalescer(self.inbox, self.builder, 50, self.clock, self.clock.seconds, lambda: self.wall_ms)
 
     def start_sleeping(self) -> None:
-        """Start a ticker that sleeps, and let it pass 10 s without a message."""
-        self.ticker = Ticker(
-            self.inbox, self.coalescer, 50, self.clock, self.clock.seconds, lambda: self.wall_ms,
+        """Start a coalescer that sleeps, and let it pass 10 s without a message."""
+        self.coalescer = Coalescer(
+            self.inbox, self.builder, 50, self.clock, self.clock.seconds, lambda: self.wall_ms,
             call_from_thread=lambda function: function(),
         )  # fmt: skip
-        self.ticker.startService()
+        self.coalescer.startService()
         self.pass_time(200)
 
     def pass_time(self, ticks: int = 1) -> None:
@@ -37,7 +37,7 @@ class TickerTests(SynchronousTestCase):
             self.clock.advance(0.05)
 
     def test_received_events_are_in_the_log_after_the_next_tick(self) -> None:
-        self.ticker.startService()
+        self.coalescer.startService()
         self.inbox.append_message(received(1))
         self.assertEqual(self.windows, [])
         self.pass_time()
@@ -45,21 +45,21 @@ class TickerTests(SynchronousTestCase):
         self.assertEqual((window.start_ms, window.end_ms, len(window.fragments)), (1_000_000, 1_000_050, 1))
 
     def test_it_ticks_every_coalesce_ms_until_it_is_stopped(self) -> None:
-        self.ticker.startService()
+        self.coalescer.startService()
         for number in range(1, 5):
             self.inbox.append_message(received(number))
             self.pass_time()
         self.assertEqual(len(self.windows), 4)
-        self.ticker.stopService()
+        self.coalescer.stopService()
         self.inbox.append_message(received(5))
         self.pass_time(3)
         self.assertEqual((len(self.windows), self.clock.getDelayedCalls()), (4, []))
-        self.ticker.tick()
+        self.coalescer.tick()
         self.assertEqual(len(self.windows), 5)
 
     def test_it_ticks_at_multiples_of_coalesce_ms(self) -> None:
         self.wall_ms = 1_000_020
-        self.ticker.startService()
+        self.coalescer.startService()
         ticks_ms: list[int] = []
         self.log.listen(lambda _: ticks_ms.append(self.wall_ms))
         for number in range(1, 200):
@@ -70,13 +70,13 @@ class TickerTests(SynchronousTestCase):
         self.assertEqual([round(each, -1) for each in ticks_ms], [1_000_050, 1_000_100, 1_000_150, 1_000_200])
 
     def test_a_late_first_tick_does_not_shift_the_later_ones(self) -> None:
-        self.ticker.startService()
+        self.coalescer.startService()
         self.clock.advance(0.07)
         [next_tick] = self.clock.getDelayedCalls()
         self.assertAlmostEqual(next_tick.getTime(), 0.1)
 
     def test_a_failing_tick_is_logged_and_counted_and_the_next_one_ticks(self) -> None:
-        self.ticker.startService()
+        self.coalescer.startService()
 
         def fail_once(_: Window) -> None:
             if len(self.windows) == 1:
@@ -86,7 +86,7 @@ class TickerTests(SynchronousTestCase):
         for number in range(1, 4):
             self.inbox.append_message(received(number))
             self.pass_time()
-        self.assertEqual((len(self.windows), self.ticker.failures), (3, 1))
+        self.assertEqual((len(self.windows), self.coalescer.failures), (3, 1))
         self.assertEqual(len(self.flushLoggedErrors(OSError)), 1)
 
     def test_a_failing_tick_does_not_raise(self) -> None:
@@ -95,44 +95,44 @@ class TickerTests(SynchronousTestCase):
 
         self.log.listen(fail)
         self.inbox.append_message(received(1))
-        self.ticker.tick()
-        self.assertEqual(self.ticker.failures, 1)
+        self.coalescer.tick()
+        self.assertEqual(self.coalescer.failures, 1)
         self.assertEqual(len(self.flushLoggedErrors(OSError)), 1)
 
     def test_it_reports_how_late_it_is(self) -> None:
-        self.ticker.startService()
+        self.coalescer.startService()
         self.pass_time(3)
-        self.assertAlmostEqual(self.ticker.late_s, -0.05)
+        self.assertAlmostEqual(self.coalescer.late_s, -0.05)
         self.clock.rightNow += 6
-        self.assertAlmostEqual(self.ticker.late_s, 5.95)
+        self.assertAlmostEqual(self.coalescer.late_s, 5.95)
         self.clock.advance(0)
-        self.assertAlmostEqual(self.ticker.late_s, -0.05)
+        self.assertAlmostEqual(self.coalescer.late_s, -0.05)
 
     def test_a_failing_tick_does_not_count_as_late(self) -> None:
-        self.ticker.startService()
+        self.coalescer.startService()
         self.log.listen(lambda _: 1 / 0)
         self.pass_time(200)
-        self.assertLess(self.ticker.late_s, 0)
-        self.assertGreater(self.ticker.failures, 5)
+        self.assertLess(self.coalescer.late_s, 0)
+        self.assertGreater(self.coalescer.failures, 5)
         self.flushLoggedErrors(ZeroDivisionError)
 
     def test_the_lateness_and_duration_of_ticks_are_counted(self) -> None:
-        self.ticker.startService()
+        self.coalescer.startService()
         self.pass_time(4)
         self.clock.advance(0.35)
         self.log.listen(lambda _: self.clock.advance(0.02))
         self.inbox.append_message(received(1))
         self.pass_time()
-        lateness, durations = dict(self.ticker.lateness.cumulative()), dict(self.ticker.durations.cumulative())
+        lateness, durations = dict(self.coalescer.lateness.cumulative()), dict(self.coalescer.durations.cumulative())
         self.assertEqual((lateness["0.001"], lateness["0.25"], lateness["0.5"], lateness["+Inf"]), (5, 5, 6, 6))
         self.assertEqual((durations["0.01"], durations["0.025"], durations["+Inf"]), (5, 6, 6))
-        self.assertAlmostEqual(self.ticker.durations.sum_s, 0.02)
+        self.assertAlmostEqual(self.coalescer.durations.sum_s, 0.02)
 
     def test_without_messages_it_ticks_only_for_the_empty_window_of_each_second(self) -> None:
         self.start_sleeping()
         self.assertIn([len(window.marks) for window in self.windows], ([0] * 9, [0] * 10))
-        self.assertLess(dict(self.ticker.lateness.cumulative())["+Inf"], 10 + 10)
-        self.assertLess(self.ticker.late_s, 0)
+        self.assertLess(dict(self.coalescer.lateness.cumulative())["+Inf"], 10 + 10)
+        self.assertLess(self.coalescer.late_s, 0)
 
     def test_a_message_wakes_it_and_is_in_a_window_of_usual_length(self) -> None:
         self.start_sleeping()
@@ -148,10 +148,10 @@ class TickerTests(SynchronousTestCase):
         self.pass_time()
         self.assertEqual([len(window.fragments) for window in self.windows], [1, 1])
 
-    def test_a_sleeping_ticker_can_be_stopped(self) -> None:
+    def test_a_sleeping_coalescer_can_be_stopped(self) -> None:
         self.start_sleeping()
-        self.ticker.stopService()
+        self.coalescer.stopService()
         self.inbox.append_message(received(1))
         self.assertEqual(self.clock.getDelayedCalls(), [])
-        self.ticker.tick()
+        self.coalescer.tick()
         self.assertEqual(len(self.windows[-1].fragments), 1)

@@ -13,8 +13,8 @@ from tests.stream.made import Made, fsyncs, made
 from vizd import folds
 from vizd.eventlog.memory import MemoryLog
 from vizd.eventlog.segment import Segment
-from vizd.eventlog.window import START, Publisher, PublisherMark, Window, WindowDraft
-from vizd.eventlog.window_builder import Coalescer, ReceivedMessage
+from vizd.eventlog.window import START, PublisherId, PublisherMark, Window, WindowDraft
+from vizd.eventlog.window_builder import ReceivedMessage, WindowBuilder
 from vizd.folds import Folds
 from vizd.state.newest.keyframe import restore_projection
 from vizd.state.timeline.fold import Timeline
@@ -60,8 +60,8 @@ class FoldsTests(SynchronousTestCase):
         self.log.append(WindowDraft(self.log.head.end_ms or 1_000, length_ms, facets, fragments, marks))
 
     def test_a_finding_opens_in_time_if_the_clock_is_set_back_by_an_hour(self) -> None:
-        began_ms, node = 10**12, Publisher(1, "n1", 1)
-        coalescer = Coalescer(self.log, began_ms, 0)
+        began_ms, node = 10**12, PublisherId(1, "n1", 1)
+        builder = WindowBuilder(self.log, began_ms, 0)
         for now_ms in range(1_000, 120_000, 1_000):
             connected = {1_000: True, 70_000: False}.get(now_ms)
             messages = (
@@ -70,7 +70,7 @@ class FoldsTests(SynchronousTestCase):
                 else [ReceivedMessage(PublisherMark(node, 1, 0, connected=connected), [], [], 0)]
             )
             set_back_ms = 3_600_000 if now_ms >= 60_000 else 0
-            coalescer.tick(messages, began_ms + now_ms - set_back_ms, now_ms)
+            builder.tick(messages, began_ms + now_ms - set_back_ms, now_ms)
             if self.folds.insight.open_findings():
                 break
         self.assertEqual(now_ms, 75_000, "5 s after the node has disconnected")
@@ -163,7 +163,7 @@ class FoldsTests(SynchronousTestCase):
         self.assertFalse(self.folds.projection.view().truncated)
 
     def test_connected_nodes_have_lost_events_in_windows_that_could_not_be_read(self) -> None:
-        one = Publisher(1, "one", 1)
+        one = PublisherId(1, "one", 1)
         self.add([], PublisherMark(one, 1, 0, connected=True), length_ms=1_000)
         for _ in range(2):
             self.add(fsyncs(1), length_ms=1_000)

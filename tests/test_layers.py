@@ -1,11 +1,13 @@
 """Which packages may import which others, and that the pure ones need no clock, threads or sockets."""
 
 import ast
+import graphlib
 import importlib.util
 import json
 import subprocess
 import sys
 from collections.abc import Iterator
+from functools import cache
 from pathlib import Path
 
 from twisted.trial.unittest import TestCase
@@ -16,45 +18,51 @@ ROOT = Path(vizd.__file__).parent
 
 ALLOWED_PACKAGES = {
     "wire": (),
+    "util": (),
     "events": ("wire",),
-    "log": ("events",),
-    "log/disk": ("events", "log"),
-    "log/redis": ("events", "log", "tcp_client"),
-    "state": ("events", "log.window"),
-    "insight": ("events", "log.window", "state"),
-    "insight/incidents": ("events", "log.window", "state", "insight"),
-    "stream": ("events", "log", "state", "insight"),
-    "api": ("events", "insight", "state", "stream"),
-    "access": ("text_file",),
-    "ingest": ("access", "events", "wire", "log.window", "log.coalescer", "log.listening_time"),
-    "web": ("access", "stream", "insight", "state", "log", "events", "incident_file.writer"),
-    "daemon_log": (),
-    "metrics": ("events", "ingest", "insight", "log", "state", "stream", "config", "health"),
-    "client": ("wire", "events", "text_file"),
-    "client/tx": ("client", "tcp_client"),
+    "eventlog": ("events",),
+    "eventlog/disk": ("events", "eventlog"),
+    "eventlog/redis": ("events", "eventlog", "util"),
+    "state": ("events", "eventlog.window"),
+    "verdicts": ("events", "eventlog.window", "state"),
+    "insight": ("events", "eventlog.window", "state", "verdicts"),
+    "incidents": ("events", "eventlog.window", "state", "verdicts", "insight"),
+    "stream": ("events", "eventlog", "state", "insight", "incidents", "util.bounded"),
+    "schema": ("events", "state", "verdicts", "insight", "stream"),
+    "access": ("util",),
+    "ingest": ("access", "events", "wire", "eventlog.window", "eventlog.window_builder", "util"),
+    "web": ("access", "stream", "incidents", "insight", "verdicts", "state", "eventlog", "events",
+            "incident_file.writer"),
+    "config": ("access", "eventlog.redis.address", "incident_file", "ingest", "insight.thresholds", "util", "web"),
+    "monitoring": ("events", "eventlog", "state", "verdicts", "insight", "incidents", "stream", "schema", "ingest",
+                   "web", "config", "coalescer", "util"),
+    "client": ("wire", "events", "util.text_file"),
+    "client/tx": ("client", "util.tcp_client"),
     "sim": ("client", "events", "wire"),
     "incident_file": ("client", "events", "wire"),
     "cli": ("client", "events", "incident_file", "sim"),
-}
+}  # fmt: skip
 """What each package may import of ``vizd``: packages or single modules. Its own modules and ``vizd`` itself, which has
-the version, are always allowed. The modules directly in ``vizd`` may import everything."""
+the version, are always allowed. ``daemon`` and the modules directly in ``vizd`` may import everything."""
 
 ALLOWED_DEPENDENCIES = {
     "wire": ("google.protobuf",),
     "events": ("google.protobuf",),
-    "log": ("zope.interface", "msgspec", "zstandard"),
-    "log/disk": ("zope.interface", "msgspec", "twisted"),
-    "log/redis": ("zope.interface", "msgspec", "twisted", "txredisapi", "OpenSSL", "service_identity"),
+    "util": ("twisted", "zope.interface"),
+    "eventlog": ("zope.interface", "msgspec", "zstandard"),
+    "eventlog/disk": ("zope.interface", "msgspec", "twisted"),
+    "eventlog/redis": ("zope.interface", "msgspec", "twisted", "txredisapi", "OpenSSL", "service_identity"),
     "state": ("msgspec",),
     "insight": ("msgspec",),
-    "insight/incidents": ("msgspec",),
+    "verdicts": ("msgspec",),
+    "incidents": ("msgspec",),
     "stream": ("zope.interface", "msgpack", "msgspec"),
-    "api": ("msgspec",),
+    "schema": ("msgspec",),
     "access": ("cryptography", "twisted"),
     "ingest": ("google.protobuf", "grpc", "grpc_health", "grpc_reflection", "twisted"),
     "web": ("zope.interface", "twisted", "autobahn", "OpenSSL"),
-    "daemon_log": ("twisted", "zope.interface"),
-    "metrics": ("prometheus_client",),
+    "config": ("cryptography", "twisted"),
+    "monitoring": ("prometheus_client", "twisted", "zope.interface"),
     "client": ("grpc", "google.protobuf", "httpx", "msgspec", "websockets"),
     "client/tx": ("OpenSSL", "service_identity", "twisted", "websockets", "zope.interface"),
     "incident_file": ("grpc", "msgspec", "zstandard"),  # gRPC only for the type of a channel's credentials.
@@ -63,7 +71,7 @@ ALLOWED_DEPENDENCIES = {
 }
 """What each package may import besides ``vizd`` and the standard library."""
 
-PURE = ("events", "log", "state", "insight", "insight/incidents", "stream", "api")
+PURE = ("events", "eventlog", "state", "verdicts", "insight", "incidents", "stream", "schema")
 FORBIDDEN_IN_PURE = {"asyncio", "datetime", "selectors", "socket", "sqlite3", "subprocess", "threading", "time"}
 """Modules of the standard library. Clocks, threads and sockets are passed to pure packages as arguments."""
 EXCEPTIONS = {"vizd.eventlog.zstd": {"threading"}}
@@ -85,9 +93,19 @@ def name_of(path: Path) -> str:
     return ".".join(parts[:-1] if parts[-1] == "__init__" else parts)
 
 
-def imports(path: Path) -> Iterator[str]:
-    """Yield the names of the modules that a module imports, anywhere in it."""
-    for node in ast.walk(ast.parse(path.read_text(encoding="utf-8"))):
+@cache
+def tree_of(path: Path) -> ast.Module:
+    return ast.parse(path.read_text(encoding="utf-8"))
+
+
+@cache
+def import_statements(path: Path) -> list[ast.AST]:
+    return [node for node in ast.walk(tree_of(path)) if isinstance(node, ast.Import | ast.ImportFrom)]
+
+
+def imports(path: Path, is_anywhere: bool = True) -> Iterator[str]:
+    """Yield the names of the modules that a module imports: anywhere in it, or only at its top level."""
+    for node in import_statements(path) if is_anywhere else tree_of(path).body:
         if isinstance(node, ast.Import):
             yield from (each.name for each in node.names)
         elif isinstance(node, ast.ImportFrom):
@@ -112,7 +130,7 @@ def is_within(name: str, allowed: str) -> bool:
 class ImportGraph(TestCase):
     def test_every_package_is_in_the_tables(self) -> None:
         packages = {path.parent.name for path in ROOT.glob("*/__init__.py")}
-        self.assertLessEqual(packages, set(ALLOWED_PACKAGES))
+        self.assertLessEqual(packages, {*ALLOWED_PACKAGES, "daemon"})
         self.assertEqual(set(ALLOWED_PACKAGES), set(ALLOWED_DEPENDENCIES))
 
     def test_a_package_imports_only_allowed_packages(self) -> None:
@@ -129,6 +147,10 @@ class ImportGraph(TestCase):
                 for name in imports(path):
                     if not is_within(name, "vizd") and name.split(".")[0] not in sys.stdlib_module_names:
                         self.assertTrue(any(is_within(name, each) for each in allowed), f"{name_of(path)}: {name}")
+
+    def test_no_modules_import_each_other_when_they_are_loaded(self) -> None:
+        graph = {name_of(path): set(imports(path, is_anywhere=False)) for path in ROOT.rglob("*.py")}
+        self.assertIn("vizd.service", graphlib.TopologicalSorter(graph).static_order())
 
     def test_only_the_websocket_module_imports_autobahn(self) -> None:
         users = {name_of(path) for path in modules() if any(is_within(name, "autobahn") for name in imports(path))}

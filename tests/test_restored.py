@@ -21,8 +21,8 @@ from vizd.events.catalogue import KINDS
 from vizd.folds import PART_RETENTION_MS, Folds
 from vizd.insight import keyframe as insight_keyframe
 from vizd.insight.cases import Cases
-from vizd.insight.finding_store import FindingStore
-from vizd.insight.subjects import Subjects
+from vizd.insight.finding import FindingStore
+from vizd.insight.rule import Subjects
 from vizd.insight.thresholds import parse_thresholds
 from vizd.state import snapshots as copied_dict
 from vizd.state.stored_publishers import StoredPublishers

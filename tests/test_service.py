@@ -141,7 +141,7 @@ class ServiceTests(TestCase):
         self.assertGreaterEqual(len(self.flushLoggedErrors(OSError)), 1)
 
     def end_with(self, fail: Callable[..., None]) -> None:
-        self.vizd.status.ticker._coalescer.tick = fail
+        self.vizd.status.coalescer._builder.tick = fail
         self.vizd.stopService()
 
     async def test_it_can_be_stopped_twice(self) -> None:

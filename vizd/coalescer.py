@@ -9,11 +9,11 @@ from twisted.internet.interfaces import IDelayedCall, IReactorTime
 from twisted.internet.task import LoopingCall
 from twisted.logger import Logger
 
-from vizd.eventlog.window_builder import Coalescer
+from vizd.eventlog.window_builder import WindowBuilder
 from vizd.ingest.inbox import Inbox
-from vizd.monitoring.histogram import Histogram
+from vizd.util.duration_histogram import DurationHistogram
 
-__all__ = ["Ticker"]
+__all__ = ["Coalescer"]
 
 _logger = Logger("vizd.ticker")
 
@@ -25,7 +25,7 @@ ROUNDING_S = 1e-9
 """A tick can be early by this much, because of the rounding of times."""
 
 
-class Ticker(Service):
+class Coalescer(Service):
     """Moves events from the inbox to the log with a ``LoopingCall``.
 
     While no messages arrive, the loop sleeps: it is stopped until the coalescer needs an empty window, or until a
@@ -37,12 +37,12 @@ class Ticker(Service):
     :ivar durations: how long each tick took.
     """
 
-    name = "ticker"
+    name = "coalescer"
 
     def __init__(
         self,
         inbox: Inbox,
-        coalescer: Coalescer,
+        builder: WindowBuilder,
         coalesce_ms: int,
         reactor: IReactorTime,
         monotonic: Callable[[], float],
@@ -58,7 +58,7 @@ class Ticker(Service):
             sleeps.
         """
         self._inbox = inbox
-        self._coalescer = coalescer
+        self._builder = builder
         self._coalesce_ms = coalesce_ms
         self._coalesce_s = coalesce_ms / 1000
         self._monotonic = monotonic
@@ -75,8 +75,8 @@ class Ticker(Service):
         self.failures = 0
         self._failed_s = float("-inf")
         self._failure = ""
-        self.lateness = Histogram()
-        self.durations = Histogram()
+        self.lateness = DurationHistogram()
+        self.durations = DurationHistogram()
 
     def startService(self) -> None:
         """Start the loop.
@@ -124,7 +124,7 @@ class Ticker(Service):
             if self._inbox.event_count:  # They may have arrived just before.
                 self._inbox.on_appended = None
                 return
-            quiet_s = self._coalescer.quiet_until_ms / 1000 - self._monotonic()
+            quiet_s = self._builder.quiet_until_ms / 1000 - self._monotonic()
             self._start_loop_after(after_s + max(0, ceil((quiet_s - after_s) / self._coalesce_s)) * self._coalesce_s)
 
     def _wake(self) -> None:
@@ -132,7 +132,7 @@ class Ticker(Service):
         if self.running and not self.loop.running:
             self._empty_ticks = 0
             self._start_loop_after(self.seconds_to_next_tick)
-            self._coalescer.tick((), self._wall_ms(), int(self._monotonic() * 1000))  # The window begins now.
+            self._builder.tick((), self._wall_ms(), int(self._monotonic() * 1000))  # The window begins now.
 
     @property
     def late_s(self) -> float:
@@ -156,7 +156,7 @@ class Ticker(Service):
             if self._can_append():
                 messages = self._inbox.drain_messages()
                 self._empty_ticks = 0 if messages else self._empty_ticks + 1
-                self._coalescer.tick(messages, self._wall_ms(), int(self._monotonic() * 1000))
+                self._builder.tick(messages, self._wall_ms(), int(self._monotonic() * 1000))
         except Exception as why:
             self.failures += 1
             self._failed_s, self._failure = self._monotonic(), f"{type(why).__name__}: {why}"

@@ -10,7 +10,7 @@ from typing import TypeVar
 from twisted.logger import Logger
 
 from vizd.eventlog.interfaces import ILog
-from vizd.eventlog.multipart_keyframe import STATE
+from vizd.eventlog.keyframe import STATE
 from vizd.eventlog.window import Position, Window
 from vizd.incidents.fold import CLOSES_AFTER_MS, Incidents
 from vizd.insight.fold import Insight

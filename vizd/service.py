@@ -4,7 +4,7 @@
     ├─ log             the windows, and the folds over them
     ├─ sessions        the WebSocket clients
     ├─ budget waker    wakes the clients with a budget
-    ├─ ticker          a LoopingCall: from the inbox to the log
+    ├─ coalescer       a LoopingCall: from the inbox to the log
     ├─ memory release  after a burst of events
     ├─ adoption        only with a shared log: the nodes of a daemon that has died
     ├─ ingest          the gRPC port, in a thread
@@ -25,18 +25,17 @@ from twisted.internet.defer import Deferred, ensureDeferred, maybeDeferred
 from twisted.logger import Logger
 
 from vizd.access.forwarded import join_address
-from vizd.coalescer import Ticker
+from vizd.coalescer import Coalescer
 from vizd.config.credentials import Credentials
 from vizd.config.options import Config, has_ipv6_loopback
-from vizd.daemon.file_limit import SELECT_CLIENTS, SELECT_CONNECTIONS, raise_file_limit, uses_select
 from vizd.daemon.log_service import LogService, open_log
 from vizd.daemon.memory_release import MemoryRelease, free_memory_trimmer
+from vizd.daemon.process import SELECT_CLIENTS, SELECT_CONNECTIONS, raise_file_limit, uses_select
 from vizd.daemon.routes import create_root
 from vizd.daemon.systemd import SupervisorNotifier
-from vizd.eventlog.interfaces import ILog, UnusableDirectory
-from vizd.eventlog.stall import as_stalling
-from vizd.eventlog.window import Publisher
-from vizd.eventlog.window_builder import Coalescer
+from vizd.eventlog.interfaces import ILog, UnusableDirectory, as_stalling
+from vizd.eventlog.window import PublisherId
+from vizd.eventlog.window_builder import WindowBuilder
 from vizd.folds import Folds
 from vizd.ingest.access import AccessRules
 from vizd.ingest.forget import ClusterMember
@@ -46,26 +45,22 @@ from vizd.ingest.publish_call import WindowTimes
 from vizd.ingest.refusal_log import RefusalLog
 from vizd.ingest.registry import Registry, StreamError
 from vizd.ingest.service import IngestService
-from vizd.monitoring.findings_logger import FindingsLogger
+from vizd.monitoring.announcements import FindingsLogger, IncidentsLogger, ShortHistoryWarning
 from vizd.monitoring.health import DaemonStatus
-from vizd.monitoring.incidents_logger import IncidentsLogger
-from vizd.monitoring.short_history_warning import ShortHistoryWarning
 from vizd.monitoring.tally import Tally
-from vizd.stream.budget.conflated_streams import ConflatedStreams
-from vizd.stream.budget.conflation_source import ConflationSource
+from vizd.stream.budget.shared import ConflatedStreams, ConflationSource
 from vizd.stream.frames import FrameCache
 from vizd.stream.history import ReadSlots
 from vizd.stream.updates import ClusterUpdates
 from vizd.web.admission import Admission
-from vizd.web.connections import SPARE_CONNECTIONS
+from vizd.web.http_channel import SPARE_CONNECTIONS
 from vizd.web.past_states import PastStates
 from vizd.web.scheduling import ReadScheduler
 from vizd.web.service import HttpService
 from vizd.web.site import make_site
 from vizd.web.tls import tls_site
-from vizd.web.websocket.budget_waker import BudgetWaker
-from vizd.web.websocket.clients import Clients
-from vizd.web.websocket.connection_options import DaemonServices
+from vizd.web.websocket.clients import BudgetWaker, Clients
+from vizd.web.websocket.dashboard import DaemonServices
 
 if TYPE_CHECKING:  # Imported only when they are used, so that a daemon without them starts sooner.
     from vizd.daemon.demo import Demo, DemoFile
@@ -133,7 +128,7 @@ class Vizd(MultiService):
         # The log calls its listeners in the order in which they are created here.
         self._storage = self._create_log(shared)
         self._sessions = self._create_sessions()
-        self._ticker = self._create_ticker()
+        self._coalescer = self._create_coalescer()
         self._ingest = self._create_ingest(shared)
         self.status = self._create_status()
         self._http = self._create_http()
@@ -143,7 +138,7 @@ class Vizd(MultiService):
             self._storage,
             sessions.clients,
             BudgetWaker(log, sessions.conflated_streams, sessions.clients.schedule_wake, reactor),
-            self._ticker,
+            self._coalescer,
             MemoryRelease(log, reactor, free_memory_trimmer()),
             *([self._create_adoption(shared)] if shared is not None else []),
             self._ingest,
@@ -189,11 +184,11 @@ class Vizd(MultiService):
             self._reactor, self._monotonic, self._wall_ms, self._config.coalesce_ms,
         )  # fmt: skip
 
-    def _create_ticker(self) -> Ticker:
+    def _create_coalescer(self) -> Coalescer:
         log = self._storage.log
-        coalescer = Coalescer(log, self._wall_ms(), int(self._monotonic() * 1000))
-        return Ticker(
-            self._inbox, coalescer, self._config.coalesce_ms, self._reactor, self._monotonic, self._wall_ms,
+        builder = WindowBuilder(log, self._wall_ms(), int(self._monotonic() * 1000))
+        return Coalescer(
+            self._inbox, builder, self._config.coalesce_ms, self._reactor, self._monotonic, self._wall_ms,
             lambda: log.can_append, self._reactor.callFromThread,
         )  # fmt: skip
 
@@ -203,12 +198,12 @@ class Vizd(MultiService):
         if shared is not None:
             from vizd.daemon.node_handover import NodeHandover
 
-            node_handover = NodeHandover(shared.log, shared.folds, self._ticker.tick, self._reactor)
+            node_handover = NodeHandover(shared.log, shared.folds, self._coalescer.tick, self._reactor)
         ingest = IngestService(
             self._registry, self._inbox, config.grpc_interface, config.grpc_port, self._reactor, self._wall_ms,
             AccessRules(credentials.publishers, credentials.grpc, trusted_proxies=config.trusted_proxies),
             RefusalLog(self._refusals, self._monotonic), node_handover,
-            WindowTimes(config.coalesce_ms, lambda: self._ticker.seconds_to_next_tick), self._list_members,
+            WindowTimes(config.coalesce_ms, lambda: self._coalescer.seconds_to_next_tick), self._list_members,
         )  # fmt: skip
         if shared is not None:
             shared.log.nodes.claims.on_lost = ingest.release_node
@@ -223,7 +218,7 @@ class Vizd(MultiService):
         members = insight.cluster.members
         return [
             ClusterMember(
-                Publisher(node, status.name or "", members.incarnation(node) or 0),
+                PublisherId(node, status.name or "", members.incarnation(node) or 0),
                 status.label,
                 members.is_talking(node),
             )
@@ -242,7 +237,7 @@ class Vizd(MultiService):
             config.trusted_proxies, self._refusals,
         )  # fmt: skip
         return DaemonStatus(
-            self._storage.log, self._sessions.clients, self._ticker, self._ingest, self._inbox, self._registry,
+            self._storage.log, self._sessions.clients, self._coalescer, self._ingest, self._inbox, self._registry,
             admission, self._storage.folds.insight, self._monotonic, self._monotonic(),
         )  # fmt: skip
 
@@ -367,12 +362,13 @@ class Vizd(MultiService):
         if self._demo is not None:
             await self._demo.stop()
         await self._ingest.stop_reading()
-        self._ticker.stopService()
+        self._coalescer.stopService()
         await log.flush()
-        self._ticker.tick()
+        self._coalescer.tick()
         await log.flush()
         await self._ingest.end_streams()
-        self._ticker.tick()  # Stores that the nodes have disconnected. Otherwise other daemons notice it seconds later.
+        # Stores that the nodes have disconnected. Otherwise other daemons notice it seconds later.
+        self._coalescer.tick()
         await log.flush()
         await clients.drain()
 

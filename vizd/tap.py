@@ -19,7 +19,7 @@ from twisted.python.usage import UsageError
 from vizd import __version__
 from vizd.config.environment import service_links, unknown_variables
 from vizd.config.options import OPTIONS, Config, ConfigError
-from vizd.daemon.hangup import handle_hangup
+from vizd.daemon.process import handle_hangup
 from vizd.daemon.systemd import SupervisorNotifier
 from vizd.monitoring.log_output import create_observer
 

@@ -1,4 +1,4 @@
-"""Fills a log with the events of a simulated cluster, with the real decoder and coalescer and a simulated clock."""
+"""Fills a log with the events of a simulated cluster, with the real decoder and window builder, in simulated time."""
 
 import time
 from collections.abc import Iterator
@@ -6,7 +6,7 @@ from dataclasses import replace
 
 from bench.simulated import NODES, SHARDS, START_MS, TICK_MS, SimulatedMessages
 from vizd.eventlog.memory import MemoryLog
-from vizd.eventlog.window_builder import Coalescer, ReceivedMessage
+from vizd.eventlog.window_builder import ReceivedMessage, WindowBuilder
 from vizd.sim.cluster import SimulatedCluster
 
 __all__ = ["Filler", "unbounded_log"]
@@ -36,7 +36,7 @@ class Filler:
         simulated = SimulatedMessages(cluster.names)
         ends_ms = range(START_MS + TICK_MS, START_MS + int(minute_s * 1000) + 1, TICK_MS)
         self._minute = [simulated.of(cluster.advance(end_ms), end_ms) for end_ms in ends_ms]
-        self._coalescer = Coalescer(log, start_ms, 0)
+        self._builder = WindowBuilder(log, start_ms, 0)
         self._start_ms = self._now_ms = start_ms
         self._ticks = 0
         self.appended_ms: list[float] = []
@@ -49,7 +49,7 @@ class Filler:
             self._ticks += 1
             self._now_ms += TICK_MS
             began_s = time.perf_counter()
-            self._coalescer.tick(messages, self._now_ms, self._now_ms - self._start_ms)
+            self._builder.tick(messages, self._now_ms, self._now_ms - self._start_ms)
             self.appended_ms.append((time.perf_counter() - began_s) * 1000)
 
     def fragments(self) -> Iterator[bytes]:

@@ -1,10 +1,10 @@
-"""Tests of ``vizd.access.failed_tokens``."""
+"""Tests of ``vizd.access.tokens``."""
 
 from twisted.internet.task import Clock
 from twisted.trial.unittest import SynchronousTestCase
 
 from tests.access.logged import logged
-from vizd.access.failed_tokens import LOG_EVERY_S, MAX_BURST, FailedTokens
+from vizd.access.tokens import LOG_EVERY_S, MAX_BURST, FailedTokens
 
 
 class FailedTokensTests(SynchronousTestCase):

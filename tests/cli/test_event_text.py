@@ -1,11 +1,11 @@
-"""Tests of ``vizd.cli.text``."""
+"""Tests of ``vizd.cli.event_text``."""
 
 from typing import Any
 
 from twisted.trial.unittest import SynchronousTestCase
 
 from tests.stream.made import said
-from vizd.cli.text import SHORT_TYPES, event_text, subject_text
+from vizd.cli.event_text import SHORT_TYPES, event_text, subject_text
 from vizd.events.catalogue import KINDS
 from vizd.events.samples import sample
 

@@ -7,9 +7,8 @@ from tests.cli.test_vizctl import NAME, Case
 from tests.client.peer import ScriptedPeer, store_all
 from tests.sim.test_main import run as simulate
 from tests.system.process import Daemon
-from vizd.cli import publishing_options
-from vizd.cli.options import CommonOptions
-from vizd.cli.publishing_options import connected_nodes_over_http
+from vizd.cli import options as options_module
+from vizd.cli.options import CommonOptions, connected_nodes_over_http
 from vizd.client.publisher import Publisher
 from vizd.wire.vizd_pb2 import SWIM_KIND_ALIVE, SwimEvt, VizEvent
 
@@ -127,7 +126,7 @@ class ConnectedNodesTests(Case):
             self.assertIn("a connected one may be replaced", self.vizctl(*command, *options).stderr)
 
     def test_without_a_url_only_the_daemon_of_the_grpc_port_is_asked(self) -> None:
-        self.patch(publishing_options, "HTTP_PORT", self.daemon.http_port)
+        self.patch(options_module, "HTTP_PORT", self.daemon.http_port)
         self.assertEqual(connected_nodes_over_http(CommonOptions(), self.target), {1: NAME})
         self.assertIsNone(connected_nodes_over_http(CommonOptions(), self.closed_port()))
 

@@ -9,7 +9,7 @@ import msgspec
 from twisted.trial.unittest import SynchronousTestCase
 
 from tests.client.peer import PATIENCE_S
-from vizd.client import follower as follower_module
+from vizd.client import follower
 from vizd.client.backoff import Backoff
 from vizd.client.errors import DaemonError
 from vizd.client.follower import Connection, ConnectionEnded, Follower
@@ -101,7 +101,7 @@ class FollowerTests(SynchronousTestCase):
         self.assertEqual((len(client.queries), client.rests), (1, []))
 
     def test_delays_grow_even_if_attempts_take_long_to_fail(self) -> None:
-        self.patch(follower_module, "STEADY_S", 0.001)
+        self.patch(follower, "STEADY_S", 0.001)
         client = _Client(dial_s=0.002)
 
         async def talk() -> None:

@@ -1,4 +1,4 @@
-"""Tests of ``vizd.client.reconnect`` with real ports."""
+"""Tests of ``vizd.client.publisher`` with real ports."""
 
 import asyncio
 import socket
@@ -10,7 +10,7 @@ from twisted.trial.unittest import TestCase
 from bench.speed.durations import timed
 from tests.client.peer import PATIENCE_S
 from vizd.client.backoff import Backoff
-from vizd.client.reconnect import PORT_CHECK_S, Reconnect
+from vizd.client.publisher import PORT_CHECK_S, Reconnect
 
 LONG_S = 3_600.0
 """Longer than any test waits."""

@@ -11,7 +11,7 @@ from twisted.trial.unittest import SynchronousTestCase, TestCase
 
 from tests.access.authority import Authority
 from tests.search import examples
-from vizd.config import options as config_module
+from vizd.config import options as options_module
 from vizd.config.options import OPTIONS, Config, ConfigError
 from vizd.eventlog.redis.address import RedisAddress
 from vizd.insight.thresholds import Thresholds
@@ -149,7 +149,7 @@ class ConfigTests(SynchronousTestCase):
 
     def test_the_default_interface_is_loopback_with_ipv6_if_the_machine_has_it(self) -> None:
         for has, right in ((True, ("127.0.0.1", "::1")), (False, ("127.0.0.1",))):
-            self.patch(config_module, "has_ipv6_loopback", lambda has=has: has)
+            self.patch(options_module, "has_ipv6_loopback", lambda has=has: has)
             for options in ({}, {"interface": "localhost"}):
                 config = Config.read(options, {})
                 self.assertEqual((config.interface, config.grpc_interface), (right, right))

@@ -22,7 +22,7 @@ from tests.state.windows import mark
 from tests.stream.made import draft
 from vizd.config.options import Config
 from vizd.daemon.log_service import open_log
-from vizd.eventlog import segment_boundaries
+from vizd.eventlog import segment
 from vizd.eventlog.disk.log import DiskLog
 from vizd.eventlog.segment import Segment
 from vizd.eventlog.window import WindowDraft
@@ -36,7 +36,7 @@ class RestartTests(SynchronousTestCase):
     def setUp(self) -> None:
         seal_early(self.patch)
         self.patch(Segment, "MAX_AGE_MS", 500)
-        self.patch(segment_boundaries, "PIECES_PER_APPEND", 30)
+        self.patch(segment, "PIECES_PER_APPEND", 30)
 
     def open(self, directory: Path, buffer_minutes: int = 60) -> tuple[DiskLog, Folds]:
         config = Config.read({"data-dir": str(directory), "buffer-minutes": str(buffer_minutes)}, {})

@@ -15,11 +15,11 @@ from vizd.client.publisher import Publisher as Client
 from vizd.config.options import Config
 from vizd.daemon.shared import SharedLog, open_shared_log
 from vizd.eventlog.redis.scripts import KEYFRAMES
-from vizd.eventlog.window import Publisher, PublisherMark, WindowDraft
+from vizd.eventlog.window import PublisherId, PublisherMark, WindowDraft
 from vizd.service import Vizd
 
 BEGAN_MS = 1_700_000_000_000
-NODE = Publisher(1, "one", 7)
+NODE = PublisherId(1, "one", 7)
 
 
 class LateTests(TestCase):

@@ -15,7 +15,7 @@ from twisted.internet.task import Clock
 from twisted.trial.unittest import SynchronousTestCase
 
 from tests.system.process import Daemon
-from vizd.daemon import systemd as supervisor_module
+from vizd.daemon import systemd
 from vizd.daemon.systemd import SupervisorNotifier
 
 PATIENCE_S = 60
@@ -94,7 +94,7 @@ class SupervisorNotifierTests(SynchronousTestCase):
         readiness = self.readiness()
         with self.assertRaises(OSError), readiness.reporting_loading():
             raise OSError
-        self.patch(supervisor_module, "LOADING_INTERVAL_S", 0.01)
+        self.patch(systemd, "LOADING_INTERVAL_S", 0.01)
         with readiness.reporting_loading():
             said = [self.sock.recv(4096).decode() for _ in range(2)]
         self.assertEqual(said, ["EXTEND_TIMEOUT_USEC=30000\nSTATUS=reading the log"] * 2)
@@ -157,7 +157,8 @@ class DaemonTests(SynchronousTestCase):
         directory = Path(self.mktemp()).absolute()
         directory.mkdir()
         (directory / "log.sqlite3").write_bytes(b"damaged" * 10_000)
-        program = "import vizd.daemon.systemd as s; s.LOADING_INTERVAL_S = 0.001\nfrom twisted.scripts.twistd import run; run()"
+        program = "import vizd.daemon.systemd as s; s.LOADING_INTERVAL_S = 0.001\n"
+        program += "from twisted.scripts.twistd import run; run()"
         extensions: list[str] = []
 
         def read_until_ready() -> None:

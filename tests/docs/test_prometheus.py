@@ -18,7 +18,7 @@ from tests.events.build import event_of
 from tests.monitoring.scrape import Scrape
 from tests.stream.made import said
 from tests.system.process import Daemon, hear, hear_events
-from vizd.monitoring.metric_definitions import METRICS, Kind
+from vizd.monitoring.metric_definitions import METRICS, MetricType
 
 ALERTS = DOCS / "alerts.yml"
 DASHBOARD = DOCS / "grafana" / "norikv-vizd.json"
@@ -40,7 +40,7 @@ def series() -> set[str]:
     """Return all names that an expression may use."""
     names = set(_OF_THE_LIBRARY)
     for metric in METRICS:
-        suffixes = ("_bucket", "_sum", "_count") if metric.kind is Kind.HISTOGRAM else ("",)
+        suffixes = ("_bucket", "_sum", "_count") if metric.kind is MetricType.HISTOGRAM else ("",)
         names |= {metric.name + suffix for suffix in suffixes}
     return names
 

@@ -2,12 +2,12 @@
 
 from collections.abc import Sequence
 
-from vizd.eventlog.window import Publisher, PublisherMark, WindowDraft
+from vizd.eventlog.window import PublisherId, PublisherMark, WindowDraft
 from vizd.eventlog.window_builder import ReceivedMessage
 from vizd.events.catalogue import KINDS
 from vizd.events.facet import Facets
 
-PUBLISHER = Publisher(1, "one", 0xABCD)
+PUBLISHER = PublisherId(1, "one", 0xABCD)
 _FACETS = Facets()
 
 
@@ -20,7 +20,7 @@ def draft(
     return WindowDraft(opened_ms, length_ms, [facet] * events, fragments, marks)
 
 
-def mark(last_seq: int, events: int = 1, publisher: Publisher = PUBLISHER) -> PublisherMark:
+def mark(last_seq: int, events: int = 1, publisher: PublisherId = PUBLISHER) -> PublisherMark:
     """Return the mark of ``events`` events that end with ``last_seq``."""
     return PublisherMark(publisher, last_seq - events + 1, last_seq, events=events)
 

@@ -11,12 +11,11 @@ from tests.eventlog.contract import LogContract
 from tests.eventlog.drafts import draft, mark
 from tests.eventlog.machine import LogMachine, now
 from tests.search import examples
-from vizd.eventlog import base as base_log
-from vizd.eventlog import pages as page_builder
+from vizd.eventlog import base, pages
 from vizd.eventlog.block import PackedEvents
 from vizd.eventlog.interfaces import ILog
 from vizd.eventlog.memory import MemoryLog
-from vizd.eventlog.sealed_window import SealedWindow
+from vizd.eventlog.pages import SealedWindow
 from vizd.eventlog.segment import Segment
 from vizd.eventlog.window import START, PageLimits, Window, WindowDraft
 from vizd.events.catalogue import KINDS
@@ -34,7 +33,7 @@ SMALL = {
 
 
 class MemoryLogContractTests(LogContract, TestCase):
-    TRIMS_LATE_BY = base_log.BLOCK_WINDOWS_QUIET
+    TRIMS_LATE_BY = base.BLOCK_WINDOWS_QUIET
 
     async def make(
         self,
@@ -107,11 +106,11 @@ class MemoryLogTests(TestCase):
         for number in range(500):
             log.append(draft(50 * number, 100))
             kept = log.head.seq - log.tail.seq
-            self.assertGreaterEqual(kept, min(number + 1, base_log.PLAIN_MS // 50))
-        self.assertLess(kept, base_log.PLAIN_MS // 50 + base_log.BLOCK_WINDOWS)
+            self.assertGreaterEqual(kept, min(number + 1, base.PLAIN_MS // 50))
+        self.assertLess(kept, base.PLAIN_MS // 50 + base.BLOCK_WINDOWS)
         for number in range(500):
             log.append(draft(10**6 + 1_000 * number, 100))
-            self.assertGreaterEqual(log.head.seq - log.tail.seq, base_log.PLAIN_WINDOWS)
+            self.assertGreaterEqual(log.head.seq - log.tail.seq, base.PLAIN_WINDOWS)
 
     def test_an_hour_of_silence_needs_little_memory(self) -> None:
         log = MemoryLog("here", 3_600_000, 1 << 30)
@@ -208,8 +207,8 @@ def made(number: int) -> WindowDraft:
 def seal_early(patch: Callable[[Any, str, int], Any]) -> None:
     """Lower the limits, so that short tests seal blocks."""
     for name, value in SMALL.items():
-        patch(base_log, name, value)
-    patch(page_builder, "SCANNED_PER_BLOCK", 2)
+        patch(base, name, value)
+    patch(pages, "SCANNED_PER_BLOCK", 2)
 
 
 def windows_of(log: MemoryLog) -> list[Window]:

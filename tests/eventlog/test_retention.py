@@ -1,8 +1,8 @@
-"""Tests of ``vizd.eventlog.retention``."""
+"""Tests of ``vizd.eventlog.base``."""
 
 from twisted.trial.unittest import SynchronousTestCase
 
-from vizd.eventlog.retention import Retention
+from vizd.eventlog.base import Retention
 
 
 class RetentionTests(SynchronousTestCase):

@@ -1,11 +1,10 @@
-"""Tests of ``vizd.eventlog.segment_boundaries``."""
+"""Tests of ``vizd.eventlog.segment``."""
 
 from collections.abc import Iterator
 
 from twisted.trial.unittest import SynchronousTestCase
 
-from vizd.eventlog.segment import Segment
-from vizd.eventlog.segment_boundaries import PIECES_PER_APPEND, SegmentBoundaries
+from vizd.eventlog.segment import PIECES_PER_APPEND, Segment, SegmentBoundaries
 from vizd.eventlog.window import START, Position
 
 HOUR_MS = 3_600_000

@@ -7,7 +7,7 @@ import tracemalloc
 from twisted.trial.unittest import TestCase
 
 from tests.eventlog.drafts import draft
-from vizd.eventlog.window import START, Gap, Position, Publisher, PublisherMark, Window, WindowDraft
+from vizd.eventlog.window import START, Gap, Position, PublisherId, PublisherMark, Window, WindowDraft
 from vizd.events.catalogue import KINDS, TYPES
 from vizd.events.decode import Decoder
 from vizd.events.facet import Facets
@@ -106,7 +106,7 @@ class EstimatedSizeTests(TestCase):
         """
         chance = random.Random(7)
         facets = Facets()
-        nodes = [Publisher(1_000 + number, f"node-{number}", chance.getrandbits(64)) for number in range(publishers)]
+        nodes = [PublisherId(1_000 + number, f"node-{number}", chance.getrandbits(64)) for number in range(publishers)]
         count = max(4, min(100, 2_000 // (events * publishers + 1)))
 
         def windows() -> list[Window]:
@@ -124,9 +124,9 @@ class EstimatedSizeTests(TestCase):
         return taken, sum(window.memory_bytes for window in kept)
 
     def window(
-        self, seq: int, nodes: list[Publisher], events: int, shards: int, facets: Facets, chance: random.Random
+        self, seq: int, nodes: list[PublisherId], events: int, shards: int, facets: Facets, chance: random.Random
     ) -> Window:
-        """Return a window as the server and the coalescer make it."""
+        """Return a window as the server and the window builder make it."""
         made = WindowDraft(1_764_547_200_000 + 50 * seq, 50, [], [], [])
         for publisher in nodes:
             message = [

@@ -9,21 +9,21 @@ from twisted.trial.unittest import TestCase
 from tests.eventlog.drafts import mark, received
 from vizd.eventlog.memory import MemoryLog
 from vizd.eventlog.window import Window
-from vizd.eventlog.window_builder import Coalescer, ReceivedMessage
+from vizd.eventlog.window_builder import ReceivedMessage, WindowBuilder
 
 WALL_MS = 1_764_547_200_000
 HOUR_MS = 3_600_000
 
 
 class Bench:
-    """A coalescer with a log and two simulated clocks."""
+    """A window builder with a log and two simulated clocks."""
 
     def __init__(self, now_ms: int = WALL_MS, monotonic_ms: int = 500) -> None:
         self.log = MemoryLog("here", 24 * HOUR_MS, 1 << 30)
         self.windows: list[Window] = []
         self.log.listen(self.windows.append)
         self.now_ms, self.monotonic_ms = now_ms, monotonic_ms
-        self.coalescer = Coalescer(self.log, now_ms, monotonic_ms)
+        self.builder = WindowBuilder(self.log, now_ms, monotonic_ms)
 
     def tick(self, *messages: ReceivedMessage, after_ms: int = 50, jump_ms: int = 0) -> list[Window]:
         """Tick ``after_ms`` after the last one, and return the new windows.
@@ -33,7 +33,7 @@ class Bench:
         self.monotonic_ms += after_ms
         self.now_ms += after_ms + jump_ms
         known = len(self.windows)
-        self.coalescer.tick(messages, self.now_ms, self.monotonic_ms)
+        self.builder.tick(messages, self.now_ms, self.monotonic_ms)
         return self.windows[known:]
 
     def spans(self) -> list[tuple[int, int]]:
@@ -124,7 +124,7 @@ class CoalescerTests(TestCase):
     def test_it_continues_at_the_end_of_a_log_that_is_ahead(self) -> None:
         bench = Bench()
         bench.tick(received(1))
-        later = Coalescer(bench.log, WALL_MS - HOUR_MS, 0)
+        later = WindowBuilder(bench.log, WALL_MS - HOUR_MS, 0)
         later.tick([received(2)], WALL_MS - HOUR_MS + 50, 50)
         self.assertEqual(bench.spans(), [(0, 50), (50, 100)])
 

@@ -4,7 +4,7 @@ from twisted.trial.unittest import SynchronousTestCase
 
 from vizd.events.catalogue import KINDS, REASON_TEXTS
 from vizd.events.text_template import Placeholder, TextTemplate, parse_template
-from vizd.events.writers import FLUSH_REASONS
+from vizd.events.to_json import FLUSH_REASONS
 
 [FINISH] = [kind for kind in KINDS if str(kind) == "Compaction.Finish"]
 

@@ -1,11 +1,11 @@
-"""Tests of ``vizd.incident_file.download``: a file is only accepted if it is complete."""
+"""Tests of ``vizd.incident_file.export``: a file is only accepted if it is complete."""
 
 import io
 
 from twisted.trial.unittest import SynchronousTestCase
 
 from tests.incident_file.test_recorded import RECORDED
-from vizd.incident_file.download import read_content
+from vizd.incident_file.export import read_content
 from vizd.incident_file.reader import IncidentReader
 
 

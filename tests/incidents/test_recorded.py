@@ -15,7 +15,7 @@ class RecordedTests(SynchronousTestCase):
         self.recordings: list[test_recorded.Recording] = []
 
         class Kept(test_recorded.Recording):
-            def __init__(kept, names: dict[int, str]) -> None:  # noqa: N805
+            def __init__(kept, names: dict[int, str]) -> None:
                 super().__init__(names)
                 self.recordings.append(kept)
 

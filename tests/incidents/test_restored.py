@@ -14,14 +14,13 @@ from tests.search import examples
 from tests.state.streams import Chronicle, Step, steps
 from vizd.eventlog.window import Window
 from vizd.folds import Folds
-from vizd.incidents import keyframe, record
-from vizd.incidents import versions as history
+from vizd.incidents import keyframe, record, versions
 from vizd.incidents.fold import Incidents
 from vizd.incidents.grouping import Groups
 from vizd.insight.cases import Cases
-from vizd.insight.finding_store import FindingStore
+from vizd.insight.finding import FindingStore
 from vizd.insight.thresholds import parse_thresholds
-from vizd.state import snapshots as copied_dict
+from vizd.state import snapshots
 from vizd.verdicts.reports import Reports
 
 KEPT_MS = 3_600_000
@@ -87,7 +86,7 @@ class AnyLogTests(SynchronousTestCase):
     """The same for any sequence of events, with keyframes at random positions."""
 
     def setUp(self) -> None:
-        self.patch(copied_dict, "_ROWS", 1)
+        self.patch(snapshots, "_ROWS", 1)
         self.patch(keyframe, "_ROWS", 1)
 
     def check(self, windows: list[Window], kept_ms: int, seed: int) -> None:
@@ -119,7 +118,7 @@ class AnyLogTests(SynchronousTestCase):
         for owner, name, bound in (
             (Cases, "MAX_OPEN", 2), (FindingStore, "MAX_CLOSED", 4), (Incidents, "MAX_ENDED", 2),
             (Groups, "MAX_OF_RULE", 2), (Reports, "MAX_REPORTS", 3), (record, "_MAX_ENDED", 2),
-            (history, "_MAX_BYTES", 500),
+            (versions, "_MAX_BYTES", 500),
         ):  # fmt: skip
             self.patch(owner, name, bound)
         self.check(spiced(Chronicle().windows(log), spices), 60_000, seed)

@@ -1,7 +1,7 @@
 """The summary of the cluster, now and at earlier instants."""
 
 from tests.insight.scripted import START_MS, Scripted, ScriptedTests
-from vizd.incidents import versions as history
+from vizd.incidents import versions
 from vizd.insight.thresholds import parse_thresholds
 
 
@@ -106,7 +106,7 @@ class EarlierInstantTests(ScriptedTests):
         self.assertEqual(self.cluster.incidents.at(dead_ms + 200_000)[0].title, "Node 2 died.")
 
     def test_beyond_the_limit_the_history_is_coarser_and_never_ahead(self) -> None:
-        self.patch(history, "_MAX_BYTES", 2_000)
+        self.patch(versions, "_MAX_BYTES", 2_000)
         cluster, times_ms = self.cluster, {}
         for ms in range(200, 400):
             cluster.write(1, 1, 2, 3, ms=ms, shards=[0])

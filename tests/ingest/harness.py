@@ -18,7 +18,7 @@ from twisted.trial.unittest import TestCase
 from tests.channels import close_channel
 from vizd.eventlog.memory import MemoryLog
 from vizd.eventlog.window import PublisherMark, Window
-from vizd.eventlog.window_builder import Coalescer
+from vizd.eventlog.window_builder import WindowBuilder
 from vizd.ingest.access import AccessRules
 from vizd.ingest.inbox import Inbox
 from vizd.ingest.registry import Registry
@@ -45,7 +45,7 @@ class Daemon:
         self.server = GrpcServer(self.registry, self.inbox, lambda: NOW_MS, access, self._refused)
         self.log.listen(self.windows.append)
         self.log.listen(lambda window: self.server.acknowledge_marks(window.marks))
-        self._coalescer = Coalescer(self.log, NOW_MS, 0)
+        self._builder = WindowBuilder(self.log, NOW_MS, 0)
         self._ticked = threading.Condition()
         self._held = False
         self._ended = threading.Event()
@@ -73,7 +73,7 @@ class Daemon:
         """Append the received events to the log. Windows have no length, so that nothing depends on the time."""
         messages = self.inbox.drain_messages()
         if messages:
-            self._coalescer.tick(messages, NOW_MS, 0)
+            self._builder.tick(messages, NOW_MS, 0)
 
     def hold(self) -> None:
         """Stop ticking until ``release``, as if the reactor were busy."""

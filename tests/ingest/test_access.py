@@ -16,7 +16,7 @@ from vizd.access.forwarded import parse_network
 from vizd.access.tokens import TokenFile
 from vizd.ingest.access import AccessRules, peer_address
 from vizd.ingest.limits import Limits
-from vizd.ingest.reflection import SERVICES as REFLECTION
+from vizd.ingest.server import REFLECTION_SERVICES
 
 TOKEN = "right-Token_0123456789"
 UNAUTHENTICATED = grpc.StatusCode.UNAUTHENTICATED
@@ -110,7 +110,7 @@ class Tokens(ServerTests):
         return {each.name for each in answer.list_services_response.service}
 
     def test_both_versions_of_reflection_need_a_token(self) -> None:
-        for service in REFLECTION:
+        for service in REFLECTION_SERVICES:
             self.assertIn("norikv.viz.v1.VizIngestService", self.reflect(service, bearer(TOKEN)))
             with self.assertRaises(grpc.RpcError) as raised:
                 self.reflect(service)

@@ -2,15 +2,14 @@
 
 from twisted.trial.unittest import SynchronousTestCase
 
-from vizd.eventlog.redis.claims import Claim, Claims
-from vizd.eventlog.redis.node_owners import NodeOwners
-from vizd.eventlog.window import FORGOTTEN, Publisher, PublisherMark, Window, WindowDraft
+from vizd.eventlog.redis.ownership import Claim, Claims, NodeOwners
+from vizd.eventlog.window import FORGOTTEN, PublisherId, PublisherMark, Window, WindowDraft
 from vizd.folds import Folds
 from vizd.ingest.forget import ClusterMember, find_member
-from vizd.ingest.stream_errors import StreamError
+from vizd.ingest.registry import StreamError
 
 MEMBERS = [
-    ClusterMember(Publisher(node, name, 1), label, is_talking=node == 1)
+    ClusterMember(PublisherId(node, name, 1), label, is_talking=node == 1)
     for node, name, label in (
         (1, "db", "db#1"),
         (5, "db", "db#5"),
@@ -19,7 +18,7 @@ MEMBERS = [
         (9, "", "node 9"),
     )
 ]
-NODE = Publisher(2, "two", 7)
+NODE = PublisherId(2, "two", 7)
 FORGET = PublisherMark(NODE, 1, 0, connected=False, end=FORGOTTEN)
 
 

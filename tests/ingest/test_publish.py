@@ -8,7 +8,7 @@ from grpc import StatusCode
 
 from tests.ingest.harness import NOW_MS, PATIENCE_S, Node, RawNode, ServerTests, fsync, said
 from vizd import __version__
-from vizd.eventlog.window import Publisher
+from vizd.eventlog.window import PublisherId
 from vizd.ingest import publish
 from vizd.wire.vizd_pb2 import Events, Hello, PublishRequest, VizEvent
 
@@ -395,7 +395,7 @@ class Ownership(ServerTests):
             other.ended()
         node.stored_through(node.send(1))
         refused = [mark.publisher for mark in self.daemon.marks if mark.refused]
-        self.assertEqual(refused, [Publisher(1, "other", 0xC)])
+        self.assertEqual(refused, [PublisherId(1, "other", 0xC)])
 
     def test_another_name_for_a_connected_node_number_is_refused(self) -> None:
         node = self.connected()

@@ -1,13 +1,13 @@
-"""Tests of ``vizd.ingest.refused_publishers``."""
+"""Tests of ``vizd.ingest.publish``."""
 
 from twisted.trial.unittest import SynchronousTestCase
 
-from vizd.eventlog.window import Publisher, PublisherMark
-from vizd.ingest.refused_publishers import RefusedPublishers
+from vizd.eventlog.window import PublisherId, PublisherMark
+from vizd.ingest.publish import RefusedPublishers
 
 
 def refused(node: int = 1, incarnation: int = 1) -> PublisherMark:
-    return PublisherMark(Publisher(node, "one", incarnation), 1, 0, refused=True)
+    return PublisherMark(PublisherId(node, "one", incarnation), 1, 0, refused=True)
 
 
 class RefusedPublishersTests(SynchronousTestCase):

@@ -9,12 +9,11 @@ from hypothesis.stateful import RuleBasedStateMachine, invariant, precondition, 
 from twisted.trial.unittest import TestCase
 
 from tests.search import examples
-from vizd.eventlog.window import Publisher, PublisherMark
+from vizd.eventlog.window import PublisherId, PublisherMark
 from vizd.ingest import registry as registry_module
-from vizd.ingest.registry import MAX_NAME_BYTES, KnownPublisher, MessageAccount, Registry, Stream, StreamError
-from vizd.ingest.stream_errors import MAX_SEQ
+from vizd.ingest.registry import MAX_NAME_BYTES, MAX_SEQ, KnownPublisher, MessageAccount, Registry, Stream, StreamError
 
-ONE = Publisher(1, "one", 0xA)
+ONE = PublisherId(1, "one", 0xA)
 U64_MAX = 2**64 - 1
 NUMBERS = st.integers(0, 40) | st.integers(MAX_SEQ - 9, MAX_SEQ + 1) | st.integers(U64_MAX - 9, U64_MAX)
 
@@ -30,13 +29,13 @@ class Faults(list[StreamError]):
 class RegistryTests(TestCase):
     def setUp(self) -> None:
         self.registry = Registry()
-        self.ended: dict[Publisher, Faults] = {}
+        self.ended: dict[PublisherId, Faults] = {}
 
-    def connect(self, publisher: Publisher = ONE, next_seq: int = 1, acked_through: int = 0) -> Stream:
+    def connect(self, publisher: PublisherId = ONE, next_seq: int = 1, acked_through: int = 0) -> Stream:
         return self.connect_and_mark(publisher, next_seq, acked_through)[0]
 
     def connect_and_mark(
-        self, publisher: Publisher = ONE, next_seq: int = 1, acked_through: int = 0
+        self, publisher: PublisherId = ONE, next_seq: int = 1, acked_through: int = 0
     ) -> tuple[Stream, list[PublisherMark]]:
         ended = self.ended.setdefault(publisher, Faults())
         return self.registry.connect(publisher, next_seq, acked_through, ended.append)
@@ -90,11 +89,11 @@ class Order(RegistryTests):
 
     def test_acked_seqs_below_next_seq_of_hello_are_not_lost(self) -> None:
         self.assertEqual(self.connect(next_seq=8, acked_through=7).known.lost, 0)
-        self.assertEqual(self.connect(Publisher(2, "two", 1), next_seq=8, acked_through=5).known.lost, 2)
+        self.assertEqual(self.connect(PublisherId(2, "two", 1), next_seq=8, acked_through=5).known.lost, 2)
 
     def test_a_next_seq_below_acked_through_is_no_loss(self) -> None:
         self.assertEqual(self.connect(next_seq=3, acked_through=7).known.lost, 0)
-        self.assertEqual(self.connect(Publisher(2, "two", 1), next_seq=0).known.lost, 0)
+        self.assertEqual(self.connect(PublisherId(2, "two", 1), next_seq=0).known.lost, 0)
 
     def test_after_a_reconnect_only_seqs_that_were_not_received_are_lost(self) -> None:
         first = self.connect()
@@ -226,7 +225,7 @@ class Order(RegistryTests):
     def test_the_losses_of_all_marks_add_up_to_less_than_64_bits_and_each_counts(self) -> None:
         lost = []
         for incarnation in range(200):
-            stream, marks = self.connect_and_mark(Publisher(1, "one", incarnation), next_seq=MAX_SEQ)
+            stream, marks = self.connect_and_mark(PublisherId(1, "one", incarnation), next_seq=MAX_SEQ)
             lost += [marks[-1].lost, self.take(stream, MAX_SEQ, 1, dropped=MAX_SEQ).lost]
         self.assertLess(sum(lost), 2**61)
         self.assertTrue(all(lost))
@@ -251,7 +250,7 @@ class Acks(RegistryTests):
         self.assertEqual(stream.known.stored_through, 10)
 
     def test_each_stream_is_returned_once_for_several_marks(self) -> None:
-        one, two = self.connect(), self.connect(Publisher(2, "two", 1))
+        one, two = self.connect(), self.connect(PublisherId(2, "two", 1))
         marks = [PublisherMark(each.known.publisher, seq, seq) for seq in (1, 2) for each in (one, two)]
         self.assertEqual(self.registry.record_stored_marks(marks), [one, two])
 
@@ -269,10 +268,10 @@ class Acks(RegistryTests):
         self.assertEqual(self.connect().known.stored_through, 10)
 
     def test_marks_of_unknown_publishers_are_ignored(self) -> None:
-        self.assertEqual(self.registry.record_stored_marks([PublisherMark(Publisher(9, "nine", 9), 1, 5)]), [])
+        self.assertEqual(self.registry.record_stored_marks([PublisherMark(PublisherId(9, "nine", 9), 1, 5)]), [])
 
     def test_counts_are_kept_by_publisher_and_in_total(self) -> None:
-        one, two = self.connect(), self.connect(Publisher(2, "two", 1))
+        one, two = self.connect(), self.connect(PublisherId(2, "two", 1))
         self.registry.add_event_counts(one.known, 5, 1, 2)
         self.registry.add_event_counts(two.known, 3, 0, 1)
         self.assertEqual((one.known.received, one.known.invalid, one.known.unknown), (5, 1, 2))
@@ -282,11 +281,11 @@ class Acks(RegistryTests):
 
 class Ownership(RegistryTests):
     def test_a_name_is_required(self) -> None:
-        self.assertFault("INVALID_ARGUMENT", "node_name is empty", self.connect, Publisher(1, "", 1))
+        self.assertFault("INVALID_ARGUMENT", "node_name is empty", self.connect, PublisherId(1, "", 1))
 
     def test_the_length_of_a_name_is_limited_in_bytes(self) -> None:
-        self.connect(Publisher(1, "ü" * (MAX_NAME_BYTES // 2), 1))
-        self.assertFault("INVALID_ARGUMENT", "over 256 bytes", self.connect, Publisher(2, "ü" * 129, 1))
+        self.connect(PublisherId(1, "ü" * (MAX_NAME_BYTES // 2), 1))
+        self.assertFault("INVALID_ARGUMENT", "over 256 bytes", self.connect, PublisherId(2, "ü" * 129, 1))
 
     def test_connecting_and_disconnecting_are_marked(self) -> None:
         stream, [connected] = self.connect_and_mark()
@@ -322,7 +321,7 @@ class Ownership(RegistryTests):
 
     def test_a_new_incarnation_replaces_the_old_one_which_is_marked_as_disconnected_first(self) -> None:
         self.connect()
-        reborn = Publisher(1, "one", 0xB)
+        reborn = PublisherId(1, "one", 0xB)
         stream, marks = self.connect_and_mark(reborn)
         self.assertEqual(self.ended[ONE].codes, ["ABORTED"])
         self.assertEqual([(mark.publisher, mark.connected) for mark in marks], [(ONE, False), (reborn, True)])
@@ -330,46 +329,46 @@ class Ownership(RegistryTests):
 
     def test_a_new_incarnation_fences_the_old_one_whose_hello_is_then_refused(self) -> None:
         self.connect()
-        stream = self.connect(Publisher(1, "one", 0xB))
+        stream = self.connect(PublisherId(1, "one", 0xB))
         self.assertFault("FAILED_PRECONDITION", "two processes have the same number and name", self.connect)
         self.assertIs(self.registry.streams[1], stream, "the refused one has changed nothing")
         self.assertEqual(self.ended[stream.known.publisher], [])
 
     def test_a_new_incarnation_fences_an_old_one_that_was_not_connected(self) -> None:
         self.registry.disconnect(self.connect())
-        self.registry.disconnect(self.connect(Publisher(1, "one", 0xB)))
+        self.registry.disconnect(self.connect(PublisherId(1, "one", 0xB)))
         self.assertFault("FAILED_PRECONDITION", "0x000000000000000a", self.connect)
-        self.connect(Publisher(1, "one", 0xB))
+        self.connect(PublisherId(1, "one", 0xB))
 
     def test_each_new_incarnation_fences_all_earlier_ones(self) -> None:
         for incarnation in range(5):
-            self.connect(Publisher(1, "one", incarnation))
+            self.connect(PublisherId(1, "one", incarnation))
         for incarnation in range(4):
-            self.assertFault("FAILED_PRECONDITION", "replaced", self.connect, Publisher(1, "one", incarnation))
-        self.connect(Publisher(1, "one", 4))
+            self.assertFault("FAILED_PRECONDITION", "replaced", self.connect, PublisherId(1, "one", incarnation))
+        self.connect(PublisherId(1, "one", 4))
 
     def test_earlier_events_of_a_fenced_incarnation_are_still_stored(self) -> None:
         old = self.connect()
         self.take(old, 1, 10)
-        self.connect(Publisher(1, "one", 0xB))
+        self.connect(PublisherId(1, "one", 0xB))
         self.assertEqual(self.store(old), [])
         self.assertEqual(old.known.stored_through, 10)
 
     def test_a_second_name_for_a_connected_node_number_is_refused(self) -> None:
         stream = self.connect()
-        other = Publisher(1, "other", 0xC)
+        other = PublisherId(1, "other", 0xC)
         self.assertFault("ALREADY_EXISTS", "node 1 is connected as 'one', so 'other' cannot use", self.connect, other)
         self.assertIs(self.registry.streams[1], stream)
         self.assertEqual(self.ended[ONE], [])
 
     def test_another_name_can_use_a_disconnected_node_number(self) -> None:
         self.registry.disconnect(self.connect())
-        self.connect(Publisher(1, "other", 0xC))
+        self.connect(PublisherId(1, "other", 0xC))
         self.assertFault("ALREADY_EXISTS", "as 'other'", self.connect)
 
     def test_two_node_numbers_can_have_the_same_name(self) -> None:
-        self.connect(Publisher(1, "one", 0xA))
-        self.connect(Publisher(2, "one", 0xA))
+        self.connect(PublisherId(1, "one", 0xA))
+        self.connect(PublisherId(2, "one", 0xA))
         self.assertEqual(sorted(self.registry.streams), [1, 2])
 
     def test_a_silent_node_is_marked_as_disconnected_until_it_sends_something(self) -> None:
@@ -387,7 +386,7 @@ class Ownership(RegistryTests):
     def test_a_silent_node_can_be_replaced_by_another_name(self) -> None:
         stream = self.connect()
         self.registry.mark_silent(stream)
-        other = Publisher(1, "other", 0xC)
+        other = PublisherId(1, "other", 0xC)
         _stream, marks = self.connect_and_mark(other)
         self.assertEqual([(mark.publisher, mark.connected) for mark in marks], [(other, True)])
         self.assertEqual(self.ended[ONE].codes, ["ABORTED"])
@@ -410,28 +409,28 @@ class Bounds(RegistryTests):
 
     def test_the_incarnation_that_connected_longest_ago_is_forgotten(self) -> None:
         for node in range(1, 8):
-            stream = self.connect(Publisher(node, "n", 1))
+            stream = self.connect(PublisherId(node, "n", 1))
             self.take(stream, 1, 10)
             self.registry.disconnect(stream)
-        self.assertEqual(self.connect(Publisher(1, "n", 1), 31, acked_through=30).known.received_through, 30)
-        self.assertEqual(self.connect(Publisher(7, "n", 1), 31, acked_through=30).known.received_through, 10)
+        self.assertEqual(self.connect(PublisherId(1, "n", 1), 31, acked_through=30).known.received_through, 30)
+        self.assertEqual(self.connect(PublisherId(7, "n", 1), 31, acked_through=30).known.received_through, 10)
 
     def test_an_incarnation_that_reconnects_is_not_forgotten(self) -> None:
         for node in (1, 2, 3, 4, 5, 1, 6):
-            stream = self.connect(Publisher(node, "n", 1), acked_through=7)
+            stream = self.connect(PublisherId(node, "n", 1), acked_through=7)
             self.registry.disconnect(stream)
-        self.assertEqual(self.connect(Publisher(1, "n", 1), acked_through=9).known.received_through, 7)
-        self.assertEqual(self.connect(Publisher(2, "n", 1), acked_through=9).known.received_through, 9)
+        self.assertEqual(self.connect(PublisherId(1, "n", 1), acked_through=9).known.received_through, 7)
+        self.assertEqual(self.connect(PublisherId(2, "n", 1), acked_through=9).known.received_through, 9)
 
     def test_the_number_of_known_incarnations_is_limited(self) -> None:
         for number in range(100):
-            stream = self.connect(Publisher(number % 7, f"n{number % 3}", number))
+            stream = self.connect(PublisherId(number % 7, f"n{number % 3}", number))
             self.registry.disconnect(stream)
             self.assertLessEqual(len(self.registry._known), 5)
             self.assertLessEqual(len(self.registry._latest_by_identity), 5)
 
     def test_connected_publishers_are_not_forgotten(self) -> None:
-        streams = [self.connect(Publisher(node, "n", 1)) for node in range(1, 9)]
+        streams = [self.connect(PublisherId(node, "n", 1)) for node in range(1, 9)]
         for stream in streams:
             self.take(stream, 1, 3)
             self.assertEqual(self.store(stream), [stream])

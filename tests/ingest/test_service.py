@@ -9,8 +9,8 @@ from twisted.trial.unittest import TestCase
 
 from tests.eventlog.drafts import draft, mark
 from tests.ingest.harness import NOW_MS, PATIENCE_S, Node
-from vizd.eventlog.window import Publisher, Window
-from vizd.ingest import service as service_module
+from vizd.eventlog.window import PublisherId, Window
+from vizd.ingest import service
 from vizd.ingest.inbox import Inbox
 from vizd.ingest.registry import Registry
 from vizd.ingest.service import IngestService
@@ -65,7 +65,7 @@ class IngestTests(TestCase):
             await self.end(ingest)
 
     async def test_the_events_of_stored_windows_are_acked_at_intervals(self) -> None:
-        self.patch(service_module, "ACK_INTERVAL_S", HOUR_S)
+        self.patch(service, "ACK_INTERVAL_S", HOUR_S)
         ingest = self.ingest()
         ingest.startService()
         node = Node(ingest.port)
@@ -74,10 +74,10 @@ class IngestTests(TestCase):
         node.send(3)
         while self.inbox.event_count < 4:  # The connect counts as one.
             await deferLater(reactor, 0.005)
-        ingest.acknowledge_window(Window(1, 0, "here", draft(marks=[mark(3, 3, Publisher(1, "one", 0xA))]), 0))
+        ingest.acknowledge_window(Window(1, 0, "here", draft(marks=[mark(3, 3, PublisherId(1, "one", 0xA))]), 0))
         await deferLater(reactor, 0)
         self.assertEqual(node.ack().stored_through, 3)
-        ingest.acknowledge_window(Window(2, 50, "here", draft(marks=[mark(4, 4, Publisher(1, "one", 0xA))]), 3))
+        ingest.acknowledge_window(Window(2, 50, "here", draft(marks=[mark(4, 4, PublisherId(1, "one", 0xA))]), 3))
         [next_ack] = (call for call in reactor.getDelayedCalls() if call.getTime() > reactor.seconds() + HOUR_S / 2)
         self.assertFalse(node.has_answer)
         next_ack.reset(0)

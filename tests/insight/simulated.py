@@ -11,7 +11,7 @@ from typing import Self
 from tests.insight.process import MANY_EVENTS, Process
 from vizd.eventlog.memory import MemoryLog
 from vizd.eventlog.window import Position, Window
-from vizd.eventlog.window_builder import Coalescer
+from vizd.eventlog.window_builder import WindowBuilder
 from vizd.folds import Folds
 from vizd.ingest.inbox import Inbox
 from vizd.ingest.publish import PublishCalls
@@ -62,7 +62,7 @@ class SimulatedDaemon:
         self.loop = _SimulatedLoop()
         self._tick_ms = tick_ms
         self._inbox = Inbox()
-        self._coalescer = Coalescer(self.log, start_ms, 0)
+        self._builder = WindowBuilder(self.log, start_ms, 0)
         self.calls = self.loop.run_until_complete(self._made_calls())
         self._inbox.on_drained = self.calls.resume_reading
         self._watching = self.loop.create_task(self.calls.mark_silent_nodes())  # Loops keep weak references.
@@ -85,7 +85,7 @@ class SimulatedDaemon:
             self.loop.now_s += self._tick_ms / 1_000
             self.publish()
             self.loop.settle(self.has_unread)
-            self._coalescer.tick(self._inbox.drain_messages(), self.now_ms, self.now_ms - self.start_ms)
+            self._builder.tick(self._inbox.drain_messages(), self.now_ms, self.now_ms - self.start_ms)
         return self
 
     def end(self) -> Self:

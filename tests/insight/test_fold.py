@@ -17,11 +17,10 @@ from tests.stream.made import fsyncs, made
 from vizd.eventlog.window import PublisherMark, Window, WindowDraft
 from vizd.events.catalogue import KINDS
 from vizd.insight.cases import Cases
-from vizd.insight.finding import SEVERITIES, Finding
-from vizd.insight.finding_store import FindingStore
+from vizd.insight.finding import SEVERITIES, Finding, FindingStore
 from vizd.insight.fold import Insight
+from vizd.insight.rule import Subjects
 from vizd.insight.rules import RULES
-from vizd.insight.subjects import Subjects
 from vizd.insight.thresholds import Thresholds
 from vizd.verdicts.members import Members
 

@@ -8,10 +8,10 @@ from typing import Any
 
 from twisted.trial.unittest import SynchronousTestCase
 
-from vizd.eventlog.window import Publisher, PublisherMark, Window, WindowDraft
+from vizd.eventlog.window import PublisherId, PublisherMark, Window, WindowDraft
 from vizd.events.decode import Decoder
 from vizd.events.facet import Facets
-from vizd.events.parse import event_from_json
+from vizd.events.from_json import event_from_json
 from vizd.folds import Folds
 from vizd.incident_file.reader import IncidentReader
 from vizd.insight.finding import Finding
@@ -39,7 +39,7 @@ class Recording:
         self.end_ms = 0
 
     def mark(self, node: int, **said: Any) -> PublisherMark:
-        return PublisherMark(Publisher(node, self._names[node], self._incarnations[node]), 1, 0, **said)
+        return PublisherMark(PublisherId(node, self._names[node], self._incarnations[node]), 1, 0, **said)
 
     def restart(self, node: int) -> None:
         """Continue with the next process of the node."""

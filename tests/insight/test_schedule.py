@@ -1,4 +1,4 @@
-"""Tests of ``vizd.insight.schedule``."""
+"""Tests of ``vizd.insight.cases``."""
 
 from dataclasses import dataclass
 
@@ -6,7 +6,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 from twisted.trial.unittest import SynchronousTestCase
 
-from vizd.insight.schedule import Schedule
+from vizd.insight.cases import Schedule
 
 
 @dataclass(eq=False)

@@ -1,4 +1,4 @@
-"""Tests of ``vizd.monitoring.findings_logger``."""
+"""Tests of ``vizd.monitoring.announcements``."""
 
 from twisted.logger import capturedLogs, formatEvent
 from twisted.trial.unittest import TestCase
@@ -6,7 +6,7 @@ from twisted.trial.unittest import TestCase
 from tests.insight.watched import Watched
 from tests.state.windows import mark
 from tests.stream.made import made
-from vizd.monitoring.findings_logger import FindingsLogger
+from vizd.monitoring.announcements import FindingsLogger
 
 
 class FindingsLoggerTests(TestCase):

@@ -12,10 +12,10 @@ from tests.schema.closed import Described
 from tests.state.windows import mark
 from tests.stream.made import draft, fsyncs, memory_log
 from vizd import __version__
-from vizd.coalescer import Ticker
+from vizd.coalescer import Coalescer
 from vizd.eventlog.disk.log import RETRY_S, DiskLog
-from vizd.eventlog.window import Publisher, WindowDraft
-from vizd.eventlog.window_builder import Coalescer
+from vizd.eventlog.window import PublisherId, WindowDraft
+from vizd.eventlog.window_builder import WindowBuilder
 from vizd.folds import Folds
 from vizd.ingest.inbox import Inbox
 from vizd.ingest.registry import Registry
@@ -35,14 +35,14 @@ class StatusTests(SynchronousTestCase):
         self.log = memory_log()
         inbox, self.registry = Inbox(), Registry()
         clients = Clients(self.log, 10, self.clock, self.clock.seconds)
-        ticker = Ticker(inbox, Coalescer(self.log, 0, 0), 50, self.clock, self.clock.seconds, lambda: 0)
-        ticker.startService()
+        coalescer = Coalescer(inbox, WindowBuilder(self.log, 0, 0), 50, self.clock, self.clock.seconds, lambda: 0)
+        coalescer.startService()
         self.ingest = IngestService(self.registry, inbox, ["127.0.0.1"], 0, self.clock, lambda: 0)
         self.admission = Admission()
         folds = Folds(3_600_000)
         folds.subscribe_to(self.log)
         self.status = DaemonStatus(
-            self.log, clients, ticker, self.ingest, inbox, self.registry, self.admission, folds.insight,
+            self.log, clients, coalescer, self.ingest, inbox, self.registry, self.admission, folds.insight,
             self.clock.seconds, 0.0,
         )  # fmt: skip
 
@@ -137,7 +137,7 @@ class StatusTests(SynchronousTestCase):
         self.assertGreater(stats["buffer_bytes"], 0)
 
     def test_the_stats_list_every_publisher(self) -> None:
-        stream, _ = self.registry.connect(Publisher(7, "seven", 1), 1, 0, lambda _: None)
+        stream, _ = self.registry.connect(PublisherId(7, "seven", 1), 1, 0, lambda _: None)
         self.registry.account_message(stream, 1, 10, 2)
         self.registry.add_event_counts(stream.known, 8, 1, 1)
         stats = self.status.stats()
@@ -152,7 +152,7 @@ class StatusTests(SynchronousTestCase):
         self.assertEqual((stats["connected_publishers"], stats["publishers"][0]["connected"]), (0, False))
 
     def test_the_stats_match_their_schema(self) -> None:
-        self.registry.connect(Publisher(7, "seven", 1), 1, 0, lambda _: None)
+        self.registry.connect(PublisherId(7, "seven", 1), 1, 0, lambda _: None)
         stats = self.status.stats()
         self.assertEqual(Described(build_document()).faults(ref("Stats"), stats), [])
         self.assertEqual(len(stats["publishers"]), 1)

@@ -1,4 +1,4 @@
-"""Tests of ``vizd.monitoring.incidents_logger``."""
+"""Tests of ``vizd.monitoring.announcements``."""
 
 from dataclasses import replace
 
@@ -7,7 +7,7 @@ from twisted.trial.unittest import TestCase
 
 from tests.incidents.watched import WatchedIncidents
 from tests.stream.made import made
-from vizd.monitoring.incidents_logger import IncidentsLogger
+from vizd.monitoring.announcements import IncidentsLogger
 
 
 class IncidentsLoggerTests(TestCase):

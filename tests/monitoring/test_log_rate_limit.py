@@ -1,4 +1,4 @@
-"""Tests of ``vizd.monitoring.rate_limit``."""
+"""Tests of ``vizd.monitoring.log_output``."""
 
 from typing import Any
 
@@ -7,7 +7,7 @@ from twisted.logger import Logger, LogLevel
 from twisted.trial.unittest import SynchronousTestCase
 
 from vizd.monitoring.log_format import message_of
-from vizd.monitoring.rate_limit import LogRateLimiter
+from vizd.monitoring.log_output import LogRateLimiter
 
 
 class LogRateLimiterTests(SynchronousTestCase):

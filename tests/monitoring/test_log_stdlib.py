@@ -1,11 +1,11 @@
-"""Tests of ``vizd.monitoring.stdlib``."""
+"""Tests of ``vizd.monitoring.log_output``."""
 
 import logging
 
 from twisted.logger import LogLevel, capturedLogs, formatEvent
 from twisted.trial.unittest import SynchronousTestCase
 
-from vizd.monitoring.stdlib import TwistedLogHandler
+from vizd.monitoring.log_output import TwistedLogHandler
 
 
 class IntoTwistedTests(SynchronousTestCase):
@@ -30,5 +30,5 @@ class IntoTwistedTests(SynchronousTestCase):
                 self.log.exception("a task failed")
         [event] = events
         self.assertEqual((event["log_level"], formatEvent(event)), (LogLevel.error, "a task failed"))
-        self.assertIn("test_stdlib", event["log_failure"].getTraceback())
+        self.assertIn("test_log_stdlib", event["log_failure"].getTraceback())
         self.flushLoggedErrors(ZeroDivisionError)

@@ -12,20 +12,18 @@ from tests.monitoring.scrape import Scrape
 from tests.state.windows import mark
 from tests.stream.made import Made, draft, fsyncs, made, memory_log
 from tests.web.sockets import House, Person
-from vizd.coalescer import Ticker
+from vizd.coalescer import Coalescer
 from vizd.config.options import Config
-from vizd.eventlog.window import Publisher, PublisherMark, Window, WindowDraft
-from vizd.eventlog.window_builder import Coalescer
+from vizd.eventlog.window import PublisherId, PublisherMark, Window, WindowDraft
+from vizd.eventlog.window_builder import WindowBuilder
 from vizd.folds import Folds
 from vizd.ingest.inbox import Inbox
 from vizd.ingest.registry import Registry
 from vizd.ingest.service import IngestService
-from vizd.monitoring import cluster
-from vizd.monitoring import metrics as collector_module
-from vizd.monitoring.exposition import Exposition
+from vizd.monitoring import metrics
 from vizd.monitoring.health import DaemonStatus
-from vizd.monitoring.metric_definitions import METRICS, Kind
-from vizd.monitoring.metrics import MAX_REASONS, DaemonCollector
+from vizd.monitoring.metric_definitions import METRICS, MetricType
+from vizd.monitoring.metrics import MAX_REASONS, DaemonCollector, Exposition
 from vizd.monitoring.tally import Tally
 from vizd.stream.encoding import MESSAGEPACK
 from vizd.web.admission import Admission
@@ -38,12 +36,12 @@ class CollectorTests(SynchronousTestCase):
         self.tally = Tally()
         self.log.listen(self.tally.count_window)
         clock, inbox = Clock(), Inbox()
-        self.ticker = Ticker(inbox, Coalescer(self.log, 0, 0), 50, clock, clock.seconds, lambda: 0)
+        self.coalescer = Coalescer(inbox, WindowBuilder(self.log, 0, 0), 50, clock, clock.seconds, lambda: 0)
         ingest = IngestService(self.registry, inbox, ["127.0.0.1"], 0, clock, lambda: 0)
         folds = Folds(3_600_000)
         folds.subscribe_to(self.log)
         status = DaemonStatus(
-            self.log, self.house.clients, self.ticker, ingest, inbox, self.registry, self.admission, folds.insight,
+            self.log, self.house.clients, self.coalescer, ingest, inbox, self.registry, self.admission, folds.insight,
             clock.seconds, 0.0,
         )  # fmt: skip
         config = Config.read({"buffer-mb": "64", "buffer-minutes": "5", "max-clients": "7"}, {})
@@ -66,7 +64,7 @@ class CollectorTests(SynchronousTestCase):
         own = {name: type_ for name, type_ in scrape.types.items() if name.startswith("norikv_vizd_")}
         self.assertEqual(own, {metric.name.removesuffix("_total"): metric.kind for metric in METRICS})
         for metric in METRICS:
-            name = f"{metric.name}_count" if metric.kind is Kind.HISTOGRAM else metric.name
+            name = f"{metric.name}_count" if metric.kind is MetricType.HISTOGRAM else metric.name
             labels = {frozenset(dict(pairs)) for each, pairs in scrape.series if each == name}
             self.assertEqual(labels, {frozenset(metric.labels)}, metric.name)
             self.assertEqual(scrape.help[metric.name.removesuffix("_total")], metric.meaning)
@@ -74,7 +72,7 @@ class CollectorTests(SynchronousTestCase):
     def test_names_follow_the_conventions_of_prometheus(self) -> None:
         for metric in METRICS:
             self.assertRegex(metric.name, r"^norikv_vizd(_[a-z]+)+$")
-            self.assertEqual(metric.name.endswith("_total"), metric.kind is Kind.COUNTER, metric.name)
+            self.assertEqual(metric.name.endswith("_total"), metric.kind is MetricType.COUNTER, metric.name)
             self.assertNotRegex(metric.name, r"_(ms|minutes|mb|kb)\b")
 
     def test_both_formats_have_the_same_values(self) -> None:
@@ -110,9 +108,9 @@ class CollectorTests(SynchronousTestCase):
         self.assertEqual(scrape.value("log_shortened"), 0)
 
     def test_ticks(self) -> None:
-        self.ticker.lateness.observe(0.3)
-        self.ticker.durations.observe(0.004)
-        self.ticker.failures = 2
+        self.coalescer.lateness.observe(0.3)
+        self.coalescer.durations.observe(0.004)
+        self.coalescer.failures = 2
         scrape = self.scrape()
         lateness = scrape.by("tick_lateness_seconds_bucket", "le")
         self.assertEqual((lateness["0.25"], lateness["0.5"], lateness["+Inf"]), (0, 1, 1))
@@ -121,7 +119,7 @@ class CollectorTests(SynchronousTestCase):
 
     def test_publishers_and_their_invalid_and_unknown_events(self) -> None:
         streams = [
-            self.registry.connect(Publisher(node, f"node-{node}", 1), 1, 0, lambda _: None)[0] for node in (1, 2, 3)
+            self.registry.connect(PublisherId(node, f"node-{node}", 1), 1, 0, lambda _: None)[0] for node in (1, 2, 3)
         ]
         self.registry.mark_silent(streams[0])
         self.registry.add_event_counts(streams[1].known, received=5, invalid=3, unknown=2)
@@ -146,7 +144,7 @@ class CollectorTests(SynchronousTestCase):
 
     def test_the_number_of_incidents_with_a_title_is_limited(self) -> None:
         count = 5
-        self.patch(collector_module, "MAX_INCIDENTS", 3)
+        self.patch(metrics, "MAX_INCIDENTS", 3)
         self.log.append(WindowDraft(1_000, 50, [], [], [mark(node, connected=True) for node in range(count)]))
         for node in range(count):  # The same problem of several nodes at one time would be one incident.
             marks = [mark(each, lost=1) for each in range(node + 1)]
@@ -158,7 +156,7 @@ class CollectorTests(SynchronousTestCase):
 
     def test_a_node_may_have_any_name(self) -> None:
         name = 'a"b\\c d é {}'
-        self.tally.count_window(_window_with(PublisherMark(Publisher(1, name, 1), 1, 0, lost=4)))
+        self.tally.count_window(_window_with(PublisherMark(PublisherId(1, name, 1), 1, 0, lost=4)))
         self.assertEqual(self.scrape().value("events_lost_total", node=name), 4)
 
     def test_control_characters_in_names_are_escaped(self) -> None:
@@ -192,7 +190,7 @@ class CollectorTests(SynchronousTestCase):
         self.assertEqual(self.scrape().by("node_fsync_seconds", "rank"), {})
 
     def test_a_limited_number_of_nodes_has_series_and_names_may_be_equal(self) -> None:
-        self.patch(cluster, "MAX_NODES", 2)
+        self.patch(metrics, "MAX_NODES", 2)
         self.publish(1_000, [made("Swim.Alive", node=0)], name="same")
         self.publish(1_100, node=2, name="same")
         scrape = self.scrape()

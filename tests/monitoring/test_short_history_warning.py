@@ -1,11 +1,11 @@
-"""Tests of ``vizd.monitoring.short_history_warning``."""
+"""Tests of ``vizd.monitoring.announcements``."""
 
 from twisted.logger import capturedLogs
 from twisted.trial.unittest import TestCase
 
 from tests.eventlog.drafts import draft
 from vizd.eventlog.memory import MemoryLog
-from vizd.monitoring.short_history_warning import ShortHistoryWarning
+from vizd.monitoring.announcements import ShortHistoryWarning
 
 
 class ShortHistoryWarningTests(TestCase):

@@ -4,7 +4,7 @@ from twisted.trial.unittest import SynchronousTestCase
 
 from tests.insight.watched import Watched
 from tests.stream.made import draft, fsyncs, made, memory_log
-from vizd.eventlog.window import Publisher, PublisherMark, WindowDraft
+from vizd.eventlog.window import PublisherId, PublisherMark, WindowDraft
 from vizd.monitoring.tally import Tally
 
 
@@ -17,7 +17,7 @@ class WindowTests(SynchronousTestCase):
         self.log.listen(self.tally.count_window)
 
     def lose(self, name: str, lost: int, connected: bool | None = None) -> None:
-        lossy = PublisherMark(Publisher(1, name, 1), 1, 0, lost=lost, connected=connected)
+        lossy = PublisherMark(PublisherId(1, name, 1), 1, 0, lost=lost, connected=connected)
         self.log.append(WindowDraft(1_000, 50, [], [], [lossy]))
 
     def test_events_are_counted_by_type(self) -> None:

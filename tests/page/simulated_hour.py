@@ -50,7 +50,7 @@ def _start(cluster: ScenarioCluster) -> None:
 
 
 def _slow_down(cluster: ScenarioCluster) -> None:
-    cluster.disks[cluster.busiest_leader()].slow_down(cluster.context.timeline, 40, 2 * MINUTE_MS)
+    cluster.disks[cluster.busiest_leader()].slow_down(cluster.context.scheduler, 40, 2 * MINUTE_MS)
 
 
 def _draft(window: Window) -> WindowDraft:

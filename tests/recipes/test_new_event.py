@@ -58,7 +58,7 @@ CONSISTENCY_TESTS = (
     "tests.events.test_decode.Fragments",
     "tests.events.test_decode.InvalidEvents",
     "tests.events.test_text_template",
-    "tests.events.test_writers",
+    "tests.events.test_to_json",
     "tests.sim.test_cluster.SimulatedClusterTests.test_every_released_kind_of_event_occurs_within_four_minutes",
     "tests.sim.model.test_real_nodes",
     "tests.state.newest.test_keys",
@@ -68,7 +68,7 @@ CONSISTENCY_TESTS = (
 PUBLISH = """
 import json, sys
 from vizd.client.publisher import Publisher
-from vizd.events.parse import event_from_json
+from vizd.events.from_json import event_from_json
 
 publisher = Publisher(sys.argv[1], 1, "node-1")
 publisher.start()

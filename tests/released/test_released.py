@@ -25,7 +25,7 @@ from tests.released.record import (
     sealed_segments,
 )
 from tests.system.process import TIMEOUT_S, Daemon, hear_events
-from vizd.events.parse import event_from_json
+from vizd.events.from_json import event_from_json
 from vizd.incident_file.reader import IncidentReader
 
 VERSIONS = sorted(path.parent for path in FOLDER.glob("*/names.json"))

@@ -3,9 +3,7 @@
 from random import Random
 
 from vizd.events.decode import kind_of
-from vizd.sim.model.context import SimulationContext
-from vizd.sim.model.pace import Pace
-from vizd.sim.model.scheduler import Timeline
+from vizd.sim.model.context import Pace, Scheduler, SimulationContext
 from vizd.wire.vizd_pb2 import VizEvent
 
 START_MS = 1_765_000_000_000
@@ -19,7 +17,7 @@ class WatchedContext(SimulationContext):
     def __init__(self, seed: int = 1, rate: int = 1_000) -> None:
         reported: list[tuple[int, VizEvent]] = []
         super().__init__(
-            Timeline(START_MS),
+            Scheduler(START_MS),
             Random(seed),
             Pace.for_cluster(15, 5, rate),
             lambda node, event: reported.append((node, event)),
@@ -27,10 +25,10 @@ class WatchedContext(SimulationContext):
         object.__setattr__(self, "reported", reported)
 
     def run_for(self, ms: int) -> None:
-        end_ms = self.timeline.now_ms + ms
-        while (due_ms := self.timeline.next_due_ms()) is not None and due_ms <= end_ms:
-            self.timeline.run_next_call()
-        self.timeline.now_ms = end_ms
+        end_ms = self.scheduler.now_ms + ms
+        while (due_ms := self.scheduler.next_due_ms()) is not None and due_ms <= end_ms:
+            self.scheduler.run_next_call()
+        self.scheduler.now_ms = end_ms
 
     @property
     def kinds(self) -> list[str]:

@@ -10,8 +10,8 @@ from hypothesis import strategies as st
 
 from tests.stream.made import Made, made
 from vizd.eventlog.block import Block, FacetTable
-from vizd.eventlog.sealed_window import SealedWindow, UnpackedCache
-from vizd.eventlog.window import START, Publisher, PublisherMark, Window, WindowDraft
+from vizd.eventlog.pages import SealedWindow, UnpackedCache
+from vizd.eventlog.window import START, PublisherId, PublisherMark, Window, WindowDraft
 from vizd.events.catalogue import KINDS, OWNER_SHARD, TYPES, Kind
 from vizd.events.facet import Facet
 
@@ -115,7 +115,7 @@ class Chronicle:
         elif what == "late":
             incarnation = max(1, incarnation - 1)
         connected = {"connect": True, "restart": True, "disconnect": False}.get(what)
-        publisher = Publisher(node, f"node {node}", incarnation)
+        publisher = PublisherId(node, f"node {node}", incarnation)
         return PublisherMark(publisher, 1, events, events=events, connected=connected, restated=what == "restate")
 
 

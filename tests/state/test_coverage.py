@@ -9,7 +9,7 @@ from twisted.trial.unittest import SynchronousTestCase
 
 from tests.search import examples
 from tests.state.windows import Windows, mark
-from vizd.eventlog.window import Publisher, PublisherMark, Window
+from vizd.eventlog.window import PublisherId, PublisherMark, Window
 from vizd.state.coverage import Coverage, RangeCoverage
 
 
@@ -234,7 +234,7 @@ class CoverageTests(Case):
         self.assertTrue(self.told()[1]["connected"])
 
     def test_a_refused_publisher_does_not_change_the_node(self) -> None:
-        refused = PublisherMark(Publisher(7, "other", 1), 1, 0, refused=True)
+        refused = PublisherMark(PublisherId(7, "other", 1), 1, 0, refused=True)
         self.fold(1_000, refused)
         self.assertNotIn(7, self.coverage)
         self.fold(2_000, mark(7, connected=True))

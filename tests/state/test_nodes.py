@@ -2,13 +2,13 @@
 
 from twisted.trial.unittest import TestCase
 
-from vizd.eventlog.window import Publisher, PublisherMark
+from vizd.eventlog.window import PublisherId, PublisherMark
 from vizd.state.nodes import Node, Nodes
 
 
 def mark(node: int = 1, incarnation: int = 1, connected: bool | None = None, name: str = "one") -> PublisherMark:
     """Return a mark without events."""
-    return PublisherMark(Publisher(node, name, incarnation), 1, 0, connected=connected)
+    return PublisherMark(PublisherId(node, name, incarnation), 1, 0, connected=connected)
 
 
 class MarksOfNodes(TestCase):
@@ -35,7 +35,7 @@ class MarksOfNodes(TestCase):
         self.assertEqual(self.after(mark(), mark(incarnation=2, connected=True), *late), Node("one", 2, True))
 
     def test_a_refused_publisher_does_not_change_the_node(self) -> None:
-        refused = PublisherMark(Publisher(1, "other", 1), 1, 0, refused=True)
+        refused = PublisherMark(PublisherId(1, "other", 1), 1, 0, refused=True)
         self.assertIsNone(self.after(refused))
         self.assertEqual(self.after(mark(connected=False), refused), Node("one", 1, False))
 

@@ -6,7 +6,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 from twisted.trial.unittest import SynchronousTestCase
 
-from vizd.state import snapshots as copied_dict
+from vizd.state import snapshots
 from vizd.state.snapshots import CopiedDict, Entries
 
 KEYS = st.integers(0, 5)
@@ -19,7 +19,7 @@ ENTRY = tuple[int, list[int]]
 
 class CopiedDictTests(SynchronousTestCase):
     def setUp(self) -> None:
-        self.patch(copied_dict, "_ROWS", 2)
+        self.patch(snapshots, "_ROWS", 2)
 
     def read(self, lists: CopiedDict[int, list[int]], parts: list[Entries]) -> list[tuple[int, list[int]]]:
         return [item for part in parts for item in lists.decode_entries(part)]

@@ -8,12 +8,12 @@ from twisted.trial.unittest import SynchronousTestCase
 
 from tests.search import examples
 from tests.state.windows import Windows
-from vizd.eventlog.window import Publisher, PublisherMark
-from vizd.ingest import registry as ingest
+from vizd.eventlog.window import PublisherId, PublisherMark
+from vizd.ingest import registry as registry_module
 from vizd.ingest.registry import KnownPublisher, Registry, StreamError
 from vizd.state.stored_publishers import StoredPublishers
 
-PUBLISHERS = [Publisher(node, name, process) for node in (1, 2) for name in ("a", "b") for process in (7, 8)]
+PUBLISHERS = [PublisherId(node, name, process) for node in (1, 2) for name in ("a", "b") for process in (7, 8)]
 SEQS = st.integers(1, 9)
 CALLS = st.lists(
     st.one_of(
@@ -27,7 +27,7 @@ CALLS = st.lists(
 """Calls of ``Daemon`` methods. After the node, ``send`` has the numbers of skipped, sent and dropped events."""
 
 
-def known(registry: Registry) -> dict[Publisher, tuple[Any, ...]]:
+def known(registry: Registry) -> dict[PublisherId, tuple[Any, ...]]:
     """Return the data from which a registry answers ``Hello``."""
     return {
         publisher: (each.stored_through, each.accounted_through, each.given_up, each.fenced)
@@ -54,7 +54,7 @@ class Daemon:
         self.positions.fold(self._windows.make(0, marks=marks))
         return marks
 
-    def connect(self, publisher: Publisher, next_seq: int, acked_through: int) -> list[PublisherMark]:
+    def connect(self, publisher: PublisherId, next_seq: int, acked_through: int) -> list[PublisherMark]:
         # A node can't have acks for events that are not stored, unless they are from a daemon with another log.
         known = self.registry._known.get(publisher)
         acked_through = min(acked_through, known.stored_through if known else acked_through)
@@ -122,14 +122,14 @@ class StoredPublishersTests(SynchronousTestCase):
         self.assertEqual([place.connected for _, place in daemon.restarted().positions], [False, True])
 
     def test_the_limit_is_that_of_the_registry(self) -> None:
-        self.assertEqual(StoredPublishers.MAX_KNOWN, ingest.MAX_KNOWN)
+        self.assertEqual(StoredPublishers.MAX_KNOWN, registry_module.MAX_KNOWN)
 
     def test_beyond_the_limit_the_disconnected_publisher_that_connected_first_is_deleted(self) -> None:
         self.patch(StoredPublishers, "MAX_KNOWN", 3)
-        self.patch(ingest, "MAX_KNOWN", 3)
+        self.patch(registry_module, "MAX_KNOWN", 3)
         daemon = Daemon()
         for node in range(1, 5):
-            daemon.do("connect", Publisher(node, "n", 1), 1, 0)
+            daemon.do("connect", PublisherId(node, "n", 1), 1, 0)
             if node > 1:
                 daemon.do("disconnect", node)
         self.assertEqual([publisher.node for publisher, _ in daemon.positions], [1, 3, 4])

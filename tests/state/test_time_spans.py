@@ -1,4 +1,4 @@
-"""Tests of ``vizd.state.time_spans``."""
+"""Tests of ``vizd.state.coverage``."""
 
 from itertools import pairwise
 
@@ -7,7 +7,7 @@ from hypothesis import strategies as st
 from twisted.trial.unittest import SynchronousTestCase
 
 from tests.search import examples
-from vizd.state.time_spans import Span, Spans, merge_adjacent
+from vizd.state.coverage import Span, Spans, merge_adjacent
 
 U64_MAX = 2**64 - 1
 

@@ -3,7 +3,7 @@
 from collections.abc import Sequence
 
 from tests.stream.made import Made
-from vizd.eventlog.window import CLOSED, Publisher, PublisherMark, Window, WindowDraft
+from vizd.eventlog.window import CLOSED, PublisherId, PublisherMark, Window, WindowDraft
 
 
 class Windows:
@@ -38,6 +38,6 @@ def mark(
     end: str = CLOSED,
 ) -> PublisherMark:
     """Return a mark of a node's stream."""
-    publisher = Publisher(node, f"node-{node}" if name is None else name, incarnation)
+    publisher = PublisherId(node, f"node-{node}" if name is None else name, incarnation)
     end = end if connected is False else ""
     return PublisherMark(publisher, 1, 0, events=events, lost=lost, connected=connected, skew_ms=skew_ms, end=end)

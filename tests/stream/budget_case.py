@@ -7,8 +7,7 @@ from twisted.trial.unittest import SynchronousTestCase
 from tests.stream.conversation import Conversation
 from tests.stream.made import Made, draft, followed, made, memory_log
 from vizd.eventlog.memory import MemoryLog
-from vizd.stream.budget.conflated_streams import ConflatedStreams
-from vizd.stream.budget.conflation_source import ConflationSource
+from vizd.stream.budget.shared import ConflatedStreams, ConflationSource
 from vizd.stream.encoding import JSON
 from vizd.stream.frames import FrameCache
 

@@ -10,15 +10,13 @@ from vizd.eventlog.memory import MemoryLog
 from vizd.eventlog.window import Page, Position
 from vizd.state.newest.projection import Projection
 from vizd.state.newest.view import View
-from vizd.stream.budget.conflated_streams import ConflatedStreams
-from vizd.stream.budget.conflation_source import ConflationSource
 from vizd.stream.budget.cursor import BudgetCursor
+from vizd.stream.budget.shared import ConflatedStreams, ConflationSource
 from vizd.stream.encoding import JSON
 from vizd.stream.filter import Filter
 from vizd.stream.frames import FrameCache
 from vizd.stream.history import PageRequest, ReadSlots
-from vizd.stream.lag_limit import MAX_LAG_MS
-from vizd.stream.live import LiveCursor
+from vizd.stream.live import MAX_LAG_MS, LiveCursor
 from vizd.stream.session import Session
 from vizd.stream.snapshot import ScanStep, StateRequest, ViewRequest
 

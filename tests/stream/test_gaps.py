@@ -1,4 +1,4 @@
-"""Tests of ``vizd.stream.gaps``."""
+"""Tests of ``vizd.stream.frames``."""
 
 from twisted.trial.unittest import SynchronousTestCase
 
@@ -8,7 +8,7 @@ from tests.stream.made import memory_log
 from vizd.eventlog.memory import MemoryLog
 from vizd.eventlog.segment import Segment
 from vizd.eventlog.window import START, Gap, Position
-from vizd.stream.gaps import gap_fields, skipped_gap, trimmed_gap
+from vizd.stream.frames import gap_fields, skipped_gap, trimmed_gap
 
 
 class GapTests(SynchronousTestCase):

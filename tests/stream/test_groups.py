@@ -7,14 +7,13 @@ from twisted.trial.unittest import SynchronousTestCase
 
 from tests.stream.conversation import Conversation
 from tests.stream.made import draft, followed, made, memory_log
-from vizd.stream import groups as audience_module
-from vizd.stream.budget.conflated_streams import ConflatedStreams
-from vizd.stream.budget.conflation_source import ConflationSource
+from vizd.stream import groups
+from vizd.stream.budget.shared import ConflatedStreams, ConflationSource
 from vizd.stream.encoding import MESSAGEPACK
 from vizd.stream.filter import Filter
 from vizd.stream.frames import Frame, FrameCache
 from vizd.stream.groups import ClientGroups
-from vizd.stream.head_reader import POSITION_INTERVAL_MS
+from vizd.stream.live import POSITION_INTERVAL_MS
 
 
 class Listener(Conversation):
@@ -170,7 +169,7 @@ class ClientGroupTests(SynchronousTestCase):
         self.assertEqual([event["ts"] for said in one.hear_all() for event in said["data"]["events"]], [*range(1, 101)])
 
     def test_a_group_that_has_too_much_to_send_is_dissolved(self) -> None:
-        self.patch(audience_module, "MAX_BYTES_PER_ITERATION", 10)
+        self.patch(groups, "MAX_BYTES_PER_ITERATION", 10)
         one = self.listener()
         one.sit_down()
         self.append()

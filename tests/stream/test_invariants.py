@@ -22,11 +22,8 @@ from tests.stream.reference import passes
 from vizd.eventlog.segment import Segment
 from vizd.eventlog.window import PageLimits, Position, WindowDraft
 from vizd.state.newest.projection import Projection
-from vizd.stream import head_reader as near_module
 from vizd.stream import history as history_module
-from vizd.stream import live as live_module
-from vizd.stream import snapshot as snapshot_module
-from vizd.stream import state_scan as walk_module
+from vizd.stream import live, snapshot
 from vizd.stream.encoding import JSON, MESSAGEPACK
 from vizd.stream.filter import Filter
 from vizd.stream.history import PageRequest, ReadSlots
@@ -140,7 +137,7 @@ class AnyClient(RuleBasedStateMachine):
         is_near = self.cursor >= max(self.log.tail.seq, len(self.windows) - NEAR_WINDOWS)
         if self.interval_ms and self.cursor >= self.log.tail.seq:
             behind_ms = self.head_ms - (self.windows[self.cursor - 1].end_ms if self.cursor else 0)
-            is_near |= behind_ms <= self.interval_ms + near_module.NEAR_MS
+            is_near |= behind_ms <= self.interval_ms + live.NEAR_MS
         has_moved = self.postponed_at is not None and self.cursor > self.postponed_at
         if has_moved and (self.cursor == len(self.windows) or not is_near):
             self.held_up_since_ms = None
@@ -688,11 +685,11 @@ class RandomClientTests(SynchronousTestCase):
     def test_windows_and_gaps_are_the_whole_log(self) -> None:
         seal_early(self.patch)
         self.patch(Segment, "MAX_AGE_MS", 300)
-        self.patch(snapshot_module, "BATCH_EVENTS", BATCH_EVENTS)
-        self.patch(walk_module, "ENTRIES_PER_STEP", 4)
-        self.patch(near_module, "MAX_EVENTS", MERGED_EVENTS)
-        self.patch(live_module, "CATCH_UP_WINDOWS", PAGE_WINDOWS)
-        self.patch(near_module, "NEAR_WINDOWS", NEAR_WINDOWS)
-        self.patch(live_module, "MAX_STATE_DELAY_MS", MAX_HELD_UP_MS)
+        self.patch(snapshot, "BATCH_EVENTS", BATCH_EVENTS)
+        self.patch(snapshot, "ENTRIES_PER_STEP", 4)
+        self.patch(live, "MAX_EVENTS", MERGED_EVENTS)
+        self.patch(live, "CATCH_UP_WINDOWS", PAGE_WINDOWS)
+        self.patch(live, "NEAR_WINDOWS", NEAR_WINDOWS)
+        self.patch(live, "MAX_STATE_DELAY_MS", MAX_HELD_UP_MS)
         self.patch(history_module, "PAGE_LIMITS", PageLimits(windows=PAGE_WINDOWS, scanned=9))
         run_state_machine_as_test(AnyClient, settings=examples(37, steps=40))

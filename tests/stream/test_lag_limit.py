@@ -1,8 +1,8 @@
-"""Tests of ``vizd.stream.lag_limit``."""
+"""Tests of ``vizd.stream.live``."""
 
 from twisted.trial.unittest import SynchronousTestCase
 
-from vizd.stream.lag_limit import LagLimit
+from vizd.stream.live import LagLimit
 
 
 class LagLimitTests(SynchronousTestCase):

@@ -16,8 +16,7 @@ from tests.stream.conversation import Conversation, now
 from tests.stream.made import draft, followed, fsyncs
 from tests.stream.test_groups import Listener
 from vizd.eventlog.disk.log import DiskLog
-from vizd.stream.budget.conflated_streams import ConflatedStreams
-from vizd.stream.budget.conflation_source import ConflationSource
+from vizd.stream.budget.shared import ConflatedStreams, ConflationSource
 from vizd.stream.encoding import JSON, MESSAGEPACK
 from vizd.stream.filter import Filter
 from vizd.stream.frames import FrameCache

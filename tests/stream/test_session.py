@@ -7,8 +7,7 @@ from tests.eventlog.test_memory import seal_early
 from tests.stream.conversation import Conversation, append, numbers
 from tests.stream.made import memory_log
 from vizd.eventlog.window import PageLimits
-from vizd.stream import history as history_module
-from vizd.stream import live as live_module
+from vizd.stream import history, live
 from vizd.stream.encoding import JSON, MESSAGEPACK
 from vizd.stream.filter import Filter
 from vizd.stream.history import ReadSlots
@@ -160,8 +159,8 @@ class HistoryMessageTests(SynchronousTestCase):
 
     def test_a_history_and_a_live_stream_that_catches_up_are_read_alternately(self) -> None:
         seal_early(self.patch)
-        self.patch(live_module, "CATCH_UP_WINDOWS", 5)
-        self.patch(history_module, "PAGE_LIMITS", PageLimits(windows=5))
+        self.patch(live, "CATCH_UP_WINDOWS", 5)
+        self.patch(history, "PAGE_LIMITS", PageLimits(windows=5))
         log = memory_log()
         position = Conversation(log).connected["position"]
         for number in range(60):

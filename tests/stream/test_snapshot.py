@@ -8,8 +8,7 @@ from twisted.trial.unittest import SynchronousTestCase
 from tests.stream.conversation import Conversation
 from tests.stream.made import Made, draft, followed, made, memory_log
 from vizd.eventlog.window import Position
-from vizd.stream import snapshot as snapshot_module
-from vizd.stream import state_scan as walk_module
+from vizd.stream import snapshot
 from vizd.stream.encoding import JSON, MESSAGEPACK
 from vizd.stream.filter import Filter
 from vizd.stream.frames import FrameCache
@@ -152,7 +151,7 @@ class StateFirstTests(SynchronousTestCase):
         self.assertEqual((len(events_of([batch])), batch["truncated"]), (10, True))
 
     def test_a_large_state_is_scanned_in_steps_and_does_not_change_meanwhile(self) -> None:
-        self.patch(walk_module, "ENTRIES_PER_STEP", 512)
+        self.patch(snapshot, "ENTRIES_PER_STEP", 512)
         for first in range(0, 20_000, 1_000):
             self.append(*[heat(slot, node=1 + slot % 2) for slot in range(first, first + 1_000)])
         as_of = self.head
@@ -217,7 +216,7 @@ class FilterWithStateTests(SynchronousTestCase):
         self.assertEqual(["snapshot" in each for each in heard], [True, False])
 
     def test_live_events_are_sent_however_often_the_filter_changes(self) -> None:
-        self.patch(walk_module, "ENTRIES_PER_STEP", 512)
+        self.patch(snapshot, "ENTRIES_PER_STEP", 512)
         self.log.append(draft(1_050, [heat(slot, node=1) for slot in range(3_000)]))
         conversation = Conversation(self.log, state=StateRequest.NEWEST, projection=self.projection)
         heard: list[dict[str, Any]] = []
@@ -328,7 +327,7 @@ class AfterAGapTests(SynchronousTestCase):
                 self.assertTrue(any("snapshot" in each for each in again.hear_all()), budget)
 
     def test_a_state_that_takes_long_does_not_cause_another_gap(self) -> None:
-        self.patch(snapshot_module, "BATCH_EVENTS", 2)
+        self.patch(snapshot, "BATCH_EVENTS", 2)
         self.fill(20)
         conversation = Conversation(self.log, state=StateRequest.ALL, projection=self.projection, max_lag_ms=100)
         heard = []

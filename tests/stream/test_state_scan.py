@@ -1,11 +1,11 @@
-"""Tests of ``vizd.stream.state_scan``."""
+"""Tests of ``vizd.stream.snapshot``."""
 
 from twisted.trial.unittest import SynchronousTestCase
 
 from tests.stream.made import Made, draft, followed, made, memory_log
-from vizd.stream import state_scan as walk_module
+from vizd.stream import snapshot
 from vizd.stream.filter import Filter
-from vizd.stream.state_scan import StateScan
+from vizd.stream.snapshot import StateScan
 
 EVERYTHING = 2**63
 
@@ -48,7 +48,7 @@ class StateScanTests(SynchronousTestCase):
         self.assertFalse(walk.is_complete)
 
     def test_a_step_ends_after_a_number_of_entries(self) -> None:
-        self.patch(walk_module, "ENTRIES_PER_STEP", 600)
+        self.patch(snapshot, "ENTRIES_PER_STEP", 600)
         for first in range(0, 4_000, 1_000):
             self.append(*self.heats(1_000, first))
         walk = self.scan(nodes=[7])

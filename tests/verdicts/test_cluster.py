@@ -16,7 +16,7 @@ class ClusterTests(SynchronousTestCase):
     def setUp(self) -> None:
         self.windows = Windows()
         self.coverage = Coverage()
-        self.cluster = Cluster(self.coverage, Timeline(self.coverage), Thresholds(), 3_000)
+        self.cluster = Cluster(self.coverage, Timeline(self.coverage), 3_000, Thresholds().forget_after_ms, None)
 
     def enter(self, at_ms: int, *events: Made, marks: tuple[PublisherMark, ...] = ()) -> None:
         window = self.windows.make(at_ms, events, marks)

@@ -40,7 +40,7 @@ class RandomFaults(Simulation):
         self.score, self.seen_counts = Score(), Counter[tuple[str, str]]()
         self._kind_count = (6, 3, 6, 1)[seed % 4]
         """Some examples have only the first kinds of faults. They have more outages that the daemon can see."""
-        self._after = self.cluster.parts.context.timeline.after
+        self._after = self.cluster.parts.context.scheduler.after
         self._outages: dict[int, list[list[int]]] = {shard: [] for shard in range(nodes)}
         self._quiet_ms = dict.fromkeys(self.cluster.names, 0)
         """When each node last did not send."""
@@ -111,7 +111,7 @@ class RandomFaults(Simulation):
         }
         name = rng.choice(list(kinds)[: self._kind_count])
         for_ms = rng.randint(300, 3_000) if name.endswith("restarts") else rng.randint(2_000, 30_000)
-        now_ms = self.cluster.parts.context.timeline.now_ms
+        now_ms = self.cluster.parts.context.scheduler.now_ms
         self.faults.append(f"at {now_ms - self.start_ms} ms, for {for_ms} ms: {name}")
         kinds[name](for_ms)
 

@@ -9,8 +9,7 @@ from twisted.internet.task import Clock
 from tests.stream.made import draft, followed, fsyncs, memory_log, updates_of
 from vizd.eventlog.memory import MemoryLog
 from vizd.state.newest.projection import Projection
-from vizd.stream.budget.conflated_streams import ConflatedStreams
-from vizd.stream.budget.conflation_source import ConflationSource
+from vizd.stream.budget.shared import ConflatedStreams, ConflationSource
 from vizd.stream.encoding import JSON
 from vizd.stream.filter import Filter
 from vizd.stream.frames import Frame, FrameCache
@@ -19,8 +18,7 @@ from vizd.stream.snapshot import StateRequest
 from vizd.web.past_states import PastStates
 from vizd.web.scheduling import ReadScheduler
 from vizd.web.websocket.clients import Clients
-from vizd.web.websocket.connection_options import ConnectionOptions, DaemonServices
-from vizd.web.websocket.dashboard import Dashboard
+from vizd.web.websocket.dashboard import ConnectionOptions, DaemonServices, Dashboard
 
 WALL_MS = 1_765_000_000_000
 

@@ -1,10 +1,10 @@
-"""Tests of ``vizd.web.connections``."""
+"""Tests of ``vizd.web.http_channel``."""
 
 from collections import Counter
 
 from twisted.trial.unittest import SynchronousTestCase
 
-from vizd.web.connections import Connections
+from vizd.web.http_channel import Connections
 
 
 class _Connection:

@@ -1,10 +1,10 @@
-"""Tests of ``vizd.web.iteration_limit``."""
+"""Tests of ``vizd.web.scheduling``."""
 
 from twisted.internet.task import Clock
 from twisted.trial.unittest import SynchronousTestCase
 
 from tests.web.wire import step
-from vizd.web.iteration_limit import IterationLimit
+from vizd.web.scheduling import IterationLimit
 
 
 class IterationLimitTests(SynchronousTestCase):

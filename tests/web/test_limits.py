@@ -23,9 +23,8 @@ from tests.system.process import TIMEOUT_S, Daemon, close_of, hear
 from tests.web.wire import Browser
 from vizd.access.rate_limits import RateLimits
 from vizd.web.admission import Admission
-from vizd.web.connections import SPARE_CONNECTIONS
 from vizd.web.endpoints.status import HealthEndpoint, StatsEndpoint
-from vizd.web.http_channel import MAX_HEADER_BYTES, REQUESTS_PER_ITERATION
+from vizd.web.http_channel import MAX_HEADER_BYTES, REQUESTS_PER_ITERATION, SPARE_CONNECTIONS
 from vizd.web.site import Root
 from vizd.web.websocket.protocol import MAX_FRAGMENTS, MAX_FRAME_BURST
 

@@ -1,4 +1,4 @@
-"""Tests of ``vizd.web.sliced_response``."""
+"""Tests of ``vizd.web.responses``."""
 
 import gzip
 import json
@@ -10,9 +10,9 @@ from twisted.trial.unittest import SynchronousTestCase
 from tests.web.wire import Browser, step
 from vizd.web.admission import Admission
 from vizd.web.query import Query
+from vizd.web.responses import SlicedEndpoint
 from vizd.web.scheduling import ReadScheduler
 from vizd.web.site import Root, with_gzip
-from vizd.web.sliced_response import SlicedEndpoint
 
 
 class Counted(SlicedEndpoint):

@@ -12,8 +12,7 @@ from websockets.exceptions import InvalidStatus
 
 from tests.system.process import Daemon, hear, run_to_end
 from tests.web.wire import Browser
-from vizd.access.failed_tokens import MAX_BURST, FailedTokens
-from vizd.access.tokens import TokenFile
+from vizd.access.tokens import MAX_BURST, FailedTokens, TokenFile
 from vizd.web.admission import Admission
 from vizd.web.endpoints.static_files import page_files
 from vizd.web.endpoints.status import HealthEndpoint, StatsEndpoint

@@ -1,7 +1,10 @@
-"""Files with one token per line, which are read again when they change.
+"""Tokens: files with one in each line, which are read again when they change, and a limit for invalid ones.
 
 Tokens are kept as digests, and error messages contain the number of a line instead of its text.
 ``TokenFile.accepts_header`` is thread-safe.
+
+A valid token is accepted however many invalid ones came from the same address: all clients behind a proxy have one
+address, and an attacker must not be able to lock out the others. The length of a token protects it against guessing.
 """
 
 import hashlib
@@ -17,11 +20,13 @@ from pathlib import Path
 
 from twisted.logger import Logger
 
+from vizd.access.rate_limits import RateLimits, client_network
 from vizd.util.text_file import to_utf8
 
-__all__ = ["TokenFile"]
+__all__ = ["TokenFile", "FailedTokens"]
 
 _logger = Logger("vizd.tokens")
+_failures_logger = Logger("vizd.failures")
 
 MAX_FILE_BYTES = 64 * 1024
 MAX_TOKENS = 256
@@ -144,3 +149,40 @@ def _parse_tokens(content: bytes) -> tuple[bytes, ...]:
 
 def _hash_token(token: bytes) -> bytes:
     return hashlib.sha256(token).digest()
+
+
+FAILURES_PER_S = 1.0
+MAX_BURST = 20
+"""A page with an old token sends about a dozen requests before it receives the first refusal."""
+
+
+class FailedTokens:
+    """The invalid tokens of all addresses. Thread-safe."""
+
+    def __init__(self, monotonic: Callable[[], float]) -> None:
+        """
+        :param monotonic: a monotonic clock, in seconds.
+        """
+        self._monotonic = monotonic
+        self._rates = RateLimits(FAILURES_PER_S, MAX_BURST, monotonic)
+        self._lock = threading.Lock()
+        self._unlogged_count = 0
+        self._logged_s: float | None = None
+
+    def record_failure(self, address: str) -> bool:
+        """Record an invalid token from ``address``, and return whether the address is still within its limit."""
+        with self._lock:
+            self._unlogged_count += 1
+            now_s = self._monotonic()
+            if self._logged_s is None or now_s - self._logged_s >= LOG_EVERY_S:
+                _failures_logger.warn(
+                    "invalid tokens since the last report: {count}; last address: {peer}",
+                    count=self._unlogged_count,
+                    peer=address,
+                )
+                self._logged_s, self._unlogged_count = now_s, 0
+            return self._rates.try_acquire(client_network(address))
+
+    def retry_after_s(self) -> int:
+        """Return the number of seconds after which a refused client can try again."""
+        return self._rates.retry_after_s()

@@ -1,4 +1,4 @@
-"""Incidents as text: one line with what happened, and the steps and effects below it. It is pure."""
+"""Incidents as text: one line with what happened, and the steps and effects below it."""
 
 from collections.abc import Iterator
 
@@ -6,7 +6,8 @@ from vizd.cli.times import duration_text
 from vizd.client.incidents import Impact, Incident
 from vizd.client.timestamps import clock
 
-__all__ = ["FollowedIncidents", "detail_lines", "join_sentences", "title_line"]
+__all__ = ["detail_lines", "title_line", "join_sentences", "FollowedIncidents"]
+
 
 _LABEL_WIDTH = len("12:34:56.789")
 

@@ -14,7 +14,7 @@ from vizd.cli.commands.incidents import incidents
 from vizd.cli.commands.simulate import simulate
 from vizd.cli.commands.status import findings, state, stats
 from vizd.cli.options import common_options, store_options
-from vizd.cli.run_command import INTERRUPTED, exit_with_error
+from vizd.cli.output import INTERRUPTED, exit_with_error
 from vizd.cli.top.run import top
 
 __all__ = ["main", "vizctl"]

@@ -1,25 +1,40 @@
-"""The options that all commands have: the address of the daemon, the credentials and the output format.
+"""The options that several commands have: the daemon, credentials, the output and filters.
 
 They can be before or after the command. If an option is in both places, the one after the command is used.
 """
 
+import asyncio
 import functools
 import os
 from collections.abc import Callable
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from functools import partial
 from pathlib import Path
 from typing import Any
 
 import click
+from click.shell_completion import CompletionItem
 
+from vizd.cli.output import Output
 from vizd.client.address import Token
 from vizd.client.api import Api
 from vizd.client.credentials import first_token
+from vizd.client.errors import DaemonError
 from vizd.client.subscriber import Subscriber
 from vizd.client.subscription import Subscription
+from vizd.events.catalogue import TYPES, TYPES_BY_NAME
 
-__all__ = ["CommonOptions", "with_common_options", "common_options", "store_options"]
+__all__ = [
+    "CommonOptions",
+    "with_common_options",
+    "common_options",
+    "store_options",
+    "with_filter_options",
+    "connected_nodes_over_http",
+    "with_publish_token",
+    "with_publishing_options",
+    "load_node_names",
+]
 
 DEFAULT_URL = "http://127.0.0.1:9090"
 
@@ -118,3 +133,92 @@ def with_common_options(command: Callable[..., Any]) -> Callable[..., Any]:
     for option in reversed(common_options()):
         with_options = option(with_options)
     return with_options
+
+
+class _Numbers(click.ParamType):  # type: ignore[type-arg] # Only generic since click 8.2.
+    name = "numbers"
+
+    def convert(self, value: Any, param: click.Parameter | None, ctx: click.Context | None) -> tuple[int, ...]:
+        if isinstance(value, tuple):
+            return value
+        parts = [part.strip() for part in str(value).split(",")]
+        if not all(part.isascii() and part.isdigit() and int(part) < 2**32 for part in parts):
+            self.fail(f"{value!r}: use numbers with commas between them, such as 1,2", param, ctx)
+        return tuple(map(int, parts))
+
+
+class _Types(click.ParamType):  # type: ignore[type-arg] # Only generic since click 8.2.
+    name = "types"
+
+    def convert(self, value: Any, param: click.Parameter | None, ctx: click.Context | None) -> tuple[str, ...]:
+        if isinstance(value, tuple):
+            return value
+        parts = [part.strip() for part in str(value).split(",")]
+        for part in parts:
+            if part.lower() not in TYPES_BY_NAME:
+                known = ", ".join(each.name for each in TYPES)
+                self.fail(f"{part!r} is not an event type: use {known}, with commas between them", param, ctx)
+        return tuple(parts)
+
+    def shell_complete(self, ctx: click.Context, param: click.Parameter, incomplete: str) -> list[CompletionItem]:
+        before, comma, begun = incomplete.rpartition(",")
+        names = (each.name.lower() for each in TYPES)
+        return [CompletionItem(f"{before}{comma}{name}") for name in names if name.startswith(begun.lower())]
+
+
+def with_filter_options(command: Callable[..., Any]) -> Callable[..., Any]:
+    """Add the options to ``command``, as ``nodes``, ``types`` and ``shards``. An empty list matches all events."""
+    for option in (
+        click.option("--shards", type=_Numbers(), default=(), metavar="N,..", help="only events of these shards"),
+        click.option("--types", type=_Types(), default=(), metavar="TYPE,..", help="event types, such as raft,swim"),
+        click.option("--nodes", type=_Numbers(), default=(), metavar="N,..", help="only events about these nodes"),
+    ):
+        command = option(command)
+    return command
+
+
+HTTP_PORT = 9090
+
+
+def with_publishing_options(command: Callable[..., Any]) -> Callable[..., Any]:
+    """Add the parameters ``force`` and ``publish_token_file`` to ``command``."""
+    force = click.option("--force", is_flag=True, help="publish even if the same nodes are connected, and replace them")
+    return force(with_publish_token(command))
+
+
+def with_publish_token(command: Callable[..., Any]) -> Callable[..., Any]:
+    """Add the parameter ``publish_token_file`` to ``command``."""
+    token = click.option(
+        "--publish-token-file",
+        type=click.Path(path_type=Path, dir_okay=False),
+        metavar="FILE",
+        help="file with the token for the gRPC port, if it is not the one in --token-file",
+    )
+    return token(command)
+
+
+def connected_nodes_over_http(options: CommonOptions, target: str) -> dict[int, str] | None:
+    """Return the names of the connected nodes by their numbers; ``None`` if the HTTP port is not found.
+
+    :param target: the gRPC port of the daemon, such as ``127.0.0.1:9091``. Without ``--url``, its HTTP port is looked
+        for on the same host, with the default number.
+    """
+    host, _, port = target.rpartition(":")
+    if not options.has_url:
+        options = replace(options, url=f"http{'s' if options.ca else ''}://{host}:{HTTP_PORT}")
+
+    async def request() -> dict[int, str] | None:
+        async with options.api() as api:
+            if not options.has_url and str((await api.stats())["grpc"]["port"]) != port:
+                return None  # It is another daemon on this host.
+            return {each["node"]: each["name"] for each in (await api.coverage())["nodes"] if each["connected"]}
+
+    try:
+        return asyncio.run(request())
+    except (DaemonError, ValueError, LookupError, TypeError):  # The last two: it is another program.
+        return None
+
+
+async def load_node_names(output: Output, api: Api) -> None:
+    """Request the names of all nodes, and store them in ``output``."""
+    output.node_names.update({each["node"]: each["name"] for each in (await api.coverage())["nodes"]})

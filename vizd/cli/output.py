@@ -1,24 +1,30 @@
-"""The output of a command: text or JSON on standard output, and messages on standard error."""
+"""Runs a command: its text or JSON on standard output; progress and errors on standard error; its exit status."""
 
+import asyncio
 import json
+import os
 import shutil
+import signal
 import sys
 import textwrap
-from collections.abc import Iterable, Mapping, Sequence
-from typing import Any
+from collections.abc import Callable, Coroutine, Iterable, Iterator, Mapping, Sequence
+from contextlib import contextmanager
+from typing import Any, NoReturn, cast
 
 import click
 import msgspec
 from rich.console import Console
+from rich.progress import BarColumn, Progress, TextColumn, TimeRemainingColumn
 from rich.table import Table
 from rich.text import Text
 
-from vizd.cli.text import SHORT_TYPES, escape_unprintable, event_text, kind_of, subject_text, with_known_nodes
+from vizd.cli.event_text import SHORT_TYPES, escape_unprintable, event_text, kind_of, subject_text, with_known_nodes
+from vizd.client.errors import DaemonError
 from vizd.client.messages import Disconnected
 from vizd.client.timestamps import clock
 from vizd.events.catalogue import TYPES_BY_NAME, EventClass
 
-__all__ = ["Output"]
+__all__ = ["Output", "progress_bar", "INTERRUPTED", "PIPE_CLOSED", "exit_with_error", "run_to_end"]
 
 _COLOURS = {EventClass.TRANSITION: "yellow", EventClass.PHASE: "cyan"}
 _NARROW_COLUMNS = 60
@@ -135,3 +141,92 @@ def _class_of(event: Mapping[str, Any]) -> EventClass | None:
 
 def _coloured(text: str, colour: str | None) -> str:
     return click.style(text, fg=colour) if colour else text
+
+
+UpdateProgress = Callable[[int, int, int], None]
+"""Arguments: the current time, the start and the end of the time span, in milliseconds since the Unix epoch."""
+
+
+@contextmanager
+def progress_bar(is_enabled: bool = True) -> Iterator[UpdateProgress]:
+    """Show a progress bar if standard error is a terminal. Yield the function that updates it."""
+    console = Console(stderr=True)
+    if not (console.is_terminal and is_enabled):
+        yield lambda at_ms, from_ms, to_ms: None  # A disabled ``Progress`` of some versions prints an empty line.
+        return
+    columns = (BarColumn(), TextColumn("{task.percentage:>3.0f}%"), TimeRemainingColumn())
+    with Progress(*columns, console=console, transient=True) as progress:
+        task = progress.add_task("", total=None)
+
+        def tell(at_ms: int, from_ms: int, to_ms: int) -> None:
+            progress.update(task, completed=at_ms - from_ms, total=max(1, to_ms - from_ms))
+
+        yield tell
+
+
+INTERRUPTED = 130
+PIPE_CLOSED = 141
+TERMINATED = 143
+"""The exit status that a shell reports for a process that was ended by SIGINT, SIGPIPE or SIGTERM."""
+CANCEL_TIMEOUT_S = 2
+"""After SIGTERM, a command has this long to end. It cannot be cancelled while it writes to a full pipe."""
+
+
+def exit_with_error(text: str, status: int = 1) -> NoReturn:
+    """Print an error, and exit."""
+    click.echo(f"vizctl: {escape_unprintable(text)}", err=True)
+    sys.exit(status)
+
+
+def run_to_end(work: Coroutine[Any, Any, None], is_endless: bool = False) -> None:
+    """Run ``work`` to its end. If it fails, exit with an error message.
+
+    :param is_endless: whether the command runs until Ctrl-C, so that Ctrl-C is not an error.
+    """
+    try:
+        asyncio.run(_cancel_on_sigterm(work))
+        sys.stdout.flush()
+    except (DaemonError, ValueError) as why:
+        exit_with_error(str(why))
+    except KeyboardInterrupt:
+        sys.exit(0 if is_endless else INTERRUPTED)
+    except asyncio.CancelledError:
+        sys.exit(TERMINATED)
+    except BrokenPipeError:
+        _discard_output()
+        sys.exit(PIPE_CLOSED)
+    except OSError as why:
+        _discard_output()
+        exit_with_error(f"standard output: {why.strerror or why}")
+
+
+async def _cancel_on_sigterm(work: Coroutine[Any, Any, None]) -> None:
+    """Run ``work``. SIGTERM cancels it at an ``await``, as Ctrl-C does, so that it deletes its temporary files.
+
+    An exception from the signal handler could interrupt any statement, and Python ignores it in a finalizer.
+    """
+    task = cast(asyncio.Task[None], asyncio.current_task())
+    # From now on each signal wakes the loop, also a Ctrl-C that another thread receives.
+    task.get_loop().add_signal_handler(signal.SIGTERM, task.cancel)
+    signal.signal(signal.SIGTERM, _start_cancel_timeout)  # In addition, because this runs while the loop is blocked.
+    try:
+        await work
+    finally:
+        signal.alarm(0)
+        signal.signal(signal.SIGTERM, _exit_without_waiting)
+
+
+def _start_cancel_timeout(*_: object) -> None:
+    signal.signal(signal.SIGTERM, signal.SIG_IGN)
+    signal.signal(signal.SIGALRM, _exit_without_waiting)
+    signal.alarm(CANCEL_TIMEOUT_S)
+
+
+def _exit_without_waiting(*_: object) -> NoReturn:
+    _discard_output()
+    sys.exit(TERMINATED)
+
+
+def _discard_output() -> None:
+    """Discard the remaining output. When Python exits, it flushes standard output, and would report another error."""
+    os.dup2(os.open(os.devnull, os.O_WRONLY), sys.stdout.fileno())

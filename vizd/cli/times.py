@@ -9,9 +9,12 @@ import click
 
 from vizd.client.timestamps import MAX_MS
 
-__all__ = ["INSTANT", "Instant", "duration_text", "now_ms"]
+__all__ = ["INSTANT", "duration_text", "now_ms"]
+
 
 _UNITS_MS = {"ms": 1, "s": 1_000, "m": 60_000, "h": 3_600_000, "d": 86_400_000}
+
+
 _TIME_AGO = re.compile(r"-?(\d+(?:\.\d+)?)(ms|s|m|h|d)")
 
 

@@ -20,10 +20,9 @@ import httpx
 import msgspec
 
 from vizd.client.address import Address, Token
-from vizd.client.errors import DaemonError, from_refusal, system_error_text
-from vizd.client.filter_lists import filter_list
+from vizd.client.errors import DaemonError, find_tls_error, from_refusal, system_error_text, tls_error
 from vizd.client.incidents import Incidents, Reachability, ShardCopies
-from vizd.client.tls_errors import find_tls_error, tls_error
+from vizd.client.subscription import filter_list
 
 __all__ = ["Api"]
 

@@ -6,8 +6,7 @@ from websockets.exceptions import InvalidHandshake, InvalidStatus
 from websockets.frames import CloseCode
 
 from vizd.client.address import Address
-from vizd.client.errors import DaemonError, from_refusal, system_error_text
-from vizd.client.tls_errors import tls_error
+from vizd.client.errors import DaemonError, from_refusal, system_error_text, tls_error
 
 __all__ = ["CLOSE_WITHIN_S", "MAX_MESSAGE_BYTES", "MAX_WAITING_MESSAGES", "end_of", "not_connected"]
 

@@ -9,16 +9,24 @@
 dropped, the least important ones first, and counted. After a reconnect, the publisher sends the events again that are
 not stored. If the daemon has lost its log, it requests the newest transition of each key again.
 ``vizd.client.stream`` implements the streams, and ``vizd.client.buffer`` the buffer.
+
+The delays grow and have a random part, so that the nodes of a large cluster do not reconnect at the same moment. While
+the daemon's port refuses connections, the publisher checks it with plain TCP connections, which cost almost nothing.
+When the port opens, the rest of the delay is skipped. The checks are at random times, which spreads the reconnects of
+the cluster over ``PORT_CHECK_S``.
 """
 
 import asyncio
+import contextlib
 import logging
+import random
 import secrets
 import time
 from collections.abc import Awaitable, Callable, Coroutine, Iterable
 from concurrent.futures import Future
 from typing import Any
 
+import grpc
 import grpc.aio
 
 from vizd.client.address import Token
@@ -26,14 +34,87 @@ from vizd.client.backoff import Backoff
 from vizd.client.buffer import SendBuffer
 from vizd.client.encode import event_class_of, framed, framed_event
 from vizd.client.outbox import Outbox
-from vizd.client.reconnect import Reconnect
 from vizd.client.stats import PublisherStats
 from vizd.client.stream import END_OF_STREAM_TIMEOUT_S, PublishStream, StreamEnded, StreamTiming, at_once
 from vizd.client.thread import PublisherThread
 from vizd.events.catalogue import EventClass
 from vizd.wire.vizd_pb2 import Hello, VizEvent, Welcome
 
-__all__ = ["Publisher", "PublisherStats"]
+__all__ = ["Publisher", "PublisherStats", "Reconnect"]
+
+FIRST_DELAY_S = 0.1
+LONGEST_DELAY_S = 5.0
+STEADY_STREAM_S = 1.0
+"""After a stream that lasted at least this long, the delays start again with short ones."""
+PORT_CHECK_S = 0.5
+"""The maximum time between two checks of a closed port. The minimum is half of it."""
+
+_RETRY_SOON = {
+    grpc.StatusCode.UNAVAILABLE,  # The daemon is starting or stopping, or the network failed.
+    grpc.StatusCode.ABORTED,  # Replaced by a newer stream of this process.
+    grpc.StatusCode.CANCELLED,
+    grpc.StatusCode.DEADLINE_EXCEEDED,
+    grpc.StatusCode.INTERNAL,
+    grpc.StatusCode.UNKNOWN,
+}
+"""After other codes the cause has to be fixed first, so the next delay is the longest one."""
+
+
+class Reconnect:
+    """The delays of one publisher."""
+
+    def __init__(self, target: str, backoff: Backoff | None = None) -> None:
+        """
+        :param target: the daemon's gRPC port, such as ``127.0.0.1:9091``. If it is not a host and a port, the port is
+            not checked.
+        :param backoff: the delays; ``None``: from 0.1 s to 5 s.
+        """
+        rng = random.Random()  # noqa: S311
+        host, _, port = target.rpartition(":")
+        self._host = host.strip("[]")
+        self._port = int(port) if port.isdecimal() and "/" not in host else 0
+        self._backoff = backoff or Backoff(FIRST_DELAY_S, LONGEST_DELAY_S, rng)
+        self._check_delays = Backoff(PORT_CHECK_S, PORT_CHECK_S, rng)
+
+    async def wait(self, code: grpc.StatusCode, connected_s: float) -> None:
+        """Return when it is time for the next stream.
+
+        :param code: the status of the last stream.
+        :param connected_s: how long the last stream lasted, in seconds; 0 if it received no ``Welcome``.
+        """
+        if code not in _RETRY_SOON:
+            self._backoff.slow_down()
+        elif connected_s >= STEADY_STREAM_S:
+            self._backoff.reset()
+        with contextlib.suppress(TimeoutError):
+            async with asyncio.timeout(self._backoff.next_s()):
+                if code is grpc.StatusCode.UNAVAILABLE and self._port:
+                    await self._wait_for_port()
+                    self._backoff.reset()
+                else:
+                    await _wait_until_cancelled()
+
+    async def _wait_for_port(self) -> None:
+        """Return when the port accepts a connection after it has refused one."""
+        if await self._port_accepts():
+            await _wait_until_cancelled()  # The daemon is running, but busy or shutting down: keep the whole delay.
+        accepts = False
+        while not accepts:
+            await asyncio.sleep(self._check_delays.next_s())
+            accepts = await self._port_accepts()
+
+    async def _port_accepts(self) -> bool:
+        try:
+            transport, _ = await asyncio.get_running_loop().create_connection(asyncio.Protocol, self._host, self._port)
+        except OSError:
+            return False
+        transport.close()
+        return True
+
+
+async def _wait_until_cancelled() -> None:
+    await asyncio.Event().wait()
+
 
 MAX_BUFFERED_EVENTS = 100_000
 MAX_BUFFERED_BYTES = 16 * 1024 * 1024

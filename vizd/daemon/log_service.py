@@ -11,7 +11,7 @@ from twisted.internet.defer import Deferred, ensureDeferred
 from vizd.config.options import Config
 from vizd.eventlog.interfaces import EPOCH_BYTES, ILog
 from vizd.eventlog.memory import MemoryLog
-from vizd.eventlog.window import INTERRUPTED, Publisher, PublisherMark, WindowDraft
+from vizd.eventlog.window import INTERRUPTED, PublisherId, PublisherMark, WindowDraft
 from vizd.folds import PART_RETENTION_MS, Folds
 from vizd.ingest.registry import KnownPublisher, Registry
 from vizd.state.stored_publishers import StoredPublisher
@@ -72,7 +72,7 @@ def stored_publishers(folds: Folds, node: int | None = None) -> Iterator[KnownPu
             )
 
 
-def disconnect_mark(publisher: Publisher, stored: StoredPublisher) -> PublisherMark:
+def disconnect_mark(publisher: PublisherId, stored: StoredPublisher) -> PublisherMark:
     """Return a mark that a publisher has disconnected, for a daemon that did not have its stream."""
     through = stored.stored_through
     return PublisherMark(publisher, through + 1, through, connected=False, given_up=stored.given_up, end=INTERRUPTED)

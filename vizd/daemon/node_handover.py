@@ -12,7 +12,7 @@ from twisted.logger import Logger
 from vizd.daemon.log_service import disconnect_mark, stored_publishers
 from vizd.eventlog.redis.connection import RedisError
 from vizd.eventlog.redis.log import RedisLog
-from vizd.eventlog.window import Publisher, WindowDraft
+from vizd.eventlog.window import PublisherId, WindowDraft
 from vizd.folds import Folds
 from vizd.ingest.registry import IdentityTaken, KnownPublisher, StreamError
 
@@ -42,17 +42,17 @@ class NodeHandover:
         """See ``INodeOwnership``."""
         return node in self._log.nodes.claims
 
-    def connected_publishers(self) -> list[Publisher]:
+    def connected_publishers(self) -> list[PublisherId]:
         """See ``INodeOwnership``."""
         return [each for each, place in self._folds.positions if place.connected and not place.fenced]
 
-    def claim_node(self, publisher: Publisher) -> Deferred[Iterable[KnownPublisher]]:
+    def claim_node(self, publisher: PublisherId) -> Deferred[Iterable[KnownPublisher]]:
         """See ``INodeOwnership``."""
         coming = ensureDeferred(self._claim(publisher))
         coming.addTimeout(CLAIM_TIMEOUT_S, self._reactor)
         return coming.addErrback(self._raise_timeout)
 
-    async def _claim(self, publisher: Publisher) -> Iterable[KnownPublisher]:
+    async def _claim(self, publisher: PublisherId) -> Iterable[KnownPublisher]:
         for other in self.connected_publishers():
             if other.node == publisher.node and other.name != publisher.name:
                 raise IdentityTaken(

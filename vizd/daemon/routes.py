@@ -4,26 +4,20 @@ from twisted.web.resource import IResource, Resource
 
 from vizd.config.options import Config
 from vizd.folds import Folds
-from vizd.monitoring.exposition import Exposition
 from vizd.monitoring.health import DaemonStatus
-from vizd.monitoring.metrics import DaemonCollector
+from vizd.monitoring.metrics import DaemonCollector, Exposition
 from vizd.monitoring.tally import Tally
 from vizd.schema.asyncapi import build_document as asyncapi
 from vizd.schema.openapi import build_document as openapi
-from vizd.web.endpoints.cluster import ClusterEndpoint
-from vizd.web.endpoints.coverage import CoverageEndpoint
-from vizd.web.endpoints.descriptions import DescriptionEndpoint
 from vizd.web.endpoints.history import HistoryEndpoint
 from vizd.web.endpoints.incident_file import IncidentFileEndpoint
-from vizd.web.endpoints.incidents import CopiesEndpoint, IncidentsEndpoint, ReachabilityEndpoint
-from vizd.web.endpoints.insight import InsightEndpoint
-from vizd.web.endpoints.metrics import MetricsEndpoint
-from vizd.web.endpoints.state import StateEndpoint
+from vizd.web.endpoints.incidents import CopiesEndpoint, IncidentsEndpoint, InsightEndpoint, ReachabilityEndpoint
+from vizd.web.endpoints.state import ClusterEndpoint, StateEndpoint
 from vizd.web.endpoints.static_files import page_files
-from vizd.web.endpoints.status import HealthEndpoint, StatsEndpoint
-from vizd.web.endpoints.timeline import TimelineEndpoint
+from vizd.web.endpoints.status import DescriptionEndpoint, HealthEndpoint, MetricsEndpoint, StatsEndpoint
+from vizd.web.endpoints.timeline import CoverageEndpoint, TimelineEndpoint
 from vizd.web.site import Root, with_gzip
-from vizd.web.websocket.connection_options import DaemonServices
+from vizd.web.websocket.dashboard import DaemonServices
 from vizd.web.websocket.protocol import EventsEndpoint
 
 __all__ = ["create_root"]

@@ -21,7 +21,7 @@ from vizd.config.credentials import Credentials
 from vizd.config.options import Config
 from vizd.daemon.systemd import LOADING_INTERVAL_S, SupervisorNotifier
 from vizd.eventlog.interfaces import EPOCH_BYTES
-from vizd.eventlog.multipart_keyframe import STATE
+from vizd.eventlog.keyframe import STATE
 from vizd.eventlog.redis.connection import RedisError
 from vizd.eventlog.redis.connector import Connector
 from vizd.eventlog.redis.log import RedisLog

@@ -1,4 +1,4 @@
-"""The part that all logs have in common: plain windows and the headers of blocks, in memory.
+"""What all logs have in common: plain windows and the headers of blocks in memory, and when they are deleted.
 
     oldest ◀── segments of compressed blocks ──▶ ◀── plain windows ──▶ head
 
@@ -12,15 +12,38 @@ from collections import deque
 from collections.abc import Callable, Iterable
 from dataclasses import dataclass
 from operator import attrgetter
+from typing import Literal
 
-from vizd.eventlog.block_head import BlockHead
+from vizd.eventlog.block import BlockHead
 from vizd.eventlog.keyframe import BEGINNING, Keyframe
-from vizd.eventlog.retention import Retention
-from vizd.eventlog.segment import Segment
-from vizd.eventlog.segment_boundaries import SegmentBoundaries
+from vizd.eventlog.segment import Segment, SegmentBoundaries
 from vizd.eventlog.window import START, Gap, Position, Window, WindowDraft
 
-__all__ = ["BaseLog"]
+__all__ = ["BaseLog", "Retention"]
+
+
+@dataclass(frozen=True, slots=True)
+class Retention:
+    """The limits of a log.
+
+    :ivar max_age_ms: windows that ended longer than this before the end of the newest one are trimmed.
+    :ivar max_bytes: the limit for ``ILog.memory_bytes``. The newest window stays even if it is larger.
+    """
+
+    max_age_ms: int
+    max_bytes: int
+
+    def reason_to_trim(self, end_ms: int, newest_end_ms: int, memory_bytes: int) -> Literal["age", "size"] | None:
+        """Return why the oldest windows have to be trimmed; ``None``: the log keeps them.
+
+        :param end_ms: when the last of these windows ended.
+        :param newest_end_ms: when the newest window of the log ended.
+        :param memory_bytes: the size of the log with these windows.
+        """
+        if end_ms < newest_end_ms - self.max_age_ms:
+            return "age"
+        return "size" if memory_bytes > self.max_bytes else None
+
 
 PLAIN_WINDOWS = 40
 PLAIN_MS = 12_000

@@ -7,6 +7,8 @@
 
 The bounds and counts of each window, and the set of facets in the block, are not compressed. So a reader can skip
 windows without decompressing anything.
+
+Headers are small and stay in memory, wherever their blocks are stored.
 """
 
 from array import array
@@ -18,13 +20,95 @@ from itertools import compress as compress_by
 
 import msgspec
 
-from vizd.eventlog.block_head import BlockHead
-from vizd.eventlog.window import Position, PublisherMark, Window
+from vizd.eventlog.window import Position, PublisherMark, Window, WindowContents, known_counts
 from vizd.eventlog.zstd import compress, decompress
 from vizd.events.catalogue import TYPES
 from vizd.events.facet import Facet
 
-__all__ = ["Block", "FacetTable", "FacetSummary", "PackedEvents", "UnpackedEvents"]
+__all__ = ["Block", "FacetTable", "PackedEvents", "UnpackedEvents", "BlockHead"]
+
+
+class BlockHead:
+    """The header of consecutive windows. Immutable.
+
+    :ivar before: the position before the first window.
+    :ivar behind: the position after the last window.
+    :ivar latest_before_ms: the latest end of all earlier windows.
+    :ivar latest_ms: the latest end of all windows up to the last one. After a step of the clock, an earlier window may
+        have it.
+    :ivar origins: ``origin`` of each window.
+    :ivar starts: ``start_ms`` of each window.
+    :ivar ends: ``end_ms`` of each window.
+    :ivar counts_by_type: the number of events of each type, for one window after the other. A stored block has
+        the types of the version that wrote it.
+    :ivar everything: the summary of all events.
+    :ivar common: the summary of the events that are not rare.
+    :ivar memory_bytes: the estimated size of the block, where it is stored.
+    """
+
+    __slots__ = (
+        "before",
+        "behind",
+        "common",
+        "counts_by_type",
+        "ends",
+        "everything",
+        "latest_before_ms",
+        "latest_ms",
+        "memory_bytes",
+        "origins",
+        "starts",
+    )
+
+    def __init__(
+        self,
+        before: Position,
+        latest_before_ms: int,
+        origins: Sequence[str],
+        starts: "array[int]",
+        ends: "array[int]",
+        counts_by_type: "array[int]",
+        everything: WindowContents,
+        common: WindowContents,
+        memory_bytes: int,
+    ) -> None:
+        """For the parameters see the attributes."""
+        self.before = before
+        self.latest_before_ms = latest_before_ms
+        self.latest_ms = max(latest_before_ms, *ends)
+        self.origins = origins
+        self.starts = starts
+        self.ends = ends
+        self.counts_by_type = counts_by_type
+        self.everything = everything
+        self.common = common
+        self.memory_bytes = memory_bytes
+        self.behind = Position(before.seq + len(starts), before.total_events + sum(counts_by_type), ends[-1])
+
+    def __len__(self) -> int:
+        return len(self.starts)
+
+    @property
+    def _width(self) -> int:
+        """The number of counts of one window."""
+        return len(self.counts_by_type) // len(self.starts)
+
+    def bounds(self, window: int) -> tuple[int, int]:
+        """Return ``start_ms`` and ``end_ms`` of the window with this index."""
+        return self.starts[window], self.ends[window]
+
+    def counts(self, window: int) -> Sequence[int]:
+        """Return the number of events of each type in the window with this index."""
+        width = self._width
+        return known_counts(self.counts_by_type[window * width : (window + 1) * width])
+
+    def position(self, window: int) -> Position:
+        """Return the position after the window with this index; -1: the position before the first window."""
+        if window < 0:
+            return self.before
+        events = sum(self.counts_by_type[: (window + 1) * self._width])
+        return Position(self.before.seq + window + 1, self.before.total_events + events, self.ends[window])
+
 
 RARE_SHARE = 0.05
 """Types that together have at most this share of a block's events are also stored separately. This needs a twentieth
@@ -65,7 +149,7 @@ class FacetTable(dict[Facet, int]):
 
 
 class FacetSummary:
-    """The ``Summary`` of a block, as a bit mask of its facets."""
+    """The ``WindowContents`` of a block, as a bit mask of its facets."""
 
     __slots__ = ("_mask", "_table", "types")
 
@@ -83,12 +167,12 @@ class FacetSummary:
 
     @property
     def nodes(self) -> frozenset[int]:
-        """See ``Summary``."""
+        """See ``WindowContents``."""
         return frozenset(node for facet in self._facets() for node in facet.nodes)
 
     @property
     def shards(self) -> frozenset[int | None]:
-        """See ``Summary``."""
+        """See ``WindowContents``."""
         return frozenset(facet.shard for facet in self._facets())
 
     @property

@@ -1,14 +1,30 @@
-"""The interfaces of all logs: in memory, on disk and in Redis."""
+"""The interfaces of all logs: in memory, on disk and in Redis. A stall is a time in which a log can't store.
+
+A waiting window is not in the log yet. No client receives its position, and its events are not acked. Live clients can
+receive its events before they are stored (``docs/reference/websocket.md``, "Batches": provisional batches).
+
+Logs that store windows immediately do not need this module. For them, ``as_stalling`` returns an object that never
+stalls.
+"""
 
 from collections.abc import Callable
 from dataclasses import dataclass
 
-from zope.interface import Attribute, Interface
+from zope.interface import Attribute, Interface, implementer
 
 from vizd.eventlog.keyframe import Keyframe
-from vizd.eventlog.window import Page, PageLimits, Position, Summary, Window, WindowDraft
+from vizd.eventlog.window import Page, PageLimits, Position, Window, WindowContents, WindowDraft
 
-__all__ = ["EPOCH_BYTES", "ILog", "IStalling", "Stall", "UnusableDirectory"]
+__all__ = [
+    "EPOCH_BYTES",
+    "ILog",
+    "IStalling",
+    "Stall",
+    "UnusableDirectory",
+    "STALLED_AFTER_S",
+    "StallDetector",
+    "as_stalling",
+]
 
 EPOCH_BYTES = 8
 
@@ -89,7 +105,7 @@ class ILog(Interface):
         """
 
     async def read_page(
-        position: Position, stop: Position, wanted: Callable[[Summary], bool], limits: PageLimits = ...
+        position: Position, stop: Position, wanted: Callable[[WindowContents], bool], limits: PageLimits = ...
     ) -> Page:
         """Return a page of the windows between ``position`` and ``stop`` for which ``wanted`` is true.
 
@@ -127,3 +143,69 @@ class IStalling(Interface):
 
     def listen_stalled(listener: Callable[[], None]) -> None:
         """Call ``listener`` when a stall begins, and for each window that is appended during the stall."""
+
+
+STALLED_AFTER_S = 1.0
+"""A log stalls if windows wait and none has been stored for this time (``docs/reference/websocket.md``, "Batches")."""
+
+
+class StallDetector:
+    """Detect stalls and notify listeners."""
+
+    def __init__(self, monotonic: Callable[[], float], default_reason: str) -> None:
+        """
+        :param monotonic: returns seconds from any start.
+        :param default_reason: the reason to report if no error is known.
+        """
+        self._monotonic = monotonic
+        self._default_reason = default_reason
+        self._made_s = monotonic()
+        self._listeners: list[Callable[[], None]] = []
+
+    def note_progress(self) -> None:
+        """Note that a window has been stored, or that the first one begins to wait."""
+        self._made_s = self._monotonic()
+
+    def current_stall(self, error: str | None, *, is_waiting: bool) -> Stall | None:
+        """See ``IStalling``.
+
+        :param error: the current error, if there is one.
+        :param is_waiting: whether windows wait.
+        """
+        for_s = self._monotonic() - self._made_s
+        if error is not None:
+            return Stall(error, for_s)
+        return Stall(self._default_reason, for_s) if is_waiting and for_s > STALLED_AFTER_S else None
+
+    def listen(self, listener: Callable[[], None]) -> None:
+        """See ``IStalling.listen_stalled``."""
+        self._listeners.append(listener)
+
+    def notify_listeners(self) -> None:
+        """Notify the listeners of a stall."""
+        for listener in self._listeners:
+            listener()
+
+
+@implementer(IStalling)
+class _NeverStalling:
+    """A log that stores windows immediately."""
+
+    stall = None
+    waiting_count = 0
+    late_through_seq = 0
+
+    def waiting_window_after(self, seq: int) -> Window | None:
+        """See ``IStalling``."""
+        return None
+
+    def listen_stalled(self, listener: Callable[[], None]) -> None:
+        """See ``IStalling``."""
+
+
+_NEVER_STALLING = _NeverStalling()
+
+
+def as_stalling(log: ILog) -> IStalling:
+    """Return ``log``, or an object that never stalls if ``log`` does not provide ``IStalling``."""
+    return IStalling(log, _NEVER_STALLING)

@@ -7,15 +7,12 @@ from typing import Any, cast
 from zope.interface import implementer
 
 from vizd.eventlog.base import BaseLog
-from vizd.eventlog.block import Block
-from vizd.eventlog.block_head import BlockHead
+from vizd.eventlog.block import Block, BlockHead
 from vizd.eventlog.interfaces import ILog
 from vizd.eventlog.keyframe import Keyframe
-from vizd.eventlog.mark_limits import limit_marks
-from vizd.eventlog.pages import PageBuilder
-from vizd.eventlog.sealed_window import UnpackedCache
-from vizd.eventlog.segment_boundaries import SegmentBoundaries
-from vizd.eventlog.window import Page, PageLimits, Position, Summary, Window, WindowDraft
+from vizd.eventlog.pages import PageBuilder, UnpackedCache
+from vizd.eventlog.segment import SegmentBoundaries
+from vizd.eventlog.window import Page, PageLimits, Position, Window, WindowContents, WindowDraft, limit_marks
 
 __all__ = ["MemoryLog"]
 
@@ -93,7 +90,7 @@ class MemoryLog(BaseLog):
         self,
         position: Position,
         stop: Position,
-        wanted: Callable[[Summary], bool],
+        wanted: Callable[[WindowContents], bool],
         limits: PageLimits = PageLimits(),  # noqa: B008 -- frozen
     ) -> Page:
         """See ``ILog``."""

@@ -1,10 +1,18 @@
-"""A sequence of blocks that is trimmed as a whole, with the keyframe for readers that begin there."""
+"""Segments: sequences of blocks that are trimmed as a whole. Each begins with a keyframe.
 
-from vizd.eventlog.block import FacetTable
-from vizd.eventlog.block_head import BlockHead
-from vizd.eventlog.keyframe import Keyframe
+A boundary is set at the head, because the folds know only the state there. The segment begins some seconds later, when
+the windows before the boundary have been sealed.
+"""
 
-__all__ = ["Segment"]
+from collections import deque
+from collections.abc import Callable, Iterable
+from typing import Any
+
+from vizd.eventlog.block import BlockHead, FacetTable
+from vizd.eventlog.keyframe import BEGINNING, Keyframe
+from vizd.eventlog.window import Position
+
+__all__ = ["Segment", "SegmentBoundaries"]
 
 
 class Segment:
@@ -56,3 +64,90 @@ class Segment:
         return (
             self._blocks_bytes + own_bytes >= max_bytes or 0 < self.MIN_BLOCKS_RATIO * own_bytes <= self._blocks_bytes
         )
+
+
+PIECES_PER_APPEND = 4
+"""Pieces of a keyframe. They are made and compressed in well under 1 ms."""
+
+
+class SegmentBoundaries:
+    """The boundaries that sealing has not reached yet."""
+
+    def __init__(
+        self,
+        keyframe: Callable[[], Iterable[Any]],
+        max_segment_bytes: int,
+        kind: Callable[[Position, Iterable[Any]], Keyframe] = Keyframe,
+    ) -> None:
+        """
+        :param keyframe: returns the pieces of the folds' state. It is called when this is the state at the head.
+        :param max_segment_bytes: the size at which a segment is full.
+        :param kind: the class of the keyframes.
+        """
+        self._keyframe = keyframe
+        self._kind = kind
+        self._max_segment_bytes = max_segment_bytes
+        self._ahead = deque([BEGINNING])
+        self._unfinished: deque[Keyframe] = deque()
+        self._newest_ms: int | None = None
+
+    @property
+    def memory_bytes(self) -> int:
+        """The estimated size of ``pending_keyframes``."""
+        return sum(keyframe.memory_bytes for keyframe in self._ahead)
+
+    @property
+    def pending_keyframes(self) -> deque[Keyframe]:
+        """The keyframes at the boundaries that sealing has not reached yet, in order."""
+        return self._ahead
+
+    def restore(self, keyframes: Iterable[Keyframe], newest_ms: int | None) -> None:
+        """Continue with a stored log.
+
+        :param keyframes: see ``pending_keyframes``.
+        :param newest_ms: the end of the window before the newest boundary.
+        """
+        self._ahead = deque(keyframes)
+        self._newest_ms = newest_ms
+
+    def update_at_head(self, head: Position, current: Segment | None) -> None:
+        """Continue unfinished keyframes, and set a boundary at ``head`` if it is time. Call this before each append.
+
+        :param current: the segment that is being filled; ``None`` if there is none.
+        """
+        for _ in range(PIECES_PER_APPEND):
+            if self._unfinished and not self._make_piece(self._unfinished[0]):
+                self._unfinished.popleft()
+        if head.end_ms is None or self._unfinished:  # Keyframes of a large state would accumulate.
+            return
+        if self._newest_ms is None:
+            self._newest_ms = head.end_ms
+        is_full = not self._ahead and current is not None and current.is_full(self._max_segment_bytes)
+        if is_full or head.end_ms - self._newest_ms >= Segment.MAX_AGE_MS:
+            self._newest_ms = head.end_ms
+            keyframe = self._kind(head, self._keyframe())
+            self._ahead.append(keyframe)
+            self._unfinished.append(keyframe)
+
+    @staticmethod
+    def _make_piece(keyframe: Keyframe) -> bool:
+        """Make one piece. Return whether there may be more. The log continues without a keyframe that can't be made."""
+        try:
+            return keyframe.make_pieces(1)
+        except ValueError:
+            return False
+
+    def windows_to_next(self, tail: Position) -> int | None:
+        """Return the number of windows from ``tail`` to the next boundary after it; ``None`` if there is none."""
+        for keyframe in self._ahead:
+            if keyframe.position.seq > tail.seq:
+                return keyframe.position.seq - tail.seq
+        return None
+
+    def begin_segment(self, tail: Position) -> Segment | None:
+        """Return a new segment if there is a boundary at ``tail``, otherwise ``None``."""
+        while self._ahead and self._ahead[0].position.seq < tail.seq:  # Trimmed before it was sealed.
+            self._ahead.popleft()
+        if self._ahead and self._ahead[0].position.seq == tail.seq:
+            return Segment(self._ahead.popleft())
+        return None

@@ -6,7 +6,7 @@ window contains everything that folds need.
 
 from collections import Counter
 from collections.abc import Iterable, Mapping, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from itertools import chain
 from typing import Any, Protocol
 
@@ -26,12 +26,13 @@ __all__ = [
     "Page",
     "PageLimits",
     "Position",
-    "Publisher",
-    "Summary",
+    "PublisherId",
+    "WindowContents",
     "Window",
     "count_by_type",
     "known_counts",
     "split_events",
+    "limit_marks",
 ]
 
 _FRAGMENT_OVERHEAD_BYTES = 33 + 8 + 8 + 8
@@ -51,7 +52,7 @@ the stream, stopped or died; an operator has removed the node from the cluster."
 
 
 @dataclass(frozen=True, slots=True)
-class Publisher:
+class PublisherId:
     """One process of one node.
 
     :ivar node: ``Hello.node``.
@@ -84,7 +85,7 @@ class PublisherMark:
         that earlier versions stored.
     """
 
-    publisher: Publisher
+    publisher: PublisherId
     first_seq: int
     last_seq: int
     events: int = 0
@@ -168,7 +169,7 @@ END = Position(2**64 - 1, 2**64 - 1, None)
 """After all windows, also future ones: for readers that do not stop."""
 
 
-class Summary(Protocol):
+class WindowContents(Protocol):
     """What occurs in one or more windows. Readers use it to skip windows that have no events for them.
 
     ``types`` is a bit mask of type indexes. It is 0 if there are no events.
@@ -198,7 +199,7 @@ class Window:
     :ivar fragments: each event as JSON, in the same order.
     :ivar marks: in order of arrival. The first ``events`` events of the window belong to the first mark, and so on.
     :ivar counts: the number of events of each type, in the order of the catalogue.
-    :ivar types: see ``Summary``, as ``nodes`` and ``shards``.
+    :ivar types: see ``WindowContents``, as ``nodes`` and ``shards``.
     :ivar position: the position after the window.
     :ivar memory_bytes: the estimated size in memory, before ``join_events``.
     """
@@ -349,3 +350,30 @@ class Page:
     gap: Gap | None
     windows: Sequence[Window]
     position: Position
+
+
+_MAX_NUMBER = 2**64 - 1
+"""The highest number that MessagePack can encode."""
+
+
+def limit_marks(draft: WindowDraft) -> WindowDraft:
+    """Return ``draft`` with the numbers of its marks limited to 64 bits.
+
+    A log repeats the write of a window until it succeeds, and stores no later window before. A mark that can't be
+    encoded would therefore stop storage for all nodes. Only numbers that a node chooses, and sums of them, are checked.
+    The others count events that were really received.
+    """
+    numbers = 0
+    for mark in draft.marks:  # Bitwise, because this runs for each mark of each tick.
+        numbers |= mark.first_seq | mark.last_seq | mark.lost | mark.given_up
+    return draft if numbers <= _MAX_NUMBER else replace(draft, marks=[*map(_limited, draft.marks)])
+
+
+def _limited(mark: PublisherMark) -> PublisherMark:
+    return replace(
+        mark,
+        first_seq=min(mark.first_seq, _MAX_NUMBER),
+        last_seq=min(mark.last_seq, _MAX_NUMBER),
+        lost=min(mark.lost, _MAX_NUMBER),
+        given_up=min(mark.given_up, _MAX_NUMBER),
+    )

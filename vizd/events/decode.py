@@ -11,12 +11,23 @@ from typing import Any
 from google.protobuf.unknown_fields import UnknownFieldSet
 
 from vizd.events.catalogue import KINDS, TYPES, EventType, Kind
-from vizd.events.enum_kinds import enum_kinds
 from vizd.events.facet import Facet, Facets
-from vizd.events.writers import InvalidEvent, UnknownEvent, compile_writer
+from vizd.events.to_json import InvalidEvent, UnknownEvent, compile_writer
 from vizd.wire.vizd_pb2 import VizEvent
 
-__all__ = ["Decoded", "Decoder", "Rejection", "kind_of"]
+__all__ = ["Decoded", "Decoder", "Rejection", "kind_of", "enum_kinds"]
+
+
+def enum_kinds(event_type: EventType) -> dict[int, Kind]:
+    """Return the kinds of ``event_type`` by their numbers in its enum.
+
+    :raises LookupError: the enum has no value for a kind.
+    """
+    message: Any = getattr(VizEvent(), event_type.oneof_field)
+    values = message.DESCRIPTOR.fields_by_name["kind"].enum_type.values
+    prefix = values[0].name.removesuffix("UNSPECIFIED")
+    numbers = {each.name: each.number for each in values}
+    return {numbers[f"{prefix}{kind.proto_name.upper()}"]: kind for kind in event_type.kinds}
 
 
 @dataclass(frozen=True, slots=True)

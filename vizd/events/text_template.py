@@ -4,7 +4,7 @@ A text such as ``"flush done, [{bytes:bytes}]"`` contains the names of fields in
 ``publisher`` is the publishing node. The brackets mark the most important value: the page shows it in a column of its
 own, ``vizctl`` prints the text without the brackets.
 
-``vizd/cli/text.py`` inserts the values for ``vizctl``, and ``vizd/page/text/describe.js`` for the page. A new
+``vizd/cli/event_text.py`` inserts the values for ``vizctl``, and ``vizd/page/text/describe.js`` for the page. A new
 format is a line here and a function in both.
 """
 

@@ -20,7 +20,7 @@ __all__ = [
     "DamagedPart",
     "Head",
     "NotAnIncident",
-    "Output",
+    "Writable",
     "write_file_header",
     "read_chunks",
     "write_chunk",
@@ -43,7 +43,7 @@ _encode = msgspec.msgpack.Encoder().encode
 _decode = msgspec.msgpack.Decoder().decode
 
 
-class Output(Protocol):
+class Writable(Protocol):
     """What a file is written to: a binary file, or an HTTP answer."""
 
     def write(self, data: bytes, /) -> object:
@@ -89,12 +89,12 @@ class DamagedPart:
     head: Head | None = None
 
 
-def write_file_header(file: Output) -> None:
+def write_file_header(file: Writable) -> None:
     """Write the beginning of an incident file."""
     file.write(MAGIC + struct.pack(">I", FORMAT))
 
 
-def write_chunk(file: Output, head: Head, items: Sequence[Any]) -> None:
+def write_chunk(file: Writable, head: Head, items: Sequence[Any]) -> None:
     """Append a chunk.
 
     :raises OSError: the file cannot be written.

@@ -1,19 +1,23 @@
 """The export of an incident from a daemon to a file."""
 
+import os
+import secrets
 import time
-from collections.abc import Callable
-from contextlib import aclosing
+from collections.abc import Callable, Iterator
+from contextlib import aclosing, contextmanager
 from dataclasses import dataclass
 from http import HTTPStatus
+from pathlib import Path
 from typing import Any, BinaryIO
 
 import msgspec
 
 from vizd.client.api import Api
 from vizd.client.errors import DaemonError
+from vizd.incident_file.chunks import Chunk, NotAnIncident, read_chunks
 from vizd.incident_file.writer import IncidentWriter
 
-__all__ = ["Exported", "export"]
+__all__ = ["Exported", "export", "download", "read_content", "new_file"]
 
 MAX_STATE_ATTEMPTS = 5
 """The log may delete the oldest window before the state in front of it is requested."""
@@ -102,3 +106,77 @@ async def _first_window_ms(api: Api, from_ms: int | None, to_ms: int | None) -> 
             if "window_start" in item:
                 return int(item["window_start"])
     raise DaemonError(f"{api.address.url}: the daemon has no events of this time span")
+
+
+async def download(api: Api, incident_id: str, file: BinaryIO) -> Exported:
+    """Write the file of an incident to ``file``, and check that it is complete.
+
+    :param file: an empty file that is open for reading and writing.
+    :raises DaemonError: the request failed, there is no such incident, or the file is not complete.
+    :raises OSError: the file cannot be written.
+    """
+    async with aclosing(api.incident_file(incident_id)) as pieces:
+        async for piece in pieces:
+            file.write(piece)
+    file.seek(0)
+    content = read_content(file)
+    if content is None:
+        raise DaemonError(f"{api.address.url}: the file of this incident is not complete; try again", may_pass=True)
+    return content
+
+
+def read_content(file: BinaryIO) -> Exported | None:
+    """Return what an incident file contains; ``None`` if it is damaged or not complete."""
+    from_ms = to_ms = keys = 0
+    try:
+        for chunk in read_chunks(file):
+            if not isinstance(chunk, Chunk):
+                return None
+            match chunk.head.kind:
+                case "header":
+                    from_ms = to_ms = chunk.items[0]["from_ms"]
+                case "state":
+                    keys += chunk.head.events
+                case "windows":
+                    to_ms = chunk.head.to_ms or to_ms
+                case "end":
+                    end = chunk.items[0]
+                    return Exported(from_ms, to_ms, end["windows"], end["events"], keys, end["gaps"])
+    except NotAnIncident:
+        pass
+    return None
+
+
+@contextmanager
+def new_file(path: Path, may_replace: bool = False) -> Iterator[BinaryIO]:
+    """Open a new file for writing and reading.
+
+    It is written under a temporary name in the same directory, and renamed when all is on disk.
+
+    After an error the temporary file is deleted. If ``path`` is a symbolic link, the file that it points to is written.
+
+    :raises FileExistsError: the file exists, and ``may_replace`` is false.
+    :raises OSError: the file cannot be written, or ``path`` is not a regular file.
+    """
+    path = path.resolve()
+    _check_target(path, may_replace)
+    part = path.with_name(f".{path.name}.{secrets.token_hex(4)}.part")
+    try:
+        with part.open("x+b") as file:
+            yield file
+            file.flush()
+            os.fsync(file.fileno())
+        _check_target(path, may_replace)
+        part.replace(path)
+    except BaseException:
+        part.unlink(missing_ok=True)
+        raise
+
+
+def _check_target(path: Path, may_replace: bool) -> None:
+    if not path.exists():
+        return
+    if not path.is_file():
+        raise OSError(f"{str(path)!r} is not a regular file: use another name")
+    if not may_replace:
+        raise FileExistsError(f"{str(path)!r} exists: use another name, or --force")

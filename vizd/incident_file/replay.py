@@ -20,7 +20,7 @@ from vizd.client.address import Token
 from vizd.client.publisher import Publisher
 from vizd.client.stream import StreamTiming
 from vizd.client.thread import PublisherThread
-from vizd.events.parse import event_from_json
+from vizd.events.from_json import event_from_json
 from vizd.incident_file.reader import IncidentReader
 from vizd.wire.vizd_pb2 import VizEvent
 

@@ -9,7 +9,7 @@ from typing import Any
 import msgspec
 
 from vizd import __version__
-from vizd.incident_file.chunks import Head, Output, write_chunk, write_file_header
+from vizd.incident_file.chunks import Head, Writable, write_chunk, write_file_header
 
 __all__ = ["IncidentWriter"]
 
@@ -24,7 +24,7 @@ class IncidentWriter:
     :ivar windows: the number of windows so far, ``events``: of the events in them, ``gaps``: of the gaps.
     """
 
-    def __init__(self, file: Output) -> None:
+    def __init__(self, file: Writable) -> None:
         """
         :param file: its ``write`` may raise ``OSError``, which all methods pass on.
         """

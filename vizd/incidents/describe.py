@@ -1,22 +1,232 @@
 """Makes the version of an incident that clients receive, from its record and the current verdicts."""
 
-from collections.abc import Iterator, Sequence
-from typing import NamedTuple
+from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
+from typing import Any, NamedTuple, TypeVar
 
 from vizd.eventlog.window import CLOSED, SILENT
-from vizd.incidents.absences import Absence
-from vizd.incidents.effects import MAX_NUMBERS, AffectedShards, other_effects, shard_count
-from vizd.incidents.incident import Effect, Headline, Impact, Incident
+from vizd.incidents.absences import Absence, Turn
+from vizd.incidents.incident import Effect, Headline, Impact, Incident, Step
 from vizd.incidents.measurements import describe_change
 from vizd.incidents.record import ABSENCE_RULES, RULES_BY_NAME, WRITES_RULES, Problem, Record, cause_of, worst
 from vizd.incidents.sentences import absence_clause, main_absences, past_kind, problem_clause, sides_of
-from vizd.incidents.steps import steps_of
+from vizd.insight.cases import LAPSED, OVER
 from vizd.verdicts.cluster import Cluster
-from vizd.verdicts.phrases import duration_text, inflected
+from vizd.verdicts.phrases import MAX_LISTED, Labels, duration_text, inflected, shards_text
 from vizd.verdicts.reports import Link, Sides
 from vizd.verdicts.status import DEAD, LEFT, PARTITIONED, UNREACHABLE
 
-__all__ = ["MAX_EFFECTS", "describe"]
+__all__ = ["describe", "MAX_STEPS", "steps_of", "AffectedShards", "shard_count"]
+
+MAX_NUMBERS = 1_000
+"""The number of nodes or shards in a list. Sentences count all."""
+_IN_DOUBT = ("leader-unseen", "majority-unseen", "stalled")
+_SIDE_NAMES = "ABCDEFGHIJKLMNOPQRSTUVWXYZ"
+
+
+def shard_count(template: str, count: int) -> str:
+    """Return a template such as ``{shards} [takes|take] no writes`` for a number of shards."""
+    return inflected(template, count).replace("{shards}", f"{count:,} shard{'s' if count != 1 else ''}")
+
+
+def _effect(text: str, shards: Iterable[int], nodes: Iterable[int] = ()) -> Effect:
+    return Effect(text, tuple(sorted(shards)[:MAX_NUMBERS]), tuple(sorted(nodes)[:MAX_NUMBERS]))
+
+
+class AffectedShards:
+    """Some shards by their verdicts.
+
+    :ivar stopped: those that take no writes, unless their nodes have all left in order.
+    :ivar electing: those that wait for an election.
+    :ivar in_doubt: those of which a failure makes it unknown whether they take writes.
+    """
+
+    def __init__(self, cluster: Cluster, shards: Iterable[int]) -> None:
+        self._cluster = cluster
+        self._alike: dict[tuple[str, tuple[int, ...]], list[int]] = {}
+        for number in sorted(shards):
+            if status := cluster.statuses.shards.get(number):
+                self._alike.setdefault((status.writes_reason, status.replicas), []).append(number)
+        self.stopped = self._with_reason("no-majority", "no-leader")
+        self.electing = self._with_reason("electing")
+        self.in_doubt = self._with_reason(*_IN_DOUBT)
+
+    def _with_reason(self, *reasons: str) -> list[int]:
+        return [each for (reason, _), shards in self._alike.items() if reason in reasons for each in shards]
+
+    def clause(self) -> str:
+        """Return the worst that can be said about their writes; an empty string if all take writes."""
+        if self.stopped:
+            return shard_count("{shards} [takes|take] no writes", len(self.stopped))
+        if self.in_doubt:
+            count = len(self.in_doubt) + len(self.electing)
+            return shard_count("it is not known whether {shards} [takes|take] writes", count)
+        return shard_count("{shards} [has|have] no leader yet", len(self.electing)) if self.electing else ""
+
+    def effects(self) -> Iterator[Effect]:
+        """Yield the effects on their writes and replicas, the worst first."""
+        by_count = self._by_replicas()
+        for (reason, left, size), (shards, down) in by_count:
+            if reason == "no-majority":
+                text = f"{{shards}} [has|have] {left} of {size} replicas and [takes|take] no writes."
+                yield _effect(shard_count(text, len(shards)), shards, down)
+        for text, shards in (
+            ("{shards} [has|have] no leader and [takes|take] no writes.", self._with_reason("no-leader")),
+            ("It is not known whether {shards} [takes|take] writes.", self.in_doubt + self.electing),
+        ):
+            if shards:
+                yield _effect(shard_count(text, len(shards)), shards)
+        for (reason, left, size), (shards, down) in by_count:
+            if reason == "majority" and size // 2 < left < size:
+                text = f"{{shards}} [has|have] {left} of {size} replicas."
+                text += " If one more fails, [it stops|they stop] taking writes." if left == size // 2 + 1 else ""
+                yield _effect(shard_count(text, len(shards)), shards, down)
+
+    def _by_replicas(self) -> list[tuple[tuple[str, int, int], tuple[list[int], set[int]]]]:
+        """Return the shards and the nodes that they miss, by the reason, the replicas that are left, and all."""
+        cluster, found = self._cluster, dict[tuple[str, int, int], tuple[list[int], set[int]]]()
+        for (reason, _), shards in self._alike.items():
+            shard = cluster.shards.evidence[shards[0]]
+            quorum, nodes = cluster.shards.judge.quorum_of(shard), cluster.statuses.nodes
+            down = [
+                *quorum.gone,
+                *(each for each in quorum.unseen if each in nodes and nodes[each].verdict == UNREACHABLE),
+            ]
+            left = quorum.possible if reason == "no-majority" else quorum.size - shard.group.forgotten - len(down)
+            all_shards, all_down = found.setdefault((reason, left, quorum.size), ([], set()))
+            all_shards += shards
+            all_down.update(down)
+        return sorted(found.items(), key=lambda each: each[0])
+
+
+def other_effects(cluster: Cluster, lasting: Sequence[Problem], sides: Sides) -> Iterator[Effect]:
+    """Yield the engines whose writes wait, what the sides of a partition lead, and the shards of slow leaders."""
+    labels, by_node = cluster.members.labels, dict[int, set[int]]()
+    for each in lasting:
+        if each.rule in ("stall-without-compaction", "write-pressure") and None not in (each.node, each.shard):
+            by_node.setdefault(each.node or 0, set()).add(each.shard or 0)
+    for node, waiting in sorted(by_node.items()):
+        yield _effect(f"Writes to {shards_text(waiting)} on {labels[node]} wait.", waiting, (node,))
+    for name, side in zip(_SIDE_NAMES, sides, strict=False):
+        led = [shard for node in side for shard in cluster.shards.led_by(node)]
+        yield _effect(shard_count(f"Side {name} ({labels.text(side)}) leads {{shards}}.", len(led)), led, side)
+    slow = sorted(each.node for each in lasting if each.rule == "fsync-slow" and each.node is not None)
+    for node in slow[:MAX_LISTED]:
+        if led := cluster.shards.led_by(node):
+            yield _effect(f"Writes to {shards_text(led)} may be slow: {labels[node]} is the leader.", led, (node,))
+
+
+MAX_STEPS, _MAX_FIRST_STEPS = 40, 20
+"""The number of steps of an incident: the first ones, and the last ones."""
+_MAX_NUMBERS = 100
+"""The number of nodes or shards in the subject of a step."""
+_NODES_TOGETHER_MS, _TOGETHER_MS = 2_000, 5_000
+"""Changes of one kind that follow each other within this time are one step: those of nodes, and all others."""
+_TURN_TEXTS: Mapping[str, str] = {
+    CLOSED: "{node} disconnected",
+    SILENT: "{node} stopped sending data",
+    "suspected": "Swim suspected {node}",
+    PARTITIONED: "{node} lost contact with other nodes",
+    UNREACHABLE: "Swim confirmed that {node} did not answer",
+    DEAD: "Swim confirmed {node} as dead",
+    LEFT: "{node} left",
+    "back": "{node} came back",
+    "new-process": "{node} came back with [a new process|new processes]",
+    "forgotten": "an operator removed {node} from the members",
+    "expired": "{node} had been away for too long, and [was|were] removed from the members",
+}
+"""By the kind of a turn."""
+
+T = TypeVar("T")
+
+
+def steps_of(record: Record, absences: Sequence[Absence], labels: Labels) -> tuple[list[Step], int]:
+    """Return the steps of an incident, and the number of those that are left out.
+
+    :param absences: those of its absences that get steps.
+    """
+    steps = [*_absence_steps(absences, labels), *_election_steps(absences, labels)]
+    described = {each.node for each in record.absences}
+    problems = [each for each in record.problems if each.rule not in ABSENCE_RULES or each.node not in described]
+    explained = {each.shard for each in problems if each.rule == "shard-without-majority"}
+    problems = [each for each in problems if each.rule != "shard-without-leader" or each.shard not in explained]
+    steps += _problem_steps(problems, labels)
+    steps = [*record.earlier_steps, *(each for each in steps if each.at_ms > record.earlier_ms)]
+    steps.sort(key=lambda each: each.at_ms)
+    omitted = max(0, len(steps) - MAX_STEPS)
+    del steps[_MAX_FIRST_STEPS : _MAX_FIRST_STEPS + omitted]
+    return steps, omitted
+
+
+def _series(items: Iterable[T], time_ms: Callable[[T], int], together_ms: int) -> Iterator[list[T]]:
+    """Yield the items whose times follow each other closely, in the order of time."""
+    series: list[T] = []
+    for item in sorted(items, key=time_ms):
+        if series and time_ms(item) - time_ms(series[-1]) > together_ms:
+            yield series
+            series = []
+        series.append(item)
+    if series:
+        yield series
+
+
+def _subject(kind: str, numbers: Collection[int]) -> dict[str, Any]:
+    """Return ``{"node": 2}`` for one node, and ``{"nodes": [2, 5]}`` for several; the same for shards."""
+    listed = sorted(numbers)[:_MAX_NUMBERS]
+    return {kind: listed[0]} if len(listed) == 1 else {f"{kind}s": listed} if listed else {}
+
+
+def _absence_steps(absences: Sequence[Absence], labels: Labels) -> Iterator[Step]:
+    by_kind: dict[str, list[tuple[Turn, Absence]]] = {kind: [] for kind in _TURN_TEXTS}
+    for absence in absences:
+        for turn in (*absence.turns.values(), absence.end):
+            if turn is not None and turn.kind in by_kind:
+                by_kind[turn.kind].append((turn, absence))
+    for kind, turns in by_kind.items():
+        for series in _series(turns, lambda each: each[0].at_ms, _NODES_TOGETHER_MS):
+            first, nodes = series[0][0], {absence.node for _, absence in series}
+            is_over = all(absence.end or absence.kind == LEFT for _, absence in series)
+            text = labels.sentence(labels.clause(_TURN_TEXTS[kind], nodes))
+            yield Step(first.at_ms, text, first.position, _subject("node", nodes), is_over)
+
+
+def _election_steps(absences: Sequence[Absence], labels: Labels) -> Iterator[Step]:
+    elections = [(each.elected, each.new_leaders) for each in absences if each.elected]
+    for series in _series(elections, lambda each: each[0].at_ms, _TOGETHER_MS):
+        last, by_shard = series[-1][0], {shard: node for _, each in series for shard, node in each.items()}
+        leaders = set(by_shard.values())
+        text = f"{shards_text(by_shard)} elected {'new leaders' if len(leaders) > 1 else 'a new leader'}"
+        yield Step(
+            last.at_ms, labels.sentence(f"{text}: {labels.text(leaders)}"), last.position, _subject("shard", by_shard)
+        )
+
+
+def _problem_steps(problems: Sequence[Problem], labels: Labels) -> Iterator[Step]:
+    began: dict[str, list[Problem]] = {}
+    ended: dict[str, list[Problem]] = {}
+    for problem in problems:
+        wording = RULES_BY_NAME[problem.rule].wording
+        began.setdefault(wording.began or wording.ended, []).append(problem)
+        if template := {OVER: wording.over, LAPSED: wording.lapsed}.get(problem.end):
+            ended.setdefault(template, []).append(problem)
+    for by_template in (began, ended):
+        time_ms: Callable[[Problem], int] = (lambda each: each.from_ms) if by_template is began else _end_ms
+        for template, same in by_template.items():
+            for series in _series(same, time_ms, _TOGETHER_MS):
+                nodes = {each.node for each in series if each.node is not None}
+                shards = {each.shard for each in series if each.shard is not None}
+                shown = series[0 if by_template is began else -1]
+                yield Step(
+                    time_ms(shown),
+                    labels.sentence(problem_clause(template, series, labels)),
+                    shown.position if by_template is began else shown.end_position,
+                    _subject("node", nodes) or _subject("shard", shards),
+                    all(each.to_ms is not None for each in series),
+                )
+
+
+def _end_ms(problem: Problem) -> int:
+    return problem.to_ms or problem.from_ms
+
 
 MAX_EFFECTS = 10
 _MAX_FINDINGS = 100

@@ -12,7 +12,7 @@ from vizd.incidents.absences import Absences
 from vizd.incidents.describe import describe
 from vizd.incidents.grouping import Groups
 from vizd.incidents.incident import Incident, Summary
-from vizd.incidents.keyframe import Place, Stored, keyframe_pieces, read_keyframe
+from vizd.incidents.keyframe import IncidentsHeader, Stored, keyframe_pieces, read_keyframe
 from vizd.incidents.measurements import Measurements, larger_changes
 from vizd.incidents.record import ABSENCE_RULES, WRITES_RULES, Problem, Record, worst
 from vizd.incidents.summary import early_problems, summarize, summarize_stored
@@ -196,7 +196,7 @@ class Incidents:
     def keyframe(self) -> Iterator[bytes]:
         """Return the pieces of a keyframe of the current state. ``fold`` may be called before all of them are read."""
         absences = self._absences
-        place = Place(
+        place = IncidentsHeader(
             self.change_count, list(self._groups.records.values()), absences.count, list(absences.newest.values()),
             list(absences.handovers), self._measurements.elections, self._shown_summary, self._summaries,
             self._changed_ms,
@@ -213,7 +213,7 @@ class Incidents:
         :raises ValueError: the keyframe can't be read. The state has not changed then.
         """
         pieces = list(pieces)
-        stored = read_keyframe(pieces, self._time.now_ms) if pieces else Stored(Place(0, []), is_old=True)
+        stored = read_keyframe(pieces, self._time.now_ms) if pieces else Stored(IncidentsHeader(0, []), is_old=True)
         place, absences = stored.place, self._absences
         self.change_count, self._changed_ms = place.changes, place.changed_ms
         self._shown_summary, self._summaries = place.summary, place.summaries

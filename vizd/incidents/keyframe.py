@@ -15,7 +15,7 @@ from vizd.incidents.versions import History
 from vizd.insight import keyframe_v1
 from vizd.state.codec import KeyframeCodec, batched
 
-__all__ = ["VERSION", "Place", "Stored", "keyframe_pieces", "read_keyframe"]
+__all__ = ["VERSION", "IncidentsHeader", "Stored", "keyframe_pieces", "read_keyframe"]
 
 VERSION = 2
 """Must be increased with each change of the format."""
@@ -23,7 +23,7 @@ _ROWS = 16
 """The number of incidents in a piece, so that making a piece takes about 0.3 ms."""
 
 
-class Place(msgspec.Struct, array_like=True, tag="place"):
+class IncidentsHeader(msgspec.Struct, array_like=True, tag="place"):
     """The parts of ``Incidents`` that change in place.
 
     :ivar elections: see ``Measurements``.
@@ -47,7 +47,7 @@ class _Incidents(msgspec.Struct, array_like=True, tag="incidents"):
     newest: list[tuple[Incident, History]]
 
 
-_codec: KeyframeCodec[Place | _Incidents] = KeyframeCodec(VERSION, Place | _Incidents)
+_codec: KeyframeCodec[IncidentsHeader | _Incidents] = KeyframeCodec(VERSION, IncidentsHeader | _Incidents)
 
 
 @dataclass(slots=True)
@@ -57,7 +57,7 @@ class Stored:
     :ivar is_old: it has version 1, so its records have no absences.
     """
 
-    place: Place
+    place: IncidentsHeader
     incidents: list[tuple[Incident, History]] = field(default_factory=list)
     is_old: bool = False
 
@@ -78,7 +78,7 @@ def read_keyframe(pieces: Sequence[bytes], now_ms: int) -> Stored:
     """
     if keyframe_v1.incidents_codec.has_version(pieces):
         return _convert(list(keyframe_v1.incidents_codec.decode_pieces(pieces)), now_ms)
-    place, contents = _codec.decode_with_place(Place, pieces)
+    place, contents = _codec.decode_with_place(IncidentsHeader, pieces)
     if unknown := {rule for record in place.records for rule in record.rules} - RULES_BY_NAME.keys():
         raise ValueError(f"keyframe: this version has no rule {min(unknown)!r}")
     return Stored(place, [row for each in contents if isinstance(each, _Incidents) for row in each.newest])
@@ -113,7 +113,7 @@ class _OldRecord(msgspec.Struct, array_like=True):
 def _convert(contents: Iterable[Any], now_ms: int) -> Stored:
     """Keep the sentences of the incidents that have ended, and the problems and steps of the open ones."""
     old: dict[str, _OldRecord] = dict(keyframe_v1.rows_of(contents, "records", tuple[str, _OldRecord]))
-    stored = Stored(Place(0, []), is_old=True)
+    stored = Stored(IncidentsHeader(0, []), is_old=True)
     incidents: Iterable[Incident] = keyframe_v1.rows_of(contents, "incidents", Incident)
     for incident in incidents:
         record = Record(incident.id, incident.from_ms, earlier_steps=incident.steps, earlier_ms=now_ms)

@@ -7,7 +7,7 @@ import msgspec
 from vizd.eventlog.window import START, Position
 from vizd.incidents.absences import Absence
 from vizd.incidents.incident import Step
-from vizd.insight.case import Case
+from vizd.insight.cases import Case
 from vizd.insight.finding import SEVERITIES
 from vizd.insight.rule import Rule
 from vizd.insight.rules import RULES

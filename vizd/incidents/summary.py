@@ -4,8 +4,7 @@ from collections.abc import Iterable, Iterator, Sequence
 
 from vizd.eventlog.window import INTERRUPTED
 from vizd.incidents.absences import Absences
-from vizd.incidents.describe import describe
-from vizd.incidents.effects import AffectedShards
+from vizd.incidents.describe import AffectedShards, describe
 from vizd.incidents.incident import AGE, Incident, Summary
 from vizd.incidents.record import Problem, Record
 from vizd.insight.finding import SEVERITIES

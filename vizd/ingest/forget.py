@@ -12,10 +12,10 @@ import grpc
 from google.protobuf.message import DecodeError
 from twisted.logger import Logger
 
-from vizd.eventlog.window import FORGOTTEN, Publisher, PublisherMark
+from vizd.eventlog.window import FORGOTTEN, PublisherId, PublisherMark
 from vizd.eventlog.window_builder import ReceivedMessage
 from vizd.ingest.inbox import Inbox
-from vizd.ingest.stream_errors import StreamError
+from vizd.ingest.registry import StreamError
 from vizd.wire.vizd_pb2 import ForgetNodeRequest, ForgetNodeResponse
 
 __all__ = ["ClusterMember", "ForgetCalls", "find_member"]
@@ -38,7 +38,7 @@ class ClusterMember:
     :ivar label: its short name in sentences.
     """
 
-    publisher: Publisher
+    publisher: PublisherId
     label: str
     is_talking: bool
 

@@ -2,6 +2,9 @@
 
 Received events go to the inbox; ``PublishCalls.acknowledge_marks`` reports what the log has stored. The messages are
 described in ``docs/reference/grpc.md``.
+
+With these marks, a rule finds two processes with the same identity. They are limited, because a refused process tries
+again repeatedly, and an attacker as often as the network allows.
 """
 
 import asyncio
@@ -13,21 +16,50 @@ import grpc
 from google.protobuf.message import DecodeError
 from twisted.logger import Logger
 
-from vizd.eventlog.window import CLOSED, INTERRUPTED, Publisher, PublisherMark
+from vizd.eventlog.window import CLOSED, INTERRUPTED, PublisherId, PublisherMark
 from vizd.eventlog.window_builder import ReceivedMessage
 from vizd.events.decode import Decoder
 from vizd.events.facet import Facets
 from vizd.ingest.inbox import Inbox
-from vizd.ingest.node_ownership import NODE_MOVED
 from vizd.ingest.publish_call import PublishCall, WindowTimes
-from vizd.ingest.refused_publishers import RefusedPublishers
-from vizd.ingest.registry import IdentityTaken, KnownPublisher, Registry, Stream, StreamError
+from vizd.ingest.registry import NODE_MOVED, IdentityTaken, KnownPublisher, Registry, Stream, StreamError
 from vizd.util.listening_time import ListeningTime
 from vizd.wire.vizd_pb2 import Events, Hello, PublishRequest
 
-__all__ = ["MAX_MESSAGE_EVENTS", "PublishCalls"]
+__all__ = ["PublishCalls", "RefusedPublishers"]
 
 _logger = Logger("vizd.publish")
+
+
+class RefusedPublishers:
+    """Allows one mark for each node in ``EVERY_MS``. Only node numbers in use can be refused, so there are few.
+
+    :cvar EVERY_MS: minimum time between two marks of a node. The rule that looks for them waits longer than this.
+    :cvar MAX_NODES: as many as the registry knows. Beyond it the node with the oldest mark is removed.
+    """
+
+    EVERY_MS = 30_000
+    MAX_NODES = 10_000
+
+    def __init__(self) -> None:
+        self._marked_ms: dict[int, int] = {}
+
+    def select_marks(self, mark: PublisherMark, now_ms: int) -> list[PublisherMark]:
+        """Return ``mark`` in a list, or an empty list if its node was marked within the last ``EVERY_MS``.
+
+        :param mark: of a publisher that was refused just now.
+        :param now_ms: a wall clock, in milliseconds; it may jump.
+        """
+        node = mark.publisher.node
+        marked_ms = self._marked_ms.get(node)
+        if marked_ms is not None and 0 <= now_ms - marked_ms < self.EVERY_MS:
+            return []
+        self._marked_ms.pop(node, None)  # Keeps the newest mark at the end.
+        self._marked_ms[node] = now_ms
+        if len(self._marked_ms) > self.MAX_NODES:
+            del self._marked_ms[next(iter(self._marked_ms))]
+        return [mark]
+
 
 MAX_MESSAGE_EVENTS = 10_000
 HELLO_TIMEOUT_S = 10.0
@@ -55,7 +87,7 @@ class PublishCalls:
         check_name: Callable[[Any, str], None],
         windows: WindowTimes = _UNKNOWN_WINDOWS,
         owns_node: Callable[[int], bool] = lambda node: True,
-        claim_node: Callable[[Publisher], Awaitable[Iterable[KnownPublisher]]] | None = None,
+        claim_node: Callable[[PublisherId], Awaitable[Iterable[KnownPublisher]]] | None = None,
     ) -> None:
         """
         :param now_ms: the daemon's wall clock, in milliseconds since the Unix epoch.
@@ -129,7 +161,7 @@ class PublishCalls:
     async def _handle_stream(self, call: PublishCall) -> None:
         hello = await self._read_hello(call)
         self._check_name(call.context, hello.node_name)
-        publisher = Publisher(hello.node, hello.node_name, hello.incarnation)
+        publisher = PublisherId(hello.node, hello.node_name, hello.incarnation)
         try:
             if self._claim_node is not None and not (hello.node in self._claimed_nodes and self._owns_node(hello.node)):
                 await self._register_node(publisher, self._claim_node)
@@ -152,7 +184,7 @@ class PublishCalls:
         await call.send_final_ack(stream.known)
 
     async def _register_node(
-        self, publisher: Publisher, claim_node: Callable[[Publisher], Awaitable[Iterable[KnownPublisher]]]
+        self, publisher: PublisherId, claim_node: Callable[[PublisherId], Awaitable[Iterable[KnownPublisher]]]
     ) -> None:
         """Claim the node for this daemon, and register what the log contains about it."""
         self.release_node(publisher.node)

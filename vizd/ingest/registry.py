@@ -7,9 +7,11 @@ violation raises ``StreamError``.
 from collections import OrderedDict
 from collections.abc import Callable, Iterable
 from dataclasses import dataclass, field
+from typing import Protocol
 
-from vizd.eventlog.window import CLOSED, SILENT, Publisher, PublisherMark
-from vizd.ingest.stream_errors import IdentityTaken, StreamError, check_number
+from twisted.internet.defer import Deferred
+
+from vizd.eventlog.window import CLOSED, SILENT, PublisherId, PublisherMark
 
 __all__ = [
     "MAX_KNOWN",
@@ -20,7 +22,51 @@ __all__ = [
     "IdentityTaken",
     "Registry",
     "Stream",
+    "MAX_SEQ",
+    "NODE_MOVED",
+    "INodeOwnership",
 ]
+
+MAX_SEQ = 2**53 - 1
+"""The greatest seq, and the greatest ``Events.dropped``. At a million events a second a process reaches it after 285
+years, so a greater number is an error of the node. Every JSON reader represents it exactly, and a sum of a few such
+numbers fits into 64 bits."""
+
+
+class StreamError(Exception):
+    """An error that ends the stream of a node.
+
+    :ivar code: the name of a gRPC status code.
+    :ivar details: the status message: what is invalid, and what would be valid.
+    """
+
+    def __init__(self, code: str, details: str) -> None:
+        super().__init__(code, details)
+        self.code = code
+        self.details = details
+
+
+class IdentityTaken(StreamError):
+    """Another process uses the node number or the identity of this one.
+
+    :ivar mark: records the refusal in the log.
+    """
+
+    def __init__(self, code: str, details: str, publisher: PublisherId) -> None:
+        super().__init__(code, details)
+        self.mark = PublisherMark(publisher, 1, 0, refused=True)
+
+
+def check_number(field: str, value: int, expected: str) -> None:
+    """Check a seq or a count that a node has sent.
+
+    :param field: its name in the protocol.
+    :param expected: what the field has to contain, for the error message.
+    :raises StreamError: it is above ``MAX_SEQ``.
+    """
+    if value > MAX_SEQ:
+        raise StreamError("INVALID_ARGUMENT", f"{field} is {value}, but at most {MAX_SEQ} is possible: send {expected}")
+
 
 MAX_KNOWN = 10_000
 """Incarnations in the registry. Beyond it, the one that connected longest ago is removed. It is then treated like one
@@ -45,7 +91,7 @@ class KnownPublisher:
     :ivar restate: the log lacks events that were acked. ``Welcome.restate`` requests the state until a message follows.
     """
 
-    publisher: Publisher
+    publisher: PublisherId
     stored_through: int
     received_through: int
     accounted_through: int
@@ -107,7 +153,7 @@ class Registry:
 
     streams: dict[int, Stream] = field(default_factory=dict)
     totals: Totals = field(default_factory=Totals)
-    _known: OrderedDict[Publisher, KnownPublisher] = field(default_factory=OrderedDict)
+    _known: OrderedDict[PublisherId, KnownPublisher] = field(default_factory=OrderedDict)
     _latest_by_identity: dict[tuple[int, str], KnownPublisher] = field(default_factory=dict)
 
     def add_stored_publisher(self, known: KnownPublisher) -> None:
@@ -126,7 +172,7 @@ class Registry:
         return self.streams.pop(node, None)
 
     def connect(
-        self, publisher: Publisher, next_seq: int, acked_through: int, end: Callable[[StreamError], None]
+        self, publisher: PublisherId, next_seq: int, acked_through: int, end: Callable[[StreamError], None]
     ) -> tuple[Stream, list[PublisherMark]]:
         """Make a publisher the owner of its node number, and end the previous stream of that number.
 
@@ -178,7 +224,7 @@ class Registry:
         if len(name.encode()) > MAX_NAME_BYTES:
             raise StreamError("INVALID_ARGUMENT", f"Hello.node_name is over {MAX_NAME_BYTES} bytes long")
 
-    def _replace_stream(self, publisher: Publisher, previous: Stream | None) -> list[PublisherMark]:
+    def _replace_stream(self, publisher: PublisherId, previous: Stream | None) -> list[PublisherMark]:
         """End the stream ``previous``, and fence the previous incarnation of this identity."""
         marks = []
         identity = (publisher.node, publisher.name)
@@ -301,3 +347,26 @@ class Registry:
         return PublisherMark(
             known.publisher, through + 1, through, lost=lost, connected=not end, given_up=known.given_up, end=end
         )
+
+
+NODE_MOVED = StreamError(
+    "ABORTED", "the node has connected to another daemon, or this daemon has to claim it again: reconnect"
+)
+"""Ends the stream of a node that this daemon no longer owns."""
+
+
+class INodeOwnership(Protocol):
+    """Knows which nodes belong to this daemon, and claims others."""
+
+    def owns_node(self, node: int) -> bool:
+        """Return whether the node belongs to this daemon. Can be called in any thread."""
+
+    def connected_publishers(self) -> list[PublisherId]:
+        """Return the publishers that are connected to any daemon of the log. Called in the reactor's thread."""
+
+    def claim_node(self, publisher: PublisherId) -> "Deferred[Iterable[KnownPublisher]]":
+        """Claim the node of ``publisher`` for this daemon. Called in the reactor's thread.
+
+        :returns: the incarnations of the node in the log, in the order in which they connected. Fails with
+            ``StreamError`` if the node cannot be claimed.
+        """

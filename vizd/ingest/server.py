@@ -1,6 +1,8 @@
 """The gRPC server: an asyncio event loop in its own thread, with methods for the reactor's thread.
 
 The synchronous gRPC server needs a thread for each open stream. This one serves all streams in one thread.
+
+Both versions have the same messages. Tools try ``v1`` first, but grpcio-reflection only has ``v1alpha``.
 """
 
 import asyncio
@@ -8,27 +10,72 @@ import logging
 import socket
 import threading
 from collections import Counter
-from collections.abc import Awaitable, Callable, Iterable, Sequence
+from collections.abc import AsyncIterator, Awaitable, Callable, Iterable, Sequence
 from concurrent.futures import Future
 from typing import Any
 
 import grpc
+from google.protobuf import descriptor_pool
+from google.protobuf.descriptor_pb2 import FileDescriptorProto
 from grpc_health.v1 import health, health_pb2
+from grpc_reflection.v1alpha import reflection, reflection_pb2
 
 from vizd.access.forwarded import join_address
-from vizd.eventlog.window import Publisher, PublisherMark
+from vizd.eventlog.window import PublisherId, PublisherMark
 from vizd.ingest.access import AccessControl, AccessRules
 from vizd.ingest.forget import ClusterMember, ForgetCalls
 from vizd.ingest.inbox import Inbox
 from vizd.ingest.publish import PublishCalls
 from vizd.ingest.publish_call import WindowTimes
-from vizd.ingest.reflection import SERVICES as REFLECTION_SERVICES
-from vizd.ingest.reflection import Reflection
 from vizd.ingest.refusal_log import RefusalCounter
 from vizd.ingest.registry import KnownPublisher, Registry
 from vizd.wire import vizd_pb2
 
-__all__ = ["SERVICE", "GrpcServer"]
+__all__ = ["SERVICE", "GrpcServer", "REFLECTION_SERVICES"]
+
+_V1 = "grpc.reflection.v1"
+_V1ALPHA = "grpc.reflection.v1alpha"
+REFLECTION_SERVICES = (f"{_V1}.ServerReflection", f"{_V1ALPHA}.ServerReflection")
+
+
+class Reflection:
+    """Answers calls of both versions."""
+
+    request_from_bytes: Callable[[bytes], Any] = reflection_pb2.ServerReflectionRequest.FromString
+    answer_to_bytes: Callable[[Any], bytes] = reflection_pb2.ServerReflectionResponse.SerializeToString
+
+    def __init__(self, names: tuple[str, ...]) -> None:
+        """
+        :param names: the full names of the services to list.
+        """
+        pool = descriptor_pool.Default()
+        pool.Add(_v1_proto())
+        self._servicer = reflection.aio.ReflectionServicer((*names, *REFLECTION_SERVICES), pool)
+
+    async def handle_call(self, requests: AsyncIterator[Any], context: Any) -> None:
+        """Handle a call of ``ServerReflectionInfo``."""
+        async for answer in self._servicer.ServerReflectionInfo(requests, context):
+            await context.write(answer)
+
+
+def _v1_proto() -> FileDescriptorProto:
+    """Return the proto file of ``v1``, which differs from that of ``v1alpha`` only in its package name."""
+    proto = FileDescriptorProto()
+    reflection_pb2.DESCRIPTOR.CopyToProto(proto)
+    proto.name, proto.package = "grpc/reflection/v1/reflection.proto", _V1
+    for message in proto.message_type:
+        for field in message.field:
+            if field.type_name:
+                field.type_name = _v1_type_name(field.type_name)
+    for service in proto.service:
+        for method in service.method:
+            method.input_type, method.output_type = _v1_type_name(method.input_type), _v1_type_name(method.output_type)
+    return proto
+
+
+def _v1_type_name(type_name: str) -> str:
+    return type_name.replace(f".{_V1ALPHA}.", f".{_V1}.")
+
 
 START_TIMEOUT_S = 10.0
 LINGER_S = 0.2
@@ -54,8 +101,8 @@ class GrpcServer:
         on_refused: Callable[[Counter[str], str], object] = lambda counts, last: None,
         windows: WindowTimes | None = None,
         owns_node: Callable[[int], bool] = lambda node: True,
-        claim_node: Callable[[Publisher], Awaitable[Iterable[KnownPublisher]]] | None = None,
-        connected_to_log: Callable[[], Awaitable[Iterable[Publisher]]] | None = None,
+        claim_node: Callable[[PublisherId], Awaitable[Iterable[KnownPublisher]]] | None = None,
+        connected_to_log: Callable[[], Awaitable[Iterable[PublisherId]]] | None = None,
         *,
         list_members: Callable[[], Awaitable[Sequence[ClusterMember]]] = _no_members,
     ) -> None:

@@ -11,14 +11,13 @@ from twisted.application.service import Service
 from twisted.internet.defer import Deferred, maybeDeferred
 from twisted.internet.interfaces import IDelayedCall
 
-from vizd.eventlog.window import Publisher, PublisherMark, Window
+from vizd.eventlog.window import PublisherId, PublisherMark, Window
 from vizd.ingest.access import AccessRules
 from vizd.ingest.forget import ClusterMember
 from vizd.ingest.inbox import Inbox
-from vizd.ingest.node_ownership import INodeOwnership
 from vizd.ingest.publish_call import WindowTimes
 from vizd.ingest.refusal_log import RefusalLog
-from vizd.ingest.registry import KnownPublisher, Registry
+from vizd.ingest.registry import INodeOwnership, KnownPublisher, Registry
 from vizd.ingest.server import GrpcServer
 
 __all__ = ["ACK_INTERVAL_S", "IngestService"]
@@ -138,12 +137,12 @@ class IngestService(Service):
         if self._server is not None:
             self._server.release_node(node)
 
-    async def _claim_node(self, publisher: Publisher) -> Iterable[KnownPublisher]:
+    async def _claim_node(self, publisher: PublisherId) -> Iterable[KnownPublisher]:
         """Claim a node. Called in the gRPC thread."""
         assert self._node_ownership is not None  # noqa: S101
         return await self._ask_reactor(partial(self._node_ownership.claim_node, publisher))
 
-    async def _connected_to_log(self) -> Iterable[Publisher]:
+    async def _connected_to_log(self) -> Iterable[PublisherId]:
         """Return the publishers that are connected according to the shared log. Called in the gRPC thread."""
         assert self._node_ownership is not None  # noqa: S101
         return await self._ask_reactor(self._node_ownership.connected_publishers)

@@ -5,18 +5,136 @@ it is updated at most once a second. ``Cases.update_findings`` decides this at t
 subject. A finding therefore never opens twice in one window, and its id can contain the seq of the window.
 """
 
-from collections.abc import Iterable, Mapping
-from typing import Any, NamedTuple
+import heapq
+from collections.abc import Callable, Iterable, Iterator, Mapping
+from typing import Any, NamedTuple, Protocol, TypeVar
+
+import msgspec
 
 from vizd.eventlog.window import Position
-from vizd.insight.case import Case
-from vizd.insight.finding import Finding
-from vizd.insight.finding_store import FindingStore
-from vizd.insight.schedule import Schedule
+from vizd.insight.finding import Finding, FindingStore
 from vizd.state.snapshots import CopiedDict
 from vizd.verdicts.cluster import Cluster
 
-__all__ = ["LAPSED", "OVER", "CaseChange", "Cases"]
+__all__ = ["LAPSED", "OVER", "CaseChange", "Cases", "Case", "Schedule"]
+
+_MAX_POSITIONS = 4
+"""The number of first positions, and of last positions, that are kept as evidence."""
+
+
+class Case(msgspec.Struct, array_like=True, eq=False):
+    """A subject for which the condition of a rule holds, or held until recently.
+
+    :ivar key: identifies the subject within its rule.
+    :ivar since_ms: when the condition began to hold.
+    :ivar span_ms: witnesses with missing events after this time make the finding inconclusive.
+    :ivar seen_ms: when the rule last reported that the condition holds.
+    :ivar lapses_ms: the case ends at this time, unless the rule reports the condition again; ``None``: no limit.
+    :ivar ceased_ms: when the condition ceased to hold; ``None``: it holds.
+    :ivar witnesses: nodes whose events could contradict the finding.
+    :ivar first: positions after the first windows that show the condition; ``last``: the same for the last windows.
+    :ivar finding: its newest version; ``None``: no finding is open yet.
+    :ivar told_ms: the time of that version.
+    :ivar due_ms: see ``Schedulable``, also for ``turn``.
+    :ivar values: what the sentences of the rule need, see ``Wording``.
+    """
+
+    key: str
+    subject: dict[str, Any]
+    since_ms: int
+    span_ms: int
+    seen_ms: int
+    detail: str = ""
+    conclusive: bool = True
+    witnesses: frozenset[int] = frozenset()
+    lapses_ms: int | None = None
+    ceased_ms: int | None = None
+    first: list[Position] = []
+    last: list[Position] = []
+    finding: Finding | None = None
+    told_ms: int = 0
+    due_ms: int | None = None
+    turn: int = 0
+    values: dict[str, str] = {}
+
+    @property
+    def finding_id(self) -> str | None:
+        """The id of its finding; ``None`` if it has none yet."""
+        return self.finding.id if self.finding else None
+
+    def add_evidence(self, position: Position) -> None:
+        """Add a position to the evidence."""
+        if self.first and (self.last or self.first)[-1] == position:
+            return
+        if len(self.first) < _MAX_POSITIONS:
+            self.first.append(position)
+        else:
+            self.last.append(position)
+            del self.last[:-_MAX_POSITIONS]
+
+
+_MAX_OUTDATED = 1_000
+"""If there are more outdated entries than this, and more than valid ones, they are removed."""
+
+
+class Schedulable(Protocol):
+    """An item of a ``Schedule``.
+
+    :ivar due_ms: when it is due; ``None``: it is not scheduled. Setting it to ``None`` cancels the item.
+    :ivar turn: of two items that are due at the same time, the one with the lower number is first.
+    """
+
+    due_ms: int | None
+    turn: int
+
+
+D = TypeVar("D", bound=Schedulable)
+
+
+class Schedule(list[tuple[int, int, D]]):
+    """A heap of times. Each item is due at its earliest time; its other entries are outdated and are skipped."""
+
+    def __init__(self, before_change: Callable[[D], object] = lambda each: None) -> None:
+        """
+        :param before_change: is called with each due item before its ``due_ms`` is cleared.
+        """
+        self._before_change = before_change
+        self._last_number = 0
+
+    def add_item(self, each: D, at_ms: int, others: int) -> None:
+        """Schedule an item, unless it is already scheduled for an earlier time.
+
+        :param others: the number of items that can be scheduled. It limits the size of the heap.
+        """
+        if each.due_ms is not None and each.due_ms <= at_ms:
+            return
+        each.due_ms = at_ms
+        self._last_number = each.turn = self._last_number + 1
+        heapq.heappush(self, (at_ms, each.turn, each))
+        if len(self) > 2 * others + _MAX_OUTDATED:
+            self[:] = [entry for entry in self if _is_valid(entry)]
+            heapq.heapify(self)
+
+    def restore(self, things: Iterable[D]) -> None:
+        """Restore the schedule from the ``due_ms`` and ``turn`` of its items."""
+        self[:] = [(each.due_ms, each.turn, each) for each in things if each.due_ms is not None]
+        heapq.heapify(self)
+        self._last_number = max((turn for _, turn, _ in self), default=0)
+
+    def pop_due(self, now_ms: int) -> Iterator[D]:
+        """Remove and yield the items that are due at ``now_ms``, the earliest first."""
+        while self and self[0][0] <= now_ms:
+            entry = heapq.heappop(self)
+            if _is_valid(entry):
+                self._before_change(entry[2])
+                entry[2].due_ms = None
+                yield entry[2]
+
+
+def _is_valid(entry: tuple[int, int, Schedulable]) -> bool:
+    """Return whether the entry is not outdated."""
+    return entry[2].due_ms is not None and entry[2].turn == entry[1]
+
 
 _UPDATE_MS = 1_000
 OVER, LAPSED = "over", "lapsed"

@@ -1,12 +1,12 @@
-"""The result of a rule, as clients and the log of the daemon receive it."""
+"""Findings: the results of the rules, as clients receive them, and the newest version of each."""
 
-from collections.abc import Callable
-from dataclasses import dataclass
+from collections.abc import Callable, Iterable, Iterator
+from dataclasses import dataclass, replace
 from typing import Any
 
 from vizd.eventlog.window import Position
 
-__all__ = ["SEVERITIES", "Finding"]
+__all__ = ["SEVERITIES", "Finding", "FindingStore"]
 
 SEVERITIES = ("critical", "warning", "info")
 """The highest first."""
@@ -55,3 +55,79 @@ class Finding:
             "detail": self.detail,
             "positions": [position_text(each) for each in self.positions],
         }
+
+
+Listener = Callable[[Finding, str], None]
+
+
+class FindingStore:
+    """Keeps at most ``MAX_CLOSED`` closed findings. ``Cases.MAX_OPEN`` limits the open ones.
+
+    :ivar change_count: the number of changes so far.
+    :cvar MAX_CLOSED: beyond it the finding that closed first is removed.
+    """
+
+    MAX_CLOSED = 1_000
+
+    def __init__(self) -> None:
+        self.change_count = 0
+        self._newest: dict[str, Finding] = {}
+        """By id, in the order of ``change``."""
+        self._closed: dict[str, Finding] = {}
+        """By id, in the order in which they closed."""
+        self._listeners: list[Listener] = []
+
+    def listen(self, listener: Listener) -> None:
+        """Call ``listener`` with each new version of a finding, and with ``opened``, ``updated`` or ``closed``."""
+        self._listeners.append(listener)
+
+    def store_version(self, finding: Finding) -> Finding:
+        """Store a new version of a finding, and call the listeners. Return it with its ``change``."""
+        self.change_count += 1
+        finding = replace(finding, change=self.change_count)
+        before = self._newest.pop(finding.id, None)
+        self._newest[finding.id] = finding
+        if not finding.open:
+            self._closed[finding.id] = finding
+            if len(self._closed) > self.MAX_CLOSED:
+                self._remove(next(iter(self._closed)))
+        word = "closed" if not finding.open else "opened" if before is None else "updated"
+        for listener in self._listeners:
+            listener(finding, word)
+        return finding
+
+    @property
+    def newest_versions(self) -> list[Finding]:
+        """The newest version of each finding, in the order of ``change``."""
+        return list(self._newest.values())
+
+    def restore(self, changes: int, newest: Iterable[Finding]) -> None:
+        """Restore the findings from a keyframe."""
+        self.change_count = changes
+        self._newest = {each.id: each for each in newest}
+        self._closed = {each.id: each for each in self._newest.values() if not each.open}
+
+    def trim(self, before_ms: int) -> None:
+        """Remove the findings that closed before ``before_ms``. Fast if there are none."""
+        while self._closed:
+            first = next(iter(self._closed.values()))
+            if first.last_ms >= before_ms:
+                return
+            self._remove(first.id)
+
+    def _remove(self, name: str) -> None:
+        del self._closed[name], self._newest[name]
+
+    def changed_since(self, change: int) -> Iterator[Finding]:
+        """Return the newest version of each finding that has changed after ``change``, in the order of the changes."""
+        changed = []
+        for finding in reversed(self._newest.values()):
+            if finding.change <= change:
+                break
+            changed.append(finding)
+        return reversed(changed)
+
+    def sorted_by_severity(self, *, only_open: bool = False) -> list[Finding]:
+        """Return the open findings before the closed ones, each by severity, and the newest first within a severity."""
+        kept = [each for each in self._newest.values() if each.open or not only_open]
+        return sorted(kept, key=lambda each: (not each.open, SEVERITIES.index(each.severity), -each.change))

@@ -10,8 +10,7 @@ from itertools import compress
 from vizd.eventlog.window import PublisherMark, Window
 from vizd.events.catalogue import KINDS, Kind
 from vizd.events.facet import Facet
-from vizd.insight.finding import Finding
-from vizd.insight.finding_store import FindingStore
+from vizd.insight.finding import Finding, FindingStore
 from vizd.insight.keyframe import keyframe_pieces, restore_keyframe
 from vizd.insight.rule import Rule
 from vizd.insight.rules import RULES
@@ -42,7 +41,9 @@ class Insight:
 
     def __init__(self, coverage: Coverage, timeline: Timeline, thresholds: Thresholds = _DEFAULTS) -> None:
         election_ms = thresholds.values_of(ShardWithoutLeader)["after_s"] * 1_000
-        self.cluster = Cluster(coverage, timeline, thresholds, election_ms)
+        self.cluster = Cluster(
+            coverage, timeline, election_ms, thresholds.forget_after_ms, thresholds.replication_factor
+        )
         self.statuses = self.cluster.statuses
         self._finding_store = FindingStore()
         self._rules = [

@@ -10,16 +10,15 @@ import msgspec
 from msgspec.structs import replace
 
 from vizd.insight import keyframe_v1
-from vizd.insight.case import Case
-from vizd.insight.finding import Finding
-from vizd.insight.finding_store import FindingStore
+from vizd.insight.cases import Case
+from vizd.insight.finding import Finding, FindingStore
 from vizd.insight.rule import Rule
 from vizd.state.codec import KeyframeCodec, batched
 from vizd.state.snapshots import Entries
 from vizd.verdicts.cluster import Cluster
 from vizd.verdicts.event import LogTime
 from vizd.verdicts.members import FormerMember, Member
-from vizd.verdicts.replicas import Disk
+from vizd.verdicts.replicas import NodeFsyncs
 from vizd.verdicts.reports import EndedReport, Report
 from vizd.verdicts.status import SubjectStatus
 
@@ -52,7 +51,7 @@ class _Evidence(msgspec.Struct, omit_defaults=True):
     former: list[tuple[int, FormerMember]] = []
     reports: list[Report] = []
     ended_reports: list[EndedReport] = []
-    disks: list[tuple[int, Disk]] = []
+    disks: list[tuple[int, NodeFsyncs]] = []
     shards: Entries = []
     statuses_before: list[SubjectStatus] = []
     statuses: list[SubjectStatus] = []
@@ -146,7 +145,7 @@ def restore_keyframe(
     pieces = list(pieces)
     is_old = _codec_v1.has_version(pieces)
     if is_old:
-        old_place, contents = _codec_v1.decode_with_place(keyframe_v1.Place, pieces)
+        old_place, contents = _codec_v1.decode_with_place(keyframe_v1.InsightHeader, pieces)
         old_leaders = [each for each in contents if _is_of_old_leaders(each)]
         contents = [each for each in contents if not _is_of_old_leaders(each)]
         entries = chain.from_iterable(each.subjects for each in old_leaders)

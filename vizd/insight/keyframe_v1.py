@@ -17,10 +17,10 @@ from vizd.state.codec import KeyframeCodec
 from vizd.state.newest.leadership import ShardTerm
 from vizd.state.nodes import Node
 from vizd.verdicts.event import LogTime
-from vizd.verdicts.leaders import Election, Leadership
+from vizd.verdicts.leaders import Election, RaftEvidence
 from vizd.verdicts.members import Member
 from vizd.verdicts.phrases import short_name
-from vizd.verdicts.replicas import Group, Replica
+from vizd.verdicts.replicas import Group, ReplicaEvidence
 from vizd.verdicts.reports import EndedReport, Report
 from vizd.verdicts.shard_verdict import Shard
 from vizd.verdicts.status import (
@@ -35,7 +35,7 @@ from vizd.verdicts.status import (
     SubjectStatus,
 )
 
-__all__ = ["OLD_LEADERS", "Content", "Place", "incidents_codec", "read_evidence", "rows_of"]
+__all__ = ["OLD_LEADERS", "Content", "InsightHeader", "incidents_codec", "read_evidence", "rows_of"]
 
 OLD_LEADERS = ("shard-without-leader", "shards")
 """The name of the rule, and the name under which it stored the shards."""
@@ -48,7 +48,7 @@ _SLOT_S = 10
 T = TypeVar("T")
 
 
-class Place(Struct, array_like=True, tag="place"):
+class InsightHeader(Struct, array_like=True, tag="place"):
     """The single values."""
 
     now_ms: int
@@ -76,7 +76,7 @@ def _tables(*tags: str) -> Any:
     return union
 
 
-Content = Place | _Statuses | _tables("processes", "swim", "swim_ms", "shards", "nodes", "leaders")
+Content = InsightHeader | _Statuses | _tables("processes", "swim", "swim_ms", "shards", "nodes", "leaders")
 incidents_codec: KeyframeCodec[Any] = KeyframeCodec(
     1, _tables("place", "changes", "reports", "ended", "copies", "records", "incidents")
 )
@@ -139,7 +139,10 @@ class Evidence:
 
 
 def read_evidence(
-    place: Place, contents: Sequence[Any], first_leaders: Iterable[Raw], of_incidents: Callable[[], Iterable[bytes]]
+    place: InsightHeader,
+    contents: Sequence[Any],
+    first_leaders: Iterable[Raw],
+    of_incidents: Callable[[], Iterable[bytes]],
 ) -> Evidence:
     """Convert the content of a keyframe.
 
@@ -171,7 +174,7 @@ def read_evidence(
             group: Group = shards.setdefault(number, Shard(place.second)).group
             group.add_replica(node, place.second)
             if node in group.replicas:
-                group.replicas[node] = Replica(slot * _SLOT_S, slot * _SLOT_S)
+                group.replicas[node] = ReplicaEvidence(slot * _SLOT_S, slot * _SLOT_S)
     evidence.reports = [each for each in evidence.reports if each.node in members and each.reporter in members]
     evidence.members, evidence.shards = list(members.items()), list(shards.items())
     return evidence
@@ -204,11 +207,11 @@ def _read_members(contents: Sequence[Any], now_ms: int) -> dict[int, Member]:
     return members
 
 
-def _leadership(old: _Leader, members: dict[int, Member]) -> Leadership:
+def _leadership(old: _Leader, members: dict[int, Member]) -> RaftEvidence:
     status = old.status
     node = next((each for each in (old.witness, status.leader, status.last_leader) if each is not None), None)
     if node is None or old.lead is None:
-        return Leadership(candidates=old.candidates)
+        return RaftEvidence(candidates=old.candidates)
     incarnation = -1 if status.reason == "restarted" else members[node].incarnation if node in members else None
     election = Election(old.lead.term, status.since_ms, node, incarnation, node, status.reason == "stepped-down")
-    return Leadership(election, candidates=old.candidates)
+    return RaftEvidence(election, candidates=old.candidates)

@@ -4,19 +4,38 @@ A rule receives the events of its ``kinds``, the marks, the changes of nodes and
 reports to its ``cases`` for which subjects its condition holds. It has no clock, and does not open findings itself.
 """
 
-from collections.abc import Mapping
+from collections.abc import Hashable, Mapping
 from dataclasses import dataclass
-from typing import Any, ClassVar
+from typing import Any, ClassVar, TypeVar
 
 from vizd.eventlog.window import PublisherMark
 from vizd.insight.cases import Cases
-from vizd.insight.finding_store import FindingStore
-from vizd.insight.subjects import Subjects
+from vizd.insight.finding import FindingStore
+from vizd.state.snapshots import CopiedDict
 from vizd.verdicts.cluster import Cluster
 from vizd.verdicts.event import Event
 from vizd.verdicts.status import NodeStatus, ShardStatus
 
-__all__ = ["NodeRule", "Rule", "Threshold", "Wording", "after_s"]
+__all__ = ["NodeRule", "Rule", "Threshold", "Wording", "after_s", "Subjects"]
+
+K = TypeVar("K", bound=Hashable)
+V = TypeVar("V")
+
+
+class Subjects(CopiedDict[K, V]):
+    """Its order is the order of the ``set_newest`` calls.
+
+    :cvar MAX: the number of entries: ten times NoriKV's default number of shards. Beyond it the oldest is removed.
+    """
+
+    MAX = 10_000
+
+    def set_newest(self, key: K, value: V) -> None:
+        """Set a value, and make it the newest entry."""
+        self.pop(key, None)
+        self[key] = value
+        if len(self) > self.MAX:
+            del self[next(iter(self))]
 
 
 @dataclass(frozen=True, slots=True)

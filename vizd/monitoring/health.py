@@ -5,16 +5,15 @@ from dataclasses import dataclass
 from typing import Any
 
 from vizd import __version__
-from vizd.coalescer import Ticker
-from vizd.eventlog.interfaces import ILog
-from vizd.eventlog.stall import as_stalling
+from vizd.coalescer import Coalescer
+from vizd.eventlog.interfaces import ILog, as_stalling
 from vizd.ingest.inbox import Inbox
 from vizd.ingest.registry import Registry, Stream, Totals
 from vizd.ingest.service import IngestService
 from vizd.insight.fold import Insight
 from vizd.insight.rules.publisher_streams import DaemonLate
 from vizd.schema.stats import STATS, read_fields
-from vizd.stream.traffic import Traffic
+from vizd.stream.groups import Traffic
 from vizd.web.admission import Admission
 from vizd.web.websocket.clients import Clients
 
@@ -36,7 +35,7 @@ class StatsSource:
     log: ILog
     clients: Clients
     traffic: Traffic
-    ticker: Ticker
+    coalescer: Coalescer
     ingest: IngestService
     inbox: Inbox
     totals: Totals
@@ -54,7 +53,7 @@ class DaemonStatus:
 
     log: ILog
     clients: Clients
-    ticker: Ticker
+    coalescer: Coalescer
     ingest: IngestService
     inbox: Inbox
     registry: Registry
@@ -67,11 +66,11 @@ class DaemonStatus:
 
     def health(self) -> tuple[int, dict[str, Any]]:
         """Return the HTTP status and the body of ``/health``."""
-        late_s = self.ticker.late_s
+        late_s = self.coalescer.late_s
         if late_s > MAX_LATE_S:
             reasons = [f"the tick, which stores events, is {late_s:.1f} s late"]
             return 503, {"status": "unhealthy", "version": __version__, "reasons": reasons}
-        failed = self.ticker.recent_failure
+        failed = self.coalescer.recent_failure
         reasons = self._stall_reasons() + ([f"{failed}; its events are lost"] if failed else [])
         reasons += [each.detail for each in self.insight.open_findings() if each.rule == DaemonLate.name]
         if reasons:
@@ -104,7 +103,7 @@ class DaemonStatus:
             log=self.log,
             clients=self.clients,
             traffic=self.clients.total_traffic(),
-            ticker=self.ticker,
+            coalescer=self.coalescer,
             ingest=self.ingest,
             inbox=self.inbox,
             totals=self.registry.totals,

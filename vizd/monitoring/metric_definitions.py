@@ -7,10 +7,10 @@ counters. ``prometheus_client`` adds the metrics of the process and of Python.
 from dataclasses import dataclass
 from enum import StrEnum
 
-__all__ = ["METRICS", "Kind", "Metric"]
+__all__ = ["METRICS", "MetricType", "Metric"]
 
 
-class Kind(StrEnum):
+class MetricType(StrEnum):
     """The type of a metric."""
 
     COUNTER = "counter"
@@ -28,21 +28,21 @@ class Metric:
     """
 
     name: str
-    kind: Kind
+    kind: MetricType
     labels: tuple[str, ...]
     meaning: str
 
 
 def _counter(name: str, meaning: str, *labels: str) -> Metric:
-    return Metric(f"norikv_vizd_{name}_total", Kind.COUNTER, labels, meaning)
+    return Metric(f"norikv_vizd_{name}_total", MetricType.COUNTER, labels, meaning)
 
 
 def _gauge(name: str, meaning: str, *labels: str) -> Metric:
-    return Metric(f"norikv_vizd_{name}", Kind.GAUGE, labels, meaning)
+    return Metric(f"norikv_vizd_{name}", MetricType.GAUGE, labels, meaning)
 
 
 def _histogram(name: str, meaning: str) -> Metric:
-    return Metric(f"norikv_vizd_{name}", Kind.HISTOGRAM, (), meaning)
+    return Metric(f"norikv_vizd_{name}", MetricType.HISTOGRAM, (), meaning)
 
 
 BUILD_INFO = _gauge("build_info", "Always 1. The labels contain the running versions.", "version", "python")

@@ -8,7 +8,10 @@ import platform
 from collections import Counter
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass
+from heapq import nsmallest
 
+from prometheus_client import exposition
+from prometheus_client.gc_collector import GCCollector
 from prometheus_client.metrics_core import (
     CounterMetricFamily,
     GaugeMetricFamily,
@@ -17,29 +20,63 @@ from prometheus_client.metrics_core import (
 from prometheus_client.metrics_core import (
     Metric as Family,
 )
-from prometheus_client.registry import Collector
+from prometheus_client.openmetrics import exposition as openmetrics
+from prometheus_client.process_collector import ProcessCollector
+from prometheus_client.registry import Collector, CollectorRegistry
 
 from vizd import __version__
 from vizd.config.options import Config
-from vizd.eventlog.stall import as_stalling
+from vizd.eventlog.interfaces import as_stalling
 from vizd.incidents.fold import Incidents
 from vizd.ingest.inbox import Inbox
 from vizd.insight.finding import SEVERITIES
 from vizd.insight.fold import Insight
 from vizd.insight.rules import RULES
 from vizd.monitoring import metric_definitions as the
-from vizd.monitoring.cluster import fsync_seconds, labelled_nodes
 from vizd.monitoring.health import DaemonStatus
-from vizd.monitoring.histogram import Histogram
-from vizd.monitoring.metric_definitions import Kind, Metric
-from vizd.monitoring.tally import Tally
+from vizd.monitoring.metric_definitions import Metric, MetricType
+from vizd.monitoring.tally import Tally, escape_controls
 from vizd.state.timeline.fold import Timeline
+from vizd.state.timeline.readings import StorageReading
 from vizd.stream.encoding import JSON, MESSAGEPACK
-from vizd.stream.gaps import GAP_REASONS
-from vizd.stream.traffic import SentCounts
-from vizd.verdicts.status import VERDICTS, WRITES_REASONS
+from vizd.stream.frames import GAP_REASONS
+from vizd.stream.groups import SentCounts
+from vizd.util.duration_histogram import DurationHistogram
+from vizd.verdicts.status import TALKING, VERDICTS, WRITES_REASONS, NodeStatus, Statuses
 
-__all__ = ["DaemonCollector"]
+__all__ = ["DaemonCollector", "MAX_NODES", "Exposition"]
+
+MAX_NODES = 256
+"""The number of nodes with series of their own. Each has four, and a scrape delays the reactor."""
+_FSYNC_STEP_S, _FSYNC_STEPS = 10, 6
+"""Fsyncs count for about a minute. The timeline has records of 10 s, so that few have to be merged."""
+
+
+def labelled_nodes(statuses: Statuses) -> Iterator[tuple[int, tuple[str, str]]]:
+    """Yield the members that have series, each with its labels ``node`` and ``number``. Names need not be unique."""
+
+    def rank(status: NodeStatus) -> tuple[bool, int]:
+        return status.stream != TALKING, status.node
+
+    for status in nsmallest(MAX_NODES, statuses.nodes.values(), key=rank):
+        yield status.node, (escape_controls(status.name or status.label), str(status.node))
+
+
+def fsync_seconds(timeline: Timeline, node: int, now_ms: int) -> dict[str, float]:
+    """Return the durations of the recent fsyncs of a node, by rank; nothing if it has reported none.
+
+    The timeline has to be flushed first.
+    """
+    subject, reading = timeline.nodes.get(node), StorageReading()
+    if subject is not None:
+        to_s = (now_ms // 1_000 // _FSYNC_STEP_S + 1) * _FSYNC_STEP_S
+        for _, record in subject.readings.read(to_s - _FSYNC_STEPS * _FSYNC_STEP_S, to_s, _FSYNC_STEP_S):
+            reading.add_packed(record)
+    if not reading.bins:
+        return {}
+    median_ms, slow_ms = reading.percentiles(50, 99)
+    return {"0.5": median_ms / 1_000, "0.99": slow_ms / 1_000, "1": reading.longest_ms / 1_000}
+
 
 RANKS = (0.5, 0.9, 0.99, 1.0)
 ENCODINGS = (JSON.name, MESSAGEPACK.name)
@@ -94,9 +131,9 @@ class DaemonCollector(Collector):
         yield _family_by_label(the.PUBLISHERS, {"connected": silent.count(False), "silent": silent.count(True)})
 
     def _tick_metrics(self) -> Iterator[Family]:
-        yield _histogram_family(the.TICK_LATENESS, self.status.ticker.lateness)
-        yield _histogram_family(the.TICK_DURATION, self.status.ticker.durations)
-        yield _family_without_labels(the.TICK_FAILURES, self.status.ticker.failures)
+        yield _histogram_family(the.TICK_LATENESS, self.status.coalescer.lateness)
+        yield _histogram_family(the.TICK_DURATION, self.status.coalescer.durations)
+        yield _family_without_labels(the.TICK_FAILURES, self.status.coalescer.failures)
         yield _family_without_labels(the.INBOX_EVENTS, self.status.inbox.event_count)
         yield _family_without_labels(the.INBOX_LIMIT, Inbox.MAX_EVENTS)
 
@@ -185,7 +222,7 @@ def _limit_reasons(counts: Mapping[str, int]) -> dict[str, int]:
 
 
 def _family(metric: Metric, values: Mapping[tuple[str, ...], float]) -> Family:
-    make = CounterMetricFamily if metric.kind is Kind.COUNTER else GaugeMetricFamily
+    make = CounterMetricFamily if metric.kind is MetricType.COUNTER else GaugeMetricFamily
     family = make(metric.name, metric.meaning, labels=metric.labels)
     for labels, value in values.items():
         family.add_metric(labels, value)
@@ -200,7 +237,25 @@ def _family_without_labels(metric: Metric, value: float) -> Family:
     return _family(metric, {(): value})
 
 
-def _histogram_family(metric: Metric, histogram: Histogram) -> Family:
+def _histogram_family(metric: Metric, histogram: DurationHistogram) -> Family:
     family = HistogramMetricFamily(metric.name, metric.meaning)
     family.add_metric((), list(histogram.cumulative()), histogram.sum_s)
     return family
+
+
+class Exposition:
+    """The metrics of one daemon. It has its own registry, because that of the library is shared by all daemons of a
+    process.
+    """
+
+    def __init__(self, daemon: Collector) -> None:
+        self._registry = CollectorRegistry(auto_describe=False)
+        self._registry.register(daemon)
+        ProcessCollector(registry=self._registry)
+        GCCollector(registry=self._registry)
+
+    def response(self, is_openmetrics: bool = False) -> tuple[str, bytes]:
+        """Return a content type and a body."""
+        if is_openmetrics:
+            return openmetrics.CONTENT_TYPE_LATEST, openmetrics.generate_latest(self._registry)
+        return exposition.CONTENT_TYPE_PLAIN_0_0_4, exposition.generate_latest(self._registry)

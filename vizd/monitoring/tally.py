@@ -1,13 +1,13 @@
 """Counts events, lost events and opened findings since the start of the daemon, since no other package does."""
 
+import re
 from collections import Counter
 
 from vizd.eventlog.window import Window
 from vizd.events.catalogue import TYPES
 from vizd.insight.finding import Finding
-from vizd.monitoring.cluster import escape_controls
 
-__all__ = ["Tally"]
+__all__ = ["Tally", "escape_controls"]
 
 
 class Tally:
@@ -45,3 +45,12 @@ class Tally:
         """Count a finding when it opens. A listener of ``Insight``."""
         if change == "opened":
             self.opened_findings[finding.rule] += 1
+
+
+_CONTROLS = re.compile("[\x00-\x1f\x7f-\x9f\u2028-\u202e\u2066-\u2069]")
+"""Control characters, line separators, and characters that change the direction of the text after them."""
+
+
+def escape_controls(name: str) -> str:
+    r"""Return the name of a node with escapes such as ``\x1b``. Alerts repeat labels in terminals and chats."""
+    return _CONTROLS.sub(lambda found: ascii(found[0])[1:-1], name)

@@ -12,7 +12,7 @@ from vizd.schema.messages import CLIENT_EXAMPLES, SERVER_EXAMPLES, client_schema
 from vizd.schema.openapi import filter_schemas
 from vizd.schema.schema import BOOLEAN, STRING, Schema, integer, object_with, string_enum, with_description
 from vizd.stream.budget.byte_budget import MAX_KBPS, MIN_KBPS
-from vizd.stream.head_reader import MAX_INTERVAL_MS
+from vizd.stream.live import MAX_INTERVAL_MS
 
 __all__ = ["SERVER_MESSAGE_SUMMARIES", "build_document"]
 

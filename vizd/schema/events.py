@@ -3,7 +3,7 @@
 from collections.abc import Iterable
 
 from vizd.events.catalogue import OWNER_SHARD, TYPES, EventType, Field, Kind
-from vizd.events.writers import FLUSH_REASONS, MAX_STRING_BYTES
+from vizd.events.to_json import FLUSH_REASONS, MAX_STRING_BYTES
 from vizd.insight.finding import SEVERITIES
 from vizd.insight.rules import RULES
 from vizd.schema.schema import (
@@ -23,7 +23,7 @@ from vizd.schema.schema import (
     string_enum,
     with_description,
 )
-from vizd.stream.gaps import GAP_REASONS
+from vizd.stream.frames import GAP_REASONS
 
 __all__ = ["event_schemas", "finding_fields", "gap_fields"]
 

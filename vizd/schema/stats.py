@@ -1,7 +1,7 @@
 """The fields of ``/api/stats``. A new field is one line in one of these tables.
 
-``vizd/monitoring/health.py`` makes the answer from the tables, and ``responses.py`` its schema in the OpenAPI document. The table
-in ``docs/reference/http.md``, "Statistics", is made from them, too: ``python docs/generate.py`` writes it.
+``vizd/monitoring/health.py`` makes the answer from the tables, and ``responses.py`` its schema in the OpenAPI
+document. The table "Statistics" in ``docs/reference/http.md`` is generated from them, too.
 """
 
 from collections.abc import Callable, Iterable
@@ -152,8 +152,8 @@ STATS = (
         "the open streams of nodes",
         lambda daemon: [read_fields(PUBLISHER_FIELDS, stream) for stream in daemon.streams],
     ),
-    Field("tick_late_ms", COUNT, "how late the tick is", lambda daemon: max(0, int(daemon.ticker.late_s * 1000))),
-    Field("tick_failures", COUNT, "number of failed ticks", lambda daemon: daemon.ticker.failures),
+    Field("tick_late_ms", COUNT, "how late the tick is", lambda daemon: max(0, int(daemon.coalescer.late_s * 1000))),
+    Field("tick_failures", COUNT, "number of failed ticks", lambda daemon: daemon.coalescer.failures),
     Field(
         "closes",
         _COUNTS_BY_NAME,

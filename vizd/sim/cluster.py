@@ -8,21 +8,23 @@ from collections.abc import Mapping, Set
 from random import Random
 from typing import cast
 
-from vizd.sim.model.context import SimulationContext
-from vizd.sim.model.disk import Disk
+from vizd.sim.model.context import Pace, Scheduler, SimulationContext, Uplink
 from vizd.sim.model.encoded import EncodedEvent, decode_event, encode_event, shift_timestamp
 from vizd.sim.model.engine import StorageEngine
 from vizd.sim.model.membership import Membership
-from vizd.sim.model.pace import Pace
 from vizd.sim.model.raft import ElectionSchedule, RaftGroup
 from vizd.sim.model.readings import Readings
-from vizd.sim.model.real_nodes import is_reported_today, node_number, raft_server_number, todays_pace
-from vizd.sim.model.scheduler import Timeline
+from vizd.sim.model.real_nodes import (
+    ShardOpener,
+    TodaysEngine,
+    TodaysRaftGroup,
+    is_reported_today,
+    node_number,
+    raft_server_number,
+    todays_pace,
+)
+from vizd.sim.model.replica import Disk
 from vizd.sim.model.shard_moves import ShardMoves
-from vizd.sim.model.shard_opener import ShardOpener
-from vizd.sim.model.today_engine import TodaysEngine
-from vizd.sim.model.today_raft import TodaysRaftGroup
-from vizd.sim.model.uplink import Uplink
 from vizd.sim.scenarios import DEFAULT_SCENARIO, possible_scenarios
 from vizd.sim.scenarios.base import ScenarioCluster
 from vizd.wire.vizd_pb2 import VizEvent
@@ -103,9 +105,9 @@ class SimulatedCluster:
         self._damaged_log_chance = 1.0  # The first crash always damages a log, so that this event occurs at all.
         self._rng = rng = Random(seed)  # noqa: S311
         replicas = min(REPLICAS, nodes)
-        self._timeline = Timeline(start_ms)
+        self._scheduler = Scheduler(start_ms)
         pace = (todays_pace if as_of_today else Pace.for_cluster)(replicas * shards, shards, rate)
-        context = SimulationContext(self._timeline, rng, pace, self._report)
+        context = SimulationContext(self._scheduler, rng, pace, self._report)
         self._context = context
         self._membership = membership = Membership(
             context, numbers, self._on_process_ended, self._on_process_started, self._on_nodes_changed
@@ -163,16 +165,16 @@ class SimulatedCluster:
         :param to_ms: the new time, in milliseconds since the Unix epoch. If it is more than ``MAX_STEP_MS`` ahead, the
             excess is skipped first, without events. If it is not ahead, nothing happens.
         """
-        timeline = self._timeline
-        idle_ms = to_ms - timeline.now_ms - MAX_STEP_MS
+        scheduler = self._scheduler
+        idle_ms = to_ms - scheduler.now_ms - MAX_STEP_MS
         if idle_ms > 0:
-            timeline.postpone(idle_ms)
+            scheduler.postpone(idle_ms)
             self._readings_until_ms += idle_ms
-        while (due_ms := timeline.next_due_ms()) is not None and due_ms <= to_ms:
+        while (due_ms := scheduler.next_due_ms()) is not None and due_ms <= to_ms:
             self._add_readings_until(due_ms)
-            timeline.run_next_call()
+            scheduler.run_next_call()
         self._add_readings_until(to_ms)
-        timeline.now_ms = max(timeline.now_ms, to_ms)
+        scheduler.now_ms = max(scheduler.now_ms, to_ms)
         reported, self._reported = self._reported, []
         return reported
 
@@ -217,7 +219,7 @@ class SimulatedCluster:
                 return
             if event.HasField("raft"):
                 event.raft.leader_elected.node = raft_server_number(self.names[node], event.raft.shard)
-        event.ts_ms = self._timeline.now_ms + self.clock_errors_ms.get(node, 0)
+        event.ts_ms = self._scheduler.now_ms + self.clock_errors_ms.get(node, 0)
         self._reported.append((node, encode_event(event)))
         self._event_credit -= 1_000
 
@@ -255,7 +257,7 @@ class SimulatedCluster:
                 for event in self._deferred.pop(node, ()):
                     self._report(node, event)
         self._update_reading_sources()
-        self._timeline.after(_QUORUM_TIMEOUT_MS, self._check_quorums)
+        self._scheduler.after(_QUORUM_TIMEOUT_MS, self._check_quorums)
 
     def _check_quorums(self) -> None:
         for group in self._groups:

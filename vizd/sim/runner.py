@@ -7,9 +7,10 @@ happens in the cluster.
 import asyncio
 import logging
 import time
-from collections.abc import Awaitable, Callable
+from collections.abc import Awaitable, Callable, Coroutine, Iterable
 from concurrent.futures import Future
 from functools import partial
+from typing import Any
 
 import grpc
 
@@ -17,12 +18,115 @@ from vizd.client.address import Token
 from vizd.client.publisher import Publisher
 from vizd.client.stream import StreamTiming
 from vizd.client.thread import PublisherThread
-from vizd.sim.accounting import Accounting
+from vizd.sim.accounting import Accounting, NodeAccount
 from vizd.sim.cluster import SimulatedCluster
+from vizd.sim.model.context import Uplink
 from vizd.sim.model.encoded import EncodedEvent
-from vizd.sim.process import NodeProcess
 
-__all__ = ["SimulationRunner", "wall_ms"]
+__all__ = ["SimulationRunner", "wall_ms", "NodeProcess"]
+
+PublisherMaker = Callable[[Callable[[], Awaitable[object]]], Publisher]
+"""Creates the publisher of a new incarnation without starting it. The argument is awaited before each message."""
+
+CLOSE_TIMEOUT_S = 1.0
+"""How long a process that ends may take to deliver its last events, so that the simulation itself loses none."""
+
+
+class NodeProcess:
+    """A process with one publisher per incarnation. Call methods on the publishers' loop, unless noted otherwise."""
+
+    def __init__(self, node: int, node_name: str, make_publisher: PublisherMaker) -> None:
+        """:param node: the number under which it publishes."""
+        self._node = node
+        self._name = node_name
+        self._make_publisher = make_publisher
+        self._may_send = asyncio.Event()
+        self._may_send.set()
+        self._publisher: Publisher | None = make_publisher(self._may_send.wait)
+        self._duplicate_publisher: Publisher | None = None
+        # One tuple, which other threads read at once: the sum of the ended incarnations, and the other publishers.
+        self._incarnations: tuple[NodeAccount, tuple[Publisher, ...]] = (
+            NodeAccount.empty(node, node_name),
+            (self._publisher,),
+        )
+        self._tasks: set[asyncio.Task[Any]] = set()
+
+    def start(self) -> None:
+        """Start the first incarnation; from any thread except the publishers' own."""
+        if self._publisher is not None:
+            self._publisher.start()
+
+    @property
+    def is_running(self) -> bool:
+        """Whether the process is running."""
+        return self._publisher is not None
+
+    @property
+    def connected(self) -> bool:
+        """Whether a daemon has accepted its current stream; from any thread."""
+        present = self._publisher
+        return present is not None and present.connected
+
+    @property
+    def account(self) -> NodeAccount:
+        """The event counts of all incarnations so far; from any thread."""
+        past, publishers = self._incarnations
+        return sum(map(self._account_of, publishers), start=past)
+
+    def apply_uplink(self, uplink: Uplink) -> None:
+        """Apply the settings of ``uplink``. Calls without a change have no effect."""
+        if uplink.is_silent:
+            self._may_send.clear()
+        else:
+            self._may_send.set()
+        if uplink.has_duplicate and self._duplicate_publisher is None and self._publisher is not None:
+            self._duplicate_publisher, self._publisher = self._publisher, None
+            self.start_incarnation()
+        elif self._duplicate_publisher is not None and not uplink.has_duplicate:
+            self._start_task(self._close_publisher(self._duplicate_publisher))
+            self._duplicate_publisher = None
+
+    def emit(self, events: Iterable[EncodedEvent]) -> None:
+        """Publish ``events`` if the process is running."""
+        if self._publisher is not None:
+            self._publisher.emit_encoded(events)
+
+    def end_incarnation(self) -> None:
+        """End the current incarnation. Return without waiting for it."""
+        if self._publisher is not None:
+            publisher, self._publisher = self._publisher, None
+            self._start_task(self._close_publisher(publisher))
+
+    def start_incarnation(self) -> None:
+        """Start a new incarnation if none is running. Return without waiting for it."""
+        if self._publisher is None:
+            publisher = self._publisher = self._make_publisher(self._may_send.wait)
+            past, publishers = self._incarnations
+            self._incarnations = (past, (*publishers, publisher))
+            # ``start`` waits for this event loop, so it has to be called from another thread.
+            self._start_task(asyncio.to_thread(publisher.start))
+
+    async def wait_closed(self, timeout_s: float) -> None:
+        """Reset the uplink, deliver what is left for at most ``timeout_s``, and end the current incarnation."""
+        self.apply_uplink(Uplink())
+        await asyncio.gather(*self._tasks)
+        if self._publisher is not None:
+            await self._publisher.wait_closed(timeout_s)
+
+    def _start_task(self, coroutine: Coroutine[Any, Any, None]) -> None:
+        task = asyncio.get_running_loop().create_task(coroutine)
+        self._tasks.add(task)
+        task.add_done_callback(self._tasks.discard)
+
+    async def _close_publisher(self, publisher: Publisher) -> None:
+        await publisher.wait_closed(CLOSE_TIMEOUT_S)
+        past, publishers = self._incarnations
+        others = tuple(each for each in publishers if each is not publisher)
+        self._incarnations = (past + self._account_of(publisher), others)
+
+    def _account_of(self, publisher: Publisher) -> NodeAccount:
+        return NodeAccount.from_stats(self._node, self._name, publisher.stats)
+
 
 TICK_S = 0.02
 """As long as a publisher collects events for a message. Shorter ticks would not deliver events sooner."""

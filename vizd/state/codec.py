@@ -7,6 +7,8 @@ separately.
 """
 
 import struct
+import sys
+from array import array
 from collections.abc import Iterable, Iterator, Sequence
 from itertools import islice
 from typing import Any, Generic, TypeVar
@@ -14,7 +16,7 @@ from zlib import crc32
 
 import msgspec
 
-__all__ = ["KeyframeCodec", "batched"]
+__all__ = ["KeyframeCodec", "batched", "unpack_column", "pack_column"]
 
 _FRAME = struct.Struct(">BI")
 _encode = msgspec.msgpack.Encoder().encode
@@ -100,3 +102,23 @@ class KeyframeCodec(Generic[T]):
         if decoded != index:
             raise ValueError(f"{where}: it has the index {decoded}")
         return content
+
+
+def pack_column(column: "array[int]") -> bytes:
+    """Return the items as little-endian integers of the column's item size."""
+    if sys.byteorder == "big":
+        column = column[:]
+        column.byteswap()
+    return column.tobytes()
+
+
+def unpack_column(typecode: str, data: bytes) -> "array[int]":
+    """Return the column for the result of ``pack_column``.
+
+    :raises ValueError: the length is not a multiple of the item size.
+    """
+    column = array(typecode)
+    column.frombytes(data)
+    if sys.byteorder == "big":
+        column.byteswap()
+    return column

@@ -11,21 +11,248 @@ A fold over the marks of the log's windows. The time of a mark is the start of i
 All processes with the same ``Hello.node`` are one node, with the name of the newest process. Only a mark with
 ``connected`` introduces a new process: if several daemons write to one log, events of the old process, or its
 disconnect, can arrive later.
+
+If there are too many, neighbouring spans are merged, and the time between them becomes part of the merged span. For
+losses and disconnects, the coverage can then look worse than it was, but never better.
 """
 
-from collections.abc import Iterable, Iterator
-from itertools import chain
+from array import array
+from bisect import bisect_left, bisect_right
+from collections.abc import Iterable, Iterator, Sequence
+from dataclasses import dataclass, field
+from itertools import chain, groupby
 from typing import Any
 
 import msgspec
 
-from vizd.eventlog.window import PublisherMark, Window
-from vizd.state.codec import KeyframeCodec
-from vizd.state.node_coverage import COMPLETE, DISCONNECTED, LOSSY, NodeCoverage, RangeCoverage, new_node_dict
+from vizd.eventlog.window import PublisherId, PublisherMark, Window
+from vizd.state.codec import KeyframeCodec, pack_column, unpack_column
 from vizd.state.snapshots import CopiedDict, Entries
-from vizd.state.time_spans import merge_adjacent
 
-__all__ = ["COMPLETE", "DISCONNECTED", "LOSSY", "Coverage", "RangeCoverage"]
+__all__ = [
+    "COMPLETE",
+    "DISCONNECTED",
+    "LOSSY",
+    "Coverage",
+    "RangeCoverage",
+    "Span",
+    "Spans",
+    "merge_adjacent",
+    "SLOT_MS",
+    "ReceivedCounts",
+]
+
+SLOT_MS = 10_000
+
+
+class ReceivedCounts:
+    """Counts events in slots of ``SLOT_MS``.
+
+    :cvar MAX: the maximum number of slots: 4 hours. Beyond it, every second slot of the older half is merged with the
+        one before it.
+    """
+
+    MAX = 1_440
+
+    def __init__(self) -> None:
+        self._slots = array("Q")
+        self._before = array("Q")
+        self._total = 0
+
+    def to_columns(self) -> tuple[int, bytes, bytes]:
+        """Return the content for ``from_columns``."""
+        return self._total, pack_column(self._slots), pack_column(self._before)
+
+    @classmethod
+    def from_columns(cls, total: int, slots: bytes, before: bytes) -> "ReceivedCounts":
+        """Restore the content from ``to_columns``."""
+        received = cls()
+        received._total, received._slots, received._before = (
+            total,
+            unpack_column("Q", slots),
+            unpack_column("Q", before),
+        )
+        return received
+
+    def add(self, at_ms: int, events: int) -> None:
+        """Add events that were received at ``at_ms``, which is not before that of the previous call."""
+        slot_ms = at_ms - at_ms % SLOT_MS
+        if not self._slots or self._slots[-1] != slot_ms:
+            self._slots.append(slot_ms)
+            self._before.append(self._total)
+            if len(self._slots) > self.MAX:
+                del self._slots[1 : self.MAX // 2 : 2]
+                del self._before[1 : self.MAX // 2 : 2]
+        self._total += events
+
+    def trim(self, before_ms: int) -> None:
+        """Delete the slots that end at or before ``before_ms``."""
+        count = bisect_left(self._slots, before_ms - SLOT_MS + 1)
+        del self._slots[:count]
+        del self._before[:count]
+
+    def count_between(self, from_ms: int, to_ms: int) -> int:
+        """Return the number of events in all slots that overlap [from_ms, to_ms)."""
+        if from_ms >= to_ms:
+            return 0
+        return self._total_before(to_ms) - self._total_before(from_ms - from_ms % SLOT_MS)
+
+    def _total_before(self, at_ms: int) -> int:
+        index = bisect_left(self._slots, at_ms)
+        return self._before[index] if index < len(self._slots) else self._total
+
+
+Span = tuple[int, int, int]
+"""The start and the exclusive end in milliseconds, and the number of events, which is at most 2**64 - 1."""
+
+_U64_MAX = 2**64 - 1
+_FIRST_CELL_MS = 2_000
+
+
+class Spans:
+    """Spans that do not overlap.
+
+    :cvar MAX: the maximum number of spans, about 15 kB. An hour with losses in every tenth second fits without merging.
+    """
+
+    MAX = 600
+
+    def __init__(self) -> None:
+        self._from = array("Q")
+        self._to = array("Q")
+        self._events = array("Q")
+
+    def __iter__(self) -> Iterator[Span]:
+        return zip(self._from, self._to, self._events, strict=True)
+
+    def __len__(self) -> int:
+        return len(self._from)
+
+    def to_columns(self) -> tuple[bytes, ...]:
+        """Return the content for ``from_columns``."""
+        return tuple(map(pack_column, (self._from, self._to, self._events)))
+
+    @classmethod
+    def from_columns(cls, columns: Sequence[bytes]) -> "Spans":
+        """Restore the content from ``to_columns``."""
+        spans = cls()
+        spans._from, spans._to, spans._events = (unpack_column("Q", column) for column in columns)
+        return spans
+
+    def add_span(self, from_ms: int, to_ms: int, events: int = 0) -> None:
+        """Add a span that does not start before the newest one. If the two overlap, they are merged."""
+        if self._to and from_ms < self._to[-1]:
+            self._to[-1] = max(self._to[-1], to_ms)
+            self._events[-1] = min(_U64_MAX, self._events[-1] + events)
+            return
+        self._append((from_ms, to_ms, min(_U64_MAX, events)))
+        if len(self) > self.MAX:
+            self._merge_neighbours()
+
+    def trim(self, before_ms: int) -> None:
+        """Delete the spans that end at or before ``before_ms``."""
+        count = bisect_right(self._to, before_ms)
+        for column in (self._from, self._to, self._events):
+            del column[:count]
+
+    def overlapping(self, from_ms: int, to_ms: int) -> list[Span]:
+        """Return the spans that overlap [from_ms, to_ms), without cutting them."""
+        first = bisect_right(self._to, from_ms)
+        behind = bisect_left(self._from, to_ms, first)
+        columns = (self._from[first:behind], self._to[first:behind], self._events[first:behind])
+        return list(zip(*columns, strict=True)) if from_ms < to_ms else []
+
+    def _append(self, span: Span) -> None:
+        for column, value in zip((self._from, self._to, self._events), span, strict=True):
+            column.append(value)
+
+    def _merge_neighbours(self) -> None:
+        """Merge spans until at most half of ``MAX`` are left, so that this is rarely necessary."""
+        spans, cell_ms = list(self), _FIRST_CELL_MS
+        while len(spans) > self.MAX // 2:
+            cells = groupby(spans, key=lambda span: span[0] // cell_ms)
+            spans = [_merge(list(group)) for _, group in cells]
+            cell_ms *= 2
+        for column in (self._from, self._to, self._events):
+            del column[:]
+        for span in spans:
+            self._append(span)
+
+
+def _merge(spans: list[Span]) -> Span:
+    return spans[0][0], spans[-1][1], min(_U64_MAX, sum(events for _, _, events in spans))
+
+
+def merge_adjacent(spans: Iterable[Span]) -> list[Span]:
+    """Return the spans, with adjacent ones merged."""
+    joined: list[Span] = []
+    for span in spans:
+        if joined and joined[-1][1] == span[0]:
+            span = _merge([joined.pop(), span])
+        joined.append(span)
+    return joined
+
+
+COMPLETE, LOSSY, DISCONNECTED = "complete", "lossy", "disconnected"
+
+_NODES_IN_PART = 16
+"""Nodes per part of a copy. A node takes 6 kB after an hour, and at most 50 kB."""
+
+
+@dataclass(frozen=True, slots=True)
+class RangeCoverage:
+    """The coverage of a node in a time range.
+
+    :ivar lost: the number of lost events, in all seconds that overlap the range.
+    :ivar disconnected_ms: for how many milliseconds of the range the node was disconnected.
+    :ivar is_uncertain: more events were lost, and their number is not known.
+    """
+
+    lost: int
+    disconnected_ms: int
+    is_uncertain: bool = False
+
+    @property
+    def status(self) -> str:
+        """The worst status in the range: ``disconnected``, else ``lossy``, else ``complete``."""
+        return DISCONNECTED if self.disconnected_ms else LOSSY if self.lost or self.is_uncertain else COMPLETE
+
+
+@dataclass(slots=True, eq=False)
+class NodeCoverage:
+    """The data of a node.
+
+    :ivar disconnected_ms: when the node disconnected; ``None``: it is connected.
+    """
+
+    publisher: PublisherId
+    first_seen_ms: int
+    disconnected_ms: int | None = None
+    skew_ms: int | None = None
+    lost: Spans = field(default_factory=Spans)
+    disconnected: Spans = field(default_factory=Spans)
+    received: ReceivedCounts = field(default_factory=ReceivedCounts)
+
+    def disconnected_spans(self, from_ms: int, to_ms: int) -> list[Span]:
+        """Return the disconnected spans, cut to the range, including one that has not ended yet."""
+        spans = self.disconnected.overlapping(from_ms, to_ms)
+        if self.disconnected_ms is not None and self.disconnected_ms < to_ms:
+            spans.append((self.disconnected_ms, to_ms, 0))
+        return [(max(begin, from_ms), min(end, to_ms), 0) for begin, end, _ in spans if end > from_ms]
+
+
+def new_node_dict() -> CopiedDict[int, NodeCoverage]:
+    """Return an empty dict for nodes."""
+    return CopiedDict(tuple[int, NodeCoverage], _columns, _of_columns, _NODES_IN_PART)
+
+
+def _columns(series: Any) -> Any:
+    return series.to_columns()
+
+
+def _of_columns(kind: type, columns: Any) -> Any:
+    return ReceivedCounts.from_columns(*columns) if kind is ReceivedCounts else Spans.from_columns(columns)
+
 
 _SECOND_MS = 1_000
 UNKNOWN_COUNT = 0

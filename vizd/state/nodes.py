@@ -4,7 +4,7 @@ from collections.abc import Mapping
 from dataclasses import dataclass
 
 from vizd.eventlog.window import FORGOTTEN, PublisherMark
-from vizd.state.snapshot_dict import SnapshotDict
+from vizd.state.snapshots import SnapshotDict
 
 __all__ = ["Node", "Nodes"]
 

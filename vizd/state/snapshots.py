@@ -1,15 +1,15 @@
-"""A dict that can be copied in parts while it changes.
+"""Dicts that can be copied or read as they were, while they change.
 
 The copy has the content of the moment in which it was started: an entry that changes before it was copied is encoded
 first. During a copy, a window therefore has additional costs only for the entries that it changes.
 """
 
-from collections.abc import Callable, Hashable, Iterable, Iterator
-from typing import Any, TypeVar
+from collections.abc import Callable, Hashable, Iterable, Iterator, Mapping
+from typing import Any, Generic, TypeVar
 
 import msgspec
 
-__all__ = ["CopiedDict", "Entries"]
+__all__ = ["CopiedDict", "Entries", "SnapshotDict"]
 
 Entries = list[msgspec.Raw]
 """A part of a copy. Each item is the MessagePack of [key, value]."""
@@ -105,3 +105,36 @@ class CopiedDict(dict[K, V]):
             return [self._decode(each) for each in entries]
         except msgspec.DecodeError as why:
             raise ValueError(f"keyframe: {why}") from None
+
+
+class SnapshotDict(Generic[K, V]):
+    """For data that changes rarely: the first change after a snapshot copies the dict.
+
+    :ivar current: the current content. Callers must not change or store it.
+    """
+
+    def __init__(self) -> None:
+        self.current: dict[K, V] = {}
+        self._is_shown = False
+
+    def snapshot(self) -> Mapping[K, V]:
+        """Return a snapshot of the current content."""
+        self._is_shown = True
+        return self.current
+
+    def set_last(self, key: K, value: V) -> None:
+        """Set a value and move its key to the end."""
+        own = self._writable()
+        own.pop(key, None)
+        own[key] = value
+
+    def delete_key(self, key: K) -> None:
+        """Delete a key if it exists."""
+        if key in self.current:
+            del self._writable()[key]
+
+    def _writable(self) -> dict[K, V]:
+        if self._is_shown:
+            self.current = dict(self.current)
+            self._is_shown = False
+        return self.current

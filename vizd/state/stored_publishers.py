@@ -8,7 +8,7 @@ from collections.abc import Iterable, Iterator
 
 import msgspec
 
-from vizd.eventlog.window import Publisher, PublisherMark, Window
+from vizd.eventlog.window import PublisherId, PublisherMark, Window
 from vizd.state.codec import KeyframeCodec
 from vizd.state.snapshots import CopiedDict, Entries
 
@@ -50,10 +50,10 @@ class StoredPublishers:
     MAX_KNOWN = 10_000
 
     def __init__(self) -> None:
-        self._known: CopiedDict[Publisher, StoredPublisher] = CopiedDict(tuple[Publisher, StoredPublisher])
-        self._newest: dict[tuple[int, str], Publisher] = {}
+        self._known: CopiedDict[PublisherId, StoredPublisher] = CopiedDict(tuple[PublisherId, StoredPublisher])
+        self._newest: dict[tuple[int, str], PublisherId] = {}
 
-    def __iter__(self) -> Iterator[tuple[Publisher, StoredPublisher]]:
+    def __iter__(self) -> Iterator[tuple[PublisherId, StoredPublisher]]:
         """Iterate over all incarnations, in the order in which they connected."""
         return iter(self._known.items())
 
@@ -83,7 +83,7 @@ class StoredPublishers:
             stored.given_up = mark.given_up
         stored.connected = mark.connected is not False
 
-    def _add_publisher(self, publisher: Publisher, stored: StoredPublisher) -> StoredPublisher:
+    def _add_publisher(self, publisher: PublisherId, stored: StoredPublisher) -> StoredPublisher:
         if len(self._known) >= self.MAX_KNOWN:
             gone = next((each for each, known in self._known.items() if not known.connected), next(iter(self._known)))
             del self._known[gone]
@@ -92,7 +92,7 @@ class StoredPublishers:
         self._known[publisher] = stored
         return stored
 
-    def _set_newest_process(self, publisher: Publisher, stored: StoredPublisher) -> None:
+    def _set_newest_process(self, publisher: PublisherId, stored: StoredPublisher) -> None:
         """Make this the newest process with its node number and name, and fence the previous one."""
         identity = publisher.node, publisher.name
         before = self._newest.get(identity)
@@ -112,7 +112,7 @@ class StoredPublishers:
 
         :raises ValueError: the keyframe is invalid; then nothing changes.
         """
-        known: list[tuple[Publisher, StoredPublisher]] = []
+        known: list[tuple[PublisherId, StoredPublisher]] = []
         for content in _codec.decode_pieces(pieces):
             known += self._known.decode_entries(content.known)
         self._known.update(known)

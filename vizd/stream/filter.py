@@ -7,7 +7,7 @@ from collections.abc import Iterable
 from dataclasses import dataclass, field
 from weakref import WeakValueDictionary
 
-from vizd.eventlog.window import Summary
+from vizd.eventlog.window import WindowContents
 from vizd.events.catalogue import TYPES, TYPES_BY_NAME, EventClass
 from vizd.events.facet import Facet
 
@@ -98,7 +98,7 @@ class Filter:
         """Return whether one of these types, a bit mask, passes; ``False`` if there are none."""
         return bool(types & self.types if self.types else types)
 
-    def may_match(self, summary: Summary) -> bool:
+    def may_match(self, summary: WindowContents) -> bool:
         """Return whether events with this summary may pass. ``False`` is certain."""
         return bool(
             self.matches_types(summary.types)

@@ -9,10 +9,9 @@ from dataclasses import dataclass
 from typing import Any
 
 from vizd.eventlog.interfaces import ILog
-from vizd.eventlog.window import Page, PageLimits, Position, Summary
+from vizd.eventlog.window import Page, PageLimits, Position, WindowContents
 from vizd.stream.filter import Filter
-from vizd.stream.frames import Frame, FrameCache, SelectedEvents, make_batch, select_events
-from vizd.stream.gaps import gap_fields, trimmed_gap
+from vizd.stream.frames import Frame, FrameCache, SelectedEvents, gap_fields, make_batch, select_events, trimmed_gap
 from vizd.stream.interfaces import IEncoder
 from vizd.stream.snapshot import ScanStep, Snapshot, StateRequest, ViewRequest
 
@@ -51,7 +50,7 @@ class PageRequest:
 
     position: Position
     stop: Position
-    wanted: Callable[[Summary], bool]
+    wanted: Callable[[WindowContents], bool]
     limits: PageLimits
 
 

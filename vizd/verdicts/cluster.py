@@ -3,7 +3,6 @@
 from collections.abc import Iterable, Mapping
 from typing import Any
 
-from vizd.insight.thresholds import Thresholds
 from vizd.state.coverage import COMPLETE, Coverage
 from vizd.state.timeline.fold import Timeline
 from vizd.verdicts.event import Event, LogTime
@@ -20,16 +19,25 @@ class Cluster:
     :ivar statuses: the verdicts about nodes and shards, which ``members`` and ``shards`` make.
     """
 
-    def __init__(self, coverage: Coverage, timeline: Timeline, thresholds: Thresholds, election_ms: int) -> None:
+    def __init__(
+        self,
+        coverage: Coverage,
+        timeline: Timeline,
+        election_ms: int,
+        forget_after_ms: int,
+        replication_factor: int | None,
+    ) -> None:
         """
         :param election_ms: the longest time that an election takes.
+        :param forget_after_ms: a node that is away for this time is not a member any more.
+        :param replication_factor: the number of replicas of each shard; ``None``: it is inferred.
         """
         self.coverage = coverage
         self.timeline = timeline
         self.time = LogTime()
         self.statuses = Statuses()
-        self.members = Members(self.time, self.statuses, thresholds.forget_after_ms)
-        self.shards = Shards(self.time, self.statuses, self.members, thresholds.replication_factor, election_ms)
+        self.members = Members(self.time, self.statuses, forget_after_ms)
+        self.shards = Shards(self.time, self.statuses, self.members, replication_factor, election_ms)
 
     def node_text(self, node: int) -> str:
         """Return the name of a node, or a text with its number if it has no name."""

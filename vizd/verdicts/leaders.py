@@ -8,7 +8,7 @@ import msgspec
 
 from vizd.verdicts.members import Members
 
-__all__ = ["MAX_CANDIDATES", "Election", "Leadership"]
+__all__ = ["MAX_CANDIDATES", "Election", "RaftEvidence"]
 
 MAX_CANDIDATES = 8
 """The number of candidates of a shard that are counted."""
@@ -31,7 +31,7 @@ class Election(msgspec.Struct, array_like=True, frozen=True):
     is_step_down: bool = False
 
 
-class Leadership(msgspec.Struct, array_like=True):
+class RaftEvidence(msgspec.Struct, array_like=True):
     """The Raft events of one shard.
 
     :ivar election: the one that counts; ``None`` if none was reported.

@@ -9,7 +9,7 @@ from statistics import median_low
 
 import msgspec
 
-from vizd.eventlog.window import CLOSED, FORGOTTEN, INTERRUPTED, SILENT, Publisher, PublisherMark
+from vizd.eventlog.window import CLOSED, FORGOTTEN, INTERRUPTED, SILENT, PublisherId, PublisherMark
 from vizd.verdicts.event import Event, LogTime
 from vizd.verdicts.phrases import Labels
 from vizd.verdicts.reports import CONFIRMED, SUSPECTED, Reachability, Report, Reports, find_isolated, find_sides
@@ -162,7 +162,7 @@ class Members:
         member = self._members.get(node)
         return member.incarnation if member else None
 
-    def is_replaced(self, publisher: Publisher) -> bool:
+    def is_replaced(self, publisher: PublisherId) -> bool:
         """Return whether a newer process has replaced this one."""
         return self.incarnation(publisher.node) != publisher.incarnation
 

@@ -8,7 +8,7 @@ from collections.abc import Collection, Iterable
 
 import msgspec
 
-__all__ = ["USUAL_SIZE", "Disk", "Disks", "Group", "Replica"]
+__all__ = ["USUAL_SIZE", "NodeFsyncs", "Disks", "Group", "ReplicaEvidence"]
 
 USUAL_SIZE = 3
 """A group is taken to have room for this many replicas, unless the replication factor is configured."""
@@ -28,7 +28,7 @@ _MISSED_SECONDS = 4
 """The fsyncs of a node have stopped if it has none in this many seconds in which its leaders have some."""
 
 
-class Replica(msgspec.Struct, array_like=True):
+class ReplicaEvidence(msgspec.Struct, array_like=True):
     """The seconds in which a node first and last reported the storage of a shard, and its last fsync."""
 
     first_s: int
@@ -47,7 +47,7 @@ class Group(msgspec.Struct, array_like=True):
 
     first_s: int = 0
     size: int = 0
-    replicas: dict[int, Replica] = {}
+    replicas: dict[int, ReplicaEvidence] = {}
     forgotten: int = 0
     forgotten_ms: int = 0
 
@@ -56,13 +56,13 @@ class Group(msgspec.Struct, array_like=True):
         """Whether the group has reported for so long that each of its replicas should be known."""
         return any(each.seen_s - self.first_s >= _FORMED_S for each in self.replicas.values())
 
-    def add_replica(self, node: int, second: int) -> Replica | None:
+    def add_replica(self, node: int, second: int) -> ReplicaEvidence | None:
         """Add a node that has begun to report the shard. Return ``None`` if the group is full."""
         if len(self.replicas) >= _MAX_REPLICAS:
             return None
         self.first_s = self.first_s or second
         self.forgotten = max(0, self.forgotten - 1)
-        replica = self.replicas[node] = Replica(second, second)
+        replica = self.replicas[node] = ReplicaEvidence(second, second)
         count = len(self.replicas) + self.forgotten
         if count <= USUAL_SIZE or second - self.first_s < _FORMING_S:
             self.size = max(self.size, count)
@@ -105,7 +105,7 @@ class Group(msgspec.Struct, array_like=True):
         return 0 < self.replicas[node].fsync_s < min(newest_s, until_s) - _FOLLOWING_S
 
 
-class Disk(msgspec.Struct, array_like=True):
+class NodeFsyncs(msgspec.Struct, array_like=True):
     """The fsyncs of one node.
 
     :ivar fsync_ms: when it last had one.
@@ -118,7 +118,7 @@ class Disk(msgspec.Struct, array_like=True):
     missed: int = 0
 
 
-class Disks(dict[int, Disk]):
+class Disks(dict[int, NodeFsyncs]):
     """The nodes that have reported fsyncs."""
 
     def has_stopped(self, node: int) -> bool:
@@ -128,7 +128,7 @@ class Disks(dict[int, Disk]):
     def count_fsync(self, node: int, now_ms: int, second: int) -> bool:
         """Count an fsync. Return whether the fsyncs of the node had stopped."""
         had_stopped = self.has_stopped(node)
-        self[node] = Disk(now_ms, second)
+        self[node] = NodeFsyncs(now_ms, second)
         return had_stopped
 
     def expect_fsyncs(self, nodes: Iterable[int], second: int) -> list[int]:

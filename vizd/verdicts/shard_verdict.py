@@ -9,7 +9,7 @@ import msgspec
 
 from vizd.eventlog.window import Position
 from vizd.verdicts.event import LogTime
-from vizd.verdicts.leaders import Election, Leadership
+from vizd.verdicts.leaders import Election, RaftEvidence
 from vizd.verdicts.members import GONE, SEEN, UNSEEN, VOUCHED, Members
 from vizd.verdicts.quorum import Quorum, count_quorum
 from vizd.verdicts.replicas import USUAL_SIZE, Disks, Group
@@ -48,7 +48,7 @@ class Shard(msgspec.Struct, array_like=True):
 
     seen_s: int
     group: Group = msgspec.field(default_factory=Group)
-    leadership: Leadership = msgspec.field(default_factory=Leadership)
+    leadership: RaftEvidence = msgspec.field(default_factory=RaftEvidence)
     stalled: frozenset[int] = frozenset()
     leaderless: Position | None = None
     due_ms: int | None = None

@@ -14,7 +14,7 @@ from vizd.state.snapshots import CopiedDict
 from vizd.verdicts.event import Event, LogTime
 from vizd.verdicts.leaders import Election
 from vizd.verdicts.members import GONE, Members
-from vizd.verdicts.replicas import USUAL_SIZE, Disk, Disks, Group
+from vizd.verdicts.replicas import USUAL_SIZE, Disks, Group, NodeFsyncs
 from vizd.verdicts.shard_verdict import Judge, Shard
 from vizd.verdicts.status import FORGOTTEN, ShardStatus, Statuses
 
@@ -320,7 +320,7 @@ class Shards:
 
     # Keyframes.
 
-    def restore(self, evidence: Iterable[tuple[int, Shard]], disks: Iterable[tuple[int, Disk]]) -> None:
+    def restore(self, evidence: Iterable[tuple[int, Shard]], disks: Iterable[tuple[int, NodeFsyncs]]) -> None:
         """Restore the shards from a keyframe, after the members."""
         self.evidence.update(evidence)
         self.disks.update(disks)

@@ -12,10 +12,9 @@ from collections import Counter
 from collections.abc import Sequence
 from dataclasses import dataclass, field
 
-from vizd.access.failed_tokens import FailedTokens
 from vizd.access.forwarded import Network, is_trusted_proxy
 from vizd.access.rate_limits import RateLimits, client_network
-from vizd.access.tokens import TokenFile
+from vizd.access.tokens import FailedTokens, TokenFile
 
 __all__ = ["Admission", "Refused", "is_loopback", "parse_host", "parse_origin"]
 

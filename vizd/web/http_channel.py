@@ -1,9 +1,14 @@
-"""HTTP connections: limits for the duration, size and number of requests."""
+"""HTTP connections: limits for the duration, size and number of requests.
+
+WebSocket connections are not included: ``--max-clients`` limits them.
+"""
 
 import re
+from collections import Counter
+from collections.abc import Callable
 from io import BytesIO
 from itertools import islice
-from typing import Any
+from typing import Any, Protocol
 
 from twisted.internet.protocol import connectionDone
 from twisted.logger import Logger, LogPublisher
@@ -11,7 +16,16 @@ from twisted.python.failure import Failure
 from twisted.web.http import HTTPChannel
 from twisted.web.server import Request
 
-__all__ = ["MAX_PARAMETERS", "REQUESTS_PER_ITERATION", "REQUEST_TIMEOUT_S", "BoundedRequest", "HttpConnection"]
+__all__ = [
+    "MAX_PARAMETERS",
+    "REQUESTS_PER_ITERATION",
+    "REQUEST_TIMEOUT_S",
+    "BoundedRequest",
+    "HttpConnection",
+    "SPARE_CONNECTIONS",
+    "TrackedConnection",
+    "Connections",
+]
 
 HEADERS_TIMEOUT_S = 10
 """For the TLS handshake and the headers of the first request, and for later headers from their first byte."""
@@ -107,7 +121,7 @@ class HttpConnection(HTTPChannel):
         super().allContentReceived()
 
     def checkPersistence(self, request: Any, version: bytes) -> bool:
-        """Return whether the connection stays open. Twisted reads only the first ``Connection`` header."""
+        """Return whether the connection stays open. Twisted reads only the first ``TrackedConnection`` header."""
         options = b",".join(request.requestHeaders.getRawHeaders(b"Connection", [])).lower().split(b",")
         if b"close" in (each.strip() for each in options):
             request.responseHeaders.setRawHeaders(b"Connection", [b"close"])
@@ -183,3 +197,64 @@ class BoundedRequest(Request):
     def _start_processing(self, command: bytes, path: bytes, version: bytes) -> None:
         if self.channel is not None:  # The client may have disconnected meanwhile.
             super().requestReceived(command, path, version)
+
+
+SPARE_CONNECTIONS = 256
+"""In addition to ``--max-clients``: a browser opens up to six, and a health check must always get one."""
+
+
+class TrackedConnection(Protocol):
+    """An HTTP connection, as this module needs it."""
+
+    def close_immediately(self) -> None:
+        """Close the connection without an answer."""
+
+
+class Connections:
+    """When there are too many connections, the one that has waited longest for its client is closed.
+
+    It may wait for a TLS handshake, a request or the rest of one. Connections on which the daemon is answering are not
+    closed. So connections of clients that send nothing displace each other, and a client that sends its request
+    immediately gets an answer.
+    """
+
+    def __init__(self, max_connections: Callable[[], int], refusals: Counter[str]) -> None:
+        """
+        :param max_connections: returns the current limit. :param refusals: by reason; counts the closed connections.
+        """
+        self._max_connections = max_connections
+        self._refusals = refusals
+        self._waiting: dict[TrackedConnection, None] = {}  # The one that has waited longest is first.
+        self._answering: set[TrackedConnection] = set()
+
+    def __len__(self) -> int:
+        return len(self._waiting) + len(self._answering)
+
+    def add_connection(self, connection: TrackedConnection) -> bool:
+        """Add a new connection, which waits for its client. Return false if all others are being answered."""
+        if len(self) >= self._max_connections():
+            self._refusals["connections"] += 1
+            if not self._waiting:
+                return False
+            oldest = next(iter(self._waiting))
+            del self._waiting[oldest]
+            oldest.close_immediately()
+        self._waiting[connection] = None
+        return True
+
+    def mark_answering(self, connection: TrackedConnection) -> None:
+        """Mark the connection as being answered."""
+        if connection in self._waiting:
+            del self._waiting[connection]
+            self._answering.add(connection)
+
+    def mark_waiting(self, connection: TrackedConnection) -> None:
+        """Mark the connection as waiting for its client."""
+        if connection in self._answering:
+            self._answering.remove(connection)
+            self._waiting[connection] = None
+
+    def remove_connection(self, connection: TrackedConnection) -> None:
+        """Remove a connection that was closed or became a WebSocket."""
+        self._waiting.pop(connection, None)
+        self._answering.discard(connection)

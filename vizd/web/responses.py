@@ -1,22 +1,23 @@
 """Long HTTP answers, written as fast as the client reads. They share the reactor with other readers of old data."""
 
-from collections.abc import Coroutine
+from collections.abc import Coroutine, Iterator
 from typing import Any, cast
 
 from twisted.internet.defer import CancelledError, Deferred, ensureDeferred
 from twisted.internet.interfaces import IPushProducer
 from twisted.internet.task import LoopingCall
 from twisted.python.failure import Failure
-from twisted.web.server import Request
+from twisted.web.server import NOT_DONE_YET, Request
 from zope.interface import implementer
 
 from vizd.web.admission import Admission
 from vizd.web.http_channel import HttpConnection
+from vizd.web.query import Query
 from vizd.web.scheduling import ReadScheduler
 from vizd.web.site import Endpoint
 from vizd.web.tcp_progress import INACTIVITY_TIMEOUT_S, acknowledged_bytes, socket_of
 
-__all__ = ["PacedResponse", "PacedEndpoint"]
+__all__ = ["PacedResponse", "PacedEndpoint", "SlicedEndpoint", "write_slices"]
 
 CHECK_EVERY_S = 10.0
 
@@ -119,3 +120,30 @@ class PacedEndpoint(Endpoint):
         if not failure.check(CancelledError):
             self.logger.failure("{path} failed during the answer", failure, path=request.path.decode("latin-1"))
             request.loseConnection()
+
+
+async def write_slices(paced: PacedResponse, slices: Iterator[bytes]) -> None:
+    """Write the whole body. Each slice is created in its own reactor iteration; slices may be empty."""
+    await paced.wait_until_ready()
+    for text in slices:
+        paced.write(text)
+        await paced.wait_until_ready()
+    paced.finish()
+
+
+class SlicedEndpoint(PacedEndpoint):
+    """An endpoint whose answer depends only on the query."""
+
+    def slices(self, query: Query) -> Iterator[bytes]:
+        """Return the slices of the body, see ``write_slices``.
+
+        :raises ValueError: a parameter is invalid; raised by the call itself, not by the iterator.
+        """
+        raise NotImplementedError
+
+    def get(self, request: Request) -> int:
+        """See ``Endpoint``."""
+        slices = self.slices(Query(request.args or {}))
+        if self.start_response(request):
+            self.run_response(request, write_slices(PacedResponse(request, self._read_scheduler), slices))
+        return NOT_DONE_YET

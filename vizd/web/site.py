@@ -16,17 +16,18 @@ from twisted.web.resource import EncodingResourceWrapper, IResource, Resource
 from twisted.web.server import NOT_DONE_YET, GzipEncoderFactory, Request, Site
 
 from vizd.access.forwarded import Client, find_client
-from vizd.web.accept_header import accepts_gzip
 from vizd.web.admission import Admission, Refused, is_loopback
-from vizd.web.connections import SPARE_CONNECTIONS, Connections
 from vizd.web.http_channel import (
     MAX_PARAMETERS,
     REQUEST_TIMEOUT_S,
     REQUESTS_PER_ITERATION,
+    SPARE_CONNECTIONS,
     BoundedRequest,
+    Connections,
     HttpConnection,
 )
-from vizd.web.iteration_limit import IterationLimit
+from vizd.web.query import accepts_gzip
+from vizd.web.scheduling import IterationLimit
 
 __all__ = [
     "Endpoint",

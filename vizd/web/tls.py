@@ -13,7 +13,7 @@ from twisted.web.server import Site
 from zope.interface import implementer
 
 from vizd.access.certificates import read_certificates, read_key
-from vizd.web.iteration_limit import IterationLimit
+from vizd.web.scheduling import IterationLimit
 
 __all__ = ["TlsConnectionCreator", "tls_site"]
 

@@ -1,4 +1,4 @@
-"""``python -m tests.eventlog.disk.appender DIRECTORY``: append to the log in this directory until the process is killed.
+"""``python -m tests.eventlog.disk.appender DIRECTORY``: append to the log in this directory until it is killed.
 
 A line is printed for each window when the listeners receive it. Only then the daemon would ack its events.
 """
@@ -11,9 +11,9 @@ from twisted.internet import reactor
 from twisted.internet.task import LoopingCall
 
 from tests.eventlog.test_memory import SMALL, made
-from vizd.eventlog import base as base_log
+from vizd.eventlog import base
 from vizd.eventlog.disk.log import DiskLog
-from vizd.eventlog.multipart_keyframe import STATE
+from vizd.eventlog.keyframe import STATE
 from vizd.eventlog.segment import Segment
 from vizd.eventlog.window import Window, WindowDraft
 
@@ -29,7 +29,7 @@ def numbered(seq: int) -> WindowDraft:
 def seal_early() -> None:
     """Lower the limits, so that a short run also writes blocks and keyframes."""
     for name, value in SMALL.items():
-        setattr(base_log, name, value)
+        setattr(base, name, value)
     Segment.MAX_AGE_MS = 1_000
 
 

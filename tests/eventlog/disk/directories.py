@@ -9,7 +9,7 @@ from twisted.internet.defer import Deferred, execute
 from twisted.trial.unittest import TestCase
 
 from vizd.eventlog.disk.log import DiskLog
-from vizd.eventlog.multipart_keyframe import STATE
+from vizd.eventlog.keyframe import STATE
 
 T = TypeVar("T")
 

@@ -14,14 +14,14 @@ from tests.eventlog.disk.directories import Directories, opened_here
 from tests.eventlog.machine import LogMachine, now
 from tests.eventlog.test_memory import seal_early
 from tests.search import examples
-from vizd.eventlog import base as base_log
+from vizd.eventlog import base
 from vizd.eventlog.disk.log import DiskLog
 from vizd.eventlog.interfaces import ILog
 from vizd.eventlog.segment import Segment
 
 
 class DiskLogContractTests(LogContract, Directories):
-    TRIMS_LATE_BY = base_log.BLOCK_WINDOWS_QUIET
+    TRIMS_LATE_BY = base.BLOCK_WINDOWS_QUIET
 
     async def make(self, **options: Any) -> ILog:
         return await self.opened(self.directory(), **options)

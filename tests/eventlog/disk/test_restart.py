@@ -18,9 +18,9 @@ from tests.eventlog.test_memory import made, seal_early
 from tests.stream.made import memory_log
 from vizd.eventlog.disk import log as disk_log
 from vizd.eventlog.disk.log import MAX_BATCH_WINDOWS, RETRY_S, DiskLog
-from vizd.eventlog.multipart_keyframe import STATE
+from vizd.eventlog.interfaces import as_stalling
+from vizd.eventlog.keyframe import STATE
 from vizd.eventlog.segment import Segment
-from vizd.eventlog.stall import as_stalling
 from vizd.eventlog.window import START, Window
 from vizd.stream.position import parse_position_of, position_to_text
 

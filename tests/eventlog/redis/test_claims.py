@@ -1,11 +1,11 @@
-"""Tests of ``vizd.eventlog.redis.claims``. Those with a real Redis server are in ``test_many``."""
+"""Tests of ``vizd.eventlog.redis.ownership``. Those with a real Redis server are in ``test_many``."""
 
 from twisted.trial.unittest import SynchronousTestCase
 
 from tests.eventlog.redis.test_many import OTHER, said
-from vizd.eventlog.redis import claims as claims_module
-from vizd.eventlog.redis.claims import Claim, Claims
-from vizd.eventlog.redis.pending_windows import PendingWindows
+from vizd.eventlog.redis import ownership
+from vizd.eventlog.redis.ownership import Claim, Claims
+from vizd.eventlog.redis.writer import PendingWindows
 
 
 class ClaimsTests(SynchronousTestCase):
@@ -15,7 +15,7 @@ class ClaimsTests(SynchronousTestCase):
         self.claims.on_lost = self.lost.append
 
     def test_the_oldest_claim_is_removed_at_the_limit(self) -> None:
-        self.patch(claims_module, "MAX_NODES", 2)
+        self.patch(ownership, "MAX_NODES", 2)
         for node in (1, 2, 1, 3):
             self.claims.add_claim(node, Claim(10 + node, 0))
         self.assertEqual(self.lost, [1])

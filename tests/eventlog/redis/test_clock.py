@@ -1,4 +1,4 @@
-"""Tests of ``vizd.eventlog.redis.clock``."""
+"""Tests of ``vizd.eventlog.redis.writer``."""
 
 import time
 
@@ -6,7 +6,7 @@ from twisted.trial.unittest import SynchronousTestCase
 
 from tests.eventlog.redis.logs import Logs
 from tests.eventlog.redis.test_many import OTHER, said
-from vizd.eventlog.redis.clock import RedisClock
+from vizd.eventlog.redis.writer import RedisClock
 
 HOUR_MS = 3_600_000
 

@@ -8,19 +8,19 @@ from typing import Any
 from bench.proxy import Proxy
 from tests.eventlog.drafts import PUBLISHER, draft, mark
 from tests.eventlog.redis.logs import Logs, lose_newest, reactor
+from vizd.eventlog.interfaces import STALLED_AFTER_S
 from vizd.eventlog.redis.log import RedisLog
-from vizd.eventlog.redis.pending_windows import MAX_WAITING_BYTES, PROVISIONAL_SEQ
 from vizd.eventlog.redis.scripts import STREAM
 from vizd.eventlog.redis.startup import check_version
-from vizd.eventlog.stall import STALLED_AFTER_S
-from vizd.eventlog.window import START, Publisher, PublisherMark, Window, WindowDraft
+from vizd.eventlog.redis.writer import MAX_WAITING_BYTES, PROVISIONAL_SEQ
+from vizd.eventlog.window import START, PublisherId, PublisherMark, Window, WindowDraft
 from vizd.events.catalogue import KINDS
 from vizd.events.facet import Facets
 
-OTHER = Publisher(2, "two", 7)
+OTHER = PublisherId(2, "two", 7)
 
 
-def said(first: int, count: int, publisher: Publisher = PUBLISHER, opened_ms: int = 1_000) -> WindowDraft:
+def said(first: int, count: int, publisher: PublisherId = PUBLISHER, opened_ms: int = 1_000) -> WindowDraft:
     """Return a draft with ``count`` numbered events of one publisher."""
     facet = Facets().facet_of(KINDS[0], (publisher.node,), None)
     fragments = [b'{"ts":1,"of":%d,"is":%d}' % (publisher.node, seq) for seq in range(first, first + count)]
@@ -51,7 +51,7 @@ class SeveralDaemonsTests(Logs):
         url = self.redis().url
         logs = [await self.opened(url, nodes=(node,)) for node in (1, 2, 3)]
         for number in range(60):
-            logs[number % 3].append(said(number + 1, 2, Publisher(number % 3 + 1, "n", 1), 1_000 + number % 7))
+            logs[number % 3].append(said(number + 1, 2, PublisherId(number % 3 + 1, "n", 1), 1_000 + number % 7))
             if number % 5 == 0:
                 await self.moment()
         await self.until(lambda: all(log.head.seq == 60 for log in logs))
@@ -81,7 +81,7 @@ class SeveralDaemonsTests(Logs):
         first_tick = int(time.time())
         for number in range(50):
             for node, log in enumerate(logs, 1):
-                log.append(said(number + 1, 1, Publisher(node, "n", 1)))
+                log.append(said(number + 1, 1, PublisherId(node, "n", 1)))
             await logs[-1].flush()
         await self.until(lambda: reader.head.seq == 100)
         ticks = int(time.time()) - first_tick + 1

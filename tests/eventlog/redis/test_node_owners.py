@@ -1,9 +1,9 @@
-"""Tests of ``vizd.eventlog.redis.node_owners``."""
+"""Tests of ``vizd.eventlog.redis.ownership``."""
 
 from twisted.trial.unittest import SynchronousTestCase
 
 from tests.eventlog.drafts import PUBLISHER, mark
-from vizd.eventlog.redis.node_owners import NodeOwners
+from vizd.eventlog.redis.ownership import NodeOwners
 from vizd.eventlog.window import Window, WindowDraft
 
 

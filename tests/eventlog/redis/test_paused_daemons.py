@@ -21,11 +21,11 @@ from tests.eventlog.redis.logs import Logs, reactor
 from tests.eventlog.redis.test_many import said
 from tests.search import SEARCH, examples
 from vizd.eventlog.redis.log import RedisLog
-from vizd.eventlog.redis.node_owners import SILENT_AFTER_S
-from vizd.eventlog.window import Publisher, PublisherMark, Window, WindowDraft
+from vizd.eventlog.redis.ownership import SILENT_AFTER_S
+from vizd.eventlog.window import PublisherId, PublisherMark, Window, WindowDraft
 
 DAEMONS = st.integers(0, 2)
-PUBLISHERS = [Publisher(node, f"node-{node}", 1) for node in (1, 2, 3)]
+PUBLISHERS = [PublisherId(node, f"node-{node}", 1) for node in (1, 2, 3)]
 STEP_TIMEOUT_S = 60
 
 
@@ -45,7 +45,7 @@ class Daemon:
     since_s: float = 0.0
     silent_at_s: float = float("-inf")
 
-    def seqs_of(self, publisher: Publisher) -> list[int]:
+    def seqs_of(self, publisher: PublisherId) -> list[int]:
         events = [json.loads(text) for window in self.windows for text in window.fragments]
         return [event["is"] for event in events if event["of"] == publisher.node]
 
@@ -74,8 +74,8 @@ class PausedDaemons(RuleBasedStateMachine):
         self.case, self.server, self.proxies = case, server, proxies
         self.now_s = 0.0
         self.daemons: list[Daemon] = []
-        self.owners: dict[Publisher, Daemon] = {}
-        self.sent: dict[Publisher, int] = {}
+        self.owners: dict[PublisherId, Daemon] = {}
+        self.sent: dict[PublisherId, int] = {}
 
     @initialize()
     @in_reactor
@@ -96,18 +96,18 @@ class PausedDaemons(RuleBasedStateMachine):
 
     @rule(publisher=st.sampled_from(PUBLISHERS), to=DAEMONS)
     @in_reactor
-    async def a_node_moves(self, publisher: Publisher, to: int) -> None:
+    async def a_node_moves(self, publisher: PublisherId, to: int) -> None:
         if not self.daemons[to].is_paused:
             await self.connect(publisher, self.daemons[to])
 
-    async def connect(self, publisher: Publisher, daemon: Daemon) -> None:
+    async def connect(self, publisher: PublisherId, daemon: Daemon) -> None:
         """Connect a node. It continues after the events that the log of its daemon has."""
         await daemon.log.nodes.claim(publisher.node)
         self.owners[publisher] = daemon
         self.sent[publisher] = len(daemon.seqs_of(publisher))
         await self.mark(daemon, publisher, connected=True)
 
-    async def mark(self, daemon: Daemon, publisher: Publisher, *, connected: bool) -> None:
+    async def mark(self, daemon: Daemon, publisher: PublisherId, *, connected: bool) -> None:
         daemon.log.append(WindowDraft(0, 1, [], [], [PublisherMark(publisher, 1, 0, connected=connected)]))
         await daemon.log.flush()
 

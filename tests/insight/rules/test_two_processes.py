@@ -3,12 +3,12 @@
 from tests.insight.watched import START_MS, RuleTests
 from tests.state.streams import sealed
 from tests.state.windows import Windows, mark
-from vizd.eventlog.window import Publisher, PublisherMark
-from vizd.ingest.refused_publishers import RefusedPublishers
+from vizd.eventlog.window import PublisherId, PublisherMark
+from vizd.ingest.publish import RefusedPublishers
 
 
 def refused(name: str = "node-2", incarnation: int = 1) -> PublisherMark:
-    return PublisherMark(Publisher(2, name, incarnation), 1, 0, refused=True)
+    return PublisherMark(PublisherId(2, name, incarnation), 1, 0, refused=True)
 
 
 class TwoProcessesTests(RuleTests):

@@ -1,8 +1,7 @@
 from twisted.trial.unittest import TestCase
 
 from tests.sim.watched import WatchedContext
-from vizd.sim.model.compaction import Compactor
-from vizd.sim.model.heat import Heat
+from vizd.sim.model.compaction import Compactor, Heat
 from vizd.sim.model.replica import Replica
 
 

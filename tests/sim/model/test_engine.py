@@ -3,8 +3,8 @@ from hypothesis import strategies as st
 from twisted.trial.unittest import TestCase
 
 from tests.sim.watched import WatchedContext
-from vizd.sim.model.disk import Disk
 from vizd.sim.model.engine import StorageEngine
+from vizd.sim.model.replica import Disk
 from vizd.wire.vizd_pb2 import VizEvent
 
 CYCLE = [

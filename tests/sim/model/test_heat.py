@@ -4,7 +4,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 from twisted.trial.unittest import TestCase
 
-from vizd.sim.model.heat import SLOTS, Heat
+from vizd.sim.model.compaction import SLOTS, Heat
 
 
 class HeatTests(TestCase):

@@ -2,7 +2,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 from twisted.trial.unittest import TestCase
 
-from vizd.sim.model.pace import Pace
+from vizd.sim.model.context import Pace
 
 
 class PaceTests(TestCase):

@@ -7,10 +7,10 @@ from twisted.trial.unittest import TestCase
 from tests.sim.watched import START_MS, WatchedContext
 from vizd.client.encode import event_class_of
 from vizd.events.decode import kind_of
-from vizd.sim.model.disk import Disk
 from vizd.sim.model.encoded import EncodedEvent, decode_event
 from vizd.sim.model.engine import StorageEngine
 from vizd.sim.model.readings import Readings
+from vizd.sim.model.replica import Disk
 from vizd.wire.vizd_pb2 import VizEvent
 
 

@@ -10,9 +10,8 @@ from twisted.trial.unittest import TestCase
 from tests.sim.chronicle import Chronicle, Entry, history_of
 from tests.sim.watched import START_MS, WatchedContext
 from vizd.sim.cluster import MAX_NODES, SimulatedCluster
-from vizd.sim.model.disk import Disk
-from vizd.sim.model.real_nodes import default_rate, node_number, raft_server_number
-from vizd.sim.model.today_engine import TodaysEngine
+from vizd.sim.model.real_nodes import TodaysEngine, default_rate, node_number, raft_server_number
+from vizd.sim.model.replica import Disk
 from vizd.sim.scenarios import possible_scenarios
 from vizd.wire.vizd_pb2 import LsmEvt, VizEvent
 

@@ -1,9 +1,9 @@
-"""Tests of ``vizd.state.newest.expiry``."""
+"""Tests of ``vizd.state.newest.projection``."""
 
 from twisted.trial.unittest import SynchronousTestCase
 
 from tests.stream.made import made
-from vizd.state.newest.expiry import Expiry
+from vizd.state.newest.projection import Expiry
 
 
 class ExpiryTests(SynchronousTestCase):

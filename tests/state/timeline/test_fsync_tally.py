@@ -1,12 +1,11 @@
-"""Tests of ``vizd.state.timeline.fsync_tally``."""
+"""Tests of ``vizd.state.timeline.readings``."""
 
 from hypothesis import given
 from hypothesis import strategies as st
 from twisted.trial.unittest import SynchronousTestCase
 
 from tests.stream.made import Made, made
-from vizd.state.timeline.fsync_tally import EXACT_MS, FsyncTally
-from vizd.state.timeline.histogram import ERROR, bin_of
+from vizd.state.timeline.readings import ERROR, EXACT_MS, FsyncTally, bin_of
 
 DURATIONS = st.integers(0, 40) | st.integers(0, 2**32 - 1) | st.sampled_from((9_999, EXACT_MS - 1, EXACT_MS, 2**32 - 1))
 OWNERS = st.none() | st.integers(0, 12) | st.just(2**32 - 1)

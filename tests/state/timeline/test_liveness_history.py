@@ -1,10 +1,10 @@
-"""Tests of ``vizd.state.timeline.liveness_history``."""
+"""Tests of ``vizd.state.timeline.node``."""
 
 from hypothesis import given
 from hypothesis import strategies as st
 from twisted.trial.unittest import SynchronousTestCase
 
-from vizd.state.timeline.liveness_history import LivenessHistory
+from vizd.state.timeline.node import LivenessHistory
 
 NOTED = st.lists(st.tuples(st.integers(0, 4), st.integers(0, 3)), max_size=40)
 """The seconds since the previous change, and the state."""

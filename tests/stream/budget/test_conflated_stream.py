@@ -1,4 +1,4 @@
-"""Tests of ``vizd.stream.budget.conflated_stream``."""
+"""Tests of ``vizd.stream.budget.shared``."""
 
 import json
 from itertools import pairwise
@@ -8,9 +8,8 @@ from tests.eventlog.test_memory import seal_early
 from tests.stream.budget_case import StreamCase, batches, events_of, heats, slots_of, swims
 from tests.stream.conversation import Conversation
 from tests.stream.made import fsyncs, made
-from vizd.stream.budget import conflated_stream as conflated_module
-from vizd.stream.budget import conflated_streams as streams_module
-from vizd.stream.budget.conflated_stream import KEPT_FRAMES, min_batch_bytes
+from vizd.stream.budget import shared
+from vizd.stream.budget.shared import KEPT_FRAMES, min_batch_bytes
 from vizd.stream.encoding import MESSAGEPACK
 from vizd.stream.filter import Filter
 from vizd.stream.frames import Frame
@@ -151,7 +150,7 @@ class FairnessTests(StreamCase):
         self.assertLess(len(since), 10)
 
     def test_an_event_that_is_larger_than_a_batch_is_dropped_and_does_not_block_others(self) -> None:
-        self.patch(conflated_module, "MIN_BATCH_BYTES", 500)
+        self.patch(shared, "MIN_BATCH_BYTES", 500)
         client = self.client(20)
         self.window(made("Cache", name="x" * 250), *heats(range(4)))
         heard = client.hear_all() + self.silence(10, client)[0]
@@ -305,7 +304,7 @@ class SharingTests(StreamCase):
         for number in range(4):
             self.client(20 + number)
         self.assertEqual(self.streams.max_waiting_keys, 125_000)
-        self.patch(streams_module, "MAX_WAITING_KEYS", 400)
+        self.patch(shared, "MAX_WAITING_KEYS", 400)
         self.assertEqual(self.streams.max_waiting_keys, 500)
         self.window(*heats(range(2_000)))
         for client in self.clients:
@@ -364,7 +363,7 @@ class StallTests(StreamCase):
             self.assertEqual(len(events_of(ours.hear_all())), 1)
 
     def test_kept_frames_are_bounded_in_bytes_too(self) -> None:
-        self.patch(conflated_module, "KEPT_BYTES", 10_000)
+        self.patch(shared, "KEPT_BYTES", 10_000)
         ours, theirs = self.client(20), self.client(20)
         for turn in range(5):
             self.window(*swims(50, 50 * turn))

@@ -7,8 +7,7 @@ from hypothesis import strategies as st
 from twisted.trial.unittest import SynchronousTestCase
 
 from vizd.events.catalogue import TYPES
-from vizd.stream.budget.conflation import MAX_LOGS, Conflation
-from vizd.stream.budget.window_digest import WindowDigest
+from vizd.stream.budget.conflation import MAX_LOGS, Conflation, WindowDigest
 
 EVENT_BYTES = 20
 PLENTY = 1 << 30

@@ -8,8 +8,7 @@ from tests.stream.budget_case import StreamCase, batches, events_of, heats, slot
 from tests.stream.conversation import Conversation
 from tests.stream.made import made, memory_log
 from vizd.eventlog.segment import Segment
-from vizd.stream.budget import catch_up_reader as passing_module
-from vizd.stream.budget import conflated_stream as conflated_module
+from vizd.stream.budget import cursor, shared
 from vizd.stream.encoding import JSON, MESSAGEPACK
 from vizd.stream.filter import Filter
 from vizd.stream.position import position_from_text, position_to_text
@@ -142,7 +141,7 @@ class BehindTests(BudgetCursorCase):
             self.assertEqual(client.session.stats_fields()["lag_windows"], 0)
 
     def test_a_message_ends_at_the_window_that_fills_it(self) -> None:
-        self.patch(passing_module, "MAX_EVENTS", 25)
+        self.patch(cursor, "MAX_EVENTS", 25)
         position = self.text()
         for turn in range(15):
             self.window(*swims(10, 10 * turn), *heats(range(1)))
@@ -394,7 +393,7 @@ class PositionTests(BudgetCursorCase):
         self.assertEqual(stream.catching_up_count, 0)
 
     def test_a_client_that_disconnects_during_the_state_leaves_no_stream(self) -> None:
-        self.patch(conflated_module, "MIN_BATCH_BYTES", 500)
+        self.patch(shared, "MIN_BATCH_BYTES", 500)
         self.window(*heats(range(900)))
         ours, theirs = self.client(100, state=StateRequest.NEWEST), self.client(100)
         stream = self.streams.get_stream(Filter.of(), JSON, 100, self.now_ms)

@@ -1,4 +1,4 @@
-"""Tests of ``vizd.stream.budget.initial_state``."""
+"""Tests of ``vizd.stream.budget.unsent_state``."""
 
 import json
 from typing import Any
@@ -7,9 +7,8 @@ from tests.stream.budget_case import StreamCase, heats, swims
 from tests.stream.made import Made, made
 from vizd.eventlog.window import Position
 from vizd.stream.budget.client_budget import ClientBudget
-from vizd.stream.budget.conflated_stream import STATE_BUDGET_SHARE
-from vizd.stream.budget.initial_state import InitialState, RemainingState
-from vizd.stream.budget.unsent_state import UnsentState
+from vizd.stream.budget.shared import STATE_BUDGET_SHARE
+from vizd.stream.budget.unsent_state import InitialState, RemainingState, UnsentState
 from vizd.stream.encoding import JSON, MESSAGEPACK
 from vizd.stream.filter import Filter
 from vizd.stream.frames import Frame

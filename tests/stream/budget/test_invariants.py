@@ -23,11 +23,9 @@ from tests.stream.reference import passes
 from vizd.eventlog.segment import Segment
 from vizd.events.catalogue import TYPES, EventClass
 from vizd.state.newest.keys import Keys
-from vizd.stream import state_scan as walk_module
-from vizd.stream.budget import conflated_stream as conflated_module
-from vizd.stream.budget import initial_state as beside_module
-from vizd.stream.budget.conflated_streams import ConflatedStreams
-from vizd.stream.budget.conflation_source import ConflationSource
+from vizd.stream import snapshot
+from vizd.stream.budget import shared, unsent_state
+from vizd.stream.budget.shared import ConflatedStreams, ConflationSource
 from vizd.stream.encoding import JSON, MESSAGEPACK
 from vizd.stream.filter import Filter
 from vizd.stream.frames import Frame, FrameCache
@@ -504,9 +502,9 @@ class RandomClientTests(SynchronousTestCase):
     def test_events_are_counted_and_transitions_are_sent_within_the_budget(self) -> None:
         seal_early(self.patch)
         self.patch(Segment, "MAX_AGE_MS", 300)
-        self.patch(walk_module, "ENTRIES_PER_STEP", 4)
-        self.patch(beside_module, "PREPARED_EVENTS", 5)
-        self.patch(beside_module, "BATCH_EVENTS", 5)
-        self.patch(conflated_module, "KEPT_FRAMES", 3)
-        self.patch(conflated_module, "MAX_EVENTS", 12)
+        self.patch(snapshot, "ENTRIES_PER_STEP", 4)
+        self.patch(unsent_state, "PREPARED_EVENTS", 5)
+        self.patch(unsent_state, "BATCH_EVENTS", 5)
+        self.patch(shared, "KEPT_FRAMES", 3)
+        self.patch(shared, "MAX_EVENTS", 12)
         run_state_machine_as_test(BudgetClients, settings=examples(15, steps=25))

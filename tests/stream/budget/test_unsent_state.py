@@ -1,4 +1,4 @@
-"""Tests of ``vizd.stream.budget.unsent_state``: a client with a budget receives each newest value, and no event twice."""
+"""A client with a budget receives each newest value, and no event twice."""
 
 from typing import Any
 

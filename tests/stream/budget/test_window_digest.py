@@ -1,4 +1,4 @@
-"""Tests of ``vizd.stream.budget.window_digest``."""
+"""Tests of ``vizd.stream.budget.conflation``."""
 
 import json
 from collections import Counter
@@ -12,7 +12,7 @@ from tests.stream.reference import EVENTS, LIMITS, passes
 from vizd.eventlog.window import Window
 from vizd.events.catalogue import TYPES, EventClass
 from vizd.state.newest.keys import Keys
-from vizd.stream.budget.window_digest import WindowDigest, make_digest
+from vizd.stream.budget.conflation import WindowDigest, make_digest
 from vizd.stream.filter import Filter
 
 

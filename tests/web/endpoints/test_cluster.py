@@ -1,4 +1,4 @@
-"""Tests of ``vizd.web.endpoints.cluster``."""
+"""Tests of ``vizd.web.endpoints.state``."""
 
 from typing import Any
 
@@ -11,7 +11,7 @@ from tests.state.windows import mark
 from tests.stream.made import made
 from tests.web.wire import Browser
 from vizd.web.admission import Admission
-from vizd.web.endpoints.cluster import ClusterEndpoint
+from vizd.web.endpoints.state import ClusterEndpoint
 from vizd.web.scheduling import ReadScheduler
 from vizd.web.site import Root
 

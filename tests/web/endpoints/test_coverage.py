@@ -1,4 +1,4 @@
-"""Tests of ``vizd.web.endpoints.coverage``."""
+"""Tests of ``vizd.web.endpoints.timeline``."""
 
 from twisted.internet.task import Clock
 from twisted.trial.unittest import SynchronousTestCase
@@ -8,7 +8,7 @@ from tests.web.wire import Answer, Browser
 from vizd.eventlog.window import PublisherMark
 from vizd.state.coverage import Coverage
 from vizd.web.admission import Admission
-from vizd.web.endpoints.coverage import CoverageEndpoint
+from vizd.web.endpoints.timeline import CoverageEndpoint
 from vizd.web.scheduling import ReadScheduler
 from vizd.web.site import Root, with_gzip
 

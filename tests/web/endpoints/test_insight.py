@@ -1,4 +1,4 @@
-"""Tests of ``vizd.web.endpoints.insight``."""
+"""Tests of ``vizd.web.endpoints.incidents``."""
 
 import gzip
 import json
@@ -14,7 +14,7 @@ from tests.web.wire import Answer, Browser
 from vizd.insight.thresholds import parse_thresholds
 from vizd.stream.position import position_from_text, position_to_text
 from vizd.web.admission import Admission
-from vizd.web.endpoints.insight import InsightEndpoint
+from vizd.web.endpoints.incidents import InsightEndpoint
 from vizd.web.scheduling import ReadScheduler
 from vizd.web.site import Root, with_gzip
 

@@ -1,4 +1,4 @@
-"""Tests of ``vizd.web.endpoints.metrics``."""
+"""Tests of ``vizd.web.endpoints.status``."""
 
 import gzip
 
@@ -7,7 +7,7 @@ from twisted.trial.unittest import SynchronousTestCase
 
 from tests.web.wire import Answer, Browser
 from vizd.web.admission import Admission
-from vizd.web.endpoints.metrics import MetricsEndpoint
+from vizd.web.endpoints.status import MetricsEndpoint
 from vizd.web.site import Root, with_gzip
 
 BODY = b"# HELP a A metric.\n# TYPE a gauge\na 1.0\n" * 100

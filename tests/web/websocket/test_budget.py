@@ -14,8 +14,8 @@ from tests.state.windows import mark
 from tests.stream.budget_case import events_of, heats, slots_of, swims
 from tests.stream.made import Made, draft, fsyncs, made
 from tests.web.websocket.test_protocol import TIMEOUT_S, UPGRADE, Case, hear, read_frame
-from vizd.stream.budget.conflated_stream import KEPT_FRAMES
-from vizd.web.websocket import dashboard as dashboard_module
+from vizd.stream.budget.shared import KEPT_FRAMES
+from vizd.web.websocket import dashboard
 
 reactor: Any = installed_reactor
 THIN = "?json=true&max_kbps=20"
@@ -29,7 +29,7 @@ class BudgetCase(Case):
 
     def setUp(self) -> None:
         super().setUp()
-        self.patch(dashboard_module, "INACTIVITY_TIMEOUT_S", 1e9)  # The fake clock leaves no time for pongs.
+        self.patch(dashboard, "INACTIVITY_TIMEOUT_S", 1e9)  # The fake clock leaves no time for pongs.
 
     def happen(self, *events: Made, pass_ms: int = 50) -> None:
         """Let time pass and append a window with events of node 1. Called from a thread."""

@@ -1,9 +1,9 @@
-"""Tests of ``vizd.web.websocket.budget_waker``."""
+"""Tests of ``vizd.web.websocket.clients``."""
 
 from twisted.internet.task import Clock
 
 from tests.stream.budget_case import StreamCase, heats
-from vizd.web.websocket.budget_waker import CHECK_EVERY_S, BudgetWaker
+from vizd.web.websocket.clients import CHECK_EVERY_S, BudgetWaker
 
 
 class BudgetWakerTests(StreamCase):

@@ -6,7 +6,7 @@ from twisted.internet.defer import ensureDeferred
 from twisted.trial.unittest import SynchronousTestCase
 
 from tests.web.sockets import House, Person
-from vizd.stream.traffic import Traffic
+from vizd.stream.groups import Traffic
 from vizd.web.admission import Refused
 from vizd.web.websocket.clients import DRAIN_TIMEOUT_S
 

@@ -12,14 +12,13 @@ from tests.web.wire import step
 from vizd import __version__
 from vizd.eventlog.memory import MemoryLog
 from vizd.eventlog.window import Position
-from vizd.stream import groups as audience_module
-from vizd.stream import head_reader as near_module
+from vizd.stream import groups
 from vizd.stream import live as live_module
 from vizd.stream.encoding import MESSAGEPACK
 from vizd.stream.filter import Filter
 from vizd.stream.position import position_to_text
 from vizd.web.admission import Refused
-from vizd.web.websocket import dashboard as dashboard_module
+from vizd.web.websocket import dashboard
 
 
 class BeginTests(SynchronousTestCase):
@@ -191,9 +190,9 @@ class FullSocketTests(SynchronousTestCase):
         self.assertGreater(turns, 1)
 
     def test_the_bytes_that_are_sent_in_one_iteration_are_limited(self) -> None:
-        self.patch(dashboard_module, "MAX_BYTES_PER_ITERATION", 70_000)
-        self.patch(audience_module, "MAX_BYTES_PER_ITERATION", 70_000)
-        self.patch(near_module, "MAX_EVENTS", 500)
+        self.patch(dashboard, "MAX_BYTES_PER_ITERATION", 70_000)
+        self.patch(groups, "MAX_BYTES_PER_ITERATION", 70_000)
+        self.patch(live_module, "MAX_EVENTS", 500)
         house = House()
         person = Person(house)
         person.heard()
@@ -559,7 +558,7 @@ class FinishTests(SynchronousTestCase):
         self.assertEqual((person.numbers(), person.socket.close_codes), ([0], [1001]))
 
     def test_a_long_backlog_is_sent_completely(self) -> None:
-        self.patch(dashboard_module, "MAX_BYTES_PER_ITERATION", 50_000)
+        self.patch(dashboard, "MAX_BYTES_PER_ITERATION", 50_000)
         house = House()
         person = Person(house)
         person.tell(type="pause")

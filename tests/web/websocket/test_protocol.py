@@ -18,16 +18,15 @@ from websockets.sync.client import ClientConnection, connect
 
 from tests.stream.made import draft, followed, fsyncs, memory_log, updates_of
 from vizd.state.newest.projection import Projection
-from vizd.stream.budget.conflated_streams import ConflatedStreams
-from vizd.stream.budget.conflation_source import ConflationSource
+from vizd.stream.budget.shared import ConflatedStreams, ConflationSource
 from vizd.stream.frames import FrameCache
 from vizd.stream.history import ReadSlots
 from vizd.web.admission import Admission
-from vizd.web.connections import SPARE_CONNECTIONS
+from vizd.web.http_channel import SPARE_CONNECTIONS
 from vizd.web.past_states import PastStates
 from vizd.web.scheduling import ReadScheduler
 from vizd.web.site import Root, make_site
-from vizd.web.websocket import protocol as websocket_module
+from vizd.web.websocket import protocol
 from vizd.web.websocket.clients import Clients
 from vizd.web.websocket.dashboard import DaemonServices
 from vizd.web.websocket.protocol import MAX_CLIENT_MESSAGE_BYTES, SUBPROTOCOL, EventsEndpoint
@@ -527,7 +526,7 @@ class DeafTests(Case):
     """A client that does not answer the close."""
 
     def setUp(self) -> None:
-        self.patch(websocket_module, "HANDSHAKE_TIMEOUT_S", 1)
+        self.patch(protocol, "HANDSHAKE_TIMEOUT_S", 1)
         super().setUp()
 
     async def test_it_is_disconnected_after_a_timeout_and_counted_with_the_code_of_the_close(self) -> None:

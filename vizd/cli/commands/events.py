@@ -8,12 +8,8 @@ from typing import Any
 
 import click
 
-from vizd.cli.filter_options import with_filter_options
-from vizd.cli.node_names import load_node_names
-from vizd.cli.options import CommonOptions, with_common_options
-from vizd.cli.output import Output
-from vizd.cli.progress import progress_bar
-from vizd.cli.run_command import run_to_end
+from vizd.cli.options import CommonOptions, load_node_names, with_common_options, with_filter_options
+from vizd.cli.output import Output, progress_bar, run_to_end
 from vizd.cli.times import INSTANT, now_ms
 from vizd.client.api import Api
 from vizd.client.errors import DaemonError

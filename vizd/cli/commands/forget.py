@@ -7,10 +7,8 @@ from urllib.parse import urlsplit
 import click
 from click.core import ParameterSource
 
-from vizd.cli.options import CommonOptions, with_common_options
-from vizd.cli.output import Output
-from vizd.cli.publishing_options import with_publish_token
-from vizd.cli.run_command import exit_with_error
+from vizd.cli.options import CommonOptions, with_common_options, with_publish_token
+from vizd.cli.output import Output, exit_with_error
 from vizd.client.credentials import first_token, tls_credentials
 from vizd.client.errors import DaemonError
 

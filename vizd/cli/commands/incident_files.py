@@ -6,16 +6,11 @@ from typing import Any
 
 import click
 
-from vizd.cli.options import CommonOptions, with_common_options
-from vizd.cli.output import Output
-from vizd.cli.progress import progress_bar
-from vizd.cli.publishing_options import with_publishing_options
-from vizd.cli.run_command import exit_with_error, run_to_end
+from vizd.cli.options import CommonOptions, with_common_options, with_publishing_options
+from vizd.cli.output import Output, exit_with_error, progress_bar, run_to_end
 from vizd.cli.times import INSTANT, now_ms
 from vizd.client.timestamps import clock
-from vizd.incident_file.atomic_file import new_file
-from vizd.incident_file.download import download
-from vizd.incident_file.export import Exported
+from vizd.incident_file.export import Exported, download, new_file
 from vizd.incident_file.export import export as write_incident
 
 __all__ = ["export", "replay"]

@@ -7,8 +7,7 @@ import msgspec
 
 from vizd.cli.incident_text import FollowedIncidents, detail_lines, join_sentences, title_line
 from vizd.cli.options import CommonOptions, with_common_options
-from vizd.cli.output import Output
-from vizd.cli.run_command import run_to_end
+from vizd.cli.output import Output, run_to_end
 from vizd.cli.times import INSTANT, now_ms
 from vizd.client.api import Api
 from vizd.client.errors import DaemonError

@@ -10,11 +10,8 @@ from typing import Any, BinaryIO, NoReturn
 
 import click
 
-from vizd.cli.options import CommonOptions
-from vizd.cli.output import Output
-from vizd.cli.progress import progress_bar
-from vizd.cli.publishing_options import connected_nodes_over_http
-from vizd.cli.run_command import INTERRUPTED, exit_with_error
+from vizd.cli.options import CommonOptions, connected_nodes_over_http
+from vizd.cli.output import INTERRUPTED, Output, exit_with_error, progress_bar
 from vizd.cli.times import duration_text
 from vizd.client.address import Token
 from vizd.client.connected_nodes import NotListed, conflict_message, request_connected_nodes

@@ -6,9 +6,8 @@ from pathlib import Path
 
 import click
 
-from vizd.cli.options import CommonOptions, with_common_options
-from vizd.cli.publishing_options import connected_nodes_over_http, with_publishing_options
-from vizd.cli.run_command import PIPE_CLOSED
+from vizd.cli.options import CommonOptions, connected_nodes_over_http, with_common_options, with_publishing_options
+from vizd.cli.output import PIPE_CLOSED
 
 __all__ = ["simulate"]
 

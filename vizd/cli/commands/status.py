@@ -5,12 +5,9 @@ from typing import Any
 import click
 import msgspec
 
-from vizd.cli.filter_options import with_filter_options
-from vizd.cli.node_names import load_node_names
-from vizd.cli.options import CommonOptions, with_common_options
-from vizd.cli.output import Output
-from vizd.cli.run_command import run_to_end
-from vizd.cli.text import SHORT_TYPES, event_text, shard_text, subject_text, with_known_nodes
+from vizd.cli.event_text import SHORT_TYPES, event_text, shard_text, subject_text, with_known_nodes
+from vizd.cli.options import CommonOptions, load_node_names, with_common_options, with_filter_options
+from vizd.cli.output import Output, run_to_end
 from vizd.cli.times import INSTANT, duration_text, now_ms
 from vizd.client.api import Api
 from vizd.client.messages import Disconnected, FindingUpdate

@@ -9,12 +9,12 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Any
 
+from vizd.cli.event_text import kind_of
 from vizd.cli.incident_text import join_sentences
-from vizd.cli.text import kind_of
 from vizd.client.messages import Batch, Connected, Disconnected, FindingUpdate, Gap, Message, Summary
 from vizd.events.catalogue import TYPES
 
-__all__ = ["RATES_KEPT_S", "Model", "Node"]
+__all__ = ["RATES_KEPT_S", "Model", "NodeRow"]
 
 RATES_KEPT_S = 60
 """How long event rates are kept."""
@@ -29,7 +29,7 @@ _COUNTS = {f"{each.count_name}_count": each.name for each in TYPES}
 
 
 @dataclass(slots=True)
-class Node:
+class NodeRow:
     """The status of one node.
 
     :ivar state: the state in ``/api/cluster``, such as ``alive``; empty if it has none.
@@ -80,7 +80,7 @@ class Model:
     """
 
     def __init__(self) -> None:
-        self.nodes: dict[int, Node] = {}
+        self.nodes: dict[int, NodeRow] = {}
         self.shards: dict[int, Mapping[str, Any]] = {}
         self.change: int | None = None
         self.moves: dict[int, str] = {}
@@ -161,9 +161,9 @@ class Model:
                     node.verdict, node.short_name = status.get("verdict", ""), status.get("label", "")
                     self._has_verdicts = bool(node.verdict)
 
-    def _get_node(self, number: int) -> Node | None:
+    def _get_node(self, number: int) -> NodeRow | None:
         if number not in self.nodes and len(self.nodes) < MAX_NODES:
-            self.nodes[number] = Node(number)
+            self.nodes[number] = NodeRow(number)
         return self.nodes.get(number)
 
     def _process_event(self, event: Mapping[str, Any], now_ms: int) -> None:
@@ -180,7 +180,7 @@ class Model:
         if node is not None:
             self._process_node_event(node, name, event, now_ms)
 
-    def _process_node_event(self, node: Node, kind: str, event: Mapping[str, Any], now_ms: int) -> None:
+    def _process_node_event(self, node: NodeRow, kind: str, event: Mapping[str, Any], now_ms: int) -> None:
         data, shard = event["event"]["data"], event.get("shard")
         match event["event"]["type"], kind:
             case "Wal", "Fsync":
@@ -195,7 +195,7 @@ class Model:
     # Values for the screen.
 
     @property
-    def members(self) -> list[Node]:
+    def members(self) -> list[NodeRow]:
         """The nodes that are shown. Events and coverage also name nodes that the daemon has forgotten."""
         return [node for node in self.nodes.values() if node.verdict or not self._has_verdicts]
 

@@ -17,8 +17,7 @@ from rich.console import Console, Group
 from rich.live import Live
 
 from vizd.cli.options import CommonOptions, with_common_options
-from vizd.cli.output import Output
-from vizd.cli.run_command import run_to_end
+from vizd.cli.output import Output, run_to_end
 from vizd.cli.times import now_ms
 from vizd.cli.top.model import Model
 from vizd.cli.top.screen import draw

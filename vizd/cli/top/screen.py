@@ -5,9 +5,9 @@ from collections.abc import Iterator, Sequence
 
 from rich.text import Text
 
-from vizd.cli.text import SHORT_TYPES, WRITES_TEXTS, escape_unprintable
+from vizd.cli.event_text import SHORT_TYPES, WRITES_TEXTS, escape_unprintable
 from vizd.cli.times import duration_text
-from vizd.cli.top.model import Model, Node
+from vizd.cli.top.model import Model, NodeRow
 from vizd.client.messages import FindingUpdate
 from vizd.client.timestamps import clock
 
@@ -114,7 +114,7 @@ def _nodes(model: Model, width: int, scroll: int, now_ms: int) -> list[Text]:
     return [_heading(f"nodes ({len(ordered)})"), Text(head, "bold"), *rows]
 
 
-def _node(node: Node, led_count: int, name_width: int, width: int, now_ms: int) -> Text:
+def _node(node: NodeRow, led_count: int, name_width: int, width: int, now_ms: int) -> Text:
     state = node.verdict or node.state
     state = _STATE_WORDS.get(state, state)
     text = f"{escape_unprintable(node.label)[:name_width]:<{name_width}} {escape_unprintable(state):<{_STATE_WIDTH}}"

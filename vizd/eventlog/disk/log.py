@@ -11,8 +11,10 @@ that no commit takes long.
 import time
 from collections import deque
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from contextlib import closing, contextmanager
 from functools import partial
-from itertools import chain, islice
+from itertools import chain, islice, repeat
+from operator import attrgetter
 from pathlib import Path
 from types import MappingProxyType
 from typing import Any
@@ -22,24 +24,191 @@ from twisted.logger import Logger
 from twisted.python.failure import Failure
 from zope.interface import implementer
 
-from vizd.eventlog.disk.base_disk_log import BaseDiskLog
-from vizd.eventlog.disk.block_cache import READER_THREADS, BlockCache
-from vizd.eventlog.disk.contents import Contents
-from vizd.eventlog.disk.free_space import MIN_FREE_BYTES
-from vizd.eventlog.disk.keyframes import StoredKeyframe
-from vizd.eventlog.disk.store import DamagedDatabase, Store, is_damage
+from vizd.eventlog.base import BaseLog
+from vizd.eventlog.block import BlockHead
+from vizd.eventlog.disk.reader import READER_THREADS, BlockCache, Reader
+from vizd.eventlog.disk.rows import Damaged, StoredKeyframe
+from vizd.eventlog.disk.store import MIN_FREE_BYTES, Contents, DamagedDatabase, LostBlocks, Store, is_damage
 from vizd.eventlog.disk.worker_thread import IWorkerThread, WorkerThread
 from vizd.eventlog.disk.writer import Entry, LogWriter, WriteBatch, WriteResult
-from vizd.eventlog.interfaces import ILog, IStalling, Stall
-from vizd.eventlog.mark_limits import limit_marks
-from vizd.eventlog.multipart_keyframe import MultipartKeyframe
-from vizd.eventlog.segment_boundaries import SegmentBoundaries
-from vizd.eventlog.stall import StallDetector
-from vizd.eventlog.window import Window, WindowDraft
+from vizd.eventlog.interfaces import ILog, IStalling, Stall, StallDetector
+from vizd.eventlog.keyframe import BEGINNING, Keyframe, MultipartKeyframe
+from vizd.eventlog.pages import PageBuilder, SealedWindow, UnpackedCache
+from vizd.eventlog.segment import Segment, SegmentBoundaries
+from vizd.eventlog.window import Gap, Page, PageLimits, Position, Window, WindowContents, WindowDraft, limit_marks
+from vizd.eventlog.zstd import decompress
 
 __all__ = ["DiskLog"]
 
 _logger = Logger("vizd.log")
+
+
+class RestoredHistory:
+    """The stored history, before the log is written again.
+
+    :ivar position: the position of the newest keyframe; the oldest position of the log if there is none.
+    """
+
+    def __init__(self, reader: Reader, position: Position, heads: Sequence[BlockHead], plain: Sequence[Window]) -> None:
+        """
+        :param heads: of the blocks after ``position``.
+        :param plain: the windows after these blocks.
+        """
+        self.position = position
+        self._reader = reader
+        self._heads = heads
+        self._plain = plain
+
+    def newest_pieces(self, part: str) -> Iterator[bytes]:
+        """Yield the pieces of this part of the newest keyframe.
+
+        :raises Damaged: they can't be read.
+        """
+        return self._pieces(self.position.seq, part)
+
+    def pieces_by_keyframe(self, part: str) -> Iterator[Iterator[bytes]]:
+        """Yield the pieces of this part for each keyframe that still has it, the oldest first. The newest keyframe is
+        included.
+        """
+        return map(self._pieces, self._reader.keyframe_seqs(part, self.position.seq), repeat(part))
+
+    def _pieces(self, seq: int, part: str) -> Iterator[bytes]:
+        """Read the keyframe when the first piece is requested, so that a damaged one does not affect the others."""
+        yield from map(decompress, self._reader.read_keyframe(seq, part) or ())
+
+    def windows(self) -> Iterator[Window]:
+        """Yield the windows after the keyframe, without damaged ones."""
+        unpacker = UnpackedCache()
+        for head in self._heads:
+            try:
+                found = None if isinstance(head, LostBlocks) else self._reader.read_block(head, "whole")
+            except Damaged:
+                continue  # Clients that read this block receive a gap.
+            if found is not None:
+                block, unpacked = found
+                unpacker.add(block.all, unpacked)
+                for index in range(max(0, self.position.seq - head.before.seq), len(head)):
+                    yield SealedWindow(block, index, block.all, unpacker)
+        yield from (window for window in self._plain if window.seq > self.position.seq)
+
+
+_seq = attrgetter("seq")
+
+
+class BaseDiskLog(BaseLog):
+    """The reading methods of ``ILog``. A subclass opens the store and the block cache."""
+
+    _store: Store
+    _block_cache: BlockCache
+
+    def _restore_contents(self, contents: Contents) -> None:
+        sizes = dict(contents.keyframes)
+        segments: list[Segment] = []
+        for head in contents.heads:
+            if head.before.seq in sizes:
+                segments.append(Segment(StoredKeyframe(head.before, sizes[head.before.seq])))
+            elif not segments:
+                segments.append(Segment(None if head.before.seq else BEGINNING))
+            segments[-1].add_block(head)
+        first = contents.heads[0].latest_before_ms if contents.heads else contents.latest_before_ms
+        self._restore(segments, contents.windows, contents.before, first)
+        if self.head.seq:
+            places = [self.tail, *(window.position for window in self._plain)]
+            ahead: list[Keyframe] = [StoredKeyframe(place, sizes[place.seq]) for place in places if place.seq in sizes]
+            drawn = [segment.keyframe for segment in segments if segment.keyframe] + ahead
+            if not self.tail.seq:
+                ahead[:0] = [BEGINNING]
+            self._boundaries.restore(ahead, drawn[-1].position.end_ms if drawn else None)
+
+    @contextmanager
+    def open_restored_history(self) -> Iterator[RestoredHistory]:
+        """Provide the stored history from the newest keyframe on, which the folds have to process. Call this before
+        ``start``.
+        """
+        made = (keyframe.position for keyframe in self._keyframes_before(self.head) if keyframe.position.seq)
+        position = next(made, self.oldest)
+        with closing(self._store.connect_to_read()) as connection:
+            heads = self._heads[self._block_index(position.seq + 1) :]
+            yield RestoredHistory(Reader(connection), position, heads, self._plain)
+
+    def _replace_keyframe(self, keyframe: Keyframe, stored: Keyframe) -> None:
+        """Replace ``keyframe`` by ``stored``, because it is in the database now."""
+        for segment in self._segments:
+            if segment.keyframe is keyframe:
+                segment.keyframe = stored
+        ahead = self._boundaries.pending_keyframes
+        for index, each in enumerate(ahead):
+            if each is keyframe:
+                ahead[index] = stored
+
+    async def read_keyframe(self, position: Position) -> Keyframe:
+        """See ``ILog``."""
+        for keyframe in self._keyframes_before(position):
+            if not isinstance(keyframe, StoredKeyframe):
+                return keyframe
+            try:
+                packed = await self._block_cache.read_keyframe(keyframe.position.seq)
+            except Damaged as why:
+                _logger.error("a keyframe is damaged: {why}", why=why)
+                continue
+            if packed is not None:
+                return Keyframe.from_packed(keyframe.position, packed)
+        return self._first_keyframe(position)
+
+    async def read_page(
+        self,
+        position: Position,
+        stop: Position,
+        wanted: Callable[[WindowContents], bool],
+        limits: PageLimits = PageLimits(),  # noqa: B008 -- frozen
+    ) -> Page:
+        """See ``ILog``."""
+        gap, begin = self._skip_trimmed(position, stop)
+        end_seq = min(stop.seq, self.head.seq)
+        page = PageBuilder(begin, end_seq, wanted, limits)
+        damaged = await self._fill_page(page)
+        if gap or page.position.seq > begin.seq or begin.seq >= end_seq:
+            return Page(gap, page.windows, page.position)
+        if damaged is None:  # The windows were trimmed during the read.
+            return await self.read_page(position, stop, wanted, limits)
+        behind = min(damaged.behind, stop, key=_seq)
+        return Page(Gap.between(position, behind, self._next_start_ms(behind), "corrupt"), [], behind)
+
+    async def _fill_page(self, page: PageBuilder) -> BlockHead | None:
+        """Fill ``page`` until it is full or the range ends. Return a block that can't be read, if there is one."""
+        while page.has_more and page.position.seq < self.tail.seq:
+            if page.position.seq < self.oldest.seq:
+                return None
+            head = self._heads[self._block_index(page.position.seq + 1)]
+            if isinstance(head, LostBlocks):
+                return head
+            if not page.enter_block(head):
+                continue
+            has_rare = head.everything.types != head.common.types
+            try:
+                block = await self._block_cache.read_block(
+                    head, "rare" if has_rare and not page.wants_common(head) else "whole"
+                )
+            except Damaged as why:
+                _logger.error("history is damaged: {why}", why=why)
+                return head
+            if block is None:
+                return head if head.before.seq >= self.oldest.seq else None
+            page.add_block(block, block.all, self._block_cache.unpacker)
+        while page.has_more:
+            page.add_window(self._plain[page.position.seq - self.tail.seq])
+        return None
+
+    def _next_start_ms(self, position: Position) -> int | None:
+        """Return the start of the window after ``position``. If there is none yet, or if it is inside a block, return
+        the end of the window before ``position``.
+        """
+        at = self._block_index(position.seq + 1)
+        if at < len(self._heads) and self._heads[at].before.seq == position.seq:
+            return self._heads[at].starts[0]
+        window = self.window_after(position) if at == len(self._heads) else None
+        return position.end_ms if window is None else window.start_ms
+
 
 MAX_WAITING_BYTES = 64 << 20
 """Memory of windows that are not committed yet: 20 s at 10,000 events/s, or hours of a quiet cluster. When it is full,

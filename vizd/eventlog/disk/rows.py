@@ -1,4 +1,4 @@
-"""Convert blocks to rows of the database and back.
+"""Convert blocks and keyframes to rows of the database and back.
 
     head      the data to skip the block or to find a time in it; all headers are read at the start
     rest      the facets that occur, and the marks
@@ -17,9 +17,9 @@ from zlib import crc32
 
 import msgspec
 
-from vizd.eventlog.block import Block, FacetTable, PackedEvents
-from vizd.eventlog.block_head import BlockHead
-from vizd.eventlog.window import Position, Summary, Window, WindowDraft, split_events
+from vizd.eventlog.block import Block, BlockHead, FacetTable, PackedEvents
+from vizd.eventlog.keyframe import Keyframe
+from vizd.eventlog.window import Position, Window, WindowContents, WindowDraft, split_events
 from vizd.eventlog.zstd import compress, decompress
 from vizd.events.catalogue import TYPES
 from vizd.events.facet import FacetRow, Facets
@@ -34,6 +34,7 @@ __all__ = [
     "row_of",
     "add_checksum",
     "window_of",
+    "StoredKeyframe",
 ]
 
 _CRC_BYTES = 4
@@ -50,14 +51,14 @@ class Damaged(ValueError):
 
 
 class StoredSummary(msgspec.Struct, frozen=True, array_like=True):
-    """All values of a ``Summary``."""
+    """All values of a ``WindowContents``."""
 
     types: int
     nodes: frozenset[int]
     shards: frozenset[int | None]
 
     @classmethod
-    def of(cls, summary: Summary) -> "StoredSummary":
+    def of(cls, summary: WindowContents) -> "StoredSummary":
         """Return the values of ``summary``."""
         return cls(summary.types, summary.nodes, summary.shards)
 
@@ -208,3 +209,12 @@ def _array(kind: str, content: bytes) -> "array[int]":
     numbers: array[int] = array(kind)
     numbers.frombytes(content)
     return numbers
+
+
+class StoredKeyframe(Keyframe):
+    """A keyframe in the database. Its pieces are not in memory."""
+
+    def __init__(self, position: Position, size_bytes: int) -> None:
+        super().__init__(position, ())
+        self.memory_bytes = size_bytes
+        self.is_made = True

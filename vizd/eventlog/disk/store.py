@@ -1,9 +1,15 @@
-"""The directory of a log: its lock, its database, and the check of the version.
+"""The directory of a log: its lock, its database and version, its content at the start, and its free space.
 
 lock                         locked while a daemon uses the directory
 log.sqlite3                  the database, with its -wal and -shm files
 log.sqlite3.suspect          exists if the database was found damaged while it was in use
 log.sqlite3.damaged-1 ...    damaged databases that were replaced
+
+This is a small part of the database. Damaged data is left out and reported:
+
+- Blocks with damaged headers become a gap. Its size follows from the neighbouring blocks.
+- If one of the newest windows is damaged, it remains a block, as do the windows before it. Its readers receive a gap.
+- If the last rows are damaged, the end of the log is unknown, and ``lost_end`` is set.
 """
 
 import contextlib
@@ -11,21 +17,204 @@ import fcntl
 import os
 import secrets
 import sqlite3
+from array import array
 from collections.abc import Callable, Iterator
+from dataclasses import dataclass, field
 from pathlib import Path
 
 from twisted.logger import Logger
 
-from vizd.eventlog.disk.contents import Contents, read_contents
-from vizd.eventlog.disk.free_space import FreeSpace
-from vizd.eventlog.disk.replacement import Replacement
-from vizd.eventlog.disk.rescue import copy_readable_rows
+from vizd.eventlog.block import BlockHead
+from vizd.eventlog.disk.repair import Replacement, copy_readable_rows
+from vizd.eventlog.disk.rows import Damaged, StoredSummary, block_of, head_of, window_of
 from vizd.eventlog.interfaces import EPOCH_BYTES, UnusableDirectory
-from vizd.eventlog.window import Position
+from vizd.eventlog.window import START, Position, Window
+from vizd.events.catalogue import TYPES
+from vizd.events.facet import Facets
 
-__all__ = ["SCHEMA", "DamagedDatabase", "Store", "is_damage"]
+__all__ = [
+    "SCHEMA",
+    "DamagedDatabase",
+    "Store",
+    "is_damage",
+    "Contents",
+    "LostBlocks",
+    "MIN_FREE_BYTES",
+    "NoFreeSpace",
+    "FreeSpace",
+]
 
 _logger = Logger("vizd.store")
+
+NOTHING = StoredSummary(0, frozenset(), frozenset())
+
+
+class LostBlocks(BlockHead):
+    """A replacement for blocks with damaged headers. It has one window, of which only the bounds are known."""
+
+    def __init__(self, left: BlockHead, right: BlockHead) -> None:
+        """Fill the gap between ``left`` and ``right``."""
+        start_ms, end_ms = left.starts[-1] + 1, right.before.end_ms or 0
+        counts = array("I", [0] * len(TYPES))
+        super().__init__(
+            left.behind, left.latest_ms, [""], array("Q", [start_ms]), array("Q", [end_ms]), counts, NOTHING, NOTHING, 0
+        )
+        self.latest_ms = right.latest_before_ms
+        self.behind = right.before
+
+    def position(self, window: int) -> Position:
+        """See ``BlockHead``."""
+        return self.before if window < 0 else self.behind
+
+
+@dataclass(slots=True)
+class Contents:
+    """The headers and the newest windows of a stored log.
+
+    :ivar heads: of consecutive blocks.
+    :ivar windows: the windows after these blocks.
+    :ivar keyframes: for each keyframe, in order, the seq of the window before it and its size in bytes.
+    :ivar damaged: descriptions of the damaged data, for users.
+    :ivar lost_end: the end of the log is unknown.
+    :ivar before: the position before ``windows``.
+    :ivar latest_before_ms: the latest end of all windows before ``windows``.
+    """
+
+    heads: list[BlockHead] = field(default_factory=list)
+    windows: list[Window] = field(default_factory=list)
+    keyframes: list[tuple[int, int]] = field(default_factory=list)
+    damaged: list[str] = field(default_factory=list)
+    lost_end: bool = False
+    before: Position = START
+    latest_before_ms: int = 0
+
+    @property
+    def behind(self) -> Position:
+        """The position after the newest window."""
+        return self.windows[-1].position if self.windows else self.before
+
+
+def read_contents(connection: sqlite3.Connection) -> Contents:
+    """Read the headers and the newest windows.
+
+    :raises sqlite3.DatabaseError: the database can't be read.
+    """
+    contents = Contents()
+    shared: dict[StoredSummary, StoredSummary] = {}
+    unsealed: set[int] = set()
+    for seq, is_sealed, sealed in connection.execute("SELECT seq, is_sealed, head FROM blocks ORDER BY seq"):
+        try:
+            head = head_of(seq, sealed, shared)
+        except Damaged as why:
+            contents.damaged.append(str(why))
+            contents.lost_end = True
+            continue
+        last = contents.heads[-1].behind.seq if contents.heads else head.before.seq
+        if head.before.seq > last:
+            contents.heads.append(LostBlocks(contents.heads[-1], head))
+        elif head.before.seq < last:
+            contents.damaged.append(f"row {seq}: another row has the same windows")
+            continue
+        contents.lost_end = False
+        contents.heads.append(head)
+        if not is_sealed and len(head) == 1:
+            unsealed.add(seq)
+    if contents.heads:
+        contents.before, contents.latest_before_ms = contents.heads[-1].behind, contents.heads[-1].latest_ms
+    _restore_windows(connection, contents, unsealed)
+    sizes = "SELECT seq, total(length(pieces)) FROM keyframes GROUP BY seq ORDER BY seq"
+    contents.keyframes = [(seq, int(size_bytes)) for seq, size_bytes in connection.execute(sizes)]
+    return contents
+
+
+def _restore_windows(connection: sqlite3.Connection, contents: Contents, unsealed: set[int]) -> None:
+    """Turn the newest blocks into plain windows again, back to the first one that is sealed or damaged."""
+    facets = Facets()
+    windows: list[Window] = []
+    while contents.heads and contents.heads[-1].before.seq + 1 in unsealed:
+        try:
+            windows.append(_read_window(connection, contents.heads[-1], facets))
+        except Damaged as why:
+            contents.damaged.append(str(why))
+            break
+        head = contents.heads.pop()
+        contents.before, contents.latest_before_ms = head.before, head.latest_before_ms
+    contents.windows = windows[::-1]
+
+
+def _read_window(connection: sqlite3.Connection, head: BlockHead, facets: Facets) -> Window:
+    seq = head.before.seq + 1
+    rest, whole = connection.execute("SELECT rest, whole FROM blocks WHERE seq = ?", (seq,)).fetchone()
+    return window_of(block_of(head, rest, whole, "whole", facets))
+
+
+MIN_FREE_BYTES = 256 << 20
+"""This space is left to other programs, and to the -wal file of the database, which grows during long reads."""
+CHECK_EVERY_S = 1.0
+MAX_RELEASED_PAGES = 256
+"""Pages of 4 KiB that one transaction releases. They are moved within the file, which takes some milliseconds."""
+MIB = 1 << 20
+
+
+class NoFreeSpace(Exception):
+    """The message contains the free and the required space."""
+
+
+class FreeSpace:
+    """The free space for one database. All methods are called in the writer thread.
+
+    :ivar is_short: at the last check there was too little space, even with the unused space in the database.
+    """
+
+    def __init__(self, path: Path, min_free_bytes: int, monotonic: Callable[[], float]) -> None:
+        """
+        :param path: the database.
+        :param min_free_bytes: the required space.
+        :param monotonic: returns seconds from any start.
+        """
+        self._path = path
+        self._min_free_bytes = min_free_bytes
+        self._monotonic = monotonic
+        self._checked_s = float("-inf")
+        self._free_bytes = 0
+        self._spare_bytes = 0
+        self.is_short = False
+
+    def check(self, connection: sqlite3.Connection) -> bool:
+        """Check the free space once a second, and each time while it is low. Return whether it was checked now."""
+        now_s = self._monotonic()
+        if not self.is_low and now_s - self._checked_s < CHECK_EVERY_S:
+            return False
+        self._checked_s = now_s
+        filesystem = os.statvfs(self._path)
+        self._free_bytes = filesystem.f_bavail * filesystem.f_frsize
+        # The size of the file changes only at a checkpoint, so it may differ from the size of the pages.
+        ((page_bytes,), (pages,), (unused,)) = (
+            connection.execute(f"PRAGMA {name}").fetchone() for name in ("page_size", "page_count", "freelist_count")
+        )
+        self._spare_bytes = self._path.stat().st_size - (pages - unused) * page_bytes
+        self.is_short = self._free_bytes + self._spare_bytes < self._min_free_bytes
+        return True
+
+    @property
+    def is_low(self) -> bool:
+        """Whether the filesystem had too little free space at the last check."""
+        return self._free_bytes < self._min_free_bytes
+
+    def release_pages(self, connection: sqlite3.Connection) -> None:
+        """Release some unused space of the database if the free space is low. Call this within a transaction."""
+        if self.is_low:
+            connection.execute(
+                f"PRAGMA incremental_vacuum({MAX_RELEASED_PAGES})"
+            ).fetchall()  # Each row releases a page.
+
+    def make_error(self) -> NoFreeSpace:
+        """Return the error to raise if nothing is left to trim."""
+        return NoFreeSpace(
+            f"{self._free_bytes // MIB} MiB are free on the filesystem of {self._path.parent}, but"
+            f" {self._min_free_bytes // MIB} MiB are required: free some disk space"
+        )
+
 
 SCHEMA = 1
 """``user_version`` of the database. Newer versions of the daemon have higher numbers."""

@@ -6,11 +6,10 @@ from dataclasses import dataclass
 
 import msgspec
 
-from vizd.eventlog.block import Block, FacetTable
-from vizd.eventlog.block_head import BlockHead
-from vizd.eventlog.disk.free_space import FreeSpace
+from vizd.eventlog.block import Block, BlockHead, FacetTable
 from vizd.eventlog.disk.rows import Row, StoredSummary, add_checksum, head_of, row_of
-from vizd.eventlog.multipart_keyframe import MultipartKeyframe
+from vizd.eventlog.disk.store import FreeSpace
+from vizd.eventlog.keyframe import MultipartKeyframe
 from vizd.eventlog.window import Position, Window
 
 __all__ = ["Entry", "LogWriter", "WriteBatch", "WriteResult"]

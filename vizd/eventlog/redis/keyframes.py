@@ -12,9 +12,8 @@ import msgspec
 from twisted.internet.defer import ensureDeferred
 from twisted.logger import Logger
 
-from vizd.eventlog.keyframe import Keyframe
-from vizd.eventlog.multipart_keyframe import STATE, MultipartKeyframe
-from vizd.eventlog.redis.connection import Connection, RedisError
+from vizd.eventlog.keyframe import STATE, Keyframe, MultipartKeyframe
+from vizd.eventlog.redis.connection import RedisConnection, RedisError
 from vizd.eventlog.redis.reader import read_first_position
 from vizd.eventlog.redis.scripts import FOLDS, KEYFRAMES
 from vizd.eventlog.window import START, Position
@@ -62,7 +61,7 @@ class KeyframeName:
         return cls(bytes.fromhex(epoch), Position(int(seq), int(events), int(end_ms)))
 
 
-async def read_names(connection: Connection, key: str, epoch: bytes, first: Position) -> list[KeyframeName]:
+async def read_names(connection: RedisConnection, key: str, epoch: bytes, first: Position) -> list[KeyframeName]:
     """Return the names of all usable keyframes, in order.
 
     :param first: the position before the oldest window.
@@ -74,7 +73,7 @@ async def read_names(connection: Connection, key: str, epoch: bytes, first: Posi
     )
 
 
-async def read_parts(connection: Connection, key: str, name: KeyframeName) -> dict[str, list[bytes]]:
+async def read_parts(connection: RedisConnection, key: str, name: KeyframeName) -> dict[str, list[bytes]]:
     """Return the compressed pieces of each part. The result is empty if the keyframe can't be read."""
     blob = await connection.call("HGET", key, name.text())
     try:
@@ -105,7 +104,7 @@ class KeyframeUploader:
         self._newest_ms, self._drawn_seq = end_ms, head.seq
         return True
 
-    def store_when_made(self, connection: Connection, keyframes: Iterable[Keyframe | None]) -> None:
+    def store_when_made(self, connection: RedisConnection, keyframes: Iterable[Keyframe | None]) -> None:
         """Store the newest complete keyframe in ``keyframes``, once, as soon as all of its pieces are made."""
         for keyframe in keyframes if self._drawn_seq is not None else ():
             if keyframe is not None and keyframe.position.seq == self._drawn_seq and keyframe.is_made:
@@ -113,7 +112,7 @@ class KeyframeUploader:
                 storing = ensureDeferred(self._store(connection, cast(MultipartKeyframe, keyframe)))
                 storing.addErrback(lambda failure: _logger.failure("can't store a keyframe", failure))
 
-    async def _store(self, connection: Connection, keyframe: MultipartKeyframe) -> None:
+    async def _store(self, connection: RedisConnection, keyframe: MultipartKeyframe) -> None:
         try:
             await self._upload(connection, keyframe, await read_first_position(connection) or START)
         except RedisError as why:
@@ -121,7 +120,7 @@ class KeyframeUploader:
         finally:
             keyframe.drop_other_parts()
 
-    async def _upload(self, connection: Connection, keyframe: MultipartKeyframe, first: Position) -> None:
+    async def _upload(self, connection: RedisConnection, keyframe: MultipartKeyframe, first: Position) -> None:
         """Store ``keyframe``, unless another daemon has stored one recently, and delete the keyframes that are no
         longer needed.
 

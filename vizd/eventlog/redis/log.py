@@ -19,29 +19,21 @@ from twisted.internet.task import deferLater
 from twisted.logger import Logger
 from zope.interface import implementer
 
-from vizd.eventlog.block import Block
-from vizd.eventlog.block_head import BlockHead
-from vizd.eventlog.interfaces import ILog, IStalling, Stall
-from vizd.eventlog.keyframe import Keyframe
-from vizd.eventlog.mark_limits import limit_marks
+from vizd.eventlog.block import Block, BlockHead
+from vizd.eventlog.interfaces import STALLED_AFTER_S, ILog, IStalling, Stall, StallDetector
+from vizd.eventlog.keyframe import STATE, Keyframe, MultipartKeyframe
 from vizd.eventlog.memory import MemoryLog
-from vizd.eventlog.multipart_keyframe import STATE, MultipartKeyframe
-from vizd.eventlog.redis.clock import RedisClock
-from vizd.eventlog.redis.connection import Connection, RedisError
-from vizd.eventlog.redis.connector import Connector
+from vizd.eventlog.redis.connection import RedisConnection, RedisError
+from vizd.eventlog.redis.connector import Connector, SentinelWatch
 from vizd.eventlog.redis.entry import EntryDecoder, StoredEntry
 from vizd.eventlog.redis.keyframes import KeyframeUploader, longest_interval_ms
-from vizd.eventlog.redis.node_owners import SILENT_AFTER_S
-from vizd.eventlog.redis.node_takeover import NodeTakeover
+from vizd.eventlog.redis.ownership import SILENT_AFTER_S, NodeTakeover
 from vizd.eventlog.redis.reader import PAGE_ENTRIES, LogReplaced, check_position, read_entries
 from vizd.eventlog.redis.reconnecting import ReconnectingConnection
 from vizd.eventlog.redis.scripts import CHANGE_EPOCH, FOLDS, KEYFRAMES, LOG
-from vizd.eventlog.redis.sentinel import SentinelWatch
-from vizd.eventlog.redis.startup import StartingPoint, open_epoch
-from vizd.eventlog.redis.unread_blocks import UnreadBlock
-from vizd.eventlog.redis.writer import StreamWriter
-from vizd.eventlog.stall import STALLED_AFTER_S, StallDetector
-from vizd.eventlog.window import Position, Publisher, Window, WindowDraft
+from vizd.eventlog.redis.startup import StartingPoint, UnreadBlock, open_epoch
+from vizd.eventlog.redis.writer import RedisClock, StreamWriter
+from vizd.eventlog.window import Position, PublisherId, Window, WindowDraft, limit_marks
 
 __all__ = ["RedisLog"]
 
@@ -51,7 +43,7 @@ MIN_KEPT_WINDOWS = 1_000
 """Windows that stay in the stream, however few fit into the memory of this daemon."""
 READ_DELAY_S = 0.01
 READ_DELAY_SHARE = 0.2
-"""All daemons append at multiples of the pace, see ``Ticker``. They read READ_DELAY_S later, or this fraction of the
+"""All daemons append at multiples of the pace, see ``Coalescer``. They read READ_DELAY_S later, or this fraction of the
 pace if that is less. The windows are then in the stream.
 """
 
@@ -179,7 +171,7 @@ class RedisLog(MemoryLog):
         await self._connection.close()
         self._finish_flush()
 
-    async def _end(self, connection: Connection, why: LogReplaced) -> None:
+    async def _end(self, connection: RedisConnection, why: LogReplaced) -> None:
         """End this log, because Redis contains another one, or because a new one has to begin: positions of this one
         would be wrong.
 
@@ -274,7 +266,7 @@ class RedisLog(MemoryLog):
 
     # Reading.
 
-    async def _check_position(self, connection: Connection) -> int:
+    async def _check_position(self, connection: RedisConnection) -> int:
         asked_ms = self._wall_ms()
         seq, time_ms = await check_position(connection, self.epoch, self._origin, self.head.seq, self._read_point)
         self._clock.process_time(time_ms, asked_ms, self._wall_ms())
@@ -289,7 +281,7 @@ class RedisLog(MemoryLog):
         """
         return self._wall_ms() + self._clock.ahead_ms
 
-    async def _read_stream(self, connection: Connection) -> None:
+    async def _read_stream(self, connection: RedisConnection) -> None:
         seq = await self._check_position(connection)
         self._connection.clear_error("read")
         await self._sentinel.confirm_primary(connection)
@@ -364,7 +356,7 @@ class RedisLog(MemoryLog):
 
     # Nodes.
 
-    async def adopt_orphans(self) -> list[Publisher]:
+    async def adopt_orphans(self) -> list[PublisherId]:
         """See ``NodeTakeover``. A daemon that can't read the log does not take over any nodes."""
         if self.stall is not None or self._monotonic() - self._connection.working_since_s < SILENT_AFTER_S:
             return []
@@ -372,7 +364,7 @@ class RedisLog(MemoryLog):
             return []
         return await self.nodes.adopt_orphans()
 
-    def _command_connection(self) -> Connection:
+    def _command_connection(self) -> RedisConnection:
         if self._stream_writer.connection is None:
             raise RedisError(self._connection.error or "there is no connection to Redis yet")
         return self._stream_writer.connection

@@ -1,8 +1,12 @@
-"""Read the entries of the stream."""
+"""Read the entries of the stream, and find those that can be trimmed.
 
+The ids of entries contain the time of Redis. After a step of its clock, all entries would seem too old, or none.
+"""
+
+from collections import deque
 from dataclasses import dataclass
 
-from vizd.eventlog.redis.connection import Connection
+from vizd.eventlog.redis.connection import RedisConnection
 from vizd.eventlog.redis.entry import StoredEntry
 from vizd.eventlog.redis.scripts import CHECK_POSITION, LOG, STREAM, daemon_key
 from vizd.eventlog.window import Position
@@ -15,6 +19,7 @@ __all__ = [
     "check_position",
     "read_first_position",
     "read_entries",
+    "TrimPoints",
 ]
 
 PAGE_ENTRIES = 120
@@ -63,7 +68,7 @@ class ReadPoint:
 
 
 async def check_position(
-    connection: Connection, epoch: bytes, origin: str, seq: int, point: ReadPoint
+    connection: RedisConnection, epoch: bytes, origin: str, seq: int, point: ReadPoint
 ) -> tuple[int, int]:
     """Check that the log in Redis contains everything that the daemon ``origin`` has read, up to the window ``seq``.
     Return the newest seq of the log and the time of Redis in ms.
@@ -91,7 +96,7 @@ async def check_position(
             raise LogReplaced("there is another log in Redis")
 
 
-async def read_entries(connection: Connection, entry_id: str) -> list[tuple[str, bytes]]:
+async def read_entries(connection: RedisConnection, entry_id: str) -> list[tuple[str, bytes]]:
     """Return the entries after this one, with their ids."""
     answer = await connection.call("XREAD", "COUNT", PAGE_ENTRIES, "STREAMS", STREAM, entry_id)
     if not answer:
@@ -100,7 +105,32 @@ async def read_entries(connection: Connection, entry_id: str) -> list[tuple[str,
     return [(each_id.decode(), fields[1]) for each_id, fields in entries]
 
 
-async def read_first_position(connection: Connection) -> Position | None:
+async def read_first_position(connection: RedisConnection) -> Position | None:
     """Return the position before the first window of the stream; ``None`` if the stream is empty."""
     entries = await connection.call("XRANGE", STREAM, "-", "+", "COUNT", 1)
     return StoredEntry.parse(entries[0][1][1]).before if entries else None
+
+
+INTERVAL_MS = 60_000
+"""The time between two points. A day of history has 1,700 of them."""
+
+
+class TrimPoints:
+    """Entries of the stream, about one a minute, with the time at which their windows end."""
+
+    def __init__(self) -> None:
+        self._points: deque[tuple[int, str]] = deque()
+
+    def add_entry(self, end_ms: int, entry_id: str) -> None:
+        """Add the next entry of the stream, whose window ends at ``end_ms``."""
+        if not self._points or end_ms - self._points[-1][0] >= INTERVAL_MS:
+            self._points.append((end_ms, entry_id))
+
+    def last_ended_entry(self, end_ms: int) -> str | None:
+        """Return the id of an entry before which all windows had ended at ``end_ms``; ``None`` if there is none.
+
+        :param end_ms: must not decrease, because earlier points are forgotten.
+        """
+        while len(self._points) > 1 and self._points[1][0] <= end_ms:
+            self._points.popleft()
+        return self._points[0][1] if self._points and self._points[0][0] <= end_ms else None

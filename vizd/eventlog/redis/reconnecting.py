@@ -10,7 +10,7 @@ from twisted.internet.defer import CancelledError, Deferred, ensureDeferred
 from twisted.internet.task import deferLater
 from twisted.logger import Logger
 
-from vizd.eventlog.redis.connection import Connection, RedisError
+from vizd.eventlog.redis.connection import RedisConnection, RedisError
 from vizd.eventlog.redis.connector import Connector
 from vizd.eventlog.redis.reader import LogReplaced
 
@@ -23,7 +23,7 @@ RETRY_S = 0.5
 refuses its windows.
 """
 
-Work = Callable[[Connection], Coroutine[Any, Any, None]]
+Work = Callable[[RedisConnection], Coroutine[Any, Any, None]]
 
 
 class ReconnectingConnection:
@@ -38,7 +38,7 @@ class ReconnectingConnection:
         reactor: Any,
         monotonic: Callable[[], float],
         on_error: Callable[[], object],
-        on_replaced: Callable[[Connection, LogReplaced], Coroutine[Any, Any, None]],
+        on_replaced: Callable[[RedisConnection, LogReplaced], Coroutine[Any, Any, None]],
     ) -> None:
         """
         :param on_error: is called when there is an error.
@@ -51,7 +51,7 @@ class ReconnectingConnection:
         self._on_replaced = on_replaced
         self._works: list[tuple[str, Work]] = []
         self._loop: Deferred[None] | None = None
-        self._connection: Connection | None = None
+        self._connection: RedisConnection | None = None
         self._tasks: list[Deferred[None]] = []
         self._failed: Deferred[None] = Deferred()
         self._errors: dict[str, str] = {}
@@ -122,7 +122,7 @@ class ReconnectingConnection:
         if connection is not None:
             await connection.close()
 
-    async def _run_task(self, name: str, work: Work, connection: Connection) -> None:
+    async def _run_task(self, name: str, work: Work, connection: RedisConnection) -> None:
         try:
             try:
                 await work(connection)

@@ -5,8 +5,7 @@ from typing import Any
 import msgspec
 
 from vizd.eventlog.window import Position
-from vizd.insight.rule import NodeRule, Threshold, Wording, after_s
-from vizd.insight.subjects import Subjects
+from vizd.insight.rule import NodeRule, Subjects, Threshold, Wording, after_s
 from vizd.verdicts.cluster import Cluster
 from vizd.verdicts.event import Event
 

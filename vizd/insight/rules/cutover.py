@@ -3,8 +3,7 @@
 import msgspec
 
 from vizd.eventlog.window import Position
-from vizd.insight.rule import Rule, Wording, after_s
-from vizd.insight.subjects import Subjects
+from vizd.insight.rule import Rule, Subjects, Wording, after_s
 from vizd.verdicts.event import Event
 
 __all__ = ["CutoverWithoutSnapshot"]

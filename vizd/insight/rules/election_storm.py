@@ -3,8 +3,7 @@
 import msgspec
 
 from vizd.eventlog.window import Position
-from vizd.insight.rule import Rule, Threshold, Wording
-from vizd.insight.subjects import Subjects
+from vizd.insight.rule import Rule, Subjects, Threshold, Wording
 from vizd.verdicts.event import Event
 from vizd.verdicts.phrases import duration_text
 

@@ -4,8 +4,7 @@ from collections.abc import Mapping
 from typing import ClassVar
 
 from vizd.eventlog.window import Position
-from vizd.insight.rule import Rule, Threshold, Wording
-from vizd.insight.subjects import Subjects
+from vizd.insight.rule import Rule, Subjects, Threshold, Wording
 from vizd.verdicts.event import Event
 from vizd.verdicts.phrases import duration_text
 from vizd.verdicts.status import DEAD, NOT_REPORTING, PARTITIONED, UNREACHABLE, NodeStatus

@@ -3,8 +3,7 @@ that reads them late.
 """
 
 from vizd.eventlog.window import CLOSED, SILENT, PublisherMark
-from vizd.insight.rule import NodeRule, Rule, Threshold, Wording, after_s
-from vizd.insight.subjects import Subjects
+from vizd.insight.rule import NodeRule, Rule, Subjects, Threshold, Wording, after_s
 from vizd.verdicts.phrases import duration_text
 from vizd.verdicts.status import ENDED, FORGOTTEN, LEFT, TALKING, NodeStatus
 

@@ -1,7 +1,6 @@
 """Rules about storage engines whose writes stall."""
 
-from vizd.insight.rule import NodeRule, Wording, after_s
-from vizd.insight.subjects import Subjects
+from vizd.insight.rule import NodeRule, Subjects, Wording, after_s
 from vizd.verdicts.event import Event
 
 __all__ = ["StallWithoutCompaction", "WritePressure"]

@@ -3,8 +3,7 @@
 import msgspec
 
 from vizd.eventlog.window import Position
-from vizd.insight.rule import Rule, Wording
-from vizd.insight.subjects import Subjects
+from vizd.insight.rule import Rule, Subjects, Wording
 from vizd.verdicts.event import Event
 
 __all__ = ["TwoLeaders"]

@@ -6,11 +6,9 @@ to a stall. The caller takes the frequent readings (fsync, slot heat, write pres
 
 from collections.abc import Callable
 
-from vizd.sim.model.compaction import LEVELS, Compactor
+from vizd.sim.model.compaction import LEVELS, SLOTS, Compactor, Heat
 from vizd.sim.model.context import SimulationContext
-from vizd.sim.model.disk import Disk
-from vizd.sim.model.heat import SLOTS, Heat
-from vizd.sim.model.replica import Replica
+from vizd.sim.model.replica import Disk, Replica
 from vizd.wire.vizd_pb2 import (
     FLUSH_REASON_MANUAL,
     FLUSH_REASON_MEMTABLE_SIZE,
@@ -254,7 +252,7 @@ class StorageEngine:
             self._replica.after(500, lambda: self._raise_pressure_step(max_pressure, stalled_ms))
         else:
             self._report_stalls_until(
-                self._l0_files_at_stall(), self._context.timeline.now_ms + stalled_ms, then=self._relieve_pressure
+                self._l0_files_at_stall(), self._context.scheduler.now_ms + stalled_ms, then=self._relieve_pressure
             )
 
     def _l0_files_at_stall(self) -> int:
@@ -270,7 +268,7 @@ class StorageEngine:
         self._replica.report_lsm(self._write_pressure_event())
 
     def _report_stalls_until(self, files: int, until_ms: float, then: Callable[[], object]) -> None:
-        if self._context.timeline.now_ms >= until_ms:
+        if self._context.scheduler.now_ms >= until_ms:
             then()
             return
         self._replica.report_lsm(LsmEvt(l0_stall=LsmEvt.L0Stall(file_count=files, threshold=L0_STALL_THRESHOLD)))
@@ -285,7 +283,7 @@ class StorageEngine:
             files += 1
             self._flush_memtable(then=self._waiting_files.append)
         if files > L0_STALL_THRESHOLD:
-            self._report_stalls_until(files, self._context.timeline.now_ms + 0.6 * step_ms, then=lambda: None)
+            self._report_stalls_until(files, self._context.scheduler.now_ms + 0.6 * step_ms, then=lambda: None)
         self._replica.after(step_ms, lambda: self._accumulate_l0_files(files))
 
     def _compact_waiting_files(self) -> None:

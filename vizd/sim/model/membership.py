@@ -98,7 +98,7 @@ class Membership:
                 self._end_process(node, self._context.rng.uniform(4_500, 8_500), lambda: None, crashed=False)
 
         self._add_for(self._cut_off_nodes, {node}, _HANDOVER_MS)
-        self._context.timeline.after(_HANDOVER_MS, go)
+        self._context.scheduler.after(_HANDOVER_MS, go)
 
     def _add_for(self, faulty: set[int], nodes: set[int], for_ms: float) -> None:
         nodes -= faulty
@@ -108,7 +108,7 @@ class Membership:
             self._process_change()
 
         faulty.update(nodes)
-        self._context.timeline.after(for_ms, recover)
+        self._context.scheduler.after(for_ms, recover)
         self._process_change()
 
     def _end_process(self, node: int, for_ms: float, then: Callable[[], object], *, crashed: bool) -> None:
@@ -123,7 +123,7 @@ class Membership:
         if node not in self.down_nodes:
             self.down_nodes.add(node)
             self.frozen_nodes.discard(node)
-            self._context.timeline.after(for_ms, start)
+            self._context.scheduler.after(for_ms, start)
             self._on_ended(node)
             self._process_change()
 

@@ -22,11 +22,11 @@ class ElectionSchedule:
     def __init__(self, context: SimulationContext) -> None:
         """:param context: its pace has the shortest time between two elections."""
         self._context = context
-        self._free_ms = float(context.timeline.now_ms)
+        self._free_ms = float(context.scheduler.now_ms)
 
     def reserve_delay_ms(self) -> float:
         """Reserve the next time for an election and return the delay until then."""
-        now_ms = self._context.timeline.now_ms
+        now_ms = self._context.scheduler.now_ms
         begins_ms = max(self._free_ms, now_ms + self._context.rng.uniform(150, 300))
         self._free_ms = begins_ms + self._context.pace.election_ms
         return begins_ms - now_ms
@@ -107,7 +107,7 @@ class RaftGroup:
             self._report(self.leader, RaftEvt(step_down=RaftEvt.StepDown()))
             self.leader = None
             heir = self._context.rng.choice(others)
-            self._context.timeline.after(self._context.rng.uniform(5, 30), lambda: self._request_votes(heir))
+            self._context.scheduler.after(self._context.rng.uniform(5, 30), lambda: self._request_votes(heir))
 
     def step_down(self) -> None:
         """Let the leader step down. Another one is elected soon."""
@@ -139,22 +139,22 @@ class RaftGroup:
         """Remove the leader without a report from it. Another one is elected soon."""
         if self.leader is not None:
             former, self.leader = self.leader, None
-            self._context.timeline.after(self._elections.reserve_delay_ms(), lambda: self._start_election(former))
+            self._context.scheduler.after(self._elections.reserve_delay_ms(), lambda: self._start_election(former))
 
     def start_election_storm(self, for_ms: float) -> None:
         """Elect one leader after another for ``for_ms``, about two in a second."""
-        until_ms = self._context.timeline.now_ms + for_ms
+        until_ms = self._context.scheduler.now_ms + for_ms
 
         def again() -> None:
-            if self._context.timeline.now_ms < until_ms:
+            if self._context.scheduler.now_ms < until_ms:
                 self._elect_again()
-                self._context.timeline.after(self._context.rng.uniform(*_STORM_PAUSE_MS), again)
+                self._context.scheduler.after(self._context.rng.uniform(*_STORM_PAUSE_MS), again)
 
         again()
 
     def split_votes(self, for_ms: float) -> None:
         """Let the leader step down, and let each candidate receive only its own vote for ``for_ms``."""
-        self._contended_until_ms = self._context.timeline.now_ms + for_ms
+        self._contended_until_ms = self._context.scheduler.now_ms + for_ms
         self.step_down()
 
     def elect_second_leader(self) -> None:
@@ -184,7 +184,7 @@ class RaftGroup:
 
         candidate, self.leader = self.leader, None
         self._request_votes(candidate)
-        self._context.timeline.after(for_ms, recover)
+        self._context.scheduler.after(for_ms, recover)
 
     def _elect_again(self) -> None:
         self.transfer_leadership()
@@ -192,23 +192,23 @@ class RaftGroup:
     def _start_election(self, former: int | None) -> None:
         present = self.majority
         if not present:
-            self._context.timeline.after(_WITHOUT_QUORUM_MS, lambda: self._start_election(former))
+            self._context.scheduler.after(_WITHOUT_QUORUM_MS, lambda: self._start_election(former))
             return
         self._request_votes(self._context.rng.choice([node for node in present if node != former] or present))
 
     def _request_votes(self, candidate: int) -> None:
         self.term += 1
         self._report(candidate, RaftEvt(vote_req=RaftEvt.VoteReq(from_node=candidate)))
-        self._context.timeline.after(self._context.rng.uniform(1, 8), lambda: self._count_votes(candidate))
+        self._context.scheduler.after(self._context.rng.uniform(1, 8), lambda: self._count_votes(candidate))
 
     def _count_votes(self, candidate: int) -> None:
-        timeline, rng, present = self._context.timeline, self._context.rng, self.majority
+        scheduler, rng, present = self._context.scheduler, self._context.rng, self.majority
         if candidate not in present:
             self._start_election(candidate)
-        elif timeline.now_ms < self._contended_until_ms and len(present) > 1:
+        elif scheduler.now_ms < self._contended_until_ms and len(present) > 1:
             self._report_vote(candidate, candidate)
             again_ms = max(rng.uniform(150, 300), _CONTENTION_PACE * self._context.pace.election_ms)
-            timeline.after(again_ms, lambda: self._start_election(candidate))
+            scheduler.after(again_ms, lambda: self._start_election(candidate))
         else:
             for voter in present:
                 self._report_vote(candidate, voter)

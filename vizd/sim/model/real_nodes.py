@@ -1,19 +1,37 @@
-"""The events that real nodes publish today, and their node numbers.
+"""Nodes that report only what real NoriKV nodes report, for ``--as-of-today``.
 
 Nodes report all Wal, Lsm and SlotHeat events, Compaction events without schedules and progress, and of Raft only
 ``LeaderElected``. They do not report Swim, Shard and Cache yet. The node number in engine events is a hash of the node
 name. In ``LeaderElected`` it is a hash of the name of the node's Raft server, which differs for each shard, so the two
 never match. ``today_engine`` and ``today_raft`` have the behaviour of engines and Raft groups, and ``shard_opener``
 decides when shards open.
+
+Nodes report nothing about a shard that is not open. Such a shard is healthy.
 """
 
+from collections.abc import Callable, Mapping, Sequence, Set
 from dataclasses import replace
+from functools import partial
+from math import inf
 from zlib import crc32
 
-from vizd.sim.model.pace import Pace
-from vizd.wire.vizd_pb2 import VizEvent
+from vizd.sim.model.compaction import Compactor
+from vizd.sim.model.context import Pace, SimulationContext
+from vizd.sim.model.engine import L0_STALL_THRESHOLD, StorageEngine
+from vizd.sim.model.raft import ElectionSchedule, RaftGroup
+from vizd.sim.model.replica import Disk
+from vizd.wire.vizd_pb2 import CompEvt, LsmEvt, VizEvent, WalEvt
 
-__all__ = ["default_rate", "is_reported_today", "node_number", "todays_pace", "raft_server_number"]
+__all__ = [
+    "default_rate",
+    "is_reported_today",
+    "node_number",
+    "todays_pace",
+    "raft_server_number",
+    "TodaysEngine",
+    "TodaysRaftGroup",
+    "ShardOpener",
+]
 
 _RATE_AT_REST = 25 / 3
 _COMPACTION_KINDS = {"start", "finish", "bandit_selection", "bandit_reward"}
@@ -54,3 +72,249 @@ def node_number(node_name: str) -> int:
 def raft_server_number(node_name: str, shard: int) -> int:
     """Return the node number of the Raft server for ``shard``: the CRC-32 of ``name-shardN``."""
     return crc32(f"{node_name}-shard{shard}".encode())
+
+
+_RAFT_LOG_NODE = 0
+"""The node number in WAL events of a Raft log, which does not know its node."""
+_HIGH_SHARE = 0.5
+_MOST_WRITES = 0.52
+"""The share of writes at the highest pressure. It is never 1, because clients always read, too."""
+_READ_SHARE = 0.1
+"""The part of the distance to the target share that each read removes."""
+_MAX_ENCODED_FSYNCS = 1_000
+
+
+class TodaysCompactor(Compactor):
+    """Reports a slot's numbers from before the selection. A slot that was never selected has an infinite score."""
+
+    def _selection_event(self, slot: int, explored: bool) -> CompEvt.BanditSelection:
+        selection = super()._selection_event(slot, explored)
+        selection.selection_count -= 1
+        if not selection.selection_count:
+            selection.ucb_score, selection.avg_reward = inf, 0
+        return selection
+
+
+class TodaysEngine(StorageEngine):
+    """A storage engine that is closed until ``open`` is called, and again after the node's process has ended."""
+
+    compactor_type = TodaysCompactor
+
+    def __init__(self, context: SimulationContext, node: int, shard: int, disk: Disk) -> None:
+        """Create a closed engine. The parameters are those of ``StorageEngine``."""
+        super().__init__(context, node, shard, disk)
+        self.is_open = False
+        self.is_busy = True  # Until it is open, scenarios wait for it or leave it out.
+        self._segment = self._file = 0
+        self._seqno = 1
+        self._has_logs = False
+        self._truncated: dict[int, int] = {}
+        self._write_share = _MOST_WRITES * self._pressure
+        self._is_raft_log = False
+        self._raft_log_fsyncs: dict[bytes, bytes] = {}
+
+    def open(self, after_kill: bool) -> None:
+        """Start the engine.
+
+        :param after_kill: whether the previous process was killed and therefore did not close its logs.
+        """
+        self.is_open = True
+        self.is_busy = False
+        if after_kill and self._has_logs:
+            self.report_truncated_log()
+        self._has_logs = True
+
+    def reset(self) -> None:
+        """Close the engine, because the node's process has ended."""
+        super().reset()
+        self.is_open = False
+        self.is_busy = True
+
+    def report_truncated_log(self) -> None:
+        """Report that the zeros after the last record of both logs were cut off; once per segment."""
+        for node, segment in ((self.node, self._segment), (_RAFT_LOG_NODE, 0)):
+            if self._truncated.get(node) != segment:
+                self._truncated[node] = segment
+                wal = WalEvt(node=node, seg=segment, corruption_truncated=WalEvt.CorruptionTruncated())
+                self._context.report(self.node, VizEvent(owner_shard=self.shard, wal=wal))
+
+    def encode_fsync(self, usual_ms: float) -> bytes:
+        """Return a Wal.Fsync event, alternately of the engine's log and of the Raft log."""
+        encoded = super().encode_fsync(usual_ms)
+        self._is_raft_log = not self._is_raft_log
+        if not self._is_raft_log:
+            return encoded
+        if encoded not in self._raft_log_fsyncs:
+            if len(self._raft_log_fsyncs) >= _MAX_ENCODED_FSYNCS:
+                self._raft_log_fsyncs.clear()
+            event = VizEvent.FromString(encoded)
+            event.wal.node, event.wal.seg = _RAFT_LOG_NODE, 0
+            self._raft_log_fsyncs[encoded] = event.SerializeToString()
+        return self._raft_log_fsyncs[encoded]
+
+    def move_hot_slot(self) -> None:
+        """Let clients read: the hot slot moves, and the share of writes falls."""
+        super().move_hot_slot()
+        self._write_share += _READ_SHARE * (_MOST_WRITES * self._pressure - self._write_share)
+
+    def _write_pressure_event(self) -> LsmEvt:
+        """Return the share of writes among all operations. It only changes when there are operations."""
+        self._write_share = max(self._write_share, _MOST_WRITES * self._pressure)
+        ratio = round(self._write_share, 4)
+        reading = LsmEvt.WritePressureUpdate(ratio=ratio, high=ratio > _HIGH_SHARE, threshold=_HIGH_SHARE)
+        return LsmEvt(node=self.node, write_pressure_update=reading)
+
+    def _l0_files_at_stall(self) -> int:
+        """Return a number below the threshold, because such stalls are caused by a full memtable."""
+        return self._context.rng.randrange(L0_STALL_THRESHOLD)
+
+
+_ELECTION_MS = 150, 300
+_SECOND_ELECTION_MS = 600, 1_200
+
+
+class TodaysRaftGroup(RaftGroup):
+    """A Raft group whose replicas take part while the shard is open on their node.
+
+    The term is lost when no running process knows it. A leader without a majority does not step down.
+
+    :ivar finds_peers: whether replicas reach each other. If not, no leader is elected, unless there is only one
+        replica.
+    """
+
+    def __init__(
+        self,
+        context: SimulationContext,
+        elections: ElectionSchedule,
+        shard: int,
+        replicas: list[int],
+        unreachable_nodes: Set[int],
+        isolated_nodes: Set[int] = frozenset(),
+    ) -> None:
+        """Create a group without a leader. The parameters are those of ``RaftGroup``."""
+        super().__init__(context, elections, shard, replicas, unreachable_nodes, isolated_nodes)
+        self.leader = None
+        self.term = 0
+        self.checks_quorum = False
+        self.finds_peers = True
+        self._open: set[int] = set()
+        self._know_term: set[int] = set()
+        self._has_begun = False
+
+    @property
+    def reachable_replicas(self) -> list[int]:
+        """The open replicas that can be reached and reach each other."""
+        present = [node for node in super().reachable_replicas if node in self._open]
+        return present if self.finds_peers else present[:1]
+
+    def open(self, node: int) -> None:
+        """Add the replica on ``node`` to the group. The first replica ever starts an election."""
+        self._open.add(node)
+        if self._know_term:
+            self._know_term.add(node)
+        self.check_quorum()
+        if not self._has_begun:
+            self._has_begun = True
+            after, uniform = self._context.scheduler.after, self._context.rng.uniform
+            after(uniform(*_ELECTION_MS), lambda: self._start_election(None))
+            # The shortest election timeout is as long as the heartbeat interval, so a second election follows.
+            after(uniform(*_SECOND_ELECTION_MS), self._elect_again)
+
+    def close(self, node: int) -> None:
+        """Remove the replica on ``node``, whose process has ended. The term was only in its memory."""
+        super().close(node)
+        self._open.discard(node)
+        self._know_term.discard(node)
+        if not self._know_term:
+            self.term = 0
+
+    def _elect_again(self) -> None:
+        """Elect a random open replica in the next term, or in the one after it if an election had no winner."""
+        present = self.majority
+        if self.leader is not None and present:
+            self.term += self._context.rng.randint(1, 2)
+            self._know_term.update(present)
+            self.leader = self._context.rng.choice(present)
+            self.report_leader()
+
+    def _request_votes(self, candidate: int) -> None:
+        self._know_term.update(self.reachable_replicas)
+        super()._request_votes(candidate)
+
+
+_FIRST_REQUEST_MS = 500, 30_000
+_NEXT_REQUEST_MS = 20_000, 60_000
+_SPREAD_MS = 150
+"""The replicas of a requested shard open within this time."""
+_NOTIFICATION_DELAY_MS = 100
+
+
+class ShardOpener:
+    """Opens the shards of one cluster."""
+
+    def __init__(
+        self,
+        context: SimulationContext,
+        groups: Sequence[TodaysRaftGroup],
+        engines: Mapping[tuple[int, int], TodaysEngine],
+        down_nodes: Set[int],
+        on_opened: Callable[[], object],
+    ) -> None:
+        """
+        :param engines: the storage engines, by node and shard.
+        :param down_nodes: nodes whose processes do not run. The caller updates this set.
+        :param on_opened: called after shards have opened, at most ten times a second.
+        """
+        self._context = context
+        self._groups = groups
+        self._engines = engines
+        self._down_nodes = down_nodes
+        self._on_opened = on_opened
+        self._killed_nodes: set[int] = set()
+        self._is_notification_scheduled = False
+
+    def start_nodes(self) -> None:
+        """Start all nodes. Clients request each shard within 30 s."""
+        for group in self._groups:
+            if group.shard == 0:
+                for node in group.replicas:
+                    self._open_replica(group, node)
+            else:
+                self._context.scheduler.after(
+                    self._context.rng.uniform(*_FIRST_REQUEST_MS), partial(self._request_shard, group)
+                )
+
+    def restart_node(self, node: int, killed: bool) -> None:
+        """Start a new process on ``node``. Clients request its shards within a minute.
+
+        :param killed: whether the previous process was killed and therefore did not close its logs.
+        """
+        (self._killed_nodes.add if killed else self._killed_nodes.discard)(node)
+        for group in self._groups:
+            if node in group.replicas:
+                if group.shard == 0:
+                    self._open_replica(group, node)
+                else:
+                    self._context.scheduler.after(
+                        self._context.rng.uniform(*_NEXT_REQUEST_MS), partial(self._request_shard, group)
+                    )
+
+    def _request_shard(self, group: TodaysRaftGroup) -> None:
+        for node in group.replicas:
+            self._context.scheduler.after(
+                self._context.rng.uniform(0, _SPREAD_MS), partial(self._open_replica, group, node)
+            )
+
+    def _open_replica(self, group: TodaysRaftGroup, node: int) -> None:
+        engine = self._engines[node, group.shard]
+        if node in self._down_nodes or engine.is_open:
+            return
+        engine.open(after_kill=node in self._killed_nodes)
+        group.open(node)
+        if not self._is_notification_scheduled:
+            self._is_notification_scheduled = True
+            self._context.scheduler.after(_NOTIFICATION_DELAY_MS, self._notify_opened)
+
+    def _notify_opened(self) -> None:
+        self._is_notification_scheduled = False
+        self._on_opened()

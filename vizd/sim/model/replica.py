@@ -1,11 +1,11 @@
-"""The replica of one shard on one node: it reports events under their numbers and schedules calls."""
+"""The replica of one shard on one node, and the disk of the node, which can become slow."""
 
 from collections.abc import Callable
 
-from vizd.sim.model.context import SimulationContext
+from vizd.sim.model.context import Scheduler, SimulationContext
 from vizd.wire.vizd_pb2 import CompEvt, LsmEvt, VizEvent, WalEvt
 
-__all__ = ["Replica"]
+__all__ = ["Replica", "Disk"]
 
 
 class Replica:
@@ -22,9 +22,9 @@ class Replica:
         self._life = 1
 
     def after(self, delay_ms: float, call: Callable[[], object]) -> None:
-        """Schedule a call as ``Timeline.after`` does. It is cancelled when the process ends."""
+        """Schedule a call as ``Scheduler.after`` does. It is cancelled when the process ends."""
         life = self._life
-        self.context.timeline.after(delay_ms, lambda: call() if life == self._life else None)
+        self.context.scheduler.after(delay_ms, lambda: call() if life == self._life else None)
 
     def cancel_calls(self) -> None:
         """Cancel all scheduled calls, because the process has ended."""
@@ -49,3 +49,33 @@ class Replica:
     def _report(self, event: VizEvent) -> None:
         event.owner_shard = self.shard
         self.context.report(self.node, event)
+
+
+_STEPS = 12
+_STEP_MS = 1_000
+
+
+class Disk:
+    """The disk that all engines of a node share.
+
+    :ivar slowness: the factor by which an fsync takes longer than on a normal disk.
+    """
+
+    def __init__(self) -> None:
+        self.slowness = 1.0
+
+    def slow_down(self, scheduler: Scheduler, slowness: float, for_ms: float) -> None:
+        """Become slower over 12 s, stay slow for ``for_ms``, and recover over 12 s.
+
+        :param slowness: the highest ``slowness``.
+        """
+        for step in range(1, _STEPS + 1):
+            # Equal factors per step, because charts show latencies on a logarithmic scale.
+            self._schedule_slowness(scheduler, step * _STEP_MS, slowness ** (step / _STEPS))
+            self._schedule_slowness(scheduler, (_STEPS + step) * _STEP_MS + for_ms, slowness ** (1 - step / _STEPS))
+
+    def _schedule_slowness(self, scheduler: Scheduler, delay_ms: float, slowness: float) -> None:
+        def become() -> None:
+            self.slowness = slowness
+
+        scheduler.after(delay_ms, become)

@@ -70,7 +70,7 @@ class ShardMoves:
         target = rng.choice(free or [node for node in group.replicas if node != group.leader] or group.replicas)
         self._moving.add(group.shard)
         self._report(group, target, SHARD_KIND_PLAN)
-        after = self._context.timeline.after
+        after = self._context.scheduler.after
         snapshot_ms = 500 + rng.uniform(3_000, 8_000)
         after(500, lambda: self._report(group, target, SHARD_KIND_SNAPSHOT_START))
         if torn:
@@ -83,11 +83,11 @@ class ShardMoves:
         if self._can_move(group):
             self._move(group)
         else:
-            self._context.timeline.after(_RETRY_MS, lambda: self._repeat_move(group))
+            self._context.scheduler.after(_RETRY_MS, lambda: self._repeat_move(group))
 
     def _cut_over(self, group: RaftGroup, target: int, with_lead: bool) -> None:
         if not group.majority or self._isolated_nodes or target in self._unreachable_nodes:
-            self._context.timeline.after(_RETRY_MS, lambda: self._cut_over(group, target, with_lead))
+            self._context.scheduler.after(_RETRY_MS, lambda: self._cut_over(group, target, with_lead))
             return
         self._report(group, target, SHARD_KIND_CUTOVER)
         self._moving.discard(group.shard)

@@ -44,7 +44,7 @@ class Swim:
 
     def probe(self, subjects: Iterable[int]) -> None:
         """Let the others notice a change: these nodes may be missing, and the missed ones may be back."""
-        rng, after = self._context.rng, self._context.timeline.after
+        rng, after = self._context.rng, self._context.scheduler.after
         observers = rng.sample(self._nodes, len(self._nodes))
         for subject in sorted({*subjects, *self._missed}):
             known = self._missed.get(subject, {})
@@ -77,17 +77,17 @@ class Swim:
             self._report(node, node, SWIM_KIND_ALIVE)
 
     def _update_view(self, observer: int, subject: int) -> None:
-        reaches, timeline = self._reaches(observer, subject), self._context.timeline
+        reaches, scheduler = self._reaches(observer, subject), self._context.scheduler
         missed = self._missed.get(subject, {})
         if reaches and observer in missed:
             self._forget(observer, subject)
             self._report(observer, subject, SWIM_KIND_ALIVE)
         elif reaches is False and observer not in missed and len(missed) < _MAX_OBSERVERS:
             delay_ms = round(self._context.rng.uniform(*_CONFIRM_MS))
-            self._missed.setdefault(subject, {})[observer] = timeline.now_ms + delay_ms
+            self._missed.setdefault(subject, {})[observer] = scheduler.now_ms + delay_ms
             self._report(observer, subject, SWIM_KIND_SUSPECT)
-            timeline.after(delay_ms, partial(self._update_view, observer, subject))
-        elif reaches is False and (due_ms := missed.get(observer)) is not None and due_ms <= timeline.now_ms:
+            scheduler.after(delay_ms, partial(self._update_view, observer, subject))
+        elif reaches is False and (due_ms := missed.get(observer)) is not None and due_ms <= scheduler.now_ms:
             missed[observer] = None
             self._report(observer, subject, SWIM_KIND_CONFIRM)
 

@@ -6,11 +6,7 @@ that describes it. This module gives them their names.
 
 from collections.abc import Mapping
 
-from vizd.sim.scenarios import engines as engine_scenarios
-from vizd.sim.scenarios import healthy as healthy_scenarios
-from vizd.sim.scenarios import nodes as node_scenarios
-from vizd.sim.scenarios import publishing as publishing_scenarios
-from vizd.sim.scenarios import shards as shard_scenarios
+from vizd.sim.scenarios import engines, healthy, nodes, publishing, shards
 from vizd.sim.scenarios.base import Scenario
 from vizd.sim.scenarios.real_nodes import TODAYS_SCENARIOS
 
@@ -19,11 +15,11 @@ __all__ = ["DEFAULT_SCENARIO", "SCENARIOS", "possible_scenarios"]
 DEFAULT_SCENARIO = "lively"
 
 SCENARIOS: Mapping[str, Scenario] = {
-    **healthy_scenarios.SCENARIOS,
-    **node_scenarios.SCENARIOS,
-    **shard_scenarios.SCENARIOS,
-    **engine_scenarios.SCENARIOS,
-    **publishing_scenarios.SCENARIOS,
+    **healthy.SCENARIOS,
+    **nodes.SCENARIOS,
+    **shards.SCENARIOS,
+    **engines.SCENARIOS,
+    **publishing.SCENARIOS,
 }
 """The scenarios by name, without those that need ``--as-of-today``."""
 

@@ -4,13 +4,12 @@ from collections import Counter
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass
 
-from vizd.sim.model.context import SimulationContext
-from vizd.sim.model.disk import Disk
+from vizd.sim.model.context import SimulationContext, Uplink
 from vizd.sim.model.engine import StorageEngine
 from vizd.sim.model.membership import Membership
 from vizd.sim.model.raft import RaftGroup
+from vizd.sim.model.replica import Disk
 from vizd.sim.model.shard_moves import ShardMoves
-from vizd.sim.model.uplink import Uplink
 
 __all__ = ["MINUTE_MS", "ScenarioCluster", "Scenario"]
 
@@ -76,9 +75,9 @@ class ScenarioCluster:
 
         def once() -> None:
             act(self)
-            self.context.timeline.after(every_ms, once)
+            self.context.scheduler.after(every_ms, once)
 
-        self.context.timeline.after(first_ms, once)
+        self.context.scheduler.after(first_ms, once)
 
 
 @dataclass(frozen=True, slots=True)

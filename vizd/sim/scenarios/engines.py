@@ -47,7 +47,7 @@ def _slow_disk(cluster: ScenarioCluster) -> None:
     cluster.schedule_repeatedly(
         3_000,
         MINUTE_MS,
-        lambda cluster: cluster.disks[cluster.busiest_leader()].slow_down(cluster.context.timeline, 40, 15_000),
+        lambda cluster: cluster.disks[cluster.busiest_leader()].slow_down(cluster.context.scheduler, 40, 15_000),
     )
 
 

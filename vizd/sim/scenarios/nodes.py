@@ -30,7 +30,7 @@ def _crash(cluster: ScenarioCluster) -> None:
 
 def _catch_up(cluster: ScenarioCluster, node: int, led: Sequence[RaftGroup]) -> None:
     """Flush what the node missed, then return the leaderships that it had."""
-    after, pace = cluster.context.timeline.after, cluster.context.pace
+    after, pace = cluster.context.scheduler.after, cluster.context.pace
     flushes = cluster.engines_of(node)[: round(_CATCH_UP_MS / pace.cycle_ms)]
     for turn, engine in enumerate(flushes):
         after(turn * pace.cycle_ms, engine.flush)
@@ -78,7 +78,7 @@ def _flapping(cluster: ScenarioCluster) -> None:
 def _flap(cluster: ScenarioCluster) -> None:
     node = cluster.context.rng.choice(cluster.nodes)
     for turn in range(_FLAPS):
-        cluster.context.timeline.after(turn * _FLAP_MS, partial(cluster.membership.suspect_temporarily, node))
+        cluster.context.scheduler.after(turn * _FLAP_MS, partial(cluster.membership.suspect_temporarily, node))
 
 
 SCENARIOS: Mapping[str, Scenario] = {

@@ -2,7 +2,7 @@
 
 from collections.abc import Mapping
 
-from vizd.sim.model.uplink import Uplink
+from vizd.sim.model.context import Uplink
 from vizd.sim.scenarios.base import MINUTE_MS, Scenario, ScenarioCluster
 from vizd.sim.scenarios.healthy import start_healthy_activity
 
@@ -29,7 +29,7 @@ def _pause_uplink(cluster: ScenarioCluster, uplink: Uplink, for_ms: float) -> No
         uplink.is_paused = False
 
     uplink.is_paused = True
-    cluster.context.timeline.after(for_ms, resume)
+    cluster.context.scheduler.after(for_ms, resume)
 
 
 def _lossy_node(cluster: ScenarioCluster) -> None:
@@ -56,7 +56,7 @@ def _duplicate_process(cluster: ScenarioCluster) -> None:
         uplink.has_duplicate = False
 
     uplink.has_duplicate = True
-    cluster.context.timeline.after(20_000, be_one_again)
+    cluster.context.scheduler.after(20_000, be_one_again)
     for group in cluster.groups_led_by(node):  # The second process leads nothing.
         group.remove_leader()
 
@@ -69,7 +69,7 @@ def _clock_skew(cluster: ScenarioCluster) -> None:
 def _set_a_clock_wrong(cluster: ScenarioCluster) -> None:
     rng, clock_errors_ms = cluster.context.rng, cluster.clock_errors_ms
     clock_errors_ms[rng.choice(cluster.nodes)] = rng.choice((-1, 1)) * _CLOCK_OFF_MS
-    cluster.context.timeline.after(20_000, clock_errors_ms.clear)
+    cluster.context.scheduler.after(20_000, clock_errors_ms.clear)
 
 
 def _late_daemon(cluster: ScenarioCluster) -> None:
@@ -79,7 +79,7 @@ def _late_daemon(cluster: ScenarioCluster) -> None:
 
 def _set_all_clocks_back(cluster: ScenarioCluster) -> None:
     cluster.clock_errors_ms.update(dict.fromkeys(cluster.nodes, -_CLOCK_OFF_MS))
-    cluster.context.timeline.after(20_000, cluster.clock_errors_ms.clear)
+    cluster.context.scheduler.after(20_000, cluster.clock_errors_ms.clear)
 
 
 SCENARIOS: Mapping[str, Scenario] = {

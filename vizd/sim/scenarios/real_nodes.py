@@ -4,7 +4,7 @@ from collections.abc import Mapping
 from functools import partial
 from typing import cast
 
-from vizd.sim.model.today_raft import TodaysRaftGroup
+from vizd.sim.model.real_nodes import TodaysRaftGroup
 from vizd.sim.scenarios.base import MINUTE_MS, Scenario, ScenarioCluster
 from vizd.sim.scenarios.healthy import start_healthy_activity
 
@@ -42,7 +42,7 @@ def _rolling_restart(cluster: ScenarioCluster) -> None:
 
 def _restart_all(cluster: ScenarioCluster) -> None:
     for turn, node in enumerate(cluster.nodes[:_RESTARTED_NODES]):
-        cluster.context.timeline.after(turn * _RESTART_EVERY_MS, partial(cluster.membership.crash, node, _RESTART_MS))
+        cluster.context.scheduler.after(turn * _RESTART_EVERY_MS, partial(cluster.membership.crash, node, _RESTART_MS))
 
 
 def _no_leader(cluster: ScenarioCluster) -> None:

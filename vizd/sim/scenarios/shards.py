@@ -33,7 +33,7 @@ def _split_brain(cluster: ScenarioCluster) -> None:
 def _split(cluster: ScenarioCluster) -> None:
     group = cluster.context.rng.choice([group for group in cluster.groups if group.leader is not None])
     group.elect_second_leader()
-    cluster.context.timeline.after(_DIVIDED_MS, group.step_down)
+    cluster.context.scheduler.after(_DIVIDED_MS, group.step_down)
 
 
 def _old_term(cluster: ScenarioCluster) -> None:

@@ -18,12 +18,12 @@ from operator import attrgetter
 
 from vizd.events.facet import Facet
 
-__all__ = ["EntryChain", "Chunk", "entry_bytes"]
+__all__ = ["EntryChain", "EntryChunk", "entry_bytes"]
 
 _ENTRY_OVERHEAD_BYTES = 300
 """Added to the size of key and event: measured as about 200, and 200 more if no other event has the same facet."""
 _NOT_REPLACED = 1 << 64
-"""The value of ``Chunk.replaced_by_seq`` for the newest entry of a key. It is above the seq of any window."""
+"""The value of ``EntryChunk.replaced_by_seq`` for the newest entry of a key. It is above the seq of any window."""
 
 _number = attrgetter("number")
 
@@ -33,7 +33,7 @@ def entry_bytes(key: bytes, fragment: bytes) -> int:
     return len(key) + len(fragment) + _ENTRY_OVERHEAD_BYTES
 
 
-class Chunk:
+class EntryChunk:
     """Consecutive entries, as columns.
 
     :ivar number: increases from chunk to chunk.
@@ -58,7 +58,7 @@ class Chunk:
     def __len__(self) -> int:
         return len(self.keys)
 
-    def append_live_entries(self, other: "Chunk") -> None:
+    def append_live_entries(self, other: "EntryChunk") -> None:
         """Append the live entries of ``other``, which is a later chunk."""
         live = list(map(_NOT_REPLACED.__eq__, other.replaced_by_seq))
         self.keys += compress(other.keys, live)
@@ -80,7 +80,7 @@ class EntryChain:
         :param chunk_rows: the maximum number of rows in a chunk.
         """
         self._chunk_rows = chunk_rows
-        self._chunks = [Chunk(0)]
+        self._chunks = [EntryChunk(0)]
         """In order; the last one is open. The others have at least one live row."""
         self._by_number = {0: self._chunks[0]}
         self._places: dict[bytes, int] = {}
@@ -110,7 +110,7 @@ class EntryChain:
         chunk = self._by_number[number]
         return chunk.facets[row], chunk.ends_ms[row]
 
-    def chunks(self) -> tuple[tuple[Chunk, ...], int]:
+    def chunks(self) -> tuple[tuple[EntryChunk, ...], int]:
         """Return all chunks, and the current number of rows of the last one, which can grow later."""
         return tuple(self._chunks), len(self._chunks[-1])
 
@@ -137,10 +137,10 @@ class EntryChain:
             at += count_put
         self.memory_bytes += sum(map(entry_bytes, keys, fragments))
 
-    def _open_chunk(self) -> Chunk:
+    def _open_chunk(self) -> EntryChunk:
         """Append a new open chunk after the last one, which is full."""
         full = self._chunks[-1]
-        chunk = self._by_number[full.number + 1] = Chunk(full.number + 1)
+        chunk = self._by_number[full.number + 1] = EntryChunk(full.number + 1)
         self._chunks.append(chunk)
         self._compact_chunk(full)
         return chunk
@@ -154,7 +154,7 @@ class EntryChain:
         """
         for at in range(0, len(keys), self._chunk_rows):
             rows = slice(at, at + self._chunk_rows)
-            chunk = Chunk(self._chunks[0].number - 1)
+            chunk = EntryChunk(self._chunks[0].number - 1)
             chunk.keys += reversed(keys[rows])
             chunk.facets += reversed(facets[rows])
             chunk.fragments += reversed(fragments[rows])
@@ -188,7 +188,7 @@ class EntryChain:
         if chunk.live_count * 2 <= len(chunk.keys) and chunk is not self._chunks[-1]:
             self._compact_chunk(chunk)
 
-    def _compact_chunk(self, chunk: Chunk) -> None:
+    def _compact_chunk(self, chunk: EntryChunk) -> None:
         """Replace a full chunk if half of its entries are not live. Merge it with a neighbour if both fit into one."""
         if chunk.live_count * 2 > len(chunk):
             return
@@ -205,10 +205,10 @@ class EntryChain:
                 return
         self._replace_chunk(at, chunk)
 
-    def _replace_chunk(self, at: int, *chunks: Chunk) -> None:
+    def _replace_chunk(self, at: int, *chunks: EntryChunk) -> None:
         """Replace the chunk at index ``at`` by a new one with the live entries of ``chunks``, which are consecutive."""
         number = chunks[0].number
-        written = self._chunks[at] = self._by_number[number] = Chunk(number)
+        written = self._chunks[at] = self._by_number[number] = EntryChunk(number)
         for chunk in chunks:
             written.append_live_entries(chunk)
         self._places.update(zip(written.keys, count(number * self._chunk_rows)))

@@ -13,7 +13,7 @@ from typing import NamedTuple
 
 from vizd.events.facet import Facet
 from vizd.state.nodes import Node
-from vizd.state.snapshot_dict import SnapshotDict
+from vizd.state.snapshots import SnapshotDict
 
 __all__ = ["ShardTerm", "Leadership"]
 

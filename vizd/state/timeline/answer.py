@@ -20,10 +20,10 @@ from operator import add
 from typing import Any
 
 from vizd.events.catalogue import TYPES
-from vizd.events.numbers import f32_text
+from vizd.events.to_json import f32_text
 from vizd.state.timeline.fold import LIVENESS, Timeline, TimelineNode, unpack_counts
 from vizd.state.timeline.readings import StorageReading
-from vizd.state.timeline.steps import Steps
+from vizd.state.timeline.series import Steps
 
 __all__ = ["timeline_json"]
 

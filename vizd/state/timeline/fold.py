@@ -12,12 +12,10 @@ from collections.abc import Container, Iterable, Iterator, Sequence
 from vizd.eventlog.window import Window, known_counts
 from vizd.events.catalogue import TYPES
 from vizd.state.coverage import Coverage
-from vizd.state.timeline.fsync_tally import FsyncTally
-from vizd.state.timeline.keyframe import COUNTS_INDEX, Place, decode_timeline, encode_parts, restore_records
+from vizd.state.timeline.keyframe import COUNTS_INDEX, TimelineHeader, decode_timeline, encode_parts, restore_records
 from vizd.state.timeline.node import LIVENESS, TimelineNode
-from vizd.state.timeline.readings import StorageReading
-from vizd.state.timeline.series import Series, finest_width_s
-from vizd.state.timeline.steps import Steps, steps_of
+from vizd.state.timeline.readings import FsyncTally, StorageReading
+from vizd.state.timeline.series import Series, Steps, finest_width_s, steps_of
 
 __all__ = ["LIVENESS", "TimelineNode", "Timeline", "unpack_counts"]
 
@@ -229,7 +227,7 @@ class Timeline:
     def keyframe(self, *, whole: bool = False) -> dict[str, Iterator[bytes]]:
         """Return the pieces of a keyframe with the current content, by part: see ``timeline_keyframe.encode_parts``."""
         self.flush()
-        place = Place(
+        place = TimelineHeader(
             self._oldest_ms,
             self._newest_ms,
             self._second,

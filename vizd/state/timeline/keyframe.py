@@ -13,15 +13,14 @@ from itertools import chain
 import msgspec
 
 from vizd.state.codec import KeyframeCodec, batched
-from vizd.state.timeline.liveness_history import LivenessHistory
-from vizd.state.timeline.node import TimelineNode
+from vizd.state.timeline.node import LivenessHistory, TimelineNode
 from vizd.state.timeline.series import TIERS, Columns, Series, SeriesExtent
 
 __all__ = [
     "COUNTS_INDEX",
     "RECORD_PARTS",
     "TIMELINE_PART",
-    "Place",
+    "TimelineHeader",
     "encode_parts",
     "decode_timeline",
     "restore_records",
@@ -40,7 +39,7 @@ _SERIES = 8
 """Series per piece. A piece takes about 0.2 ms."""
 
 
-class Place(msgspec.Struct, array_like=True, tag="place"):
+class TimelineHeader(msgspec.Struct, array_like=True, tag="place"):
     """The attributes of ``Timeline``."""
 
     oldest_ms: int | None
@@ -73,7 +72,7 @@ class _Records(msgspec.Struct, array_like=True, tag="records"):
     rows: list[tuple[int, Columns]]
 
 
-_codec: KeyframeCodec[Place | _Subjects] = KeyframeCodec(VERSION, Place | _Subjects)
+_codec: KeyframeCodec[TimelineHeader | _Subjects] = KeyframeCodec(VERSION, TimelineHeader | _Subjects)
 _history: KeyframeCodec[_Records] = KeyframeCodec(VERSION, _Records)
 
 
@@ -102,7 +101,7 @@ class _SavedSeries:
 
 
 def encode_parts(
-    place: Place, counts: Series, subjects: Sequence[TimelineNode], *, whole: bool
+    place: TimelineHeader, counts: Series, subjects: Sequence[TimelineNode], *, whole: bool
 ) -> dict[str, Iterator[bytes]]:
     """Return the pieces of each part for the current content.
 
@@ -130,12 +129,12 @@ def _records(saved_series: Sequence[_SavedSeries], tier: int, *, whole: bool) ->
         each.series.mark_saved(tier, each.to_s(tier))
 
 
-def decode_timeline(pieces: Iterable[bytes]) -> tuple[Place, list[TimelineNode]]:
+def decode_timeline(pieces: Iterable[bytes]) -> tuple[TimelineHeader, list[TimelineNode]]:
     """Decode the part ``timeline``. The nodes have no records yet.
 
     :raises ValueError: the part is invalid.
     """
-    place, contents = _codec.decode_with_place(Place, pieces)
+    place, contents = _codec.decode_with_place(TimelineHeader, pieces)
     subjects = []
     for content in contents:
         for row in content.rows if isinstance(content, _Subjects) else ():

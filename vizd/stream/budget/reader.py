@@ -12,13 +12,11 @@ from zope.interface import implementer
 
 from vizd.eventlog.window import Position
 from vizd.stream.budget.client_budget import ClientBudget
-from vizd.stream.budget.conflated_batch import ConflatedBatch, JoinPoint
-from vizd.stream.budget.conflated_stream import ConflatedStream
-from vizd.stream.budget.conflation_source import ConflationSource
+from vizd.stream.budget.shared import ConflatedBatch, ConflatedStream, ConflationSource, JoinPoint
 from vizd.stream.budget.unsent_state import UnsentState
 from vizd.stream.frames import Frame, make_position_message
-from vizd.stream.head_reader import POSITION_INTERVAL_MS
 from vizd.stream.interfaces import IEncoder, IReader
+from vizd.stream.live import POSITION_INTERVAL_MS
 
 __all__ = ["BudgetReader"]
 

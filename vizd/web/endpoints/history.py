@@ -2,26 +2,138 @@
 
 The answer is created page by page. While the client's socket is full, nothing is read from the log, so memory does not
 grow with the range. The reactor does other work between two pages, so live windows are not delayed.
+
+All have the same content: the batches, the gaps and, at the end, the totals.
 """
 
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
+from typing import Any
 
 from twisted.web.server import NOT_DONE_YET, Request
+from zope.interface import Attribute, Interface, implementer
 
 from vizd.eventlog.interfaces import ILog
-from vizd.eventlog.window import Page
+from vizd.eventlog.window import Gap, Page
+from vizd.stream.encoding import JSON, MESSAGEPACK
 from vizd.stream.filter import Filter
-from vizd.stream.frames import select_events
-from vizd.stream.gaps import trimmed_gap
+from vizd.stream.frames import SelectedEvents, gap_fields, select_events, trimmed_gap
 from vizd.stream.history import PAGE_LIMITS, ReadSlots
 from vizd.web.admission import Admission, Refused
-from vizd.web.endpoints.history_formats import select_format
-from vizd.web.endpoints.interfaces import IFormat
-from vizd.web.query import Query
+from vizd.web.query import Query, parse_weights
 from vizd.web.responses import PacedEndpoint, PacedResponse
 from vizd.web.scheduling import ReadScheduler
 
-__all__ = ["HistoryAnswer", "HistoryEndpoint", "take_slot", "write_answer"]
+__all__ = ["HistoryAnswer", "HistoryEndpoint", "take_slot", "write_answer", "FORMATS", "select_format", "IFormat"]
+
+
+class IFormat(Interface):
+    """An answer that is being written: ``format_start``, then batches and gaps in order, then ``format_end``."""
+
+    content_type: bytes = Attribute("The media type of the answer.")
+
+    def format_start() -> bytes:
+        """Return the beginning of the answer."""
+
+    def format_batch(part: SelectedEvents) -> Sequence[bytes]:
+        """Return a window in pieces, because joining them would copy much data."""
+
+    def format_gap(gap: Gap) -> bytes:
+        """Return a gap at the current place."""
+
+    def format_end(totals: dict[str, Any]) -> bytes:
+        """Return the end of the answer, with ``total_events`` and ``next_from``."""
+
+
+@implementer(IFormat)
+class _Json:
+    content_type = b"application/json"
+
+    def __init__(self) -> None:
+        self._separator = b""
+        self._gaps: list[dict[str, Any]] = []
+
+    def format_start(self) -> bytes:
+        """See ``IFormat``."""
+        return b'{"batches":['
+
+    def format_batch(self, part: SelectedEvents) -> Sequence[bytes]:
+        """See ``IFormat``."""
+        separator, self._separator = self._separator, b","
+        return separator, *JSON.data_pieces(part.start_ms, part.end_ms, part.fragments, part.counts)
+
+    def format_gap(self, gap: Gap) -> bytes:
+        """See ``IFormat``. All gaps follow the batches."""
+        self._gaps.append(gap_fields(gap))
+        return b""
+
+    def format_end(self, totals: dict[str, Any]) -> bytes:
+        """See ``IFormat``."""
+        return b"]," + JSON.message({"gaps": self._gaps, **totals})[1:]
+
+
+@implementer(IFormat)
+class _Ndjson:
+    content_type = b"application/x-ndjson"
+
+    def format_start(self) -> bytes:
+        """See ``IFormat``."""
+        return b""
+
+    def format_batch(self, part: SelectedEvents) -> Sequence[bytes]:
+        """See ``IFormat``."""
+        return *JSON.data_pieces(part.start_ms, part.end_ms, part.fragments, part.counts), b"\n"
+
+    def format_gap(self, gap: Gap) -> bytes:
+        """See ``IFormat``."""
+        return JSON.message({"gap": gap_fields(gap)}) + b"\n"
+
+    def format_end(self, totals: dict[str, Any]) -> bytes:
+        """See ``IFormat``."""
+        return JSON.message(totals) + b"\n"
+
+
+@implementer(IFormat)
+class _MessagePack:
+    """The same maps as in NDJSON, one after the other."""
+
+    content_type = b"application/msgpack"
+
+    def format_start(self) -> bytes:
+        """See ``IFormat``."""
+        return b""
+
+    def format_batch(self, part: SelectedEvents) -> Sequence[bytes]:
+        """See ``IFormat``."""
+        return (MESSAGEPACK.data(part.start_ms, part.end_ms, MESSAGEPACK.events(part.fragments), part.counts),)
+
+    def format_gap(self, gap: Gap) -> bytes:
+        """See ``IFormat``."""
+        return MESSAGEPACK.message({"gap": gap_fields(gap)})
+
+    def format_end(self, totals: dict[str, Any]) -> bytes:
+        """See ``IFormat``."""
+        return MESSAGEPACK.message(totals)
+
+
+FORMATS: dict[bytes, type[_Json | _Ndjson | _MessagePack]] = {
+    each.content_type: each for each in (_Json, _Ndjson, _MessagePack)
+}
+"""By media type."""
+
+
+def select_format(accept: Sequence[bytes]) -> IFormat:
+    """Return a new answer in the requested format.
+
+    :param accept: the values of the ``Accept`` headers. The known media type with the highest weight is selected, or
+        JSON if there is none.
+    """
+    best, best_weight = _Json, 0.0
+    for media_type, weight in parse_weights(accept).items():
+        if media_type in FORMATS and weight > best_weight:
+            best, best_weight = FORMATS[media_type], weight  # type: ignore[assignment]
+    made: IFormat = best()
+    return made
+
 
 RETRY_AFTER_S = 1
 

@@ -19,12 +19,10 @@ from vizd.state.coverage import Coverage
 from vizd.state.newest.view import View
 from vizd.stream.encoding import MESSAGEPACK
 from vizd.stream.filter import Filter
-from vizd.stream.frames import SelectedEvents
-from vizd.stream.gaps import gap_fields
+from vizd.stream.frames import SelectedEvents, gap_fields
 from vizd.stream.history import PAGE_LIMITS, ReadSlots
 from vizd.web.admission import Admission, Refused
-from vizd.web.endpoints.history import HistoryAnswer, take_slot, write_answer
-from vizd.web.endpoints.interfaces import IFormat
+from vizd.web.endpoints.history import HistoryAnswer, IFormat, take_slot, write_answer
 from vizd.web.past_states import PastStates
 from vizd.web.responses import PacedEndpoint, PacedResponse
 from vizd.web.scheduling import ReadScheduler

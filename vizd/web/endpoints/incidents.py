@@ -1,18 +1,20 @@
-"""``GET /api/incidents``, ``/api/reachability`` and ``/api/copies``: what has happened in the cluster."""
+"""``GET /api/insight``, ``/api/incidents``, ``/api/reachability`` and ``/api/copies``: problems of the cluster."""
 
+import json
 from collections.abc import Callable, Iterator
 
 from vizd.eventlog.interfaces import ILog
 from vizd.eventlog.window import Position
 from vizd.incidents.fold import Incidents
 from vizd.incidents.incident import Incident, Summary
+from vizd.insight.fold import Insight
 from vizd.stream.encoding import JSON
 from vizd.web.admission import Admission
 from vizd.web.query import Query
+from vizd.web.responses import SlicedEndpoint
 from vizd.web.scheduling import ReadScheduler
-from vizd.web.sliced_response import SlicedEndpoint
 
-__all__ = ["CopiesEndpoint", "IncidentsEndpoint", "ReachabilityEndpoint"]
+__all__ = ["CopiesEndpoint", "IncidentsEndpoint", "ReachabilityEndpoint", "InsightEndpoint"]
 
 _SHARDS_PER_SLICE = 500
 """One slice takes less than 1 ms."""
@@ -97,3 +99,45 @@ class CopiesEndpoint(SlicedEndpoint):
 def _past_ms(log: ILog, at_ms: int | None) -> int | None:
     """Return an instant; ``None`` if it is not before the end of the log, which means now."""
     return None if at_ms is None or at_ms >= (log.head.end_ms or 0) else at_ms
+
+
+_FINDINGS_PER_SLICE = 20
+"""One slice takes less than 1 ms."""
+
+
+class InsightEndpoint(SlicedEndpoint):
+    """See ``docs/reference/http.md``, "Insight". The answer has the findings as of the time of the request."""
+
+    log_source = "insight"
+
+    def __init__(
+        self,
+        admission: Admission,
+        insight: Insight,
+        position_text: Callable[[Position], str],
+        read_scheduler: ReadScheduler,
+    ) -> None:
+        """
+        :param position_text: returns a position as the text that clients use.
+        """
+        super().__init__(admission, read_scheduler)
+        self._insight = insight
+        self._position_text = position_text
+
+    def slices(self, query: Query) -> Iterator[bytes]:
+        """See ``SlicedEndpoint``."""
+        findings = self._insight.findings()
+        thresholds = {rule.name: dict(rule.threshold_values) for rule in self._insight.rules}
+        end = {"no_data": self._insight.no_data, "thresholds": thresholds} | (
+            {"truncated": True} if self._insight.truncated else {}
+        )
+        yield b'{"findings":['
+        for begin in range(0, len(findings), _FINDINGS_PER_SLICE):
+            part = findings[begin : begin + _FINDINGS_PER_SLICE]
+            texts = [_to_json(each.fields(self._position_text)) for each in part]
+            yield (("," if begin else "") + ",".join(texts)).encode()
+        yield f"],{_to_json(end)[1:]}".encode()
+
+
+def _to_json(value: object) -> str:
+    return json.dumps(value, ensure_ascii=False, separators=(",", ":"))

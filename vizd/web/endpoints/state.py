@@ -1,5 +1,6 @@
-"""``GET /api/state``: the newest event of each key, now or at an earlier time."""
+"""``GET /api/state`` and ``/api/cluster``: the newest events, and the verdicts, now or at an earlier time."""
 
+import json
 from collections.abc import Callable, Iterator, Sequence
 from itertools import compress, islice
 
@@ -11,16 +12,56 @@ from vizd.state.newest.view import View
 from vizd.stream.encoding import JSON
 from vizd.stream.filter import Filter
 from vizd.stream.position import position_to_text
-from vizd.verdicts.status import NodeStatus, ShardStatus, Statuses, SubjectStatus
+from vizd.verdicts.status import NodeStatus, ShardStatus, Statuses, SubjectStatus, status_fields
 from vizd.web.admission import Admission, Refused
-from vizd.web.endpoints.cluster import json_items
 from vizd.web.past_states import PastStates
 from vizd.web.query import Query
-from vizd.web.responses import PacedEndpoint, PacedResponse
+from vizd.web.responses import PacedEndpoint, PacedResponse, SlicedEndpoint, write_slices
 from vizd.web.scheduling import ReadScheduler
-from vizd.web.sliced_response import write_slices
 
-__all__ = ["StateEndpoint"]
+__all__ = ["StateEndpoint", "ClusterEndpoint"]
+
+_STATUSES_PER_SLICE = 200
+"""One slice takes less than 1 ms."""
+
+
+class ClusterEndpoint(SlicedEndpoint):
+    """See ``docs/reference/http.md``, "Nodes and leaders"."""
+
+    log_source = "cluster"
+
+    def __init__(self, admission: Admission, statuses: Statuses, read_scheduler: ReadScheduler) -> None:
+        super().__init__(admission, read_scheduler)
+        self._statuses = statuses
+
+    def slices(self, query: Query) -> Iterator[bytes]:
+        """See ``SlicedEndpoint``."""
+        (from_ms, to_ms), after = query.range_ms(), query.number("after")
+        return self._answer_slices(self._statuses.change_count, self._select_statuses(from_ms, to_ms, after))
+
+    def _select_statuses(self, from_ms: int | None, to_ms: int | None, after: int | None) -> Sequence[SubjectStatus]:
+        statuses = self._statuses
+        if after is not None:
+            return statuses.changed_since(after)
+        if from_ms is None:
+            return statuses.newest() if to_ms is None else statuses.at(to_ms)
+        known, changes = statuses.between(from_ms, 2**64 if to_ms is None else to_ms)
+        return known + changes
+
+    @staticmethod
+    def _answer_slices(change: int, statuses: Sequence[SubjectStatus]) -> Iterator[bytes]:
+        yield b'{"change":%d,"statuses":[' % change
+        yield from json_items(statuses)
+        yield b"]}"
+
+
+def json_items(statuses: Sequence[SubjectStatus]) -> Iterator[bytes]:
+    """Yield the items of a JSON array, in slices."""
+    for begin in range(0, len(statuses), _STATUSES_PER_SLICE):
+        some = statuses[begin : begin + _STATUSES_PER_SLICE]
+        items = ",".join(json.dumps(status_fields(each), ensure_ascii=False, separators=(",", ":")) for each in some)
+        yield (("," if begin else "") + items).encode()
+
 
 MAX_PENDING_STATES = 8
 """Requests for past states, of all clients together. Further ones are answered with 503."""

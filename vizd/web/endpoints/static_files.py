@@ -13,9 +13,9 @@ from pathlib import Path
 from twisted.web.server import NOT_DONE_YET, Request
 
 import vizd
-from vizd.web.accept_header import accepts_gzip
 from vizd.web.admission import Admission
 from vizd.web.endpoints.page_bundle import bundle_modules, bundle_styles
+from vizd.web.query import accepts_gzip
 from vizd.web.site import Endpoint, header
 
 __all__ = ["STATIC_FOLDER", "FileEndpoint", "page_files"]

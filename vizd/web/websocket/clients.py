@@ -1,4 +1,8 @@
-"""The connected WebSocket clients: waking, pings, statistics and shutdown."""
+"""The connected WebSocket clients: waking, pings, statistics and shutdown.
+
+Each new window wakes all clients. A silent cluster has one window a second, which is too few for the events that still
+wait for the budget.
+"""
 
 import math
 from collections import Counter
@@ -11,14 +15,13 @@ from twisted.internet.interfaces import IDelayedCall, IReactorTime
 from twisted.internet.task import LoopingCall
 from twisted.logger import Logger
 
-from vizd.eventlog.interfaces import ILog
-from vizd.eventlog.stall import as_stalling
+from vizd.eventlog.interfaces import ILog, as_stalling
 from vizd.eventlog.window import Window
-from vizd.stream.groups import ClientGroups
-from vizd.stream.traffic import Traffic
+from vizd.stream.budget.shared import ConflatedStreams
+from vizd.stream.groups import ClientGroups, Traffic
 from vizd.web.admission import Refused
 
-__all__ = ["Client", "Clients"]
+__all__ = ["ConnectedClient", "Clients", "BudgetWaker"]
 
 _logger = Logger("vizd.clients")
 
@@ -27,7 +30,7 @@ DRAIN_TIMEOUT_S = 5.0
 RETRY_AFTER_S = 5
 
 
-class Client(Protocol):
+class ConnectedClient(Protocol):
     """A connection, as this module needs it."""
 
     @property
@@ -88,9 +91,9 @@ class Clients(Service):
         self._reactor_limit = reactor_limit
         self._reactor = reactor
         self._monotonic = monotonic
-        self._clients: dict[Client, None] = {}
-        self._woken_individually: dict[Client, None] = {}
-        self._woken_by_updates: dict[Client, None] = {}
+        self._clients: dict[ConnectedClient, None] = {}
+        self._woken_individually: dict[ConnectedClient, None] = {}
+        self._woken_by_updates: dict[ConnectedClient, None] = {}
         self._count_updates = count_updates
         self._update_count = 0
         self.client_groups = ClientGroups()
@@ -145,12 +148,12 @@ class Clients(Service):
             text = f"{len(self._clients)} clients are connected, the limit of the daemon's reactor (twistd --reactor)"
             raise Refused(503, "max_clients", text, RETRY_AFTER_S)
 
-    def add_client(self, client: Client) -> None:
+    def add_client(self, client: ConnectedClient) -> None:
         """Add a client that has connected."""
         self._clients[client] = self._woken_individually[client] = None
         self._start_liveness_loop()
 
-    def stop_waking(self, client: Client, *, until_update: bool = False) -> None:
+    def stop_waking(self, client: ConnectedClient, *, until_update: bool = False) -> None:
         """Stop waking ``client`` individually, because a group serves it.
 
         :param until_update: call its ``leave_group`` when there is a new finding, incident or summary.
@@ -159,13 +162,13 @@ class Clients(Service):
         if until_update:
             self._woken_by_updates[client] = None
 
-    def resume_waking(self, client: Client) -> None:
+    def resume_waking(self, client: ConnectedClient) -> None:
         """Wake ``client`` individually again if it is still connected."""
         self._woken_by_updates.pop(client, None)
         if client in self._clients:
             self._woken_individually[client] = None
 
-    def remove_client(self, client: Client, code: int) -> None:
+    def remove_client(self, client: ConnectedClient, code: int) -> None:
         """Remove a client whose connection has ended with this close code."""
         if client in self._clients:
             del self._clients[client]
@@ -213,7 +216,7 @@ class Clients(Service):
         now_s = self._monotonic()
         self._call_each(self._clients, lambda client: client.check_liveness(now_s))
 
-    def _call_each(self, clients: Iterable[Client], function: Callable[[Client], None]) -> None:
+    def _call_each(self, clients: Iterable[ConnectedClient], function: Callable[[ConnectedClient], None]) -> None:
         """Call ``function`` for each client. An error closes the connection of that client only."""
         for client in list(clients):
             try:
@@ -243,3 +246,46 @@ class Clients(Service):
             self._scheduled_wake = None
         if self._liveness_loop.running:
             self._liveness_loop.stop()
+
+
+CHECK_EVERY_S = 0.1
+
+
+class BudgetWaker(Service):
+    """Wakes the clients every ``CHECK_EVERY_S`` if events are waiting and the log has not grown.
+
+    Its timer runs only while clients have a budget.
+    """
+
+    name = "budget waker"
+
+    def __init__(self, log: ILog, streams: ConflatedStreams, wake: Callable[[], None], reactor: IReactorTime) -> None:
+        self._log = log
+        self._streams = streams
+        self._wake = wake
+        self._last_seq = 0
+        self._check_loop = LoopingCall(self._wake_waiting_clients)
+        self._check_loop.clock = reactor
+        streams.on_created = self._start_loop
+
+    def startService(self) -> None:
+        super().startService()
+        self._start_loop()
+
+    def _start_loop(self) -> None:
+        if self.running and len(self._streams) and not self._check_loop.running:
+            self._check_loop.start(CHECK_EVERY_S, now=False)
+
+    def stopService(self) -> None:
+        super().stopService()
+        if self._check_loop.running:
+            self._check_loop.stop()
+
+    def _wake_waiting_clients(self) -> None:
+        if not len(self._streams):
+            self._check_loop.stop()
+            return
+        seq, seen = self._log.head.seq, self._last_seq
+        self._last_seq = seq
+        if seq == seen and self._streams.has_waiting_events:
+            self._wake()

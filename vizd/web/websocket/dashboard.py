@@ -2,28 +2,182 @@
 
 While the socket is full, no frames are created, and nothing is read from the client. This module knows the reactor and
 the time, but of the socket only ``Socket``.
+
+Each cursor has its own read, so the live stream does not wait for a slow state of a history. A read ends with its
+cursor: nothing is read for a client that has disconnected, or for a history that was cancelled.
 """
 
+from collections.abc import Callable
+from dataclasses import dataclass
 from typing import Any, Protocol
 
-from twisted.internet.defer import Deferred
-from twisted.internet.interfaces import IDelayedCall
+from twisted.internet.defer import CancelledError, Deferred, ensureDeferred
+from twisted.internet.interfaces import IDelayedCall, IReactorTime
 from twisted.logger import Logger
 from twisted.python.failure import Failure
 
 from vizd import __version__
-from vizd.stream.frames import Frame
-from vizd.stream.groups import MAX_BYTES_PER_ITERATION
-from vizd.stream.position import is_after_head as is_ahead_of
-from vizd.stream.session import Session
-from vizd.stream.traffic import Traffic
+from vizd.eventlog.interfaces import ILog
+from vizd.eventlog.window import Page
+from vizd.state.newest.view import View
+from vizd.stream.budget.cursor import BudgetCursor
+from vizd.stream.budget.shared import ConflatedStreams
+from vizd.stream.filter import Filter
+from vizd.stream.frames import Frame, FrameCache
+from vizd.stream.groups import MAX_BYTES_PER_ITERATION, Traffic
+from vizd.stream.history import PageRequest, ReadSlots
+from vizd.stream.interfaces import ICursor, IEncoder
+from vizd.stream.live import MAX_LAG_MS, LiveCursor
+from vizd.stream.position import is_after_head
+from vizd.stream.session import Cursor, Session
+from vizd.stream.snapshot import ScanStep, StateRequest, ViewRequest
+from vizd.stream.updates import ClusterUpdates
+from vizd.web.past_states import PastStates
+from vizd.web.scheduling import ReadScheduler
 from vizd.web.tcp_progress import INACTIVITY_TIMEOUT_S
-from vizd.web.websocket.client_reads import ClientReads
-from vizd.web.websocket.connection_options import ConnectionOptions, DaemonServices
+from vizd.web.websocket.clients import Clients
 
-__all__ = ["Dashboard", "Socket"]
+__all__ = ["Dashboard", "Socket", "ConnectionOptions", "DaemonServices"]
 
 _logger = Logger("vizd.dashboard")
+
+
+class ClientReads:
+    """The reads of one session: at most one for the live stream and one for a history."""
+
+    def __init__(
+        self,
+        session: Session,
+        log: ILog,
+        past_states: PastStates,
+        read_scheduler: ReadScheduler,
+        on_read: Callable[[], None],
+        on_failed: Callable[[Failure], None],
+    ) -> None:
+        """
+        :param on_read: called when the session has received data. :param on_failed: called when a read has failed.
+        """
+        self._session = session
+        self._log = log
+        self._past_states = past_states
+        self._read_scheduler = read_scheduler
+        self._on_read = on_read
+        self._on_failed = on_failed
+        self._reads: dict[Cursor, Deferred[None]] = {}
+
+    def start(self) -> bool:
+        """Start the reads that are needed, and return whether any read is in progress."""
+        cursors = self._session.cursors
+        self._cancel_all_but(cursors)
+        for cursor in cursors:
+            if cursor not in self._reads and cursor.next_request():
+                running = self._reads[cursor] = ensureDeferred(self._read_for_cursor(cursor))
+                running.addErrback(self._on_error)
+        return bool(self._reads)
+
+    def cancel(self) -> None:
+        """Cancel all reads."""
+        self._cancel_all_but(())
+
+    def _cancel_all_but(self, cursors: tuple[Cursor, ...]) -> None:
+        for cursor in [each for each in self._reads if each not in cursors]:
+            self._reads.pop(cursor).cancel()
+
+    async def _read_for_cursor(self, cursor: Cursor) -> None:
+        """Read what ``cursor`` needs when the scheduler allows it."""
+        try:
+            await self._read_scheduler.schedule_read()
+            wanted = cursor.next_request()
+            if wanted and not self._session.use_cached_page(wanted):
+                self._session.complete_request(wanted, await self._load(wanted))
+        finally:
+            self._reads.pop(cursor, None)
+        self._on_read()
+
+    async def _load(self, wanted: PageRequest | ViewRequest | ScanStep) -> Page | View | None:
+        match wanted:
+            case PageRequest():
+                return await self._log.read_page(wanted.position, wanted.stop, wanted.wanted, wanted.limits)
+            case ViewRequest():
+                try:
+                    return await self._past_states.view_at(wanted.position)
+                except LookupError:
+                    return None
+            case ScanStep():
+                return None
+
+    def _on_error(self, failure: Failure) -> None:
+        if not failure.check(CancelledError):
+            self._on_failed(failure)
+
+
+@dataclass(frozen=True, slots=True)
+class DaemonServices:
+    """What all connections need from the daemon.
+
+    :ivar monotonic: a monotonic clock, in seconds. :ivar wall_ms: the wall clock, in milliseconds since the Unix epoch.
+    """
+
+    log: ILog
+    frames: FrameCache
+    conflated_streams: ConflatedStreams
+    read_slots: ReadSlots
+    read_scheduler: ReadScheduler
+    past_states: PastStates
+    updates: ClusterUpdates
+    clients: Clients
+    reactor: IReactorTime
+    monotonic: Callable[[], float]
+    wall_ms: Callable[[], int]
+    coalesce_ms: int
+
+
+@dataclass(frozen=True, slots=True)
+class ConnectionOptions:
+    """What a client requests when it connects.
+
+    :ivar position: continue after this position. :ivar max_lag_ms: see ``LagLimit``.
+    :ivar state: how much of the state to send, without a position and after a gap.
+    :ivar max_kbps: the budget; ``None``: no budget. :ivar findings: also send findings.
+    :ivar incidents: also send incidents and the summary.
+    :ivar paused: begin as after a ``pause`` message. :ivar interval_ms: see ``HeadReader``.
+    """
+
+    encoder: IEncoder
+    filter: Filter
+    position: str | None = None
+    max_lag_ms: int = MAX_LAG_MS
+    state: StateRequest = StateRequest.NEWEST
+    max_kbps: int | None = None
+    findings: bool = False
+    incidents: bool = False
+    paused: bool = False
+    interval_ms: int = 0
+
+    def create_cursor(self, services: DaemonServices) -> ICursor:
+        """Return the cursor of the live stream."""
+        log, encoder = services.log, self.encoder
+        if self.max_kbps is not None:
+            return BudgetCursor(
+                log,
+                services.conflated_streams,
+                encoder,
+                self.filter,
+                self.max_kbps,
+                self.state,
+                self.interval_ms,
+            )
+        return LiveCursor(
+            log,
+            services.past_states.current_view,
+            services.frames,
+            encoder,
+            self.filter,
+            self.max_lag_ms,
+            self.state,
+            self.interval_ms,
+        )
+
 
 PING_AFTER_S = 20.0
 START_RETRY_S = 0.02
@@ -107,7 +261,7 @@ class Dashboard:
 
     def _start_when_log_is_ready(self) -> None:
         services, self._scheduled_call = self._services, None
-        is_ahead = self._position is not None and is_ahead_of(services.log, self._position)
+        is_ahead = self._position is not None and is_after_head(services.log, self._position)
         if is_ahead and services.monotonic() < self._start_deadline_s:
             if not self._is_waiting_for_log:
                 self._is_waiting_for_log = True

@@ -1,8 +1,17 @@
-"""``/ws/events``: everything that depends on Autobahn."""
+"""``/ws/events``: everything that depends on Autobahn.
+
+``transport.write`` buffers its data, and the reactor sends it in the next iteration. With a frame to each of a thousand
+clients, this doubles the cost of a client (``python -m bench --only fanout`` measures it). The kernel accepts nearly
+all frames immediately.
+
+This module uses private attributes of Twisted's TCP transport: two buffers and the socket. TLS, other transports and a
+transport without these attributes use ``transport.write``.
+"""
 
 import re
 import socket
 from collections import Counter
+from collections.abc import Callable
 from typing import Any, cast
 
 from autobahn.twisted.resource import WebSocketResource
@@ -10,6 +19,7 @@ from autobahn.twisted.websocket import WebSocketServerFactory, WebSocketServerPr
 from autobahn.websocket.protocol import PreparedMessage
 from autobahn.websocket.types import ConnectionRequest
 from twisted.internet.interfaces import IPushProducer
+from twisted.internet.tcp import Server
 from twisted.logger import Logger
 from twisted.web.server import Request
 from zope.interface import implementer
@@ -19,19 +29,69 @@ from vizd.access.forwarded import Client
 from vizd.access.rate_limits import RateLimits
 from vizd.stream.encoding import JSON, MESSAGEPACK
 from vizd.stream.frames import Frame
-from vizd.stream.lag_limit import MAX_LAG_MS
+from vizd.stream.live import MAX_LAG_MS
 from vizd.web.admission import Admission, Refused
 from vizd.web.http_channel import HttpConnection
 from vizd.web.query import Query
 from vizd.web.site import Endpoint, header, headers, list_header
 from vizd.web.tcp_progress import acknowledged_bytes, socket_of
-from vizd.web.websocket.connection_options import ConnectionOptions, DaemonServices
-from vizd.web.websocket.dashboard import Dashboard
-from vizd.web.websocket.direct_write import frame_writer
+from vizd.web.websocket.dashboard import ConnectionOptions, DaemonServices, Dashboard
 
-__all__ = ["EventsEndpoint"]
+__all__ = ["EventsEndpoint", "frame_writer"]
 
 _logger = Logger("vizd.websocket")
+
+_REQUIRED_ATTRIBUTES = ("socket", "dataBuffer", "_tempDataBuffer")
+
+
+def frame_writer(transport: Any, add_framing: Callable[[Frame], bytes]) -> Callable[[Frame], None]:
+    """Return a function that sends a frame after all that was written to ``transport`` before.
+
+    :param add_framing: sets and returns ``Frame.websocket_bytes``.
+    """
+    is_known = (
+        type(transport) is Server
+        and not transport.TLS
+        and all(hasattr(transport, each) for each in _REQUIRED_ATTRIBUTES)
+    )
+    if is_known:
+        return _DirectWriter(transport, add_framing).write
+    return lambda frame: transport.write(frame.websocket_bytes or add_framing(frame))
+
+
+class _DirectWriter:
+    """Reads as few objects as possible for each frame: with many clients, they are not in the processor's cache.
+
+    The buffers of the transport are examined only after it has called ``startWriting``, as it does for all new data.
+    """
+
+    __slots__ = ("_add_framing", "_may_have_buffered", "_socket", "_transport")
+
+    def __init__(self, transport: Any, add_framing: Callable[[Frame], bytes]) -> None:
+        self._transport = transport
+        self._socket = transport.socket
+        self._add_framing = add_framing
+        self._may_have_buffered = True
+        transport.startWriting = self._start_writing
+
+    def _start_writing(self) -> None:
+        self._may_have_buffered = True
+        Server.startWriting(self._transport)
+
+    def write(self, frame: Frame) -> None:
+        data = frame.websocket_bytes or self._add_framing(frame)
+        if self._may_have_buffered:
+            if self._transport.dataBuffer or self._transport._tempDataBuffer:
+                self._transport.write(data)
+                return
+            self._may_have_buffered = False
+        try:
+            sent = self._socket.send(data)
+        except OSError:  # The socket is full or closed; ``transport.write`` handles both.
+            sent = 0
+        if sent < len(data):
+            self._transport.write(data[sent:])
+
 
 SUBPROTOCOL = "norikv.viz.v1"
 TOKEN_PREFIX = "bearer."  # noqa: S105 -- a prefix, no token

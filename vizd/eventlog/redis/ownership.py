@@ -1,0 +1,281 @@
+"""To which daemon each node belongs. Redis stores events of a node only with the node's current token.
+
+A daemon keeps its claim until another daemon claims the node. It then notices this in one of two ways: a window of the
+other daemon contains the node, or Redis refuses the next append.
+
+If a node connects while Redis is unavailable, it is a *guest*: its events are shown but not stored. When Redis stores
+windows again, the node has to reconnect and sends all of these events again.
+"""
+
+from collections.abc import Callable, Collection, Iterable, Mapping
+from dataclasses import dataclass
+from typing import Any, NamedTuple
+
+from twisted.internet.defer import Deferred
+
+from vizd.eventlog.redis.connection import RedisConnection, RedisError
+from vizd.eventlog.redis.entry import without_nodes
+from vizd.eventlog.redis.scripts import ADOPT, CLAIM, LOG, MAX_NODES, NODES
+from vizd.eventlog.window import PublisherId, PublisherMark, Window, WindowDraft
+from vizd.util.listening_time import ListeningTime
+
+__all__ = ["GUEST", "Claim", "Claims", "SILENT_AFTER_S", "NodeOwners", "NodeTakeover"]
+
+
+@dataclass(frozen=True, slots=True)
+class Claim:
+    """The right to append the events of one node.
+
+    :ivar token: is greater than all earlier tokens.
+    :ivar seq: the newest window of the log when Redis issued the token.
+    """
+
+    token: int
+    seq: int
+
+
+GUEST = Claim(0, 2**63)
+"""The claim of a guest. Redis has not issued it. No window is after its seq, so no window of another daemon ends it."""
+
+
+class Claims:
+    """The claims of this daemon.
+
+    :ivar on_lost: is called in the reactor thread with a node that does not belong to this daemon any more.
+    """
+
+    def __init__(self, origin: str) -> None:
+        self._origin = origin
+        self._claims: dict[int, Claim] = {}
+        self._former_nodes: set[int] = set()
+        self._guests: set[int] = set()
+        self.on_lost: Callable[[int], object] = lambda node: None
+
+    def __contains__(self, node: int) -> bool:
+        """Can be called in any thread."""
+        return node in self._claims
+
+    def __getitem__(self, node: int) -> Claim:
+        return self._claims[node]
+
+    def was_claimed(self, node: int) -> bool:
+        """Return whether the node belonged to this daemon before. Some of its events may still wait in the daemon."""
+        return node in self._former_nodes
+
+    def add_claim(self, node: int, claim: Claim) -> None:
+        """Add a claim, unless there is a newer one. If there are ``MAX_NODES``, the oldest is lost and can be claimed
+        again.
+        """
+        self._former_nodes.discard(node)
+        if node not in self._claims and len(self._claims) >= MAX_NODES:
+            self._remove_claim(next(iter(self._claims)))
+        if node not in self._claims or self._claims[node].token < claim.token:
+            self._claims[node] = claim
+
+    def add_guest(self, node: int) -> None:
+        """Add the node as a guest."""
+        self._claims.pop(node, None)
+        self.add_claim(node, GUEST)
+        self._guests.add(node)
+
+    def remove_guests(self) -> None:
+        """Remove all guests, because Redis stores windows again."""
+        guests, self._guests = self._guests, set()
+        for node in guests:
+            if self._claims.get(node) is GUEST:
+                self._remove_claim(node)
+
+    def filter_draft(self, draft: WindowDraft) -> tuple[WindowDraft, Mapping[int, int]]:
+        """Return the part of ``draft`` that belongs to this daemon, and the tokens of its nodes."""
+        nodes = {mark.publisher.node for mark in draft.marks if mark.is_of_stream}
+        others = {node for node in nodes if node not in self._claims}
+        for node in others:
+            self.on_lost(node)
+        tokens = {node: self._claims[node].token for node in nodes - others}
+        return (without_nodes(draft, others) if others else draft), tokens
+
+    def remove_refused(self, tokens: Mapping[int, int], nodes: Collection[int]) -> None:
+        """Remove the claims of ``nodes``, because Redis has refused their ``tokens``."""
+        for node in nodes:
+            claim = self._claims.get(node)
+            if claim is not None and claim.token == tokens.get(node):
+                self._remove_claim(node)
+
+    def process_window(self, window: Window) -> None:
+        """Remove the claims of nodes in ``window``, if another daemon has appended it."""
+        if window.origin == self._origin:
+            return
+        for node in {mark.publisher.node for mark in window.marks if mark.is_of_stream}:
+            claim = self._claims.get(node)
+            if claim is not None and window.seq > claim.seq:
+                self._remove_claim(node)
+
+    def _remove_claim(self, node: int) -> None:
+        del self._claims[node]
+        if len(self._former_nodes) >= MAX_NODES:
+            self._former_nodes.pop()
+        self._former_nodes.add(node)
+        self.on_lost(node)
+
+
+SILENT_AFTER_S = 5.0
+"""A daemon appends at least one window a second. If there is none for this time, the daemon is dead or can't reach
+Redis.
+"""
+MAX_STEP_S = 2.0
+"""At most this time counts between two reads of the stream: twice the longest window."""
+MAX_DAEMONS = 1_024
+"""Daemons that are remembered. Beyond it, the one that has been silent the longest is forgotten."""
+
+
+class _LastWindow(NamedTuple):
+    """When the last window of a daemon was read: by the monotonic clock, and by the listening time."""
+
+    at_s: float
+    listened_s: float
+
+
+class NodeOwners:
+    """A fold over the log that also uses the time at which windows are read.
+
+    The silence of other daemons is measured only while the stream is read to its end. A daemon that was paused has not
+    yet read what the others appended in the meantime. The time that a slow read took is no silence of the daemons
+    whose windows it brought.
+    """
+
+    def __init__(self, now_s: float) -> None:
+        """:param now_s: the time of a monotonic clock."""
+        self._listened = ListeningTime(now_s, MAX_STEP_S)
+        self._began = _LastWindow(now_s, 0.0)
+        self._last_windows: dict[str, _LastWindow] = {}
+        self._owners: dict[int, tuple[PublisherId, str]] = {}
+
+    def fold(self, window: Window, now_s: float) -> None:
+        """Process the next window of the log, which was read at ``now_s``."""
+        self._last_windows.pop(window.origin, None)
+        self._last_windows[window.origin] = _LastWindow(now_s, self._listened.seconds)
+        if len(self._last_windows) > MAX_DAEMONS:
+            del self._last_windows[next(iter(self._last_windows))]
+        for mark in window.marks:
+            if mark.is_of_stream:
+                self._process_mark(mark, window.origin)
+
+    def _process_mark(self, mark: PublisherMark, origin: str) -> None:
+        publisher = mark.publisher
+        known = self._owners.get(publisher.node)
+        if known is None or known[0] == publisher or mark.connected:
+            if mark.connected is False:
+                self._owners.pop(publisher.node, None)
+            else:
+                self._owners[publisher.node] = publisher, origin
+
+    def note_read(self, until_s: float) -> None:
+        """Note that all windows that were in the stream at this time have been processed.
+
+        :param until_s: by the same clock as ``now_s``.
+        """
+        self._listened.count_until(until_s)
+
+    def add_owner(self, publisher: PublisherId, origin: str) -> None:
+        """Add the daemon of a publisher that the log does not contain any more."""
+        self._owners.setdefault(publisher.node, (publisher, origin))
+
+    def __contains__(self, node: int) -> bool:
+        return node in self._owners
+
+    def start_listening(self) -> None:
+        """Start to measure the silence of daemons. The log must have been read to its end."""
+        self._began = _LastWindow(self._listened.counted_until_s, self._listened.seconds)
+        self._last_windows.clear()
+
+    def orphaned_publishers(self) -> dict[PublisherId, str]:
+        """Return the publishers that are connected to a silent daemon, and the name of that daemon."""
+        return {publisher: origin for publisher, origin in self._owners.values() if self._is_silent(origin)}
+
+    def _is_silent(self, origin: str) -> bool:
+        last, listened = self._last_windows.get(origin, self._began), self._listened
+        return min(listened.counted_until_s - last.at_s, listened.seconds - last.listened_s) >= SILENT_AFTER_S
+
+
+class NodeTakeover:
+    """Claims nodes for this daemon.
+
+    :ivar claims: the nodes of this daemon.
+    :ivar owners: the daemons of all nodes.
+    """
+
+    def __init__(
+        self,
+        epoch: bytes,
+        origin: str,
+        now_s: float,
+        connection: Callable[[], RedisConnection],
+        wait_for_seq: Callable[[int], Deferred[None]],
+    ) -> None:
+        """
+        :param now_s: the time of a monotonic clock.
+        :param connection: returns the connection for commands; raises ``RedisError`` if there is none.
+        :param wait_for_seq: returns a deferred that fires when the log has reached a seq.
+        """
+        self._epoch_and_origin = epoch.hex(), origin
+        self._connection = connection
+        self._wait_for_seq = wait_for_seq
+        self.claims = Claims(origin)
+        self.owners = NodeOwners(now_s)
+
+    def fold(self, window: Window, now_s: float) -> None:
+        """Process the next window of the log, which was read at ``now_s``."""
+        self.owners.fold(window, now_s)
+        self.claims.process_window(window)
+
+    async def claim(self, node: int) -> None:
+        """Assign the node to this daemon. Return when the log has all windows that other daemons have appended for the
+        node.
+
+        :raises RedisError: Redis is unavailable.
+        """
+        word, *claimed = await self._run_script(CLAIM, node)
+        if word != b"ok":
+            raise RedisError("there is another log in Redis")
+        token, seq = map(int, claimed)
+        self.claims.add_claim(node, Claim(token, seq))
+        await self._wait_for_seq(seq)
+
+    async def adopt_orphans(self) -> list[PublisherId]:
+        """Take over the nodes of silent daemons. Return them, so that the caller marks them as disconnected.
+
+        :raises RedisError: Redis is unavailable.
+        """
+        orphans = {
+            publisher: origin
+            for publisher, origin in self.owners.orphaned_publishers().items()
+            if publisher.node not in self.claims
+        }
+        if not orphans:
+            return []
+        asked: list[str | int] = []
+        for publisher, origin in orphans.items():
+            asked += publisher.node, origin
+        word, *adopted = await self._run_script(ADOPT, *asked)
+        if word != b"ok":
+            return []
+        seq, *rest = map(int, adopted)
+        given = dict(zip(rest[::2], rest[1::2], strict=True))
+        for node, token in given.items():
+            self.claims.add_claim(node, Claim(token, seq))
+        await self._wait_for_seq(seq)
+        return [publisher for publisher in orphans if publisher.node in given]
+
+    async def read_owners(self, publishers: Iterable[PublisherId]) -> None:
+        """Ask Redis for the daemons of publishers that the log does not contain any more.
+
+        :raises RedisError: Redis is unavailable.
+        """
+        unknown = [publisher for publisher in publishers if publisher.node not in self.owners]
+        if unknown:
+            held = await self._connection().call("HMGET", NODES, *(publisher.node for publisher in unknown))
+            for publisher, text in zip(unknown, held, strict=True):
+                self.owners.add_owner(publisher, (text or b":").decode().partition(":")[2])
+
+    async def _run_script(self, script: str, *words: str | int) -> Any:
+        return await self._connection().run_script(script, [LOG, NODES], [*self._epoch_and_origin, *words])
