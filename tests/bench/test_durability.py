@@ -21,6 +21,6 @@ class DurabilityTests(SynchronousTestCase):
         )  # fmt: skip
         self.assertEqual(ran.returncode, 0, ran.stderr)
         self.assertRegex(ran.stdout, r"acked events lost over 1 SIGKILL \| 0 of [1-9][\d,]*; 0 twice")
-        page = (ROOT / "docs/reference/durability.md").read_text()
+        page = (ROOT / "docs/reference/performance.md").read_text()
         for row in re.findall(r"^\| ([a-z]+ [a-z]+)", ran.stdout, re.MULTILINE):
             self.assertIn(f"| {row}", page)

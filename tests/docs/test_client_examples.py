@@ -1,4 +1,4 @@
-"""Each program in ``docs/reference/client.md`` runs against a real daemon, and equals its file in ``examples``."""
+"""Each program in ``examples/python`` and ``docs/howto/python.md`` runs against a real daemon."""
 
 import atexit
 import functools
@@ -23,9 +23,9 @@ from vizd.client.timestamps import clock
 from vizd.incident_file.reader import check_incident
 from vizd.wire.vizd_pb2 import SWIM_KIND_ALIVE, SWIM_KIND_CONFIRM, RaftEvt, SwimEvt, VizEvent
 
-PAGE = (DOCS / "reference/client.md").read_text()
-PROGRAMS = dict(re.findall(r"examples/python/(\w+\.py)\)(?:(?!```).)*```python\n(.*?)```", PAGE, re.DOTALL))
-"""The text of each program that follows a link to its file, by the name of the file."""
+PAGE = (DOCS / "howto/python.md").read_text()
+BLOCKS = re.findall(r"```python\n(.*?)```", PAGE, re.DOTALL)
+PROGRAMS = {path.name: path.read_text() for path in (DOCS.parent / "examples/python").glob("*.py")}
 
 
 @functools.cache
@@ -58,7 +58,7 @@ def elected(shard: int, leader: int) -> VizEvent:
 
 
 def program(name: str) -> str:
-    """Return a program of the page with the ports of the shared daemon."""
+    """Return a program with the ports of the shared daemon."""
     text = PROGRAMS[name]
     for default, actual in ((9090, daemon().http_port), (9091, daemon().grpc_port)):
         text = text.replace(f"127.0.0.1:{default}", f"127.0.0.1:{actual}")
@@ -115,11 +115,9 @@ class Examples(SynchronousTestCase):
             process.communicate()
             daemon().wait_until(lambda: clients() == 0)
 
-    def test_the_page_has_the_same_programs_as_the_folder(self) -> None:
-        files = {path.name: path.read_text() for path in (DOCS.parent / "examples/python").glob("*.py")}
-        self.assertEqual(PROGRAMS.keys(), files.keys())
-        for name, text in files.items():
-            self.assertEqual(PROGRAMS[name], text, f"copy examples/python/{name} to docs/reference/client.md")
+    def test_the_page_links_to_each_program_and_shows_two_of_them(self) -> None:
+        self.assertEqual(set(re.findall(r"examples/python/(\w+\.py)\)", PAGE)), PROGRAMS.keys())
+        self.assertEqual(BLOCKS[:-1], [PROGRAMS["resume.py"], PROGRAMS["publish.py"]])
 
     def test_follow(self) -> None:
         publish(elected(shard=1, leader=10))
@@ -187,6 +185,12 @@ class Examples(SynchronousTestCase):
 
     def test_publish(self) -> None:
         self.assertEqual(self.output_of("publish.py"), ["4 of 4 events stored"])
+        fsync = {"type": "Wal", "data": {"node": 11, "seg": 7, "kind": {"kind": "Fsync", "ms": 4}}}
+        stored = [event for batch in daemon().get("/api/history?nodes=11")[1]["batches"] for event in batch["events"]]
+        self.assertCountEqual(
+            [(each["node"], each["shard"], each["event"]) for each in stored],
+            [(11, shard, fsync) for shard in range(4)],
+        )
         self.assertEqual(self.output_of("publish_asyncio.py"), ["1 of 1 events stored"])
 
     def test_publish_twisted(self) -> None:
@@ -195,8 +199,8 @@ class Examples(SynchronousTestCase):
             output.wait_for("1 of 1 events stored")
 
     def test_token_and_tls(self) -> None:
-        """The only block that is not a whole program creates a client, which does not connect."""
-        [block] = set(re.findall(r"```python\n(.*?)```", PAGE, re.DOTALL)) - set(PROGRAMS.values())
+        """The only block that is not a whole program creates clients, which do not connect."""
+        [block] = set(BLOCKS) - set(PROGRAMS.values())
         Authority(self.directory, "ca")
         names: dict[str, Any] = {}
         with chdir(self.directory):
@@ -204,3 +208,4 @@ class Examples(SynchronousTestCase):
             Path("token").write_text("secret\n")
             self.assertEqual(names["token"](), "secret")
         self.assertIsInstance(names["stream"], Subscriber)
+        self.assertFalse(names["publisher"].connected)

@@ -52,8 +52,18 @@ def default_of(function: Any, parameter: str) -> Any:
 
 
 class Tables(SynchronousTestCase):
-    def test_each_message_has_a_table_of_its_fields(self) -> None:
-        for owner in (*get_args(messages.Message), messages.Windows, PublisherStats, Counts):
+    def test_each_message_is_listed_with_its_fields(self) -> None:
+        [table] = tables("Messages")
+        expected = {
+            owner.__name__: ", ".join(
+                f"{name}: {type_text(each)}" for name, each in inspect.get_annotations(owner).items()
+            )
+            for owner in (*get_args(messages.Message), messages.Windows)
+        }
+        self.assertEqual({name: listed for name, _, listed in table}, expected)
+
+    def test_the_counters_of_a_publisher_have_a_table_of_their_fields(self) -> None:
+        for owner in (PublisherStats, Counts):
             [table] = tables(owner.__name__)
             expected = [[name, type_text(each)] for name, each in inspect.get_annotations(owner).items()]
             self.assertEqual([row[:2] for row in table], expected, owner.__name__)
@@ -64,22 +74,22 @@ class Tables(SynchronousTestCase):
         expected = [
             [each.name, type_text(types[each.name]), repr(each.default)] for each in dataclasses.fields(Subscription)
         ]
-        self.assertEqual([row[:3] for row in table], expected)
+        self.assertCountEqual([[name, *row[1:]] for row in table for name in row[0].split(", ")], expected)
 
     def test_each_method_is_listed_with_its_parameters(self) -> None:
         for title, owner, attributes in (
-            ("Follow live events", follower.Follower, {"course"}),
-            ("Read history", api.Api, set()),
-            ("Publish events", publisher.Publisher, set()),
+            ("Subscriber", follower.Follower, {"course"}),
+            ("Api", api.Api, set()),
+            ("Publisher", publisher.Publisher, set()),
         ):
             [table] = tables(title)
             listed = {name for row in table for name in re.findall(r"\w+(?:\(.*?\))?", row[0])}
             self.assertEqual(listed, methods(owner) | attributes)
 
     def test_errors_that_may_pass(self) -> None:
-        _, table, _ = tables("Errors")
-        for status, may_pass, *_ in table:
-            if status != "None":
+        [table] = tables("Errors")
+        for statuses, may_pass, _ in table:
+            for status in re.findall(r"\d+", statuses):
                 self.assertEqual(may_pass, str(from_refusal("", int(status), b"").may_pass).lower(), status)
 
     def test_limits_and_defaults(self) -> None:

@@ -1,8 +1,6 @@
-"""The examples in ``docs/howto/connecting-a-node.md`` work, with another port."""
+"""The examples in ``docs/howto/connecting-a-node.md`` and ``docs/howto/writing-a-publisher.md`` work."""
 
 import re
-import subprocess
-import sys
 from typing import Any
 
 import grpc
@@ -16,8 +14,8 @@ from vizd.events.catalogue import KINDS
 from vizd.wire.vizd_pb2 import PublishRequest, PublishResponse
 
 PAGE = (DOCS / "howto/connecting-a-node.md").read_text()
+GUIDE = (DOCS / "howto/writing-a-publisher.md").read_text()
 CRATE = DOCS.parent / "examples/rust-node"
-GRPC_TARGET = "127.0.0.1:9091"
 
 
 class RustCrate(SynchronousTestCase):
@@ -34,7 +32,7 @@ class RustCrate(SynchronousTestCase):
 
     def test_the_page_explains_each_raft_and_swim_event(self) -> None:
         for type_ in ("Raft", "Swim"):
-            section = PAGE.partition(f"\n### {type_}\n")[2].partition("\n#")[0]
+            section = GUIDE.partition(f"\n### {type_}\n")[2].partition("\n#")[0]
             kinds = [kind.name for kind in KINDS if kind.type.name == type_]
             self.assertEqual(re.findall(r"^\| `(\w+)` \|", section, re.MULTILINE), kinds)
 
@@ -44,31 +42,8 @@ class ConnectingANode(SynchronousTestCase):
         self.daemon = Daemon()
         self.addCleanup(self.daemon.kill)
 
-    def test_the_python_publisher_delivers_its_events(self) -> None:
-        [block] = re.findall(r"```python\n(.*?)```", PAGE, re.DOTALL)
-        self.assertEqual(block.count(GRPC_TARGET), 1)
-        program = block.replace(GRPC_TARGET, f"127.0.0.1:{self.daemon.grpc_port}")
-        done = subprocess.run(
-            [sys.executable, "-c", program],
-            cwd=DOCS.parent,
-            stdout=subprocess.PIPE,
-            stderr=subprocess.STDOUT,
-            text=True,
-            timeout=TIMEOUT_S,
-            check=False,
-        )
-        self.assertEqual(done.returncode, 0, done.stdout)
-        self.assertIn("acked=2", done.stdout)
-        self.assertEqual(
-            [(each["node"], each.get("shard"), each["event"]) for each in self.history()],
-            [
-                (1, None, {"type": "Swim", "data": {"node": 1, "kind": "Alive"}}),
-                (1, 3, {"type": "Wal", "data": {"node": 1, "seg": 7, "kind": {"kind": "Fsync", "ms": 4}}}),
-            ],
-        )
-
     def test_the_answers_to_the_grpcurl_example_are_as_described(self) -> None:
-        [spoken] = re.findall(r"grpcurl -plaintext -d '(.*?)'", PAGE, re.DOTALL)
+        [spoken] = re.findall(r"grpcurl -plaintext -d '(.*?)'", GUIDE, re.DOTALL)
         requests = [json_format.Parse(each, PublishRequest()) for each in re.split(r"\n\s*", spoken)]
         welcome, ack = self.publish(requests)
         self.assertEqual(welcome.WhichOneof("message"), "welcome")
@@ -78,12 +53,12 @@ class ConnectingANode(SynchronousTestCase):
         self.assertEqual(again.welcome.stored_through, 2)
         self.assertEqual([each["event"]["type"] for each in self.history()], ["Swim"])
 
-    def test_the_page_lists_the_fields_of_a_publisher_in_the_stats(self) -> None:
+    def test_the_reference_lists_the_fields_of_a_publisher_in_the_stats(self) -> None:
         publisher = self.daemon.publisher()
         self.addCleanup(publisher.close)
         [line] = self.daemon.get("/api/stats")[1]["publishers"]
-        [named] = re.findall(r"`publishers` in the stats has a line for each open stream: (.*?)\.", PAGE, re.DOTALL)
-        self.assertEqual(set(re.findall(r"`(\w+)`", named)), line.keys() - {"node", "name"})
+        listed = re.findall(r"^\| `publishers\[\]\.(\w+)`", (DOCS / "reference/http.md").read_text(), re.MULTILINE)
+        self.assertEqual(set(listed), line.keys())
 
     def history(self) -> list[dict[str, Any]]:
         status, answer = self.daemon.get("/api/history")

@@ -8,7 +8,7 @@ from tests.docs import DOCS
 from vizd.config.options import OPTIONS
 
 RUNBOOKS = (DOCS / "howto/alerts.md").read_text()
-PAGES = (DOCS / "howto/operations.md").read_text() + RUNBOOKS
+PAGES = "".join(page.read_text() for page in (DOCS / "howto").glob("*.md"))
 
 
 class Operations(SynchronousTestCase):

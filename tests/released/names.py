@@ -29,9 +29,7 @@ Names = dict[str, dict[str, str]]
 """By subject, then by name."""
 Named = Iterator[tuple[str, str]]
 
-CLIENT_PAGES = [
-    Path(__file__).parents[2] / "docs" / name for name in ("reference/client.md", "howto/connecting-a-node.md")
-]
+CLIENT_PAGES = [Path(__file__).parents[2] / "docs" / name for name in ("reference/client.md", "howto/python.md")]
 _VARIABLE = re.compile(r"\[(VIZD_\w+)\](?: \[default: (.+)\])?$")
 _THRESHOLD = re.compile(r"^\| `([\w-]+)` \| `(\w+)` \| (\d+) \|", re.MULTILINE)
 _SCALARS = {

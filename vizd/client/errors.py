@@ -82,7 +82,7 @@ _STRICT_ADVICE = (
     "Python 3.13 and newer require extensions that this certificate or its authority does not have. Create both again: "
     "the authority with basicConstraints=critical,CA:TRUE, keyUsage=critical,keyCertSign,cRLSign and "
     "subjectKeyIdentifier=hash, and the certificate with authorityKeyIdentifier=keyid "
-    '(docs/reference/client.md, "Token and TLS", has the commands)'
+    "(docs/howto/securing.md has the commands)"
 )
 _NO_TLS_TEXTS = ("wrong version number", "packet length too long", "record layer failure")
 """OpenSSL's errors when the first bytes of a server are not TLS."""

@@ -1,7 +1,7 @@
 """Access control of the gRPC port: tokens, rate limits, and limits for concurrent calls.
 
 ``AccessControl`` wraps every method and refuses a call before a message is read. The limits for connections are in
-``limits``. The answers to refused calls are in ``docs/reference/protocol.md``, "Authentication".
+``limits``. The answers to refused calls are in ``docs/reference/security.md``, "Authentication".
 """
 
 import contextlib

@@ -1,0 +1,95 @@
+"""The commands and the program of ``docs/tutorial.md`` work, and show what the page says.
+
+Ports, times and the id of the incident are replaced, as a reader would replace them. The installation is left to the
+tests of packaging.
+"""
+
+import os
+import re
+import shlex
+import subprocess
+import sysconfig
+import threading
+from pathlib import Path
+
+from twisted.trial.unittest import SynchronousTestCase
+
+from tests import preloaded
+from tests.daemon.process import TIMEOUT_S, Daemon, environment
+from tests.docs import DOCS
+from vizd.client.timestamps import clock
+
+PAGE = (DOCS / "tutorial.md").read_text()
+INCIDENT_ID = r"node-suspected\.node-1\.\d+"
+
+
+def blocks(language: str) -> list[str]:
+    return re.findall(rf"```{language}\n(.*?)\n```", PAGE, re.DOTALL)
+
+
+class Tutorial(SynchronousTestCase):
+    def settings(self) -> dict[str, str]:
+        """Return the variables of a terminal with an activated environment."""
+        path = sysconfig.get_path("scripts") + os.pathsep + os.environ["PATH"]
+        return environment(PATH=path, VIZCTL_URL=f"http://localhost:{self.daemon.http_port}")
+
+    def start(self, command: str) -> subprocess.Popen[str]:
+        """Start a command. It is killed at the end of the test, or if it hangs."""
+        process = subprocess.Popen(
+            shlex.split(command),
+            cwd=self.directory, env=self.settings() | {"PYTHONUNBUFFERED": "1"}, text=True,
+            stdout=subprocess.PIPE, stderr=subprocess.STDOUT,
+        )  # fmt: skip
+        timeout = threading.Timer(2 * TIMEOUT_S, process.kill)
+        timeout.start()
+        self.addCleanup(process.__exit__, None, None, None)
+        self.addCleanup(process.kill)
+        self.addCleanup(timeout.cancel)
+        return process
+
+    def output_of(self, command: str) -> str:
+        done = preloaded.run(
+            *shlex.split(command), cwd=str(self.directory), environment=self.settings(), timeout=TIMEOUT_S
+        )
+        self.assertEqual(done.returncode, 0, f"{command}\n{done.stderr}")
+        return done.stdout
+
+    def test_a_reader_sees_the_crash_in_each_step(self) -> None:
+        _, twistd, simulate, incidents, findings, history, state, curl, export, watch = blocks("sh")
+        [shown], [program] = blocks("text"), blocks("python")
+        self.directory = Path(self.mktemp()).resolve()
+        self.directory.mkdir()
+
+        self.assertEqual(twistd, "twistd -n vizd", "Daemon runs this command")
+        self.daemon = Daemon()
+        self.addCleanup(self.daemon.kill)
+
+        # The program starts first, so that the test does not have to wait for a second crash.
+        (self.directory / "watch.py").write_text(program.replace(":9090", f":{self.daemon.http_port}"))
+        watching = self.start(watch)
+        self.daemon.wait_until(lambda: self.daemon.get("/api/stats")[1]["connected_clients"] == 1)
+        self.start(f"{simulate} --grpc 127.0.0.1:{self.daemon.grpc_port}")
+        assert watching.stdout is not None
+        self.assertTrue(any(line.startswith("critical: Node 1 died.") for line in watching.stdout))
+        self.daemon.wait_for("node-dead: closed")
+
+        listed = self.output_of(incidents)
+        for text in ("Node 1 died.", "Node 1 disconnected.", "Swim confirmed node 1 as dead.", "Node 1 came back"):
+            self.assertIn(text, shown)
+            self.assertIn(text, listed)
+        self.assertIn("node-dead", self.output_of(findings))
+        self.assertRegex(self.output_of(history), r"(?s)node-1 +suspect.*node-1 +confirmed dead")
+
+        status, answer = self.daemon.get(curl.removeprefix("curl localhost:9090"))
+        self.assertEqual(status, 200)
+        first = min(answer["incidents"], key=lambda incident: incident["from_ms"])
+        self.assertIn(first["id"], listed)
+
+        confirmed_ms = next(step["at_ms"] for step in first["steps"] if step["text"].startswith("Swim confirmed"))
+        then = self.output_of(re.sub(r"(?<=--at )\S+", clock(confirmed_ms + 1000), state))
+        self.assertRegex(then, r"node.1 +dead")
+        self.assertRegex(then, r"node.2 +up")
+
+        self.assertEqual(re.findall(INCIDENT_ID, export), re.findall(INCIDENT_ID, shown))
+        self.output_of(re.sub(INCIDENT_ID, first["id"], export))
+        self.assertGreater((self.directory / "incident.vizd").stat().st_size, 0)
