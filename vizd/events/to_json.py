@@ -3,7 +3,7 @@
 These functions run once per event, and nothing else in the daemon costs as much per event. Like ``dataclasses``, the
 module therefore generates Python code at import: it reads fields by name and inserts them into an f-string. A general
 function would look up how to read and write each field, and take more than twice as long
-(``docs/reference/performance.md``). ``source`` returns the code for a kind.
+(``docs/internals/architecture.md``). ``source`` returns the code for a kind.
 
 An f32 becomes the shortest decimal number that converts back to the same f32, as in Rust's ``serde_json``: ``0.9``.
 Python has only f64 and would write ``0.8999999761581421``.
