@@ -15,8 +15,8 @@ from pathlib import Path
 from twisted.trial.unittest import SynchronousTestCase
 
 from tests import preloaded
-from tests.daemon.process import TIMEOUT_S, Daemon, environment
 from tests.docs import DOCS
+from tests.system.process import TIMEOUT_S, Daemon, environment
 from vizd.client.timestamps import clock
 
 PAGE = (DOCS / "tutorial.md").read_text()
