@@ -2,18 +2,18 @@
  * The page: its data, the shown time, and the selection. Its parts read this state, and call the page when the user
  * does something.
  */
-import { ApiError, answered, download } from "./net/api.js";
-import { copyText } from "./ui/clipboard.js";
-import { Events } from "./story/events.js";
-import { Fetches } from "./net/fetches.js";
 import { endOf, lasts, neighbour, worstOf } from "./data/incidents.js";
-import { LiveStream } from "./net/live-stream.js";
 import { NodeLabels } from "./data/node-labels.js";
-import { Scene } from "./scene.js";
 import { Store } from "./data/store.js";
+import { ApiError, answered, download } from "./net/api.js";
+import { Fetches } from "./net/fetches.js";
+import { LiveStream } from "./net/live-stream.js";
+import { Scene } from "./scene.js";
+import { Events } from "./story/events.js";
+import { zone } from "./text/numbers.js";
 import { Time } from "./time.js";
+import { copyText } from "./ui/dom.js";
 import { readUrl, writeUrl } from "./url.js";
-import { zone } from "./text/zone.js";
 
 const HOUR_MS = 3_600_000;
 /** The buffer is trimmed in pieces, so it may exceed whole hours by this share before the time line grows. */

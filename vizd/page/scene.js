@@ -1,19 +1,19 @@
 /**
  * When the page is drawn, and in which order its parts are: at most once a frame, and only if something has changed.
  */
+import { modelAt } from "./data/model.js";
 import { Controls } from "./frame/controls.js";
-import { byId, setAttribute, setHidden } from "./ui/dom.js";
 import { Empty } from "./frame/empty.js";
 import { Header } from "./frame/header.js";
-import { measure } from "./ui/layout.js";
-import { modelAt } from "./data/model.js";
+import { Tab } from "./frame/tab.js";
+import { Timeline } from "./frame/timeline.js";
+import { Wall } from "./frame/wall.js";
 import { Nodes } from "./nodes/nodes.js";
 import { Shards } from "./shards/shards.js";
 import { Story } from "./story/story.js";
-import { Tab } from "./frame/tab.js";
+import { byId, setAttribute, setHidden } from "./ui/dom.js";
+import { measure } from "./ui/layout.js";
 import { watchTheme } from "./ui/theme.js";
-import { Timeline } from "./frame/timeline.js";
-import { Wall } from "./frame/wall.js";
 
 /** New data is drawn at this interval; user actions are drawn immediately. */
 const DATA_EVERY_MS = 200;

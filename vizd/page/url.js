@@ -1,7 +1,7 @@
 /**
  * What the page shows as a query, so that a link shows the same to others. Pure.
  */
-import { DEFAULT_TYPES } from "./story/filter.js";
+import { DEFAULT_TYPES } from "./story/events.js";
 import { WINDOWS_S } from "./time.js";
 
 const USUAL_WINDOW = "5";

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 
 import { ClusterHistory } from "../../../vizd/page/data/cluster-history.js";
-import { away, led, leaderless, moved, node } from "./said.mjs";
+import { away, leaderless, led, moved, node } from "./said.mjs";
 
 function told(...statuses) {
   const clusterHistory = new ClusterHistory();

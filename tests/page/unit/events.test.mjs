@@ -2,9 +2,8 @@ import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { test } from "node:test";
 
+import { DEFAULT_TYPES, EventList, parseFilter } from "../../../vizd/page/story/events.js";
 import { describe } from "../../../vizd/page/text/describe.js";
-import { EventList } from "../../../vizd/page/story/event-list.js";
-import { DEFAULT_TYPES, parseFilter } from "../../../vizd/page/story/filter.js";
 import { Time } from "../../../vizd/page/time.js";
 import { readUrl, writeUrl } from "../../../vizd/page/url.js";
 import { asked, compaction, elected, granted, lsm, moved, stall, steppedDown, swim } from "./said.mjs";

@@ -1,9 +1,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 
-import { arrangeBlocks } from "../../../vizd/page/frame/incident-blocks.js";
-import { Incidents, endOf, isFine, lasts, neighbour, worstOf } from "../../../vizd/page/data/incidents.js";
-import { cutLine, sidesOf } from "../../../vizd/page/data/sides.js";
+import { Incidents, cutLine, endOf, isFine, lasts, neighbour, sidesOf, worstOf } from "../../../vizd/page/data/incidents.js";
+import { arrangeBlocks } from "../../../vizd/page/frame/timeline.js";
 
 const step = (at_ms, over = true) => ({ at_ms, text: "It happened.", subject: {}, over });
 const incident = (id, from_ms, more = {}) => ({ id, severity: "critical", title: `${id}.`, open: false, from_ms, to_ms: from_ms + 10, steps: [step(from_ms)], sides: [], part_of: null, impact: { may_have_lost_data: false }, ...more });

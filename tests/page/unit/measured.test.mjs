@@ -1,10 +1,10 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 
-import { differences } from "../../../vizd/page/story/differences.js";
-import { readEngines, writeAmplification } from "../../../vizd/page/data/engines.js";
-import { fineTimeline } from "../../../vizd/page/data/fine-series.js";
+import { fineTimeline } from "../../../vizd/page/data/series.js";
+import { readEngines, writeAmplification } from "../../../vizd/page/data/storage.js";
 import { newestPage } from "../../../vizd/page/net/newest-page.js";
+import { differences } from "../../../vizd/page/story/comparison.js";
 import { cache, compaction, lsm, pressure, timeline } from "./said.mjs";
 
 const BASE = 1_765_000_000_000;

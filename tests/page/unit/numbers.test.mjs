@@ -5,7 +5,7 @@ import { test } from "node:test";
 process.env.TZ = "Europe/Berlin";
 
 const numbers = await import("../../../vizd/page/text/numbers.js");
-const { longZoneName, zone, zoneName } = await import("../../../vizd/page/text/zone.js");
+const { longZoneName, zone, zoneName } = numbers;
 
 const SECOND = 1_000;
 const MINUTE = 60 * SECOND;
@@ -123,7 +123,7 @@ table("the count", numbers.formatCount, [
 ]);
 
 test("all formats show an unknown value as a dash, never as 0", () => {
-  const formats = Object.entries(numbers).filter(([, each]) => typeof each === "function");
+  const formats = Object.entries(numbers).filter(([name]) => name.startsWith("format"));
   assert.equal(formats.length, 12);
   for (const [name, format] of formats) for (const unknown of [null, undefined, NaN, Infinity]) assert.equal(format(unknown), "–", `${name} of ${unknown}`);
 });

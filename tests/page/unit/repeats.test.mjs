@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 
-import { Repeats } from "../../../vizd/page/net/repeats.js";
+import { Repeats } from "../../../vizd/page/net/connection.js";
 
 const batch = (end, more) => ({ type: "batch", data: { window_start: end - 50, window_end: end, events: [] }, ...more });
 

@@ -3,9 +3,9 @@ import { test } from "node:test";
 
 import { modelAt, severityOf } from "../../../vizd/page/data/model.js";
 import { NodeLabels } from "../../../vizd/page/data/node-labels.js";
-import { shardLabel, shardState } from "../../../vizd/page/shards/label.js";
 import { Storage } from "../../../vizd/page/data/storage.js";
 import { Store, placed } from "../../../vizd/page/data/store.js";
+import { shardLabel, shardState } from "../../../vizd/page/shards/label.js";
 import { away, cache, compaction, heat, leaderless, led, moved, node, pressure, stall, timeline } from "./said.mjs";
 
 const BASE = 1_765_000_000_000;

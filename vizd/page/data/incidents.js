@@ -83,3 +83,22 @@ export function neighbour(incidents, at, sign, id) {
   const others = incidents.filter((each) => each.id !== id && (each.from_ms - at) * sign > 0);
   return others.sort((one, other) => (one.from_ms - other.from_ms) * sign)[0];
 }
+
+// The sides of a partitioned cluster.
+
+const SIDE_NAMES = "ABCDEFGHIJKLMNOPQRSTUVWXYZ";
+
+/** By node, the name of its side at the shown time; empty: there is no partition. */
+export function sidesOf({ incident, incidentsThen }) {
+  const then = incident && incidentsThen.find((each) => each.id === incident.id);
+  const sides = then && lasts(then) ? then.sides : [];
+  return new Map(sides.flatMap((nodes, index) => nodes.map((node) => [node, SIDE_NAMES[index] ?? "?"])));
+}
+
+/** The number of rows above the line between two sides, if the rows of each side are adjacent; else undefined. */
+export function cutLine(sides, rows) {
+  if (!sides.size) return undefined;
+  const names = rows.map((each) => sides.get(each.id));
+  const changes = names.flatMap((name, index) => (index && name !== names[index - 1] ? [index] : []));
+  return changes.length === 1 ? changes[0] : undefined;
+}

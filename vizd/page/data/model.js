@@ -1,7 +1,6 @@
 /**
  * The cluster at one instant, from the daemon's verdicts in the store. Rows, cells and plots are drawn from it. Pure.
  */
-
 import { FORGOTTEN } from "./cluster-history.js";
 
 /** How each verdict about a node is shown. Measurements have the severities 1 and 2. */

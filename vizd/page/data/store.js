@@ -1,10 +1,10 @@
 /**
  * Everything that the page knows of the cluster, folded from the daemon's messages. Pure: no socket, document or clock.
  */
+import { ClusterHistory } from "./cluster-history.js";
 import { Coverage } from "./coverage.js";
 import { Incidents } from "./incidents.js";
 import { Series } from "./series.js";
-import { ClusterHistory } from "./cluster-history.js";
 import { WritePressure } from "./write-pressure.js";
 
 /** Shard events since the page opened, to add them again when the history of the buffer arrives. */

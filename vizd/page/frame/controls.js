@@ -1,8 +1,8 @@
 /**
  * The buttons for time: previous and next incident, pause, the window of the plots; and what the keys do.
  */
-import { byId, element, setAttribute, setText } from "../ui/dom.js";
 import { WINDOWS_S } from "../time.js";
+import { byId, element, setAttribute, setText } from "../ui/dom.js";
 
 const KEYS = [
   ["p n", "previous, next incident"], ["space", "pause; play from the shown time"], ["← →", "one second back or forward"], ["⇧ ← ⇧ →", "previous, next step of the incident"],

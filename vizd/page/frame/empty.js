@@ -1,9 +1,8 @@
 /**
  * The page before the first node connects: how to connect one, and the daemon's statistics.
  */
-import { copyText } from "../ui/clipboard.js";
-import { byId, element, setText } from "../ui/dom.js";
 import { formatCount } from "../text/numbers.js";
+import { byId, copyText, element, setText } from "../ui/dom.js";
 
 export class Empty {
   constructor() {

@@ -1,11 +1,10 @@
 /**
  * The first lines of the page: the daemon's summary of the cluster, the time, and the state of the connection.
  */
-import { byId, setAttribute, setHidden, setPieces, setText } from "../ui/dom.js";
 import { endOf, isFine, worstOf } from "../data/incidents.js";
-import { formatClock, formatCount, formatDuration } from "../text/numbers.js";
+import { formatClock, formatCount, formatDuration, longZoneName, zone, zoneName } from "../text/numbers.js";
 import { SYMBOLS } from "../text/symbols.js";
-import { longZoneName, zone, zoneName } from "../text/zone.js";
+import { byId, setAttribute, setHidden, setPieces, setText } from "../ui/dom.js";
 
 const NO_DATA = "nodata";
 

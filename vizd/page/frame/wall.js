@@ -1,11 +1,10 @@
 /**
  * The page on a screen on the wall (`?wall`): the summary, each node and each shard, large enough to read from afar.
  */
-import { byId, element, pool, rebuild, setAttribute, setPieces, setText } from "../ui/dom.js";
 import { severityOf } from "../data/model.js";
-import { formatClock, formatCount } from "../text/numbers.js";
 import { shardState } from "../shards/label.js";
-import { zoneName } from "../text/zone.js";
+import { formatClock, formatCount, zoneName } from "../text/numbers.js";
+import { byId, element, pool, rebuild, setAttribute, setPieces, setText } from "../ui/dom.js";
 
 /** More nodes or shards leave no room for the headline: only those with a problem are shown then. */
 const [MAX_NODES, MAX_SHARDS] = [6, 24];

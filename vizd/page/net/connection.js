@@ -3,7 +3,6 @@
  *
  * It passes the messages on to its owner. A stream whose pings are not answered with `pong` is stale.
  */
-import { Repeats } from "./repeats.js";
 import { answered, token } from "./api.js";
 
 const PING_EVERY_MS = 1_000;
@@ -159,5 +158,17 @@ export class Connection {
     if (isStale === this.isStale) return;
     this.isStale = isStale;
     this.on.status();
+  }
+}
+
+/** Detects repeated batches: the daemon sends `provisional` events again when they are stored. */
+export class Repeats {
+  #shownTo = 0;
+
+  /** Whether everything in this message was shown before. */
+  has({ type, provisional, snapshot, data }) {
+    if (type !== "batch" || snapshot) return false;
+    if (provisional) this.#shownTo = Math.max(this.#shownTo, data.window_end);
+    return !provisional && data.window_end <= this.#shownTo;
   }
 }

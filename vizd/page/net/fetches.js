@@ -2,10 +2,10 @@
  * Schedules the HTTP requests to the daemon: periodically while live, and immediately when the window or the time
  * changes.
  */
-import { ApiError, get, Latest } from "./api.js";
-import { fineTimeline } from "../data/fine-series.js";
-import { HistoryFetch } from "./history-fetch.js";
+import { fineTimeline } from "../data/series.js";
 import { Storage } from "../data/storage.js";
+import { ApiError, Latest, get } from "./api.js";
+import { HistoryFetch } from "./history-fetch.js";
 
 const TIMELINE_EVERY_MS = 1_000;
 const TAPE_EVERY_MS = 5_000;

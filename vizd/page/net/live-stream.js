@@ -1,10 +1,10 @@
 /**
  * The live stream from the daemon: passes its messages to the store.
  */
-import { answered } from "./api.js";
-import { Connection } from "./connection.js";
 import { askForToken } from "../frame/prompt.js";
 import { readTheme } from "../ui/theme.js";
+import { answered } from "./api.js";
+import { Connection } from "./connection.js";
 
 const MAX_KBPS = "150";
 

@@ -2,19 +2,17 @@
  * The plots of the nodes over the window, below a lane of shards without writes. All of them have the same time
  * axis.
  */
-import { byId, setHidden, setLabels, setPieces, setStyle, setText } from "../ui/dom.js";
-import { faintly, hatch, prepare } from "../ui/draw.js";
-import { endOf, unknownShards } from "../data/incidents.js";
-import { MAX_ROWS } from "../ui/layout.js";
+import { cutLine, endOf, sidesOf, unknownShards } from "../data/incidents.js";
 import { formatClock, formatCount, formatShards } from "../text/numbers.js";
+import { byId, setHidden, setLabels, setPieces, setStyle, setText } from "../ui/dom.js";
+import { faintly, hatch, prepare, ticks } from "../ui/draw.js";
+import { MAX_ROWS } from "../ui/layout.js";
+import { theme } from "../ui/theme.js";
 import { PlotPointer } from "./plot-pointer.js";
 import { Raster } from "./raster.js";
 import { paintRow } from "./row-plot.js";
 import { Rows } from "./rows.js";
-import { cutLine, sidesOf } from "../data/sides.js";
 import { StepMarks } from "./step-marks.js";
-import { theme } from "../ui/theme.js";
-import { ticks } from "../ui/ticks.js";
 
 const LANE = 28;
 const LANE_PLOT = 18;

@@ -1,10 +1,10 @@
 /**
  * The view for many nodes: rows for a few nodes with problems, and a raster of all nodes in order, two pixels per node.
  */
+import { lookOf, severityOf } from "../data/model.js";
 import { byId, element, pool, setAttribute, setPieces, setStyle } from "../ui/dom.js";
 import { dotted } from "../ui/draw.js";
-import { fittedNames } from "../text/fitted-names.js";
-import { lookOf, severityOf } from "../data/model.js";
+import { fittedNames } from "../ui/layout.js";
 import { theme } from "../ui/theme.js";
 
 const MAX_ROWS = 4;

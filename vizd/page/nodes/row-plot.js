@@ -2,8 +2,8 @@
  * One node over time: fsync p99 above, write pressure below, its verdict at the upper edge, and hatches where there is
  * no data.
  */
-import { dotted, hatch, prepare } from "../ui/draw.js";
 import { formatMs } from "../text/numbers.js";
+import { dotted, hatch, prepare } from "../ui/draw.js";
 import { theme } from "../ui/theme.js";
 
 /** The position of the curves, as shares of the row's height. */

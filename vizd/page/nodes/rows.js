@@ -1,9 +1,9 @@
 /**
  * The words beside the plots of the nodes: name, status and newest values. Each row is a button that opens its node.
  */
-import { byId, element, pool, setAttribute, setHidden, setPieces, setStyle, setText } from "../ui/dom.js";
-import { fittedNames } from "../text/fitted-names.js";
 import { formatMs, formatPercent, formatShortDuration } from "../text/numbers.js";
+import { byId, element, pool, setAttribute, setHidden, setPieces, setStyle, setText } from "../ui/dom.js";
+import { fittedNames } from "../ui/layout.js";
 
 /** Between the symbol and the plot. */
 const NAME_INSET = 24;

@@ -1,13 +1,13 @@
 /**
  * The shards as a grid: a column for each shard, a row for each node. A column is a button that opens its shard.
  */
+import { cutLine, sidesOf } from "../data/incidents.js";
+import { formatShards } from "../text/numbers.js";
 import { element, pool, setAttribute, setStyle, setText } from "../ui/dom.js";
 import { hatch, prepare } from "../ui/draw.js";
-import { fittedNames } from "../text/fitted-names.js";
-import { formatShards } from "../text/numbers.js";
-import { shardLabel, shardState } from "./label.js";
-import { cutLine, sidesOf } from "../data/sides.js";
+import { fittedNames } from "../ui/layout.js";
 import { theme } from "../ui/theme.js";
+import { shardLabel, shardState } from "./label.js";
 
 /** Above the rows: the numbers of the shards. */
 const NUMBERS = 20;

@@ -1,11 +1,11 @@
 /**
  * The leader of each shard over the window, on large screens: a row for each shard. Only here each node has a colour.
  */
+import { formatDuration } from "../text/numbers.js";
 import { element, pool, setAttribute, setPieces, setStyle, setText } from "../ui/dom.js";
 import { hatch, prepare } from "../ui/draw.js";
-import { formatDuration } from "../text/numbers.js";
-import { shardLabel } from "./label.js";
 import { theme } from "../ui/theme.js";
+import { shardLabel } from "./label.js";
 
 const MOST_ROW = 27;
 const INSET = 4;

@@ -1,6 +1,7 @@
 /**
  * The words and the style of a shard, for all views of the shards.
  */
+
 const PHASES = ["", "planned", "copying", "copied", "cut over"];
 const WRITES = { no: "It takes no writes.", unknown: "It is not known whether it takes writes." };
 /** The keys of the legend, by `writes`. */

@@ -3,8 +3,8 @@
  */
 import { element, pool, setAttribute, setStyle } from "../ui/dom.js";
 import { frame, hatch, prepare } from "../ui/draw.js";
-import { shardLabel } from "./label.js";
 import { theme } from "../ui/theme.js";
+import { shardLabel } from "./label.js";
 
 const [LEAST_WIDTH, MOST_WIDTH] = [6, 30];
 const MOST_HEIGHT = 36;

@@ -1,12 +1,11 @@
 /**
  * The verdict and the leader of each shard. The available space decides the view: a grid, a history, cells, or a raster.
  */
-import { byId, element, setAttribute, setHidden, setPieces } from "../ui/dom.js";
 import { unknownShards } from "../data/incidents.js";
-import { MAX_ROWS, SHARD_COLUMN } from "../ui/layout.js";
 import { formatCount } from "../text/numbers.js";
+import { byId, element, setAttribute, setHidden, setPieces } from "../ui/dom.js";
+import { MAX_ROWS, SHARD_COLUMN } from "../ui/layout.js";
 import { ShardCells } from "./cells.js";
-import { changesOf } from "./changes.js";
 import { ShardGrid } from "./grid.js";
 import { ShardHistory } from "./history.js";
 import { writesKeys } from "./label.js";
@@ -70,4 +69,27 @@ export class Shards {
     legend.dataset.shown = shown;
     legend.replaceChildren(...keys.toReversed().map(([className, text]) => element("span", "key", [element("i", className), text])));
   }
+}
+
+// Which shards have changed their leader in the shown incident.
+
+/** Leaders are lost at the time at which an incident begins, or at most so much earlier. */
+const BEFORE_MS = 1;
+
+/**
+ * @returns {{before: Map<number, number>, moved: Map<number, number>}} by shard: who led it before the incident, and the
+ *   new leader, if it has another one at the shown time
+ */
+export function changesOf({ incident, store }, { at, shards }) {
+  const changes = { before: new Map(), moved: new Map() };
+  if (!incident || at < incident.from_ms) return changes;
+  const own = new Set(incident.shards);
+  for (const { id, leader } of shards) {
+    if (!own.has(id)) continue;
+    const before = store.clusterHistory.leadership(id, incident.from_ms - BEFORE_MS)?.value.leader;
+    if (before === undefined || before === null || before === leader) continue;
+    changes.before.set(id, before);
+    if (leader !== null && leader !== undefined) changes.moved.set(id, leader);
+  }
+  return changes;
 }

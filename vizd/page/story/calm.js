@@ -1,11 +1,10 @@
 /**
  * While nothing is wrong: the incidents of the last hour, other changes, and the measurements nearest to a limit.
  */
-import { element, part, pool, rebuild, setHidden, setText } from "../ui/dom.js";
-import { drawIncidentRows } from "./incident-rows.js";
 import { endOf } from "../data/incidents.js";
-import { formatClock, formatTenths } from "../text/numbers.js";
-import { zoneName } from "../text/zone.js";
+import { formatClock, formatTenths, zoneName } from "../text/numbers.js";
+import { element, part, pool, rebuild, setHidden, setText } from "../ui/dom.js";
+import { drawIncidentRows } from "./incident.js";
 
 const HOUR_MS = 3_600_000;
 const MAX_INCIDENTS = 6;

@@ -2,13 +2,11 @@
  * One incident: its steps, what it affects, what has changed, and the incidents before it. All sentences are the
  * daemon's.
  */
-import { element, part, pool, rebuild, setAttribute, setHidden, setPieces, setText } from "../ui/dom.js";
-import { drawIncidentRows } from "./incident-rows.js";
-import { endOf, lasts } from "../data/incidents.js";
-import { formatClock, formatExactDuration, formatTenths } from "../text/numbers.js";
-import { MAX_NODES, ReachabilityGrid } from "./reachability-grid.js";
+import { endOf, lasts, lossText } from "../data/incidents.js";
 import { paintSpark } from "../nodes/row-plot.js";
-import { zoneName } from "../text/zone.js";
+import { formatClock, formatDuration, formatExactDuration, formatMinute, formatTenths, zoneName } from "../text/numbers.js";
+import { element, part, pool, rebuild, setAttribute, setHidden, setPieces, setText } from "../ui/dom.js";
+import { MAX_NODES, ReachabilityGrid } from "./reachability-grid.js";
 
 const HOUR_MS = 3_600_000;
 const MAX_EARLIER = 5;
@@ -152,4 +150,27 @@ function effectRow({ text, side, symbol }) {
   const row = element("li", "", [element("span"), element("span", "text", text)]);
   setPieces(row.firstElementChild, [["glyph", symbol]]);
   return row;
+}
+
+// Incidents as rows: when they began, what they were, and for how long.
+
+/** Show `incidents` in `list`; a click opens one. @param {object} page */
+export function drawIncidentRows(list, incidents, page) {
+  const rows = pool(list, incidents.length, () => {
+    const row = element("button", "incident", [element("time"), element("span", "text"), element("span")], { type: "button" });
+    row.addEventListener("click", () => page.openIncident(row.incident));
+    return element("li", "", [row]);
+  });
+  incidents.forEach((incident, index) => {
+    const [row] = rows[index].children;
+    const [time, title, lasted] = row.children;
+    const end = endOf(incident);
+    row.incident = incident;
+    setText(time, formatMinute(incident.from_ms));
+    const loss = lossText(incident);
+    setPieces(title, loss ? [["", `${incident.title} `], ["red", loss]] : [["", incident.title]]);
+    setText(lasted, end === undefined ? "not over" : formatDuration(end - incident.from_ms));
+    setAttribute(row, "data-incident", incident.id);
+    setAttribute(row, "data-open", end === undefined);
+  });
 }

@@ -1,16 +1,15 @@
 /**
  * One node in the story, or two side by side: its disk, its storage engines and caches, and its incidents.
  */
+import { readEngines, writeAmplification } from "../data/storage.js";
 import { Latest } from "../net/api.js";
-import { element, part, pool, rebuild, setAttribute, setHidden, setPieces, setText } from "../ui/dom.js";
-import { prepare } from "../ui/draw.js";
-import { readEngines, writeAmplification } from "../data/engines.js";
-import { drawIncidentRows } from "./incident-rows.js";
 import { newestPage } from "../net/newest-page.js";
-import { formatBytes, formatDuration, formatMs, formatPercent, formatShards } from "../text/numbers.js";
-import { panelHeading } from "../ui/panel.js";
 import { paintSpark } from "../nodes/row-plot.js";
+import { formatBytes, formatDuration, formatMs, formatPercent, formatShards } from "../text/numbers.js";
+import { element, panelHeading, part, pool, rebuild, setAttribute, setHidden, setPieces, setText } from "../ui/dom.js";
+import { prepare } from "../ui/draw.js";
 import { heatColour, theme } from "../ui/theme.js";
+import { drawIncidentRows } from "./incident.js";
 
 const DISK_MS = 5 * 60_000;
 const HOUR_MS = 3_600_000;

@@ -2,17 +2,16 @@
  * One shard in the story: who has led it over the whole buffer, its replicas, moves, hottest keys, and what delays its
  * writes.
  */
-import { Latest } from "../net/api.js";
-import { element, part, pool, rebuild, setHidden, setStyle, setText } from "../ui/dom.js";
-import { hatch, prepare } from "../ui/draw.js";
-import { EventList } from "./event-list.js";
-import { formatDuration, formatExactDuration, formatMinute, formatPercent, formatTenths } from "../text/numbers.js";
-import { panelHeading } from "../ui/panel.js";
-import { paintWrites } from "../shards/history.js";
-import { writesText } from "../shards/label.js";
 import { Storage } from "../data/storage.js";
 import { placed } from "../data/store.js";
+import { Latest } from "../net/api.js";
+import { paintWrites } from "../shards/history.js";
+import { writesText } from "../shards/label.js";
+import { formatDuration, formatExactDuration, formatMinute, formatPercent, formatTenths } from "../text/numbers.js";
+import { element, panelHeading, part, pool, rebuild, setHidden, setStyle, setText } from "../ui/dom.js";
+import { hatch, prepare } from "../ui/draw.js";
 import { theme } from "../ui/theme.js";
+import { EventList } from "./events.js";
 
 const BAR = 20;
 const MAX_LINES = 14;

@@ -1,10 +1,10 @@
 /**
  * The storage of all nodes in a few numbers, in the story of a large page.
  */
-import { Latest } from "../net/api.js";
-import { element, part, rebuild } from "../ui/dom.js";
-import { formatPercent } from "../text/numbers.js";
 import { Storage } from "../data/storage.js";
+import { Latest } from "../net/api.js";
+import { formatPercent } from "../text/numbers.js";
+import { element, part, rebuild } from "../ui/dom.js";
 
 const REFRESH_MS = 10_000;
 const PERCENT = 100;

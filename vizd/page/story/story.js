@@ -1,13 +1,12 @@
 /**
  * The left side of the page: what happened. A node, a shard, a comparison or all events open in its place.
  */
-import { byId, setHidden, setText } from "../ui/dom.js";
+import { byId, setAttribute, setHidden, setText } from "../ui/dom.js";
+import { MAX_ROWS } from "../ui/layout.js";
 import { CalmStory } from "./calm.js";
 import { Comparison } from "./comparison.js";
 import { IncidentStory } from "./incident.js";
-import { MAX_ROWS } from "../ui/layout.js";
 import { NodeStory } from "./node.js";
-import { Room } from "./room.js";
 import { ShardStory } from "./shard.js";
 import { StorageTable } from "./storage-table.js";
 
@@ -51,5 +50,33 @@ export class Story {
     this.#room.fit(byId("story-body"), optional ?? [], optional !== undefined && !page.place.isLarge && !page.isPhone);
     byId("save-file").disabled = !page.incident && !page.store.incidents.byId.size;
     byId("all-events").setAttribute("aria-pressed", String(hasEvents));
+  }
+}
+
+// Hides what does not fit into the story, from the end: whole parts, and rows of the last one. The user can scroll to
+// the rest only if the steps of the incident alone are too long.
+
+const LEFT_OUT = "data-left-out";
+
+export class Room {
+  #fitted = "";
+
+  /**
+   * @param {HTMLElement} body with the story @param {HTMLElement[]} parts that can be left out, in their order
+   * @param {boolean} isLimited whether the page does not scroll to show more
+   */
+  fit(body, parts, isLimited) {
+    const key = isLimited ? `${body.clientHeight}/${body.clientWidth}/${body.textContent}` : "";
+    if (key === this.#fitted) return;
+    this.#fitted = key;
+    for (const each of body.querySelectorAll(`[${LEFT_OUT}]`)) each.removeAttribute(LEFT_OUT);
+    if (!isLimited || body.scrollHeight <= body.clientHeight) return;
+    const end = body.getBoundingClientRect().bottom - Number.parseFloat(getComputedStyle(body).paddingBottom) + body.scrollTop;
+    // Read all positions first: each change would make the browser compute the layout again.
+    const places = parts.filter((each) => !each.hidden).map((part) => ({ part, rows: [...part.querySelectorAll("li, .change")].map((row) => ({ row, isOut: row.getBoundingClientRect().bottom > end })) }));
+    for (const { part, rows } of places) {
+      for (const { row, isOut } of rows) setAttribute(row, LEFT_OUT, isOut);
+      setAttribute(part, LEFT_OUT, rows.every((each) => each.isOut));
+    }
   }
 }

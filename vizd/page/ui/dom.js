@@ -96,3 +96,31 @@ export function setLabels(axis, labels) {
     setStyle(spans[index], "left", `${x}px`);
   });
 }
+
+// The heading of what opens in the place of the story: a title, and a button that closes it.
+
+/** `{node, title, second}`: `second` is the line below the title. */
+export function panelHeading(page) {
+  const title = element("h2");
+  const second = element("p");
+  const close = element("button", "button", ["Close", element("kbd", "", "Esc")], { type: "button" });
+  close.addEventListener("click", () => page.close());
+  return { node: element("div", "panel-heading", [element("div", "heading", [title, close]), second]), title, second };
+}
+
+// Copies text. Browsers have a clipboard for scripts only on pages with TLS or of this machine.
+
+/** Returns whether it has worked. */
+export async function copyText(text) {
+  try {
+    await navigator.clipboard.writeText(text);
+    return true;
+  } catch {
+    const field = Object.assign(document.createElement("textarea"), { value: text, className: "unseen" });
+    document.body.append(field);
+    field.select();
+    const isCopied = document.execCommand("copy");
+    field.remove();
+    return isCopied;
+  }
+}

@@ -1,6 +1,7 @@
 /**
  * Shapes on a canvas: hatches, dotted lines, frames. Coordinates are CSS pixels; the backing store has device pixels.
  */
+import { formatClock } from "../text/numbers.js";
 
 /** A 2d context as large as `width` x `height`, cleared. */
 export function prepare(canvas, width, height) {
@@ -72,4 +73,19 @@ export function faintly(context, alpha, paint) {
   context.globalAlpha = alpha;
   paint();
   context.restore();
+}
+
+// The ticks of a time axis, at round times.
+
+const STEPS_MS = [5, 10, 15, 30, 60, 120, 300, 600, 900, 1_800].map((seconds) => seconds * 1_000);
+
+/** At most about `count` ticks in [from, to], `{at, text}`: hours and minutes, with seconds where steps are shorter. */
+export function ticks(from, to, count) {
+  const step = STEPS_MS.find((each) => (to - from) / each <= count) ?? STEPS_MS[STEPS_MS.length - 1];
+  // Ticks are aligned in UTC. Zone offsets are multiples of 15 minutes, so the local times are round enough.
+  const found = [];
+  for (let at = Math.ceil(from / step) * step; at <= to; at += step) {
+    found.push({ at, text: step % 60_000 ? formatClock(at) : formatClock(at).slice(0, 5) });
+  }
+  return found;
 }

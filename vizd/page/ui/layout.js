@@ -2,7 +2,9 @@
  * The sizes of the plots: nodes, shards and time line share one left edge and one width, and rows shrink to fit the
  * height.
  */
+import { cutDistinct } from "../text/names.js";
 import { byId } from "./dom.js";
+import { theme } from "./theme.js";
 
 /** More nodes are drawn as a raster. */
 export const MAX_ROWS = 8;
@@ -30,4 +32,21 @@ export function measure({ isPhone }, { nodes }) {
   place.cell = Math.max(LEAST_CELL, Math.min(cell, Math.floor((free * cell) / (row + cell) / count)));
   place.row = Math.max(LEAST_ROW, Math.min(row, Math.floor(free / count) - place.cell));
   return place;
+}
+
+// Shortens the names of nodes to fit beside the plots, and keeps them distinct.
+
+const context = document.createElement("canvas").getContext("2d");
+let fitted = { nodes: undefined, key: "", names: new Map() };
+
+/** By node, its name in at most `width` px. */
+export function fittedNames(nodes, width) {
+  const key = `${width}/${theme.version}`;
+  if (fitted.nodes === nodes && fitted.key === key) return fitted.names;
+  context.font = `600 13px ${theme.font}`;
+  const measure = (text) => context.measureText(text).width;
+  const cut = cutDistinct(nodes.map((each) => each.title), width, measure);
+  const names = new Map(nodes.map(({ id }, index) => [id, cut[index]]));
+  fitted = { nodes, key, names };
+  return names;
 }
