@@ -1,15 +1,12 @@
-/**
- * Keyboard shortcuts. They work unless the focus is in an input field.
- */
+/** Keyboard shortcuts. They work unless the focus is in an input field. */
+import { clamp } from "./data/lists.js";
 import { WINDOWS_S } from "./time.js";
 
-const SECOND_MS = 1_000;
-
 /** Listen for the whole document. */
-export function listenToKeys(page) {
+export function listenToKeys(/** @type {Page} */ page) {
   document.body.addEventListener("keydown", (event) => {
     if (event.ctrlKey || event.metaKey || event.altKey || document.querySelector("dialog[open]")) return;
-    const { target, key } = event;
+    const [target, key] = [/** @type {Element} */ (event.target), event.key];
     if (target.matches("input, textarea")) {
       if (key === "Escape") leaveFilter(target);
       return;
@@ -29,10 +26,11 @@ function leaveFilter(input) {
   } else input.blur();
 }
 
+/** @type {Record<string, (page: Page, event: KeyboardEvent) => void>} */
 const ACTS = {
   " ": (page) => page.togglePlay(),
-  ArrowLeft: (page, event) => (event.shiftKey ? page.toStep(-1) : page.goTo(page.time.at - SECOND_MS)),
-  ArrowRight: (page, event) => (event.shiftKey ? page.toStep(1) : !page.time.isLive && page.goTo(page.time.at + SECOND_MS)),
+  ArrowLeft: (page, event) => (event.shiftKey ? page.toStep(-1) : page.goTo(page.time.at - 1_000)),
+  ArrowRight: (page, event) => (event.shiftKey ? page.toStep(1) : page.time.isLive || page.goTo(page.time.at + 1_000)),
   Home: (page) => page.goTo(Math.max(page.oldestAt ?? 0, page.bufferRange()[0])),
   End: (page) => page.goLive(),
   Escape: (page) => page.close(),
@@ -49,5 +47,5 @@ const ACTS = {
 
 function changeWindow(page, by) {
   const index = WINDOWS_S.indexOf(page.time.seconds) + by;
-  page.setWindow(WINDOWS_S[Math.max(0, Math.min(WINDOWS_S.length - 1, index))]);
+  page.setWindow(WINDOWS_S[clamp(index, 0, WINDOWS_S.length - 1)]);
 }

@@ -1,9 +1,7 @@
-/**
- * The entry point of the page.
- */
+/** The entry point of the page. */
 import { listenToKeys } from "./keys.js";
 import { Page } from "./page.js";
 
 const page = new Page();
-listenToKeys(page);
-page.start();
+listenToKeys(/** @type {Page} */ page);
+page.liveStream.start();

@@ -3,6 +3,7 @@
  * does something.
  */
 import { endOf, lasts, neighbour, worstOf } from "./data/incidents.js";
+import { sortedBy } from "./data/lists.js";
 import { NodeLabels } from "./data/node-labels.js";
 import { Store } from "./data/store.js";
 import { ApiError, answered, download } from "./net/api.js";
@@ -10,12 +11,11 @@ import { Fetches } from "./net/fetches.js";
 import { LiveStream } from "./net/live-stream.js";
 import { Scene } from "./scene.js";
 import { Events } from "./story/events.js";
-import { zone } from "./text/numbers.js";
+import { HOUR_MS, zone } from "./text/numbers.js";
 import { Time } from "./time.js";
 import { copyText } from "./ui/dom.js";
 import { readUrl, writeUrl } from "./url.js";
 
-const HOUR_MS = 3_600_000;
 /** The buffer is trimmed in pieces, so it may exceed whole hours by this share before the time line grows. */
 const PART_OF_HOUR = 0.1;
 const PHONE_WIDTH = 720;
@@ -27,32 +27,40 @@ const REMEMBERS_MS = 200;
 const PAST_HOLDS_MS = 1_500;
 /** If a proxy blocks the stream, requests show whether the daemon is available. There are several each second. */
 const ANSWERED_WITHIN_MS = 4_000;
-/** Nothing selected. */
-const NOTHING = { incident: undefined, node: undefined, secondNode: undefined, shard: undefined, span: undefined, hasEvents: false };
 
 export class Page {
+  time = new Time();
+  store = new Store();
+  nodeLabels = new NodeLabels();
+  /** @type {Selected} */
+  selection = {};
+  /** @type {Place} the sizes of the plots, from the first frame on */
+  place;
+  /** @type {Model} the cluster at the time that is pointed at */
+  readouts;
+  /** @type {number} the beginning of the daemon's buffer */
+  oldestAt;
+  /** @type {Stats} */
+  stats;
+  /** Why the daemon is not healthy. */
+  degraded = [];
+  /** Whether the statuses of the whole buffer have arrived. */
+  hasHistory = false;
+  /** Whether the daemon asks for a token. */
+  isRefused = false;
+  #url;
+  #rememberTimer;
+  #settleTimer;
+  #linkedIncident;
+  #wasLive = true;
+
   constructor() {
-    this.time = new Time();
-    this.store = new Store();
-    this.nodeLabels = new NodeLabels();
-    this.selection = { ...NOTHING };
-    this.degraded = [];
     this.fetches = new Fetches(this);
     this.liveStream = new LiveStream(this);
     this.events = new Events(this);
     this.scene = new Scene(this);
     this.#restore();
     window.addEventListener("popstate", () => this.#restore());
-  }
-
-  #url;
-  #rememberTimer;
-  #settleTimer;
-  #wasLive = true;
-
-  /** Connect. */
-  start() {
-    this.liveStream.start();
   }
 
   tryNow() {
@@ -72,7 +80,8 @@ export class Page {
 
   /** Whether nothing has been received from the daemon for a while. */
   get isStale() {
-    return (this.connection?.isStale ?? false) && !(this.isBlocked && performance.now() - answered.at < ANSWERED_WITHIN_MS);
+    const isAnswering = this.isBlocked && performance.now() - answered.at < ANSWERED_WITHIN_MS;
+    return (this.connection?.isStale ?? false) && !isAnswering;
   }
 
   /** Whether a proxy does not pass WebSockets. The page requests new data then. */
@@ -86,6 +95,15 @@ export class Page {
 
   get isPhone() {
     return innerWidth < PHONE_WIDTH;
+  }
+
+  get plotWidth() {
+    return this.place?.width ?? 800;
+  }
+
+  /** Whether a node is open in the story. */
+  isOpen(node) {
+    return this.selection.node === node || this.selection.secondNode === node;
   }
 
   /** When the page last received data, by the daemon's clock. */
@@ -138,7 +156,8 @@ export class Page {
     const { incidents } = this.store;
     if (this.selection.incident !== undefined) return incidents.get(this.selection.incident);
     // The summary changes once a second: until then, it may be about an incident that has just ended.
-    const found = worstOf(this.incidentsThen, this.summary?.title) ?? (this.summary?.severity ? this.incidentsThen.find((each) => each.open) : undefined);
+    const { incidentsThen: all, summary } = this;
+    const found = worstOf(all, summary?.title) ?? (summary?.severity ? all.find((each) => each.open) : undefined);
     return found && (incidents.get(found.id) ?? found);
   }
 
@@ -159,9 +178,10 @@ export class Page {
 
   /** Open a node in the story, or close it. @param {boolean} isSecond beside the one that is open */
   openNode(node, isSecond = false) {
-    const { selection } = this;
-    if (isSecond && selection.node !== undefined && selection.node !== node) this.#open({ node: selection.node, secondNode: selection.secondNode === node ? undefined : node });
-    else this.#open(selection.node === node && selection.secondNode === undefined ? {} : { node });
+    const { node: first, secondNode: second } = this.selection;
+    const isBeside = isSecond && first !== undefined && first !== node;
+    if (isBeside) this.#open({ node: first, secondNode: second === node ? undefined : node });
+    else this.#open(first === node && second === undefined ? {} : { node });
   }
 
   openShard(shard) {
@@ -178,7 +198,7 @@ export class Page {
   }
 
   #open(what) {
-    this.selection = { ...NOTHING, incident: this.selection.incident, ...what };
+    this.selection = { incident: this.selection.incident, ...what };
     this.fetches.details();
     this.remember();
     this.invalidate();
@@ -186,7 +206,7 @@ export class Page {
 
   /** Show an incident, and the time in which it happened. */
   openIncident(incident) {
-    this.selection = { ...NOTHING, incident: incident.id };
+    this.selection = { incident: incident.id };
     const end = endOf(incident);
     this.time.frame(incident.from_ms, end ?? this.time.now);
     if (lasts(incident)) this.time.goLive();
@@ -207,8 +227,6 @@ export class Page {
     this.settle();
   }
 
-  #linkedIncident;
-
   /** The next or previous incident; after the newest one, the present. */
   toIncident(sign) {
     const { time } = this;
@@ -226,7 +244,7 @@ export class Page {
   toStep(sign) {
     const at = this.time.at;
     const steps = (this.incident?.steps ?? []).filter((each) => (each.at_ms - at) * sign > 0);
-    const next = steps.sort((one, other) => (one.at_ms - other.at_ms) * sign)[0];
+    const next = sortedBy(steps, (each) => each.at_ms * sign)[0];
     if (next) this.goToStep(next);
     else this.toIncident(sign);
   }
@@ -259,7 +277,8 @@ export class Page {
     this.time.goTo(at);
     const chosen = this.store.incidents.get(this.selection.incident);
     // The selected incident stays while the time is near it.
-    if (chosen && (at < chosen.from_ms - this.time.widthMs || at > (endOf(chosen) ?? Infinity) + this.time.widthMs)) this.selection.incident = undefined;
+    const away = chosen && Math.max(chosen.from_ms - at, at - (endOf(chosen) ?? Infinity));
+    if (away > this.time.widthMs) this.selection.incident = undefined;
     this.#moved();
   }
 
@@ -324,13 +343,14 @@ export class Page {
 
   async copyLink() {
     this.remember(true);
-    this.scene.story.notify((await copyText(location.href)) ? "The link is copied." : "The browser does not allow copying: copy the address of this page.");
+    if (await copyText(location.href)) this.scene.story.notify("The link is copied.");
+    else this.scene.story.notify("The browser does not allow copying: copy the address of this page.");
   }
 
   /** Save the current view in the URL. */
   remember(isNow = false) {
-    const { time, selection, events } = this;
-    const search = writeUrl({ ...selection, at: time.instant, seconds: time.seconds, types: events.types, text: events.text, isUtc: zone.isUtc });
+    const [{ instant: at, seconds }, { types, text }] = [this.time, this.events];
+    const search = writeUrl({ ...this.selection, at, seconds, types, text, isUtc: zone.isUtc });
     if (search === this.#url && !isNow) return;
     this.#url = search;
     clearTimeout(this.#rememberTimer);
@@ -345,7 +365,7 @@ export class Page {
     if (seconds) this.time.setWindow(seconds);
     if (at !== undefined) this.time.instant = at;
     zone.isUtc = isUtc ?? false;
-    this.selection = { ...NOTHING, ...selection };
+    this.selection = selection;
     this.#linkedIncident = selection.incident;
     this.events.restore({ types, text });
     this.invalidate();

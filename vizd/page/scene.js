@@ -11,7 +11,7 @@ import { Wall } from "./frame/wall.js";
 import { Nodes } from "./nodes/nodes.js";
 import { Shards } from "./shards/shards.js";
 import { Story } from "./story/story.js";
-import { byId, setAttribute, setHidden } from "./ui/dom.js";
+import { byId, setAttribute, setAttributes, setHidden } from "./ui/dom.js";
 import { measure } from "./ui/layout.js";
 import { watchTheme } from "./ui/theme.js";
 
@@ -27,7 +27,7 @@ export class Scene {
   #drawnAt = -Infinity;
   #pixel;
 
-  constructor(page) {
+  constructor(/** @type {Page} */ page) {
     this.page = page;
     this.tab = new Tab(page);
     this.header = new Header(page);
@@ -66,8 +66,8 @@ export class Scene {
 
   /** Time passes: draw when a plot has moved by a pixel, or the clock by a second. */
   #tick() {
-    const { time, place } = this.page;
-    const perPixel = time.widthMs / (place?.width ?? 800);
+    const { time, plotWidth } = this.page;
+    const perPixel = time.widthMs / plotWidth;
     const pixel = `${time.isLive ? Math.floor(time.now / perPixel) : ""}/${Math.floor(time.now / 1_000)}`;
     if (pixel !== this.#pixel || time.isPlaying) this.invalidateIn(TICK_MS);
     this.#pixel = pixel;
@@ -88,18 +88,11 @@ export class Scene {
     page.readouts = time.hover === undefined ? undefined : modelOf(time.hover);
     this.#drawMode();
     this.tab.draw();
-    if (page.isWall) {
-      this.wall.draw(model);
-      return;
-    }
+    if (page.isWall) return this.wall.draw(model);
     this.header.draw();
     this.empty.draw(page.isEmpty, page.stats);
-    page.place = measure(page, model);
-    if (!page.isEmpty) {
-      this.nodes.draw(model);
-      this.shards.draw(model);
-      this.story.draw(model);
-    }
+    page.place = measure(page.isPhone, model.nodes);
+    if (!page.isEmpty) for (const each of [this.nodes, this.shards, this.story]) each.draw(model);
     this.timeline.draw();
     this.controls.draw();
   }
@@ -109,8 +102,7 @@ export class Scene {
     const { isRefused, time, isStale, isEmpty, isWall } = this.page;
     const mode = isRefused ? "refused" : !time.isLive ? "past" : isStale ? "stale" : isEmpty ? "empty" : "live";
     setAttribute(document.documentElement, "data-mode", mode);
-    setAttribute(byId("page"), "data-past", !time.isLive);
-    setAttribute(byId("page"), "data-empty", isEmpty);
+    setAttributes(byId("page"), { "data-past": !time.isLive, "data-empty": isEmpty });
     setHidden(byId("missing"), true);
     setHidden(byId("page"), isWall);
     setHidden(byId("wall"), !isWall);

@@ -19,13 +19,10 @@ export class Time {
   #offset;
   /** In the past: the end of the window. */
   #end;
-
-  constructor() {
-    this.seconds = USUAL_WINDOW_S;
-    this.instant = undefined;
-    this.isPlaying = false;
-    this.hover = undefined;
-  }
+  seconds = USUAL_WINDOW_S;
+  instant = undefined;
+  isPlaying = false;
+  hover = undefined;
 
   /** Adjust the clock: the daemon's time was `serverMs` at `receivedMs` by `performance.now()`. */
   synchronize(serverMs, receivedMs) {
@@ -50,6 +47,11 @@ export class Time {
   /** The instant that the page shows. */
   get at() {
     return this.instant ?? this.now;
+  }
+
+  /** The parameter `at` of a request about the shown time; undefined: now. */
+  get asked() {
+    return this.isLive ? undefined : Math.round(this.instant);
   }
 
   get widthMs() {
@@ -85,7 +87,7 @@ export class Time {
   /** Show [from, to] in the smallest window that holds it, with a fifth of the window before it. */
   frame(from, to) {
     const fits = (seconds) => seconds * 1_000 * (1 - BEFORE_SHARE) >= to - from;
-    this.seconds = WINDOWS_S.find(fits) ?? WINDOWS_S[WINDOWS_S.length - 1];
+    this.seconds = WINDOWS_S.find(fits) ?? WINDOWS_S.at(-1);
     this.showBegin(from);
   }
 

@@ -1,6 +1,4 @@
-/**
- * What the page shows as a query, so that a link shows the same to others. Pure.
- */
+/** What the page shows as a query, so that a link shows the same to others. Pure. */
 import { DEFAULT_TYPES } from "./story/events.js";
 import { WINDOWS_S } from "./time.js";
 
@@ -30,7 +28,8 @@ export function readUrl(search) {
 }
 
 /** The inverse of `readUrl`. Default values are left out. */
-export function writeUrl({ at, seconds, incident, node, secondNode, shard, span, hasEvents, types, text, isUtc }) {
+export function writeUrl(view) {
+  const { at, seconds, incident, node, secondNode, shard, span, hasEvents, types, text, isUtc } = view;
   const query = new URLSearchParams();
   const set = (name, value) => value !== undefined && query.set(name, String(value));
   set("at", at === undefined ? undefined : Math.round(at));

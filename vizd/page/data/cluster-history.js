@@ -15,15 +15,15 @@ const RESTATED_MS = 10_000;
 const PHASES = ["Plan", "SnapshotStart", "SnapshotDone", "Cutover"];
 
 export class ClusterHistory {
-  constructor() {
-    this.nodes = new Map();
-    /** `{name, label}` by node. */
-    this.names = new Map();
-    this.shards = new Map();
-    this.changes = [];
-    /** `{from, to, writes}`: the times in which a shard took no writes, or this was not known. */
-    this.gaps = [];
-  }
+  nodes = new Map();
+  /** `{name, label}` by node. */
+  names = new Map();
+  shards = new Map();
+  changes = [];
+  /** `{from, to, writes}`: the times in which a shard took no writes, or this was not known. */
+  gaps = [];
+  #ids;
+  #former = new Set();
 
   /** Add the next status of a node or shard. */
   addStatus(status) {
@@ -38,7 +38,7 @@ export class ClusterHistory {
     const { moves } = shard;
     if (ts < shard.movedTs - RESTATED_MS) return undefined;
     shard.movedTs = Math.max(ts, shard.movedTs);
-    return isSnapshot && moves.times[moves.times.length - 1] > at ? undefined : this.#move(data, moves, at);
+    return isSnapshot && moves.times.at(-1) > at ? undefined : this.#move(data, moves, at);
   }
 
   /** `{at, value}`: the verdict about a node or `FORGOTTEN`, and since when; undefined where nothing is known. */
@@ -60,9 +60,6 @@ export class ClusterHistory {
   shardIds() {
     return (this.#ids ??= [...this.shards.keys()].sort((one, other) => one - other));
   }
-
-  #ids;
-  #former = new Set();
 
   /** The phase of the shard's move, 1 to 4; undefined if the shard is not moving. */
   moving(shard, at) {
@@ -119,13 +116,15 @@ export class ClusterHistory {
     this.#setGap(shard, now.writes === "yes" ? undefined : now.writes, shard.writes.push(status.changed_ms, now));
   }
 
-  #addLeader({ leaders }, { shard, state, reason, since_ms: since, changed_ms: changedAt, leader, last_leader: before, term, candidates }) {
+  #addLeader({ leaders }, status) {
+    const { shard, state, reason, since_ms: since, changed_ms: changedAt, term, candidates } = status;
     const newest = leaders.last;
-    const now = { leader: state === "led" ? leader : state === "none" ? null : undefined, term, why: reason, before: before ?? undefined, candidates, since };
-    if (newest && newest.leader === now.leader && newest.why === now.why) return void Object.assign(newest, now);
+    const leader = state === "led" ? status.leader : state === "none" ? null : undefined;
+    const now = { leader, term, why: reason, before: status.last_leader ?? undefined, candidates, since };
+    if (newest && newest.leader === leader && newest.why === reason) return void Object.assign(newest, now);
     const at = leaders.push(changedAt, now);
-    if (newest === undefined || newest.leader === now.leader || (state === "unknown" && newest.leader === null)) return;
-    this.#note({ at, type: "Raft", shard, leader: now.leader, before: now.before, lost: newest.leader, why: reason });
+    if (newest === undefined || newest.leader === leader || (state === "unknown" && newest.leader === null)) return;
+    this.#note({ at, type: "Raft", shard, leader, before: now.before, lost: newest.leader, why: reason });
   }
 
   /** End the gap of a shard, and begin another one unless `writes` is undefined. */
@@ -135,7 +134,8 @@ export class ClusterHistory {
     shard.gap = writes && { from: at, to: undefined, writes };
     if (shard.gap) this.gaps.push(shard.gap);
     // Gaps that last are kept: each shard has at most one.
-    if (this.gaps.length > MAX_CHANGES + 2 * this.shards.size) this.gaps = this.gaps.filter((each, index) => each.to === undefined || index >= this.gaps.length - MAX_CHANGES / 2);
+    if (this.gaps.length <= MAX_CHANGES + 2 * this.shards.size) return;
+    this.gaps = this.gaps.filter((each, index) => each.to === undefined || index >= this.gaps.length - MAX_CHANGES / 2);
   }
 
   #move({ shard: id, kind }, moves, at) {
@@ -149,42 +149,44 @@ export class ClusterHistory {
   #shard(id) {
     if (!this.shards.has(id)) {
       this.#ids = undefined;
-      this.shards.set(id, { leaders: new Changes(), writes: new Changes(), moves: new Changes(), movedTs: -Infinity, gap: undefined });
+      this.shards.set(id, { leaders: new Changes(), writes: new Changes(), moves: new Changes(), movedTs: -Infinity });
     }
     return this.shards.get(id);
   }
 }
 
-// The history of one value: entries in order of time, each valid until the next one.
-
 /** The limit for one subject. A shard in an election storm of an hour stays below it. */
 const MAX_ENTRIES = 600;
 
+/** The history of one value: entries in order of time, each valid until the next one. */
 class Changes {
-  constructor() {
-    this.times = [];
-    this.values = [];
-  }
+  times = [];
+  values = [];
 
   get last() {
-    return this.values[this.values.length - 1];
+    return this.values.at(-1);
   }
 
   /** Record `value` from `at` (ms) on. A time before the newest one counts as the newest. */
   push(at, value) {
-    const newest = this.times[this.times.length - 1] ?? -Infinity;
-    this.times.push(Math.max(at, newest));
+    this.times.push(Math.max(at, this.times.at(-1) ?? -Infinity));
     this.values.push(value);
     if (this.times.length > MAX_ENTRIES) {
       this.times.splice(0, MAX_ENTRIES / 4);
       this.values.splice(0, MAX_ENTRIES / 4);
     }
-    return this.times[this.times.length - 1];
+    return this.times.at(-1);
   }
 
   /** The index of the entry that is valid at `at`; -1 before the first entry. */
   indexAt(at) {
-    return lastNotAfter(this.times, at);
+    let [low, high] = [0, this.times.length];
+    while (low < high) {
+      const middle = (low + high) >> 1;
+      if (this.times[middle] <= at) low = middle + 1;
+      else high = middle;
+    }
+    return low - 1;
   }
 
   /** The entry `{at, value}` that is valid at `at`, or undefined. */
@@ -196,19 +198,7 @@ class Changes {
   /** Calls `each(from, to, value)` for every span that overlaps [from, to). An open span ends at `to`. */
   between(from, to, each) {
     for (let index = Math.max(0, this.indexAt(from)); index < this.times.length && this.times[index] < to; index++) {
-      each(Math.max(from, this.times[index]), Math.min(to, this.times[index + 1] ?? to), this.values[index], this.times[index]);
+      each(Math.max(from, this.times[index]), Math.min(to, this.times[index + 1] ?? to), this.values[index]);
     }
   }
-}
-
-/** The last index in ascending `times` whose time is not after `at`; -1 if there is none. */
-function lastNotAfter(times, at) {
-  let low = 0;
-  let high = times.length;
-  while (low < high) {
-    const middle = (low + high) >> 1;
-    if (times[middle] <= at) low = middle + 1;
-    else high = middle;
-  }
-  return low - 1;
 }

@@ -1,24 +1,21 @@
-/**
- * The incidents and the summary. All their sentences come from the daemon. Pure.
- */
+/** The incidents and the summary. All their sentences come from the daemon. Pure. */
+import { HOUR_MS } from "../text/numbers.js";
+import { sortedBy } from "./lists.js";
 
 /** As many as the daemon keeps, with some that are still open. */
 const MAX_INCIDENTS = 1_000;
 const SEVERITIES = ["critical", "warning", "info"];
 
 export class Incidents {
-  constructor() {
-    this.clear();
-  }
+  byId = new Map();
+  summary = undefined;
+  /** For each request that waits for its answer: the incidents that were updated meanwhile, by id. */
+  #updatesByRequest = new Set();
 
   clear() {
     this.byId = new Map();
     this.summary = undefined;
-    this.version = (this.version ?? 0) + 1;
   }
-
-  /** For each request that waits for its answer: the incidents that were updated meanwhile, by id. */
-  #updatesByRequest = new Set();
 
   /**
    * Take the answer of `request`, a promise of `/api/incidents` for now. It does not replace what the stream has sent
@@ -31,7 +28,6 @@ export class Incidents {
     this.byId = new Map(incidents.filter((each) => !each.part_of).map((each) => [each.id, each]));
     for (const incident of updates.values()) this.update(incident);
     if (!this.summary || !isStreaming()) this.summary = summary;
-    this.version += 1;
   }
 
   /** Take one incident, or a newer version of it. */
@@ -40,7 +36,6 @@ export class Incidents {
     if (incident.part_of) this.byId.delete(incident.id);
     else this.byId.set(incident.id, incident);
     if (this.byId.size > MAX_INCIDENTS) this.byId.delete(this.byId.keys().next().value);
-    this.version += 1;
   }
 
   get(id) {
@@ -49,7 +44,12 @@ export class Incidents {
 
   /** All of them, the newest first. */
   newestFirst() {
-    return [...this.byId.values()].sort((one, other) => other.from_ms - one.from_ms);
+    return sortedBy(this.byId.values(), (each) => -each.from_ms);
+  }
+
+  /** Those that began in the hour up to `at`, the newest first. */
+  hourBefore(at) {
+    return this.newestFirst().filter((each) => each.from_ms <= at && each.from_ms > at - HOUR_MS);
   }
 }
 
@@ -81,12 +81,10 @@ export function endOf(incident) {
 /** The next incident after `at`, or the previous one before it, other than `id`; undefined: there is none. */
 export function neighbour(incidents, at, sign, id) {
   const others = incidents.filter((each) => each.id !== id && (each.from_ms - at) * sign > 0);
-  return others.sort((one, other) => (one.from_ms - other.from_ms) * sign)[0];
+  return sortedBy(others, (each) => each.from_ms * sign)[0];
 }
 
-// The sides of a partitioned cluster.
-
-const SIDE_NAMES = "ABCDEFGHIJKLMNOPQRSTUVWXYZ";
+export const SIDE_NAMES = "ABCDEFGHIJKLMNOPQRSTUVWXYZ";
 
 /** By node, the name of its side at the shown time; empty: there is no partition. */
 export function sidesOf({ incident, incidentsThen }) {

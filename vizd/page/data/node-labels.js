@@ -1,15 +1,10 @@
-/**
- * The order, labels and colours of the nodes. They change only if nodes are added, removed or renamed.
- */
+/** The order, labels and colours of the nodes. They change only if nodes are added, removed or renamed. */
 import { atBeginning, compareNatural, nodeColour, visible } from "../text/names.js";
 
 export class NodeLabels {
   #key = "";
-
-  constructor() {
-    this.nodes = [];
-    this.byId = new Map();
-  }
+  nodes = [];
+  byId = new Map();
 
   /** Update the labels if nodes or names have changed. @param {Map} names `{name, label}` by node, from the daemon */
   update(names) {

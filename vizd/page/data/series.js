@@ -20,12 +20,17 @@ export class Series {
     this.first = 0;
     this.behind = 0;
     this.nodes = new Map();
-    this.counts = Object.fromEntries(TYPES.map((type) => [type, nothing()]));
+    this.counts = emptyColumns(TYPES);
   }
 
   /** The stored range [from, to), in ms. */
   get range() {
     return [this.first * this.stepMs, this.behind * this.stepMs];
+  }
+
+  replace(answer) {
+    this.clear(answer.step_ms);
+    this.take(answer);
   }
 
   /** Merge an answer. It replaces all data if its step length differs, or if it does not touch the stored range. */
@@ -46,7 +51,7 @@ export class Series {
     this.version += 1;
     for (const type of TYPES) write(this.counts[type], from, answer.counts[type]);
     for (const node of answer.nodes) {
-      if (!this.nodes.has(node.node)) this.nodes.set(node.node, Object.fromEntries(Object.keys(FIELDS).map((field) => [field, nothing()])));
+      if (!this.nodes.has(node.node)) this.nodes.set(node.node, emptyColumns(Object.keys(FIELDS)));
       const columns = this.nodes.get(node.node);
       for (const [field, name] of Object.entries(FIELDS)) write(columns[field], from, node[name]);
     }
@@ -75,12 +80,14 @@ export class Series {
 
   /** All values of [from, to) that there are, oldest first. */
   values(node, field, from, to) {
-    const found = [];
-    for (let step = Math.max(this.first, Math.ceil(from / this.stepMs)); step <= this.newest(to); step++) {
-      const value = this.value(node, field, step);
-      if (!Number.isNaN(value)) found.push(value);
-    }
-    return found;
+    const values = this.steps(Math.ceil(from / this.stepMs), to).map((step) => this.value(node, field, step));
+    return values.filter((value) => !Number.isNaN(value));
+  }
+
+  /** The stored steps from the step `first` to the time `to`. */
+  steps(first, to) {
+    first = Math.max(this.first, first);
+    return Array.from({ length: this.newest(to) - first + 1 }, (_, index) => first + index);
   }
 
   /** Events of a step, of all types or of some; NaN where there is no data. */
@@ -97,9 +104,7 @@ export class Series {
   }
 }
 
-function nothing() {
-  return new Float32Array(STEPS).fill(NaN);
-}
+const emptyColumns = (names) => Object.fromEntries(names.map((name) => [name, new Float32Array(STEPS).fill(NaN)]));
 
 function write(column, from, values) {
   for (let index = Math.max(0, values.length - STEPS); index < values.length; index++) {
@@ -107,39 +112,35 @@ function write(column, from, values) {
   }
 }
 
-// Measurements in shorter steps than the daemon keeps, computed from the events in its log.
-
 /**
- * An answer of `/api/timeline` with steps of `stepMs`.
+ * An answer of `/api/timeline` with shorter steps than the daemon keeps, computed from the events in its log.
  *
- * @param {object[]} batches of `/api/history` with events of the types `wal` and `lsm`
- * @param {object} coarse the answer with longer steps: its counts are spread over the shorter ones
+ * @param {Batch[]} batches with events of the types `wal` and `lsm`
+ * @param {Timeline} coarse the answer with longer steps: its counts are spread over the shorter ones
  */
 export function fineTimeline(batches, coarse, stepMs) {
   const { from } = coarse;
   const length = (coarse.counts.wal.length * coarse.step_ms) / stepMs;
-  const nodes = new Map(coarse.nodes.map((each) => [each.node, { ...each, samples: [], pressure: Array(length).fill(null) }]));
-  for (const { events } of batches) {
-    for (const { ts, node, event: { type, data } } of events) {
-      const step = Math.floor((ts - from) / stepMs);
-      const of = nodes.get(node);
-      if (!of || step < 0 || step >= length) continue;
-      if (type === "Wal" && data.kind.kind === "Fsync") (of.samples[step] ??= []).push(data.kind.ms);
-      else if (type === "Lsm" && data.kind.kind === "WritePressureUpdate") of.pressure[step] = Math.max(of.pressure[step] ?? 0, data.kind.ratio);
-    }
+  const nodes = new Map(coarse.nodes.map(({ node }) => [node, { samples: [], pressure: Array(length).fill(null) }]));
+  for (const { ts, node, event } of batches.flatMap((each) => each.events)) {
+    const [step, of, { kind }] = [Math.floor((ts - from) / stepMs), nodes.get(node), event.data];
+    if (!of || step < 0 || step >= length) continue;
+    if (kind?.kind === "Fsync") (of.samples[step] ??= []).push(kind.ms);
+    else if (kind?.kind === "WritePressureUpdate") of.pressure[step] = Math.max(of.pressure[step] ?? 0, kind.ratio);
   }
   const every = coarse.step_ms / stepMs;
-  const spread = (counts) => Array.from({ length }, (_, step) => (counts[Math.floor(step / every)] === null ? null : counts[Math.floor(step / every)] / every));
+  const share = (count) => (count === null ? null : count / every);
+  const spread = (counts) => Array.from({ length }, (_, step) => share(counts[Math.floor(step / every)]));
   return {
     from,
     step_ms: stepMs,
     counts: Object.fromEntries(TYPES.map((type) => [type, spread(coarse.counts[type])])),
-    nodes: [...nodes.values()].map(({ samples, pressure, ...node }) => ({ ...node, ...percentiles(samples, length), pressure })),
+    nodes: [...nodes].map(([node, { samples, pressure }]) => ({ node, ...percentiles(samples, length), pressure })),
   };
 }
 
 function percentiles(samples, length) {
   const sorted = Array.from({ length }, (_, step) => samples[step]?.sort((one, other) => one - other));
-  const at = (share) => sorted.map((each) => (each ? each[Math.min(each.length - 1, Math.floor(each.length * share))] : null));
+  const at = (share) => sorted.map((each) => each?.[Math.floor(each.length * share)] ?? each?.at(-1) ?? null);
   return { fsync_p50: at(0.5), fsync_p99: at(0.99), fsync_max: at(1) };
 }

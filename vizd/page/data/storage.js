@@ -1,6 +1,5 @@
-/**
- * The storage of one node: heat of its slots, compactions, caches. The page has it only of the nodes that are open.
- */
+/** The storage of one node: heat of its slots, compactions, caches. The page has it only of the nodes that are open. */
+import { sortedBy } from "./lists.js";
 
 /** The limit for heat values of one node, by slot and shard. Further ones are ignored; the hottest stored one is shown. */
 const MAX_HEATS = 40_000;
@@ -18,7 +17,6 @@ export class Storage {
     this.compactions = new Map();
     this.caches = new Map();
     this.heats = 0;
-    this.version = 0;
   }
 
   /** Apply an event. Events of other nodes and types are ignored. */
@@ -28,8 +26,6 @@ export class Storage {
     } else if (data.node !== this.node) return;
     else if (type === "SlotHeat") this.#heat(data, shard);
     else if (type === "Compaction") this.#compaction(data, shard, at);
-    else return;
-    this.version += 1;
   }
 
   /** The highest level that was reported. */
@@ -47,8 +43,9 @@ export class Storage {
 
   /** `{level, slot, heat}` of the hottest slots of all levels. */
   hottest(count) {
-    const all = [...this.levels.keys()].flatMap((level) => this.heatOf(level).map((heat, slot) => ({ level, slot, heat })));
-    return all.filter((each) => !Number.isNaN(each.heat)).sort((one, other) => other.heat - one.heat).slice(0, count);
+    const slotsOf = (level) => this.heatOf(level).map((heat, slot) => ({ level, slot, heat }));
+    const known = [...this.levels.keys()].flatMap(slotsOf).filter((each) => !Number.isNaN(each.heat));
+    return sortedBy(known, (each) => -each.heat).slice(0, count);
   }
 
   /** The unfinished compactions of a level, the most advanced first: `{phase, pct, since}`. */
@@ -88,14 +85,13 @@ export class Storage {
   }
 }
 
-// The storage engines of one node, from its events of the last minutes: a node has one for each shard.
-
 /** Enough for a curve. */
 const MAX_CACHE_READINGS = 200;
 
 /**
- * @param {object[]} batches of `/api/history` with events of the types `lsm`, `compaction` and `cache`
- * @returns {{engines: object[], caches: Map<string, number[]>}} `engines`: `{shard, flushed, written, size}`, in bytes;
+ * The storage engines of a node, one for each shard, from its events of the last minutes.
+ * @param {Batch[]} batches with events of the types `lsm`, `compaction` and `cache`
+ * @returns `engines`: `{shard, flushed, written, size}`, in bytes;
  *   `size` is that of the last compaction by level. `caches`: the hit ratios by name, the oldest first.
  */
 export function readEngines(batches, node) {
@@ -105,23 +101,18 @@ export function readEngines(batches, node) {
     if (!engines.has(shard)) engines.set(shard, { shard, flushed: 0, written: 0, sizes: new Map() });
     return engines.get(shard);
   };
-  for (const { events } of batches) {
-    for (const { node: publisher, shard = -1, event: { type, data } } of events) {
-      const kind = data.kind?.kind;
-      if (type === "Cache" && publisher === node) {
-        if (!caches.has(data.name)) caches.set(data.name, []);
-        const readings = caches.get(data.name);
-        readings.push(data.hit_ratio);
-        if (readings.length > MAX_CACHE_READINGS) readings.shift();
-      } else if (data.node !== node) continue;
-      else if (kind === "FlushComplete") engineOf(shard).flushed += data.kind.bytes;
-      else if (kind === "Finish") {
-        engineOf(shard).written += data.kind.out_bytes;
-        engineOf(shard).sizes.set(data.level, data.kind.in_bytes);
-      }
+  for (const { node: publisher, shard = -1, event } of batches.flatMap((each) => each.events)) {
+    const { type, data } = event;
+    if (type === "Cache" && publisher === node) {
+      caches.set(data.name, [...(caches.get(data.name) ?? []), data.hit_ratio].slice(-MAX_CACHE_READINGS));
+    } else if (data.node !== node) continue;
+    else if (data.kind?.kind === "FlushComplete") engineOf(shard).flushed += data.kind.bytes;
+    else if (data.kind?.kind === "Finish") {
+      engineOf(shard).written += data.kind.out_bytes;
+      engineOf(shard).sizes.set(data.level, data.kind.in_bytes);
     }
   }
-  return { engines: [...engines.values()].sort((one, other) => other.written + other.flushed - one.written - one.flushed), caches };
+  return { engines: sortedBy(engines.values(), (each) => -each.written - each.flushed), caches };
 }
 
 /** How many bytes the engine has written for each byte that was flushed; NaN: nothing was flushed. */

@@ -4,6 +4,7 @@
 import { ClusterHistory } from "./cluster-history.js";
 import { Coverage } from "./coverage.js";
 import { Incidents } from "./incidents.js";
+import { mean } from "./lists.js";
 import { Series } from "./series.js";
 import { WritePressure } from "./write-pressure.js";
 
@@ -16,7 +17,7 @@ export class Store {
   constructor() {
     this.coverage = new Coverage();
     this.series = new Series();
-    this.tape = new Series();
+    this.overview = new Series();
     this.incidents = new Incidents();
     this.clusterHistory = new ClusterHistory();
     this.writePressure = new WritePressure();
@@ -29,20 +30,18 @@ export class Store {
     this.recent = [];
     /** The newest change of `/api/cluster` that is known; undefined: none is. */
     this.change = undefined;
-    this.version = 0;
   }
 
   /** Take a batch of the live stream, or one of its snapshot. */
   batch({ data, snapshot }) {
-    for (const event of data.events) this.#fold(event, snapshot ? Math.min(event.ts, data.window_end) : placed(event.ts, data.window_start, data.window_end), snapshot);
-    this.version += 1;
+    if (snapshot) for (const event of data.events) this.#fold(event, Math.min(event.ts, data.window_end), true);
+    else for (const { event, at } of placedEvents([data])) this.#fold(event, at, false);
   }
 
   /** Apply an answer of `/api/cluster` with the statuses that changed after `change`. */
   applyStatuses({ change, statuses }) {
     for (const status of statuses) this.clusterHistory.addStatus(status);
     this.change = change;
-    if (statuses.length) this.version += 1;
   }
 
   /** Replace the history: statuses from `cluster`, moves from `state` and `batches`, then the events received since. */
@@ -50,21 +49,15 @@ export class Store {
     const clusterHistory = new ClusterHistory();
     for (const status of cluster.statuses) clusterHistory.addStatus(status);
     for (const event of [...state].sort((one, other) => one.ts - other.ts)) clusterHistory.fold(event, event.ts);
-    for (const each of batches) {
-      for (const event of each.events) clusterHistory.fold(event, placed(event.ts, each.window_start, each.window_end));
-    }
-    for (const { event, at } of this.recent) clusterHistory.fold(event, at);
+    for (const { event, at } of [...placedEvents(batches), ...this.recent]) clusterHistory.fold(event, at);
     this.clusterHistory = clusterHistory;
     this.change = cluster.change;
-    this.version += 1;
   }
 
   /** The stalls in `batches` of storage events. */
   writePressureOf(batches) {
     const writePressure = new WritePressure();
-    for (const each of batches) {
-      for (const event of each.events) writePressure.fold(event, placed(event.ts, each.window_start, each.window_end));
-    }
+    for (const { event, at } of placedEvents(batches)) writePressure.fold(event, at);
     for (const [node, limit] of this.writePressure.limits) writePressure.limits.set(node, limit);
     return writePressure;
   }
@@ -83,17 +76,15 @@ export class Store {
     this.change = undefined;
     this.writePressure = new WritePressure();
     this.series.clear(1_000);
-    this.tape.clear(10_000);
+    this.overview.clear(10_000);
     this.incidents.clear();
-    this.version += 1;
   }
 
   /** Events a second over the newest whole steps of `series` before `at`; NaN: not known. */
   rate(at, steps = 3) {
     const { series } = this;
-    const newest = Math.min(series.behind - 1, Math.floor(at / series.stepMs));
-    const counts = Array.from({ length: steps }, (_, index) => series.count(newest - 1 - index)).filter((each) => !Number.isNaN(each));
-    return counts.length ? (counts.reduce((sum, each) => sum + each, 0) / counts.length / series.stepMs) * 1_000 : NaN;
+    const counts = Array.from({ length: steps }, (_, index) => series.count(series.newest(at) - 1 - index));
+    return (mean(counts.filter((each) => !Number.isNaN(each))) / series.stepMs) * 1_000;
   }
 
   #fold(event, at, isSnapshot) {
@@ -109,4 +100,10 @@ export class Store {
 /** The time at which an event is shown: its timestamp, or the end of its window if they are too far apart. */
 export function placed(ts, start, end) {
   return ts >= start - TRUSTED_MS && ts <= end + 1_000 ? Math.min(ts, end) : end;
+}
+
+/** The events of `batches`, each with the time at which it is shown. */
+export function placedEvents(batches) {
+  const place = (event, batch) => ({ event, at: placed(event.ts, batch.window_start, batch.window_end) });
+  return batches.flatMap((batch) => batch.events.map((event) => place(event, batch)));
 }

@@ -1,6 +1,4 @@
-/**
- * The limits of write pressure and the stalls of each node, from storage events.
- */
+/** The limits of write pressure and the stalls of each node, from storage events. */
 
 /** A stall is over when no L0Stall came for this long: it has no event of its own for its end. */
 const STALL_OVER_MS = 5_000;
@@ -10,18 +8,15 @@ const RUN_MS = 2_000;
 const MAX_RUNS = 2_000;
 
 export class WritePressure {
-  constructor() {
-    this.limits = new Map();
-    this.runs = [];
-    this.open = new Map();
-  }
+  limits = new Map();
+  runs = [];
+  open = new Map();
 
   /** Apply an Lsm event; `at` is in ms. Other events are ignored. */
   fold({ event: { type, data } }, at) {
-    if (type === "Lsm") {
-      if (data.kind.kind === "WritePressureUpdate") this.limits.set(data.node, data.kind.threshold);
-      else if (data.kind.kind === "L0Stall") this.#stall(data.node, data.kind, at);
-    }
+    if (type !== "Lsm") return;
+    if (data.kind.kind === "WritePressureUpdate") this.limits.set(data.node, data.kind.threshold);
+    else if (data.kind.kind === "L0Stall") this.#stall(data.node, data.kind, at);
   }
 
   /** Add the stalls of `other` that end after the last known stall of their node. */
@@ -53,20 +48,14 @@ export class WritePressure {
   }
 
   #stall(node, { file_count: files, threshold }, at) {
-    let run = this.open.get(node);
-    if (run && at >= run.from && at <= run.to + RUN_MS) {
-      run.to = Math.max(run.to, at);
-      run.files = files;
-      run.threshold = threshold;
-      return;
-    }
+    const run = this.open.get(node);
     if (run && at < run.from) {
       if (at >= run.from - RUN_MS) run.from = at;
-      return;
+    } else if (run && at <= run.to + RUN_MS) Object.assign(run, { to: Math.max(run.to, at), files, threshold });
+    else {
+      this.runs.push({ node, from: at, to: at, files, threshold });
+      this.open.set(node, this.runs.at(-1));
+      if (this.runs.length > MAX_RUNS) this.runs.splice(0, MAX_RUNS / 10);
     }
-    run = { node, from: at, to: at, files, threshold };
-    this.open.set(node, run);
-    this.runs.push(run);
-    if (this.runs.length > MAX_RUNS) this.runs.splice(0, MAX_RUNS / 10);
   }
 }

@@ -1,15 +1,12 @@
-/**
- * The page before the first node connects: how to connect one, and the daemon's statistics.
- */
+/** The page before the first node connects: how to connect one, and the daemon's statistics. */
+import { sum } from "../data/lists.js";
 import { formatCount } from "../text/numbers.js";
-import { byId, copyText, element, setText } from "../ui/dom.js";
+import { add, byId, copyText, definitions, element, rebuild, setText } from "../ui/dom.js";
 
 export class Empty {
-  constructor() {
-    this.node = byId("empty");
-  }
+  node = byId("empty");
 
-  /** Show or hide this view. @param {object | undefined} stats of `/api/stats` */
+  /** Show or hide this view. @param {boolean} isEmpty @param {Stats} [stats] */
   draw(isEmpty, stats) {
     this.node.hidden = !isEmpty;
     if (!isEmpty) return;
@@ -21,47 +18,44 @@ export class Empty {
   }
 
   #make() {
-    this.node.append(element("h2", "", "Connect a node"));
+    add(this.node, "h2", "Connect a node");
     this.address = this.#command("Give every NoriKV node this address to publish to:");
     this.simulate = this.#command("Without a cluster, simulate one with 5 nodes and 24 shards:");
-    this.tail = this.#command("Show in a terminal what arrives:");
-    setText(this.tail, `curl "${new URL("api/history?limit=20", document.baseURI)}"`);
-    this.node.append(element("p", "", "The page shows the cluster as soon as the first event arrives."));
-    this.sees = this.node.appendChild(element("dl", "sees"));
+    const tail = this.#command("Show in a terminal what arrives:");
+    setText(tail, `curl "${new URL("api/history?limit=20", document.baseURI)}"`);
+    add(this.node, "p", "The page shows the cluster as soon as the first event arrives.");
+    this.sees = add(this.node, "dl.sees");
   }
 
   #command(caption) {
     const code = element("code");
-    const copy = element("button", "button", "Copy", { type: "button" });
+    const copy = element("button.button", "Copy");
     copy.addEventListener("click", async () => {
       copy.textContent = (await copyText(code.textContent)) ? "Copied" : "Not copied";
       setTimeout(() => (copy.textContent = "Copy"), 1_500);
     });
-    this.node.append(element("p", "", caption), element("div", "command", [code, copy]));
+    this.node.append(element("p", caption), element("div.command", [code, copy]));
     return code;
   }
 
   #drawStats(stats, address) {
-    const refused = Object.entries(stats.refusals ?? {}).reduce((sum, [reason, count]) => (reason === "not_found" ? sum : sum + count), 0);
+    const refused = sum(Object.values({ ...stats.refusals, not_found: 0 }));
     const rows = [
       ["gRPC port", address],
       ["Connections now", formatCount(stats.connected_publishers)],
       ["Refused so far", formatCount(refused)],
       ["Buffer", `${formatCount(stats.buffer_events)} events`],
     ];
-    const key = JSON.stringify(rows);
-    if (key === this.shown) return;
-    this.shown = key;
-    this.sees.replaceChildren(...rows.flatMap(([name, value]) => [element("dt", "", name), element("dd", "", value)]));
+    rebuild(this.sees, rows, () => definitions(rows));
   }
 }
 
 /** `[address, isHere]` from `/api/stats`: the address for nodes, and whether it accepts only local connections. */
-export function grpcAddress(grpc) {
+function grpcAddress(grpc) {
   const port = grpc?.port ?? 9091;
   const interfaces = grpc?.interfaces ?? [];
   const isLoopback = (each) => each === "::1" || each.startsWith("127.");
-  if (!interfaces.length || interfaces.every(isLoopback)) return [`127.0.0.1:${port}`, true];
+  if (interfaces.every(isLoopback)) return [`127.0.0.1:${port}`, true];
   const own = interfaces.find((each) => !isLoopback(each));
   return [`${own === "0.0.0.0" || own === "::" ? location.hostname : own}:${port}`, false];
 }

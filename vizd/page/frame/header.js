@@ -1,21 +1,20 @@
-/**
- * The first lines of the page: the daemon's summary of the cluster, the time, and the state of the connection.
- */
+/** The first lines of the page: the daemon's summary of the cluster, the time, and the state of the connection. */
 import { endOf, isFine, worstOf } from "../data/incidents.js";
 import { formatClock, formatCount, formatDuration, longZoneName, zone, zoneName } from "../text/numbers.js";
 import { SYMBOLS } from "../text/symbols.js";
-import { byId, setAttribute, setHidden, setPieces, setText } from "../ui/dom.js";
+import { byId, onClick, setAttribute, setHidden, setPieces, setText } from "../ui/dom.js";
 
 const NO_DATA = "nodata";
+const BLOCKED = "No WebSocket (ws/events) reaches the daemon: check the proxy in front of it. New data arrives every 2 s.";
 
 export class Header {
   #announced;
 
-  constructor(page) {
+  constructor(/** @type {Page} */ page) {
     this.page = page;
-    byId("header-button").addEventListener("click", () => (page.time.isLive ? page.tryNow() : page.goLive()));
-    byId("zone").addEventListener("click", () => page.setUtc(!zone.isUtc));
-    byId("second").addEventListener("click", (event) => {
+    onClick(byId("header-button"), () => (page.time.isLive ? page.tryNow() : page.goLive()));
+    onClick(byId("zone"), () => page.setUtc(!zone.isUtc));
+    onClick(byId("second"), (event) => {
       const last = event.target.closest("button") && lastEnded(page.store.incidents);
       if (last) page.openIncident(last);
     });
@@ -23,12 +22,13 @@ export class Header {
 
   draw() {
     const { page } = this;
-    const { symbol, at = "", first, rest = "", second = [] } = this.text();
-    setPieces(byId("headline-glyph"), [["glyph", symbol]]);
-    setPieces(byId("headline-text"), [["", at], ["b", first], ["", rest && ` ${rest}`]]);
+    const { symbol, at, first, rest = "", second } = this.text();
+    setPieces(byId("headline-glyph"), ["glyph", symbol]);
+    setPieces(byId("headline-text"), at, ["b", first], rest && ` ${rest}`);
     setAttribute(byId("headline-text"), "title", `${at}${first} ${rest}`);
-    const line = second.map(([what, each], index) => [what, index ? each : each.charAt(0).toUpperCase() + each.slice(1)]);
-    setPieces(byId("second"), line.flatMap((each, index) => (index ? [["", "\u00a0 ·\u00a0 "], each] : [each])));
+    const capital = (text) => text.charAt(0).toUpperCase() + text.slice(1);
+    const pieces = ([what, text], index) => (index ? ["\u00a0 ·\u00a0 ", [what, text]] : [[what, capital(text)]]);
+    setPieces(byId("second"), ...second.flatMap(pieces));
     const announced = page.summary?.short ?? first;
     if (announced !== this.#announced) setText(byId("announce"), `${at}${first} ${rest}`);
     this.#announced = announced;
@@ -42,25 +42,23 @@ export class Header {
   text() {
     const { page } = this;
     const { time, summary } = page;
-    if (page.isRefused) return { symbol: NO_DATA, first: "This daemon asks for a token." };
-    if (page.before !== undefined) return { symbol: NO_DATA, first: `Nothing is stored before ${formatClock(page.before)}.` };
-    if (page.isStale && time.isLive) return this.#staleText(summary);
-    if (!summary) return { symbol: NO_DATA, first: time.isLive ? "Connecting to the daemon." : `Loading ${formatClock(time.at)}.` };
+    const without = (first, rest = "", second = []) => ({ symbol: NO_DATA, at: "", first, rest, second });
+    if (page.isRefused) return without("This daemon asks for a token.");
+    if (page.before !== undefined) return without(`Nothing is stored before ${formatClock(page.before)}.`);
+    if (page.isStale && time.isLive) {
+      const first = `This page has had no data for ${formatDuration(time.now - page.receivedAt)}.`;
+      const counts = summary && [["", `At ${formatClock(page.receivedAt)}`], ...countsText(summary)];
+      return without(first, summary && `Before that: ${summary.title}`, counts);
+    }
+    if (!summary) return without(time.isLive ? "Connecting to the daemon." : `Loading ${formatClock(time.at)}.`);
     const { severity, title, rest, also } = summary;
     const counts = severity ? countsText(summary) : [];
     // For how long it has lasted, and other problems; or the last incident.
     const others = also ? [[severity ? "" : "button", also.replace(/\.$/, "")]] : [];
-    const degraded = page.degraded.map((each) => ["amber", each]);
-    if (page.isBlocked) degraded.push(["amber", "No WebSocket (ws/events) reaches the daemon: check the proxy in front of it. New data arrives every 2 s."]);
+    const degraded = [...page.degraded, ...(page.isBlocked ? [BLOCKED] : [])].map((each) => ["amber", each]);
     const symbol = symbolOf(summary, worstOf(page.incidentsThen, title) ?? page.incident);
-    return { symbol, at: time.isLive ? "" : `At ${formatClock(time.at)}: `, first: title, rest, second: [...degraded, ...others, ...counts] };
-  }
-
-  #staleText(summary) {
-    const { page } = this;
-    const before = summary ? `Before that: ${summary.title}` : "";
-    const counts = summary ? [["", `At ${formatClock(page.receivedAt)}`], ...countsText(summary)] : [];
-    return { symbol: NO_DATA, first: `This page has had no data for ${formatDuration(Math.max(0, page.time.now - page.receivedAt))}.`, rest: before, second: counts };
+    const at = time.isLive ? "" : `At ${formatClock(time.at)}: `;
+    return { symbol, at, first: title, rest, second: [...degraded, ...others, ...counts] };
   }
 
   #drawClock() {
@@ -77,12 +75,14 @@ export class Header {
     const zoneButton = byId("zone");
     setHidden(zoneButton, isWithout);
     setText(zoneButton, zoneName(at));
-    setAttribute(zoneButton, "title", `${longZoneName(at)}. Click for ${zone.isUtc ? "the browser's time zone" : "UTC"}.`);
+    const other = zone.isUtc ? "the browser's time zone" : "UTC";
+    setAttribute(zoneButton, "title", `${longZoneName(at)}. Click for ${other}.`);
     const button = byId("header-button");
     setHidden(button, !isPast && !isStale);
-    setPieces(button, isPast ? [["", "Live"], ["kbd", "Esc"]] : [["", "Try now"]]);
+    setPieces(button, isPast ? "Live" : "Try now", isPast && ["kbd", "Esc"]);
     const retryMs = Math.max(0, (page.connection?.retryAt ?? 0) - performance.now());
-    setText(byId("live-note"), isPast ? `the past, ${formatDuration(Math.max(0, time.now - time.at))} ago` : isStale && retryMs ? `tries again in ${formatDuration(retryMs + 999)}` : "");
+    const retry = isStale && retryMs ? `tries again in ${formatDuration(retryMs + 999)}` : "";
+    setText(byId("live-note"), isPast ? `the past, ${formatDuration(time.now - time.at)} ago` : retry);
   }
 }
 
@@ -95,10 +95,12 @@ function symbolOf(summary, worst) {
 }
 
 function countsText({ nodes, shards }) {
-  const counted = (count, total, noun) => (count === total && total > 1 ? `all ${formatCount(total)} ${noun}` : `${formatCount(count)} of ${formatCount(total)} ${noun}`);
-  const texts = [["", `${counted(nodes.up, nodes.total, nodes.total === 1 ? "node is" : "nodes are")} up`]];
-  if (shards.total) texts.push(["", `${counted(shards.with_writes, shards.total, shards.total === 1 ? "shard takes" : "shards take")} writes`]);
-  return texts;
+  const counted = (count, total, one, many) => {
+    const share = count === total && total > 1 ? "all" : `${formatCount(count)} of`;
+    return ["", `${share} ${formatCount(total)} ${total === 1 ? one : many}`];
+  };
+  const writes = counted(shards.with_writes, shards.total, "shard takes writes", "shards take writes");
+  return [counted(nodes.up, nodes.total, "node is up", "nodes are up"), ...(shards.total ? [writes] : [])];
 }
 
 const lastEnded = (incidents) => incidents.newestFirst().find((each) => endOf(each) !== undefined);

@@ -1,21 +1,19 @@
-/**
- * Asks the user for a token if the daemon requires one.
- */
+/** Asks the user for a token if the daemon requires one. */
 import { token } from "../net/api.js";
 import { byId, element } from "../ui/dom.js";
 
 /** Shows the prompt; `given` is called once there is a token to try. Does nothing while it is shown. */
 export function askForToken(given) {
-  const dialog = byId("token");
+  const dialog = /** @type {HTMLDialogElement} */ (byId("token"));
   if (dialog.open) return;
-  const field = element("input", "", undefined, { type: "password", "aria-label": "Token", autocomplete: "off" });
-  const wrong = element("p", "amber", token.get() ? "That token was refused." : "");
-  const form = element("form", "", [
-    element("h2", "", "This daemon asks for a token.", { id: "token-title" }),
-    element("p", "", "It is kept in this tab only."),
+  const field = element("input", undefined, { type: "password", "aria-label": "Token", autocomplete: "off" });
+  const wrong = element("p.amber", token.get() ? "That token was refused." : "");
+  const form = element("form", [
+    element("h2", "This daemon asks for a token.", { id: "token-title" }),
+    element("p", "It is kept in this tab only."),
     field,
     wrong,
-    element("button", "button", "Open", { type: "submit" }),
+    element("button.button", "Open", { type: "submit" }),
   ]);
   form.addEventListener("submit", (event) => {
     event.preventDefault();

@@ -18,7 +18,7 @@ export class Tab {
   #icon;
   #notified;
 
-  constructor(page) {
+  constructor(/** @type {Page} */ page) {
     this.page = page;
   }
 
@@ -26,7 +26,8 @@ export class Tab {
     const { page } = this;
     const { time, summary } = page;
     const hasData = summary !== undefined && !(page.isStale && time.isLive) && !page.isRefused;
-    const title = hasData ? `${time.isLive ? (MARKS[summary.severity] ?? "") : `${formatMinute(time.at)} `}${summary.short} - NoriKV` : "No data - NoriKV";
+    const mark = time.isLive ? (MARKS[summary?.severity] ?? "") : `${formatMinute(time.at)} `;
+    const title = `${hasData ? mark + summary.short : "No data"} - NoriKV`;
     if (document.title !== title) document.title = title;
     this.#drawIcon(hasData ? (summary.severity ?? (isFine(summary) ? "fine" : "nodata")) : "nodata");
     if (hasData && time.isLive) this.#notify(summary);
@@ -36,7 +37,7 @@ export class Tab {
     if (name === this.#icon) return;
     this.#icon = name;
     const picture = `<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 16 16">${ICONS[name] ?? ICONS.warning}</svg>`;
-    document.querySelector("link[rel=icon]").href = `data:image/svg+xml,${encodeURIComponent(picture)}`;
+    document.querySelector("link[rel=icon]").setAttribute("href", `data:image/svg+xml,${encodeURIComponent(picture)}`);
   }
 
   /** One notification for each new problem, if the user has allowed them and the page does not have the focus. */
@@ -44,11 +45,7 @@ export class Tab {
     const problem = severity ? short : undefined;
     if (problem === this.#notified) return;
     this.#notified = problem;
-    if (!problem || document.hasFocus() || !Tab.canNotify) return;
+    if (!problem || document.hasFocus() || globalThis.Notification?.permission !== "granted") return;
     new Notification(short, { body: rest, tag: "norikv" });
-  }
-
-  static get canNotify() {
-    return globalThis.Notification?.permission === "granted";
   }
 }

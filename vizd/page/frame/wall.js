@@ -1,10 +1,10 @@
 /**
  * The page on a screen on the wall (`?wall`): the summary, each node and each shard, large enough to read from afar.
  */
-import { severityOf } from "../data/model.js";
+import { severityOf, worstFirst } from "../data/model.js";
 import { shardState } from "../shards/label.js";
 import { formatClock, formatCount, zoneName } from "../text/numbers.js";
-import { byId, element, pool, rebuild, setAttribute, setPieces, setText } from "../ui/dom.js";
+import { add, byId, element, elements, nested, setAttribute, setPieces, setText, setTexts, showEach } from "../ui/dom.js";
 
 /** More nodes or shards leave no room for the headline: only those with a problem are shown then. */
 const [MAX_NODES, MAX_SHARDS] = [6, 24];
@@ -12,45 +12,42 @@ const [MAX_NODES, MAX_SHARDS] = [6, 24];
 const [ONE_ROW, COLUMNS_OF_ROWS] = [5, 3];
 
 export class Wall {
-  constructor(page) {
+  constructor(/** @type {Page} */ page) {
     this.page = page;
   }
 
   #build() {
-    this.headline = element("h1", "", [element("span"), element("span", "", [element("b"), element("span", "rest")])]);
-    this.tiles = element("ul", "tiles");
-    this.note = element("span");
-    this.cells = element("ul", "shards");
-    this.last = element("span");
-    this.clock = element("span", "text");
-    byId("wall").append(this.headline, this.tiles, element("p", "label", [element("b", "text", "Shards"), this.note]), this.cells, element("footer", "", [this.last, this.clock]));
+    const wall = byId("wall");
+    this.headline = add(wall, "h1", [element("span"), nested("span b span.rest")]);
+    this.tiles = add(wall, "ul.tiles");
+    this.note = add(add(wall, "p.label", [element("b.text", "Shards")]), "span");
+    this.cells = add(wall, "ul.shards");
+    this.footer = add(wall, "footer", elements("span span.text"));
   }
 
-  draw({ nodes, shards }) {
-    const { page } = this;
+  draw(/** @type {Model} */ { nodes, shards }) {
+    const { scene, summary, time } = this.page;
     if (!this.headline) this.#build();
-    const { symbol, first, rest } = page.scene.header.text();
-    const [picture, sentences] = this.headline.children;
-    setPieces(picture, [["glyph", symbol]]);
-    setText(sentences.children[0], first);
-    setText(sentences.children[1], rest ?? "");
-    const wanted = nodes.length > MAX_NODES ? nodes.filter((each) => severityOf(each) > 2).sort((one, other) => severityOf(other) - severityOf(one)) : nodes;
-    const shownNodes = wanted.length > MAX_NODES ? [...wanted.slice(0, MAX_NODES - 1), { title: `and ${formatCount(wanted.length - MAX_NODES + 1)} more`, look: { word: "" } }] : wanted;
-    const tiles = pool(this.tiles, shownNodes.length, () => element("li", "", [element("b"), element("span")]));
-    this.tiles.style.setProperty("--columns", String(shownNodes.length > ONE_ROW ? COLUMNS_OF_ROWS : Math.max(1, shownNodes.length)));
-    setAttribute(this.tiles, "data-many", shownNodes.length > ONE_ROW);
-    shownNodes.forEach((node, index) => {
-      const { glyph, word, colour, severity } = node.look;
-      setText(tiles[index].children[0], node.title);
-      setPieces(tiles[index].children[1], [...(severity ? [["glyph", glyph]] : []), ["", word]]);
-      setAttribute(tiles[index], "data-colour", colour ?? "");
+    const { symbol, first, rest } = scene.header.text();
+    setPieces(this.headline.children[0], ["glyph", symbol]);
+    setTexts(this.headline.children[1], first, rest ?? "");
+    const wanted = nodes.length > MAX_NODES ? worstFirst(nodes.filter((each) => severityOf(each) > 2)) : nodes;
+    const more = { title: `and ${formatCount(wanted.length - MAX_NODES + 1)} more`, look: { word: "" } };
+    const shown = wanted.length > MAX_NODES ? [...wanted.slice(0, MAX_NODES - 1), more] : wanted;
+    this.tiles.style.setProperty("--columns", shown.length > ONE_ROW ? COLUMNS_OF_ROWS : Math.max(1, shown.length));
+    setAttribute(this.tiles, "data-many", shown.length > ONE_ROW);
+    showEach(this.tiles, shown, "li b span", (tile, { title, look }) => {
+      setTexts(tile, title);
+      setPieces(tile.children[1], look.severity && ["glyph", look.glyph], look.word);
+      setAttribute(tile, "data-colour", look.colour ?? "");
     });
-    const counts = page.summary?.shards;
-    setText(this.note, counts?.total ? `${formatCount(counts.with_writes)} of ${formatCount(counts.total)} take writes` : "");
-    const shownShards = shards.length > MAX_SHARDS ? ["no", "unknown"].flatMap((writes) => shards.filter((each) => each.writes === writes)).slice(0, MAX_SHARDS) : shards;
-    const cells = shownShards.map((each) => [shardState(each), String(each.id)]);
-    rebuild(this.cells, cells, () => cells.map(([state, id]) => element("li", state, id)));
-    setText(this.last, page.summary?.also ?? "");
-    setText(this.clock, page.time.isKnown ? `${formatClock(page.time.at)} ${zoneName(page.time.at)}` : "");
+    const { total, with_writes: working } = summary?.shards ?? {};
+    setText(this.note, total ? `${formatCount(working)} of ${formatCount(total)} take writes` : "");
+    const problems = ["no", "unknown"].flatMap((writes) => shards.filter((each) => each.writes === writes));
+    showEach(this.cells, shards.length > MAX_SHARDS ? problems.slice(0, MAX_SHARDS) : shards, "li", (cell, shard) => {
+      setText(cell, String(shard.id));
+      setAttribute(cell, "class", shardState(shard));
+    });
+    setTexts(this.footer, summary?.also ?? "", time.isKnown ? `${formatClock(time.at)} ${zoneName(time.at)}` : "");
   }
 }

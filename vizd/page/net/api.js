@@ -1,6 +1,4 @@
-/**
- * HTTP requests to the daemon, and the token if the daemon requires one.
- */
+/** HTTP requests to the daemon, and the token if the daemon requires one. */
 
 const TOKEN_KEY = "norikv-viz-token";
 /** Longer than the slowest answer takes. Requests to a daemon that hangs fail after this time. */
@@ -43,6 +41,9 @@ export async function get(path, parameters = {}, signal = undefined) {
   return request(path, (response) => response.json(), parameters, signal);
 }
 
+/** The parameters for a range of time that includes [from, to]. */
+export const whole = (from, to) => ({ from: Math.floor(from), to: Math.ceil(to) });
+
 /** GET `path` and save the answer as a file. Throws ApiError. */
 export async function download(path, fileName) {
   const address = URL.createObjectURL(await request(path, (response) => response.blob()));
@@ -51,17 +52,21 @@ export async function download(path, fileName) {
   URL.revokeObjectURL(address);
 }
 
+/** The URL of `path`, relative to the page. It has no user and password of the page: fetch() refuses such URLs. */
+export function urlOf(path, query) {
+  return Object.assign(new URL(path, document.baseURI), { search: String(query), username: "", password: "" });
+}
+
 async function request(path, read, parameters = {}, signal = undefined) {
-  const query = new URLSearchParams(Object.entries(parameters).filter(([, value]) => value !== undefined && value !== ""));
+  const given = Object.entries(parameters).filter(([, value]) => value !== undefined && value !== "");
+  const url = urlOf(path, new URLSearchParams(given));
   const timeout = AbortSignal.timeout(TIMEOUT_MS);
+  const either = signal ? AbortSignal.any([signal, timeout]) : timeout;
   const sentToken = token.get();
   const headers = sentToken ? { "Vizd-Token": sentToken } : {};
-  const url = new URL(path, document.baseURI);
-  url.search = query;
-  url.username = url.password = ""; // If the page was opened with them. fetch() refuses such URLs.
   let response;
   try {
-    response = await fetch(url, { headers, signal: signal ? AbortSignal.any([signal, timeout]) : timeout, cache: "no-store" });
+    response = await fetch(url, { headers, signal: either, cache: "no-store" });
     answered.at = performance.now();
     answered.serverMs = Date.parse(response.headers.get("Date"));
     if (response.ok) return await read(response);
@@ -83,20 +88,33 @@ export class Latest {
   #controller;
 
   /** The answer, or undefined if the request was cancelled or has failed. `failed` is called with an ApiError. */
-  async ask(path, parameters, failed = () => {}) {
+  async ask(path, parameters, failed = undefined) {
     this.#controller?.abort();
     const controller = (this.#controller = new AbortController());
     try {
       const answer = await get(path, parameters, controller.signal);
       return controller === this.#controller ? answer : undefined;
     } catch (error) {
-      if (controller === this.#controller && error instanceof ApiError) failed(error);
+      if (controller === this.#controller && error instanceof ApiError) failed?.(error);
       return undefined;
     }
   }
+}
 
-  cancel() {
-    this.#controller?.abort();
-    this.#controller = undefined;
+/** Tells a view when to request its data again: if its subject or the shown time changes, and periodically while live. */
+export class Refresh {
+  key = "";
+  #at = -Infinity;
+
+  constructor(everyMs) {
+    this.everyMs = everyMs;
+  }
+
+  /** The new `key` if a request is due; else undefined. The answer is outdated when `key` has changed again. */
+  due(subject, time) {
+    const [key, now] = [`${subject}/${time.instant ?? "live"}`, performance.now()];
+    if (key === this.key && (!time.isLive || now - this.#at < this.everyMs)) return undefined;
+    this.#at = now;
+    return (this.key = key);
   }
 }

@@ -3,7 +3,7 @@
  *
  * It passes the messages on to its owner. A stream whose pings are not answered with `pong` is stale.
  */
-import { answered, token } from "./api.js";
+import { answered, token, urlOf } from "./api.js";
 
 const PING_EVERY_MS = 1_000;
 const STALE_AFTER_MS = 2_000;
@@ -59,13 +59,11 @@ export class Connection {
   open() {
     this.#drop();
     this.retryAt = 0;
-    const url = new URL("ws/events", document.baseURI);
+    const url = urlOf("ws/events", this.query);
     url.protocol = url.protocol === "https:" ? "wss:" : "ws:";
-    const query = new URLSearchParams(this.query);
-    if (this.position) query.set("position", this.position);
-    url.search = query;
-    url.username = url.password = "";
-    const socket = (this.#socket = new WebSocket(url, token.get() ? ["norikv.viz.v1", `bearer.${token.get()}`] : []));
+    if (this.position) url.searchParams.set("position", this.position);
+    const protocols = token.get() ? ["norikv.viz.v1", `bearer.${token.get()}`] : [];
+    const socket = (this.#socket = new WebSocket(url, protocols));
     socket.onopen = () => {
       this.isOpen = true;
       this.refusals = 0;
@@ -74,11 +72,6 @@ export class Connection {
     };
     socket.onmessage = ({ data }) => this.#receive(JSON.parse(data));
     socket.onclose = () => this.#closed();
-  }
-
-  /** Discard the position; the next connection begins with the state. */
-  forget() {
-    this.position = undefined;
   }
 
   send(message) {

@@ -2,13 +2,14 @@
  * Schedules the HTTP requests to the daemon: periodically while live, and immediately when the window or the time
  * changes.
  */
+import { sum } from "../data/lists.js";
 import { fineTimeline } from "../data/series.js";
 import { Storage } from "../data/storage.js";
-import { ApiError, Latest, get } from "./api.js";
+import { ApiError, Latest, get, whole } from "./api.js";
 import { HistoryFetch } from "./history-fetch.js";
 
 const TIMELINE_EVERY_MS = 1_000;
-const TAPE_EVERY_MS = 5_000;
+const OVERVIEW_EVERY_MS = 5_000;
 const COVERAGE_EVERY_MS = 2_000;
 /** Statuses that have changed; requested sooner when an event of Raft or Swim has come. */
 const CLUSTER_EVERY_MS = 1_000;
@@ -49,7 +50,7 @@ const FINE_STEP_MS = { ...STEP_MS, 20: 250 };
 const MAX_FINE_EVENTS = 30_000;
 /** A node that does not exist: for the whole buffer, only the counts are needed. */
 const NO_NODE = 4_294_967_294;
-const TAPE_STEPS = 400;
+const OVERVIEW_STEPS = 400;
 /** If the window has more storage events, earlier stalls are not looked for. */
 const MAX_STORAGE_EVENTS = 10_000;
 /** At the very beginning of the buffer there may be no state. */
@@ -65,8 +66,11 @@ export class Fetches {
   #due = new Map();
   #retries = new Map();
   #changedAt = performance.now();
+  #wasCalm = false;
+  #timer;
+  #clusterTimer;
 
-  constructor(page) {
+  constructor(/** @type {Page} */ page) {
     this.page = page;
     this.historyFetch = new HistoryFetch(page);
   }
@@ -78,8 +82,6 @@ export class Fetches {
     this.#due.clear();
     this.#requestDue();
   }
-
-  #timer;
 
   /** Request everything again, after a gap in the stream or a change of the daemon. */
   again() {
@@ -105,23 +107,23 @@ export class Fetches {
     this.#every("coverage", unlessCalm(COVERAGE_EVERY_MS), () => this.#coverage());
     this.#every("cluster", unlessCalm(CLUSTER_EVERY_MS), () => this.#cluster());
     this.#every("incidents", page.isBlocked ? INCIDENTS_BLOCKED_MS : INCIDENTS_EVERY_MS, () => this.#incidents());
-    this.#every("tape", unlessCalm(TAPE_EVERY_MS), () => this.#tape());
+    this.#every("overview", unlessCalm(OVERVIEW_EVERY_MS), () => this.#overview());
     this.#every("thresholds", THRESHOLDS_EVERY_MS, () => this.#thresholds());
     this.#every("stats", unlessCalm(STATS_EVERY_MS), () => this.#stats());
     this.#every("storage", STORAGE_EVERY_MS, () => time.isLive && this.details());
-    if (time.isLive && page.incident?.sides.length) this.#every("reachability", REACHABILITY_EVERY_MS, () => this.#reachability());
+    const isPartitioned = time.isLive && page.incident?.sides.length;
+    if (isPartitioned) this.#every("reachability", REACHABILITY_EVERY_MS, () => this.#reachability());
     if (time.isPlaying) this.#every("past", PAST_EVERY_MS, () => this.past());
-    const timelineMs = Math.max(TIMELINE_EVERY_MS, page.store.series.stepMs / 2, isCalm && time.seconds >= LONG_WINDOW_S ? CALM_TIMELINE_MS : 0);
+    const leastMs = isCalm && time.seconds >= LONG_WINDOW_S ? CALM_TIMELINE_MS : TIMELINE_EVERY_MS;
+    const timelineMs = Math.max(leastMs, page.store.series.stepMs / 2);
     this.#every("timeline", timelineMs, () => (time.isLive ? this.#newest() : this.#ahead()));
   }
-
-  #wasCalm = false;
 
   /** Whether all is well, and the stream would report a change. */
   get #isCalm() {
     const { time, connection, store, degraded } = this.page;
-    const isFollowing = time.isLive && connection?.isCurrent;
-    return isFollowing && store.incidents.summary?.severity === null && !degraded.length && performance.now() - this.#changedAt > CALM_AFTER_MS;
+    const isWell = store.incidents.summary?.severity === null && !degraded.length;
+    return time.isLive && connection?.isCurrent && isWell && performance.now() - this.#changedAt > CALM_AFTER_MS;
   }
 
   /** One request of each kind at a time, not before it is due. */
@@ -144,8 +146,7 @@ export class Fetches {
   async #coverage() {
     const { page } = this;
     const [from] = page.bufferRange();
-    const asked = page.time.now;
-    page.store.coverage.take(await get("api/coverage", page.time.isKnown ? { from: Math.floor(from) } : {}), asked);
+    page.store.coverage.take(await get("api/coverage", page.time.isKnown ? { from: Math.floor(from) } : {}));
     page.changed();
   }
 
@@ -157,8 +158,6 @@ export class Fetches {
       else this.#every("cluster", CLUSTER_EVERY_MS, () => this.#cluster(), true);
     }, CLUSTER_SOONEST_MS);
   }
-
-  #clusterTimer;
 
   /** Request at the usual intervals again: nodes have changed, or the daemon cannot store events. */
   endCalm() {
@@ -209,16 +208,21 @@ export class Fetches {
     page.changed();
   }
 
-  async #tape() {
+  async #overview() {
     const { page } = this;
     if (!page.time.isKnown) return;
-    const { tape } = page.store;
+    const { overview } = page.store;
     const [from, to] = page.bufferRange();
-    const step = Math.ceil((to - from) / TAPE_STEPS / 10_000) * 10_000;
-    const isHeld = tape.stepMs === step && tape.behind > 0 && tape.range[0] <= Math.max(from, page.oldestAt ?? from) + 2 * step && to - tape.range[1] < 20 * step;
-    const begin = isHeld ? (tape.behind - 3) * step : from;
-    tape.take(await get("api/timeline", { from: Math.floor(begin), to: Math.ceil(to), step_ms: step, nodes: NO_NODE }));
+    const step = Math.ceil((to - from) / OVERVIEW_STEPS / 10_000) * 10_000;
+    const isHeld = overview.stepMs === step && this.#beginsAt(overview, from) && to - overview.range[1] < 20 * step;
+    const begin = isHeld ? (overview.behind - 3) * step : from;
+    overview.take(await get("api/timeline", { ...whole(begin, to), step_ms: step, nodes: NO_NODE }));
     page.changed();
+  }
+
+  /** Whether `series` has steps from about `from` on, or from the beginning of the buffer. */
+  #beginsAt(series, from) {
+    return series.behind > 0 && series.range[0] <= Math.max(from, this.page.oldestAt ?? 0) + 2 * series.stepMs;
   }
 
   async #stats() {
@@ -227,13 +231,10 @@ export class Fetches {
     // The daemon deletes the oldest events all the time.
     if (page.stats.oldest_event_ms !== null) page.oldestAt = page.stats.oldest_event_ms;
     if (page.isBlocked && !page.hasHistory) this.historyFetch.start();
-    const health = await get("health").catch((error) => ({ status: "degraded", reasons: error.status === 503 ? [error.message] : [] }));
+    const failed = (error) => ({ status: "degraded", reasons: error.status === 503 ? [error.message] : [] });
+    const health = await get("health").catch(failed);
     page.degraded = health.status === "degraded" ? health.reasons ?? [] : [];
     page.changed();
-  }
-
-  get #plotWidth() {
-    return this.page.place?.width ?? 800;
   }
 
   /** The steps that are new, while live. */
@@ -241,25 +242,24 @@ export class Fetches {
     const { page } = this;
     const { series } = page.store;
     if (!page.time.isKnown) return;
-    const [from, to] = page.time.range(this.#plotWidth);
+    const [from, to] = page.time.range(page.plotWidth);
     const step = series.stepMs;
     // After an earlier time, the steps can be shorter than those of the daemon.
-    const isHeld = this.windowOf === page.time.seconds && series.behind > 0 && step >= this.#step(page.time.seconds) && series.range[1] > to - page.time.widthMs / 2 && series.range[0] <= Math.max(from, page.oldestAt ?? 0) + 2 * step;
-    if (!isHeld) await this.window();
-    else {
-      series.take(await get("api/timeline", { from: (series.behind - 4) * step, to: Math.ceil(page.time.now), step_ms: step }));
-      page.changed();
-    }
+    const isSame = this.windowOf === page.time.seconds && step >= this.#step(page.time.seconds);
+    if (!isSame || !this.#beginsAt(series, from) || series.range[1] <= to - page.time.widthMs / 2) return this.window();
+    series.take(await get("api/timeline", { ...whole((series.behind - 4) * step, page.time.now), step_ms: step }));
+    page.changed();
   }
 
   /** During playback, request more steps before the window leaves the loaded range. */
   async #ahead() {
     const { page } = this;
     const { series } = page.store;
-    const [from, to] = page.time.range(this.#plotWidth);
+    const [from, to] = page.time.range(page.plotWidth);
     const [first, behind] = series.range;
     if (to < (page.oldestAt ?? 0)) return;
-    if (this.windowOf !== page.time.seconds || Math.max(from, page.oldestAt ?? 0) < first - series.stepMs || to > behind + series.stepMs * 2) await this.window();
+    const isOutside = Math.max(from, page.oldestAt ?? 0) < first - series.stepMs || to > behind + series.stepMs * 2;
+    if (this.windowOf !== page.time.seconds || isOutside) await this.window();
   }
 
   /** Request the whole window immediately. */
@@ -267,7 +267,7 @@ export class Fetches {
     const { page } = this;
     const { time, store } = page;
     if (!time.isKnown) return;
-    const [from, to] = time.range(this.#plotWidth);
+    const [from, to] = time.range(page.plotWidth);
     const margin = time.isPlaying ? time.widthMs * 0.2 : 0;
     const begin = Math.max(from, page.oldestAt ?? 0);
     const end = Math.min(to + margin, time.now);
@@ -278,25 +278,23 @@ export class Fetches {
       page.changed();
       return;
     }
-    const answer = await this.#timeline.ask("api/timeline", { from: Math.floor(begin), to: Math.ceil(end), step_ms: step });
+    const answer = await this.#timeline.ask("api/timeline", { ...whole(begin, end), step_ms: step });
     if (!answer) return;
-    store.series.clear(answer.step_ms);
-    store.series.take(answer);
+    store.series.replace(answer);
     page.changed();
     this.#stalls(from, to);
-    if (answer.step_ms > (time.isLive ? step : this.#step(asked, FINE_STEP_MS))) this.#finer(answer, begin, end, FINE_STEP_MS[asked]);
+    const wanted = time.isLive ? step : this.#step(asked, FINE_STEP_MS);
+    if (answer.step_ms > wanted) this.#finer(answer, begin, end, FINE_STEP_MS[asked]);
   }
 
   /** The daemon has only longer steps of this time: compute shorter ones from its events, unless they are too many. */
   async #finer(coarse, from, to, stepMs) {
     const { page } = this;
-    const count = ["wal", "lsm"].reduce((sum, type) => sum + coarse.counts[type].reduce((part, each) => part + each, 0), 0);
+    const count = sum(coarse.counts.wal) + sum(coarse.counts.lsm);
     if (!count || count > MAX_FINE_EVENTS) return;
-    const answer = await this.#fine.ask("api/history", { types: "wal,lsm", from: Math.floor(from), to: Math.ceil(to) });
+    const answer = await this.#fine.ask("api/history", { types: "wal,lsm", ...whole(from, to) });
     if (!answer || page.store.series.range[0] !== coarse.from) return;
-    const fine = fineTimeline(answer.batches, coarse, stepMs);
-    page.store.series.clear(fine.step_ms);
-    page.store.series.take(fine);
+    page.store.series.replace(fineTimeline(answer.batches, coarse, stepMs));
     page.changed();
   }
 
@@ -309,11 +307,10 @@ export class Fetches {
     const { page } = this;
     const { store } = page;
     const { series } = store;
-    let sum = 0;
-    for (let step = Math.max(series.first, Math.floor(from / series.stepMs)); step <= series.newest(to); step++) sum += series.count(step, ["lsm"]) || 0;
-    if (sum > MAX_STORAGE_EVENTS) return;
+    const counts = series.steps(Math.floor(from / series.stepMs), to).map((step) => series.count(step, ["lsm"]) || 0);
+    if (sum(counts) > MAX_STORAGE_EVENTS) return;
     const isLive = page.time.isLive;
-    const answer = await this.#writePressure.ask("api/history", { types: "lsm", from: Math.floor(from), to: Math.ceil(to) });
+    const answer = await this.#writePressure.ask("api/history", { types: "lsm", ...whole(from, to) });
     if (!answer) return;
     if (isLive) store.replaceWritePressure(answer.batches);
     else page.pastWritePressure = store.writePressureOf(answer.batches);
@@ -339,11 +336,12 @@ export class Fetches {
     }
     // Events from the stream are newer than the answer, so they are kept.
     const held = store.storages.get(node);
-    const storage = isLive && held?.at === undefined && held ? held : new Storage(node, isLive ? undefined : instant);
+    const storage = isLive && held?.at === undefined && held ? held : new Storage(node, instant);
     if (isLive) store.storages.set(node, storage);
     if (!this.#storages.has(node)) this.#storages.set(node, new Latest());
     const later = (error) => error.status !== 410 && this.#retry(node);
-    const answer = await this.#storages.get(node).ask("api/state", { at: isLive ? undefined : Math.round(instant), nodes: node, types: "compaction,heat,cache" }, later);
+    const query = { at: time.asked, nodes: node, types: "compaction,heat,cache" };
+    const answer = await this.#storages.get(node).ask("api/state", query, later);
     if (!answer) return;
     for (const event of answer.events) storage.fold(event, event.ts);
     storage.isComplete = true;
@@ -353,6 +351,7 @@ export class Fetches {
 
   #retry(node) {
     clearTimeout(this.#retries.get(node));
-    this.#retries.set(node, setTimeout(() => this.#storages.has(node) && this.#storage(node), STORAGE_RETRY_MS));
+    const timer = setTimeout(() => this.#storages.has(node) && this.#storage(node), STORAGE_RETRY_MS);
+    this.#retries.set(node, timer);
   }
 }

@@ -1,6 +1,4 @@
-/**
- * Fetches the history of nodes, leaders and shard moves in the whole buffer, and passes it to the store.
- */
+/** Fetches the history of nodes, leaders and shard moves in the whole buffer, and passes it to the store. */
 import { ApiError, get } from "./api.js";
 
 /** Events per answer, and the number of answers: enough for an hour of a cluster with problems. */
@@ -12,7 +10,7 @@ export class HistoryFetch {
   #isFetching = false;
   #mustFetchAgain = false;
 
-  constructor(page) {
+  constructor(/** @type {Page} */ page) {
     this.page = page;
   }
 
@@ -51,10 +49,11 @@ export class HistoryFetch {
       next = answer.next_from;
     }
     // As of the first of them: earlier, there may be no state any more.
-    const state = batches.length ? await get("api/state", { at: batches[0].window_end, types: "shard" }) : { events: [] };
+    const state = batches[0] && (await get("api/state", { at: batches[0].window_end, types: "shard" }));
     // Without what has changed during these requests, the page would go back to earlier statuses.
     const since = await get("api/cluster", { after: cluster.change });
-    page.store.replaceHistory({ change: since.change, statuses: [...cluster.statuses, ...since.statuses] }, state.events, batches);
+    const statuses = [...cluster.statuses, ...since.statuses];
+    page.store.replaceHistory({ change: since.change, statuses }, state?.events ?? [], batches);
     page.hasHistory = true;
     page.changed();
   }

@@ -1,6 +1,4 @@
-/**
- * The live stream from the daemon: passes its messages to the store.
- */
+/** The live stream from the daemon: passes its messages to the store. */
 import { askForToken } from "../frame/prompt.js";
 import { readTheme } from "../ui/theme.js";
 import { answered } from "./api.js";
@@ -8,10 +6,8 @@ import { Connection } from "./connection.js";
 
 const MAX_KBPS = "150";
 
-const differs = (one, other) => JSON.stringify(one) !== JSON.stringify(other);
-
 export class LiveStream {
-  constructor(page) {
+  constructor(/** @type {Page} */ page) {
     this.page = page;
     this.connection = undefined;
   }
@@ -21,7 +17,7 @@ export class LiveStream {
     const { page } = this;
     const query = new URLSearchParams({ json: "true", max_kbps: MAX_KBPS, incidents: "true" });
     this.connection?.close();
-    this.connection = new Connection(query, { message: (message, receivedMs) => this.#receive(message, receivedMs), status: () => this.#status() });
+    this.connection = new Connection(query, { message: this.#receive.bind(this), status: () => this.#status() });
     this.connection.open();
     page.fetches.start(() => this.#refused());
     page.events.start();
@@ -55,13 +51,19 @@ export class LiveStream {
         store.incidents.update(message);
         break;
       case "summary":
-        if (message.severity !== null || differs(message.nodes, store.incidents.summary?.nodes)) page.fetches.endCalm();
-        if (["title", "nodes", "shards"].some((field) => differs(message[field], store.incidents.summary?.[field]))) page.fetches.changed();
-        store.incidents.summary = message;
-        page.scene.tab.draw();
+        this.#summary(message, store.incidents.summary);
         break;
     }
     page.changed();
+  }
+
+  #summary(summary, before) {
+    const { fetches, store, scene } = this.page;
+    const differs = (field) => JSON.stringify(summary[field]) !== JSON.stringify(before?.[field]);
+    if (summary.severity !== null || differs("nodes")) fetches.endCalm();
+    if (["title", "nodes", "shards"].some(differs)) fetches.changed();
+    store.incidents.summary = summary;
+    scene.tab.draw();
   }
 
   #batch(message) {

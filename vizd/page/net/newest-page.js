@@ -1,6 +1,5 @@
-/**
- * Finds the newest events before a time with `/api/history`, which returns the oldest ones of a range first. Pure.
- */
+/** Finds the newest events before a time with `/api/history`, which returns the oldest ones of a range first. Pure. */
+import { sum } from "../data/lists.js";
 
 /** The time range of the first request. The next ones are shorter or longer, depending on the answer. */
 const FIRST_SPAN_MS = 5 * 60_000;
@@ -15,7 +14,7 @@ const MAX_PAGES = 3;
 /**
  * `{batches, gaps, total_events}` with the newest events before `to`, without a hole between them.
  *
- * @param {(from: number) => Promise<object | undefined>} ask requests the events between `from` and `to`
+ * @param {(from: number) => Promise<HistoryPage | undefined>} ask requests the events between `from` and `to`
  * @param {number} oldest ms; the begin of the log @param {number} to ms
  */
 export async function newestPage(ask, oldest, to) {
@@ -47,5 +46,5 @@ export async function newestPage(ask, oldest, to) {
 
 function joined(answers) {
   const all = (name) => answers.flatMap((each) => each[name]);
-  return { batches: all("batches"), gaps: all("gaps"), total_events: answers.reduce((sum, each) => sum + each.total_events, 0) };
+  return { batches: all("batches"), gaps: all("gaps"), total_events: sum(all("total_events")) };
 }

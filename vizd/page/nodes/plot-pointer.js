@@ -1,6 +1,5 @@
-/**
- * The pointer on the plots: it reads values, a click goes to a time, and dragging selects a time to compare.
- */
+/** The pointer on the plots: it reads values, a click goes to a time, and dragging selects a time to compare. */
+import { onClick } from "../ui/dom.js";
 
 /** A shorter movement is a click. */
 const DRAG_PX = 6;
@@ -10,7 +9,7 @@ export class PlotPointer {
   #fromX;
   #wasDrag = false;
 
-  /** @param {object} page @param {HTMLElement} plot @param {(x: number) => number | undefined} instantAt */
+  /** @param {Page} page @param {HTMLElement} plot @param {(x: number) => number | undefined} instantAt */
   constructor(page, plot, instantAt) {
     this.page = page;
     /** [from, to] while it is dragged. */
@@ -26,7 +25,8 @@ export class PlotPointer {
       if (event.pointerType !== "mouse") return;
       const instant = at(event);
       page.hover(instant);
-      if (this.#from === undefined || instant === undefined || (!this.span && Math.abs(event.clientX - this.#fromX) < DRAG_PX)) return;
+      const isClick = !this.span && Math.abs(event.clientX - this.#fromX) < DRAG_PX;
+      if (this.#from === undefined || instant === undefined || isClick) return;
       this.span = [Math.min(this.#from, instant), Math.max(this.#from, instant)];
     });
     window.addEventListener("pointerup", () => {
@@ -34,13 +34,11 @@ export class PlotPointer {
       this.#from = this.span = undefined;
       if (!span) return;
       this.#wasDrag = true;
-      page.compare(...span);
+      page.compare(span[0], span[1]);
     });
     plot.addEventListener("pointerleave", () => page.hover(undefined));
-    plot.addEventListener("click", (event) => {
-      if (this.#wasDrag || event.target.closest("[data-node], #raster")) return;
-      this.goTo(event);
-    });
+    onClick(plot, (event) => event.target.closest("[data-node], #raster") || this.goTo(event));
+    /** Go to the time of a click. Returns whether the click was meant for the plot. */
     this.goTo = (event) => {
       const instant = at(event);
       if (instant !== undefined && !this.#wasDrag) page.goTo(instant);

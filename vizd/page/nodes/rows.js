@@ -2,63 +2,58 @@
  * The words beside the plots of the nodes: name, status and newest values. Each row is a button that opens its node.
  */
 import { formatMs, formatPercent, formatShortDuration } from "../text/numbers.js";
-import { byId, element, pool, setAttribute, setHidden, setPieces, setStyle, setText } from "../ui/dom.js";
+import { byId, nested, onClick, setAttribute, setAttributes, setHidden, setPieces, setStyles, setText, showEach } from "../ui/dom.js";
 import { fittedNames } from "../ui/layout.js";
 
-/** Between the symbol and the plot. */
-const NAME_INSET = 24;
 /** Lower rows have a smaller line spacing. */
 const LOW_ROW = 60;
 
 export class Rows {
-  /** @param {object} page @param {object} pointer of the plots */
-  constructor(page, pointer) {
+  constructor(/** @type {Page} */ page, pointer) {
     this.page = page;
     this.pointer = pointer;
   }
 
-  /** @param {{rows: object[], height: number}} layout @param {number} at ms @param {Map} sides of a partition */
-  draw(layout, at, sides) {
-    const rows = pool(byId("rows"), layout.rows.length, () => this.#make());
-    layout.rows.forEach((node, index) => this.#fill(rows[index], node, layout.height, at, sides.get(node.id)));
+  /** @param {{rows: any[], height: number}} layout @param {number} at ms @param {Map} sides of a partition */
+  draw({ rows, height }, at, sides) {
+    const show = (row, node) => this.#fill(row, node, height, at, sides.get(node.id));
+    showEach(byId("rows"), rows, (node) => this.#make(node), show);
   }
 
-  #make() {
-    const row = element("button", "row", [element("span", "symbol"), element("b", "name"), element("span", "status"), element("span", "fsync"), element("span", "pressure")], { type: "button" });
-    row.addEventListener("click", (event) => {
-      // Keyboard input has no position in the plot.
-      if (event.detail && !event.shiftKey && this.pointer.goTo(event)) return;
-      this.page.openNode(row.nodeId, event.shiftKey);
-    });
-    row.addEventListener("pointerenter", () => this.page.pointAtNode(row.nodeId));
+  #make(node) {
+    const row = nested("button.row span.symbol b.name span.status span.fsync span.pressure");
+    row.addEventListener("pointerenter", () => this.page.pointAtNode(node()?.id));
     row.addEventListener("pointerleave", () => this.page.pointAtNode(undefined));
-    return row;
+    return onClick(row, (event) => {
+      // Keyboard input has no position in the plot.
+      if (!event.detail || event.shiftKey || !this.pointer.goTo(event)) this.page.openNode(node().id, event.shiftKey);
+    });
   }
 
   #fill(row, node, height, at, side) {
     const { page } = this;
-    const { place, selection, isLoading } = page;
+    const { place, isLoading } = page;
     const [symbol, name, status, fsync, pressure] = row.children;
     const read = page.readouts?.byNode.get(node.id) ?? node;
-    const { isSlow, look } = read;
-    const word = isLoading ? "loading" : look.word;
-    const colour = isLoading ? undefined : look.colour;
-    const hasReadouts = place.total > place.x + place.width;
-    const age = colour && at - read.since >= 1_000 ? `, ${formatShortDuration(at - read.since)}` : "";
-    const sideOf = side ? [["side", `, side ${side}`]] : [];
-    row.nodeId = node.id;
-    setStyle(row, "height", `${height}px`);
+    const { word, colour, glyph } = isLoading ? { colour: "", word: "loading", glyph: "connected" } : read.look;
+    const age = colour && at - read.since >= 1_000 && [colour, `, ${formatShortDuration(at - read.since)}`];
+    const sideOf = side && ["side", `, side ${side}`];
+    const p99 = [read.isSlow ? "amber" : "text", formatMs(read.p99)];
+    setStyles(row, { height });
     setAttribute(row, "data-low", height < LOW_ROW && !place.isPhone);
-    setAttribute(row, "aria-pressed", selection.node === node.id || selection.secondNode === node.id);
-    setAttribute(row, "data-node", node.id);
-    setPieces(symbol, [["glyph", isLoading ? "connected" : look.glyph]]);
-    setText(name, fittedNames(page.nodeLabels.nodes, place.x - NAME_INSET).get(node.id));
+    setAttributes(row, { "aria-pressed": page.isOpen(node.id), "data-node": node.id });
+    setPieces(symbol, ["glyph", glyph]);
+    setText(name, fittedNames(page).get(node.id));
     setAttribute(name, "title", node.name);
-    if (read.verdict === "up" && !hasReadouts && !isLoading) setPieces(status, [[isSlow ? "amber" : "text", formatMs(read.p99)], ...sideOf]);
-    else setPieces(status, [[colour || "word", word], ...(age ? [[colour, age]] : []), ...sideOf]);
-    const isSilent = !look.sendsData;
-    for (const each of [fsync, pressure]) setHidden(each, !hasReadouts);
-    setPieces(fsync, isSilent ? [["", place.isPhone ? word : "no data"]] : [["", place.isPhone ? "fsync " : "fsync p99 "], [isSlow ? "amber" : "text", formatMs(read.p99)]]);
-    setPieces(pressure, isSilent ? [] : [["", "write pressure "], [read.isPressed ? "amber" : "text", formatPercent(read.pressure * 100)]]);
+    if (read.verdict === "up" && !place.hasReadouts && !isLoading) setPieces(status, p99, sideOf);
+    else setPieces(status, [colour || "word", word], age, sideOf);
+    for (const each of [fsync, pressure]) setHidden(each, !place.hasReadouts);
+    if (read.look.sendsData) {
+      setPieces(fsync, place.isPhone ? "fsync " : "fsync p99 ", p99);
+      setPieces(pressure, "write pressure ", [read.isPressed ? "amber" : "text", formatPercent(read.pressure * 100)]);
+    } else {
+      setPieces(fsync, place.isPhone ? word : "no data");
+      setPieces(pressure);
+    }
   }
 }

@@ -1,18 +1,19 @@
 /**
  * The numbers of an incident's steps, in the plots: at their time, in the row of the node or in the lane of the shards.
  */
-import { byId, element, pool, setAttribute, setStyle, setText } from "../ui/dom.js";
+import { byId, setAttributes, setStyles, setText, showEach } from "../ui/dom.js";
+import { moveApart } from "../ui/layout.js";
 
 const SIZE = 18;
 const GAP = 1;
 
 export class StepMarks {
-  constructor(page) {
+  constructor(/** @type {Page} */ page) {
     this.page = page;
     this.box = byId("marks");
   }
 
-  /** @param {{scale: Function, layout: object, lane: number, cutAfter?: number, from: number, to: number}} plot */
+  /** @param {{scale: Function, layout: any, lane: number, cutAfter?: number, from: number, to: number}} plot */
   draw({ scale, layout, lane, cutAfter, from, to }) {
     const { page } = this;
     const { place, incident, pointedStep } = page;
@@ -24,12 +25,10 @@ export class StepMarks {
       byY.get(y).push({ step, y, number: index + 1, x: scale(step.at_ms) - SIZE / 2 });
     });
     const marks = [...byY.values()].flatMap((row) => apart(beside(row), place.x, place.x + place.width));
-    const spans = pool(this.box, marks.length, () => element("span", "number"));
-    marks.forEach(({ step, number, x, y }, index) => {
-      setText(spans[index], String(number));
-      setAttribute(spans[index], "data-pointed", step === pointedStep);
-      setAttribute(spans[index], "data-open", !step.over && incident.open);
-      setStyle(spans[index], "transform", `translate(${Math.round(x)}px, ${Math.round(y)}px)`);
+    showEach(this.box, marks, "span.number", (span, { step, number, x, y }) => {
+      setText(span, String(number));
+      setAttributes(span, { "data-pointed": step === pointedStep, "data-open": !step.over && incident.open });
+      setStyles(span, { transform: `translate(${Math.round(x)}px, ${Math.round(y)}px)` });
     });
   }
 }
@@ -52,15 +51,6 @@ function beside(row) {
 
 /** Move the numbers of a row apart, so that each can be read. Those without room are left out. */
 function apart(row, left, right) {
-  let free = left - SIZE;
-  for (const each of row) {
-    each.x = Math.max(each.x, free);
-    free = each.x + SIZE + GAP;
-  }
-  let end = right + SIZE / 2;
-  for (const each of [...row].reverse()) {
-    each.x = Math.min(each.x, end - SIZE);
-    end = each.x - GAP;
-  }
+  moveApart(row, "x", left - SIZE, right - SIZE / 2, SIZE + GAP);
   return row.filter((each) => each.x >= left - SIZE);
 }

@@ -1,8 +1,8 @@
-/**
- * The view for too many shards to draw as cells, 64 per row. Colour shows only problems and recent changes.
- */
-import { element, pool, setAttribute, setStyle } from "../ui/dom.js";
-import { frame, hatch, prepare } from "../ui/draw.js";
+/** The view for too many shards to draw as cells, 64 per row. Colour shows only problems and recent changes. */
+import { clamp } from "../data/lists.js";
+import { MINUTE_MS } from "../text/numbers.js";
+import { DECORATION, add, setAttribute, setSlider, setStyles, setText, showEach } from "../ui/dom.js";
+import { fill, frame, hatch, prepare } from "../ui/draw.js";
 import { theme } from "../ui/theme.js";
 import { shardLabel } from "./label.js";
 
@@ -14,29 +14,30 @@ const LABELS = 34;
 const PER_ROW = 64;
 /** With more shards, each position represents a group of shards and shows the worst of them. */
 const MAX_PLACES = 2_048;
-const MINUTE_MS = 60_000;
+/** The keys of the legend for the colours of new leaders. */
+const AGES = { heat5: "new leader, less than 1 min ago", heat4: "5", heat3: "15" };
 
 export class ShardRaster {
-  constructor(page, box) {
+  constructor(/** @type {Page} */ page, box) {
     this.page = page;
     this.box = box;
-    this.node = box.appendChild(element("div", "shard-raster", undefined, { tabindex: "0", role: "slider", "aria-label": "Shard" }));
-    this.labels = this.node.appendChild(element("div", "shard-labels", undefined, { "aria-hidden": "true" }));
-    this.canvas = this.node.appendChild(element("canvas", "", undefined, { "aria-hidden": "true" }));
+    this.node = add(box, "div.shard-raster", undefined, { tabindex: 0, role: "slider", "aria-label": "Shard" });
+    setAttribute(this.node, "aria-valuemin", 0);
+    this.labels = add(this.node, "div.shard-labels", undefined, DECORATION);
+    this.canvas = add(this.node, "canvas");
     this.perRow = PER_ROW;
     this.#listen();
   }
 
   /** The legend lists only the marks that are in use. */
   get legend() {
-    const { shards, at } = this.model ?? { shards: [], at: 0 };
-    const keys = [];
-    if (shards.some((each) => each.changedAt !== undefined && at - each.changedAt < 15 * MINUTE_MS)) keys.push(["heat5", "new leader, less than 1 min ago"], ["heat4", "5"], ["heat3", "15"]);
+    const { shards, at } = this.model;
+    const keys = shards.some((each) => at - each.changedAt < 15 * MINUTE_MS) ? Object.entries(AGES) : [];
     if (this.page.selection.node !== undefined) keys.push(["led", "led by the open node"]);
     return keys;
   }
 
-  draw(model) {
+  draw(/** @type {Model} */ model) {
     const { shards } = model;
     this.model = model;
     const room = this.box.clientWidth - LABELS;
@@ -52,8 +53,7 @@ export class ShardRaster {
     for (let place = 0; place < places; place++) {
       const [x, y] = [(place % perRow) * (this.cell + GAP_X), Math.floor(place / perRow) * this.pitch];
       const { colour, mark, isSelected } = this.#worst(shards, place, model.at);
-      context.fillStyle = colour;
-      context.fillRect(x, y, this.cell, this.pitch - GAP_Y);
+      fill(context, colour, x, y, this.cell, this.pitch - GAP_Y);
       if (mark) later.push([x, y, mark]);
       if (isSelected) later.push([x, y, "selected"]);
     }
@@ -70,42 +70,36 @@ export class ShardRaster {
       if (writes === "no") mark = "none";
       else if (writes !== "yes" && mark !== "none") mark = "unknown";
       else if (phase !== undefined) mark ??= "moving";
-      if (leader !== null && leader !== undefined && (leader === selection.node || leader === pointedNode)) isLed = true;
+      if (typeof leader === "number" && (leader === selection.node || leader === pointedNode)) isLed = true;
       if (changedAt !== undefined) age = Math.min(age, at - changedAt);
       if (id === selection.shard) isSelected = true;
     }
-    const colour = isLed ? theme.text : age < MINUTE_MS ? theme.heat[5] : age < 5 * MINUTE_MS ? theme.heat[4] : age < 15 * MINUTE_MS ? theme.heat[3] : theme.fill;
-    return { colour, mark, isSelected };
+    const heat = age < MINUTE_MS ? 5 : age < 5 * MINUTE_MS ? 4 : age < 15 * MINUTE_MS ? 3 : undefined;
+    return { colour: isLed ? theme.text : (theme.heat[heat] ?? theme.fill), mark, isSelected };
   }
 
   #mark(context, x, y, what) {
     const height = this.pitch - GAP_Y;
     if (what === "none") {
-      context.fillStyle = theme.bg;
-      context.fillRect(x - 2, y - 2, this.cell + 4, height + 4);
+      fill(context, theme.bg, x - 2, y - 2, this.cell + 4, height + 4);
       frame(context, x - 2, y - 2, this.cell + 4, height + 4, theme.red, 2);
     } else if (what === "moving" || what === "unknown") {
-      context.fillStyle = theme.bg;
-      context.fillRect(x, y, this.cell, height);
+      fill(context, theme.bg, x, y, this.cell, height);
       if (what === "unknown") hatch(context, x, y, this.cell, height, theme.hatch, 4);
-      context.setLineDash([2, 1.5]);
-      frame(context, x, y, this.cell, height, what === "moving" ? theme.text : theme.mark);
-      context.setLineDash([]);
+      frame(context, x, y, this.cell, height, what === "moving" ? theme.text : theme.mark, 1, [2, 1.5]);
     } else frame(context, x - 2, y - 2, this.cell + 4, height + 4, theme.text, 2);
   }
 
   #text(shards, rows) {
     const every = Math.max(1, Math.ceil(rows / 4));
-    const spans = pool(this.labels, Math.ceil(rows / every), () => element("span"));
-    for (let index = 0; index < spans.length; index++) {
-      spans[index].textContent = String(shards[index * every * this.perRow * this.group]?.id ?? "");
-      setStyle(spans[index], "top", `${index * every * this.pitch}px`);
-    }
+    const labelled = Array.from({ length: Math.ceil(rows / every) }, (_, index) => index * every);
+    showEach(this.labels, labelled, "span", (span, row) => {
+      setText(span, String(shards[row * this.perRow * this.group]?.id ?? ""));
+      setStyles(span, { top: row * this.pitch });
+    });
     const selected = shards.find((each) => each.id === this.page.selection.shard);
-    setAttribute(this.node, "aria-valuemin", "0");
-    setAttribute(this.node, "aria-valuemax", String(shards.length - 1));
-    setAttribute(this.node, "aria-valuenow", String(Math.max(0, shards.indexOf(selected))));
-    setAttribute(this.node, "aria-valuetext", selected ? shardLabel(selected, this.model) : `${shards.length} shards, none selected`);
+    const text = selected ? shardLabel(selected, this.model) : `${shards.length} shards, none selected`;
+    setSlider(this.node, shards.indexOf(selected), shards.length - 1, text);
   }
 
   #listen() {
@@ -131,7 +125,7 @@ export class ShardRaster {
       event.stopPropagation();
       const { shards } = this.model;
       const index = shards.findIndex((each) => each.id === this.page.selection.shard);
-      const next = shards[Math.max(0, Math.min(shards.length - 1, index + by))].id;
+      const next = shards[clamp(index + by, 0, shards.length - 1)].id;
       if (next !== this.page.selection.shard) this.page.openShard(next);
     });
   }

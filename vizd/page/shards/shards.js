@@ -3,25 +3,25 @@
  */
 import { unknownShards } from "../data/incidents.js";
 import { formatCount } from "../text/numbers.js";
-import { byId, element, setAttribute, setHidden, setPieces } from "../ui/dom.js";
+import { byId, element, rebuild, setAttribute, setHidden, setPieces } from "../ui/dom.js";
 import { MAX_ROWS, SHARD_COLUMN } from "../ui/layout.js";
 import { ShardCells } from "./cells.js";
 import { ShardGrid } from "./grid.js";
 import { ShardHistory } from "./history.js";
-import { writesKeys } from "./label.js";
+import { shardsOf, writesKeys } from "./label.js";
 import { ShardRaster } from "./raster.js";
 
 /** More shards have no room for their numbers. */
 const MAX_CELLS = 96;
 
 export class Shards {
-  constructor(page) {
+  constructor(/** @type {Page} */ page) {
     this.page = page;
     const box = byId("shards-body");
     this.views = { grid: new ShardGrid(page, box), history: new ShardHistory(page, box), cells: new ShardCells(page, box), raster: new ShardRaster(page, box) };
   }
 
-  draw(model) {
+  draw(/** @type {Model} */ model) {
     const changes = changesOf(this.page, model);
     const kind = this.#kind(model);
     setAttribute(byId("shards"), "data-view", kind);
@@ -44,43 +44,37 @@ export class Shards {
     const { page } = this;
     const steps = page.incident?.steps ?? [];
     const stepOf = (ids) => {
-      const isAbout = ({ subject }) => (subject.shards ?? [subject.shard]).some((each) => ids.has(each));
+      const isAbout = (step) => shardsOf(step).some((each) => ids.has(each));
       return steps.findLastIndex((each) => isAbout(each) && each.at_ms <= page.time.at) + 1;
     };
     const pieces = [];
-    const add = (ids, text, className) => {
+    const note = (ids, text, className) => {
       const step = stepOf(ids);
-      if (step) pieces.push([`number${steps[step - 1] === page.pointedStep ? " pointed" : ""}`, String(step)]);
+      if (step) pieces.push([`number${steps[step - 1] === page.pointedStep ? ".pointed" : ""}`, String(step)]);
       pieces.push([className, text]);
     };
     const { summary } = page;
     const { total, with_writes: working, without_writes: stopped } = summary?.shards ?? {};
     const idsOf = (writes) => new Set(shards.filter((each) => each.writes === writes).map((each) => each.id));
     if (total === 0) pieces.push(["count", "no node has reported a shard"]);
-    else if (total && working === total) pieces.push(["count", total === 1 ? "it takes writes" : `all ${formatCount(total)} take writes`]);
-    if (stopped) add(idsOf("no"), `${formatCount(stopped)} without writes`, "red");
-    if (total && unknownShards(summary)) add(idsOf("unknown"), `${formatCount(unknownShards(summary))} not known`, "count");
-    if (moved.size) add(new Set(moved.keys()), "new leaders", "count");
-    setPieces(byId("shards-note"), pieces);
-    const legend = byId("shards-legend");
-    const keys = [...(this.views[kind].legend ?? []), ...writesKeys(shards)];
-    const shown = JSON.stringify(keys);
-    if (legend.dataset.shown === shown) return;
-    legend.dataset.shown = shown;
-    legend.replaceChildren(...keys.toReversed().map(([className, text]) => element("span", "key", [element("i", className), text])));
+    const all = total === 1 ? "it takes writes" : `all ${formatCount(total)} take writes`;
+    if (total && working === total) pieces.push(["count", all]);
+    if (stopped) note(idsOf("no"), `${formatCount(stopped)} without writes`, "red");
+    const unknown = total && unknownShards(summary);
+    if (unknown) note(idsOf("unknown"), `${formatCount(unknown)} not known`, "count");
+    if (moved.size) note(new Set(moved.keys()), "new leaders", "count");
+    setPieces(byId("shards-note"), ...pieces);
+    const keys = [...(this.views[kind].legend ?? []), ...writesKeys(shards)].reverse();
+    const key = ([className, text]) => element("span.key", [element(`i.${className}`), text]);
+    rebuild(byId("shards-legend"), keys, () => keys.map(key));
   }
 }
-
-// Which shards have changed their leader in the shown incident.
 
 /** Leaders are lost at the time at which an incident begins, or at most so much earlier. */
 const BEFORE_MS = 1;
 
-/**
- * @returns {{before: Map<number, number>, moved: Map<number, number>}} by shard: who led it before the incident, and the
- *   new leader, if it has another one at the shown time
- */
-export function changesOf({ incident, store }, { at, shards }) {
+/** By shard: who led it `before` the shown incident, and the new leader if it has `moved` at the shown time. */
+function changesOf({ incident, store }, { at, shards }) {
   const changes = { before: new Map(), moved: new Map() };
   if (!incident || at < incident.from_ms) return changes;
   const own = new Set(incident.shards);

@@ -2,13 +2,13 @@
  * The newest events before the shown time, in the story: those of the cluster, and on request those of the storage.
  * Repeated events are one row.
  */
-import { placed } from "../data/store.js";
+import { placedEvents } from "../data/store.js";
 import { Latest } from "../net/api.js";
 import { Connection } from "../net/connection.js";
 import { newestPage } from "../net/newest-page.js";
 import { describe } from "../text/describe.js";
 import { formatClock, formatCount, formatTenths } from "../text/numbers.js";
-import { element, part, pool, setAttribute, setHidden, setText } from "../ui/dom.js";
+import { add, element, onClick, part, setAttribute, setAttributes, setHidden, setText, setTexts, showEach } from "../ui/dom.js";
 
 const [ROW_PX, LARGE_ROW_PX] = [22, 24];
 const MARGIN_PX = 12;
@@ -29,7 +29,7 @@ export class Events {
   #isHeld = false;
   #timer;
 
-  constructor(page) {
+  constructor(/** @type {Page} */ page) {
     this.page = page;
     this.types = new Set(DEFAULT_TYPES);
     this.text = "";
@@ -38,16 +38,17 @@ export class Events {
   }
 
   #build() {
-    const section = part("Events");
-    this.node = section.node;
-    this.node.dataset.part = "events";
-    this.note = section.note;
+    const { node, note, body } = part(undefined, "Events");
+    this.node = node;
+    this.note = note;
+    const bar = add(body, "div.event-filter");
+    const choices = add(bar, "div.choices", undefined, { role: "group", "aria-label": "Types of events" });
     this.groups = EVENT_GROUPS.map(({ label, types }) => {
-      const button = element("button", "", label, { type: "button" });
-      button.addEventListener("click", () => this.#toggle(types));
-      return { button, types };
+      return { button: onClick(add(choices, "button", label), () => this.#toggle(types)), types };
     });
-    this.filter = element("input", "", undefined, { type: "text", autocomplete: "off", spellcheck: "false", "aria-label": "Filter events by node or shard", placeholder: "node-2 s7" });
+    this.filter = element("input", undefined, { type: "text", autocomplete: "off", spellcheck: "false" });
+    setAttributes(this.filter, { "aria-label": "Filter events by node or shard", placeholder: "node-2 s7" });
+    add(bar, "label", [element("kbd", "/"), this.filter]);
     let wait;
     this.filter.addEventListener("input", () => {
       clearTimeout(wait);
@@ -56,10 +57,8 @@ export class Events {
         this.#changed();
       }, TYPING_MS);
     });
-    this.rows = element("ol", "rows");
-    this.none = element("p", "", "No event matches.");
-    const bar = element("div", "event-filter", [element("div", "choices", this.groups.map((each) => each.button), { role: "group", "aria-label": "Types of events" }), element("label", "", [element("kbd", "", "/"), this.filter])]);
-    section.body.append(bar, this.rows, this.none);
+    this.rows = add(body, "ol.rows");
+    this.none = add(body, "p", "No event matches.");
     // A row stays while the pointer is on it.
     this.rows.addEventListener("pointerenter", () => (this.#isHeld = true));
     this.rows.addEventListener("pointerleave", () => (this.#isHeld = false));
@@ -81,7 +80,8 @@ export class Events {
   /** The live stream of the events that pass the filter, from the first time that the list is shown. */
   #connect() {
     const query = new URLSearchParams({ json: "true", state: "false", max_kbps: MAX_KBPS });
-    for (const [name, values] of Object.entries(this.#fields())) if (name !== "unknown" && values.length) query.set(name, values.join());
+    const fields = this.#fields();
+    for (const name of ["types", "nodes", "shards"]) if (fields[name].length) query.set(name, fields[name].join());
     this.#connection = new Connection(query, { message: (message) => this.#receive(message), status: () => {} });
     this.#connection.open();
     this.refill();
@@ -110,12 +110,13 @@ export class Events {
       this.page.invalidate();
       return;
     }
-    const ask = (from) => this.#latest.ask("api/history", { types: types.join(), nodes: nodes.join(), shards: shards.join(), from, to, limit: MAX_EVENTS });
+    const query = { types: types.join(), nodes: nodes.join(), shards: shards.join(), to, limit: MAX_EVENTS };
+    const ask = (from) => this.#latest.ask("api/history", { ...query, from });
     const answer = await newestPage(ask, Math.min(to, Math.floor(this.page.oldestAt ?? 0)), to);
     if (!answer) return;
     this.list.clear();
     for (const gap of answer.gaps) if (gap.reason !== "trimmed") this.#addGap(gap);
-    for (const each of answer.batches) for (const event of each.events) this.list.add(event, placed(event.ts, each.window_start, each.window_end));
+    for (const { event, at } of placedEvents(answer.batches)) this.list.add(event, at);
     this.page.invalidate();
   }
 
@@ -127,31 +128,25 @@ export class Events {
     this.#timer = setTimeout(() => this.refill(), SETTLES_MS);
   }
 
-  /** @param {object} model @param {boolean} isAlone the list fills the whole story, not only the space below another part */
-  draw(model, isAlone) {
+  draw() {
     const { page } = this;
     const { time } = page;
-    setAttribute(this.node, "data-alone", isAlone);
+    setAttribute(this.node, "data-alone", page.selection.hasEvents);
     if (!this.#connection && !page.isRefused && time.isKnown) this.#connect();
     const now = performance.now();
     if (this.#isHeld && time.isLive && !page.isStale) return;
-    if (now - this.#drawnAt < REFRESH_MS && time.isLive) {
-      page.scene.invalidateIn(REFRESH_MS);
-      return;
-    }
+    if (now - this.#drawnAt < REFRESH_MS && time.isLive) return page.scene.invalidateIn(REFRESH_MS);
     this.#drawnAt = now;
     if (time.isPlaying && Math.abs(time.at - this.#refilledAt) > 2_000) this.refill();
     const body = this.node.parentElement;
-    const room = Math.floor((body.clientHeight + body.offsetTop - this.rows.offsetTop - MARGIN_PX) / (page.place.isLarge ? LARGE_ROW_PX : ROW_PX));
+    const height = body.clientHeight + body.offsetTop - this.rows.offsetTop - MARGIN_PX;
+    const room = Math.floor(height / (page.place.isLarge ? LARGE_ROW_PX : ROW_PX));
     const shown = this.list.shown(time.isLive ? Infinity : time.at, Math.max(LEAST_ROWS, room));
-    const rows = pool(this.rows, shown.length, () => element("li", "", [element("time"), element("span", "text"), element("span")]));
-    shown.forEach((row, index) => {
-      const [when, text, value] = rows[index].children;
-      setText(when, formatTenths(row.at));
-      setText(text, row.subject ? `${row.subject}: ${row.text}` : row.text);
-      setAttribute(text, "title", text.textContent);
-      setText(value, row.count > 1 ? `×${formatCount(row.count)}` : row.value);
-      setAttribute(rows[index], "data-gap", row.isGap);
+    showEach(this.rows, shown, "li time span.text span", (line, row) => {
+      const text = row.subject ? `${row.subject}: ${row.text}` : row.text;
+      setTexts(line, formatTenths(row.at), text, row.count > 1 ? `×${formatCount(row.count)}` : row.value);
+      setAttribute(line.children[1], "title", text);
+      setAttribute(line, "data-gap", row.isGap);
     });
     for (const { button, types } of this.groups) {
       const count = types.filter((each) => this.types.has(each)).length;
@@ -169,9 +164,8 @@ export class Events {
     if (!this.page.time.isLive || this.#fields().unknown.length) return;
     if (message.type === "gap") this.#addGap(message);
     if (message.type !== "batch" || message.snapshot || message.history) return;
-    const { events, window_start: start, window_end: end } = message.data;
-    for (const event of events) this.list.add(event, placed(event.ts, start, end));
-    if (message.of > message.sent) this.list.addOmitted(message.of - message.sent, end);
+    for (const { event, at } of placedEvents([message.data])) this.list.add(event, at);
+    if (message.of > message.sent) this.list.addOmitted(message.of - message.sent, message.data.window_end);
     this.page.changed();
   }
 
@@ -200,15 +194,14 @@ export class Events {
   }
 }
 
-// Rows of events, newest first: repeats of one key are one row with a count.
-
 /** The user can scroll through this many rows. Older events are requested when the user goes to an earlier time. */
 const MAX_ROWS = 300;
 /** A repeat that comes later than this after the last one is a row of its own. */
 const REPEAT_WITHIN_MS = 10_000;
 
+/** Rows of events, newest first: repeats of one key are one row with a count. */
 export class EventList {
-  /** @param {(node: number) => string} short */
+  /** @param {(node: number, publisher?: number) => string} short */
   constructor(short) {
     this.short = short;
     this.clear();
@@ -217,20 +210,16 @@ export class EventList {
   clear() {
     this.rows = [];
     this.byKey = new Map();
-    this.version = (this.version ?? 0) + 1;
-    this.newestAt = -Infinity;
   }
 
   /** Add an event that arrived at `at`, as a new row or as a repeat of an existing one. */
   add(event, at) {
-    this.version += 1;
-    this.newestAt = Math.max(this.newestAt, at);
     const described = { ...describe(event, this.short), event };
     const before = this.byKey.get(described.key);
     if (before && at - before.at <= REPEAT_WITHIN_MS) {
       this.rows.splice(this.rows.indexOf(before), 1);
-      this.#insert(Object.assign(before, described, { at: Math.max(at, before.at), count: before.count + 1 }, grants(event, before, this.short)));
-      return;
+      const repeat = { at: Math.max(at, before.at), count: before.count + 1, ...grants(event, before, this.short) };
+      return this.#insert(Object.assign(before, described, repeat));
     }
     const row = { ...described, at, count: 1, ...grants(event, undefined, this.short) };
     this.byKey.set(described.key, row);
@@ -243,18 +232,20 @@ export class EventList {
 
   /** Some events are missing here. Neighbouring gaps are one row. @param {?number} count of events; null: not known */
   addOmitted(count, to, from = to) {
-    const text = (all) => (all === null ? "Some events are missing." : `${formatCount(all)} ${all === 1 ? "event was" : "events were"} left out.`);
+    if (!this.rows[0]?.isGap) {
+      return this.#insert({ isGap: true, at: to, from, count: 1, omitted: count, text: gapText(count), value: "" });
+    }
     const [newest] = this.rows;
-    if (newest?.isGap) {
-      const all = count === null || newest.omitted === null ? null : newest.omitted + count;
-      Object.assign(newest, { at: Math.max(to, newest.at), omitted: all, text: text(all) });
-    } else this.#insert({ isGap: true, at: to, from, count: 1, omitted: count, text: text(count), value: "", key: `gap/${to}` });
+    const all = count === null || newest.omitted === null ? null : newest.omitted + count;
+    Object.assign(newest, { at: Math.max(to, newest.at), omitted: all, text: gapText(all) });
   }
 
   /** Describe all rows again after the names of nodes have changed. */
   renamed() {
-    for (const row of this.rows) if (!row.isGap) Object.assign(row, describe(row.event, this.short), row.from && { text: grantedBy(row.from, row.event, this.short) });
-    this.version += 1;
+    for (const row of this.rows.filter((each) => !each.isGap)) {
+      Object.assign(row, describe(row.event, this.short));
+      if (row.from) row.text = grantedBy(row.from, row.event, this.short);
+    }
   }
 
   /** The rows not after `until`, at most `count`. */
@@ -270,6 +261,11 @@ export class EventList {
   }
 }
 
+function gapText(count) {
+  if (count === null) return "Some events are missing.";
+  return `${formatCount(count)} ${count === 1 ? "event was" : "events were"} left out.`;
+}
+
 /** Votes granted to one candidate are one row that names the voters. */
 function grants(event, before, short) {
   const { data } = event.event;
@@ -283,16 +279,14 @@ function grantedBy(from, event, short) {
   return `${names} ${from.length > 1 ? "grant" : "grants"} ${short(event.node)}`;
 }
 
-// What the list of events is filtered by: types, and words that name nodes or shards.
-
 /** The groups that the user switches on and off. The list begins with the first one. */
-export const EVENT_GROUPS = [
+const EVENT_GROUPS = [
   { label: "Cluster", types: ["raft", "swim", "shard"] },
   { label: "Storage", types: ["lsm", "compaction", "wal", "cache", "heat"] },
 ];
 export const DEFAULT_TYPES = EVENT_GROUPS[0].types;
 
-export const isKnownType = (type) => EVENT_GROUPS.some(({ types }) => types.includes(type));
+const isKnownType = (type) => EVENT_GROUPS.some(({ types }) => types.includes(type));
 
 /**
  * Parse the text of a filter.
@@ -305,7 +299,8 @@ export function parseFilter(text, nodes) {
   for (const word of text.match(/\bnode \d+\b|[^\s,]+/gi) ?? []) {
     const lower = word.toLowerCase();
     const label = lower.replace(/^n(?=\d+$)/, "node ");
-    const node = nodes.find((each) => each.name.toLowerCase() === lower || each.label.toLowerCase() === label) ?? nodes.find((each) => String(each.id) === lower);
+    const isNamed = (each) => each.name.toLowerCase() === lower || each.label.toLowerCase() === label;
+    const node = nodes.find(isNamed) ?? nodes.find((each) => String(each.id) === lower);
     const shard = /^s(?:hard)?-?(\d+)$/.exec(lower);
     if (node) found.nodes.push(node.id);
     else if (shard) found.shards.push(Number(shard[1]));

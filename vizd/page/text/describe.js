@@ -7,9 +7,9 @@ import { atBeginning } from "./names.js";
 import { UNKNOWN, formatBytes, formatMs, formatPercent, formatRatio } from "./numbers.js";
 
 /**
- * @param {object} event as the daemon sends it.
- * @param {(node: number, publisher?: number) => string} spoken returns a node's name for sentences, or its publisher's if the node is not known.
- * @returns {{type: string, subject: string, text: string, value: string, key: string, node?: number, shard?: number}} Events with the same key are repeats.
+ * Events with the same `key` are repeats.
+ * @param {VizEvent} event
+ * @param {(node: number, publisher?: number) => string} spoken a node's name, or its publisher's if it is not known
  */
 export function describe(event, spoken) {
   const { type, data } = event.event;
@@ -19,20 +19,23 @@ export function describe(event, spoken) {
   const node = shard === undefined ? data.node || event.node : undefined;
   const values = { ...data, ...(data.kind?.kind ? data.kind : {}), publisher: event.node };
   const [text, value = []] = texts[kind] ?? [[String(kind)]];
-  const write = (parts) => parts.map((part) => (typeof part === "string" ? part : format(part, values, spoken))).join("");
+  const write = (parts) => parts.map((part) => format(part, values, spoken)).join("");
+  // Each candidate has a row of its own; the votes for one candidate share a row.
+  const ofShard = `${shard}/${data.term ?? ""}/${event.node}/${kind === "VoteReq" ? data.kind.from : ""}`;
   return {
     type: label,
     subject: node === undefined ? `Shard ${shard}` : atBeginning(spoken(node, event.node)),
     text: write(text),
     value: write(value),
-    // Each candidate has a row of its own; the votes for one candidate share a row.
-    key: node === undefined ? `${type}/${kind}/${shard}/${data.term ?? ""}/${event.node}/${kind === "VoteReq" ? data.kind.from : ""}` : `${type}/${kind}/${node}/${data.level ?? data.name ?? ""}`,
+    key: `${type}/${kind}/${node === undefined ? ofShard : `${node}/${data.level ?? data.name ?? ""}`}`,
     node,
     shard,
   };
 }
 
-function format([name, ...fields], values, spoken) {
+function format(part, values, spoken) {
+  if (typeof part === "string") return part;
+  const [name, ...fields] = part;
   const found = fields.map((field) => values[field]);
   if (name === "node") return spoken(...found);
   return found.some((value) => value === null || value === undefined) ? UNKNOWN : FORMATS[name](...found);

@@ -30,7 +30,7 @@ export const atBeginning = (label) => (/^node \d/.test(label) ? `N${label.slice(
 export function cutMiddle(text, width, measure) {
   if (measure(text) <= width) return text;
   const characters = [...text];
-  const cut = (kept) => `${characters.slice(0, Math.floor(kept / 2)).join("")}…${characters.slice(characters.length - Math.ceil(kept / 2)).join("")}`;
+  const cut = (kept) => [...characters.slice(0, kept >> 1), "…", ...characters.slice(-((kept + 1) >> 1))].join("");
   let fits = 0;
   for (let tooMany = characters.length; tooMany - fits > 1; ) {
     const kept = Math.floor((fits + tooMany) / 2);

@@ -1,5 +1,5 @@
 /**
- * Numbers, durations and moments as the page writes them. Pure, except for the time zone of `zone.js`.
+ * Numbers, durations and moments as the page writes them. Pure, except for `zone`.
  *
  * Every function takes a number, or null, undefined or NaN for an unknown value, which is written `–`, never 0.
  * Durations are truncated, not rounded: `5 s` means at least 5 s.
@@ -9,6 +9,8 @@
 export const UNKNOWN = "–";
 
 const SECOND_MS = 1_000;
+export const MINUTE_MS = 60_000;
+export const HOUR_MS = 3_600_000;
 const MINUTE_S = 60;
 const HOUR_S = 3_600;
 const DAY_S = 86_400;
@@ -43,7 +45,7 @@ function inTwo(seconds, large, largeUnit, small, smallUnit) {
 
 /** `12:07:11` in the page's time zone. @param {?number} ms since the Unix epoch */
 export function formatClock(ms) {
-  return isKnown(ms) ? clockParts(ms).map((each) => padded(each, 2)).join(":") : UNKNOWN;
+  return isKnown(ms) ? clockParts(ms).map(padded).join(":") : UNKNOWN;
 }
 
 /** `12:07:11.2`, for the steps of an incident. @param {?number} ms since the Unix epoch */
@@ -54,7 +56,7 @@ export function formatTenths(ms) {
 /** `12:07`. @param {?number} ms since the Unix epoch */
 export const formatMinute = (ms) => formatClock(ms).slice(0, 5);
 
-const padded = (value, digits) => String(value).padStart(digits, "0");
+const padded = (value) => String(value).padStart(2, "0");
 
 /** `328 ms`, `1,240 ms`, and `12 s` from 10 s on. @param {?number} ms a latency */
 export function formatMs(ms) {
@@ -90,25 +92,17 @@ function scaled(value, units) {
 }
 
 /** "1 shard", "24 shards". */
-export const formatShards = (count) => (Number.isFinite(count) ? `${formatCount(count)} ${count === 1 ? "shard" : "shards"}` : formatCount(count));
+export const formatShards = (count) => (isKnown(count) ? `${formatCount(count)} ${plural(count, "shard")}` : UNKNOWN);
 
-// The time zone of all clocks on the page: the browser's, or UTC.
+export const plural = (count, noun) => (count === 1 ? noun : `${noun}s`);
 
-let isUtc = false;
-
-export const zone = {
-  get isUtc() {
-    return isUtc;
-  },
-  set isUtc(value) {
-    isUtc = value;
-  },
-};
+/** The time zone of all clocks on the page: the browser's, or UTC. */
+export const zone = { isUtc: false };
 
 /** `[hours, minutes, seconds]` of an instant in the zone. @param {number} ms since the Unix epoch */
-export function clockParts(ms) {
+function clockParts(ms) {
   const moment = new Date(ms);
-  if (isUtc) return [moment.getUTCHours(), moment.getUTCMinutes(), moment.getUTCSeconds()];
+  if (zone.isUtc) return [moment.getUTCHours(), moment.getUTCMinutes(), moment.getUTCSeconds()];
   return [moment.getHours(), moment.getMinutes(), moment.getSeconds()];
 }
 
@@ -116,7 +110,7 @@ const names = new Map();
 
 /** The short name of the zone at an instant, such as `UTC`, `CET` or `GMT+9`. */
 export function zoneName(ms) {
-  if (isUtc) return "UTC";
+  if (zone.isUtc) return "UTC";
   // Names are slow to make. They change with the offset only.
   const offset = new Date(ms).getTimezoneOffset();
   if (!names.has(offset)) names.set(offset, partOf(ms, "short"));
@@ -125,11 +119,13 @@ export function zoneName(ms) {
 
 /** The long name, such as `Central European Standard Time, Europe/Berlin`. */
 export function longZoneName(ms) {
-  return isUtc ? "Coordinated Universal Time" : `${partOf(ms, "long")}, ${new Intl.DateTimeFormat().resolvedOptions().timeZone}`;
+  return zone.isUtc ? "Coordinated Universal Time" : `${partOf(ms, "long")}, ${browserZone()}`;
 }
+
+const browserZone = () => new Intl.DateTimeFormat().resolvedOptions().timeZone;
 
 function partOf(ms, style) {
   const parts = new Intl.DateTimeFormat("en-GB", { timeZoneName: style }).formatToParts(new Date(ms));
   const name = parts.find((each) => each.type === "timeZoneName").value;
-  return name === "GMT" && new Date(ms).getTimezoneOffset() === 0 && new Intl.DateTimeFormat().resolvedOptions().timeZone === "UTC" ? "UTC" : name;
+  return name === "GMT" && new Date(ms).getTimezoneOffset() === 0 && browserZone() === "UTC" ? "UTC" : name;
 }

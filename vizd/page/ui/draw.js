@@ -1,17 +1,23 @@
-/**
- * Shapes on a canvas: hatches, dotted lines, frames. Coordinates are CSS pixels; the backing store has device pixels.
- */
-import { formatClock } from "../text/numbers.js";
+/** Shapes on a canvas: hatches, dotted lines, frames and ticks. Coordinates are CSS pixels. */
+import { formatClock, formatMinute } from "../text/numbers.js";
+import { setStyles } from "./dom.js";
+import { theme } from "./theme.js";
+
+/** The selection of a row continues into the margins of the section. */
+export const OUTSET = 20;
+
+/** A function that maps the times from `from` to `to` onto `width` pixels after `x`. */
+export function scaleOf(from, to, width, x = 0) {
+  return (at) => x + ((at - from) / (to - from)) * width;
+}
 
 /** A 2d context as large as `width` x `height`, cleared. */
 export function prepare(canvas, width, height) {
   const ratio = Math.min(window.devicePixelRatio || 1, 3);
   const [deviceWidth, deviceHeight] = [Math.round(width * ratio), Math.round(height * ratio)];
   if (canvas.width !== deviceWidth || canvas.height !== deviceHeight) {
-    canvas.width = deviceWidth;
-    canvas.height = deviceHeight;
-    canvas.style.width = `${width}px`;
-    canvas.style.height = `${height}px`;
+    Object.assign(canvas, { width: deviceWidth, height: deviceHeight });
+    setStyles(canvas, { width, height });
   }
   const context = canvas.getContext("2d");
   context.setTransform(ratio, 0, 0, ratio, 0, 0);
@@ -19,13 +25,57 @@ export function prepare(canvas, width, height) {
   return context;
 }
 
+/** As `prepare`, with `OUTSET` on both sides. */
+export function prepareOutset(canvas, width, height) {
+  const context = prepare(canvas, width + 2 * OUTSET, height);
+  context.translate(OUTSET, 0);
+  return context;
+}
+
+export function fill(context, colour, x, y, width, height) {
+  context.fillStyle = colour;
+  context.fillRect(x, y, width, height);
+}
+
+/** Stroke the current path. */
+export function stroke(context, colour, lineWidth, dashes = []) {
+  Object.assign(context, { strokeStyle: colour, lineWidth });
+  context.setLineDash(dashes);
+  context.stroke();
+}
+
+/** Call `paint`, which then changes only this rectangle. */
+export function clipped(context, x, y, width, height, paint) {
+  context.save();
+  context.beginPath();
+  context.rect(x, y, width, height);
+  context.clip();
+  paint();
+  context.restore();
+}
+
+/** The line above the row of a node, and its background if the node is open or pointed at. */
+export function paintRowGround(context, /** @type {Page} */ page, node, y, height) {
+  const { total } = page.place;
+  const isOpen = page.isOpen(node);
+  if (isOpen || page.pointedNode === node) fill(context, theme.raise, -OUTSET, y + 1, total + 2 * OUTSET, height - 1);
+  if (isOpen) fill(context, theme.text, -OUTSET, y + 1, 3, height - 1);
+  fill(context, theme.line, 0, y, total, 1);
+}
+
+/** The line between the two sides of a partition. */
+export function paintPartition(context, from, to, y) {
+  context.beginPath();
+  context.moveTo(from, y + 0.5);
+  context.lineTo(to, y + 0.5);
+  stroke(context, theme.amber, 3, [7, 4]);
+}
+
 const patterns = new Map();
 
 /** Lines from lower left to upper right, `every` pixels apart. The lines of neighbours meet. */
 export function hatch(context, x, y, width, height, colour, every = 6, lineWidth = 1) {
-  if (width <= 0 || height <= 0) return;
-  context.fillStyle = pattern(context, colour, every, lineWidth);
-  context.fillRect(x, y, width, height);
+  if (width > 0 && height > 0) fill(context, pattern(context, colour, every, lineWidth), x, y, width, height);
 }
 
 /** Pattern tiles are in device pixels. There are only a few, because there are few colours. */
@@ -37,14 +87,11 @@ function pattern(context, colour, every, lineWidth) {
     const tile = document.createElement("canvas");
     tile.width = tile.height = size;
     const paint = tile.getContext("2d");
-    paint.strokeStyle = colour;
-    paint.lineWidth = lineWidth * ratio;
-    paint.beginPath();
     for (const shift of [-size, 0, size]) {
       paint.moveTo(shift - size, 2 * size);
       paint.lineTo(shift + 2 * size, -size);
     }
-    paint.stroke();
+    stroke(paint, colour, lineWidth * ratio);
     const made = context.createPattern(tile, "repeat");
     made.setTransform(new DOMMatrix().scale(every / size));
     if (patterns.size > 32) patterns.clear();
@@ -54,38 +101,34 @@ function pattern(context, colour, every, lineWidth) {
 }
 
 /** A dotted horizontal line, one pixel on and three off, aligned with the page's left edge. */
-export function dotted(context, from, to, y, colour, off = 3) {
+export function dotted(context, from, to, y, colour) {
   context.fillStyle = colour;
-  const every = 1 + off;
-  for (let x = Math.ceil(from / every) * every; x < to; x += every) context.fillRect(x, y, 1, 1);
+  for (let x = Math.ceil(from / 4) * 4; x < to; x += 4) context.fillRect(x, y, 1, 1);
 }
 
 /** A crisp rectangle's outline inside of [x, x + width). */
-export function frame(context, x, y, width, height, colour, lineWidth = 1) {
-  context.strokeStyle = colour;
-  context.lineWidth = lineWidth;
-  context.strokeRect(x + lineWidth / 2, y + lineWidth / 2, width - lineWidth, height - lineWidth);
+export function frame(context, x, y, width, height, colour, lineWidth = 1, dashes = []) {
+  context.beginPath();
+  context.rect(x + lineWidth / 2, y + lineWidth / 2, width - lineWidth, height - lineWidth);
+  stroke(context, colour, lineWidth, dashes);
 }
 
 /** Draw with reduced opacity. */
 export function faintly(context, alpha, paint) {
-  context.save();
   context.globalAlpha = alpha;
   paint();
-  context.restore();
+  context.globalAlpha = 1;
 }
-
-// The ticks of a time axis, at round times.
 
 const STEPS_MS = [5, 10, 15, 30, 60, 120, 300, 600, 900, 1_800].map((seconds) => seconds * 1_000);
 
 /** At most about `count` ticks in [from, to], `{at, text}`: hours and minutes, with seconds where steps are shorter. */
 export function ticks(from, to, count) {
-  const step = STEPS_MS.find((each) => (to - from) / each <= count) ?? STEPS_MS[STEPS_MS.length - 1];
+  const step = STEPS_MS.find((each) => (to - from) / each <= count) ?? STEPS_MS.at(-1);
   // Ticks are aligned in UTC. Zone offsets are multiples of 15 minutes, so the local times are round enough.
   const found = [];
   for (let at = Math.ceil(from / step) * step; at <= to; at += step) {
-    found.push({ at, text: step % 60_000 ? formatClock(at) : formatClock(at).slice(0, 5) });
+    found.push({ at, text: step % 60_000 ? formatClock(at) : formatMinute(at) });
   }
   return found;
 }

@@ -17,15 +17,18 @@ const LARGE = { gutter: 146, readouts: 176, row: 88, cell: 27 };
 const USUAL = { gutter: 100, readouts: 128, row: 74, cell: 33 };
 const SMALL = { gutter: 96, readouts: 0, row: 54, cell: 30 };
 const PHONE = { gutter: 96, readouts: 104, row: 40, cell: 44 };
+/** The symbol of a node, and the space between its name and the plot. */
+const NAME_INSET = 24;
 const [LEAST_ROW, LEAST_CELL] = [44, 24];
 
-/** `{x, width, total, height, row, cell, isPhone, isLarge}`: the plot begins at `x` and is `width` wide. */
-export function measure({ isPhone }, { nodes }) {
+/** The plot begins at `x` and is `width` wide. `hasReadouts`: there is room for values at its right. */
+export function measure(isPhone, nodes) {
   const isLarge = innerWidth >= 1_800 && innerHeight >= 1_200;
   const { gutter, readouts, row, cell } = isPhone ? PHONE : isLarge ? LARGE : innerWidth >= 1_180 ? USUAL : SMALL;
   const cluster = byId("cluster");
   const total = cluster.clientWidth - (isPhone ? 32 : innerWidth >= 1_180 ? PADDING : 32);
-  const place = { x: gutter, width: Math.max(60, total - gutter - readouts), total, height: cluster.clientHeight, row, cell, isPhone, isLarge };
+  const [width, height] = [Math.max(60, total - gutter - readouts), cluster.clientHeight];
+  const place = { x: gutter, width, total, height, row, cell, isPhone, isLarge, hasReadouts: total > gutter + width };
   if (isPhone || isLarge || !nodes.length) return place;
   const free = place.height - FIXED_HEIGHT;
   const count = Math.min(MAX_ROWS, nodes.length);
@@ -34,19 +37,29 @@ export function measure({ isPhone }, { nodes }) {
   return place;
 }
 
-// Shortens the names of nodes to fit beside the plots, and keeps them distinct.
+/** Move sorted `items` so that their field `axis` is `pitch` apart, and from `first` to `last` if there is room. */
+export function moveApart(items, axis, first, last, pitch) {
+  for (const each of items) first = (each[axis] = Math.max(each[axis], first)) + pitch;
+  for (const each of [...items].reverse()) last = (each[axis] = Math.min(each[axis], last)) - pitch;
+}
 
-const context = document.createElement("canvas").getContext("2d");
+let context;
+
+/** The width of a bold text. @param {number} size px */
+export function textWidth(text, size) {
+  context ??= document.createElement("canvas").getContext("2d");
+  context.font = `600 ${size}px ${theme.font}`;
+  return context.measureText(text).width;
+}
+
 let fitted = { nodes: undefined, key: "", names: new Map() };
 
-/** By node, its name in at most `width` px. */
-export function fittedNames(nodes, width) {
-  const key = `${width}/${theme.version}`;
+/** By node, its name as it fits beside the plots. The names stay distinct. */
+export function fittedNames(/** @type {Page} */ { nodeLabels: { nodes }, place }) {
+  const key = `${place.x}/${theme.version}`;
   if (fitted.nodes === nodes && fitted.key === key) return fitted.names;
-  context.font = `600 13px ${theme.font}`;
-  const measure = (text) => context.measureText(text).width;
-  const cut = cutDistinct(nodes.map((each) => each.title), width, measure);
-  const names = new Map(nodes.map(({ id }, index) => [id, cut[index]]));
-  fitted = { nodes, key, names };
-  return names;
+  const titles = nodes.map((each) => each.title);
+  const cut = cutDistinct(titles, place.x - NAME_INSET, (text) => textWidth(text, 13));
+  fitted = { nodes, key, names: new Map(nodes.map(({ id }, index) => [id, cut[index]])) };
+  return fitted.names;
 }

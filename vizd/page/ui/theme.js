@@ -3,8 +3,9 @@
  * the page's state changes them.
  */
 
-const NAMES = ["bg", "raise", "line", "line2", "text", "mute", "faint", "mark", "base", "fill", "hatch", "amber", "red", "red-wash", "lead", "inv", "on-inv"];
+const NAMES = "bg raise line line2 text faint mark base fill hatch amber red red-wash lead".split(" ");
 
+/** @type {Record<string, any>} a colour for each of `NAMES`, the lists `heat` and `node`, `font` and `version` */
 export const theme = { heat: [], node: [], version: 0 };
 
 /** Read all of them. */
@@ -25,9 +26,4 @@ export function watchTheme(changed) {
     readTheme();
     changed();
   });
-}
-
-/** The colour of heat 0 to 1. */
-export function heatColour(heat) {
-  return theme.heat[Math.max(0, Math.min(5, Math.round(heat * 5)))];
 }

@@ -1,0 +1,19 @@
+// The types that the JSDoc comments of the page name. tsconfig.json checks the modules against them.
+type Page = import("./page.js").Page;
+type Store = import("./data/store.js").Store;
+type NodeLabels = import("./data/node-labels.js").NodeLabels;
+type WritePressure = import("./data/write-pressure.js").WritePressure;
+type Model = ReturnType<typeof import("./data/model.js").modelAt>;
+type Place = ReturnType<typeof import("./ui/layout.js").measure>;
+/** A part of the plots. It shows the times from `from` to `to`, and there is data up to `until`. */
+type Plot = Place & { y: number; from: number; to: number; until: number; scale: (at: number) => number };
+/** What the user has opened in the story. */
+type Selected = { incident?: string; node?: number; secondNode?: number; shard?: number; span?: number[]; hasEvents?: boolean };
+
+// The fields of the daemon's answers that the page reads.
+type VizEvent = { ts: number; node: number; shard?: number; event: { type: string; data: any } };
+type Batch = { window_start: number; window_end: number; events: VizEvent[] };
+type HistoryPage = { batches: Batch[]; gaps: object[]; total_events: number; next_from: number | null };
+type NodeSeries = { node: number; fsync_p99: number[]; pressure: number[] };
+type Timeline = { from: number; step_ms: number; counts: Record<string, number[]>; nodes: NodeSeries[] };
+type Stats = { total_events_received: number; oldest_event_ms: number | null; grpc?: object };
