@@ -8,7 +8,14 @@ type Place = ReturnType<typeof import("./ui/layout.js").measure>;
 /** A part of the plots. It shows the times from `from` to `to`, and there is data up to `until`. */
 type Plot = Place & { y: number; from: number; to: number; until: number; scale: (at: number) => number };
 /** What the user has opened in the story. */
-type Selected = { incident?: string; node?: number; secondNode?: number; shard?: number; span?: number[]; hasEvents?: boolean };
+type Selected = {
+  incident?: string;
+  node?: number;
+  secondNode?: number;
+  shard?: number;
+  span?: number[];
+  hasEvents?: boolean;
+};
 
 // The fields of the daemon's answers that the page reads.
 type VizEvent = { ts: number; node: number; shard?: number; event: { type: string; data: any } };

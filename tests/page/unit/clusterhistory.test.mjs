@@ -13,13 +13,23 @@ function told(...statuses) {
 test("the leader at any time is the one that the daemon reported", () => {
   const clusterHistory = told(led(7, 1, 100), leaderless(7, 1, 200), led(7, 3, 250, 1), away(7, 3, 300));
   assert.equal(clusterHistory.leadership(7, 50), undefined);
-  assert.deepEqual([100, 249, 299, 999].map((at) => clusterHistory.leadership(7, at).value.leader), [1, null, 3, undefined]);
+  assert.deepEqual(
+    [100, 249, 299, 999].map((at) => clusterHistory.leadership(7, at).value.leader),
+    [1, null, 3, undefined],
+  );
   assert.equal(clusterHistory.leadership(7, 999).at, 300);
 });
 
 test("a node has each verdict from the time at which the daemon came to it", () => {
-  const clusterHistory = told(node(2, "up", 100), node(2, "unreachable", 200, { state: "dead", since_ms: 150 }), node(2, "dead", 300, { state: "dead", since_ms: 150 }));
-  assert.deepEqual([50, 160, 250, 350].map((at) => clusterHistory.verdict(2, at)?.value), [undefined, "up", "unreachable", "dead"]);
+  const clusterHistory = told(
+    node(2, "up", 100),
+    node(2, "unreachable", 200, { state: "dead", since_ms: 150 }),
+    node(2, "dead", 300, { state: "dead", since_ms: 150 }),
+  );
+  assert.deepEqual(
+    [50, 160, 250, 350].map((at) => clusterHistory.verdict(2, at)?.value),
+    [undefined, "up", "unreachable", "dead"],
+  );
 });
 
 test("a repeated status is not a change", () => {
@@ -29,26 +39,52 @@ test("a repeated status is not a change", () => {
 
 test("changes contain the previous leader", () => {
   const clusterHistory = told(led(7, 2, 100), led(7, 3, 200, 2));
-  assert.deepEqual(clusterHistory.changes.map(({ at, leader, before, lost }) => ({ at, leader, before, lost })), [{ at: 200, leader: 3, before: 2, lost: 2 }]);
+  assert.deepEqual(
+    clusterHistory.changes.map(({ at, leader, before, lost }) => ({ at, leader, before, lost })),
+    [{ at: 200, leader: 3, before: 2, lost: 2 }],
+  );
 });
 
 test("a forgotten shard is removed, and only the last forgotten nodes are kept", () => {
-  const clusterHistory = told(leaderless(7, 2, 100), { ...leaderless(7, 2, 200), state: "forgotten" }, node(0, "up", 100));
-  for (let number = 1; number <= 500; number++) clusterHistory.addStatus(node(number, "dead", 200, { state: "forgotten" }));
+  const clusterHistory = told(
+    leaderless(7, 2, 100),
+    { ...leaderless(7, 2, 200), state: "forgotten" },
+    node(0, "up", 100),
+  );
+  for (let number = 1; number <= 500; number++)
+    clusterHistory.addStatus(node(number, "dead", 200, { state: "forgotten" }));
   assert.deepEqual([clusterHistory.shards.size, clusterHistory.nodes.size, clusterHistory.names.size], [0, 101, 101]);
   assert.deepEqual(clusterHistory.gapColumns("no", 300, 400, 1), [0]);
 });
 
 test("each column has the number of shards without writes in its time, with or without a leader", () => {
-  const clusterHistory = told(led(1, 1, 0), led(2, 1, 0), leaderless(1, 1, 10), { ...led(2, 1, 0), writes: "no", changed_ms: 12 }, led(1, 2, 15, 1), away(2, 1, 38));
+  const clusterHistory = told(
+    led(1, 1, 0),
+    led(2, 1, 0),
+    leaderless(1, 1, 10),
+    { ...led(2, 1, 0), writes: "no", changed_ms: 12 },
+    led(1, 2, 15, 1),
+    away(2, 1, 38),
+  );
   assert.deepEqual(clusterHistory.gapColumns("no", 0, 40, 4), [0, 2, 1, 1]);
-  assert.deepEqual(["no", "unknown"].map((writes) => clusterHistory.gapColumns(writes, 40, 80, 2)), [[0, 0], [1, 1]]);
+  assert.deepEqual(
+    ["no", "unknown"].map((writes) => clusterHistory.gapColumns(writes, 40, 80, 2)),
+    [
+      [0, 0],
+      [1, 1],
+    ],
+  );
 });
 
 test("a move has four phases, and ends with the last", () => {
   const clusterHistory = new ClusterHistory();
-  ["Plan", "SnapshotStart", "SnapshotDone", "Cutover"].forEach((kind, index) => clusterHistory.fold(moved(7, kind), index + 1));
-  assert.deepEqual([0, 1, 2, 3, 4].map((at) => clusterHistory.moving(7, at)), [undefined, 1, 2, 3, undefined]);
+  ["Plan", "SnapshotStart", "SnapshotDone", "Cutover"].forEach((kind, index) =>
+    clusterHistory.fold(moved(7, kind), index + 1),
+  );
+  assert.deepEqual(
+    [0, 1, 2, 3, 4].map((at) => clusterHistory.moving(7, at)),
+    [undefined, 1, 2, 3, undefined],
+  );
 });
 
 test("a phase that is reported again does not reopen a move", () => {
@@ -60,7 +96,12 @@ test("a phase that is reported again does not reopen a move", () => {
 
 test("an endless election storm uses bounded memory", () => {
   const clusterHistory = new ClusterHistory();
-  for (let term = 1; term < 30_000; term++) clusterHistory.addStatus({ ...led(7, 1 + (term % 2), term, 2 - (term % 2)), term, writes: term % 2 ? "no" : "yes" });
+  for (let term = 1; term < 30_000; term++)
+    clusterHistory.addStatus({
+      ...led(7, 1 + (term % 2), term, 2 - (term % 2)),
+      term,
+      writes: term % 2 ? "no" : "yes",
+    });
   assert.ok(clusterHistory.changes.length <= 10_000 && clusterHistory.gaps.length <= 10_002);
   assert.ok(clusterHistory.shards.get(7).leaders.times.length <= 600);
   assert.equal(clusterHistory.leadership(7, 30_000).value.term, 29_999);

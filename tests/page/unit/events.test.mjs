@@ -26,7 +26,10 @@ test("events have a short description", () => {
   assert.equal(words(stall(3, 15)), "Lsm | Node 3 | L0 stall, 15 files");
   assert.equal(words(lsm(3, { kind: "FlushComplete", bytes: 64e6 })), "Lsm | Node 3 | flush done | 64 MB");
   assert.equal(words(compaction(3, 0, { kind: "Progress", pct: 62 })), "Comp | Node 3 | L0→L1 62 %");
-  assert.equal(words(compaction(1, 2, { kind: "Finish", in_bytes: 212e6, out_bytes: 198e6 })), "Comp | Node 1 | L2→L3 done | 212→198 MB");
+  assert.equal(
+    words(compaction(1, 2, { kind: "Finish", in_bytes: 212e6, out_bytes: 198e6 })),
+    "Comp | Node 1 | L2→L3 done | 212→198 MB",
+  );
 });
 
 test("every kind of event has a text", () => {
@@ -48,7 +51,13 @@ test("repeated events of one key are one row with a count and the newest time", 
   const list = new EventList(spoken);
   for (let at = 0; at < 1_204; at++) list.add(stall(3, 15), at);
   list.add(swim(2, "Suspect"), 600);
-  assert.deepEqual(list.shown(Infinity, 9).map(({ at, count, text }) => [at, count, text]), [[1_203, 1_204, "L0 stall, 15 files"], [600, 1, "suspect"]]);
+  assert.deepEqual(
+    list.shown(Infinity, 9).map(({ at, count, text }) => [at, count, text]),
+    [
+      [1_203, 1_204, "L0 stall, 15 files"],
+      [600, 1, "suspect"],
+    ],
+  );
 });
 
 test("an event that is repeated much later has its own row", () => {
@@ -62,7 +71,10 @@ test("votes for one candidate are one row with the names of the voters", () => {
   const list = new EventList(spoken);
   list.add(granted(2, 31, 1, 2), 0);
   list.add(granted(2, 31, 3, 2), 1);
-  assert.deepEqual(list.shown(Infinity, 9).map((each) => each.text), ["node 1, node 3 grant node 2"]);
+  assert.deepEqual(
+    list.shown(Infinity, 9).map((each) => each.text),
+    ["node 1, node 3 grant node 2"],
+  );
 });
 
 test("the list is bounded, and shows the events up to a time", () => {
@@ -73,7 +85,10 @@ test("the list is bounded, and shows the events up to a time", () => {
 });
 
 test("a filter contains nodes by name, label or number, and shards", () => {
-  const nodes = [{ id: 3, name: "node-3", label: "node 3" }, { id: 4_294_967_295, name: "<b>", label: "_b_" }];
+  const nodes = [
+    { id: 3, name: "node-3", label: "node 3" },
+    { id: 4_294_967_295, name: "<b>", label: "_b_" },
+  ];
   assert.deepEqual(parseFilter(" n3, s7 shard12 ", nodes), { nodes: [3], shards: [7, 12], unknown: [] });
   assert.deepEqual(parseFilter("<b> 4294967295", nodes).nodes, [4_294_967_295, 4_294_967_295]);
   assert.deepEqual(parseFilter("Node 3 _b_", nodes), { nodes: [3, 4_294_967_295], shards: [], unknown: [] });
@@ -81,7 +96,20 @@ test("a filter contains nodes by name, label or number, and shards", () => {
 });
 
 test("a URL restores the same page", () => {
-  const state = { at: 1_765_000_000_000, seconds: 900, incident: "node-dead.node-2.77", node: 4_294_967_295, secondNode: 3, shard: 7, span: [5, 9], hasEvents: true, types: ["raft", "wal"], text: "N3 s7", isUtc: true, isWall: undefined };
+  const state = {
+    at: 1_765_000_000_000,
+    seconds: 900,
+    incident: "node-dead.node-2.77",
+    node: 4_294_967_295,
+    secondNode: 3,
+    shard: 7,
+    span: [5, 9],
+    hasEvents: true,
+    types: ["raft", "wal"],
+    text: "N3 s7",
+    isUtc: true,
+    isWall: undefined,
+  };
   assert.deepEqual(readUrl(writeUrl(state)), state);
   assert.equal(writeUrl({ seconds: 300, types: DEFAULT_TYPES }), "");
   assert.equal(writeUrl({ seconds: 20, types: DEFAULT_TYPES }), "?window=20s");
@@ -114,7 +142,12 @@ test("while the past is played, the page becomes live when it reaches the presen
 test("an incident is shown in the smallest window that holds it, with a fifth before it", () => {
   const time = new Time();
   time.synchronize(1_000_000_000, performance.now());
-  for (const [lasted, seconds] of [[9_000, 20], [40_000, 60], [50_000, 300], [3_000_000, 3_600]]) {
+  for (const [lasted, seconds] of [
+    [9_000, 20],
+    [40_000, 60],
+    [50_000, 300],
+    [3_000_000, 3_600],
+  ]) {
     const begin = time.now - 7_200_000;
     time.frame(begin, begin + lasted);
     time.goTo(begin);

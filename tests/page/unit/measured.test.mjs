@@ -13,26 +13,58 @@ const fsync = (node, ms) => ({ node, event: { type: "Wal", data: { node, seg: 1,
 
 test("a spike of a second is in the measurements that are computed from events", () => {
   const coarse = timeline(BASE, 5_000, [10, 20], { 1: { p99: [400, 5] } });
-  const events = [at(BASE + 100, fsync(1, 5)), at(BASE + 2_100, fsync(1, 400)), at(BASE + 2_200, fsync(1, 3)), at(BASE + 7_000, pressure(1, 0.5))];
+  const events = [
+    at(BASE + 100, fsync(1, 5)),
+    at(BASE + 2_100, fsync(1, 400)),
+    at(BASE + 2_200, fsync(1, 3)),
+    at(BASE + 7_000, pressure(1, 0.5)),
+  ];
   const fine = fineTimeline([{ events }], coarse, 1_000);
   assert.equal(fine.step_ms, 1_000);
   assert.deepEqual(fine.nodes[0].fsync_p99, [5, null, 400, null, null, null, null, null, null, null]);
   assert.equal(fine.nodes[0].pressure[7], 0.5);
   assert.deepEqual([fine.counts.wal[0], fine.counts.wal[9]], [2, 4]);
-  const { nodes: [quarters] } = fineTimeline([{ events }], coarse, 250);
+  const {
+    nodes: [quarters],
+  } = fineTimeline([{ events }], coarse, 250);
   assert.deepEqual([quarters.fsync_p99.length, quarters.fsync_p99.indexOf(400)], [40, 8]);
 });
 
 test("the largest difference from the time before is first, and small ones are left out", () => {
-  const answer = timeline(BASE, 1_000, Array(8).fill(100), { 1: { p99: [7, 7, 7, 7, 200, 210, 190, 200] }, 2: { p99: [7, 7, 7, 7, 60, 60, 60, 60], pressure: Array(8).fill(0.2) } });
+  const answer = timeline(BASE, 1_000, Array(8).fill(100), {
+    1: { p99: [7, 7, 7, 7, 200, 210, 190, 200] },
+    2: { p99: [7, 7, 7, 7, 60, 60, 60, 60], pressure: Array(8).fill(0.2) },
+  });
   const found = differences(answer, (node) => `node ${node}`);
-  assert.deepEqual(found.map((each) => [each.text, each.before, each.now]), [["fsync p99, node 1", 7, 200], ["fsync p99, node 2", 7, 60]]);
+  assert.deepEqual(
+    found.map((each) => [each.text, each.before, each.now]),
+    [
+      ["fsync p99, node 1", 7, 200],
+      ["fsync p99, node 2", 7, 60],
+    ],
+  );
 });
 
 test("the write amplification of an engine contains flushes and compactions", () => {
   const finish = { kind: "Finish", in_bytes: 90, out_bytes: 300 };
-  const { engines, caches } = readEngines([{ events: [lsm(2, { kind: "FlushComplete", bytes: 100 }, 7), compaction(2, 1, finish, 7), lsm(1, { kind: "FlushComplete", bytes: 5 }, 7), cache(2, "block", 0.5), cache(2, "block", 0.75)] }], 2);
-  assert.deepEqual(engines.map((each) => [each.shard, writeAmplification(each), each.sizes.get(1)]), [[7, 4, 90]]);
+  const { engines, caches } = readEngines(
+    [
+      {
+        events: [
+          lsm(2, { kind: "FlushComplete", bytes: 100 }, 7),
+          compaction(2, 1, finish, 7),
+          lsm(1, { kind: "FlushComplete", bytes: 5 }, 7),
+          cache(2, "block", 0.5),
+          cache(2, "block", 0.75),
+        ],
+      },
+    ],
+    2,
+  );
+  assert.deepEqual(
+    engines.map((each) => [each.shard, writeAmplification(each), each.sizes.get(1)]),
+    [[7, 4, 90]],
+  );
   assert.deepEqual(caches.get("block"), [0.5, 0.75]);
   assert.ok(Number.isNaN(writeAmplification({ flushed: 0, written: 5 })));
 });
@@ -64,11 +96,18 @@ async function checkNewest(name, countAt) {
 }
 
 test("the newest events are complete up to the shown time, at any rate", async () => {
-  for (const every of [0.01, 1, 10, 100, 10_000, 10_000_000]) await checkNewest(`an event every ${every} ms`, (at) => Math.floor((at + WINDOW_MS) / every) - Math.floor(at / every));
+  for (const every of [0.01, 1, 10, 100, 10_000, 10_000_000])
+    await checkNewest(
+      `an event every ${every} ms`,
+      (at) => Math.floor((at + WINDOW_MS) / every) - Math.floor(at / every),
+    );
 });
 
 test("the newest events are found if there were many at one moment and few after it", async () => {
   for (const before of [50, 1_000, 33_000, 290_000, 3_000_000]) {
-    for (const burst of [2_500, 6_000]) await checkNewest(`${burst} events ${before} ms ago`, (at) => (at === BASE - before ? burst : at % 10_000 ? 0 : 1));
+    for (const burst of [2_500, 6_000])
+      await checkNewest(`${burst} events ${before} ms ago`, (at) =>
+        at === BASE - before ? burst : at % 10_000 ? 0 : 1,
+      );
   }
 });

@@ -1,7 +1,15 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 
-import { MOST_COLOURED, atBeginning, compareNatural, cutDistinct, cutMiddle, nodeColour, visible } from "../../../vizd/page/text/names.js";
+import {
+  MOST_COLOURED,
+  atBeginning,
+  compareNatural,
+  cutDistinct,
+  cutMiddle,
+  nodeColour,
+  visible,
+} from "../../../vizd/page/text/names.js";
 
 const width = (text) => [...text].length;
 
@@ -25,7 +33,11 @@ test("only the word node gets a capital letter", () => {
 });
 
 test("labels that would be equal when they are cut lose their common beginning", () => {
-  assert.deepEqual(cutDistinct(["eu-west-a-norikv-1", "eu-west-b-norikv-1", "frankfurt-main"], 9, width), ["…a-n…kv-1", "…b-n…kv-1", "fran…main"]);
+  assert.deepEqual(cutDistinct(["eu-west-a-norikv-1", "eu-west-b-norikv-1", "frankfurt-main"], 9, width), [
+    "…a-n…kv-1",
+    "…b-n…kv-1",
+    "fran…main",
+  ]);
 });
 
 test("control characters and bidirectional marks are removed from names", () => {
@@ -51,12 +63,15 @@ test("if nothing fits, only an ellipsis is shown", () => {
 test("no character is cut in two", () => assert.equal(cutMiddle("😀😁😂😃😄", 3, width), "😀…😄"));
 
 test("the first six nodes have a colour each, and the next six the same colours with a notch", () => {
-  assert.deepEqual([0, 5, 6, 11].map((index) => nodeColour(index, MOST_COLOURED)), [
-    { index: 0, notch: false },
-    { index: 5, notch: false },
-    { index: 0, notch: true },
-    { index: 5, notch: true },
-  ]);
+  assert.deepEqual(
+    [0, 5, 6, 11].map((index) => nodeColour(index, MOST_COLOURED)),
+    [
+      { index: 0, notch: false },
+      { index: 5, notch: false },
+      { index: 0, notch: true },
+      { index: 5, notch: true },
+    ],
+  );
 });
 
 test("with more than twelve nodes, none has a colour", () => assert.equal(nodeColour(0, 13), null));

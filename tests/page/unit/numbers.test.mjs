@@ -13,7 +13,8 @@ const HOUR = 60 * MINUTE;
 
 /** Defines one test per row: the argument of a function and the expected text. */
 function table(name, format, rows) {
-  for (const [given, written] of rows) test(`${name} of ${given} is ${written}`, () => assert.equal(format(given), written));
+  for (const [given, written] of rows)
+    test(`${name} of ${given} is ${written}`, () => assert.equal(format(given), written));
 }
 
 table("the short duration", numbers.formatShortDuration, [
@@ -73,7 +74,10 @@ test("the time zone is shown with its name and place, in summer and in winter", 
 test("all clocks are in UTC if the user wants it", () => {
   zone.isUtc = true;
   const at = Date.UTC(2026, 10, 23, 11, 7, 11, 204);
-  assert.deepEqual([numbers.formatClock(at), numbers.formatTenths(at), zoneName(at)], ["11:07:11", "11:07:11.2", "UTC"]);
+  assert.deepEqual(
+    [numbers.formatClock(at), numbers.formatTenths(at), zoneName(at)],
+    ["11:07:11", "11:07:11.2", "UTC"],
+  );
   zone.isUtc = false;
 });
 
@@ -125,5 +129,6 @@ table("the count", numbers.formatCount, [
 test("all formats show an unknown value as a dash, never as 0", () => {
   const formats = Object.entries(numbers).filter(([name]) => name.startsWith("format"));
   assert.equal(formats.length, 12);
-  for (const [name, format] of formats) for (const unknown of [null, undefined, NaN, Infinity]) assert.equal(format(unknown), "–", `${name} of ${unknown}`);
+  for (const [name, format] of formats)
+    for (const unknown of [null, undefined, NaN, Infinity]) assert.equal(format(unknown), "–", `${name} of ${unknown}`);
 });

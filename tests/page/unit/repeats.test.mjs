@@ -3,7 +3,11 @@ import { test } from "node:test";
 
 import { Repeats } from "../../../vizd/page/net/connection.js";
 
-const batch = (end, more) => ({ type: "batch", data: { window_start: end - 50, window_end: end, events: [] }, ...more });
+const batch = (end, more) => ({
+  type: "batch",
+  data: { window_start: end - 50, window_end: end, events: [] },
+  ...more,
+});
 
 test("windows that were shown provisionally are not shown again, and later windows are", () => {
   const repeats = new Repeats();

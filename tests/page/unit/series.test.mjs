@@ -10,8 +10,14 @@ test("values of an answer can be read by step, and missing values are NaN", () =
   const series = new Series();
   series.take(timeline(BASE, 1_000, [10, null, 30], { 3: { p99: [4, null, 6] } }));
   const step = BASE / 1_000;
-  assert.deepEqual([0, 1, 2, 3].map((by) => series.value(3, "p99", step + by)), [4, NaN, 6, NaN]);
-  assert.deepEqual([0, 1, 2].map((by) => series.count(step + by)), [10, NaN, 30]);
+  assert.deepEqual(
+    [0, 1, 2, 3].map((by) => series.value(3, "p99", step + by)),
+    [4, NaN, 6, NaN],
+  );
+  assert.deepEqual(
+    [0, 1, 2].map((by) => series.count(step + by)),
+    [10, NaN, 30],
+  );
   assert.equal(series.value(9, "p99", step), NaN);
 });
 
@@ -19,7 +25,10 @@ test("a later answer replaces the newest steps, and nothing else changes", () =>
   const series = new Series();
   series.take(timeline(BASE, 1_000, [1, 2, 3]));
   series.take(timeline(BASE + 2_000, 1_000, [30, 4]));
-  assert.deepEqual([0, 1, 2, 3].map((by) => series.count(BASE / 1_000 + by)), [1, 2, 30, 4]);
+  assert.deepEqual(
+    [0, 1, 2, 3].map((by) => series.count(BASE / 1_000 + by)),
+    [1, 2, 30, 4],
+  );
   assert.deepEqual(series.range, [BASE, BASE + 4_000]);
 });
 
@@ -35,7 +44,8 @@ test("an answer with another step or a distant time replaces all values", () => 
 
 test("values that leave the ring are removed, and not read as newer ones", () => {
   const series = new Series();
-  for (let second = 0; second < 1_200; second += 10) series.take(timeline(BASE + second * 1_000, 1_000, Array(10).fill(second)));
+  for (let second = 0; second < 1_200; second += 10)
+    series.take(timeline(BASE + second * 1_000, 1_000, Array(10).fill(second)));
   const step = BASE / 1_000;
   assert.equal(series.count(step + 1_195), 1_190);
   assert.equal(series.count(step + 100), NaN);

@@ -12,7 +12,10 @@ const BASE = 1_765_000_000_000;
 
 function store(nodes = [1, 2, 3]) {
   const made = new Store();
-  made.coverage.take({ nodes: nodes.map((node) => ({ node, name: `node-${node}`, connected: true, lost: [], disconnected: [] })) }, BASE);
+  made.coverage.take(
+    { nodes: nodes.map((node) => ({ node, name: `node-${node}`, connected: true, lost: [], disconnected: [] })) },
+    BASE,
+  );
   return made;
 }
 
@@ -22,7 +25,10 @@ function opened(of, node) {
   return storage;
 }
 
-const batch = (at, ...events) => ({ type: "batch", data: { window_start: at - 50, window_end: at, events: events.map((each) => ({ ...each, ts: at })) } });
+const batch = (at, ...events) => ({
+  type: "batch",
+  data: { window_start: at - 50, window_end: at, events: events.map((each) => ({ ...each, ts: at })) },
+});
 
 function model(of, at) {
   const nodeLabels = new NodeLabels();
@@ -44,31 +50,78 @@ test("the number of the newest change is kept, to ask for later ones", () => {
 test("the history is rebuilt from the start of the log, and newer moves are kept", () => {
   const of = store();
   of.batch(batch(BASE + 5_000, moved(7, "SnapshotStart")));
-  of.replaceHistory({ change: 9, statuses: [led(7, 1, BASE - 5_000), led(7, 2, BASE + 1_000, 1)] }, [{ ...moved(7, "Plan"), ts: BASE - 5_000 }], []);
-  assert.deepEqual([0, 2_000].map((by) => of.clusterHistory.leadership(7, BASE + by).value.leader), [1, 2]);
-  assert.deepEqual([of.clusterHistory.moving(7, BASE), of.clusterHistory.moving(7, BASE + 6_000), of.change], [1, 2, 9]);
+  of.replaceHistory(
+    { change: 9, statuses: [led(7, 1, BASE - 5_000), led(7, 2, BASE + 1_000, 1)] },
+    [{ ...moved(7, "Plan"), ts: BASE - 5_000 }],
+    [],
+  );
+  assert.deepEqual(
+    [0, 2_000].map((by) => of.clusterHistory.leadership(7, BASE + by).value.leader),
+    [1, 2],
+  );
+  assert.deepEqual(
+    [of.clusterHistory.moving(7, BASE), of.clusterHistory.moving(7, BASE + 6_000), of.change],
+    [1, 2, 9],
+  );
 });
 
 test("a node has the verdict and the label from the daemon, whatever its state is", () => {
   const of = store();
-  of.applyStatuses({ change: 1, statuses: [node(1, "up", BASE, { label: "db…1" }), node(2, "not-reporting", BASE - 4_000), node(3, "unreachable", BASE, { state: "dead" })] });
+  of.applyStatuses({
+    change: 1,
+    statuses: [
+      node(1, "up", BASE, { label: "db…1" }),
+      node(2, "not-reporting", BASE - 4_000),
+      node(3, "unreachable", BASE, { state: "dead" }),
+    ],
+  });
   const { nodes, byNode } = model(of, BASE + 1_000);
-  assert.deepEqual(nodes.map(({ title, look }) => [title, look.word]), [["db…1", "up"], ["Node 2", "no data"], ["Node 3", "unreachable"]]);
+  assert.deepEqual(
+    nodes.map(({ title, look }) => [title, look.word]),
+    [
+      ["db…1", "up"],
+      ["Node 2", "no data"],
+      ["Node 3", "unreachable"],
+    ],
+  );
   assert.equal(byNode.get(2).since, BASE - 4_000);
 });
 
 test("a forgotten node is shown only at earlier times", () => {
   const of = store();
-  of.applyStatuses({ change: 1, statuses: [node(1, "dead", BASE), node(1, "dead", BASE + 1_000, { state: "forgotten" })] });
-  assert.deepEqual([500, 1_500].map((by) => model(of, BASE + by).nodes.length), [1, 0]);
+  of.applyStatuses({
+    change: 1,
+    statuses: [node(1, "dead", BASE), node(1, "dead", BASE + 1_000, { state: "forgotten" })],
+  });
+  assert.deepEqual(
+    [500, 1_500].map((by) => model(of, BASE + by).nodes.length),
+    [1, 0],
+  );
 });
 
 test("each node has the number of its shards, and each shard the style of its verdict, also if it has a leader", () => {
   const of = store();
-  of.applyStatuses({ change: 1, statuses: [node(1, "up", BASE), led(1, 1, BASE), { ...led(2, 1, BASE), writes: "no", writes_detail: "Why." }, leaderless(10, 2, BASE), away(11, 2, BASE)] });
+  of.applyStatuses({
+    change: 1,
+    statuses: [
+      node(1, "up", BASE),
+      led(1, 1, BASE),
+      { ...led(2, 1, BASE), writes: "no", writes_detail: "Why." },
+      leaderless(10, 2, BASE),
+      away(11, 2, BASE),
+    ],
+  });
   const shown = model(of, BASE + 1_000);
   assert.equal(shown.byNode.get(1).leads, 2);
-  assert.deepEqual(shown.shards.map((each) => [each.id, shardState(each)]), [[1, "calm"], [2, "none"], [10, "none"], [11, "unknown"]]);
+  assert.deepEqual(
+    shown.shards.map((each) => [each.id, shardState(each)]),
+    [
+      [1, "calm"],
+      [2, "none"],
+      [10, "none"],
+      [11, "unknown"],
+    ],
+  );
   assert.equal(shardLabel(shown.shards[1], shown), "Shard 2, led by node 1. It takes no writes. Why.");
 });
 
@@ -97,15 +150,37 @@ test("a late answer does not remove the stalls that the stream has sent meanwhil
   of.batch(batch(BASE + 1_000, stall(2, 20), stall(4)));
   of.batch(batch(BASE + 8_000, stall(3)));
   of.replaceWritePressure(answer.map((each) => each.data));
-  const spans = (node) => of.writePressure.runs.filter((each) => each.node === node).map((each) => [each.from - BASE, each.to - BASE]);
-  assert.deepEqual([1, 2, 3, 4].map(spans), [[[-60_000, -60_000], [0, 0]], [[0, 1_000]], [[0, 0], [8_000, 8_000]], [[1_000, 1_000]]]);
+  const spans = (node) =>
+    of.writePressure.runs.filter((each) => each.node === node).map((each) => [each.from - BASE, each.to - BASE]);
+  assert.deepEqual([1, 2, 3, 4].map(spans), [
+    [
+      [-60_000, -60_000],
+      [0, 0],
+    ],
+    [[0, 1_000]],
+    [
+      [0, 0],
+      [8_000, 8_000],
+    ],
+    [[1_000, 1_000]],
+  ]);
   assert.equal(of.writePressure.stall(2, BASE + 1_000).files, 20);
 });
 
 test("the storage details are those of an open node", () => {
   const of = store();
   const storage = opened(of, 2);
-  of.batch(batch(BASE, heat(2, 1, 0, 0.2, 1), heat(2, 1, 0, 0.9, 2), heat(2, 1, 3, 0.1, 1), heat(1, 1, 0, 1, 1), cache(2, "block", 0.91), cache(1, "block", 0.5)));
+  of.batch(
+    batch(
+      BASE,
+      heat(2, 1, 0, 0.2, 1),
+      heat(2, 1, 0, 0.9, 2),
+      heat(2, 1, 3, 0.1, 1),
+      heat(1, 1, 0, 1, 1),
+      cache(2, "block", 0.91),
+      cache(1, "block", 0.5),
+    ),
+  );
   assert.deepEqual(storage.heatOf(1), [0.9, NaN, NaN, 0.1]);
   assert.equal(storage.caches.get("block"), 0.91);
 });
@@ -118,7 +193,10 @@ test("a compaction is queued, then running since its start, and removed when it 
   assert.equal(storage.compactionsOf(1, BASE)[0].phase, "queued");
   say(1_000, { kind: "Start" });
   say(4_000, { kind: "Progress", pct: 62 });
-  assert.deepEqual(storage.compactionsOf(1, BASE + 5_000).map(({ pct, since }) => [pct, since]), [[62, BASE + 1_000]]);
+  assert.deepEqual(
+    storage.compactionsOf(1, BASE + 5_000).map(({ pct, since }) => [pct, since]),
+    [[62, BASE + 1_000]],
+  );
   say(6_000, { kind: "Finish", in_bytes: 1, out_bytes: 1 });
   assert.deepEqual(storage.compactionsOf(1, BASE + 7_000), []);
 });

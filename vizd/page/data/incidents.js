@@ -58,13 +58,15 @@ export const lasts = ({ open, steps }) => open && steps.some((each) => !each.ove
 
 /** The worst one that lasts: the one that has the `title` of the summary, else the most severe, then the newest. */
 export function worstOf(incidents, title) {
-  const order = (one, other) => SEVERITIES.indexOf(one.severity) - SEVERITIES.indexOf(other.severity) || other.from_ms - one.from_ms;
+  const order = (one, other) =>
+    SEVERITIES.indexOf(one.severity) - SEVERITIES.indexOf(other.severity) || other.from_ms - one.from_ms;
   const lasting = [...incidents].filter(lasts).sort(order);
   return lasting.find((each) => each.title === title) ?? lasting[0];
 }
 
 /** Whether a summary says that the cluster is healthy: all nodes are up, and all shards take writes. */
-export const isFine = ({ severity, nodes, shards }) => !severity && nodes.up > 0 && nodes.up === nodes.total && shards.with_writes === shards.total;
+export const isFine = ({ severity, nodes, shards }) =>
+  !severity && nodes.up > 0 && nodes.up === nodes.total && shards.with_writes === shards.total;
 
 /** The number of shards of which a summary does not know whether they take writes. */
 export const unknownShards = ({ shards }) => shards.total - shards.with_writes - shards.without_writes;

@@ -57,7 +57,9 @@ export class Storage {
 
   /** `{shard, level, since, pct}` of the compactions that run at `at`, the oldest first. */
   runningCompactions(at) {
-    return [...this.compactions.values()].filter((each) => each.phase === "running" && at - each.at < FORGOTTEN_AFTER_MS).sort((one, other) => one.since - other.since);
+    return [...this.compactions.values()]
+      .filter((each) => each.phase === "running" && at - each.at < FORGOTTEN_AFTER_MS)
+      .sort((one, other) => one.since - other.since);
   }
 
   #heat({ level, slot, heat }, shard) {

@@ -3,10 +3,21 @@ import { WINDOWS_S } from "../time.js";
 import { add, byId, definitions, element, onClick, setAttribute, setText } from "../ui/dom.js";
 
 const KEYS = {
-  "p n": "previous, next incident", space: "pause; play from the shown time", "← →": "one second back or forward", "⇧ ← ⇧ →": "previous, next step of the incident",
-  "Home End": "the oldest time, the present", Esc: "close what is open, then back to the present", e: "all events", "/": "filter the events",
-  "[ ]": "shorter, longer window", c: "copy a link to what the page shows", s: "save the events of the incident as a file", "?": "these keys",
-  click: "on a name: open the node; on a plot: go to this time", "⇧ click": "open a second node beside it", drag: "on a plot: compare this time with the time before it",
+  "p n": "previous, next incident",
+  space: "pause; play from the shown time",
+  "← →": "one second back or forward",
+  "⇧ ← ⇧ →": "previous, next step of the incident",
+  "Home End": "the oldest time, the present",
+  Esc: "close what is open, then back to the present",
+  e: "all events",
+  "/": "filter the events",
+  "[ ]": "shorter, longer window",
+  c: "copy a link to what the page shows",
+  s: "save the events of the incident as a file",
+  "?": "these keys",
+  click: "on a name: open the node; on a plot: go to this time",
+  "⇧ click": "open a second node beside it",
+  drag: "on a plot: compare this time with the time before it",
 };
 
 export class Controls {
@@ -45,7 +56,11 @@ export class Controls {
   }
 }
 
-const PERMISSIONS = { granted: "Notifications of new incidents are on", denied: "The browser blocks notifications", default: "Notify me of new incidents" };
+const PERMISSIONS = {
+  granted: "Notifications of new incidents are on",
+  denied: "The browser blocks notifications",
+  default: "Notify me of new incidents",
+};
 
 /** Asks the browser for permission to notify of new incidents. */
 function notifyButton() {

@@ -5,7 +5,8 @@ import { SYMBOLS } from "../text/symbols.js";
 import { byId, onClick, setAttribute, setHidden, setPieces, setText } from "../ui/dom.js";
 
 const NO_DATA = "nodata";
-const BLOCKED = "No WebSocket (ws/events) reaches the daemon: check the proxy in front of it. New data arrives every 2 s.";
+const BLOCKED =
+  "No WebSocket (ws/events) reaches the daemon: check the proxy in front of it. New data arrives every 2 s.";
 
 export class Header {
   #announced;

@@ -11,7 +11,8 @@ const ICONS = {
   critical: '<path d="M0 0h16v16H0z" fill="#d62b3c"/><path d="m4 4 8 8m0-8-8 8" stroke="#fff" stroke-width="2.4"/>',
   warning: '<path d="M8 0l8 16H0z" fill="#e08a00"/><path d="M8 6v5m0 1.5V14" stroke="#fff" stroke-width="2"/>',
   fine: '<circle cx="8" cy="8" r="7" fill="none" stroke="#8a95a2" stroke-width="2"/><path d="m5 8 2 2 4-4" fill="none" stroke="#8a95a2" stroke-width="2"/>',
-  nodata: '<path d="M1 1h14v14H1z" fill="none" stroke="#8a95a2" stroke-width="2"/><path d="M1 10l9-9M6 15l9-9" stroke="#8a95a2" stroke-width="2"/>',
+  nodata:
+    '<path d="M1 1h14v14H1z" fill="none" stroke="#8a95a2" stroke-width="2"/><path d="M1 10l9-9M6 15l9-9" stroke="#8a95a2" stroke-width="2"/>',
 };
 
 export class Tab {

@@ -5,7 +5,18 @@
 import { endOf, lossText } from "../data/incidents.js";
 import { clamp, sortedBy } from "../data/lists.js";
 import { formatClock, formatCount } from "../text/numbers.js";
-import { byId, element, onClick, setAttributes, setHidden, setLabels, setSlider, setStyles, setText, showEach } from "../ui/dom.js";
+import {
+  byId,
+  element,
+  onClick,
+  setAttributes,
+  setHidden,
+  setLabels,
+  setSlider,
+  setStyles,
+  setText,
+  showEach,
+} from "../ui/dom.js";
 import { faintly, fill, frame, hatch, prepare, scaleOf, ticks } from "../ui/draw.js";
 import { textWidth } from "../ui/layout.js";
 import { theme } from "../ui/theme.js";

@@ -4,7 +4,18 @@
 import { severityOf, worstFirst } from "../data/model.js";
 import { shardState } from "../shards/label.js";
 import { formatClock, formatCount, zoneName } from "../text/numbers.js";
-import { add, byId, element, elements, nested, setAttribute, setPieces, setText, setTexts, showEach } from "../ui/dom.js";
+import {
+  add,
+  byId,
+  element,
+  elements,
+  nested,
+  setAttribute,
+  setPieces,
+  setText,
+  setTexts,
+  showEach,
+} from "../ui/dom.js";
 
 /** More nodes or shards leave no room for the headline: only those with a problem are shown then. */
 const [MAX_NODES, MAX_SHARDS] = [6, 24];

@@ -233,7 +233,7 @@ export class Fetches {
     if (page.isBlocked && !page.hasHistory) this.historyFetch.start();
     const failed = (error) => ({ status: "degraded", reasons: error.status === 503 ? [error.message] : [] });
     const health = await get("health").catch(failed);
-    page.degraded = health.status === "degraded" ? health.reasons ?? [] : [];
+    page.degraded = health.status === "degraded" ? (health.reasons ?? []) : [];
     page.changed();
   }
 

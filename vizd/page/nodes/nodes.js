@@ -163,7 +163,8 @@ export class Nodes {
     const text = page.isStale ? formatClock(page.receivedAt) : "now";
     if (time.isLive && !(edges[0]?.x > right - LABEL_WIDTH)) edges.push({ x: right, text, className: "end" });
     const labels = ticks(from, to, place.isPhone ? 2 : 6).map((tick) => ({ x: scale(tick.at), text: tick.text }));
-    const isFree = ({ x }) => x > place.x + 24 && x < right - 24 && edges.every((edge) => Math.abs(edge.x - x) > LABEL_WIDTH);
+    const isFree = ({ x }) =>
+      x > place.x + 24 && x < right - 24 && edges.every((edge) => Math.abs(edge.x - x) > LABEL_WIDTH);
     setLabels(byId("nodes-axis"), [...labels.filter(isFree), ...edges]);
   }
 

@@ -3,7 +3,18 @@
  */
 import { clamp, sortedBy } from "../data/lists.js";
 import { lookOf, severityOf, worstFirst } from "../data/model.js";
-import { DECORATION, add, byId, element, onClick, setPieces, setSlider, setStyles, setText, showEach } from "../ui/dom.js";
+import {
+  DECORATION,
+  add,
+  byId,
+  element,
+  onClick,
+  setPieces,
+  setSlider,
+  setStyles,
+  setText,
+  showEach,
+} from "../ui/dom.js";
 import { clipped, dotted, fill } from "../ui/draw.js";
 import { fittedNames, moveApart } from "../ui/layout.js";
 import { theme } from "../ui/theme.js";

@@ -2,7 +2,18 @@
  * The words beside the plots of the nodes: name, status and newest values. Each row is a button that opens its node.
  */
 import { formatMs, formatPercent, formatShortDuration } from "../text/numbers.js";
-import { byId, nested, onClick, setAttribute, setAttributes, setHidden, setPieces, setStyles, setText, showEach } from "../ui/dom.js";
+import {
+  byId,
+  nested,
+  onClick,
+  setAttribute,
+  setAttributes,
+  setHidden,
+  setPieces,
+  setStyles,
+  setText,
+  showEach,
+} from "../ui/dom.js";
 import { fittedNames } from "../ui/layout.js";
 
 /** Lower rows have a smaller line spacing. */

@@ -56,7 +56,9 @@ export class ShardHistory {
       const [x, width] = [scale(begin), Math.max(3, scale(end) - scale(begin))];
       const node = byNode.get(leader);
       const colour = theme.node[node?.colour] ?? theme.base;
-      faintly(context, hasChanged ? 0.42 : 0.22, () => fill(context, colour, x, y + INSET, width - 1, height - 2 * INSET));
+      faintly(context, hasChanged ? 0.42 : 0.22, () =>
+        fill(context, colour, x, y + INSET, width - 1, height - 2 * INSET),
+      );
       fill(context, colour, x, y + INSET, 3, height - 2 * INSET);
       if (width < NAMED_PX || !node) return;
       context.fillStyle = theme.text;

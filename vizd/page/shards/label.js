@@ -13,7 +13,8 @@ export const writesText = ({ writes, detail }) => (writes === "yes" ? "" : `${WR
 export const shardState = ({ writes }, hasMoved = false) => KEYS[writes]?.[0] ?? (hasMoved ? "moved" : "calm");
 
 /** The keys of the legend for the verdicts that are in use. */
-export const writesKeys = (shards) => Object.keys(KEYS).flatMap((writes) => (shards.some((each) => each.writes === writes) ? [KEYS[writes]] : []));
+export const writesKeys = (shards) =>
+  Object.keys(KEYS).flatMap((writes) => (shards.some((each) => each.writes === writes) ? [KEYS[writes]] : []));
 
 /** For screen readers and tooltips, such as `Shard 7, led by node 2`. */
 export function shardLabel(shard, { byNode }) {

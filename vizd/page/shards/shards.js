@@ -18,7 +18,12 @@ export class Shards {
   constructor(/** @type {Page} */ page) {
     this.page = page;
     const box = byId("shards-body");
-    this.views = { grid: new ShardGrid(page, box), history: new ShardHistory(page, box), cells: new ShardCells(page, box), raster: new ShardRaster(page, box) };
+    this.views = {
+      grid: new ShardGrid(page, box),
+      history: new ShardHistory(page, box),
+      cells: new ShardCells(page, box),
+      raster: new ShardRaster(page, box),
+    };
   }
 
   draw(/** @type {Model} */ model) {

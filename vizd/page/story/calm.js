@@ -2,7 +2,19 @@
 import { endOf } from "../data/incidents.js";
 import { median } from "../data/lists.js";
 import { HOUR_MS, formatClock, formatTenths, zoneName } from "../text/numbers.js";
-import { add, element, elements, nested, part, rebuild, setHidden, setStyles, setText, setTexts, showEach } from "../ui/dom.js";
+import {
+  add,
+  element,
+  elements,
+  nested,
+  part,
+  rebuild,
+  setHidden,
+  setStyles,
+  setText,
+  setTexts,
+  showEach,
+} from "../ui/dom.js";
 import { drawIncidentRows } from "./incident.js";
 
 const MAX_INCIDENTS = 6;
@@ -37,7 +49,9 @@ export class CalmStory {
     setHidden(none, known.length > 0);
     drawIncidentRows(newest, last ? [last] : [], page);
     drawIncidentRows(earlier, others, page);
-    showEach(steps, last?.steps ?? [], "li time span", (row, { at_ms, text }) => setTexts(row, formatTenths(at_ms), text));
+    showEach(steps, last?.steps ?? [], "li time span", (row, { at_ms, text }) =>
+      setTexts(row, formatTenths(at_ms), text),
+    );
     this.#drawChanges(model);
     this.#drawLimits(model);
   }

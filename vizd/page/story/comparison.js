@@ -58,7 +58,8 @@ export class Comparison {
 }
 
 function differenceRow({ text, before, now, unit }) {
-  const number = (value) => (value < 10 && !Number.isInteger(value) ? value.toFixed(1) : formatCount(Math.round(value)));
+  const number = (value) =>
+    value < 10 && !Number.isInteger(value) ? value.toFixed(1) : formatCount(Math.round(value));
   const change = element("span.value", [`${number(before)} → `, element("b", `${number(now)} ${unit}`)]);
   return element("p.change", [element("span", text), change]);
 }

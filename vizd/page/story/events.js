@@ -8,7 +8,18 @@ import { Connection } from "../net/connection.js";
 import { newestPage } from "../net/newest-page.js";
 import { describe } from "../text/describe.js";
 import { formatClock, formatCount, formatTenths } from "../text/numbers.js";
-import { add, element, onClick, part, setAttribute, setAttributes, setHidden, setText, setTexts, showEach } from "../ui/dom.js";
+import {
+  add,
+  element,
+  onClick,
+  part,
+  setAttribute,
+  setAttributes,
+  setHidden,
+  setText,
+  setTexts,
+  showEach,
+} from "../ui/dom.js";
 
 const [ROW_PX, LARGE_ROW_PX] = [22, 24];
 const MARGIN_PX = 12;

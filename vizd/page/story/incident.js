@@ -4,8 +4,29 @@
  */
 import { endOf, lasts, lossText } from "../data/incidents.js";
 import { paintSpark } from "../nodes/row-plot.js";
-import { formatClock, formatDuration, formatExactDuration, formatMinute, formatTenths, zoneName } from "../text/numbers.js";
-import { add, element, nested, onClick, part, rebuild, setAttribute, setAttributes, setHidden, setPieces, setText, setTexts, showEach } from "../ui/dom.js";
+import {
+  formatClock,
+  formatDuration,
+  formatExactDuration,
+  formatMinute,
+  formatTenths,
+  zoneName,
+} from "../text/numbers.js";
+import {
+  add,
+  element,
+  nested,
+  onClick,
+  part,
+  rebuild,
+  setAttribute,
+  setAttributes,
+  setHidden,
+  setPieces,
+  setText,
+  setTexts,
+  showEach,
+} from "../ui/dom.js";
 import { MAX_NODES, drawReachability } from "./reachability-grid.js";
 
 const MAX_EARLIER = 5;
@@ -146,7 +167,8 @@ function effectRow({ text, side, symbol }) {
 
 /** Show `incidents` in `list`: when they began, what they were, and for how long. A click opens one. */
 export function drawIncidentRows(list, incidents, /** @type {Page} */ page) {
-  const button = (incident) => onClick(nested("button.incident time span.text span"), () => page.openIncident(incident()));
+  const button = (incident) =>
+    onClick(nested("button.incident time span.text span"), () => page.openIncident(incident()));
   const make = (incident) => element("li", [button(incident)]);
   showEach(list, incidents, make, ({ firstChild: row }, incident) => {
     const [time, title, lasted] = row.children;

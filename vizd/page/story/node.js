@@ -5,7 +5,19 @@ import { Latest, Refresh } from "../net/api.js";
 import { newestPage } from "../net/newest-page.js";
 import { paintSpark } from "../nodes/row-plot.js";
 import { UNKNOWN, formatBytes, formatDuration, formatMs, formatPercent, formatShards } from "../text/numbers.js";
-import { add, element, nested, panelHeading, part, setAttribute, setHidden, setPieces, setText, setTexts, showEach } from "../ui/dom.js";
+import {
+  add,
+  element,
+  nested,
+  panelHeading,
+  part,
+  setAttribute,
+  setHidden,
+  setPieces,
+  setText,
+  setTexts,
+  showEach,
+} from "../ui/dom.js";
 import { fill, prepare } from "../ui/draw.js";
 import { theme } from "../ui/theme.js";
 import { drawIncidentRows } from "./incident.js";

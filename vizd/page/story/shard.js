@@ -8,8 +8,27 @@ import { placedEvents } from "../data/store.js";
 import { Latest, Refresh, whole } from "../net/api.js";
 import { paintWrites } from "../shards/history.js";
 import { writesText } from "../shards/label.js";
-import { MINUTE_MS, formatDuration, formatExactDuration, formatMinute, formatPercent, formatTenths, plural } from "../text/numbers.js";
-import { add, element, elements, panelHeading, part, setHidden, setStyles, setText, setTexts, showEach } from "../ui/dom.js";
+import {
+  MINUTE_MS,
+  formatDuration,
+  formatExactDuration,
+  formatMinute,
+  formatPercent,
+  formatTenths,
+  plural,
+} from "../text/numbers.js";
+import {
+  add,
+  element,
+  elements,
+  panelHeading,
+  part,
+  setHidden,
+  setStyles,
+  setText,
+  setTexts,
+  showEach,
+} from "../ui/dom.js";
 import { fill, hatch, prepare, scaleOf } from "../ui/draw.js";
 import { theme } from "../ui/theme.js";
 import { EventList } from "./events.js";
@@ -149,7 +168,13 @@ function otherEvents(events, name) {
 }
 
 /** What happened to the last leader, by the reason of the daemon. */
-const REASONS = { restarted: "restarted", disconnected: "disconnected", dead: "went away", left: "left", "stepped-down": "stepped down" };
+const REASONS = {
+  restarted: "restarted",
+  disconnected: "disconnected",
+  dead: "went away",
+  left: "left",
+  "stepped-down": "stepped down",
+};
 
 /** Who led, why that ended, and for how long there was no leader. */
 function leaderChanges(clusterHistory, id, name) {

@@ -17,7 +17,15 @@ export class Story {
 
   constructor(/** @type {Page} */ page) {
     this.page = page;
-    this.views = { incident: new IncidentStory(page), calm: new CalmStory(page), storage: new StorageTable(page), events: page.events, node: new NodeStory(page), shard: new ShardStory(page), comparison: new Comparison(page) };
+    this.views = {
+      incident: new IncidentStory(page),
+      calm: new CalmStory(page),
+      storage: new StorageTable(page),
+      events: page.events,
+      node: new NodeStory(page),
+      shard: new ShardStory(page),
+      comparison: new Comparison(page),
+    };
     for (const [name, { node }] of Object.entries(this.views)) byId("story-body").appendChild(node).dataset.part = name;
     onClick(byId("all-events"), () => page.openEvents());
     onClick(byId("save-file"), () => page.saveFile());

@@ -32,7 +32,7 @@ export function cutMiddle(text, width, measure) {
   const characters = [...text];
   const cut = (kept) => [...characters.slice(0, kept >> 1), "…", ...characters.slice(-((kept + 1) >> 1))].join("");
   let fits = 0;
-  for (let tooMany = characters.length; tooMany - fits > 1; ) {
+  for (let tooMany = characters.length; tooMany - fits > 1;) {
     const kept = Math.floor((fits + tooMany) / 2);
     if (measure(cut(kept)) <= width) fits = kept;
     else tooMany = kept;
