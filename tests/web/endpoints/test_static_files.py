@@ -195,7 +195,8 @@ class BuiltInTests(SynchronousTestCase):
         self.assertLess(sum(sent), MAX_SENT_BYTES)
 
     def test_every_file_of_its_folder_is_served(self) -> None:
-        files = {file for file in STATIC_FOLDER.rglob("*") if file.is_file()} - {STATIC_FOLDER / "package.json"}
+        files = {file for file in STATIC_FOLDER.rglob("*") if file.is_file()}
+        files -= {STATIC_FOLDER / name for name in ("package.json", "tsconfig.json", "types.d.ts")}  # For tools.
         self.assertEqual(len(page_files(Admission())), len(files))
 
     def test_its_script_and_styles_contain_every_module_and_style_sheet(self) -> None:
