@@ -36,8 +36,8 @@ def generate() -> dict[str, str]:
     page, samples = "docs/reference/events.md", "tests/events/values.json"
     return {
         **_protobuf_modules(),
-        "examples/rust-node/proto/vizd.proto": (PROTO_FOLDER / PROTO).read_text(encoding="utf-8"),
-        "examples/rust-node/src/event_classes.rs": rust(),
+        "publishers/rust/proto/vizd.proto": (PROTO_FOLDER / PROTO).read_text(encoding="utf-8"),
+        "publishers/rust/src/event_classes.rs": rust(),
         "vizd/page/text/event-texts.js": javascript(),
         page: _text_before_table(page) + markdown(),
         samples: add_missing_samples((ROOT / samples).read_text(encoding="utf-8")),

@@ -15,7 +15,7 @@ from vizd.wire.vizd_pb2 import PublishRequest, PublishResponse
 
 PAGE = (DOCS / "howto/connecting-a-node.md").read_text()
 GUIDE = (DOCS / "howto/writing-a-publisher.md").read_text()
-CRATE = DOCS.parent / "examples/rust-node"
+CRATE = DOCS.parent / "publishers/rust"
 
 
 class RustCrate(SynchronousTestCase):

@@ -1,4 +1,4 @@
-"""Formats the classes and keys of the catalogue as Rust: ``src/event_classes.rs`` of ``examples/rust-node``.
+"""Formats the classes and keys of the catalogue as Rust: ``src/event_classes.rs`` of ``publishers/rust``.
 
 The lines are broken as ``rustfmt`` does it with the settings of that crate.
 """

@@ -5,7 +5,7 @@ use std::net::{Ipv4Addr, TcpStream};
 use std::process::{Child, Command, Stdio};
 use std::time::{Duration, Instant};
 
-use rust_node::{Node, Publisher};
+use norikv_vizd_publisher::{Node, Publisher};
 
 /// Only ends a test that hangs.
 pub const TIMEOUT: Duration = Duration::from_secs(60);

@@ -108,11 +108,7 @@ async fn send_hello(
     }
 }
 
-async fn read(
-    shared: &Shared,
-    windows: &Windows,
-    mut responses: Streaming<PublishResponse>,
-) -> Result<(), Status> {
+async fn read(shared: &Shared, windows: &Windows, mut responses: Streaming<PublishResponse>) -> Result<(), Status> {
     while let Some(response) = responses.message().await? {
         if let Some(publish_response::Message::Ack(ack)) = response.message {
             windows.synchronize(ack.window_left_ms);

@@ -7,10 +7,12 @@
 /// # struct Config { node_id: String }
 /// # async fn node(config: Config, shard_id: u32) -> Result<(), Box<dyn std::error::Error>> {
 /// # use std::{sync::Arc, time::Duration};
-/// rust_node::nori_meter!(nori_observe);
+/// use norikv_vizd_publisher::{Node, Publisher, nori_meter};
 ///
-/// let node = rust_node::Node::named(&config.node_id, env!("CARGO_PKG_VERSION"));
-/// let publisher = rust_node::Publisher::start("http://127.0.0.1:9091".parse()?, None, node, 100_000);
+/// nori_meter!(nori_observe);
+///
+/// let node = Node::named(&config.node_id, env!("CARGO_PKG_VERSION"));
+/// let publisher = Publisher::start("http://127.0.0.1:9091".parse()?, None, node, 100_000);
 /// publisher.on_rejected(|rejection| eprintln!("norikv-vizd: {rejection}"));
 /// let publisher = Arc::new(publisher);
 ///

@@ -9,7 +9,7 @@ use std::sync::{Arc, mpsc};
 
 use daemon::{Daemon, TIMEOUT};
 use nori_swim::{MembershipEvent::*, SwimNode};
-use rust_node::{Node, node_number};
+use norikv_vizd_publisher::{Node, node_number};
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs twistd with norikv-vizd in the PATH"]
@@ -19,7 +19,7 @@ async fn every_event_but_joined_is_reported_also_after_missed_ones() {
     let swim = SwimNode(tokio::sync::broadcast::channel(8).0);
     let (missed, missed_counts) = mpsc::channel();
     let on_missed = move |count| missed.send(count).unwrap();
-    let reporting = rust_node::report_swim!(crate::nori_swim, publisher.clone(), swim.events(), on_missed);
+    let reporting = norikv_vizd_publisher::report_swim!(crate::nori_swim, publisher.clone(), swim.events(), on_missed);
 
     let other = || "node-2".to_string();
     let joined = || MemberJoined { id: other(), addr: "127.0.0.1:1".parse().unwrap() };

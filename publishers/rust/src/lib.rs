@@ -3,13 +3,13 @@
 //!
 //! ```no_run
 //! # async fn node() -> Result<(), Box<dyn std::error::Error>> {
-//! use rust_node::{Node, Publisher, wire::*};
+//! use norikv_vizd_publisher::{Node, Publisher, wire::*};
 //!
 //! let node = Node { number: 1, name: "node-1".into(), version: "0.4.2".into() };
 //! let publisher = Publisher::start("http://127.0.0.1:9091".parse()?, None, node, 100_000);
 //! publisher.on_rejected(|rejection| eprintln!("norikv-vizd: {rejection}"));
 //! publisher.emit(VizEvent {
-//!     ts_ms: rust_node::now_ms(),
+//!     ts_ms: norikv_vizd_publisher::now_ms(),
 //!     owner_shard: None,
 //!     event: Some(viz_event::Event::Swim(SwimEvt { node: 1, kind: SwimKind::Alive.into() })),
 //! });

@@ -1,12 +1,15 @@
-//! A node that sends example events: `cargo run -- http://127.0.0.1:9091 NUMBER NAME EVENTS_PER_S SECONDS [KEEP]`
+//! A node that sends example events:
+//! `cargo run --example node -- http://127.0.0.1:9091 NUMBER NAME EVENTS_PER_S SECONDS [KEEP]`
 //!
 //! The environment variable `VIZD_TOKEN` is the token, if the daemon requires one. `VIZD_TLS_CA` is the PEM file of
 //! the CA for a daemon at an `https://` address.
 
 use std::time::Duration;
 
-use rust_node::wire::{CacheEvt, RaftEvt, SlotHeatEvt, VizEvent, WalEvt, raft_evt, viz_event::Event, wal_evt};
-use rust_node::{Node, Publisher, Stats, now_ms};
+use norikv_vizd_publisher::wire::{
+    CacheEvt, RaftEvt, SlotHeatEvt, VizEvent, WalEvt, raft_evt, viz_event::Event, wal_evt,
+};
+use norikv_vizd_publisher::{Node, Publisher, Stats, now_ms};
 use tokio::time::{Instant, interval};
 use tonic::transport::{Certificate, ClientTlsConfig, Endpoint};
 
@@ -52,7 +55,7 @@ fn print_changes(known: &mut Stats, now: Stats) {
 async fn main() -> Result<(), Box<dyn std::error::Error>> {
     let arguments: Vec<String> = std::env::args().skip(1).collect();
     let [url, number, name, events_per_s, seconds, keep @ ..] = &arguments[..] else {
-        return Err("usage: rust-node URL NUMBER NAME EVENTS_PER_S SECONDS [KEEP]".into());
+        return Err("arguments: URL NUMBER NAME EVENTS_PER_S SECONDS [KEEP]".into());
     };
     let (number, events_per_s): (u32, u64) = (number.parse()?, events_per_s.parse()?);
     let until = Duration::from_secs(seconds.parse()?);

@@ -5,8 +5,8 @@ mod daemon;
 use std::sync::mpsc;
 
 use daemon::{Daemon, TIMEOUT, wait_until};
-use rust_node::wire::{RaftEvt, VizEvent, raft_evt, viz_event::Event};
-use rust_node::{Node, now_ms};
+use norikv_vizd_publisher::wire::{RaftEvt, VizEvent, raft_evt, viz_event::Event};
+use norikv_vizd_publisher::{Node, now_ms};
 
 fn raft(shard: u32, kind: Option<raft_evt::Kind>) -> VizEvent {
     let event = Some(Event::Raft(RaftEvt { shard, term: 7, kind }));

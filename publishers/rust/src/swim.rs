@@ -15,10 +15,10 @@ use crate::wire::{SwimEvt, SwimKind, viz_event::Event};
 ///
 /// ```no_run
 /// # mod nori_swim { include!(concat!(env!("CARGO_MANIFEST_DIR"), "/tests/nori_swim/mod.rs")); }
-/// # fn node(publisher: std::sync::Arc<rust_node::Publisher>, swim: nori_swim::SwimNode) {
+/// # fn node(publisher: std::sync::Arc<norikv_vizd_publisher::Publisher>, swim: nori_swim::SwimNode) {
 /// // Before the SwimNode starts.
 /// let on_missed = |count| eprintln!("norikv-vizd: {count} events of Swim were missed");
-/// tokio::spawn(rust_node::report_swim!(nori_swim, publisher.clone(), swim.events(), on_missed));
+/// tokio::spawn(norikv_vizd_publisher::report_swim!(nori_swim, publisher.clone(), swim.events(), on_missed));
 /// # }
 /// ```
 #[macro_export]

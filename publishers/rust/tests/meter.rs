@@ -9,9 +9,9 @@ use std::sync::Arc;
 
 use daemon::Daemon;
 use nori_observe::*;
-use rust_node::{Node, node_number};
+use norikv_vizd_publisher::{Node, node_number};
 
-rust_node::nori_meter!(crate::nori_observe);
+norikv_vizd_publisher::nori_meter!(crate::nori_observe);
 
 /// An event as an engine reports it, and what a dashboard receives after its publisher, node 1.
 type Sample = (VizEvent, &'static str);
