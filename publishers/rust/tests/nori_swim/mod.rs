@@ -3,6 +3,7 @@
 use tokio::sync::broadcast::{Receiver, Sender};
 
 #[derive(Clone, Debug)]
+#[allow(clippy::enum_variant_names)] // The names are those of nori-swim.
 pub enum MembershipEvent {
     MemberJoined { id: String, addr: std::net::SocketAddr },
     MemberSuspect { id: String, incarnation: u64 },

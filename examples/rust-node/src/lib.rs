@@ -1,0 +1,3 @@
+//! The former name of the crate `norikv-vizd-publisher`.
+
+pub use norikv_vizd_publisher::*;

@@ -1,0 +1,35 @@
+//! The library, the macros and the program work under the name `rust-node`.
+#![cfg(feature = "nori-observe")]
+#![allow(dead_code)] // Only a part of NoriKV's types is used.
+
+#[path = "../../../publishers/rust/tests/nori_observe/mod.rs"]
+mod nori_observe;
+#[path = "../../../publishers/rust/tests/nori_swim/mod.rs"]
+mod nori_swim;
+
+use std::{process::Command, sync::Arc};
+
+use nori_observe::{CacheEvt, Meter, VizEvent};
+use rust_node::{Node, Publisher};
+
+rust_node::nori_meter!(crate::nori_observe);
+
+/// Compiles only if this macro is there, too.
+fn report(publisher: Arc<Publisher>, swim: nori_swim::SwimNode) {
+    tokio::spawn(rust_node::report_swim!(crate::nori_swim, publisher, swim.events(), |_| {}));
+}
+
+#[tokio::test]
+async fn a_meter_emits_to_the_publisher() {
+    let daemon = std::net::TcpListener::bind("127.0.0.1:0").unwrap(); // It never answers.
+    let endpoint = format!("http://{}", daemon.local_addr().unwrap()).parse().unwrap();
+    let publisher = Arc::new(Publisher::start(endpoint, None, Node::named("node-1", "1"), 10));
+    VizMeter::new(&publisher, None).emit(VizEvent::Cache(CacheEvt { name: "block".into(), hit_ratio: 0.5 }));
+    assert_eq!(publisher.stats().emitted, 1);
+}
+
+#[test]
+fn the_program_names_its_arguments() {
+    let output = Command::new(env!("CARGO_BIN_EXE_rust-node")).output().unwrap();
+    assert!(String::from_utf8_lossy(&output.stderr).contains("URL NUMBER NAME"));
+}
