@@ -12,11 +12,11 @@ from collections.abc import Iterator, Sequence
 from datetime import UTC, datetime
 from pathlib import Path
 
+from bench.harness.machine import machine, versions
 from bench.speed import fanout, guard, plots, record
 from bench.speed.curves import Curve
 from bench.speed.document import with_measured
 from bench.speed.durations import check_durations
-from bench.speed.machine import machine, versions
 from bench.speed.measurements import MEASUREMENTS, Extent
 from bench.speed.record import Measured
 from bench.speed.table import Row

@@ -24,9 +24,9 @@ from pathlib import Path
 
 import websockets
 
-from bench.daemon import Daemon, cpu_s, rss_bytes
-from bench.measured import spread
-from bench.raw import upgrade
+from bench.accounting.measured import spread
+from bench.harness.clients import upgrade
+from bench.harness.daemon import Daemon, cpu_s, rss_bytes
 
 LIVE = ("", "&types=raft,swim,shard,compaction", "&nodes=1", "&shards=1,2,3", "&types=heat")
 WANTED = ("json=true", "", "json=true&nodes=2", "nodes=3&types=wal", "json=true&types=heat,raft")

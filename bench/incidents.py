@@ -9,7 +9,7 @@ import time
 from collections import Counter
 from collections.abc import Iterator
 
-from bench.simulated import NODES, SHARDS, START_MS, TICK_MS, SimulatedMessages
+from bench.harness.simulated import NODES, SHARDS, START_MS, TICK_MS, SimulatedMessages
 from vizd.eventlog.memory import MemoryLog
 from vizd.eventlog.window import CLOSED, PublisherId, PublisherMark, Window
 from vizd.eventlog.window_builder import ReceivedMessage, WindowBuilder

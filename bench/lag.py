@@ -17,8 +17,8 @@ from pathlib import Path
 
 import websockets
 
-from bench.daemon import Daemon
-from bench.measured import Spread, spread
+from bench.accounting.measured import Spread, spread
+from bench.harness.daemon import Daemon
 
 NEVER_SEAL = "import vizd.eventlog.base as log; log.PLAIN_MS = 10**12"
 READ_FOR_EVER = """

@@ -10,8 +10,8 @@ import time
 from collections.abc import Callable, Iterator
 from contextlib import ExitStack, closing
 
-from bench.daemon import Daemon, cpu_s, cpu_share, rss_bytes
-from bench.speed.cores import CLIENTS, on
+from bench.harness.cores import CLIENTS, on
+from bench.harness.daemon import Daemon, cpu_s, cpu_share, rss_bytes
 from bench.speed.curves import Curve
 from bench.speed.quiet import CONNECT_TIMEOUT_S, SETTLE_S, temporary_daemon
 from tests.page.browser import open_page

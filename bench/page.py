@@ -15,7 +15,7 @@ from collections.abc import Iterator
 from dataclasses import dataclass
 from pathlib import Path
 
-from bench.daemon import Daemon
+from bench.harness.daemon import Daemon
 from tests.page.browser import Page, open_page
 from tests.page.cluster import Cluster
 

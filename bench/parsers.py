@@ -23,7 +23,7 @@ import grpc
 import zstandard
 from websockets.sync.client import connect
 
-from bench.daemon import Daemon, cpu_s
+from bench.harness.daemon import Daemon, cpu_s
 from vizd.client.stream import PUBLISH_METHOD
 from vizd.incident_file import chunks
 from vizd.monitoring.log_format import message_of

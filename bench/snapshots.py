@@ -28,10 +28,10 @@ from multiprocessing.connection import Client, Connection, Listener
 from pathlib import Path
 from typing import Any
 
-from bench.daemon import Daemon
-from bench.measured import spread
-from bench.raw import upgrade
-from bench.simulated import NODES, SHARDS, START_MS, TICK_MS, SimulatedMessages
+from bench.accounting.measured import spread
+from bench.harness.clients import upgrade
+from bench.harness.daemon import Daemon
+from bench.harness.simulated import NODES, SHARDS, START_MS, TICK_MS, SimulatedMessages
 from vizd.client.publisher import Publisher as NodePublisher
 from vizd.eventlog.memory import MemoryLog
 from vizd.eventlog.window_builder import WindowBuilder

@@ -16,7 +16,7 @@ from bench.durability.beside import late_with
 from bench.durability.hour import Hour, hour
 from bench.durability.killed import Killed, kill_rounds
 from bench.durability.writing import Writing, write_times
-from bench.speed.machine import machine
+from bench.harness.machine import machine
 
 __all__ = ["main"]
 

@@ -6,10 +6,10 @@ import sys
 from collections.abc import Iterator
 from pathlib import Path
 
-from bench.daemon import Daemon
+from bench.accounting.measured import spread
 from bench.durability.writing import RATE
+from bench.harness.daemon import Daemon
 from bench.lag import lateness
-from bench.measured import spread
 
 __all__ = ["late_with"]
 

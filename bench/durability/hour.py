@@ -10,10 +10,10 @@ from statistics import median
 
 from twisted.internet.task import Clock
 
-from bench.daemon import Daemon
 from bench.durability.writing import RATE, Inline, size_bytes
-from bench.speed.fresh import in_fresh_process
-from bench.speed.logged import Filler
+from bench.harness.daemon import Daemon
+from bench.harness.fresh import in_fresh_process
+from bench.harness.logged import Filler
 from vizd.eventlog.disk.log import DiskLog
 from vizd.folds import PART_RETENTION_MS, Folds
 

@@ -10,8 +10,8 @@ from random import Random
 
 import msgspec
 
-from bench.daemon import Daemon
-from bench.filters import SUMMARY_NAMES
+from bench.harness.daemon import Daemon
+from bench.harness.filters import SUMMARY_NAMES
 from bench.invariants.events import Forms, node_of, seq_of
 from bench.invariants.publishers import Publisher
 

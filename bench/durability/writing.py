@@ -11,8 +11,8 @@ from typing import TypeVar
 from twisted.internet.defer import Deferred, execute
 from twisted.internet.task import Clock
 
-from bench.speed.fresh import in_fresh_process
-from bench.speed.logged import Filler, unbounded_log
+from bench.harness.fresh import in_fresh_process
+from bench.harness.logged import Filler, unbounded_log
 from vizd.eventlog.disk.log import DiskLog
 from vizd.eventlog.disk.writer import LogWriter, WriteBatch, WriteResult
 

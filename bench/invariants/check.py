@@ -8,7 +8,7 @@ from contextlib import contextmanager
 from dataclasses import dataclass, field
 from pathlib import Path
 
-from bench.filters import SUMMARY_NAMES
+from bench.harness.filters import SUMMARY_NAMES
 from bench.invariants.client import Plan
 from bench.invariants.events import Forms
 from bench.invariants.log import Log

@@ -13,7 +13,7 @@ from urllib.parse import urlencode
 
 import msgspec
 
-from bench.filters import Asked
+from bench.harness.filters import Asked
 from bench.invariants.events import Forms
 from bench.invariants.received import record_of
 from bench.invariants.transcript import Note, Transcript

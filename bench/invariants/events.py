@@ -12,7 +12,7 @@ from typing import Any
 
 import msgspec
 
-from bench.filters import Asked, Event, Facet, facet_of, passes
+from bench.harness.filters import Asked, Event, Facet, facet_of, passes
 from vizd.wire.vizd_pb2 import (
     SHARD_KIND_CUTOVER,
     SWIM_KIND_ALIVE,

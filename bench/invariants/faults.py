@@ -10,7 +10,7 @@ from http.client import HTTPException
 from pathlib import Path
 from random import Random
 
-from bench.daemon import Daemon
+from bench.harness.daemon import Daemon
 
 __all__ = ["FAULTS", "Lives"]
 

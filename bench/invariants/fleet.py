@@ -7,7 +7,7 @@ from multiprocessing.connection import Connection
 from pathlib import Path
 from typing import Any
 
-from bench.filters import SUMMARY_NAMES
+from bench.harness.filters import SUMMARY_NAMES
 from bench.invariants.client import Client, Plan
 from bench.invariants.events import Forms
 from bench.invariants.kinds import KINDS

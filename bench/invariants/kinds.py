@@ -7,7 +7,7 @@ from collections.abc import Awaitable, Callable, Sequence
 from itertools import cycle
 from random import Random
 
-from bench.filters import SUMMARY_NAMES, Asked
+from bench.harness.filters import SUMMARY_NAMES, Asked
 from bench.invariants.client import Client, Plan
 from bench.invariants.events import SHARDS, Forms
 

@@ -11,7 +11,7 @@ from collections import OrderedDict
 from collections.abc import Iterable, Sequence
 from typing import NamedTuple
 
-from bench.filters import Asked
+from bench.harness.filters import Asked
 from bench.invariants.events import SLOTS, Forms, node_of, seq_of
 from bench.invariants.transcript import ID_BYTES, Batch, Record
 

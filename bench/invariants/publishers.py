@@ -16,7 +16,7 @@ from random import Random
 
 import grpc
 
-from bench.filters import SUMMARY_NAMES
+from bench.harness.filters import SUMMARY_NAMES
 from bench.invariants.events import Forms, id_of
 from bench.invariants.processes import processes
 from vizd.wire.vizd_pb2 import Events, Hello, PublishRequest, PublishResponse

@@ -5,7 +5,7 @@ from typing import Any
 
 import msgspec
 
-from bench.filters import SUMMARY_NAMES
+from bench.harness.filters import SUMMARY_NAMES
 from bench.invariants.events import Forms, StrayEvent
 from bench.invariants.transcript import Batch, Note, Record
 

@@ -3,9 +3,9 @@
 from dataclasses import asdict
 from typing import Any
 
+from bench.accounting.measured import spread
 from bench.invariants.check import Row
 from bench.invariants.run import MIB, Ran
-from bench.measured import spread
 
 __all__ = ["as_dict", "as_text"]
 

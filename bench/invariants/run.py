@@ -7,8 +7,9 @@ from dataclasses import dataclass, field, replace
 from pathlib import Path
 from typing import Any
 
-from bench.daemon import Daemon, cpu_s, rss_bytes, rss_peak_bytes
-from bench.filters import SUMMARY_NAMES
+from bench.accounting.measured import MIB, RSS_ALLOWANCE_MIB, RSS_ALLOWANCE_SHARE
+from bench.harness.daemon import Daemon, cpu_s, rss_bytes, rss_peak_bytes
+from bench.harness.filters import SUMMARY_NAMES
 from bench.invariants.check import Checked, check
 from bench.invariants.events import Forms
 from bench.invariants.faults import Lives
@@ -16,7 +17,6 @@ from bench.invariants.fleet import Fleet
 from bench.invariants.kinds import plans
 from bench.invariants.publishers import Publishers
 from bench.invariants.shared import SHARED_FAULTS, SharedLives
-from bench.measured import MIB, RSS_ALLOWANCE_MIB, RSS_ALLOWANCE_SHARE
 
 __all__ = ["Beside", "Options", "Ran", "Sample", "run"]
 

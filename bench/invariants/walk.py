@@ -12,7 +12,7 @@ from collections.abc import Iterable, Iterator
 from dataclasses import dataclass, field
 from typing import Any
 
-from bench.filters import Asked
+from bench.harness.filters import Asked
 from bench.invariants.events import node_of, seq_of, slot_of
 from bench.invariants.log import Everything, Log, Place
 from bench.invariants.transcript import ID_BYTES, Batch, Note, Record, ids_of

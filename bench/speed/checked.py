@@ -10,7 +10,7 @@ from dataclasses import dataclass
 from pathlib import Path
 from tempfile import TemporaryDirectory
 
-from bench.daemon import Daemon
+from bench.harness.daemon import Daemon
 from bench.invariants.run import Options, run
 from bench.speed.crowd import Counts, Crowd
 

@@ -14,7 +14,7 @@ from dataclasses import dataclass, field
 from multiprocessing.connection import Connection
 from typing import Any
 
-from bench.raw import upgrade
+from bench.harness.clients import upgrade
 from bench.speed.driven import ANSWER_TIMEOUT_S, Driven
 from bench.speed.frames import PONG, Stream
 

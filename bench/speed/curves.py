@@ -10,12 +10,12 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from tempfile import TemporaryDirectory
 
-from bench.daemon import Daemon, cpu_s
+from bench.harness.daemon import Daemon, cpu_s
+from bench.harness.fresh import in_fresh_process, settled_rss_bytes
+from bench.harness.logged import Filler, unbounded_log
 from bench.speed import fanout
 from bench.speed.crowd import Crowd
-from bench.speed.fresh import in_fresh_process, settled_rss_bytes
 from bench.speed.ingest import DAEMON_OPTIONS
-from bench.speed.logged import Filler, unbounded_log
 from bench.speed.publisher import UNLIMITED, Publisher
 from bench.speed.servers import daemon
 from bench.state import Log, empty, fold, heats

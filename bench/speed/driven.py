@@ -4,7 +4,7 @@ import multiprocessing
 from collections.abc import Callable
 from typing import Any, Self
 
-from bench.speed.cores import CLIENTS, on
+from bench.harness.cores import CLIENTS, on
 
 __all__ = ["ANSWER_TIMEOUT_S", "Driven"]
 

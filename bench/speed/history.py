@@ -6,8 +6,8 @@ from collections.abc import Callable
 from dataclasses import dataclass, field
 from statistics import median
 
-from bench.speed.fresh import in_fresh_process
-from bench.speed.logged import Filler, unbounded_log
+from bench.harness.fresh import in_fresh_process
+from bench.harness.logged import Filler, unbounded_log
 from bench.speed.table import Row
 from vizd.eventlog.memory import MemoryLog
 from vizd.eventlog.zstd import decompress

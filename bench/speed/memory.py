@@ -5,9 +5,9 @@ from collections.abc import Callable
 from dataclasses import dataclass
 from itertools import islice
 
-from bench.measured import spread
-from bench.speed.fresh import in_fresh_process, settled_rss_bytes
-from bench.speed.logged import Filler, unbounded_log
+from bench.accounting.measured import spread
+from bench.harness.fresh import in_fresh_process, settled_rss_bytes
+from bench.harness.logged import Filler, unbounded_log
 from bench.speed.table import Row
 
 __all__ = ["MINUTES", "RUST_STRUCT_BYTES", "Buffered", "bytes_per_event", "row"]

@@ -13,11 +13,11 @@ from pathlib import Path
 from statistics import median
 from tempfile import TemporaryDirectory
 
-from bench.daemon import Daemon, rss_bytes, rss_peak_bytes
-from bench.measured import MIB, spread
-from bench.speed.cores import CLIENTS, on
+from bench.accounting.measured import MIB, spread
+from bench.harness.cores import CLIENTS, on
+from bench.harness.daemon import Daemon, rss_bytes, rss_peak_bytes
+from bench.harness.logged import Filler
 from bench.speed.crowd import Crowd
-from bench.speed.logged import Filler
 from bench.speed.publisher import Publisher
 from bench.speed.servers import daemon
 from bench.speed.table import Row

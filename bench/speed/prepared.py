@@ -8,7 +8,7 @@ the same length from 2004 to 2109.
 from collections.abc import Sequence
 from dataclasses import dataclass
 
-from bench.simulated import SHARDS, START_MS
+from bench.harness.simulated import SHARDS, START_MS
 from vizd.client.encode import events_message, framed_event
 from vizd.sim.cluster import SimulatedCluster
 from vizd.wire.vizd_pb2 import VizEvent

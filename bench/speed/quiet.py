@@ -15,8 +15,8 @@ from pathlib import Path
 from statistics import median
 from tempfile import TemporaryDirectory
 
-from bench.daemon import Daemon
-from bench.speed.cores import CLIENTS, on
+from bench.harness.cores import CLIENTS, on
+from bench.harness.daemon import Daemon
 from bench.speed.servers import Server, daemon, reference
 from bench.speed.table import Row
 

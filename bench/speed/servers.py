@@ -10,8 +10,8 @@ from dataclasses import dataclass
 from pathlib import Path
 from tempfile import TemporaryDirectory
 
-from bench.daemon import Daemon, cpu_s
-from bench.speed.cores import SERVER, on
+from bench.harness.cores import SERVER, on
+from bench.harness.daemon import Daemon, cpu_s
 
 __all__ = ["Server", "Unavailable", "daemon", "node_reference", "reference"]
 
@@ -46,7 +46,7 @@ class Server:
 
 @contextmanager
 def daemon(directory: Path, *options: str, before: str = "") -> Iterator[Daemon]:
-    """Run the daemon on the server's core; see ``bench.daemon.Daemon``."""
+    """Run the daemon on the server's core; see ``bench.harness.daemon.Daemon``."""
     with on(SERVER):
         running = Daemon(directory, *options, before=before)
     try:

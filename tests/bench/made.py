@@ -6,7 +6,7 @@ from dataclasses import replace
 from io import BytesIO
 from typing import Any
 
-from bench.filters import SUMMARY_NAMES, Asked
+from bench.harness.filters import SUMMARY_NAMES, Asked
 from bench.invariants.events import Forms, id_of, slot_of
 from bench.invariants.log import Log
 from bench.invariants.transcript import COUNTS, Batch, Note, Record, Transcript, read

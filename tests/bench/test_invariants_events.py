@@ -5,7 +5,7 @@ from io import BytesIO
 import msgspec
 from twisted.trial.unittest import SynchronousTestCase
 
-from bench.filters import Asked
+from bench.harness.filters import Asked
 from bench.invariants.events import StrayEvent, id_of, node_of, seq_of
 from bench.invariants.transcript import Transcript, read
 from tests.bench.made import FORMS, NODES, batches, note, windows

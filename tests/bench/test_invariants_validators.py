@@ -5,7 +5,7 @@ from dataclasses import replace
 
 from twisted.trial.unittest import SynchronousTestCase
 
-from bench.filters import Asked
+from bench.harness.filters import Asked
 from bench.invariants.transcript import Batch, Record, ids_of
 from tests.bench.made import (
     EVERYTHING,

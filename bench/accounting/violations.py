@@ -2,7 +2,7 @@
 
 from collections.abc import Callable, Iterator
 
-from bench.measured import MIB, Measured
+from bench.accounting.measured import MIB, Measured
 
 __all__ = ["violations"]
 

@@ -6,9 +6,9 @@ from collections.abc import Iterable, Sequence
 from dataclasses import dataclass, field
 from typing import Any
 
-from bench.filters import Asked
-from bench.history import Compared
-from bench.tally import Expected, Received
+from bench.accounting.history import Compared
+from bench.accounting.tally import Expected, Received
+from bench.harness.filters import Asked
 
 __all__ = ["Measured", "Sample", "Spread", "spread"]
 

@@ -4,7 +4,7 @@ import time
 from collections.abc import Iterator
 from dataclasses import replace
 
-from bench.simulated import NODES, SHARDS, START_MS, TICK_MS, SimulatedMessages
+from bench.harness.simulated import NODES, SHARDS, START_MS, TICK_MS, SimulatedMessages
 from vizd.eventlog.memory import MemoryLog
 from vizd.eventlog.window_builder import ReceivedMessage, WindowBuilder
 from vizd.sim.cluster import SimulatedCluster

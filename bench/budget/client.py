@@ -17,7 +17,7 @@ from typing import Any
 import msgpack
 import websockets
 
-from bench.filters import SUMMARY_NAMES, Asked
+from bench.harness.filters import SUMMARY_NAMES, Asked
 
 __all__ = ["Heard", "Known", "BudgetClient", "violations"]
 

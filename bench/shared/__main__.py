@@ -17,10 +17,10 @@ from dataclasses import dataclass
 from multiprocessing.connection import Connection
 from typing import Any
 
-from bench.daemon import cpu_s
-from bench.flood import HEAD, flood
-from bench.late import late
+from bench.harness.daemon import cpu_s
 from bench.redis_server import RedisServer
+from bench.shared.flood import HEAD, flood
+from bench.shared.late import late
 
 __all__ = ["main"]
 

@@ -12,7 +12,7 @@ from typing import Any
 
 import msgspec
 
-from bench.filters import SUMMARY_NAMES, Asked, Event, Facet, facet_of, passes
+from bench.harness.filters import SUMMARY_NAMES, Asked, Event, Facet, facet_of, passes
 
 __all__ = ["Expected", "Received", "Reference", "Tally", "WindowSeen", "digest_of_lines"]
 

@@ -8,8 +8,8 @@ from collections.abc import Callable
 from concurrent.futures import ProcessPoolExecutor
 from typing import ParamSpec, TypeVar
 
-from bench.daemon import rss_bytes
-from bench.speed.cores import SERVER, on
+from bench.harness.cores import SERVER, on
+from bench.harness.daemon import rss_bytes
 
 __all__ = ["in_fresh_process", "settled_rss_bytes"]
 

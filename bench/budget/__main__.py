@@ -24,11 +24,11 @@ from urllib.request import urlopen
 
 import msgspec
 
+from bench.accounting.measured import spread
 from bench.beside import connected
-from bench.budget_client import BudgetClient, Known, is_transition, key_of, name_of, violations
-from bench.daemon import Daemon, cpu_s
-from bench.filters import Asked, Event, facet_of, passes
-from bench.measured import spread
+from bench.budget.client import BudgetClient, Known, is_transition, key_of, name_of, violations
+from bench.harness.daemon import Daemon, cpu_s
+from bench.harness.filters import Asked, Event, facet_of, passes
 
 QUIET_S = 6.0
 """Without a message for this time, all streams have sent everything that was waiting."""

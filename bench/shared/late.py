@@ -7,11 +7,11 @@ from pathlib import Path
 from statistics import median
 from typing import Any
 
-from bench.daemon import Daemon, rss_bytes
+from bench.harness.daemon import Daemon, rss_bytes
+from bench.harness.fresh import in_fresh_process
+from bench.harness.logged import Filler
+from bench.harness.simulated import NODES
 from bench.redis_server import RedisServer
-from bench.simulated import NODES
-from bench.speed.fresh import in_fresh_process
-from bench.speed.logged import Filler
 from vizd.config.options import Config
 from vizd.eventlog.redis.scripts import FOLDS, KEYFRAMES, STREAM
 

@@ -14,13 +14,13 @@ from pathlib import Path
 from tempfile import TemporaryDirectory
 from typing import Any
 
-from bench.daemon import Daemon, busy_cpu_s, cpu_s, rss_bytes, rss_peak_bytes
-from bench.filters import asked_by
-from bench.history import compare_last_minute
-from bench.measured import Measured, Sample
-from bench.readers import ReaderProcess
-from bench.report import as_dict, as_text
-from bench.violations import violations
+from bench.accounting.history import compare_last_minute
+from bench.accounting.measured import Measured, Sample
+from bench.accounting.readers import ReaderProcess
+from bench.accounting.report import as_dict, as_text
+from bench.accounting.violations import violations
+from bench.harness.daemon import Daemon, busy_cpu_s, cpu_s, rss_bytes, rss_peak_bytes
+from bench.harness.filters import asked_by
 
 __all__ = ["main"]
 

@@ -16,8 +16,8 @@ import msgspec
 from websockets.asyncio.client import ClientConnection, connect
 from websockets.exceptions import ConnectionClosed
 
-from bench.filters import Asked
-from bench.tally import Expected, Received, Reference, Tally, WindowSeen
+from bench.accounting.tally import Expected, Received, Reference, Tally, WindowSeen
+from bench.harness.filters import Asked
 
 __all__ = ["Outcome", "ReaderProcess"]
 

@@ -6,8 +6,8 @@ from typing import Any
 
 import msgspec
 
-from bench.daemon import Daemon
-from bench.tally import WindowSeen, digest_of_lines
+from bench.accounting.tally import WindowSeen, digest_of_lines
+from bench.harness.daemon import Daemon
 
 __all__ = ["Compared", "compare_last_minute"]
 

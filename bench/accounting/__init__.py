@@ -1,0 +1,1 @@
+"""Checks that every event reaches every client that requested it."""

@@ -1,0 +1,1 @@
+"""Checks the guarantees for clients with a budget."""

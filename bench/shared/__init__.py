@@ -1,0 +1,1 @@
+"""Measures a log that several daemons share in Redis."""
