@@ -24,9 +24,9 @@ from pathlib import Path
 
 import websockets
 
-from bench.accounting.measured import spread
-from bench.harness.clients import upgrade
+from bench.harness.clients import connected
 from bench.harness.daemon import Daemon, cpu_s, rss_bytes
+from bench.harness.figures import spread
 
 LIVE = ("", "&types=raft,swim,shard,compaction", "&nodes=1", "&shards=1,2,3", "&types=heat")
 WANTED = ("json=true", "", "json=true&nodes=2", "nodes=3&types=wal", "json=true&types=heat,raft")
@@ -66,13 +66,6 @@ async def lateness(port: int, seconds: float) -> list[float]:
 
     await asyncio.gather(*map(listen, LIVE))
     return late_ms
-
-
-def connected(port: int, query: str) -> socket.socket:
-    """Open a WebSocket without parsing what it receives."""
-    client = socket.create_connection(("127.0.0.1", port))
-    client.sendall(upgrade(port, f"{query}&state=false"))
-    return client
 
 
 def crowd(port: int, position: str, stalled: int, catching_up: int, pipe: Connection) -> None:

@@ -16,9 +16,9 @@ from statistics import median
 
 from websockets.sync.client import connect
 
-from bench.accounting.measured import MIB, spread
 from bench.harness.cores import CLIENTS, SERVER, on
 from bench.harness.daemon import cpu_share, rss_bytes, rss_peak_bytes, twistd
+from bench.harness.figures import MIB, spread
 from bench.speed.publisher import Publisher as FastPublisher
 from bench.speed.quiet import (
     CONNECT_TIMEOUT_S,

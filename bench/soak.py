@@ -24,8 +24,8 @@ import msgspec
 from websockets.asyncio.client import ClientConnection, connect
 from websockets.exceptions import ConnectionClosed, InvalidStatus
 
-from bench.accounting.measured import MIB
 from bench.harness.daemon import Daemon, rss_bytes
+from bench.harness.figures import MIB
 from vizd.sim.scenarios import SCENARIOS
 
 __all__ = ["main", "slope_mib_per_h", "unexplained"]

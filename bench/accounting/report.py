@@ -4,7 +4,8 @@ from collections.abc import Callable
 from dataclasses import asdict
 from typing import Any
 
-from bench.accounting.measured import MIB, RSS_ALLOWANCE_MIB, RSS_ALLOWANCE_SHARE, Measured, Spread, spread
+from bench.accounting.measured import Measured
+from bench.harness.figures import MIB, RSS_ALLOWANCE_MIB, RSS_ALLOWANCE_SHARE, Spread, spread
 
 __all__ = ["as_dict", "as_text"]
 

@@ -2,7 +2,8 @@
 
 from collections.abc import Callable, Iterator
 
-from bench.accounting.measured import MIB, Measured
+from bench.accounting.measured import Measured
+from bench.harness.figures import MIB
 
 __all__ = ["violations"]
 

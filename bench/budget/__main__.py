@@ -24,10 +24,10 @@ from urllib.request import urlopen
 
 import msgspec
 
-from bench.accounting.measured import spread
-from bench.beside import connected
 from bench.budget.client import BudgetClient, Known, is_transition, key_of, name_of, violations
+from bench.harness.clients import connected
 from bench.harness.daemon import Daemon, cpu_s
+from bench.harness.figures import spread
 from bench.harness.filters import Asked, Event, facet_of, passes
 
 QUIET_S = 6.0
@@ -186,7 +186,9 @@ def report(clients: Sequence[BudgetClient], known: dict[str, Known]) -> int:
 
 def main(arguments: Sequence[str] | None = None) -> int:
     """Run the test and return the exit status."""
-    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
+    parser = argparse.ArgumentParser(
+        prog="python -m bench.budget", description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter
+    )
     parser.add_argument("--rate", type=int, default=50_000)
     parser.add_argument("--seconds", type=float, default=40.0)
     parser.add_argument("--kbps", type=int, default=150)

@@ -1,19 +1,23 @@
 """Compares the reactor delay and the lateness of live windows with the log on disk and with the log in memory."""
 
 import asyncio
+import json
 import subprocess
 import sys
+import time
 from collections.abc import Iterator
 from pathlib import Path
 
-from bench.accounting.measured import spread
+import websockets
+
 from bench.durability.writing import RATE
 from bench.harness.daemon import Daemon
-from bench.lag import lateness
+from bench.harness.figures import spread
 
 __all__ = ["late_with"]
 
 WARM_UP_S = 3.0
+KEYS = ('"window_start":', '"window_end":')
 
 
 def late_with(seconds: float, directory: Path) -> Iterator[str]:
@@ -37,3 +41,21 @@ def late_with(seconds: float, directory: Path) -> Iterator[str]:
             f"| live at 10,000 events/s, {name}: reactor's lag p99; a window late p50, p99 | {too_long.p99:.1f} ms;"
             f" {late.p50:.1f} ms, {late.p99:.1f} ms |"
         )
+
+
+async def lateness(port: int, seconds: float) -> tuple[list[float], list[float]]:
+    """Return the lateness of each batch received in this time, and the excess length of its window, in milliseconds."""
+    late_ms, long_ms = [], []
+    give_up_s = time.monotonic() + seconds
+    url = f"ws://127.0.0.1:{port}/ws/events?json=true&state=false"
+    async with websockets.connect(url, max_size=None, compression=None, open_timeout=60) as client:
+        await client.recv()
+        while time.monotonic() < give_up_s or not late_ms:
+            text = await client.recv()
+            now_ms = time.time() * 1000
+            if KEYS[0] not in text:  # A gap, if the machine is too busy for this client.
+                continue
+            start, end = (json.loads(text[text.index(key) + len(key) :].split(",", 1)[0]) for key in KEYS)
+            late_ms.append(now_ms - end)
+            long_ms.append(end - start - 50)
+    return late_ms, long_ms

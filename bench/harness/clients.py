@@ -1,6 +1,8 @@
-"""The handshake of a WebSocket without a client library, for clients whose own CPU time must be small."""
+"""WebSockets without a client library, for clients whose own CPU time must be small."""
 
-__all__ = ["upgrade"]
+import socket
+
+__all__ = ["connected", "upgrade"]
 
 
 def upgrade(port: int, query: str) -> bytes:
@@ -12,3 +14,10 @@ def upgrade(port: int, query: str) -> bytes:
         f"GET /ws/events?{query} HTTP/1.1\r\nHost: 127.0.0.1:{port}\r\nUpgrade: websocket\r\nConnection: Upgrade\r\n"
         "Sec-WebSocket-Key: dGhlIHNhbXBsZSBub25jZQ==\r\nSec-WebSocket-Version: 13\r\n\r\n"
     ).encode()
+
+
+def connected(port: int, query: str) -> socket.socket:
+    """Open a WebSocket without parsing what it receives."""
+    client = socket.create_connection(("127.0.0.1", port))
+    client.sendall(upgrade(port, f"{query}&state=false"))
+    return client

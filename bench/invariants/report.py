@@ -3,7 +3,7 @@
 from dataclasses import asdict
 from typing import Any
 
-from bench.accounting.measured import spread
+from bench.harness.figures import spread
 from bench.invariants.check import Row
 from bench.invariants.run import MIB, Ran
 

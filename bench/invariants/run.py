@@ -7,8 +7,8 @@ from dataclasses import dataclass, field, replace
 from pathlib import Path
 from typing import Any
 
-from bench.accounting.measured import MIB, RSS_ALLOWANCE_MIB, RSS_ALLOWANCE_SHARE
 from bench.harness.daemon import Daemon, cpu_s, rss_bytes, rss_peak_bytes
+from bench.harness.figures import MIB, RSS_ALLOWANCE_MIB, RSS_ALLOWANCE_SHARE
 from bench.harness.filters import SUMMARY_NAMES
 from bench.invariants.check import Checked, check
 from bench.invariants.events import Forms

@@ -16,9 +16,9 @@ from bench.harness.logged import Filler, unbounded_log
 from bench.speed import fanout
 from bench.speed.crowd import Crowd
 from bench.speed.ingest import DAEMON_OPTIONS
+from bench.speed.many_keys import Log, empty, fold, heats
 from bench.speed.publisher import UNLIMITED, Publisher
 from bench.speed.servers import daemon
-from bench.state import Log, empty, fold, heats
 from vizd.events.facet import Facets
 
 __all__ = ["BENDS_BY", "CURVES", "Curve"]
@@ -196,7 +196,7 @@ def _keys(count: int) -> tuple[int, float, float]:
     fold(projection, log.windows([heats(facets, number) for number in range(count)]))
     size_bytes = (settled_rss_bytes() - before_bytes) / count
     updates = log.windows([heats(facets, number * 7_919 % count) for number in range(UPDATES)])
-    us, _ = fold(projection, updates)
+    us = fold(projection, updates)
     return count, us / UPDATES, size_bytes
 
 

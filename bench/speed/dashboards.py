@@ -6,8 +6,8 @@ from dataclasses import dataclass
 from pathlib import Path
 from tempfile import TemporaryDirectory
 
-from bench.accounting.measured import Spread, spread
 from bench.harness.daemon import cpu_s
+from bench.harness.figures import Spread, spread
 from bench.speed.crowd import Crowd
 from bench.speed.ingest import LEAST_WINDOWS_PER_S, WATCHING_QUERY
 from bench.speed.publisher import Publisher

@@ -17,7 +17,7 @@ from tempfile import TemporaryDirectory
 
 import websockets.sync.client
 
-from bench.accounting.measured import spread
+from bench.harness.figures import spread
 from bench.speed.checked import Checked
 from bench.speed.crowd import Counts, Crowd
 from bench.speed.publisher import Publisher

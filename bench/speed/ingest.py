@@ -13,8 +13,8 @@ from pathlib import Path
 from statistics import median
 from tempfile import TemporaryDirectory
 
-from bench.accounting.measured import Spread, spread
 from bench.harness.daemon import Daemon
+from bench.harness.figures import Spread, spread
 from bench.speed.crowd import Counts, Crowd
 from bench.speed.publisher import UNLIMITED, Publisher
 from bench.speed.servers import Server, daemon, reference

@@ -5,7 +5,7 @@ from collections.abc import Callable
 from dataclasses import dataclass
 from itertools import islice
 
-from bench.accounting.measured import spread
+from bench.harness.figures import spread
 from bench.harness.fresh import in_fresh_process, settled_rss_bytes
 from bench.harness.logged import Filler, unbounded_log
 from bench.speed.table import Row

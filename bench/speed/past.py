@@ -13,9 +13,9 @@ from pathlib import Path
 from statistics import median
 from tempfile import TemporaryDirectory
 
-from bench.accounting.measured import MIB, spread
 from bench.harness.cores import CLIENTS, on
 from bench.harness.daemon import Daemon, rss_bytes, rss_peak_bytes
+from bench.harness.figures import MIB, spread
 from bench.harness.logged import Filler
 from bench.speed.crowd import Crowd
 from bench.speed.publisher import Publisher
