@@ -14,7 +14,7 @@ from bench.harness.cores import CLIENTS, on
 from bench.harness.daemon import Daemon, cpu_s, cpu_share, rss_bytes
 from bench.speed.curves import Curve
 from bench.speed.quiet import CONNECT_TIMEOUT_S, SETTLE_S, temporary_daemon
-from tests.page.browser import open_page
+from tests.support.page.chromium import open_page
 from vizd.client.publisher import Publisher
 from vizd.client.thread import PublisherThread
 from vizd.wire.vizd_pb2 import VizEvent

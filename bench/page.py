@@ -16,8 +16,8 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from bench.harness.daemon import Daemon
-from tests.page.browser import Page, open_page
-from tests.page.cluster import Cluster
+from tests.support.page.chromium import Page, open_page
+from tests.support.processes.simulator import Cluster
 
 SETTLE_S = 3.0
 """The time between the first data and the start of a measurement, which excludes the first drawing of the page."""

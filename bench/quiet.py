@@ -97,7 +97,7 @@ def _check(rounds: int, _: float) -> Iterator[str]:
 
 def _page(rounds: int, seconds: float) -> Iterator[str]:
     """Measure in turn with and without the page, which receives the events of the same cluster."""
-    from tests.page.browser import open_page  # It needs Chromium, and the other rows do not.
+    from tests.support.page.chromium import open_page  # It needs Chromium, and the other rows do not.
 
     added = []
     with ExitStack() as stack:

@@ -10,7 +10,6 @@ import argparse
 import asyncio
 import contextlib
 import random
-import re
 import sys
 import time
 from collections import Counter
@@ -26,9 +25,10 @@ from websockets.exceptions import ConnectionClosed, InvalidStatus
 
 from bench.harness.daemon import Daemon, rss_bytes
 from bench.harness.figures import MIB
+from tests.support.log_lines import unexplained
 from vizd.sim.scenarios import SCENARIOS
 
-__all__ = ["main", "slope_mib_per_h", "unexplained"]
+__all__ = ["main", "slope_mib_per_h"]
 
 NODES = 5
 SAMPLE_EVERY_S = 5.0
@@ -44,18 +44,6 @@ CALM_TIMEOUT_S = 20.0
 TOKEN = "soak-viewer"
 PUBLISH_TOKEN = "soak-node"
 
-EXPLAINED = {
-    "the daemon starts, drains and stops": r" info  service +(listening: http|draining: |stopped$)",
-    "dashboards disconnect, stall or are closed": (
-        r" info  dashboard .* disconnected after .*, close code (1000|1001|1006|1011|4008) "
-    ),
-    # 1011 is the close code of clients that this program cancels at the end.
-    "nodes disconnect": r" info  publish .* disconnected after [\d,]+ events: ",
-    "the scenarios, and nodes that disconnect, cause findings and incidents": r"^\S+Z \w+ +(findings|incidents) ",
-    "a script guesses tokens": r" warn  \S+ +invalid tokens since the last report: \d+; last address: ",
-    "the log reaches its limit in bytes": r" the log keeps [\d.]+ minutes",
-}
-"""The expected log lines: their cause, and a pattern. All other lines are faults."""
 
 PATHS = (
     "/metrics", "/api/stats", "/api/history?limit=2000", "/api/state", "/api/timeline", "/api/coverage", "/api/insight",
@@ -215,12 +203,6 @@ def slope_mib_per_h(samples: Sequence[Sample]) -> float:
     mean_s = sum(each.at_s for each in samples) / len(samples)
     spread = sum((each.at_s - mean_s) ** 2 for each in samples)
     return sum((each.at_s - mean_s) * each.rss_bytes for each in samples) / spread / MIB * 3_600
-
-
-def unexplained(lines: Sequence[str]) -> list[str]:
-    """Return the lines that no pattern of ``EXPLAINED`` matches."""
-    known = re.compile("|".join(f"(?:{pattern})" for pattern in EXPLAINED.values()))
-    return [line for line in lines if not known.search(line)]
 
 
 def _sample(daemon: Daemon, began_s: float) -> Sample:

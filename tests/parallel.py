@@ -9,6 +9,7 @@ installed counts as failed.
 
 import argparse
 import faulthandler
+import gc
 import io
 import multiprocessing
 import os
@@ -24,7 +25,7 @@ from pathlib import Path
 from twisted.trial.reporter import Reporter
 from twisted.trial.runner import TestLoader, TrialRunner
 
-from bench.programs import MissingProgramError
+from tests.support.programs import MissingProgramError
 
 PROCESSES_PER_CORE = 3
 """More than one, because tests also wait for processes, sockets and browsers."""
@@ -71,6 +72,8 @@ def _run_group(names: Sequence[str], directory: str) -> Result:
     # A shell ignores these in background jobs, and the programs that tests start would inherit that.
     for number in (signal.SIGINT, signal.SIGQUIT, signal.SIGHUP):
         signal.signal(number, signal.SIG_DFL)
+    # Many tests keep large numbers of parsed events. By default the collector visits them again and again.
+    gc.set_threshold(50_000)
     began_s, report = time.monotonic(), io.StringIO()
     with tempfile.TemporaryFile("a+", errors="replace") as errors, os.fdopen(os.dup(2), "w") as terminal:
 

@@ -3,8 +3,8 @@
 from twisted.internet.task import Clock
 from twisted.trial.unittest import SynchronousTestCase
 
-from tests.eventlog.drafts import received
-from tests.stream.made import memory_log
+from tests.support.eventlog.drafts import received
+from tests.support.events.decoded import memory_log
 from vizd.coalescer import Coalescer
 from vizd.eventlog.window import Window
 from vizd.eventlog.window_builder import WindowBuilder

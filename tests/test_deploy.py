@@ -12,7 +12,7 @@ from pathlib import Path
 import yaml
 from twisted.trial.unittest import SynchronousTestCase
 
-from bench.programs import program
+from tests.support.programs import program
 from vizd.config.options import OPTIONS, Config
 from vizd.daemon.systemd import MESSAGES_PER_WATCHDOG
 from vizd.monitoring.health import MAX_LATE_S

@@ -4,12 +4,12 @@ from typing import Any, cast
 
 from twisted.trial.unittest import SynchronousTestCase
 
-from tests.eventlog.machine import now
-from tests.eventlog.test_memory import seal_early
-from tests.logged_cluster import LoggedCluster
-from tests.state.newest.test_keyframe import everything
-from tests.state.windows import mark
-from tests.stream.made import Made, fsyncs, made
+from tests.support.eventlog.small_blocks import seal_early
+from tests.support.eventlog.state_machine import now
+from tests.support.events.decoded import WindowEvent, fsyncs, window_event
+from tests.support.folds.logged_cluster import LoggedCluster
+from tests.support.folds.state_model import view_contents
+from tests.support.folds.windows import mark
 from vizd import folds
 from vizd.eventlog.memory import MemoryLog
 from vizd.eventlog.segment import Segment
@@ -54,7 +54,7 @@ class FoldsTests(SynchronousTestCase):
         self.windows: list[Window] = []
         self.log.listen(self.windows.append)
 
-    def add(self, events: list[Made] | None = None, *marks: PublisherMark, length_ms: int = 50) -> None:
+    def add(self, events: list[WindowEvent] | None = None, *marks: PublisherMark, length_ms: int = 50) -> None:
         events = events or []
         facets, fragments = [facet for facet, _ in events], [text for _, text in events]
         self.log.append(WindowDraft(self.log.head.end_ms or 1_000, length_ms, facets, fragments, marks))
@@ -109,9 +109,9 @@ class FoldsTests(SynchronousTestCase):
         for end_s in (5, 20):
             cluster = LoggedCluster(incident_end_ms=end_s * 1_000)
             cluster.connect(1, 2)
-            cluster.happen([made("Swim.Confirm", node=2)])
+            cluster.happen([window_event("Swim.Confirm", node=2)])
             cluster.wait(3)
-            cluster.happen([made("Swim.Alive", node=2)])
+            cluster.happen([window_event("Swim.Alive", node=2)])
             cluster.wait(end_s - 1)
             self.assertEqual(len(cluster.folds.incidents.open_incidents()), 1)
             cluster.wait(2)
@@ -152,7 +152,7 @@ class FoldsTests(SynchronousTestCase):
         )
 
     def test_the_state_is_truncated_after_windows_that_could_not_be_read(self) -> None:
-        self.add([made("Swim.Alive", node=1)])
+        self.add([window_event("Swim.Alive", node=1)])
         for _ in range(3):
             self.add(fsyncs(1))
         again = Folds(self.MAX_AGE_MS)
@@ -174,28 +174,28 @@ class FoldsTests(SynchronousTestCase):
         self.assertEqual([node["lost"] for node in self.folds.coverage.describe_nodes()], [[]])
 
     def test_gauges_expire_with_the_log(self) -> None:
-        self.add([*fsyncs(1), made("Swim.Alive", node=1)])
+        self.add([*fsyncs(1), window_event("Swim.Alive", node=1)])
         self.add(length_ms=self.MAX_AGE_MS)
         self.assertEqual(len(self.folds.projection), 2)
         self.add(length_ms=1)
         self.assertEqual(len(self.folds.projection), 1)
 
     def test_a_keyframe_is_the_state_at_the_time_of_the_request(self) -> None:
-        self.add([*fsyncs(1), made("Swim.Alive", node=1)], mark(1, connected=True, events=2))
-        keyframe, before = self.folds.state_pieces(), everything(self.folds.projection.view())
-        self.add([*fsyncs(1, node=2), made("Swim.Leave", node=1)])
+        self.add([*fsyncs(1), window_event("Swim.Alive", node=1)], mark(1, connected=True, events=2))
+        keyframe, before = self.folds.state_pieces(), view_contents(self.folds.projection.view())
+        self.add([*fsyncs(1, node=2), window_event("Swim.Leave", node=1)])
         restored = self.folds.new_projection()
         for _ in restore_projection(restored, keyframe):
             pass
-        self.assertEqual(everything(restored.view()), before)
+        self.assertEqual(view_contents(restored.view()), before)
         for _ in range(2):
             self.add(length_ms=self.MAX_AGE_MS)
         for window in self.windows[1:]:
             restored.fold(window)
-        self.assertEqual(everything(restored.view()), everything(self.folds.projection.view()))
+        self.assertEqual(view_contents(restored.view()), view_contents(self.folds.projection.view()))
 
     def test_the_timeline_includes_a_publisher_from_its_first_window_on(self) -> None:
-        spoken_of = [made("Swim.Alive", node=node) for node in range(Timeline.MAX_NODES)]
+        spoken_of = [window_event("Swim.Alive", node=node) for node in range(Timeline.MAX_NODES)]
         self.add(spoken_of, mark(5_000, connected=True, events=len(spoken_of)))
         for _ in range(2):
             self.add(fsyncs(1, node=7_000), mark(7_000, connected=True, events=1))

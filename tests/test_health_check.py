@@ -8,8 +8,8 @@ from pathlib import Path
 
 from twisted.trial.unittest import SynchronousTestCase
 
-from tests.access.authority import Authority
-from tests.system.process import TIMEOUT_S, Daemon, environment
+from tests.support.certificates import Authority
+from tests.support.processes.daemon import TIMEOUT_S, Daemon, environment
 from vizd.config.options import OPTIONS
 from vizd.health_check import daemon_address, unhealthy_reason
 

@@ -4,6 +4,7 @@ import ast
 import graphlib
 import importlib.util
 import json
+import re
 import subprocess
 import sys
 from collections.abc import Iterator
@@ -78,6 +79,11 @@ EXCEPTIONS = {"vizd.eventlog.zstd": {"threading"}}
 """The module starts no thread, but several threads use it."""
 NOT_LOADED_WITH_PURE = ("autobahn", "grpc", "sqlite3", "twisted", "txaio", "vizd.client", "vizd.ingest", "vizd.web")
 
+WITH_OWN_SUPPORT = ("tests.bench", "tests.docs", "tests.recipes", "tests.released")
+"""These tests are not about a package of ``vizd``. Code that only one of the folders needs stays in it."""
+USERS_OF_BENCH = ("tests.bench", "tests.docs", "tests.system.test_invariants")
+"""The tests that check or run a benchmark."""
+
 
 def modules(package: str = "") -> Iterator[Path]:
     """Yield the files of a package, or of ``vizd``, without nested packages and generated files."""
@@ -100,7 +106,11 @@ def tree_of(path: Path) -> ast.Module:
 
 @cache
 def import_statements(path: Path) -> list[ast.AST]:
-    return [node for node in ast.walk(tree_of(path)) if isinstance(node, ast.Import | ast.ImportFrom)]
+    """Return the imports anywhere in a file. Only these statements are parsed, which takes a tenth of the time."""
+    found = re.findall(
+        r"(?m)^ *((?:from [\w.]+ )?import (?:\([^)]*\)|[\w., ]+(?=$|#)))", path.read_text(encoding="utf-8")
+    )
+    return list(ast.parse("\n".join(found)).body)
 
 
 def imports(path: Path, is_anywhere: bool = True) -> Iterator[str]:
@@ -162,6 +172,41 @@ class ImportGraph(TestCase):
                 imported = {name.split(".")[0] for name in imports(path)}
                 permitted = EXCEPTIONS.get(name_of(path), set())
                 self.assertEqual(imported & FORBIDDEN_IN_PURE, permitted, name_of(path))
+
+
+class TestsAndBenchmarks(TestCase):
+    def imported(self, folder: str, package: str) -> list[tuple[str, str]]:
+        """Return each module of a folder with each name that it imports from a package."""
+        found = []
+        for path in sorted((ROOT.parent / folder).rglob("*.py")):
+            for node in import_statements(path) if "node_modules" not in path.parts else ():
+                prefix = f"{node.module}." if isinstance(node, ast.ImportFrom) else ""
+                found += [(name_of(path), prefix + each.name) for each in node.names]
+        self.assertNotEqual(found, [])
+        return [(module, name) for module, name in found if is_within(name, package)]
+
+    def test_tests_import_support_code_and_never_each_other(self) -> None:
+        for module, name in self.imported("tests", "tests"):
+            is_own = any(is_within(module, each) and is_within(name, each) for each in WITH_OWN_SUPPORT)
+            is_allowed = is_within(name, "tests.support") or is_own or module == "tests.test_parallel"
+            self.assertTrue(is_allowed and ".test_" not in name, f"{module}: {name}")
+
+    def test_support_code_is_in_its_package(self) -> None:
+        for path in (ROOT.parent / "tests").rglob("*.py"):
+            if not path.name.startswith(("test_", "__init__")) and "node_modules" not in path.parts:
+                places = ("tests.support", "tests.parallel", *WITH_OWN_SUPPORT)
+                self.assertTrue(any(is_within(name_of(path), each) for each in places), path)
+
+    def test_benchmarks_import_only_the_support_code_of_tests(self) -> None:
+        for module, name in self.imported("bench", "tests"):
+            self.assertTrue(is_within(name, "tests.support"), f"{module}: {name}")
+
+    def test_only_the_tests_of_benchmarks_import_them(self) -> None:
+        for module, name in self.imported("tests", "bench"):
+            self.assertTrue(any(is_within(module, each) for each in USERS_OF_BENCH), f"{module}: {name}")
+
+    def test_property_tests_have_the_settings_of_the_project(self) -> None:
+        self.assertEqual(self.imported("tests", "hypothesis.given"), [("tests.support.search", "hypothesis.given")])
 
 
 class FreshInterpreter(TestCase):

@@ -13,7 +13,7 @@ from pathlib import Path
 from twisted.trial.unittest import TestCase
 from uv import find_uv_bin
 
-from bench.programs import program
+from tests.support.programs import program
 from vizd import __version__
 
 ROOT = Path(__file__).parents[1]

@@ -21,7 +21,7 @@ class Tests(unittest.TestCase):
 """
 _SKIPPED_TESTS = """
 import os, unittest
-from bench.redis_server import RedisServer
+from tests.support.processes.redis_server import RedisServer
 
 class Tests(unittest.TestCase):
     def test_right(self):

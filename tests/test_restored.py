@@ -4,18 +4,15 @@ import json
 import random
 from typing import Any, cast
 
-from hypothesis import given
 from hypothesis import strategies as st
 from twisted.logger import ILogObserver, LogEvent, formatEvent, globalLogPublisher
 from twisted.trial.unittest import SynchronousTestCase
 
-from tests.insight.rules.test_shard_writes import elected, stepped_down
-from tests.insight.test_fold import HASTY, LOUD, SPICES, spiced
-from tests.restored import MAX_AGE_MS, Keyframes, answers, fold
-from tests.search import examples
-from tests.state.streams import Chronicle, Step, steps
-from tests.state.windows import Windows, mark
-from tests.stream.made import Made, fsyncs, made
+from tests.support.events.decoded import WindowEvent, elected, fsyncs, stepped_down, window_event
+from tests.support.folds.restored import MAX_AGE_MS, Keyframes, answers, fold
+from tests.support.folds.strategies import HASTY, LOUD, SPICES, Step, WindowWriter, spiced, steps
+from tests.support.folds.windows import Windows, mark
+from tests.support.search import examples, given
 from vizd.eventlog.window import PublisherMark, Window
 from vizd.events.catalogue import KINDS
 from vizd.folds import PART_RETENTION_MS, Folds
@@ -72,22 +69,22 @@ class AnyLogTests(SynchronousTestCase):
     @examples(25)
     @given(steps(KINDS, max_size=15), st.lists(SPICES, min_size=1, max_size=5), st.integers())
     def test_any_log_with_slow_keyframes(self, log: list[Step], spices: list[dict[str, Any]], seed: int) -> None:
-        self.check(spiced(Chronicle().windows(log), spices), 600_000, seed, is_slow=True)
+        self.check(spiced(WindowWriter().windows(log), spices), 600_000, seed, is_slow=True)
 
     @examples(25)
     @given(steps(LOUD, max_size=20), st.lists(SPICES, min_size=1, max_size=5), st.integers())
     def test_findings_with_slow_keyframes(self, log: list[Step], spices: list[dict[str, Any]], seed: int) -> None:
-        self.check(spiced(Chronicle().windows(log), spices), 600_000, seed, is_slow=True)
+        self.check(spiced(WindowWriter().windows(log), spices), 600_000, seed, is_slow=True)
 
     @examples(15)
     @given(steps(KINDS, max_size=15), st.lists(SPICES, min_size=1, max_size=5), st.integers(0, 20_000), st.integers())
     def test_any_log(self, log: list[Step], spices: list[dict[str, Any]], kept_ms: int, seed: int) -> None:
-        self.check(spiced(Chronicle().windows(log), spices), kept_ms, seed)
+        self.check(spiced(WindowWriter().windows(log), spices), kept_ms, seed)
 
     @examples(25)
     @given(steps(LOUD, max_size=20), st.lists(SPICES, min_size=1, max_size=5), st.integers(0, 60_000), st.integers())
     def test_findings(self, log: list[Step], spices: list[dict[str, Any]], kept_ms: int, seed: int) -> None:
-        self.check(spiced(Chronicle().windows(log), spices), kept_ms, seed)
+        self.check(spiced(WindowWriter().windows(log), spices), kept_ms, seed)
 
     @examples(15)
     @given(steps(LOUD, max_size=20), st.lists(SPICES, min_size=1, max_size=5), st.integers(0, 20_000), st.integers())
@@ -98,7 +95,7 @@ class AnyLogTests(SynchronousTestCase):
             (Shards, "MAX_SHARDS", 2), (Statuses, "MAX_CHANGES", 3),
         ):  # fmt: skip
             self.patch(owner, name, bound)
-        self.check(spiced(Chronicle().windows(log), spices), kept_ms, seed)
+        self.check(spiced(WindowWriter().windows(log), spices), kept_ms, seed)
 
     @examples(8)
     @given(
@@ -106,7 +103,7 @@ class AnyLogTests(SynchronousTestCase):
     )
     def test_logs_of_hours(self, log: list[Step], slower: int, kept_ms: int, seed: int, alone: bool) -> None:
         log = [(moved_ms * slower, length_ms, happenings) for moved_ms, length_ms, happenings in log]
-        self.check(list(Chronicle().windows(log)), kept_ms, seed, alone=alone)
+        self.check(list(WindowWriter().windows(log)), kept_ms, seed, alone=alone)
 
 
 class Parts(SynchronousTestCase):
@@ -114,7 +111,7 @@ class Parts(SynchronousTestCase):
 
     def setUp(self) -> None:
         self.folds, self.keyframes, self.windows = Folds(MAX_AGE_MS, HASTY), Keyframes(), Windows()
-        life = [elected(), made("Swim.Suspect", node=2), made("Wal.Fsync", node=1, ms=50), *fsyncs(20)]
+        life = [elected(), window_event("Swim.Suspect", node=2), window_event("Wal.Fsync", node=1, ms=50), *fsyncs(20)]
         for second in range(30, 40):
             marks = [mark(1, events=len(life), connected=True), mark(2, lost=1, connected=second % 2 == 0)]
             fold(self.folds, self.windows.make(1_000 * second, [*life, stepped_down()], marks), 600_000)
@@ -202,7 +199,7 @@ class DueTests(SynchronousTestCase):
     def setUp(self) -> None:
         self.folds, self.keyframes, self.windows = Folds(MAX_AGE_MS), Keyframes(), Windows()
 
-    def happen(self, at_ms: int, *events: Made, marks: tuple[PublisherMark, ...] = ()) -> Window:
+    def happen(self, at_ms: int, *events: WindowEvent, marks: tuple[PublisherMark, ...] = ()) -> Window:
         window = self.windows.make(at_ms, events, marks or [mark(1, events=len(events))])
         fold(self.folds, window, 5_000)
         return window
@@ -222,8 +219,8 @@ class DueTests(SynchronousTestCase):
         self.assertEqual(restored.insight.findings(), [finding])
 
     def test_a_node_that_had_left_is_no_finding(self) -> None:
-        self.happen(10_000, made("Swim.Leave", node=2), marks=(mark(1, events=1), mark(2, connected=True)))
-        self.happen(10_100, made("Swim.Leave", node=2))
+        self.happen(10_000, window_event("Swim.Leave", node=2), marks=(mark(1, events=1), mark(2, connected=True)))
+        self.happen(10_100, window_event("Swim.Leave", node=2))
         self.draw()
         self.keyframes.make_all()
         restored, _ = self.keyframes.restored()
@@ -233,8 +230,8 @@ class DueTests(SynchronousTestCase):
         self.assertEqual([each.rule for each in restored.insight.findings()], [])
 
     def test_nodes_are_forgotten_in_the_same_order(self) -> None:
-        self.happen(10_000, made("Swim.Suspect", node=2), made("Swim.Leave", node=3))
-        self.happen(10_100, made("Swim.Leave", node=2))
+        self.happen(10_000, window_event("Swim.Suspect", node=2), window_event("Swim.Leave", node=3))
+        self.happen(10_100, window_event("Swim.Leave", node=2))
         self.draw()
         self.keyframes.make_all()
         restored, _ = self.keyframes.restored()

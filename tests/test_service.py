@@ -10,9 +10,9 @@ from twisted.internet.threads import blockingCallFromThread, deferToThread
 from twisted.trial.unittest import TestCase
 from websockets.sync.client import connect
 
-from tests.events.build import event_of
-from tests.stream.made import said
-from tests.system.process import Publisher, close_of, hear, hear_events
+from tests.support.events.decoded import event_json
+from tests.support.events.protobuf import event_of
+from tests.support.processes.daemon import Publisher, close_of, hear, hear_events
 from vizd.config.options import Config
 from vizd.eventlog.window import PublisherMark
 from vizd.service import CannotStart, Vizd
@@ -48,7 +48,7 @@ class ServiceTests(TestCase):
         return await deferToThread(do)
 
     def publish(self, node: Publisher, first: int) -> None:
-        node.send([event_of(said("Wal.Fsync", ts=1, node=1, ms=first))])
+        node.send([event_of(event_json("Wal.Fsync", ts=1, node=1, ms=first))])
         node.wait_stored()
 
     async def test_setting_the_clock_by_hours_does_not_change_the_times_of_the_log(self) -> None:
@@ -97,7 +97,7 @@ class ServiceTests(TestCase):
             with self.watch() as ws:
                 hear(ws)
                 node = Publisher(self.vizd.grpc_port, 1, "one")
-                node.send([event_of(said("Wal.Fsync", ts=1, node=1, ms=number)) for number in range(100)])
+                node.send([event_of(event_json("Wal.Fsync", ts=1, node=1, ms=number)) for number in range(100)])
                 hear_events(ws, 100)
                 reactor.callFromThread(self.vizd.stopService)
                 closing = threading.Thread(target=lambda: heard.update(ws=close_of(ws)))

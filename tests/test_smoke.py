@@ -20,8 +20,8 @@ from twisted.internet.defer import ensureDeferred
 from twisted.trial.unittest import TestCase
 from websockets.sync.client import connect
 
-from tests.access.authority import Authority
-from tests.system.process import TWISTD, Daemon, hear
+from tests.support.certificates import Authority
+from tests.support.processes.daemon import TWISTD, Daemon, hear
 from vizd.cli.main import main, vizctl
 from vizd.client.messages import Connected
 from vizd.client.tx.subscriber import TxSubscriber

@@ -5,7 +5,7 @@ import sys
 
 from twisted.trial.unittest import SynchronousTestCase
 
-from tests.system.process import TIMEOUT_S, environment
+from tests.support.processes.daemon import TIMEOUT_S, environment
 
 _PROGRAM = """
 import sys

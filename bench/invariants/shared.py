@@ -11,8 +11,8 @@ from pathlib import Path
 from random import Random
 
 from bench.harness.daemon import Daemon
-from bench.proxy import Proxy
-from bench.redis_server import RedisServer
+from tests.support.processes.redis_server import RedisServer
+from tests.support.tcp_proxy import Proxy
 
 __all__ = ["SHARED_FAULTS", "SharedLives"]
 

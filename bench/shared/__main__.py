@@ -18,9 +18,9 @@ from multiprocessing.connection import Connection
 from typing import Any
 
 from bench.harness.daemon import cpu_s
-from bench.redis_server import RedisServer
 from bench.shared.flood import HEAD, flood
 from bench.shared.late import late
+from tests.support.processes.redis_server import RedisServer
 
 __all__ = ["main"]
 

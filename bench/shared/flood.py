@@ -14,7 +14,7 @@ from itertools import cycle, islice
 
 from bench.harness.daemon import cpu_s
 from bench.harness.simulated import NODES, SHARDS, START_MS, TICK_MS, SimulatedMessages
-from bench.redis_server import RedisServer
+from tests.support.processes.redis_server import RedisServer
 from vizd.eventlog.redis.entry import pack_draft
 from vizd.eventlog.redis.reader import FIRST_ID, PAGE_ENTRIES
 from vizd.eventlog.redis.scripts import APPEND, CLAIM, LOG, OPEN, STREAM, daemon_key

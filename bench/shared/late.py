@@ -11,7 +11,7 @@ from bench.harness.daemon import Daemon, rss_bytes
 from bench.harness.fresh import in_fresh_process
 from bench.harness.logged import Filler
 from bench.harness.simulated import NODES
-from bench.redis_server import RedisServer
+from tests.support.processes.redis_server import RedisServer
 from vizd.config.options import Config
 from vizd.eventlog.redis.scripts import FOLDS, KEYFRAMES, STREAM
 

@@ -8,15 +8,14 @@ import os
 import subprocess
 import sys
 import tempfile
-import time
-from collections.abc import Callable, Iterator, Mapping
-from contextlib import contextmanager
+from collections.abc import Iterator, Mapping
 from dataclasses import dataclass
 from pathlib import Path
 
-__all__ = ["LIMITS", "Limit", "check_durations", "is_recording", "record_duration", "timed"]
+from tests.support.durations import FILE_VARIABLE
 
-_FILE_VARIABLE = "BENCH_DURATIONS_FILE"
+__all__ = ["LIMITS", "Limit", "check_durations"]
+
 _ROOT = Path(__file__).parents[2]
 _TESTS_TIMEOUT_S = 600
 
@@ -31,7 +30,7 @@ class Limit:
 
 
 LIMITS = {
-    "bad-network": Limit("a pong while other peers have a bad network", 1.0, "tests.faults"),
+    "bad-network": Limit("a pong while other peers have a bad network", 1.0, "tests.system.faults"),
     "http-flood": Limit("a pong during a flood of the HTTP port", 3.0, "tests.web.test_limits"),
     "grpc-flood": Limit("an ack during a flood of the gRPC port", 3.0, "tests.ingest.test_limits.Floods"),
     "grpc-tokens": Limit("an ack during 1,000 calls with invalid tokens", 1.0, "tests.ingest.test_access"),
@@ -47,26 +46,6 @@ LIMITS = {
     "simulator-stop": Limit("stopping the simulator without a daemon", 1.0, "tests.sim.test_runner"),
     "simulator-stop-hung": Limit("the same if the daemon has stopped or hangs", 3.0, "tests.sim.test_runner"),
 }
-
-
-def is_recording() -> bool:
-    """Return whether this process runs tests for ``check_durations``."""
-    return _FILE_VARIABLE in os.environ
-
-
-def record_duration(name: str, seconds: float) -> None:
-    """Record a duration for the limit with this name."""
-    if is_recording():
-        with Path(os.environ[_FILE_VARIABLE]).open("a") as file:
-            file.write(f"{name} {seconds}\n")
-
-
-@contextmanager
-def timed(name: str, clock: Callable[[], float] = time.monotonic) -> Iterator[None]:
-    """Record the duration of the block for the limit with this name."""
-    began_s = clock()
-    yield
-    record_duration(name, clock() - began_s)
 
 
 def check_durations(limits: Mapping[str, Limit] = LIMITS) -> Iterator[tuple[str, bool]]:
@@ -89,7 +68,7 @@ def _longest_durations(tests: str) -> tuple[dict[str, float], str]:
         file.touch()
         ran = subprocess.run(
             [sys.executable, "-m", "twisted.trial", "--reporter=text", f"--temp-directory={place}/trial", tests],
-            cwd=_ROOT, env=os.environ | {_FILE_VARIABLE: str(file)}, stdout=subprocess.PIPE, stderr=subprocess.STDOUT,
+            cwd=_ROOT, env=os.environ | {FILE_VARIABLE: str(file)}, stdout=subprocess.PIPE, stderr=subprocess.STDOUT,
             text=True, timeout=_TESTS_TIMEOUT_S, check=False,
         )  # fmt: skip
         longest_s: dict[str, float] = {}

@@ -11,7 +11,7 @@ from cryptography.hazmat.primitives.asymmetric import ec
 from cryptography.x509.oid import NameOID
 from twisted.trial.unittest import SynchronousTestCase
 
-from tests.access.authority import Authority, key_pem
+from tests.support.certificates import Authority, key_pem
 from vizd.access.certificates import (
     MAX_PEM_BYTES,
     check_key_matches,

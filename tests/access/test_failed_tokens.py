@@ -3,7 +3,7 @@
 from twisted.internet.task import Clock
 from twisted.trial.unittest import SynchronousTestCase
 
-from tests.access.logged import logged
+from tests.support.log_lines import logged
 from vizd.access.tokens import LOG_EVERY_S, MAX_BURST, FailedTokens
 
 

@@ -1,9 +1,9 @@
 """Tests of ``vizd.access.forwarded``."""
 
-from hypothesis import given
 from hypothesis import strategies as st
 from twisted.trial.unittest import SynchronousTestCase
 
+from tests.support.search import given
 from vizd.access.forwarded import MAX_PROXIES, MAX_READ_CHARS, Client, find_client, parse_network
 
 TRUSTED = frozenset(map(parse_network, ("127.0.0.1", "10.0.0.0/8", "fd00::/8")))

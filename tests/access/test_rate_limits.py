@@ -1,10 +1,10 @@
 """Tests of ``vizd.access.rate_limits``."""
 
-from hypothesis import given
 from hypothesis import strategies as st
 from twisted.internet.task import Clock
 from twisted.trial.unittest import SynchronousTestCase
 
+from tests.support.search import given
 from vizd.access.rate_limits import RateLimits, client_network
 
 

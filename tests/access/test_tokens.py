@@ -4,13 +4,13 @@ import os
 import threading
 from pathlib import Path
 
-from hypothesis import given
 from hypothesis import strategies as st
 from twisted.internet.task import Clock
 from twisted.logger import LogLevel
 from twisted.trial.unittest import SynchronousTestCase
 
-from tests.access.logged import logged
+from tests.support.log_lines import logged
+from tests.support.search import given
 from vizd.access.tokens import CHECK_EVERY_S, LOG_EVERY_S, MAX_FILE_BYTES, MAX_TOKENS, TokenFile
 
 

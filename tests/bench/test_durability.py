@@ -7,7 +7,7 @@ from pathlib import Path
 
 from twisted.trial.unittest import SynchronousTestCase
 
-from tests.system.process import environment
+from tests.support.processes.daemon import environment
 
 TIMEOUT_S = 400
 ROOT = Path(__file__).parents[2]

@@ -8,7 +8,7 @@ from bench.invariants.check import Checked
 from bench.invariants.kinds import KINDS, plans
 from bench.invariants.log import Log
 from bench.invariants.run import MIB, Options, Ran, Sample
-from tests.bench.made import FORMS, WINDOWS, batches, changed, gap, opened, windows
+from tests.bench.transcripts import FORMS, WINDOWS, batches, changed, gap, opened, windows
 
 OPTIONS = Options(
     seconds=600, clients=2, rate=10, nodes=2, seed=1, buffer_mb=16, retention_s=0, max_events_per_s=5

@@ -7,7 +7,7 @@ from twisted.trial.unittest import SynchronousTestCase
 
 from bench.harness.filters import Asked
 from bench.invariants.transcript import Batch, Record, ids_of
-from tests.bench.made import (
+from tests.bench.transcripts import (
     EVERYTHING,
     HEAT,
     WINDOWS,

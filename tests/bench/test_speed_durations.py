@@ -10,7 +10,7 @@ from bench.speed.durations import LIMITS, Limit, check_durations
 
 _TESTS = """
 import unittest
-from bench.speed import durations
+from tests.support import durations
 
 class Tests(unittest.TestCase):
     def test_three_steps(self):

@@ -3,11 +3,11 @@
 import struct
 from array import array
 
-from hypothesis import given
 from hypothesis import strategies as st
 from twisted.trial.unittest import SynchronousTestCase
 
 from bench.speed.frames import HEAD_BYTES, Stream
+from tests.support.search import given
 from vizd.stream.encoding import JSON, MESSAGEPACK
 
 START_MS, END_MS, NOW_MS = 1_765_000_000_000, 1_765_000_000_050, 1_765_000_000_057.5

@@ -4,7 +4,7 @@ from typing import Any
 
 from twisted.trial.unittest import SynchronousTestCase
 
-from tests.stream.made import said
+from tests.support.events.decoded import event_json
 from vizd.cli.event_text import SHORT_TYPES, event_text, subject_text
 from vizd.events.catalogue import KINDS
 from vizd.events.samples import sample
@@ -24,22 +24,25 @@ class EventTextTests(SynchronousTestCase):
     def test_events_have_a_short_text(self) -> None:
         for event, text in (
             (
-                said("Raft.VoteGranted", publisher=2, shard=7, term=19, **{"from": 5}),
+                event_json("Raft.VoteGranted", publisher=2, shard=7, term=19, **{"from": 5}),
                 "Raft | s7 | N5 grants N2, term 19",
             ),
-            (said("Raft.StepDown", publisher=2, shard=7, term=17), "Raft | s7 | N2 steps down, term 17"),
-            (said("Swim.Confirm", node=5), "Swim | N5 | confirmed dead"),
-            (said("Lsm.FlushTriggered", node=3, reason="WalAge"), "Lsm | N3 | flush requested: WAL old"),
-            (said("Lsm.FlushComplete", node=3, bytes=64_000_000), "Lsm | N3 | flush done, 64 MB"),
-            (said("Compaction.Progress", node=3, level=0, pct=62), "Comp | N3 | L0 to L1 62%"),
+            (event_json("Raft.StepDown", publisher=2, shard=7, term=17), "Raft | s7 | N2 steps down, term 17"),
+            (event_json("Swim.Confirm", node=5), "Swim | N5 | confirmed dead"),
+            (event_json("Lsm.FlushTriggered", node=3, reason="WalAge"), "Lsm | N3 | flush requested: WAL old"),
+            (event_json("Lsm.FlushComplete", node=3, bytes=64_000_000), "Lsm | N3 | flush done, 64 MB"),
+            (event_json("Compaction.Progress", node=3, level=0, pct=62), "Comp | N3 | L0 to L1 62%"),
             (
-                said("Compaction.Finish", node=1, level=2, in_bytes=1_200, out_bytes=198),
+                event_json("Compaction.Finish", node=1, level=2, in_bytes=1_200, out_bytes=198),
                 "Comp | N1 | L2 to L3 done, 1.2 KB into 198 B",
             ),
-            (said("Compaction.GuardRebalance", old_guard_count=6, new_guard_count=9), "Comp | N0 | L0 guards, 6 to 9"),
-            (said("Wal.Fsync", node=1, ms=1_240), "Wal | N1 | fsync 1,240 ms"),
-            (said("Cache", name="blo\x07ck", hit_ratio=0.5), "Cache | N1 | blo\\x07ck cache, 0.50 hit"),
-            (said("SlotHeat", node=1, slot=4, heat=None), "Heat | N1 | L0 slot 4 heat -"),
+            (
+                event_json("Compaction.GuardRebalance", old_guard_count=6, new_guard_count=9),
+                "Comp | N0 | L0 guards, 6 to 9",
+            ),
+            (event_json("Wal.Fsync", node=1, ms=1_240), "Wal | N1 | fsync 1,240 ms"),
+            (event_json("Cache", name="blo\x07ck", hit_ratio=0.5), "Cache | N1 | blo\\x07ck cache, 0.50 hit"),
+            (event_json("SlotHeat", node=1, slot=4, heat=None), "Heat | N1 | L0 slot 4 heat -"),
         ):
             self.assertEqual(line(event), text)
 

@@ -5,11 +5,11 @@ import signal
 from pathlib import Path
 from typing import Any
 
-from bench.redis_server import RedisServer
-from tests.access.authority import Authority
-from tests.cli.test_vizctl import Case
-from tests.client.peer import ScriptedPeer, store_all
-from tests.system.process import TIMEOUT_S, Daemon, Publisher
+from tests.support.certificates import Authority
+from tests.support.grpc.scripted_peer import ScriptedPeer, store_all
+from tests.support.processes.daemon import TIMEOUT_S, Daemon, Publisher
+from tests.support.processes.redis_server import RedisServer
+from tests.support.processes.vizctl import VizctlCase
 from vizd.client.credentials import tls_credentials
 from vizd.client.publisher import Publisher as Client
 from vizd.wire.vizd_pb2 import SWIM_KIND_CONFIRM, SwimEvt, VizEvent
@@ -19,9 +19,9 @@ def members(daemon: Daemon) -> dict[int, Any]:
     return {each["node"]: each for each in daemon.get("/api/cluster")[1]["statuses"] if "node" in each}
 
 
-class ForgetCase(Case):
+class ForgetCase(VizctlCase):
     def setUp(self) -> None:
-        """Do not start the daemon of ``Case``."""
+        """Do not start the daemon of ``VizctlCase``."""
 
     def start_daemon(self, *options: str) -> Daemon:
         daemon = Daemon(*options)

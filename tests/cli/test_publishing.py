@@ -2,18 +2,18 @@
 
 from pathlib import Path
 
-from tests.access.authority import Authority
-from tests.cli.test_vizctl import NAME, Case
-from tests.client.peer import ScriptedPeer, store_all
-from tests.sim.test_main import run as simulate
-from tests.system.process import Daemon
+from tests.support.certificates import Authority
+from tests.support.grpc.scripted_peer import ScriptedPeer, store_all
+from tests.support.processes.daemon import Daemon
+from tests.support.processes.simulator import run_simulator as simulate
+from tests.support.processes.vizctl import NAME, VizctlCase
 from vizd.cli import options as options_module
 from vizd.cli.options import CommonOptions, connected_nodes_over_http
 from vizd.client.publisher import Publisher
 from vizd.wire.vizd_pb2 import SWIM_KIND_ALIVE, SwimEvt, VizEvent
 
 
-class ConnectedNodesTests(Case):
+class ConnectedNodesTests(VizctlCase):
     """Node 1 is connected."""
 
     def setUp(self) -> None:
@@ -131,11 +131,11 @@ class ConnectedNodesTests(Case):
         self.assertIsNone(connected_nodes_over_http(CommonOptions(), self.closed_port()))
 
 
-class ConnectionOptionsTests(Case):
+class ConnectionOptionsTests(VizctlCase):
     """A daemon with TLS, and with different tokens for its two ports."""
 
     def setUp(self) -> None:
-        """Do not start the daemon of ``Case``."""
+        """Do not start the daemon of ``VizctlCase``."""
 
     def test_simulate_takes_the_options_of_all_commands(self) -> None:
         authority = Authority(Path(self.mktemp()).absolute())

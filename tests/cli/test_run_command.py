@@ -8,8 +8,8 @@ from pathlib import Path
 
 from twisted.trial.unittest import SynchronousTestCase
 
-from tests.signals import signal_other_thread
-from tests.system.process import TIMEOUT_S
+from tests.support.processes.daemon import TIMEOUT_S
+from tests.support.processes.signals import signal_other_thread
 
 PROGRAM = """
 import asyncio, pathlib, signal, weakref

@@ -14,13 +14,13 @@ from collections.abc import Sequence
 from typing import Any
 
 import pyte
-from hypothesis import given
 from hypothesis import strategies as st
 from twisted.trial.unittest import SynchronousTestCase
 
-from bench.speed.durations import timed
-from tests.cli.test_vizctl import NAME, VIZCTL, Case, environment
-from tests.system.process import TIMEOUT_S, Daemon
+from tests.support.durations import timed
+from tests.support.processes.daemon import TIMEOUT_S, Daemon
+from tests.support.processes.vizctl import NAME, VIZCTL, VizctlCase, environment
+from tests.support.search import given
 from vizd.cli.top.model import MAX_FINDINGS, RATES_KEPT_S, Model
 from vizd.cli.top.screen import KEYS, draw
 from vizd.client.messages import Batch, Connected, Disconnected, FindingUpdate, Gap, Summary, Windows
@@ -244,7 +244,7 @@ class Terminal:
     """A terminal in which ``top`` runs, with the content of its screen."""
 
     def __init__(
-        self, case: Case, columns: int, rows: int, *arguments: str, command: Sequence[str] = (), **extra: str
+        self, case: VizctlCase, columns: int, rows: int, *arguments: str, command: Sequence[str] = (), **extra: str
     ) -> None:
         """:param command: runs instead of ``top``."""
         self._output = b""
@@ -323,7 +323,7 @@ class Terminal:
         termios.tcsetattr(self._near, termios.TCSANOW, mode)
 
 
-class TerminalTests(Case):
+class TerminalTests(VizctlCase):
     def cluster(self) -> Any:
         publisher = self.publish()
         publisher.send(

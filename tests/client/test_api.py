@@ -9,10 +9,10 @@ from typing import Any
 
 from twisted.trial.unittest import TestCase
 
-from bench.proxy import Proxy
-from tests.access.authority import Authority
-from tests.client.test_subscriber import fsyncs
-from tests.system.process import TIMEOUT_S, Daemon
+from tests.support.certificates import Authority
+from tests.support.events.protobuf import fsyncs
+from tests.support.processes.daemon import TIMEOUT_S, Daemon
+from tests.support.tcp_proxy import Proxy
 from vizd.client.api import Api
 from vizd.client.errors import DaemonError
 

@@ -1,9 +1,9 @@
 from random import Random
 
-from hypothesis import given
 from hypothesis import strategies as st
 from twisted.trial.unittest import TestCase
 
+from tests.support.search import given
 from vizd.client.backoff import Backoff
 
 

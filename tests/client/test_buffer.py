@@ -11,7 +11,7 @@ from hypothesis.stateful import (
 )
 from twisted.trial.unittest import TestCase
 
-from tests.search import examples
+from tests.support.search import examples
 from vizd.client.buffer import SendBuffer
 from vizd.events.catalogue import EventClass
 

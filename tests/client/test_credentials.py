@@ -4,9 +4,10 @@ from pathlib import Path
 from random import Random
 from typing import Any
 
-from tests.access.authority import Authority, key_pem
-from tests.client.test_stream import QUICK, alive
-from tests.ingest.harness import PATIENCE_S, ServerTests
+from tests.support.certificates import Authority, key_pem
+from tests.support.events.protobuf import alive
+from tests.support.grpc.scripted_peer import QUICK
+from tests.support.grpc.server import PATIENCE_S, ServerTests
 from vizd.access.tokens import TokenFile
 from vizd.client.backoff import Backoff
 from vizd.client.credentials import first_token, tls_credentials

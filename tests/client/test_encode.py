@@ -1,9 +1,9 @@
 """Tests of ``vizd.client.encode``: protobuf decodes what it encodes."""
 
-from hypothesis import given
 from hypothesis import strategies as st
 from twisted.trial.unittest import TestCase
 
+from tests.support.search import given
 from vizd.client.encode import ENVELOPE_BYTES, event_class_of, events_message, framed_event, hello_message
 from vizd.events.catalogue import KINDS, EventClass, Kind
 from vizd.events.decode import kind_of

@@ -8,7 +8,7 @@ from urllib.parse import parse_qs
 import msgspec
 from twisted.trial.unittest import SynchronousTestCase
 
-from tests.client.peer import PATIENCE_S
+from tests.support.grpc.scripted_peer import PATIENCE_S
 from vizd.client import follower
 from vizd.client.backoff import Backoff
 from vizd.client.errors import DaemonError

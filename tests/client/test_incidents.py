@@ -5,7 +5,7 @@ import inspect
 import msgspec
 from twisted.trial.unittest import SynchronousTestCase
 
-from tests.incidents.simulated import run
+from tests.support.sim.incidents import run
 from vizd.client import incidents as types
 from vizd.client.messages import IncidentUpdate, Summary, message_from_json, message_from_messagepack
 

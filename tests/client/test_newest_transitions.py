@@ -1,10 +1,10 @@
 """Tests of ``vizd.client.outbox``: its keys are those of the daemon's state."""
 
-from hypothesis import given
 from hypothesis import strategies as st
 from twisted.trial.unittest import TestCase
 
-from tests.events.strategies import Sent, good
+from tests.support.events.strategies import Sent, good
+from tests.support.search import given
 from vizd.client.encode import event_class_of, framed, framed_event
 from vizd.client.outbox import MAX_EVENT_BYTES, NewestTransitions
 from vizd.events.catalogue import EventClass

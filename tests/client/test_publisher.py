@@ -10,9 +10,17 @@ from typing import Any
 
 import grpc
 
-from bench.speed.durations import timed
-from tests.client.peer import PATIENCE_S, Conversation, PeerTestCase, ScriptedPeer, store_all
-from tests.client.test_stream import QUICK, alive, reading
+from tests.support.durations import timed
+from tests.support.events.protobuf import alive, reading
+from tests.support.grpc.scripted_peer import (
+    PATIENCE_S,
+    QUICK,
+    Conversation,
+    PeerTestCase,
+    ScriptedPeer,
+    aborting,
+    store_all,
+)
 from vizd.client.backoff import Backoff
 from vizd.client.encode import event_class_of
 from vizd.client.publisher import Publisher
@@ -25,21 +33,6 @@ from vizd.wire.vizd_pb2 import CacheEvt, RaftEvt, VizEvent
 def elected(number: int, shard: int) -> VizEvent:
     """Return a transition. Each shard has its own key."""
     return VizEvent(ts_ms=number, raft=RaftEvt(shard=shard, term=number, leader_elected=RaftEvt.LeaderElected(node=1)))
-
-
-def aborting(code: grpc.StatusCode, after_batches: int = 0, store: bool = False) -> Any:
-    """Return a script that reads ``after_batches`` batches, sends no ack, and ends the stream with ``code``."""
-
-    async def script(talk: Conversation) -> None:
-        if after_batches:
-            await talk.welcome()
-        for _ in range(after_batches):
-            batch = await talk.read_batch()
-            if store:
-                talk.store(batch)
-        await talk.abort(code)
-
-    return script
 
 
 async def hang(talk: Conversation) -> None:

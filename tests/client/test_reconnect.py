@@ -7,8 +7,8 @@ from random import Random
 import grpc
 from twisted.trial.unittest import TestCase
 
-from bench.speed.durations import timed
-from tests.client.peer import PATIENCE_S
+from tests.support.durations import timed
+from tests.support.grpc.scripted_peer import PATIENCE_S
 from vizd.client.backoff import Backoff
 from vizd.client.publisher import PORT_CHECK_S, Reconnect
 

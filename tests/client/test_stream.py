@@ -9,8 +9,9 @@ from typing import Any
 
 import grpc
 
-from tests.client.peer import PATIENCE_S, Conversation, PeerTestCase, ScriptedPeer, store_all
-from tests.client.stepped_loop import SteppedLoop, run_stepped
+from tests.support.events.protobuf import alive, reading
+from tests.support.grpc.scripted_peer import PATIENCE_S, QUICK, Conversation, PeerTestCase, ScriptedPeer, store_all
+from tests.support.stepped_loop import SteppedLoop, run_stepped
 from vizd.client.backoff import Backoff
 from vizd.client.buffer import SendBuffer
 from vizd.client.encode import event_class_of, framed_event
@@ -19,29 +20,15 @@ from vizd.client.publisher import Publisher
 from vizd.client.stream import PublishStream, StreamEnded, StreamTiming
 from vizd.client.thread import PublisherThread
 from vizd.wire.vizd_pb2 import (
-    SWIM_KIND_ALIVE,
-    CacheEvt,
     Hello,
     PublishRequest,
     PublishResponse,
     Rejected,
-    SwimEvt,
     VizEvent,
 )
 
-QUICK = StreamTiming(linger_s=0.005, heartbeat_s=0.05, welcome_s=PATIENCE_S)
 SILENT = logging.Logger("silent")
 SILENT.addHandler(logging.NullHandler())
-
-
-def alive(number: int) -> VizEvent:
-    """A transition."""
-    return VizEvent(ts_ms=number, swim=SwimEvt(node=1, kind=SWIM_KIND_ALIVE))
-
-
-def reading(number: int) -> VizEvent:
-    """A gauge."""
-    return VizEvent(ts_ms=number, cache=CacheEvt(name="block", hit_ratio=0.5))
 
 
 def outbox_with(*events: VizEvent) -> Outbox:

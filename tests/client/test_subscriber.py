@@ -12,12 +12,13 @@ from twisted.internet.defer import Deferred, ensureDeferred
 from twisted.internet.task import deferLater
 from twisted.trial.unittest import TestCase
 
-from bench.proxy import Proxy
-from bench.speed.durations import timed
-from tests.access.authority import Authority
-from tests.client.stepped_loop import SteppedLoop, run_stepped
-from tests.host_names import install_hosts
-from tests.system.process import Daemon
+from tests.support.certificates import Authority
+from tests.support.durations import timed
+from tests.support.events.protobuf import fsyncs
+from tests.support.host_names import install_hosts
+from tests.support.processes.daemon import Daemon
+from tests.support.stepped_loop import SteppedLoop, run_stepped
+from tests.support.tcp_proxy import Proxy
 from vizd.client.errors import DaemonError
 from vizd.client.follower import Follower
 from vizd.client.handshake import CLOSE_WITHIN_S, MAX_WAITING_MESSAGES
@@ -25,12 +26,7 @@ from vizd.client.messages import Batch, Connected, Disconnected, Gap, HistoryEnd
 from vizd.client.subscriber import MAX_SILENCES, PING_AFTER_S, Subscriber
 from vizd.client.subscription import Subscription
 from vizd.client.tx.subscriber import TxSubscriber
-from vizd.wire.vizd_pb2 import SWIM_KIND_ALIVE, SwimEvt, VizEvent, WalEvt
-
-
-def fsyncs(*times_ms: int) -> list[VizEvent]:
-    """Return one event per time, so that a test can distinguish them."""
-    return [VizEvent(ts_ms=each, wal=WalEvt(node=1, seg=1, fsync=WalEvt.Fsync(ms=each))) for each in times_ms]
+from vizd.wire.vizd_pb2 import SWIM_KIND_ALIVE, SwimEvt, VizEvent
 
 
 def numbers(message: Message) -> list[int]:

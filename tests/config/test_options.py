@@ -5,12 +5,11 @@ from ipaddress import ip_network
 from pathlib import Path
 from typing import Any
 
-from hypothesis import given
 from hypothesis import strategies as st
 from twisted.trial.unittest import SynchronousTestCase, TestCase
 
-from tests.access.authority import Authority
-from tests.search import examples
+from tests.support.certificates import Authority
+from tests.support.search import examples, given
 from vizd.config import options as options_module
 from vizd.config.options import OPTIONS, Config, ConfigError
 from vizd.eventlog.redis.address import RedisAddress

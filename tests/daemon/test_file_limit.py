@@ -8,7 +8,7 @@ from pathlib import Path
 
 from twisted.trial.unittest import TestCase
 
-from tests.system.process import TIMEOUT_S, TWISTD, Daemon, environment
+from tests.support.processes.daemon import TIMEOUT_S, TWISTD, Daemon, environment
 from vizd.daemon.process import SELECT_CLIENTS
 
 _MADE = """

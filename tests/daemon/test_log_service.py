@@ -5,21 +5,18 @@ from dataclasses import replace
 from pathlib import Path
 from typing import Any
 
-from hypothesis import given
 from hypothesis import strategies as st
 from twisted.internet.task import Clock
 from twisted.trial.unittest import SynchronousTestCase
 
-from tests.eventlog.disk.directories import Here
-from tests.eventlog.machine import now
-from tests.eventlog.test_memory import seal_early
-from tests.insight.rules.test_shard_writes import elected, stepped_down
-from tests.insight.test_fold import LOUD, SPICES, spiced
-from tests.restored import answers
-from tests.search import examples
-from tests.state.streams import Chronicle, Step, steps
-from tests.state.windows import mark
-from tests.stream.made import draft
+from tests.support.eventlog.disk import InlineWorker
+from tests.support.eventlog.small_blocks import seal_early
+from tests.support.eventlog.state_machine import now
+from tests.support.events.decoded import draft, elected, stepped_down
+from tests.support.folds.restored import answers
+from tests.support.folds.strategies import LOUD, SPICES, Step, WindowWriter, spiced, steps
+from tests.support.folds.windows import mark
+from tests.support.search import examples, given
 from vizd.config.options import Config
 from vizd.daemon.log_service import open_log
 from vizd.eventlog import segment
@@ -51,13 +48,13 @@ class RestartTests(SynchronousTestCase):
         self, given_steps: list[Step], spices: list[dict[str, Any]], seed: int, buffer_minutes: int
     ) -> None:
         chance, directory, before = random.Random(seed), Path(self.mktemp()), None
-        left = list(spiced(Chronicle().windows(given_steps * 6), spices))
+        left = list(spiced(WindowWriter().windows(given_steps * 6), spices))
         while left or before is None:
             log, folds = self.open(directory, buffer_minutes)
             if before is not None:
                 self.assertEqual(answers(folds), before)
             folds.subscribe_to(log)
-            log._start(Here(), [Here()])
+            log._start(InlineWorker(), [InlineWorker()])
             count = chance.randrange(1, 40)
             for window in left[:count]:
                 length_ms = window.end_ms - window.start_ms
@@ -72,7 +69,7 @@ class RestartTests(SynchronousTestCase):
         directory = Path(self.mktemp())
         log, folds = self.open(directory, buffer_minutes=1)
         folds.subscribe_to(log)
-        log._start(Here(), [Here()])
+        log._start(InlineWorker(), [InlineWorker()])
         news = {0: [elected(), stepped_down()], 74: [stepped_down()]}
         connect = [mark(1, connected=True)]
         for number in range(81):

@@ -3,7 +3,7 @@
 from twisted.internet.task import Clock
 from twisted.trial.unittest import TestCase
 
-from tests.eventlog.drafts import draft
+from tests.support.eventlog.drafts import draft
 from vizd.daemon.memory_release import SEAL_INTERVAL_S, TRIMMED_BYTES, MemoryRelease, free_memory_trimmer
 from vizd.eventlog.base import BLOCK_BYTES
 from vizd.eventlog.memory import MemoryLog

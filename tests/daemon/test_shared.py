@@ -8,9 +8,9 @@ from twisted.internet.task import deferLater
 from twisted.internet.threads import deferToThread
 from twisted.trial.unittest import TestCase
 
-from bench.redis_server import RedisServer
-from tests.state.newest.test_keyframe import everything
-from tests.stream.made import fsyncs, made
+from tests.support.events.decoded import fsyncs, window_event
+from tests.support.folds.state_model import view_contents
+from tests.support.processes.redis_server import RedisServer
 from vizd.client.publisher import Publisher as Client
 from vizd.config.options import Config
 from vizd.daemon.shared import SharedLog, open_shared_log
@@ -45,7 +45,10 @@ class LateTests(TestCase):
         for second in range(600):
             events: list[Any] = fsyncs(2, first=second)
             if second == 1:
-                events += [made("Raft.LeaderElected", shard=4, term=9, node=1), made("Swim.Suspect", node=2)]
+                events += [
+                    window_event("Raft.LeaderElected", shard=4, term=9, node=1),
+                    window_event("Swim.Suspect", node=2),
+                ]
             seq += len(events)
             mark = PublisherMark(
                 NODE, seq - len(events) + 1, seq, events=len(events), connected=True if not second else None
@@ -62,8 +65,8 @@ class LateTests(TestCase):
         late = await self.opened()
         self.assertGreater(late.log.oldest.seq, 100)
         self.assertEqual(late.log.head, first.log.head)
-        self.assertEqual(everything(late.folds.projection.view()), everything(first.folds.projection.view()))
-        self.assertIn("LeaderElected", repr(everything(late.folds.projection.view())))
+        self.assertEqual(view_contents(late.folds.projection.view()), view_contents(first.folds.projection.view()))
+        self.assertIn("LeaderElected", repr(view_contents(late.folds.projection.view())))
         self.assertEqual(dict(late.folds.positions), dict(first.folds.positions))
         self.assertEqual(
             [each.fields(str) for each in late.folds.insight.open_findings()],
@@ -78,7 +81,7 @@ class LateTests(TestCase):
         self.server.ask("XTRIM", "{norikv-vizd}:stream", "MAXLEN", "50")
         late = await self.opened()
         self.assertTrue(late.folds.projection.view().truncated)
-        self.assertNotIn("LeaderElected", repr(everything(late.folds.projection.view())))
+        self.assertNotIn("LeaderElected", repr(view_contents(late.folds.projection.view())))
 
 
 class WrongClockTests(TestCase):

@@ -14,7 +14,7 @@ from pathlib import Path
 from twisted.internet.task import Clock
 from twisted.trial.unittest import SynchronousTestCase
 
-from tests.system.process import Daemon
+from tests.support.processes.daemon import Daemon
 from vizd.daemon import systemd
 from vizd.daemon.systemd import SupervisorNotifier
 

@@ -15,9 +15,9 @@ from typing import Any
 
 from twisted.trial.unittest import SynchronousTestCase
 
-from tests.access.authority import Authority
 from tests.docs import DOCS
-from tests.system.process import TIMEOUT_S, Daemon, Publisher
+from tests.support.certificates import Authority
+from tests.support.processes.daemon import TIMEOUT_S, Daemon, Publisher
 from vizd.client.subscriber import Subscriber
 from vizd.client.timestamps import clock
 from vizd.incident_file.reader import check_incident

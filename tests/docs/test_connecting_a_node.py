@@ -7,9 +7,9 @@ import grpc
 from google.protobuf import json_format
 from twisted.trial.unittest import SynchronousTestCase
 
-from tests.channels import close_channel
 from tests.docs import DOCS
-from tests.system.process import TIMEOUT_S, Daemon
+from tests.support.grpc.channels import close_channel
+from tests.support.processes.daemon import TIMEOUT_S, Daemon
 from vizd.events.catalogue import KINDS
 from vizd.wire.vizd_pb2 import PublishRequest, PublishResponse
 

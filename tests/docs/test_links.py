@@ -8,8 +8,8 @@ from pathlib import Path
 
 from twisted.trial.unittest import SynchronousTestCase
 
-from bench.programs import program
 from tests.docs import DOCS
+from tests.support.programs import program
 
 ROOT = DOCS.parent
 LINK = re.compile(r"""(?:\]\(|\bsrc(?:set)?=")(?!\w+:)([^)"\s]+)""")

@@ -12,12 +12,12 @@ from typing import Any
 
 from twisted.trial.unittest import SynchronousTestCase
 
-from bench.programs import program
 from tests.docs import DOCS
-from tests.events.build import event_of
-from tests.monitoring.scrape import Scrape
-from tests.stream.made import said
-from tests.system.process import Daemon, hear, hear_events
+from tests.support.events.decoded import event_json
+from tests.support.events.protobuf import event_of
+from tests.support.processes.daemon import Daemon, hear, hear_events
+from tests.support.programs import program
+from tests.support.web.scrape import Scrape
 from vizd.monitoring.metric_definitions import METRICS, MetricType
 
 ALERTS = DOCS / "alerts.yml"
@@ -154,14 +154,14 @@ class RealDaemon(SynchronousTestCase):
     def test_a_scrape_is_valid_and_agrees_with_the_stats(self) -> None:
         node = self.daemon.publisher(1, "one")
         self.addCleanup(node.close)
-        node.send([event_of(said("Wal.Fsync", ts=1, node=1, ms=number)) for number in range(20)])
-        node.send([event_of(said("Swim.Confirm", ts=1, node=2))])
+        node.send([event_of(event_json("Wal.Fsync", ts=1, node=1, ms=number)) for number in range(20)])
+        node.send([event_of(event_json("Swim.Confirm", ts=1, node=2))])
         node.seq += 5  # Five are lost.
-        node.send([event_of(said("Wal.Fsync", ts=1, node=1, ms=1))])
+        node.send([event_of(event_json("Wal.Fsync", ts=1, node=1, ms=1))])
         node.wait_stored()
         with self.daemon.watch() as ws:
             hear(ws)
-            node.send([event_of(said("Wal.Fsync", ts=1, node=1, ms=number)) for number in range(3)])
+            node.send([event_of(event_json("Wal.Fsync", ts=1, node=1, ms=number)) for number in range(3)])
             hear_events(ws, 3)
             self.daemon.get("/api/history?from=x")
             stats = self.daemon.get("/api/stats")[1]

@@ -14,9 +14,9 @@ from pathlib import Path
 
 from twisted.trial.unittest import SynchronousTestCase
 
-from tests import preloaded
 from tests.docs import DOCS
-from tests.system.process import TIMEOUT_S, Daemon, environment
+from tests.support.processes import preloaded
+from tests.support.processes.daemon import TIMEOUT_S, Daemon, environment
 from vizd.client.timestamps import clock
 
 PAGE = (DOCS / "tutorial.md").read_text()

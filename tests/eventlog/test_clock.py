@@ -1,9 +1,9 @@
 """Tests of ``vizd.eventlog.window_builder``."""
 
-from hypothesis import given
 from hypothesis import strategies as st
 from twisted.trial.unittest import SynchronousTestCase
 
+from tests.support.search import given
 from vizd.eventlog.window_builder import MAX_CORRECTION_MS, SLOWDOWN_DIVISOR, STEP_FOLLOWED_AFTER_MS, LogClock
 
 BEGAN_MS = 1_764_547_200_000

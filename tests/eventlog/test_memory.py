@@ -7,29 +7,20 @@ from typing import Any
 from hypothesis.stateful import run_state_machine_as_test
 from twisted.trial.unittest import TestCase
 
-from tests.eventlog.contract import LogContract
-from tests.eventlog.drafts import draft, mark
-from tests.eventlog.machine import LogMachine, now
-from tests.search import examples
-from vizd.eventlog import base, pages
+from tests.support.eventlog.contract import LogContract
+from tests.support.eventlog.drafts import draft
+from tests.support.eventlog.small_blocks import RAFT, numbered_draft, seal_early
+from tests.support.eventlog.state_machine import LogMachine, now
+from tests.support.search import examples
+from vizd.eventlog import base
 from vizd.eventlog.block import PackedEvents
 from vizd.eventlog.interfaces import ILog
 from vizd.eventlog.memory import MemoryLog
 from vizd.eventlog.pages import SealedWindow
 from vizd.eventlog.segment import Segment
-from vizd.eventlog.window import START, PageLimits, Window, WindowDraft
+from vizd.eventlog.window import START, PageLimits, Window
 from vizd.events.catalogue import KINDS
 from vizd.events.facet import Facet
-
-SMALL = {
-    "PLAIN_WINDOWS": 3,
-    "PLAIN_MS": 0,
-    "BLOCK_WINDOWS": 3,
-    "BLOCK_EVENTS": 5,
-    "BLOCK_WINDOWS_QUIET": 6,
-    "BLOCK_BYTES": 9_000,
-}
-"""Limits of ``vizd.eventlog.base`` for tests with a few windows."""
 
 
 class MemoryLogContractTests(LogContract, TestCase):
@@ -125,7 +116,7 @@ class MemoryLogTests(TestCase):
         before: list[Window] = []
         log.listen(before.append)
         for number in range(60):
-            log.append(made(number))
+            log.append(numbered_draft(number))
         behind = windows_of(log)
         self.assertIsInstance(behind[0], SealedWindow)
         for was, now_is in zip(before, behind, strict=True):
@@ -149,7 +140,7 @@ class MemoryLogTests(TestCase):
         seal_early(self.patch)
         log = MemoryLog("here", 3_600_000, 1 << 30)
         for number in range(60):
-            log.append(made(number))
+            log.append(numbered_draft(number))
         raft = 1 << KINDS[RAFT].type.index
         self.patch(PackedEvents, "unpack", unpacked := Counting(PackedEvents.unpack))
         page = now(
@@ -185,30 +176,6 @@ class Counting:
     def __call__(self, *arguments: Any) -> Any:
         self.calls.append(arguments)
         return self._function(*arguments)
-
-
-RAFT = next(index for index, kind in enumerate(KINDS) if str(kind) == "Raft.LeaderElected")
-
-
-def made(number: int) -> WindowDraft:
-    """Return a draft of fsyncs. Every tenth draft also has an election, and some are empty."""
-    if number % 10 == 3:
-        flood, election = draft(50 * number, 40, marks=[mark(40, 40)]), draft(50 * number, 1, kind=RAFT)
-        return WindowDraft(
-            flood.opened_ms,
-            50,
-            [*flood.facets, *election.facets, *flood.facets],
-            [*flood.fragments, *election.fragments, *flood.fragments],
-            flood.marks,
-        )
-    return draft(50 * number, 40 * (number % 4 > 0))
-
-
-def seal_early(patch: Callable[[Any, str, int], Any]) -> None:
-    """Lower the limits, so that short tests seal blocks."""
-    for name, value in SMALL.items():
-        patch(base, name, value)
-    patch(pages, "SCANNED_PER_BLOCK", 2)
 
 
 def windows_of(log: MemoryLog) -> list[Window]:

@@ -2,7 +2,7 @@
 
 from twisted.trial.unittest import SynchronousTestCase
 
-from tests.eventlog.drafts import draft
+from tests.support.eventlog.drafts import draft
 from vizd.eventlog.base import PLAIN_SHARE, PLAIN_WINDOWS
 from vizd.eventlog.block import Block
 from vizd.eventlog.keyframe import Keyframe

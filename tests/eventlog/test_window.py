@@ -6,7 +6,7 @@ import tracemalloc
 
 from twisted.trial.unittest import TestCase
 
-from tests.eventlog.drafts import draft
+from tests.support.eventlog.drafts import draft
 from vizd.eventlog.window import START, Gap, Position, PublisherId, PublisherMark, Window, WindowDraft
 from vizd.events.catalogue import KINDS, TYPES
 from vizd.events.decode import Decoder

@@ -2,11 +2,11 @@
 
 from itertools import pairwise
 
-from hypothesis import given
 from hypothesis import strategies as st
 from twisted.trial.unittest import TestCase
 
-from tests.eventlog.drafts import mark, received
+from tests.support.eventlog.drafts import mark, received
+from tests.support.search import given
 from vizd.eventlog.memory import MemoryLog
 from vizd.eventlog.window import Window
 from vizd.eventlog.window_builder import ReceivedMessage, WindowBuilder

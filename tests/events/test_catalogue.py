@@ -5,6 +5,7 @@ import keyword
 from google.protobuf.descriptor import Descriptor, FieldDescriptor
 from twisted.trial.unittest import TestCase
 
+from tests.support.events.kinds import RELEASED_KINDS
 from vizd.events.catalogue import KINDS, OWNER_SHARD, TYPES, TYPES_BY_NAME, Field
 from vizd.wire.vizd_pb2 import VizEvent
 
@@ -23,42 +24,6 @@ BY_NAME = {str(kind): kind for kind in KINDS}
 
 RELEASED_TYPES = ["wal", "compaction", "lsm", "raft", "swim", "shard", "cache", "heat"]
 """The types whose counts are stored in this order. New types follow them."""
-RELEASED_KINDS = {
-    "Wal.SegmentRoll": "log",
-    "Wal.Fsync": "gauge Fsync: node shard",
-    "Wal.CorruptionTruncated": "transition CorruptionTruncated: node shard",
-    "Wal.SegmentGc": "log",
-    "Compaction.Scheduled": "phase compaction: node shard level",
-    "Compaction.Start": "phase compaction: node shard level",
-    "Compaction.Progress": "phase compaction: node shard level",
-    "Compaction.Finish": "phase compaction: node shard level",
-    "Compaction.BanditSelection": "gauge BanditSelection: node shard level slot_id",
-    "Compaction.BanditReward": "gauge BanditReward: node shard level slot_id",
-    "Compaction.GuardRebalance": "log",
-    "Lsm.FlushTriggered": "log",
-    "Lsm.FlushStart": "phase flush: node shard",
-    "Lsm.FlushComplete": "phase flush: node shard",
-    "Lsm.L0Stall": "phase L0Stall: node shard",
-    "Lsm.L0AdmissionStart": "log",
-    "Lsm.L0AdmissionComplete": "log",
-    "Lsm.GuardAdjustment": "phase GuardAdjustment: node shard level",
-    "Lsm.WritePressureUpdate": "gauge WritePressureUpdate: node shard",
-    "Raft.VoteReq": "log",
-    "Raft.VoteGranted": "log",
-    "Raft.LeaderElected": "transition leadership: shard",
-    "Raft.StepDown": "transition leadership: shard",
-    "Swim.Alive": "transition membership: node",
-    "Swim.Suspect": "transition membership: node",
-    "Swim.Confirm": "transition membership: node",
-    "Swim.Leave": "transition membership: node",
-    "Shard.Plan": "transition move: shard",
-    "Shard.SnapshotStart": "transition move: shard",
-    "Shard.SnapshotDone": "transition move: shard",
-    "Shard.Cutover": "transition move: shard",
-    "Cache": "gauge cache: publisher name",
-    "SlotHeat": "gauge heat: node shard level slot",
-}
-"""The class, lifecycle and key of kinds that nodes and dashboards of earlier versions know. New kinds need no line."""
 RELEASED_U8 = {"Compaction.level", "Progress.pct", "GuardAdjustment.level", "SlotHeat.level", "SlotHeat.k"}
 """The proto does not distinguish these fields from those of 32 bits."""
 

@@ -5,13 +5,12 @@ import struct
 from pathlib import Path
 from typing import Any
 
-from hypothesis import given
 from hypothesis import strategies as st
 from twisted.trial.unittest import TestCase
 
-from tests.events.build import event_of, kind_named
-from tests.events.strategies import REJECTED, UNKNOWN, Sent, bad, good, with_unknown
-from tests.search import examples
+from tests.support.events.protobuf import event_of, kind_named
+from tests.support.events.strategies import REJECTED, UNKNOWN, Sent, bad, good, with_unknown
+from tests.support.search import examples, given
 from vizd.events.catalogue import KINDS, OWNER_SHARD
 from vizd.events.decode import Decoded, Decoder, Rejection, kind_of
 from vizd.events.facet import Facet, Facets

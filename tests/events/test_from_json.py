@@ -4,11 +4,11 @@ import copy
 import json
 from typing import Any
 
-from hypothesis import given
 from hypothesis import strategies as st
 from twisted.trial.unittest import SynchronousTestCase
 
-from tests.events.strategies import Sent, good
+from tests.support.events.strategies import Sent, good
+from tests.support.search import given
 from vizd.events.decode import Decoder
 from vizd.events.facet import Facets
 from vizd.events.from_json import event_from_json

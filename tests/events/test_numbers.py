@@ -6,11 +6,11 @@ import struct
 from decimal import Decimal
 from fractions import Fraction
 
-from hypothesis import example, given
+from hypothesis import example
 from hypothesis import strategies as st
 from twisted.trial.unittest import TestCase
 
-from tests.search import examples
+from tests.support.search import examples, given
 from vizd.events import to_json
 from vizd.events.to_json import f32_text, f64_text
 

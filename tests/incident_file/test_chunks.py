@@ -7,10 +7,10 @@ from typing import Any
 
 import msgspec
 import zstandard
-from hypothesis import given
 from hypothesis import strategies as st
 from twisted.trial.unittest import SynchronousTestCase
 
+from tests.support.search import given
 from vizd.incident_file.chunks import (
     FORMAT,
     MAGIC,

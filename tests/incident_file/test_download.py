@@ -4,14 +4,14 @@ import io
 
 from twisted.trial.unittest import SynchronousTestCase
 
-from tests.incident_file.test_recorded import RECORDED
+from tests.support.paths import NODE_CRASH
 from vizd.incident_file.export import read_content
 from vizd.incident_file.reader import IncidentReader
 
 
 class ReadContentTests(SynchronousTestCase):
     def setUp(self) -> None:
-        self.file = RECORDED.read_bytes()
+        self.file = NODE_CRASH.read_bytes()
 
     def test_a_complete_file_has_a_content(self) -> None:
         content = read_content(io.BytesIO(self.file))

@@ -9,9 +9,9 @@ from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 
 from twisted.trial.unittest import SynchronousTestCase
 
-from tests.events.build import event_of
-from tests.stream.made import said
-from tests.system.process import Daemon
+from tests.support.events.decoded import event_json
+from tests.support.events.protobuf import event_of
+from tests.support.processes.daemon import Daemon
 from vizd.client.api import Api
 from vizd.incident_file.export import Exported, export
 
@@ -25,7 +25,7 @@ class TrimmedLogTests(SynchronousTestCase):
         self.addCleanup(daemon.kill)
         node = daemon.publisher(1, "one")
         self.addCleanup(node.close)
-        node.send([event_of(said("Swim.Alive", ts=1, node=1))])
+        node.send([event_of(event_json("Swim.Alive", ts=1, node=1))])
         node.wait_stored()
         left = [times]
 

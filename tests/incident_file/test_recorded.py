@@ -4,15 +4,14 @@ import io
 import shutil
 from pathlib import Path
 
-from tests.incident_file.test_replay import Case, events_in, exported
-from tests.system.process import run_to_end
+from tests.support.paths import NODE_CRASH
+from tests.support.processes.daemon import run_to_end
+from tests.support.processes.incident_files import ReplayCase, events_in, exported
 
-RECORDED = Path(__file__).with_name("node-crash.viz")
 
-
-class RecordedIncidentTests(Case):
+class RecordedIncidentTests(ReplayCase):
     def test_the_replay_has_the_same_events_and_findings(self) -> None:
-        file, daemon = io.BytesIO(RECORDED.read_bytes()), self.daemon()
+        file, daemon = io.BytesIO(NODE_CRASH.read_bytes()), self.daemon()
         player = self.replay(file, daemon, shift=False)
         self.assertEqual((player.result.windows, player.result.events, player.result.skipped), (900, 13_516, 0))
         self.assertEqual(events_in(exported(daemon)), events_in(file))
@@ -22,9 +21,9 @@ class RecordedIncidentTests(Case):
         self.assertEqual(sorted(each["name"] for each in nodes), [f"node-{number}" for number in range(1, 6)])
 
 
-class DemoFileTests(Case):
+class DemoFileTests(ReplayCase):
     def test_the_file_is_replayed_in_real_time_and_begins_now(self) -> None:
-        daemon = self.daemon("--demo-file", str(RECORDED))
+        daemon = self.daemon("--demo-file", str(NODE_CRASH))
         daemon.wait_for_stats(lambda stats: stats["total_events_received"] > 300)
         stats = daemon.get("/api/stats")[1]
         self.assertLess(abs(stats["oldest_event_ms"] - events_in(exported(daemon))[0]["ts"]), 5_000)
@@ -34,19 +33,19 @@ class DemoFileTests(Case):
     def test_the_replay_has_a_publishing_token(self) -> None:
         tokens = Path(self.mktemp()).absolute()
         tokens.write_text("one\n")
-        daemon = self.daemon("--demo-file", str(RECORDED), "--publish-token-file", str(tokens))
+        daemon = self.daemon("--demo-file", str(NODE_CRASH), "--publish-token-file", str(tokens))
         daemon.wait_for_stats(lambda stats: stats["total_events_received"] > 10)
 
     def test_an_incomplete_file_is_replayed_and_reported(self) -> None:
         cut = Path(self.mktemp()).absolute()
-        content = RECORDED.read_bytes()
+        content = NODE_CRASH.read_bytes()
         cut.write_bytes(content[: len(content) // 20])
         daemon = self.daemon("--demo-file", str(cut))
         daemon.wait_for(r"the end is missing")
 
     def test_the_daemon_does_not_start_with_a_file_that_cannot_be_replayed(self) -> None:
         gone = Path(self.mktemp()).absolute()
-        shutil.copy(RECORDED, gone)
+        shutil.copy(NODE_CRASH, gone)
         for options, said in (
             (("--demo-file", "absent"), "vizctl export"),
             (("--demo-file", __file__), "not an incident"),

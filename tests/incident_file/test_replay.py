@@ -1,48 +1,18 @@
 """Tests of the export of an incident from one daemon, and of its replay to another one."""
 
-import asyncio
 import io
 import json
 import threading
-from concurrent.futures import wait
 from pathlib import Path
 from typing import Any
 
-from twisted.trial.unittest import SynchronousTestCase
-
-from tests.system.process import TIMEOUT_S, Daemon
-from vizd.client.api import Api
+from tests.support.processes.daemon import TIMEOUT_S
+from tests.support.processes.incident_files import ReplayCase, events_in, exported
 from vizd.incident_file.chunks import Head, write_chunk, write_file_header
-from vizd.incident_file.export import export
 from vizd.incident_file.reader import IncidentReader
 from vizd.incident_file.replay import CannotReplay, Replay
-from vizd.sim.cluster import SimulatedCluster
-from vizd.sim.runner import SimulationRunner, wall_ms
+from vizd.sim.runner import wall_ms
 from vizd.wire.vizd_pb2 import SWIM_KIND_ALIVE, SwimEvt, VizEvent
-
-
-def exported(daemon: Daemon, **span: Any) -> io.BytesIO:
-    """Export a time span of the log, by default all of it. Return the file."""
-    file = io.BytesIO()
-
-    async def work() -> None:
-        async with Api(f"http://127.0.0.1:{daemon.http_port}") as api:
-            await export(api, file, **span)
-
-    asyncio.run(asyncio.wait_for(work(), TIMEOUT_S))
-    file.seek(0)
-    return file
-
-
-def events_in(file: io.BytesIO, kind: str = "window") -> list[dict[str, Any]]:
-    file.seek(0)
-    incident = IncidentReader(file)
-    found = list(incident.items())
-    assert incident.damage == []
-    file.seek(0)
-    if kind == "state":
-        return [item for each, item in found if each == "state"]
-    return [event for each, item in found if each == "window" for event in item["events"]]
 
 
 def file_of(*windows: dict[str, Any]) -> io.BytesIO:
@@ -59,35 +29,7 @@ def alive(node: int, ts_ms: int) -> dict[str, Any]:
     return {"ts": ts_ms, "node": node, "event": {"type": "Swim", "data": {"node": node, "kind": "Alive"}}}
 
 
-class Case(SynchronousTestCase):
-    def daemon(self, *options: str) -> Daemon:
-        daemon = Daemon(*options)
-        self.addCleanup(daemon.kill)
-        return daemon
-
-    def simulate(self, daemon: Daemon, scenario: str, events: int) -> None:
-        """Publish events of a simulated cluster until the daemon has stored this number of events."""
-        cluster = SimulatedCluster(4, 8, 2_000, 7, wall_ms(), scenario)
-        runner = SimulationRunner(cluster, f"127.0.0.1:{daemon.grpc_port}")
-        runner.start()
-        try:
-            daemon.wait_for_stats(lambda stats: stats["total_events_received"] >= events)
-        finally:
-            runner.stop(TIMEOUT_S)
-
-    def replay(self, file: io.BytesIO, daemon: Daemon, **options: Any) -> Replay:
-        player = Replay(IncidentReader(file), f"127.0.0.1:{daemon.grpc_port}", **({"speed": None} | options))
-        self.addCleanup(player.close)
-        # Each change of the node takes a round trip, so the total time depends on how busy the machine is.
-        ended, events = player.start(), 0
-        while wait([ended], TIMEOUT_S).not_done:
-            self.assertGreater(player.result.events, events, f"no event was replayed for {TIMEOUT_S} s")
-            events = player.result.events
-        ended.result()
-        return player
-
-
-class ReplayTests(Case):
+class ReplayTests(ReplayCase):
     def test_events_their_order_and_their_nodes_are_the_same_after_a_replay(self) -> None:
         first, second = self.daemon(), self.daemon()
         self.simulate(first, "node-crash", 10_000)
@@ -153,7 +95,7 @@ class ReplayTests(Case):
         self.assertTrue(nodes["gone"]["disconnected"])
 
 
-class ReplayErrorTests(Case):
+class ReplayErrorTests(ReplayCase):
     def test_without_a_daemon_the_replay_fails(self) -> None:
         first = self.daemon()
         publisher = first.publisher()

@@ -1,6 +1,6 @@
 """Each sentence about an incident has an event or a verdict behind it."""
 
-from tests.insight.scripted import Scripted, ScriptedTests
+from tests.support.folds.scripted_cluster import ScriptedCluster, ScriptedTests
 
 
 class DescribeTests(ScriptedTests):
@@ -109,12 +109,12 @@ class DescribeTests(ScriptedTests):
         self.assertEqual(cluster.one().title, "Node 2 died.")
 
     def test_long_host_names_stay_different(self) -> None:
-        cluster = Scripted(leaders=[1], names={n: f"norikv-cluster-{n}.norikv.default.svc" for n in (1, 2, 3)})
+        cluster = ScriptedCluster(leaders=[1], names={n: f"norikv-cluster-{n}.norikv.default.svc" for n in (1, 2, 3)})
         cluster.report("Confirm", [3], [1, 2])
         self.assertEqual(cluster.one().title, "norikv-cluster-1 and norikv-cluster-2 can't reach norikv-cluster-3.")
 
     def test_one_of_something_is_singular(self) -> None:
-        cluster = Scripted(shards=2, leaders=[1, 2])
+        cluster = ScriptedCluster(shards=2, leaders=[1, 2])
         cluster.partition([1], [2, 3])
         self.assertEqual(cluster.effects(), [
             "It is not known whether 1 shard takes writes.", "Side A (node 1) leads 1 shard.",

@@ -1,11 +1,11 @@
 """Which problems become one incident, and when it begins and ends."""
 
-from tests.insight.scripted import Scripted, ScriptedTests
+from tests.support.folds.scripted_cluster import ScriptedCluster, ScriptedTests
 
 
 class GroupingTests(ScriptedTests):
     def setUp(self) -> None:
-        self.cluster = Scripted(5)
+        self.cluster = ScriptedCluster(5)
 
     @property
     def titles(self) -> list[str]:
@@ -31,7 +31,7 @@ class GroupingTests(ScriptedTests):
         self.assertEqual(self.titles, ["Node 2 died.", "Node 5 died."])
 
     def test_incidents_become_one_when_their_nodes_cost_a_shard_its_majority(self) -> None:
-        cluster = self.cluster = Scripted(shards=24)
+        cluster = self.cluster = ScriptedCluster(shards=24)
         self.kill(2)
         cluster.wait(60)
         cluster.kill(3)
@@ -111,7 +111,7 @@ class GroupingTests(ScriptedTests):
         self.assertEqual([each.from_ms for each in self.cluster.all_incidents()], [last_message_ms, closed_ms])
 
     def test_restarts_that_were_too_short_for_a_finding_are_part_of_a_rolling_restart(self) -> None:
-        cluster = self.cluster = Scripted(leaders=[], has_storage=False, names={1: "db-c", 2: "db-a", 3: "db-b"})
+        cluster = self.cluster = ScriptedCluster(leaders=[], has_storage=False, names={1: "db-c", 2: "db-a", 3: "db-b"})
         for node, seconds in ((1, 2), (2, 6), (3, 2)):
             cluster.close(node)
             cluster.wait(seconds)

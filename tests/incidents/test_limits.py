@@ -2,7 +2,7 @@
 
 import json
 
-from tests.insight.scripted import Scripted, ScriptedTests
+from tests.support.folds.scripted_cluster import ScriptedCluster, ScriptedTests
 from vizd.incidents.fold import Incidents
 from vizd.incidents.incident import Incident
 
@@ -17,14 +17,14 @@ class LimitTests(ScriptedTests):
         self.assertLess(max(map(len, texts)), 300)
 
     def test_999_nodes_that_die_at_once(self) -> None:
-        cluster = Scripted(1_000, 0)
+        cluster = ScriptedCluster(1_000, 0)
         cluster.kill(*range(2, 1_001))
         self.assertEqual((cluster.one().title, cluster.one().omitted), ("999 nodes died.", {"findings": 100}))
         self.assertEqual(cluster.incidents.summary().nodes, {"total": 1_000, "up": 1})
         self.assertSmall(cluster.one())
 
     def test_more_shards_without_a_leader_than_there_can_be_findings(self) -> None:
-        cluster = Scripted(shards=1_024)
+        cluster = ScriptedCluster(shards=1_024)
         cluster.leave(2)
         cluster.wait(4)
         self.assertEqual(cluster.said(), "[critical] Node 2 has left. 341 shards take no writes.")
@@ -34,7 +34,7 @@ class LimitTests(ScriptedTests):
         self.assertIn("341 shards take writes again.", cluster.steps())
 
     def test_more_shards_than_a_list_has(self) -> None:
-        cluster = Scripted(shards=3_000, leaders=[2])
+        cluster = ScriptedCluster(shards=3_000, leaders=[2])
         cluster.kill(2)
         cluster.wait(3)
         before_ms = cluster.now_ms
@@ -48,7 +48,7 @@ class LimitTests(ScriptedTests):
         self.assertSmall(incident)
 
     def test_the_summary_the_incident_and_the_statuses_have_one_number(self) -> None:
-        cluster = Scripted(shards=1_024)
+        cluster = ScriptedCluster(shards=1_024)
         cluster.kill(2)
         cluster.wait(3)
         for first in range(1, 900, 150):
@@ -74,7 +74,7 @@ class LimitTests(ScriptedTests):
         self.assertSmall(incident)
 
     def test_a_rule_with_more_than_100_problems(self) -> None:
-        cluster = Scripted(120, 0)
+        cluster = ScriptedCluster(120, 0)
         for _ in range(12):
             cluster.send(*(cluster.event("Wal.Fsync", node, node=node, ms=200 + node) for node in cluster.nodes))
             cluster.wait(0.95)
@@ -83,7 +83,7 @@ class LimitTests(ScriptedTests):
         self.assertSmall(cluster.one())
 
     def test_one_rule_opens_at_most_ten_incidents(self) -> None:
-        cluster = Scripted(15, 0)
+        cluster = ScriptedCluster(15, 0)
         for node in range(2, 16):
             cluster.kill(node)
             cluster.wait(40)
@@ -91,7 +91,7 @@ class LimitTests(ScriptedTests):
 
     def test_few_ended_incidents_are_kept(self) -> None:
         self.patch(Incidents, "MAX_ENDED", 3)
-        cluster = Scripted(2, 0)
+        cluster = ScriptedCluster(2, 0)
         for _ in range(5):
             cluster.kill(2)
             cluster.start(2)

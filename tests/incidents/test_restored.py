@@ -3,15 +3,13 @@
 import random
 from typing import Any
 
-from hypothesis import given
 from hypothesis import strategies as st
 from twisted.trial.unittest import SynchronousTestCase
 
-from tests.incidents.simulated import run
-from tests.insight.test_fold import HASTY, LOUD, SPICES, spiced
-from tests.restored import Keyframes, fold
-from tests.search import examples
-from tests.state.streams import Chronicle, Step, steps
+from tests.support.folds.restored import Keyframes, fold
+from tests.support.folds.strategies import HASTY, LOUD, SPICES, Step, WindowWriter, spiced, steps
+from tests.support.search import examples, given
+from tests.support.sim.incidents import run
 from vizd.eventlog.window import Window
 from vizd.folds import Folds
 from vizd.incidents import keyframe, record, versions
@@ -110,7 +108,7 @@ class AnyLogTests(SynchronousTestCase):
     @examples(15)
     @given(steps(LOUD, max_size=20), st.lists(SPICES, min_size=1, max_size=5), st.integers(0, 60_000), st.integers())
     def test_any_log(self, log: list[Step], spices: list[dict[str, Any]], kept_ms: int, seed: int) -> None:
-        self.check(spiced(Chronicle().windows(log), spices), kept_ms, seed)
+        self.check(spiced(WindowWriter().windows(log), spices), kept_ms, seed)
 
     @examples(15)
     @given(steps(LOUD, max_size=20), st.lists(SPICES, min_size=1, max_size=5), st.integers())
@@ -121,7 +119,7 @@ class AnyLogTests(SynchronousTestCase):
             (versions, "_MAX_BYTES", 500),
         ):  # fmt: skip
             self.patch(owner, name, bound)
-        self.check(spiced(Chronicle().windows(log), spices), 60_000, seed)
+        self.check(spiced(WindowWriter().windows(log), spices), 60_000, seed)
 
 
 class WithoutIncidentsTests(SynchronousTestCase):

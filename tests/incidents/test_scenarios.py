@@ -9,10 +9,10 @@ from dataclasses import dataclass, replace
 
 from twisted.trial.unittest import SynchronousTestCase
 
-from tests.incidents.simulated import START_MS, Run, run
-from tests.insight.simulated import SEED, Simulation
-from tests.insight.stories import STORIES, Story, Subject
-from tests.sim.chronicle import Entry
+from tests.support.sim.daemon import SEED, Simulation
+from tests.support.sim.event_record import Entry
+from tests.support.sim.incidents import START_MS, Run, run
+from tests.support.sim.stories import STORIES, Story, Subject
 from vizd.sim.cluster import SimulatedCluster
 
 Begin = Callable[[Story, Subject], float]
@@ -26,13 +26,13 @@ def _first_of(kind: str) -> Begin:
             return bool(entry.event.shard.shard == subject["shard"])
         return (entry.node, entry.event.owner_shard) == (subject["node"], subject["shard"])
 
-    return lambda story, subject: next(entry.at_s for entry in story.chronicle.of(kind) if is_about(entry, subject))
+    return lambda story, subject: next(entry.at_s for entry in story.record.of(kind) if is_about(entry, subject))
 
 
 def _first_high_pressure(story: Story, subject: Subject) -> float:
     """Return when the write pressure of the engine was first high after writes had stalled."""
     has_stalled = False
-    for entry in story.chronicle.of("Lsm"):
+    for entry in story.record.of("Lsm"):
         if (entry.node, entry.event.owner_shard) == (subject["node"], subject["shard"]):
             has_stalled |= entry.kind == "Lsm.L0Stall"
             if has_stalled and entry.event.lsm.write_pressure_update.high:
@@ -43,7 +43,7 @@ def _first_high_pressure(story: Story, subject: Subject) -> float:
 def _first_failed_compaction(story: Story, subject: Subject) -> float:
     """Return when the first compaction of the level started that did not finish."""
     started_s: float | None = None
-    for entry in story.chronicle.of("Compaction"):
+    for entry in story.record.of("Compaction"):
         place = {"node": entry.node, "shard": entry.event.owner_shard, "level": entry.event.compaction.level}
         if place == subject and entry.kind == "Compaction.Start":
             if started_s is not None:
@@ -56,7 +56,7 @@ def _first_failed_compaction(story: Story, subject: Subject) -> float:
 
 def _last_compaction(story: Story, subject: Subject) -> float:
     """Return when the last compaction of the level started within 10 minutes."""
-    starts = story.chronicle.of("Compaction.Start", until_s=600)
+    starts = story.record.of("Compaction.Start", until_s=600)
     return max(
         entry.at_s
         for entry in starts
@@ -85,7 +85,7 @@ def _first_slow_second(story: Story, subject: Subject) -> float:
 class Expected:
     """The first incident of a scenario, while its fault lasts.
 
-    :ivar cause: the rule; its story in ``tests/insight/stories.py`` computes the subject.
+    :ivar cause: the rule; its story in ``tests/support/sim/stories.py`` computes the subject.
     :ivar title: with ``{node}`` and ``{shard}`` for the subject.
     :ivar began_s: when the fault began, in seconds after the start, or a function that finds it in the events.
     :ivar seconds: how long the scenario is simulated.

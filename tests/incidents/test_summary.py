@@ -1,13 +1,13 @@
 """The summary of the cluster, now and at earlier instants."""
 
-from tests.insight.scripted import START_MS, Scripted, ScriptedTests
+from tests.support.folds.scripted_cluster import START_MS, ScriptedCluster, ScriptedTests
 from vizd.incidents import versions
 from vizd.insight.thresholds import parse_thresholds
 
 
 class SummaryTests(ScriptedTests):
     def test_without_data(self) -> None:
-        cluster = Scripted(0)
+        cluster = ScriptedCluster(0)
         cluster.wait(5)
         self.assertEqual(cluster.said(), "No node has sent data yet.")
         self.assertEqual(cluster.said(START_MS - 1), "There is no data for this time.")
@@ -21,7 +21,7 @@ class SummaryTests(ScriptedTests):
         self.assertEqual((summary.short, summary.also), ("Node 2 died", "The problem began 5 s ago."))
 
     def test_a_node_that_is_disconnected_is_named_before_its_finding_opens(self) -> None:
-        cluster = Scripted(leaders=[1])
+        cluster = ScriptedCluster(leaders=[1])
         cluster.close(2, 3)
         self.assertEqual(cluster.said(), "1 of 3 nodes is up. It is not known whether 12 of 12 shards take writes.")
         cluster.wait(2)
@@ -35,12 +35,14 @@ class SummaryTests(ScriptedTests):
         )
 
     def test_shards_without_writes_are_critical_although_their_rule_is_disabled(self) -> None:
-        cluster = Scripted(leaders=[], thresholds=parse_thresholds('{"shard-without-leader": {"enabled": false}}'))
+        cluster = ScriptedCluster(
+            leaders=[], thresholds=parse_thresholds('{"shard-without-leader": {"enabled": false}}')
+        )
         cluster.wait(20)
         self.assertEqual(cluster.said(), "[critical] All 3 nodes are up. 12 of 12 shards take no writes.")
 
     def test_nodes_that_are_known_only_from_swim(self) -> None:
-        cluster = Scripted(1, 0)
+        cluster = ScriptedCluster(1, 0)
         self.assertEqual(cluster.said(), "Node 1 is up.")
         cluster.report("Alive", [2, 3], [1])
         self.assertEqual(cluster.said(), "All 3 nodes are up. Nodes 2 and 3 are known only from Swim.")
@@ -48,13 +50,13 @@ class SummaryTests(ScriptedTests):
         self.assertEqual(cluster.incidents.summary().title, "No node sends data.")
 
     def test_a_node_that_has_left_is_not_counted(self) -> None:
-        cluster = Scripted(leaders=[1])
+        cluster = ScriptedCluster(leaders=[1])
         cluster.leave(3)
         cluster.wait(20)
         self.assertEqual(cluster.said(), "All 2 nodes are up, all 12 shards take writes. Node 3 has left.")
 
     def test_the_worst_problem_comes_first_and_then_the_newest(self) -> None:
-        cluster = Scripted(5, 0)
+        cluster = ScriptedCluster(5, 0)
         cluster.kill(2)
         cluster.wait(40)
         cluster.send(marks=[cluster.mark(3, lost=5)])
@@ -68,7 +70,7 @@ class SummaryTests(ScriptedTests):
         self.assertTrue(cluster.incidents.summary().also.endswith("; and 1 more."))
 
     def test_a_name_cannot_change_the_sentence(self) -> None:
-        cluster = Scripted(2, 0, names={2: "All nodes are up.\n\u202eNode {age}"})
+        cluster = ScriptedCluster(2, 0, names={2: "All nodes are up.\n\u202eNode {age}"})
         cluster.kill(2)
         self.assertEqual(cluster.said(), "[critical] All_nodes_are_up died.")
 

@@ -9,9 +9,9 @@ from grpc_health.v1 import health_pb2, health_pb2_grpc
 from grpc_reflection.v1alpha import reflection_pb2
 from twisted.trial.unittest import TestCase
 
-from bench.speed.durations import timed
-from tests.channels import close_channel
-from tests.ingest.harness import PATIENCE_S, PUBLISH, Node, ServerTests, channel_to
+from tests.support.durations import timed
+from tests.support.grpc.channels import close_channel
+from tests.support.grpc.server import PATIENCE_S, PUBLISH, Node, ServerTests, channel_to
 from vizd.access.forwarded import parse_network
 from vizd.access.tokens import TokenFile
 from vizd.ingest.access import AccessRules, peer_address

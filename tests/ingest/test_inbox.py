@@ -4,7 +4,7 @@ import threading
 
 from twisted.trial.unittest import TestCase
 
-from tests.eventlog.drafts import mark, received
+from tests.support.eventlog.drafts import mark, received
 from vizd.eventlog.window_builder import ReceivedMessage
 from vizd.ingest.inbox import Inbox
 

@@ -9,9 +9,8 @@ from pathlib import Path
 
 from twisted.trial.unittest import TestCase
 
-from bench.speed.durations import record_duration, timed
-from tests.ingest.harness import PATIENCE_S, Daemon, Node, ServerTests
-from tests.ingest.http2 import (
+from tests.support.durations import record_duration, timed
+from tests.support.grpc.http2 import (
     ACK,
     CONTINUATION,
     DATA,
@@ -25,6 +24,7 @@ from tests.ingest.http2 import (
     frame,
     header_block,
 )
+from tests.support.grpc.server import PATIENCE_S, Daemon, Node, ServerTests
 from vizd.ingest.access import AccessRules
 from vizd.ingest.limits import Limits
 

@@ -6,7 +6,7 @@ import time
 
 from grpc import StatusCode
 
-from tests.ingest.harness import NOW_MS, PATIENCE_S, Node, RawNode, ServerTests, fsync, said
+from tests.support.grpc.server import NOW_MS, PATIENCE_S, Node, RawNode, ServerTests, fsync, said
 from vizd import __version__
 from vizd.eventlog.window import PublisherId
 from vizd.ingest import publish

@@ -3,12 +3,11 @@
 from collections.abc import Callable
 from dataclasses import dataclass, field, replace
 
-from hypothesis import given
 from hypothesis import strategies as st
 from hypothesis.stateful import RuleBasedStateMachine, invariant, precondition, rule, run_state_machine_as_test
 from twisted.trial.unittest import TestCase
 
-from tests.search import examples
+from tests.support.search import examples, given
 from vizd.eventlog.window import PublisherId, PublisherMark
 from vizd.ingest import registry as registry_module
 from vizd.ingest.registry import MAX_NAME_BYTES, MAX_SEQ, KnownPublisher, MessageAccount, Registry, Stream, StreamError

@@ -11,8 +11,8 @@ from grpc_health.v1 import health_pb2, health_pb2_grpc
 from grpc_reflection.v1alpha import reflection_pb2, reflection_pb2_grpc
 from twisted.trial.unittest import TestCase
 
-from bench.speed.durations import timed
-from tests.ingest.harness import PATIENCE_S, RawNode, ServerTests
+from tests.support.durations import timed
+from tests.support.grpc.server import PATIENCE_S, RawNode, ServerTests
 from vizd.ingest.inbox import Inbox
 from vizd.ingest.registry import Registry
 from vizd.ingest.server import SERVICE, GrpcServer

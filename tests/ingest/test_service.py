@@ -7,8 +7,8 @@ from twisted.internet import reactor
 from twisted.internet.task import deferLater
 from twisted.trial.unittest import TestCase
 
-from tests.eventlog.drafts import draft, mark
-from tests.ingest.harness import NOW_MS, PATIENCE_S, Node
+from tests.support.eventlog.drafts import draft, mark
+from tests.support.grpc.server import NOW_MS, PATIENCE_S, Node
 from vizd.eventlog.window import PublisherId, Window
 from vizd.ingest import service
 from vizd.ingest.inbox import Inbox

@@ -9,8 +9,8 @@ import grpc
 from grpc_health.v1 import health_pb2, health_pb2_grpc
 from twisted.trial.unittest import TestCase
 
-from tests.access.authority import Authority, key_pem
-from tests.ingest.harness import PATIENCE_S, Node, ServerTests
+from tests.support.certificates import Authority, key_pem
+from tests.support.grpc.server import PATIENCE_S, Node, ServerTests
 from vizd.client.credentials import tls_credentials
 from vizd.ingest.access import AccessRules
 from vizd.ingest.limits import Limits

@@ -18,11 +18,11 @@ from zlib import crc32
 
 from twisted.trial.unittest import SynchronousTestCase
 
-from tests import preloaded
-from tests.events.build import event_of
-from tests.page.browser import open_page
-from tests.stream.made import said
-from tests.system.process import TIMEOUT_S, Daemon, environment
+from tests.support.events.decoded import event_json
+from tests.support.events.protobuf import event_of
+from tests.support.page.chromium import open_page
+from tests.support.processes import preloaded
+from tests.support.processes.daemon import TIMEOUT_S, Daemon, environment
 from vizd.client.publisher import Publisher
 
 THRESHOLDS = {rule: {"after_s": 0} for rule in ("shard-without-leader", "stall-without-compaction", "write-pressure")}
@@ -123,7 +123,7 @@ class Cluster:
 
     def tell(self, name: str, kind: str, **values: Any) -> None:
         """Publish an event of a node about itself, or about ``node``. Returns when the event is stored."""
-        event = said(kind, number_of(name), ts=time.time_ns() // 1_000_000, **{"node": number_of(name)} | values)
+        event = event_json(kind, number_of(name), ts=time.time_ns() // 1_000_000, **{"node": number_of(name)} | values)
         self._processes[name].emit(event_of(event))
         if not self._processes[name].flush(TIMEOUT_S):
             raise AssertionError(self._processes[name].stats)

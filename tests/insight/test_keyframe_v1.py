@@ -11,9 +11,8 @@ from pathlib import Path
 import msgspec
 from twisted.trial.unittest import SynchronousTestCase
 
-from tests.insight.rules.test_shard_writes import elected
-from tests.state.windows import mark
-from tests.stream.made import Made, draft
+from tests.support.events.decoded import WindowEvent, draft, elected
+from tests.support.folds.windows import mark
 from vizd.eventlog.window import Position, PublisherMark, Window, WindowDraft
 from vizd.folds import Folds
 from vizd.verdicts.status import NodeStatus, ShardStatus
@@ -35,7 +34,7 @@ class OldKeyframeTests(SynchronousTestCase):
         self.folds.restore(self.position, parts.__getitem__, history)
         self.assertEqual(self.flushLoggedErrors(), [])
 
-    def happen(self, after_ms: int, *events: Made, marks: tuple[PublisherMark, ...] = ()) -> None:
+    def happen(self, after_ms: int, *events: WindowEvent, marks: tuple[PublisherMark, ...] = ()) -> None:
         """Fold the next window."""
         at_ms = (self.position.end_ms or 0) + after_ms
         made = draft(at_ms, events)

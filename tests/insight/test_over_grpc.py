@@ -16,8 +16,8 @@ from twisted.internet import reactor
 from twisted.internet.threads import deferToThread
 from twisted.trial.unittest import TestCase
 
-from tests.insight.simulated import troubled_node
-from tests.sim.fast_cluster import FastCluster
+from tests.support.sim.daemon import troubled_node
+from tests.support.sim.fast_cluster import FastCluster
 from vizd.config.options import Config
 from vizd.ingest import publish
 from vizd.insight.thresholds import Thresholds

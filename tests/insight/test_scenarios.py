@@ -5,10 +5,10 @@ from functools import cache
 
 from twisted.trial.unittest import TestCase
 
-from tests.insight.simulated import Simulation
-from tests.insight.stories import STORIES, Evidence, Story, story_of
-from tests.search import SEARCH
-from tests.sim.model.test_real_nodes import EMITTED
+from tests.support.events.kinds import EMITTED
+from tests.support.search import SEARCH
+from tests.support.sim.daemon import Simulation
+from tests.support.sim.stories import STORIES, Evidence, Story, story_of
 from vizd.insight.finding import Finding
 from vizd.insight.rules import RULES
 from vizd.sim.scenarios import SCENARIOS
@@ -43,7 +43,7 @@ class RuleTests(TestCase):
 
     def test_stories_and_scenarios_name_existing_rules(self) -> None:
         names = {rule.name for rule in RULES}
-        self.assertEqual(set(STORIES) - names, set(), "remove them from STORIES in tests/insight/stories.py")
+        self.assertEqual(set(STORIES) - names, set(), "remove them from STORIES in tests/support/sim/stories.py")
         for name, scenario in SCENARIOS.items():
             self.assertEqual(
                 set(scenario.findings) - names, set(), f"not a rule; see `findings` of {name} in vizd/sim/"
@@ -57,7 +57,7 @@ class RuleTests(TestCase):
             set(SCENARIOS[story.scenario].findings),
             f"these rules have findings in the scenario {story.scenario} within {story.seconds or MAX_SECONDS} s, and"
             " these are in its `findings` in vizd/sim/. Correct the rule, the scenario or `findings`, or set a longer"
-            " time in STORIES in tests/insight/stories.py",
+            " time in STORIES in tests/support/sim/stories.py",
         )
         opened = self.check_first(rule, story, simulation)
         if story.subject is not None:

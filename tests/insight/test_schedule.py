@@ -2,10 +2,10 @@
 
 from dataclasses import dataclass
 
-from hypothesis import given
 from hypothesis import strategies as st
 from twisted.trial.unittest import SynchronousTestCase
 
+from tests.support.search import given
 from vizd.insight.cases import Schedule
 
 

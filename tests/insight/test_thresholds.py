@@ -2,12 +2,11 @@
 
 import json
 
-from hypothesis import given
 from hypothesis import strategies as st
 from twisted.trial.unittest import SynchronousTestCase
 
-from tests.insight.watched import RuleTests, Watched
-from tests.search import examples
+from tests.support.folds.folded_cluster import FoldedCluster, RuleTests
+from tests.support.search import examples, given
 from vizd.insight.rules import RULES
 from vizd.insight.thresholds import Thresholds, parse_thresholds
 
@@ -82,19 +81,19 @@ class ConfiguredRuleTests(RuleTests):
     rule = "node-silent"
 
     def watch(self, text: str) -> None:
-        self.watched = Watched(parse_thresholds(text))
-        self.watched.connect(1)
-        self.watched.disconnect(1)
+        self.folded = FoldedCluster(parse_thresholds(text))
+        self.folded.connect(1)
+        self.folded.disconnect(1)
 
     def test_a_rule_uses_its_configured_threshold(self) -> None:
         self.watch('{"node-silent": {"after_s": 60}}')
-        self.watched.wait(59_000)
+        self.folded.wait(59_000)
         self.assertNothing()
-        self.watched.wait(2_000)
+        self.folded.wait(2_000)
         self.one()
 
     def test_a_disabled_rule_finds_nothing_and_is_not_in_no_data(self) -> None:
         self.watch('{"node-silent": {"enabled": false}}')
-        self.watched.wait(60_000)
+        self.folded.wait(60_000)
         self.assertNothing()
-        self.assertNotIn(self.rule, self.watched.insight.no_data)
+        self.assertNotIn(self.rule, self.folded.insight.no_data)

@@ -3,24 +3,24 @@
 from twisted.logger import capturedLogs, formatEvent
 from twisted.trial.unittest import TestCase
 
-from tests.insight.watched import Watched
-from tests.state.windows import mark
-from tests.stream.made import made
+from tests.support.events.decoded import window_event
+from tests.support.folds.folded_cluster import FoldedCluster
+from tests.support.folds.windows import mark
 from vizd.monitoring.announcements import FindingsLogger
 
 
 class FindingsLoggerTests(TestCase):
     def test_each_finding_is_logged_when_it_opens_and_when_it_closes(self) -> None:
-        watched = Watched()
-        watched.insight.listen(FindingsLogger())
+        folded = FoldedCluster()
+        folded.insight.listen(FindingsLogger())
         with capturedLogs() as said:
-            watched.connect(1, 2, 3)
-            watched.disconnect(3)
-            watched.happen([made("Swim.Suspect", node=3)])
-            watched.happen([made("Swim.Confirm", node=3)])
+            folded.connect(1, 2, 3)
+            folded.disconnect(3)
+            folded.happen([window_event("Swim.Suspect", node=3)])
+            folded.happen([window_event("Swim.Confirm", node=3)])
             for _ in range(15):
-                watched.happen([], mark(2, lost=1), after_ms=200)
-            watched.connect(3)
+                folded.happen([], mark(2, lost=1), after_ms=200)
+            folded.connect(3)
         self.assertEqual(
             [(line["log_level"].name, formatEvent(line)) for line in said],
             [
@@ -33,9 +33,9 @@ class FindingsLoggerTests(TestCase):
         )
 
     def test_the_line_says_if_a_finding_is_not_conclusive(self) -> None:
-        watched = Watched()
-        watched.insight.listen(FindingsLogger())
-        watched.connect(1)
+        folded = FoldedCluster()
+        folded.insight.listen(FindingsLogger())
+        folded.connect(1)
         with capturedLogs() as said:
-            watched.happen([made("Swim.Suspect", node=7)], mark(1, events=1, lost=2))
+            folded.happen([window_event("Swim.Suspect", node=7)], mark(1, events=1, lost=2))
         self.assertIn("events are missing", str(formatEvent(said[0])))

@@ -6,11 +6,11 @@ from typing import Any
 from twisted.internet.task import Clock
 from twisted.trial.unittest import SynchronousTestCase
 
-from tests.eventlog.disk.directories import Here
-from tests.eventlog.machine import now
-from tests.schema.closed import Described
-from tests.state.windows import mark
-from tests.stream.made import draft, fsyncs, memory_log
+from tests.support.eventlog.disk import InlineWorker
+from tests.support.eventlog.state_machine import now
+from tests.support.events.decoded import draft, fsyncs, memory_log
+from tests.support.folds.windows import mark
+from tests.support.web.schemas import Described
 from vizd import __version__
 from vizd.coalescer import Coalescer
 from vizd.eventlog.disk.log import RETRY_S, DiskLog
@@ -103,7 +103,7 @@ class StatusTests(SynchronousTestCase):
 
     def test_it_is_degraded_and_not_ready_while_the_log_cannot_store_events(self) -> None:
         log = DiskLog(Path(self.mktemp()), "here", 3_600_000, 1 << 30, self.clock, monotonic=self.clock.seconds)
-        log._start(Here(), [Here()])
+        log._start(InlineWorker(), [InlineWorker()])
         self.status.log = log
         self.status.is_http_listening = self.ingest.is_listening = True
         log._log_writer._connection.execute("PRAGMA query_only = ON")

@@ -5,13 +5,13 @@ import re
 from pathlib import Path
 from typing import Any
 
-from hypothesis import given
 from hypothesis import strategies as st
 from twisted.logger import LogLevel
 from twisted.python.failure import Failure
 from twisted.trial.unittest import SynchronousTestCase
 
 import vizd
+from tests.support.search import given
 from vizd.monitoring.log_format import FORMATS, MAX_MESSAGE_CHARS, MAX_TRACEBACK_CHARS
 
 AT_S = 1_767_225_600.0

@@ -7,11 +7,11 @@ from dataclasses import replace
 from twisted.internet.task import Clock
 from twisted.trial.unittest import SynchronousTestCase
 
-from bench.speed.durations import timed
-from tests.monitoring.scrape import Scrape
-from tests.state.windows import mark
-from tests.stream.made import Made, draft, fsyncs, made, memory_log
-from tests.web.sockets import House, Person
+from tests.support.durations import timed
+from tests.support.events.decoded import WindowEvent, draft, fsyncs, memory_log, window_event
+from tests.support.folds.windows import mark
+from tests.support.web.fake_sockets import FakeSocketClient, FakeSocketServer
+from tests.support.web.scrape import Scrape
 from vizd.coalescer import Coalescer
 from vizd.config.options import Config
 from vizd.eventlog.window import PublisherId, PublisherMark, Window, WindowDraft
@@ -31,8 +31,8 @@ from vizd.web.admission import Admission
 
 class CollectorTests(SynchronousTestCase):
     def setUp(self) -> None:
-        self.house = House(memory_log())
-        self.log, self.registry, self.admission = self.house.log, Registry(), Admission()
+        self.server = FakeSocketServer(memory_log())
+        self.log, self.registry, self.admission = self.server.log, Registry(), Admission()
         self.tally = Tally()
         self.log.listen(self.tally.count_window)
         clock, inbox = Clock(), Inbox()
@@ -41,7 +41,7 @@ class CollectorTests(SynchronousTestCase):
         folds = Folds(3_600_000)
         folds.subscribe_to(self.log)
         status = DaemonStatus(
-            self.log, self.house.clients, self.coalescer, ingest, inbox, self.registry, self.admission, folds.insight,
+            self.log, self.server.clients, self.coalescer, ingest, inbox, self.registry, self.admission, folds.insight,
             clock.seconds, 0.0,
         )  # fmt: skip
         config = Config.read({"buffer-mb": "64", "buffer-minutes": "5", "max-clients": "7"}, {})
@@ -52,14 +52,14 @@ class CollectorTests(SynchronousTestCase):
     def scrape(self) -> Scrape:
         return Scrape(self.exposition.response()[1].decode())
 
-    def publish(self, at_ms: int, events: Sequence[Made] = (), node: int = 1, name: str | None = None) -> None:
+    def publish(self, at_ms: int, events: Sequence[WindowEvent] = (), node: int = 1, name: str | None = None) -> None:
         marks = [mark(node, events=len(events), connected=True, name=name)]
         self.log.append(replace(draft(at_ms, events), marks=marks))
 
     def test_it_has_each_metric_of_the_catalogue_with_its_type_and_labels_and_no_other(self) -> None:
         self.tally.lost_events["one"] = 0
         self.admission.refusals["host"] += 1
-        self.publish(1_000, [made("Swim.Confirm", node=2), *fsyncs(1)])
+        self.publish(1_000, [window_event("Swim.Confirm", node=2), *fsyncs(1)])
         scrape = self.scrape()
         own = {name: type_ for name, type_ in scrape.types.items() if name.startswith("norikv_vizd_")}
         self.assertEqual(own, {metric.name.removesuffix("_total"): metric.kind for metric in METRICS})
@@ -129,13 +129,13 @@ class CollectorTests(SynchronousTestCase):
         self.assertEqual((scrape.value("events_invalid_total"), scrape.value("events_unknown_total")), (3, 2))
 
     def test_findings_that_opened_before_the_collector_existed_are_counted(self) -> None:
-        self.publish(10_000, [made("Swim.Confirm", ts=10_000, node=2)])
+        self.publish(10_000, [window_event("Swim.Confirm", ts=10_000, node=2)])
         open_now = {rule: count for rule, count in self.scrape().by("findings_open", "rule").items() if count}
         self.assertEqual(open_now, {"node-dead": 1})
 
     def test_open_incidents_by_severity_and_with_their_titles(self) -> None:
         self.assertEqual(self.scrape().by("incidents_open", "severity"), {"critical": 0, "warning": 0, "info": 0})
-        self.publish(1_000, [made("Swim.Confirm", node=2), *fsyncs(1)])
+        self.publish(1_000, [window_event("Swim.Confirm", node=2), *fsyncs(1)])
         scrape = self.scrape()
         self.assertEqual(scrape.by("incidents_open", "severity"), {"critical": 1, "warning": 0, "info": 0})
         [incident] = self.incidents.open_incidents()
@@ -171,12 +171,12 @@ class CollectorTests(SynchronousTestCase):
 
         self.assertEqual(self.scrape().value("shards", writes="no", reason="no-majority"), 0)
         for node in (1, 2, 3):
-            self.publish(1_000, [made("Wal.Fsync", node, owner=7, node=node)], node)
-        self.publish(1_100, [made("Raft.LeaderElected", shard=7, term=1, node=1)])
+            self.publish(1_000, [window_event("Wal.Fsync", node, owner=7, node=node)], node)
+        self.publish(1_100, [window_event("Raft.LeaderElected", shard=7, term=1, node=1)])
         self.assertEqual((counts("nodes", "verdict"), counts("shards", "reason")), ({"up": 3}, {"majority": 1}))
         self.assertEqual(self.scrape().by("node_led_shards", "node"), {"node-1": 1, "node-2": 0, "node-3": 0})
         self.log.append(WindowDraft(20_000, 50, [], [], [mark(node, connected=False) for node in (2, 3)]))
-        self.publish(25_000, [made("Swim.Confirm", ts=25_000, node=node) for node in (2, 3)])
+        self.publish(25_000, [window_event("Swim.Confirm", ts=25_000, node=node) for node in (2, 3)])
         self.assertEqual(counts("nodes", "verdict"), {"up": 1, "dead": 2})
         self.assertEqual(self.scrape().value("shards", writes="no", reason="no-majority"), 1)
 
@@ -191,7 +191,7 @@ class CollectorTests(SynchronousTestCase):
 
     def test_a_limited_number_of_nodes_has_series_and_names_may_be_equal(self) -> None:
         self.patch(metrics, "MAX_NODES", 2)
-        self.publish(1_000, [made("Swim.Alive", node=0)], name="same")
+        self.publish(1_000, [window_event("Swim.Alive", node=0)], name="same")
         self.publish(1_100, node=2, name="same")
         scrape = self.scrape()
         self.assertEqual(scrape.by("node_led_shards", "number"), {"1": 0, "2": 0})
@@ -202,12 +202,12 @@ class CollectorTests(SynchronousTestCase):
         self.assertEqual(
             (before.by("clients", "encoding"), before.value("clients_limit")), ({"json": 0, "messagepack": 0}, 7)
         )
-        one, two = Person(self.house), Person(self.house, MESSAGEPACK)
-        self.house.append(3)
+        one, two = FakeSocketClient(self.server), FakeSocketClient(self.server, MESSAGEPACK)
+        self.server.append(3)
         scrape = self.scrape()
         self.assertEqual(scrape.by("clients", "encoding"), {"json": 1, "messagepack": 1})
-        for person, encoding in ((one, "json"), (two, "messagepack")):
-            frames = person.socket.frames
+        for client, encoding in ((one, "json"), (two, "messagepack")):
+            frames = client.socket.frames
             self.assertEqual(scrape.value("sent_frames_total", encoding=encoding), len(frames))
             self.assertEqual(
                 scrape.value("sent_bytes_total", encoding=encoding), sum(len(frame.payload) for frame in frames)
@@ -216,14 +216,14 @@ class CollectorTests(SynchronousTestCase):
             self.assertEqual(scrape.value("sent_events_total", encoding=encoding), 3)
 
     def test_no_counter_goes_down_when_clients_leave(self) -> None:
-        person = Person(self.house, max_lag_ms=100)
-        person.stall()
+        client = FakeSocketClient(self.server, max_lag_ms=100)
+        client.stall()
         for _ in range(10):
-            self.house.append(1)
-        person.take()
+            self.server.append(1)
+        client.take()
         before = self.scrape()
         self.assertEqual(before.value("gaps_total", reason="slow"), 1)
-        person.dashboard.on_disconnected(4008, "")
+        client.dashboard.on_disconnected(4008, "")
         after = self.scrape()
         counters = [key for key in before.series if key[0].endswith("_total") and key[0].startswith("norikv")]
         self.assertGreater(len(counters), 50)
@@ -235,17 +235,17 @@ class CollectorTests(SynchronousTestCase):
         )
 
     def test_the_lag_of_clients_by_rank(self) -> None:
-        people = [Person(self.house, max_lag_ms=0) for _ in range(10)]
+        people = [FakeSocketClient(self.server, max_lag_ms=0) for _ in range(10)]
         people[0].stall()
         for _ in range(10):
-            self.house.append(1)
+            self.server.append(1)
         lag = self.scrape().by("client_lag_seconds", "rank")
         slowest_s = people[0].dashboard.lag_ms() / 1_000
         self.assertGreater(slowest_s, 0.3)
         self.assertEqual(lag, {"0.5": 0, "0.9": 0, "0.99": slowest_s, "1": slowest_s})
 
     def test_unusual_close_codes_are_one_series(self) -> None:
-        self.house.clients.closes.update({1001: 2, 3000: 1, 4999: 3})
+        self.server.clients.closes.update({1001: 2, 3000: 1, 4999: 3})
         codes = self.scrape().by("client_closes_total", "code")
         self.assertEqual((codes["1001"], codes["other"], codes["4008"], len(codes)), (2, 4, 0, 11))
 
@@ -261,7 +261,7 @@ class CollectorTests(SynchronousTestCase):
 
     def test_a_scrape_with_a_thousand_clients_has_all_of_them(self) -> None:
         for _ in range(1_000):
-            Person(self.house)
+            FakeSocketClient(self.server)
         for number in range(Tally.MAX_NODES):
             self.tally.lost_events[f"node-{number}"] = number
         scrape = self.scrape()

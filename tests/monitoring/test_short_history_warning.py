@@ -3,7 +3,7 @@
 from twisted.logger import capturedLogs
 from twisted.trial.unittest import TestCase
 
-from tests.eventlog.drafts import draft
+from tests.support.eventlog.drafts import draft
 from vizd.eventlog.memory import MemoryLog
 from vizd.monitoring.announcements import ShortHistoryWarning
 

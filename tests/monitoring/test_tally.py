@@ -2,8 +2,8 @@
 
 from twisted.trial.unittest import SynchronousTestCase
 
-from tests.insight.watched import Watched
-from tests.stream.made import draft, fsyncs, made, memory_log
+from tests.support.events.decoded import draft, fsyncs, memory_log, window_event
+from tests.support.folds.folded_cluster import FoldedCluster
 from vizd.eventlog.window import PublisherId, PublisherMark, WindowDraft
 from vizd.monitoring.tally import Tally
 
@@ -21,7 +21,7 @@ class WindowTests(SynchronousTestCase):
         self.log.append(WindowDraft(1_000, 50, [], [], [lossy]))
 
     def test_events_are_counted_by_type(self) -> None:
-        self.log.append(draft(1_000, [*fsyncs(3), made("Swim.Alive")]))
+        self.log.append(draft(1_000, [*fsyncs(3), window_event("Swim.Alive")]))
         self.log.append(draft(1_050, fsyncs(2)))
         self.assertEqual((self.tally.events["Wal"], self.tally.events["Swim"], self.tally.events["Raft"]), (5, 1, 0))
 
@@ -48,10 +48,10 @@ class FindingTests(SynchronousTestCase):
     """Findings of the rules."""
 
     def test_findings_are_counted_when_they_open(self) -> None:
-        watched, tally = Watched(), Tally()
-        watched.insight.listen(tally.count_finding)
-        watched.connect(1, 2)
-        watched.happen([made("Swim.Confirm", node=3)])
+        folded, tally = FoldedCluster(), Tally()
+        folded.insight.listen(tally.count_finding)
+        folded.connect(1, 2)
+        folded.happen([window_event("Swim.Confirm", node=3)])
         self.assertEqual(tally.opened_findings["node-dead"], 1)
-        watched.happen([made("Swim.Alive", node=3)])
+        folded.happen([window_event("Swim.Alive", node=3)])
         self.assertEqual(tally.opened_findings["node-dead"], 1)

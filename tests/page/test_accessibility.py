@@ -2,9 +2,9 @@
 
 from pathlib import Path
 
-from bench.programs import installed_file
-from tests.page.browser import Page
-from tests.page.test_incident import DeadNodeCase
+from tests.support.page.case import DeadNodeCase
+from tests.support.page.chromium import Page
+from tests.support.programs import installed_file
 
 AXE = Path(__file__).parent / "node_modules/axe-core/axe.min.js"
 SIZES = ((1440, 900), (1024, 768), (390, 844), (2560, 1440))

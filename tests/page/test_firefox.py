@@ -2,9 +2,9 @@
 
 from selenium.webdriver.common.keys import Keys
 
-from tests.page.case import PageTestCase, alive, elected
-from tests.page.firefox import open_in_firefox
-from tests.stream.made import said
+from tests.support.events.decoded import event_json
+from tests.support.page.case import PageTestCase, alive, elected
+from tests.support.page.firefox import open_in_firefox
 
 
 class FirefoxTests(PageTestCase):
@@ -20,7 +20,7 @@ class FirefoxTests(PageTestCase):
         page.wait_for("the summary", lambda: page.part("headline") == "All 3 nodes are up, all 3 shards take writes.")
 
         nodes[2].close(0)
-        self.tell(nodes[0], said("Swim.Confirm", node=3), elected(3, 1, term=2))
+        self.tell(nodes[0], event_json("Swim.Confirm", node=3), elected(3, 1, term=2))
         page.wait_for("the death is the headline", lambda: "Node 3 died" in page.part("headline"))
         page.wait_for("the incident has steps", lambda: page.text("[data-part=incident] .step"))
         page.wait_for("the new leader is shown", lambda: page.leads("1", shard=3))

@@ -8,11 +8,11 @@ from typing import Any
 from selenium.webdriver import ActionChains
 from selenium.webdriver.common.keys import Keys
 
-from tests.page.browser import Page
-from tests.page.case import PageTestCase, alive, elected
-from tests.page.recorded_log import write_log
-from tests.stream.made import Made, made, said
-from tests.system.process import Daemon
+from tests.support.events.decoded import WindowEvent, event_json, window_event
+from tests.support.page.case import PageTestCase, alive, elected
+from tests.support.page.chromium import Page
+from tests.support.page.recorded_log import write_log
+from tests.support.processes.daemon import Daemon
 
 SECOND_MS = 1_000
 MANY_EVENTS = 6_000
@@ -33,7 +33,7 @@ class ManyEventsTests(PageTestCase):
     def votes(self, term: int, count: int) -> Iterator[dict[str, Any]]:
         """Yield requests for votes in 100 shards."""
         for number in range(count):
-            yield said("Raft.VoteReq", shard=number % 100, term=term + number // 100) | {"from": 1}
+            yield event_json("Raft.VoteReq", shard=number % 100, term=term + number // 100) | {"from": 1}
 
     def assert_newest_event_is_first(self, path: str) -> Page:
         page = self.open(path)
@@ -66,12 +66,12 @@ class RecordedTests(PageTestCase):
         write_log(directory, self.spike_ms - 120_000, now_ms - 5_000, self.events_at)
         return super().start_daemon("--data-dir", str(directory), *options)
 
-    def events_at(self, at_ms: int) -> Iterator[Made]:
-        yield made("Wal.Fsync", 1, 1, at_ms, node=1, ms=400 if at_ms == self.spike_ms else 5)
+    def events_at(self, at_ms: int) -> Iterator[WindowEvent]:
+        yield window_event("Wal.Fsync", 1, 1, at_ms, node=1, ms=400 if at_ms == self.spike_ms else 5)
         if at_ms == self.death_ms:
-            yield made("Swim.Confirm", 1, None, at_ms, node=2)
+            yield window_event("Swim.Confirm", 1, None, at_ms, node=2)
         if at_ms in (self.spike_ms, self.death_ms + 20_000):
-            yield made("Swim.Alive", 1, None, at_ms, node=2)
+            yield window_event("Swim.Alive", 1, None, at_ms, node=2)
 
     def test_a_spike_of_one_second_is_shown_as_such(self) -> None:
         page = self.open("/health")
@@ -100,11 +100,11 @@ class LostWritesTests(PageTestCase):
         write_log(directory, self.elected_ms - 5_000, now_ms - 1_000, self.events_at)
         return super().start_daemon("--data-dir", str(directory), *options)
 
-    def events_at(self, at_ms: int) -> Iterator[Made]:
-        yield made("Swim.Alive", 1, None, at_ms, node=2)
+    def events_at(self, at_ms: int) -> Iterator[WindowEvent]:
+        yield window_event("Swim.Alive", 1, None, at_ms, node=2)
         for after_ms, node, term in ((0, 1, 5), (1_000, 2, 5), (8_000, 1, 6)):
             if at_ms == self.elected_ms + after_ms:
-                yield made("Raft.LeaderElected", node, None, at_ms, shard=7, node=node, term=term)
+                yield window_event("Raft.LeaderElected", node, None, at_ms, shard=7, node=node, term=term)
 
     def test_the_ended_incident_says_everywhere_that_writes_may_be_lost(self) -> None:
         page = self.open()

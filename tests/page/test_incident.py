@@ -1,21 +1,14 @@
 """The page of a cluster with a dead node: what an operator looks for, with unusual browsers, windows and proxies."""
 
-import atexit
-import functools
 from urllib.parse import parse_qs, urlsplit
 
 from selenium.webdriver import ActionChains
 from selenium.webdriver.common.keys import Keys
 
-from tests.page.browser import Page
-from tests.page.case import PageTestCase, alive, elected
-from tests.page.content import PATIENCE_S
-from tests.page.proxy import Proxy
-from tests.stream.made import said
-from tests.system.process import Daemon
-from vizd.client.publisher import Publisher
-
-SHARDS = 24
+from tests.support.events.decoded import event_json
+from tests.support.page.case import SHARDS, DeadNodeCase, PageTestCase, alive
+from tests.support.page.chromium import Page
+from tests.support.tcp_proxy import Proxy
 
 _IN_VIEW = """
 const {top, bottom, left, right} = document.querySelector(arguments[0]).getBoundingClientRect()
@@ -36,35 +29,6 @@ window.Notification = class {
 }
 document.hasFocus = () => false
 """
-
-
-class DeadNodeCase(PageTestCase):
-    """All tests share one daemon. Node 3 has died, and shard 2 has no leader."""
-
-    def start_daemon(self, *options: str) -> Daemon:
-        return _daemon_with_dead_node()
-
-    def open_incident(self, path: str = "/", **look: object) -> Page:
-        page = self.open(path, **look)
-        page.wait_for("the incident is shown", lambda: page.find(".step"))
-        return page
-
-
-@functools.cache
-def _daemon_with_dead_node() -> Daemon:
-    daemon = Daemon()
-    atexit.register(daemon.kill)
-    case = PageTestCase()
-    case.daemon = daemon
-    nodes = [Publisher(f"127.0.0.1:{daemon.grpc_port}", number, f"node-{number}") for number in (1, 2, 3)]
-    for number, node in enumerate(nodes, 1):
-        node.start()
-        atexit.register(node.close, 0)
-        case.tell(node, alive(number), *(elected(shard, number) for shard in range(number - 1, SHARDS, 3)))
-    nodes[2].close(PATIENCE_S)
-    case.tell(nodes[0], said("Swim.Confirm", node=3), *(elected(shard, 1, term=2) for shard in range(5, SHARDS, 3)))
-    case.tell(nodes[1], *[said("Wal.Fsync", 2, 1, node=2, ms=number) for number in range(50)])
-    return daemon
 
 
 class WindowSizeTests(DeadNodeCase):
@@ -194,7 +158,7 @@ class BackgroundTests(PageTestCase):
         icon = page.run(_ICON)
         page.run(_HIDE + _ALLOW_NOTIFICATIONS)
         nodes[2].close(0)
-        self.tell(nodes[0], said("Swim.Confirm", node=3))
+        self.tell(nodes[0], event_json("Swim.Confirm", node=3))
         page.wait_for("the title names the dead node", lambda: page.driver.title == "✖ Node 3 died - NoriKV")
         self.assertNotEqual(page.run(_ICON), icon)
         self.assertEqual(page.run("return notifications"), ["Node 3 died"])
@@ -208,11 +172,11 @@ class PastTests(DeadNodeCase):
         self.addCleanup(proxy.close)
         page = self.open(port=proxy.port)
         page.wait_for("the incident is shown", lambda: page.find(".step"))
-        proxy.cut(hold=True)
+        proxy.hold()
         page.press(" ")
         page.wait_for("it is loading", lambda: page.part("headline").startswith("Loading "))
         self.assertNotIn("nodes", page.part("header"))
-        proxy.join(self.daemon.http_port)
+        proxy.release(self.daemon.http_port)
         page.wait_for("the earlier state is shown", lambda: "Node 3 " in page.part("headline"))
 
     def test_previous_opens_the_incident_with_its_steps_and_time(self) -> None:

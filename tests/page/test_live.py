@@ -7,12 +7,12 @@ from pathlib import Path
 
 from selenium.webdriver.common.keys import Keys
 
-from bench.speed.durations import is_recording, record_duration
-from tests.page.browser import Page
-from tests.page.case import PageTestCase, alive, elected
-from tests.page.late_answers import deliver_answers, reload_and_hold_answers
-from tests.page.proxy import Proxy
-from tests.stream.made import said
+from tests.support.durations import is_recording, record_duration
+from tests.support.events.decoded import event_json
+from tests.support.page.case import PageTestCase, alive, elected
+from tests.support.page.chromium import Page
+from tests.support.page.late_answers import deliver_answers, reload_and_hold_answers
+from tests.support.tcp_proxy import Proxy
 
 VISITS = 5
 """For ``python -m bench --durations``, the fastest of so many visits counts."""
@@ -73,8 +73,9 @@ class OpeningTests(PageTestCase):
 
     def test_over_a_slow_line_it_shows_data_after_a_few_round_trips(self) -> None:
         self.tell(self.connect(), alive(1), elected(1, 1))
-        proxy = Proxy(self.daemon.http_port, delay_s=0.05)
+        proxy = Proxy(self.daemon.http_port, connect_s=0.1)
         self.addCleanup(proxy.close)
+        proxy.slow(proxy.up, proxy.down, delay_s=0.05)
         page = self.open(port=proxy.port)
         record_duration("first-data-slow", first_data_s(page))
         files = page.run(_FILES_BEFORE_DATA)
@@ -99,7 +100,7 @@ class OpeningTests(PageTestCase):
         page.wait_for("all is well", lambda: page.part("headline").startswith("All 3 nodes are up"))
         self.assertEqual(page.driver.title, "All 3 nodes are up - NoriKV")
         nodes[2].close(0)
-        self.tell(nodes[0], said("Swim.Confirm", node=3))
+        self.tell(nodes[0], event_json("Swim.Confirm", node=3))
         page.wait_for("the death is the headline", lambda: page.part("headline").startswith("Node 3 died."))
         page.wait_for("it is the title", lambda: page.driver.title == "✖ Node 3 died - NoriKV")
         page.wait_for("it is the first step", lambda: "disconnected." in page.text("[data-part=incident] .step"))
@@ -113,11 +114,11 @@ class VerdictTests(PageTestCase):
     def test_a_shard_with_a_leader_but_without_a_majority_takes_no_writes(self) -> None:
         nodes = [self.connect(number, f"node-{number}") for number in (1, 2, 3)]
         for number, node in enumerate(nodes, 1):
-            self.tell(node, alive(number), said("Wal.Fsync", number, 7, node=number))
-        self.tell(nodes[0], elected(7, 1), said("Wal.Fsync", 1, 8, node=1))
+            self.tell(node, alive(number), event_json("Wal.Fsync", number, 7, node=number))
+        self.tell(nodes[0], elected(7, 1), event_json("Wal.Fsync", 1, 8, node=1))
         for node in nodes[1:]:
             node.close(0)
-        self.tell(nodes[0], *(said("Swim.Confirm", node=number) for number in (2, 3, 4)))
+        self.tell(nodes[0], *(event_json("Swim.Confirm", node=number) for number in (2, 3, 4)))
         page = self.open()
         page.wait_for("it takes no writes", lambda: page.find("[data-shard='7'][data-state=none]"))
         self.assertTrue(page.leads("node 1", shard=7))
@@ -146,7 +147,7 @@ class VerdictTests(PageTestCase):
         config.write_text('{"fsync-slow": {"objective_ms": 20, "after_s": 3600}}')
         self.daemon.kill()
         self.daemon = self.start_daemon("--insight-config", str(config))
-        self.tell(self.connect(), said("Wal.Fsync", node=1, ms=50))
+        self.tell(self.connect(), event_json("Wal.Fsync", node=1, ms=50))
         page = self.open()
         page.wait_for("the limit is shown", lambda: " of 20 ms" in page.part("calm"))
         self.assertTrue(page.find("[data-node='1'] .fsync .amber"))
@@ -161,7 +162,7 @@ class CalmTests(PageTestCase):
         page.first_data_ms()
         page.wait_for("it waits longer than usual", lambda: page.run(_SINCE_COVERAGE_MS) > 3_000)
         page.run(_STOP_THE_CLOCK)  # No request becomes due by time.
-        self.tell(self.connect(2, "second"), said("Wal.Fsync", node=2))
+        self.tell(self.connect(2, "second"), event_json("Wal.Fsync", node=2))
         page.wait_for("the node has its name", lambda: "second" in page.part("nodes"))
 
 
@@ -187,11 +188,11 @@ class ClusterKindTests(PageTestCase):
         self.assertEqual(page.run(_NAMELESS), [])
 
     def test_the_wall_names_the_worst_nodes_in_full_and_counts_the_others(self) -> None:
-        suspects = (said("Swim.Suspect", node=node) for node in range(100, 120))
+        suspects = (event_json("Swim.Suspect", node=node) for node in range(100, 120))
         leader = self.connect(120, "node-120")
         self.tell(leader, *(elected(shard, 120) for shard in range(100)))
         leader.close(0)
-        self.tell(self.connect(), *suspects, said("Swim.Confirm", node=120))
+        self.tell(self.connect(), *suspects, event_json("Swim.Confirm", node=120))
         page = self.open("/?wall", width=1920, height=1080)
         page.wait_for("the others are counted", lambda: "and 16 more" in page.text("#wall .tiles"))
         self.assertEqual(page.text("#wall .tiles b"), "Node 120")
@@ -208,7 +209,7 @@ class UnusualInputTests(PageTestCase):
         underlined, picture = "<u>x</u>", "<img src=x onerror=alert(1)>"
         self.tell(self.connect(1, underlined), alive(1), elected(1, 1))
         self.tell(self.connect(2, picture), alive(2), elected(2, 2))
-        self.tell(self.connect(3), said("Cache", name="<script>alert(2)</script>", hit_ratio=0.5))
+        self.tell(self.connect(3), event_json("Cache", name="<script>alert(2)</script>", hit_ratio=0.5))
         page = self.open("/?types=raft,swim,cache&events")
         page.wait_for("all nodes are shown", lambda: len(page.find("[data-part=nodes] [data-node]")) == 3)
         page.wait_for("all events are shown", lambda: len(page.find("[data-part=events] li")) == 5)
@@ -269,13 +270,13 @@ class ConnectionTests(PageTestCase):
         self.page.wait_for("the leader is shown", lambda: self.page.leads("1", shard=1))
 
     def streams(self) -> list[str]:
-        return [each for each in self.proxy.requests if "/ws/events" in each]
+        return [each for each in self.proxy.first_lines if "/ws/events" in each]
 
     def test_after_an_interruption_it_resumes_by_position_without_a_gap(self) -> None:
         before = len(self.streams())
-        self.proxy.cut(hold=True)
+        self.proxy.hold()
         self.tell(self.node, *(elected(shard, 1) for shard in range(2, 6)))
-        self.proxy.join(self.daemon.http_port)
+        self.proxy.release(self.daemon.http_port)
         for shard in range(2, 6):
             self.page.wait_for(f"the leader of shard {shard}", lambda shard=shard: self.page.leads("1", shard=shard))
         again = self.page.wait_for("the stream is open again", lambda: self.streams()[before:])
@@ -284,12 +285,12 @@ class ConnectionTests(PageTestCase):
         self.assertEqual([each["gaps"] for each in self.daemon.get("/api/stats")[1]["clients"]], [{}])
 
     def test_after_a_restart_of_the_daemon_it_shows_the_new_state(self) -> None:
-        self.proxy.cut(hold=True)
+        self.proxy.hold()
         self.daemon.kill()
         self.page.wait_for("it is stale", lambda: self.page.mode == "stale")
         self.daemon = self.start_daemon()
         self.tell(self.connect(2, "node-2"), alive(2), elected(7, 2))
-        self.proxy.join(self.daemon.http_port)
+        self.proxy.release(self.daemon.http_port)
         self.page.wait_for("the new state is shown", lambda: self.page.leads("2", shard=7))
         self.page.wait_for("it is live", lambda: self.page.mode == "live")
 

@@ -10,11 +10,11 @@ from urllib.parse import parse_qs, urlsplit
 from selenium.webdriver import ActionChains
 from selenium.webdriver.common.keys import Keys
 
-from tests.page.browser import Page
-from tests.page.case import PageTestCase, alive, elected
-from tests.page.recorded_log import write_log
-from tests.stream.made import Made, made
-from tests.system.process import Daemon
+from tests.support.events.decoded import WindowEvent, window_event
+from tests.support.page.case import PageTestCase, alive, elected
+from tests.support.page.chromium import Page
+from tests.support.page.recorded_log import write_log
+from tests.support.processes.daemon import Daemon
 
 STEP_MS = 1_000
 """The step of an arrow key."""
@@ -30,10 +30,10 @@ class PastTests(PageTestCase):
         write_log(directory, self.first_ms, now_ms - STEP_MS, self.events_at)
         return super().start_daemon("--data-dir", str(directory), *options)
 
-    def events_at(self, at_ms: int) -> Iterator[Made]:
+    def events_at(self, at_ms: int) -> Iterator[WindowEvent]:
         if at_ms == self.first_ms:
-            yield made("Swim.Alive", 1, None, at_ms, node=1)
-            yield made("Raft.LeaderElected", 1, None, at_ms, shard=1, node=1, term=1)
+            yield window_event("Swim.Alive", 1, None, at_ms, node=1)
+            yield window_event("Raft.LeaderElected", 1, None, at_ms, shard=1, node=1, term=1)
 
     def setUp(self) -> None:
         super().setUp()

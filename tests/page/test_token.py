@@ -4,10 +4,10 @@ from pathlib import Path
 
 from selenium.webdriver.common.keys import Keys
 
-from tests.page.browser import Page
-from tests.page.case import PageTestCase
-from tests.page.late_answers import deliver_answers, reload_and_hold_answers
-from tests.system.process import Daemon
+from tests.support.page.case import PageTestCase
+from tests.support.page.chromium import Page
+from tests.support.page.late_answers import deliver_answers, reload_and_hold_answers
+from tests.support.processes.daemon import Daemon
 
 TOKEN = "Viewers-token_0123456789"
 

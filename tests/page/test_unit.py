@@ -6,7 +6,7 @@ from pathlib import Path
 
 from twisted.trial.unittest import SynchronousTestCase
 
-from bench.programs import program
+from tests.support.programs import program
 
 TESTS = Path(__file__).parent / "unit"
 TIMEOUT_S = 120

@@ -6,7 +6,7 @@ import subprocess
 import sys
 from pathlib import Path
 
-from bench.programs import program
+from tests.support.programs import program
 
 __all__ = ["CopiedTree"]
 

@@ -6,7 +6,7 @@ from pathlib import Path
 from twisted.trial.unittest import SynchronousTestCase
 
 from tests.recipes.copied_tree import CopiedTree
-from tests.system.process import Daemon, hear_events
+from tests.support.processes.daemon import Daemon, hear_events
 
 PROTO = "protos/norikv/viz/v1/vizd.proto"
 MESSAGE = """\

@@ -4,8 +4,8 @@ from pathlib import Path
 
 from twisted.trial.unittest import SynchronousTestCase
 
-from bench.programs import program
 from tests.recipes.copied_tree import CopiedTree
+from tests.support.programs import program
 
 PROTO = "protos/norikv/viz/v1/vizd.proto"
 MESSAGE = """\

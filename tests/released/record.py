@@ -25,11 +25,11 @@ from collections.abc import Callable
 from pathlib import Path
 from typing import Any
 
-from bench.redis_server import RedisServer
 from tests.released.events import events_of_all_kinds
 from tests.released.log_sources import log_sources
 from tests.released.names import documented, public_names
-from tests.system.process import Daemon, hear
+from tests.support.processes.daemon import Daemon, hear
+from tests.support.processes.redis_server import RedisServer
 
 FOLDER = Path(__file__).parent
 NODES = {1: "node-1", 2: "node-2"}

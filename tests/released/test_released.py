@@ -13,7 +13,6 @@ from typing import Any
 
 from twisted.trial.unittest import SynchronousTestCase
 
-from bench.redis_server import RedisServer
 from tests.released.log_sources import log_sources
 from tests.released.names import public_names
 from tests.released.record import (
@@ -24,7 +23,8 @@ from tests.released.record import (
     refuse_windows,
     sealed_segments,
 )
-from tests.system.process import TIMEOUT_S, Daemon, hear_events
+from tests.support.processes.daemon import TIMEOUT_S, Daemon, hear_events
+from tests.support.processes.redis_server import RedisServer
 from vizd.events.from_json import event_from_json
 from vizd.incident_file.reader import IncidentReader
 

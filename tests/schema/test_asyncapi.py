@@ -8,7 +8,7 @@ import json
 
 from twisted.trial.unittest import SynchronousTestCase
 
-from tests.schema.closed import Described, references
+from tests.support.web.schemas import Described, references
 from vizd.schema.asyncapi import build_document
 from vizd.stream.requests import ClientMessage, parse_message
 

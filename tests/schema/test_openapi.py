@@ -1,19 +1,16 @@
 """Tests of ``vizd.schema.openapi``, ``vizd.schema.responses`` and ``vizd.schema.events``."""
 
 import json
-from pathlib import Path
 
 from openapi_spec_validator import validate
 from openapi_spec_validator.validation.exceptions import OpenAPIValidationError
 from twisted.trial.unittest import SynchronousTestCase
 
-import tests.events
-from tests.schema.closed import Described, references
+from tests.support.events.kinds import VALUES
+from tests.support.web.schemas import Described, references
 from vizd.events.catalogue import KINDS
 from vizd.schema.openapi import build_document
 from vizd.schema.schema import ref
-
-VALUES = json.loads(Path(tests.events.__file__).with_name("values.json").read_text())
 
 
 class OpenApiTests(SynchronousTestCase):

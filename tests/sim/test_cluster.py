@@ -3,14 +3,13 @@
 from collections import Counter
 from functools import cache
 
-from hypothesis import given
 from hypothesis import strategies as st
 from twisted.trial.unittest import TestCase
 
-from tests.events.test_catalogue import RELEASED_KINDS
-from tests.search import examples
-from tests.sim.chronicle import History, history_of
-from tests.sim.watched import START_MS
+from tests.support.events.kinds import RELEASED_KINDS
+from tests.support.search import examples, given
+from tests.support.sim.event_record import History, history_of
+from tests.support.sim.recording_context import START_MS
 from vizd.events.decode import Decoder, kind_of
 from vizd.events.facet import Facets
 from vizd.sim.cluster import MAX_STEP_MS, SimulatedCluster

@@ -5,16 +5,16 @@ from functools import cache
 
 from twisted.trial.unittest import TestCase
 
-from tests.sim.chronicle import Chronicle
-from tests.sim.watched import START_MS
+from tests.support.sim.event_record import EventRecord
+from tests.support.sim.recording_context import START_MS
 from vizd.sim.cluster import SimulatedCluster
 
 HOUR_S = 3_600
 
 
 @cache
-def an_hour() -> Chronicle:
-    return Chronicle(SimulatedCluster(5, 24, 50, 11, START_MS, "healthy"), HOUR_S, step_ms=500)
+def an_hour() -> EventRecord:
+    return EventRecord(SimulatedCluster(5, 24, 50, 11, START_MS, "healthy"), HOUR_S, step_ms=500)
 
 
 class HealthyTests(TestCase):

@@ -9,10 +9,9 @@ from collections.abc import Callable
 
 import grpc
 
-from tests import preloaded
-from tests.client.peer import PATIENCE_S, PeerTestCase, store_all
-from tests.client.test_publisher import aborting
-from tests.signals import signal_other_thread
+from tests.support.grpc.scripted_peer import PATIENCE_S, PeerTestCase, aborting, store_all
+from tests.support.processes.signals import signal_other_thread
+from tests.support.processes.simulator import run_simulator
 from vizd.sim.__main__ import parse_options
 from vizd.sim.cluster import SimulatedCluster
 from vizd.sim.model.real_nodes import node_number
@@ -24,14 +23,10 @@ COMMAND = [sys.executable, "-m", "vizd.sim"]
 ENVIRONMENT = os.environ | {"PYTHONPATH": os.pathsep.join(filter(None, sys.path)), "GRPC_VERBOSITY": "ERROR"}
 
 
-def run(*options: str) -> "subprocess.CompletedProcess[str]":
-    return preloaded.run("vizd.sim", *options, environment=os.environ, timeout=PATIENCE_S)
-
-
 class CommandTests(PeerTestCase):
     def test_it_ends_after_its_seconds_and_prints_one_line_of_json(self) -> None:
         peer = self.converse(store_all)
-        ended = run("--grpc", peer.target, "--nodes", "3", "--rate", "500", "--seconds", "0.5", "--json")
+        ended = run_simulator("--grpc", peer.target, "--nodes", "3", "--rate", "500", "--seconds", "0.5", "--json")
         self.assertEqual(ended.returncode, 0, ended.stderr)
         (line,) = ended.stdout.splitlines()
         accounting = json.loads(line)
@@ -42,7 +37,7 @@ class CommandTests(PeerTestCase):
     def test_as_of_today_it_publishes_under_the_hash_of_the_name(self) -> None:
         peer = self.converse(store_all)
         options = ("--nodes", "3", "--scenario", "healthy", "--as-of-today", "--seconds", "0.5", "--json")
-        ended = run("--grpc", peer.target, *options)
+        ended = run_simulator("--grpc", peer.target, *options)
         self.assertEqual(ended.returncode, 0, ended.stderr)
         self.assertEqual({node["node"] for node in json.loads(ended.stdout)["nodes"]}, set(peer.logs))
         self.assertIn(node_number("node-1"), peer.logs)
@@ -56,7 +51,7 @@ class CommandTests(PeerTestCase):
         self.assertApproximates(emitted, 500, 50)
 
     def test_the_help_describes_every_scenario(self) -> None:
-        ended = run("--help")
+        ended = run_simulator("--help")
         self.assertEqual(ended.returncode, 0)
         told = " ".join(ended.stdout.split())
         for name, scenario in (*SCENARIOS.items(), *TODAYS_SCENARIOS.items()):
@@ -91,7 +86,7 @@ class CommandTests(PeerTestCase):
         self.end_with(signal.SIGINT, signal_other_thread)
 
     def test_without_a_daemon_it_reports_this_and_fails(self) -> None:
-        ended = run("--grpc", "127.0.0.1:1", "--seconds", "0.3")
+        ended = run_simulator("--grpc", "127.0.0.1:1", "--seconds", "0.3")
         self.assertEqual(ended.returncode, 1)
         self.assertRegex(
             ended.stderr, r"python -m vizd.sim: no daemon at 127.0.0.1:1 accepted a stream \(UNAVAILABLE: .*\)\n$"
@@ -99,7 +94,7 @@ class CommandTests(PeerTestCase):
 
     def test_when_another_process_publishes_as_its_nodes_it_reports_this_and_fails(self) -> None:
         peer = self.converse(aborting(grpc.StatusCode.FAILED_PRECONDITION))
-        ended = run("--grpc", peer.target, "--nodes", "1", "--seconds", "0.3")
+        ended = run_simulator("--grpc", peer.target, "--nodes", "1", "--seconds", "0.3")
         self.assertEqual(ended.returncode, 1)
         self.assertIn("python -m vizd.sim: another process publishes as these nodes\n", ended.stderr)
 
@@ -125,5 +120,5 @@ class CommandTests(PeerTestCase):
             ),
             (["--colour"], "unrecognized arguments: --colour"),
         ):
-            ended = run(*options)
+            ended = run_simulator(*options)
             self.assertEqual((ended.returncode, ended.stderr), (2, f"python -m vizd.sim: {complaint}\n"))

@@ -1,5 +1,4 @@
-from tests.client.peer import PATIENCE_S, PeerTestCase
-from tests.sim.daemon import store_each_life
+from tests.support.grpc.scripted_peer import PATIENCE_S, PeerTestCase, store_each_life
 from vizd.client.publisher import Publisher
 from vizd.client.stream import StreamTiming
 from vizd.client.thread import PublisherThread

@@ -2,10 +2,9 @@ import asyncio
 import logging
 from functools import partial
 
-from bench.speed.durations import timed
-from tests.client.peer import PATIENCE_S, Conversation, PeerTestCase
-from tests.sim.daemon import store_each_life
-from tests.sim.fast_cluster import FastCluster
+from tests.support.durations import timed
+from tests.support.grpc.scripted_peer import PATIENCE_S, Conversation, PeerTestCase, store_each_life
+from tests.support.sim.fast_cluster import FastCluster
 from vizd.client.stream import StreamTiming
 from vizd.sim import runner as runner_module
 from vizd.sim.cluster import SimulatedCluster

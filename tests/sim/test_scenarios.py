@@ -5,13 +5,12 @@ from collections.abc import Callable
 from itertools import groupby, pairwise
 from statistics import quantiles
 
-from hypothesis import given
 from hypothesis import strategies as st
 from twisted.trial.unittest import TestCase
 
-from tests.search import examples
-from tests.sim.chronicle import RATE, SECONDS, Chronicle, Entry, chronicle_of
-from tests.sim.watched import START_MS
+from tests.support.search import examples, given
+from tests.support.sim.event_record import RATE, SECONDS, Entry, EventRecord, record_of
+from tests.support.sim.recording_context import START_MS
 from vizd.sim.cluster import MAX_STEP_MS, SimulatedCluster
 from vizd.sim.scenarios import DEFAULT_SCENARIO, SCENARIOS, possible_scenarios
 from vizd.wire.vizd_pb2 import SWIM_KIND_ALIVE
@@ -53,26 +52,26 @@ class EveryScenarioTests(TestCase):
 
     def check(self, scenario: str) -> None:
         """Check a scenario with all of its events. One test for each scenario: then it is simulated once."""
-        chronicle = chronicle_of(scenario)
+        record = record_of(scenario)
         if scenario not in LAWLESS_RAFT:
-            self.assertEqual(list(chronicle.faults_of_raft()), [], breaks(scenario, "LAWLESS_RAFT"))
+            self.assertEqual(list(record.faults_of_raft()), [], breaks(scenario, "LAWLESS_RAFT"))
         if scenario not in LAWLESS_COMPACTION:  # All phases are in order, and it finishes unless the node dies.
-            self.assertEqual(list(chronicle.faults_of_compaction()), [], breaks(scenario, "LAWLESS_COMPACTION"))
+            self.assertEqual(list(record.faults_of_compaction()), [], breaks(scenario, "LAWLESS_COMPACTION"))
         if scenario not in LAWLESS_MOVES:  # All steps are in order, and the moves end.
-            self.assertEqual(list(chronicle.faults_of_moves()), [], breaks(scenario, "LAWLESS_MOVES"))
-        seen = Counter(entry.kind for entry in chronicle.entries)
+            self.assertEqual(list(record.faults_of_moves()), [], breaks(scenario, "LAWLESS_MOVES"))
+        seen = Counter(entry.kind for entry in record.entries)
         for kind in ("Raft.LeaderElected", "Shard.Cutover", "Lsm.FlushComplete", "Compaction.Finish"):
             self.assertGreater(seen[kind], 2, f"normal activity continues: {kind}")
-        count = len(chronicle.entries) + chronicle.flood
+        count = len(record.entries) + record.flood
         self.assertApproximates(count / SECONDS, RATE, 0.02 * RATE)
 
     def test_they_work_with_the_fewest_nodes_and_at_the_lowest_rate(self) -> None:
         for name, scenario in SCENARIOS.items():
             cluster = SimulatedCluster(scenario.min_nodes, 3, 10, 5, START_MS, name)
-            chronicle = Chronicle(cluster, 150, step_ms=MAX_STEP_MS)
+            record = EventRecord(cluster, 150, step_ms=MAX_STEP_MS)
             if name not in LAWLESS_MOVES:
-                self.assertEqual(list(chronicle.faults_of_moves()), [])
-            self.assertLess(len(chronicle.entries) + chronicle.flood, 1.2 * 1_500, name)
+                self.assertEqual(list(record.faults_of_moves()), [])
+            self.assertLess(len(record.entries) + record.flood, 1.2 * 1_500, name)
             self.assertEqual(cluster.down_nodes, set(), name)
 
     def test_unknown_scenarios_and_too_few_nodes_are_rejected(self) -> None:
@@ -97,20 +96,20 @@ for _scenario in SCENARIOS:
 
 class NodeCrashTests(TestCase):
     def setUp(self) -> None:
-        self.chronicle = chronicle_of("node-crash")
+        self.record = record_of("node-crash")
 
     def test_every_minute_one_process_ends_for_eight_to_fifteen_seconds(self) -> None:
-        self.assertEqual([round(from_s) for _, from_s, _ in self.chronicle.down], [5, 65, 125])
-        for _, from_s, until_s in self.chronicle.down:
+        self.assertEqual([round(from_s) for _, from_s, _ in self.record.down], [5, 65, 125])
+        for _, from_s, until_s in self.record.down:
             self.assertTrue(7.9 <= until_s - from_s <= 15.1)
 
     def test_the_node_led_most_shards_and_each_of_them_elects_another_leader_in_a_higher_term(self) -> None:
-        for victim, from_s, _ in self.chronicle.down:
-            before = self.chronicle.leaders_at(from_s - 0.2)
+        for victim, from_s, _ in self.record.down:
+            before = self.record.leaders_at(from_s - 0.2)
             led = [shard for shard, leader in before.items() if leader == victim]
             self.assertEqual(len(led), max(Counter(before.values()).values()))
             for shard in led:
-                mine = self.chronicle.of_shard(shard)
+                mine = self.record.of_shard(shard)
                 term = max(entry.event.raft.term for entry in mine if entry.at_s < from_s - 0.2)
                 soon = [entry for entry in mine if from_s - 0.2 <= entry.at_s < from_s + 5]
                 elected = next(entry for entry in soon if entry.kind == "Raft.LeaderElected")
@@ -118,8 +117,8 @@ class NodeCrashTests(TestCase):
                 self.assertNotEqual(elected.node, victim)
 
     def test_the_others_suspect_it_then_confirm_it_dead_then_see_it_alive(self) -> None:
-        for victim, from_s, until_s in self.chronicle.down:
-            seen = self.chronicle.of("Swim", from_s - 1, until_s + 1)
+        for victim, from_s, until_s in self.record.down:
+            seen = self.record.of("Swim", from_s - 1, until_s + 1)
             self.assertEqual({entry.event.swim.node for entry in seen}, {victim})
             self.assertEqual(
                 [kind for kind, _ in groupby(entry.kind for entry in seen)],
@@ -127,23 +126,23 @@ class NodeCrashTests(TestCase):
             )
 
     def test_it_reports_nothing_until_it_returns_and_then_catches_up_and_leads_again(self) -> None:
-        for victim, from_s, until_s in self.chronicle.down:
-            own = [entry for entry in self.chronicle.entries if entry.node == victim]
+        for victim, from_s, until_s in self.record.down:
+            own = [entry for entry in self.record.entries if entry.node == victim]
             self.assertEqual([entry for entry in own if from_s < entry.at_s < until_s - 0.1], [])
             back = [entry for entry in own if until_s - 0.1 <= entry.at_s <= until_s + 8]
             self.assertEqual((back[0].kind, back[0].event.swim.kind), ("Swim.Alive", SWIM_KIND_ALIVE))
             self.assertGreaterEqual(sum(entry.kind == "Lsm.FlushTriggered" for entry in back), 3)
             if until_s + 20 < SECONDS:
-                self.assertIn(victim, self.chronicle.leaders_at(until_s + 20).values())
+                self.assertIn(victim, self.record.leaders_at(until_s + 20).values())
 
 
 class PartitionTests(TestCase):
     def setUp(self) -> None:
-        self.chronicle = chronicle_of("partition")
+        self.record = record_of("partition")
 
     def test_two_of_five_are_cut_off_and_both_sides_suspect_each_other(self) -> None:
         for from_s in (5, 65, 125):
-            suspected = self.chronicle.of("Swim.Suspect", from_s, from_s + 5)
+            suspected = self.record.of("Swim.Suspect", from_s, from_s + 5)
             observers: dict[int, set[int]] = defaultdict(set)
             for entry in suspected:
                 observers[entry.event.swim.node].add(entry.node)
@@ -154,10 +153,10 @@ class PartitionTests(TestCase):
 
     def test_leaders_without_a_majority_step_down_and_the_others_elect(self) -> None:
         for from_s in (5, 65, 125):
-            stepped_down = self.chronicle.of("Raft.StepDown", from_s + 0.299, from_s + 0.301)  # The timeout.
+            stepped_down = self.record.of("Raft.StepDown", from_s + 0.299, from_s + 0.301)  # The timeout.
             self.assertGreater(len(stepped_down), 3)
             for entry in stepped_down:
-                later = self.chronicle.of_shard(entry.event.raft.shard)
+                later = self.record.of_shard(entry.event.raft.shard)
                 elected = next(each for each in later if each.at_s > entry.at_s and each.kind == "Raft.LeaderElected")
                 self.assertGreater(elected.event.raft.term, entry.event.raft.term)
                 self.assertLess(elected.at_s - entry.at_s, 10)
@@ -171,32 +170,32 @@ class PartitionTests(TestCase):
 
     def test_all_nodes_are_confirmed_dead_and_after_15_s_alive_again(self) -> None:
         for from_s in (5, 65, 125):
-            confirmed = self.chronicle.of("Swim.Confirm", from_s, from_s + 15)
+            confirmed = self.record.of("Swim.Confirm", from_s, from_s + 15)
             self.assertEqual({entry.event.swim.node for entry in confirmed}, {1, 2, 3, 4, 5})
-            alive = self.chronicle.of("Swim.Alive", from_s + 14, from_s + 16)
+            alive = self.record.of("Swim.Alive", from_s + 14, from_s + 16)
             self.assertEqual({entry.event.swim.node for entry in alive}, {1, 2, 3, 4, 5})
-        self.assertEqual(len(self.chronicle.leaders_at(SECONDS)), 24)
-        self.assertEqual(self.chronicle.down, [])
+        self.assertEqual(len(self.record.leaders_at(SECONDS)), 24)
+        self.assertEqual(self.record.down, [])
 
 
 class FlappingTests(TestCase):
     def test_one_node_is_suspected_and_seen_alive_six_times_and_then_stays_alive(self) -> None:
-        chronicle = chronicle_of("flapping")
-        seen = chronicle.of("Swim", from_s=1)
+        record = record_of("flapping")
+        seen = record.of("Swim", from_s=1)
         (node,) = {entry.event.swim.node for entry in seen}
         self.assertEqual(
             [kind for kind, _ in groupby(entry.kind for entry in seen)], ["Swim.Suspect", "Swim.Alive"] * 6
         )
         self.assertTrue(seen[0].at_s >= 5 and seen[-1].at_s < 55)
         self.assertNotIn(node, {entry.node for entry in seen})
-        self.assertEqual(chronicle.down, [])
+        self.assertEqual(record.down, [])
 
 
 class SplitBrainTests(TestCase):
     def test_every_minute_a_shard_has_two_leaders_in_one_term_until_the_next_term(self) -> None:
-        chronicle = chronicle_of("split-brain")
+        record = record_of("split-brain")
         elected: dict[tuple[int, int], list[Entry]] = defaultdict(list)
-        for entry in chronicle.of("Raft.LeaderElected"):
+        for entry in record.of("Raft.LeaderElected"):
             elected[entry.event.raft.shard, entry.event.raft.term].append(entry)
         twice = {key: entries for key, entries in elected.items() if len(entries) > 1}
         self.assertEqual(sorted(round(entries[1].at_s) for entries in twice.values()), [5, 65, 125])
@@ -211,9 +210,9 @@ class OldTermTests(TestCase):
     def test_every_minute_a_leader_is_elected_in_an_old_term_and_later_terms_continue_from_the_highest(
         self,
     ) -> None:
-        chronicle = chronicle_of("old-term")
+        record = record_of("old-term")
         elected: dict[int, list[Entry]] = defaultdict(list)
-        for entry in chronicle.of("Raft.LeaderElected"):
+        for entry in record.of("Raft.LeaderElected"):
             elected[entry.event.raft.shard].append(entry)
         found_s = []
         for entries in elected.values():
@@ -231,9 +230,9 @@ class OldTermTests(TestCase):
 
 class LostMajorityTests(TestCase):
     def test_two_nodes_die_and_the_leader_of_their_shard_stays_without_taking_writes(self) -> None:
-        chronicle = chronicle_of("lost-majority")
-        self.assertEqual([(from_s, until_s) for _, from_s, until_s in chronicle.down[:2]], [(5, 25)] * 2)
-        self.assertEqual([entry for entry in chronicle.of_shard(0) if 1 < entry.at_s < 25], [])
+        record = record_of("lost-majority")
+        self.assertEqual([(from_s, until_s) for _, from_s, until_s in record.down[:2]], [(5, 25)] * 2)
+        self.assertEqual([entry for entry in record.of_shard(0) if 1 < entry.at_s < 25], [])
         cluster = SimulatedCluster(5, 24, RATE, 7, START_MS, "lost-majority")
         without_writes = []
         for second in range(30):
@@ -245,20 +244,20 @@ class LostMajorityTests(TestCase):
 class ElectionStormTests(TestCase):
     def test_one_shard_elects_one_leader_after_another_for_eight_seconds(self) -> None:
         for from_s in range(5, SECONDS - 10, 30):
-            elected = chronicle_of("election-storm").of("Raft.LeaderElected", from_s, from_s + 8.1)
+            elected = record_of("election-storm").of("Raft.LeaderElected", from_s, from_s + 8.1)
             [(_, count)] = Counter(entry.event.raft.shard for entry in elected).most_common(1)
             self.assertGreaterEqual(count, 10)
 
 
 class SplitVoteTests(TestCase):
     def test_terms_of_one_shard_rise_quickly_for_eight_seconds_until_a_leader_is_elected(self) -> None:
-        chronicle = chronicle_of("split-vote")
-        storms = [(shard, lasted_s) for shard, lasted_s in chronicle.without_leader_s() if lasted_s > 2]
+        record = record_of("split-vote")
+        storms = [(shard, lasted_s) for shard, lasted_s in record.without_leader_s() if lasted_s > 2]
         self.assertEqual(len(storms), 5)
         for _, lasted_s in storms:
             self.assertTrue(7.5 <= lasted_s <= 9)
         for from_s in range(5, SECONDS - 10, 30):
-            votes = chronicle.of("Raft.Vote", from_s, from_s + 8)
+            votes = record.of("Raft.Vote", from_s, from_s + 8)
             shard, count = Counter(entry.event.raft.shard for entry in votes).most_common(1)[0]
             terms = [entry.event.raft.term for entry in votes if entry.event.raft.shard == shard]
             self.assertGreater(count, 40)
@@ -267,8 +266,8 @@ class SplitVoteTests(TestCase):
 
 class CompactionBacklogTests(TestCase):
     def setUp(self) -> None:
-        self.chronicle = chronicle_of("compaction-backlog")
-        self.stalls = self.chronicle.of("Lsm.L0Stall")
+        self.record = record_of("compaction-backlog")
+        self.stalls = self.record.of("Lsm.L0Stall")
 
     def test_three_engines_of_one_node_stall_while_their_compactions_are_slow(self) -> None:
         first = [entry for entry in self.stalls if entry.at_s < 100]
@@ -276,7 +275,7 @@ class CompactionBacklogTests(TestCase):
         self.assertEqual(len({entry.event.owner_shard for entry in first}), 3)
         self.assertLess(first[0].at_s, 15)
         slow: dict[int, list[float]] = defaultdict(list)
-        for entry in self.chronicle.of("Compaction", 3, 120):
+        for entry in self.record.of("Compaction", 3, 120):
             if entry.node == first[0].node and entry.event.compaction.level == 0 and entry.kind != "Compaction.Start":
                 slow[entry.event.owner_shard].append(entry.at_s)
         for shard in {entry.event.owner_shard for entry in first}:
@@ -296,7 +295,7 @@ class CompactionBacklogTests(TestCase):
     def test_pressure_exceeds_its_threshold_for_more_than_a_minute_and_falls_again(self) -> None:
         high: dict[tuple[int, int], list[float]] = defaultdict(list)
         last: dict[tuple[int, int], bool] = {}
-        for entry in self.chronicle.of("Lsm.WritePressureUpdate", until_s=110):
+        for entry in self.record.of("Lsm.WritePressureUpdate", until_s=110):
             key, reading = (entry.node, entry.event.owner_shard), entry.event.lsm.write_pressure_update
             last[key] = reading.high
             if reading.high:
@@ -318,13 +317,13 @@ class CompactionBacklogTests(TestCase):
 
 class L0StallTests(TestCase):
     def test_an_engine_stalls_while_it_runs_no_compaction_and_then_recovers(self) -> None:
-        chronicle = chronicle_of("l0-stall")
-        stalls = chronicle.of("Lsm.L0Stall", until_s=60)
+        record = record_of("l0-stall")
+        stalls = record.of("Lsm.L0Stall", until_s=60)
         ((node, shard),) = {(entry.node, entry.event.owner_shard) for entry in stalls}
         self.assertGreater(stalls[-1].at_s - stalls[0].at_s, 15)
         mine = [
             entry
-            for entry in chronicle.of("Compaction", stalls[0].at_s, 60)
+            for entry in record.of("Compaction", stalls[0].at_s, 60)
             if (entry.node, entry.event.owner_shard) == (node, shard)
         ]
         running = [entry.at_s for entry in mine if entry.kind != "Compaction.BanditReward"]
@@ -337,9 +336,9 @@ class L0StallTests(TestCase):
 
 class StuckCompactionTests(TestCase):
     def test_a_compaction_makes_no_progress_for_eleven_minutes_and_then_finishes(self) -> None:
-        chronicle = Chronicle(SimulatedCluster(5, 24, 50, 7, START_MS, "stuck-compaction"), 700, step_ms=MAX_STEP_MS)
+        record = EventRecord(SimulatedCluster(5, 24, 50, 7, START_MS, "stuck-compaction"), 700, step_ms=MAX_STEP_MS)
         lives: dict[tuple[int, int, int], list[Entry]] = defaultdict(list)
-        for entry in chronicle.of("Compaction"):
+        for entry in record.of("Compaction"):
             if entry.kind in ("Compaction.Start", "Compaction.Progress", "Compaction.Finish"):
                 lives[entry.node, entry.event.owner_shard, entry.event.compaction.level].append(entry)
         still = [
@@ -354,7 +353,7 @@ class StuckCompactionTests(TestCase):
 class FailingCompactionTests(TestCase):
     def test_for_two_minutes_one_engine_starts_a_compaction_every_ten_seconds_and_then_one_finishes(self) -> None:
         ends: dict[tuple[int, int], list[Entry]] = defaultdict(list)
-        for entry in chronicle_of("failing-compaction").of("Compaction"):
+        for entry in record_of("failing-compaction").of("Compaction"):
             if entry.kind in ("Compaction.Start", "Compaction.Finish") and entry.event.compaction.level == 0:
                 ends[entry.node, entry.event.owner_shard].append(entry)
         runs = [list(run) for each in ends.values() for _, run in groupby(each, lambda entry: entry.kind)]
@@ -388,7 +387,7 @@ class SlowDiskTests(TestCase):
 class TornMoveTests(TestCase):
     def test_every_minute_a_shard_is_cut_over_without_a_snapshot_and_then_moves_completely(self) -> None:
         steps: dict[int, list[Entry]] = defaultdict(list)
-        for entry in chronicle_of("torn-move").of("Shard"):
+        for entry in record_of("torn-move").of("Shard"):
             steps[entry.event.shard.shard].append(entry)
         torn = []
         for entries in steps.values():
@@ -448,16 +447,16 @@ class UplinkTests(TestCase):
 
 class ShardMoveTests(TestCase):
     def test_three_shards_move_each_half_minute_and_the_new_replica_becomes_the_leader(self) -> None:
-        chronicle = chronicle_of("shard-move")
+        record = record_of("shard-move")
         led_by_mover = 0
-        plans = [entry for entry in chronicle.of("Shard.Plan") if entry.at_s in (3, 5, 7, 33, 35, 37, 63, 65, 67)]
+        plans = [entry for entry in record.of("Shard.Plan") if entry.at_s in (3, 5, 7, 33, 35, 37, 63, 65, 67)]
         self.assertEqual(len(plans), 9)
         for plan in plans:
             shard = plan.event.shard.shard
-            cut_overs = chronicle.of("Shard.Cutover", from_s=plan.at_s)
+            cut_overs = record.of("Shard.Cutover", from_s=plan.at_s)
             cut_over = next(entry for entry in cut_overs if entry.event.shard.shard == shard)
             self.assertLess(cut_over.at_s - plan.at_s, 10)
-            following = [entry for entry in chronicle.of_shard(shard) if cut_over.at_s <= entry.at_s]
+            following = [entry for entry in record.of_shard(shard) if cut_over.at_s <= entry.at_s]
             kinds = [entry.kind for entry in following[:6]]
             self.assertEqual(kinds, ["Raft.StepDown", "Raft.VoteReq", *["Raft.VoteGranted"] * 3, "Raft.LeaderElected"])
             self.assertLess(following[5].at_s - cut_over.at_s, 0.1)

@@ -3,10 +3,10 @@
 from collections.abc import Sequence
 
 import msgspec
-from hypothesis import given
 from hypothesis import strategies as st
 from twisted.trial.unittest import SynchronousTestCase
 
+from tests.support.search import given
 from vizd.state.codec import KeyframeCodec
 
 

@@ -3,12 +3,11 @@
 from dataclasses import dataclass
 from typing import Any
 
-from hypothesis import given
 from hypothesis import strategies as st
 from twisted.trial.unittest import SynchronousTestCase
 
-from tests.search import examples
-from tests.state.windows import Windows, mark
+from tests.support.folds.windows import Windows, mark
+from tests.support.search import examples, given
 from vizd.eventlog.window import PublisherId, PublisherMark, Window
 from vizd.state.coverage import Coverage, RangeCoverage
 

@@ -1,9 +1,9 @@
 """Tests of ``vizd.state.coverage``."""
 
-from hypothesis import given
 from hypothesis import strategies as st
 from twisted.trial.unittest import SynchronousTestCase
 
+from tests.support.search import given
 from vizd.state.coverage import SLOT_MS, ReceivedCounts
 
 

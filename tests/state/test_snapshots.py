@@ -2,10 +2,10 @@
 
 from typing import Any
 
-from hypothesis import given
 from hypothesis import strategies as st
 from twisted.trial.unittest import SynchronousTestCase
 
+from tests.support.search import given
 from vizd.state import snapshots
 from vizd.state.snapshots import CopiedDict, Entries
 

@@ -2,12 +2,11 @@
 
 from typing import Any
 
-from hypothesis import given
 from hypothesis import strategies as st
 from twisted.trial.unittest import SynchronousTestCase
 
-from tests.search import examples
-from tests.state.windows import Windows
+from tests.support.folds.windows import Windows
+from tests.support.search import examples, given
 from vizd.eventlog.window import PublisherId, PublisherMark
 from vizd.ingest import registry as registry_module
 from vizd.ingest.registry import KnownPublisher, Registry, StreamError

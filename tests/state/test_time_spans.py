@@ -2,11 +2,10 @@
 
 from itertools import pairwise
 
-from hypothesis import given
 from hypothesis import strategies as st
 from twisted.trial.unittest import SynchronousTestCase
 
-from tests.search import examples
+from tests.support.search import examples, given
 from vizd.state.coverage import Span, Spans, merge_adjacent
 
 U64_MAX = 2**64 - 1

@@ -8,9 +8,9 @@ from typing import Any
 from twisted.internet.task import Clock
 from twisted.trial.unittest import SynchronousTestCase
 
-from tests.eventlog.disk.directories import opened_here
-from tests.eventlog.test_memory import seal_early
-from tests.stream.conversation import Conversation, append, now, numbers
+from tests.support.eventlog.disk import opened_here
+from tests.support.eventlog.small_blocks import seal_early
+from tests.support.stream.conversation import Conversation, append, now, numbers
 from vizd.eventlog.disk.log import DiskLog
 from vizd.eventlog.window import START
 from vizd.stream.position import position_to_text

@@ -5,13 +5,13 @@ import struct
 from typing import Any
 
 import msgpack
-from hypothesis import given
 from hypothesis import strategies as st
 from twisted.trial.unittest import SynchronousTestCase
 from zope.interface.verify import verifyObject
 
-from tests.events.strategies import good
-from tests.stream.made import made
+from tests.support.events.decoded import window_event
+from tests.support.events.strategies import good
+from tests.support.search import given
 from vizd.events.decode import Decoder
 from vizd.events.facet import Facets
 from vizd.stream.encoding import JSON, MESSAGEPACK
@@ -42,7 +42,7 @@ class JsonTests(SynchronousTestCase):
     """The exact bytes of JSON."""
 
     def test_a_batch_is_exactly_as_documented(self) -> None:
-        _, text = made("Wal.Fsync", publisher=1, ts=1765000000123, node=1, seg=7, ms=4)
+        _, text = window_event("Wal.Fsync", publisher=1, ts=1765000000123, node=1, seg=7, ms=4)
         self.assertEqual(
             both([text, text], {}, (123, 173))[0].decode(),
             '{"type":"batch","data":{"window_start":123,"window_end":173,"events":['
@@ -96,15 +96,15 @@ class MessagePackTests(SynchronousTestCase):
 
     def test_the_largest_integers_are_exact(self) -> None:
         most = 2**64 - 1
-        _, text = made("Lsm.FlushComplete", node=2**32 - 1, file_number=most, bytes=most, entries=most, ts=most)
+        _, text = window_event("Lsm.FlushComplete", node=2**32 - 1, file_number=most, bytes=most, entries=most, ts=most)
         [event] = msgpack.unpackb(both([text], {}, (most - 1, most))[1])["data"]["events"]
         kind = event["event"]["data"]["kind"]
         self.assertEqual((event["ts"], kind["file_number"], kind["bytes"], kind["entries"]), (most,) * 4)
 
     def test_numbers_that_json_does_not_have_are_null(self) -> None:
         for value in (float("nan"), float("inf"), float("-inf")):
-            _, heat = made("SlotHeat", heat=value)
-            _, score = made("Compaction.BanditSelection", ucb_score=value, avg_reward=0.5)
+            _, heat = window_event("SlotHeat", heat=value)
+            _, score = window_event("Compaction.BanditSelection", ucb_score=value, avg_reward=0.5)
             self.assert_same([heat, score], {})
             first, second = msgpack.unpackb(both([heat, score], {})[1])["data"]["events"]
             self.assertIsNone(first["event"]["data"]["heat"])
@@ -112,7 +112,7 @@ class MessagePackTests(SynchronousTestCase):
             self.assertEqual(second["event"]["data"]["kind"]["avg_reward"], 0.5)
 
     def test_floats_have_the_shortest_form_as_in_json(self) -> None:
-        _, text = made("Cache", hit_ratio=struct.unpack("f", struct.pack("f", 0.9))[0], name="blöck")
+        _, text = window_event("Cache", hit_ratio=struct.unpack("f", struct.pack("f", 0.9))[0], name="blöck")
         [event] = msgpack.unpackb(both([text], {})[1])["data"]["events"]
         self.assertEqual(event["event"]["data"], {"name": "blöck", "hit_ratio": 0.9})
 
@@ -123,7 +123,7 @@ class MessagePackTests(SynchronousTestCase):
         )
 
     def test_maps_and_texts_have_their_own_types(self) -> None:
-        packed = both([made("Swim.Alive", node=1)[1]], {})[1]
+        packed = both([window_event("Swim.Alive", node=1)[1]], {})[1]
         self.assertEqual(packed[:1], b"\x82", "a map of two: type and data")
         self.assertEqual(packed[1:6], b"\xa4type")
 

@@ -4,12 +4,12 @@ import gc
 import json
 from typing import Any
 
-from hypothesis import given
 from hypothesis import strategies as st
 from twisted.trial.unittest import SynchronousTestCase
 
-from tests.stream.made import made, window
-from tests.stream.reference import EVENTS, LIMITS, expected
+from tests.support.events.decoded import window, window_event
+from tests.support.search import given
+from tests.support.stream.reference_filter import EVENTS, LIMITS, expected
 from vizd.events.catalogue import KINDS
 from vizd.stream.filter import MAX_ID, Filter, ids_from_text
 from vizd.stream.frames import select_events
@@ -28,19 +28,21 @@ class FilterTests(SynchronousTestCase):
     """Which events pass."""
 
     def test_all_events_pass_a_filter_without_limits(self) -> None:
-        events = [made(str(kind), ts=number + 1) for number, kind in enumerate(KINDS)]
+        events = [window_event(str(kind), ts=number + 1) for number, kind in enumerate(KINDS)]
         for by in (Filter(), Filter.of(), Filter.of([], [], [])):
             self.assertTrue(by.matches_all)
             self.assertEqual(passed(by, *events), [True] * len(events))
 
     def test_types_are_named_in_any_case(self) -> None:
-        events = [made("Raft.StepDown"), made("Swim.Alive"), made("Wal.Fsync")]
+        events = [window_event("Raft.StepDown"), window_event("Swim.Alive"), window_event("Wal.Fsync")]
         for names in (["Raft", "Swim"], ["raft", "swim"], ["RAFT", " sWiM "]):
             self.assertEqual(passed(Filter.of(names), *events), [True, True, False])
 
     def test_heat_and_slotheat_are_the_same_type(self) -> None:
         for name in ("heat", "Heat", "slotheat", "SlotHeat"):
-            self.assertEqual(passed(Filter.of([name]), made("SlotHeat"), made("Wal.Fsync")), [True, False])
+            self.assertEqual(
+                passed(Filter.of([name]), window_event("SlotHeat"), window_event("Wal.Fsync")), [True, False]
+            )
         self.assertEqual(Filter.of(["heat"]), Filter.of(["slotheat"]))
 
     def test_the_error_for_an_unknown_type_lists_all_types(self) -> None:
@@ -54,53 +56,57 @@ class FilterTests(SynchronousTestCase):
         by = Filter.of(nodes=[7])
         for name in ("Wal.Fsync", "Compaction.Start", "Lsm.L0Stall", "Swim.Suspect", "SlotHeat"):
             self.assertEqual(
-                passed(by, made(name, publisher=1, node=7), made(name, publisher=7, node=1)), [True, False]
+                passed(by, window_event(name, publisher=1, node=7), window_event(name, publisher=7, node=1)),
+                [True, False],
             )
 
     def test_the_node_of_a_vote_is_the_voter(self) -> None:
         for name in ("Raft.VoteReq", "Raft.VoteGranted"):
-            events = made(name, publisher=1, **{"from": 7}), made(name, publisher=7, **{"from": 1})
+            events = window_event(name, publisher=1, **{"from": 7}), window_event(name, publisher=7, **{"from": 1})
             self.assertEqual(passed(Filter.of(nodes=[7]), *events), [True, False])
 
     def test_an_election_matches_the_leader_and_the_publishing_node(self) -> None:
-        election = made("Raft.LeaderElected", publisher=1, node=7)
+        election = window_event("Raft.LeaderElected", publisher=1, node=7)
         self.assertEqual([passed(Filter.of(nodes=[node]), election) for node in (1, 7, 2)], [[True], [True], [False]])
 
     def test_an_event_without_a_subject_belongs_to_its_publisher(self) -> None:
         for name in ("Raft.StepDown", "Shard.Plan", "Cache"):
             self.assertEqual(
-                passed(Filter.of(nodes=[7]), made(name, publisher=7), made(name, publisher=1)), [True, False]
+                passed(Filter.of(nodes=[7]), window_event(name, publisher=7), window_event(name, publisher=1)),
+                [True, False],
             )
 
     def test_the_shard_is_that_of_the_event_or_of_its_engine(self) -> None:
         by = Filter.of(shards=[3])
         for name in ("Raft.StepDown", "Raft.VoteReq", "Shard.Cutover"):
-            self.assertEqual(passed(by, made(name, shard=3), made(name, shard=4)), [True, False])
+            self.assertEqual(passed(by, window_event(name, shard=3), window_event(name, shard=4)), [True, False])
         for name in ("Wal.Fsync", "Compaction.Start", "Lsm.L0Stall", "SlotHeat"):
-            self.assertEqual(passed(by, made(name, owner=3), made(name, owner=4)), [True, False])
+            self.assertEqual(passed(by, window_event(name, owner=3), window_event(name, owner=4)), [True, False])
 
     def test_an_event_without_a_shard_passes(self) -> None:
-        events = [made(name) for name in ("Wal.Fsync", "Swim.Alive", "Cache", "SlotHeat")]
+        events = [window_event(name) for name in ("Wal.Fsync", "Swim.Alive", "Cache", "SlotHeat")]
         self.assertEqual(passed(Filter.of(shards=[3]), *events), [True] * 4)
 
     def test_shard_0_and_node_0_are_ids_like_all_others(self) -> None:
-        events = [made("Raft.VoteReq", shard=shard, **{"from": node}) for shard, node in ((0, 5), (5, 0), (0, 0))]
+        events = [
+            window_event("Raft.VoteReq", shard=shard, **{"from": node}) for shard, node in ((0, 5), (5, 0), (0, 0))
+        ]
         self.assertEqual(passed(Filter.of(shards=[0]), *events), [True, False, True])
         self.assertEqual(passed(Filter.of(nodes=[0]), *events), [False, True, True])
 
     def test_an_event_has_to_match_all_lists(self) -> None:
         by = Filter.of(["Wal"], [1], [2])
         events = [
-            made("Wal.Fsync", node=1, owner=2),
-            made("Lsm.L0Stall", node=1, owner=2),
-            made("Wal.Fsync", node=2, owner=2),
-            made("Wal.Fsync", node=1, owner=3),
+            window_event("Wal.Fsync", node=1, owner=2),
+            window_event("Lsm.L0Stall", node=1, owner=2),
+            window_event("Wal.Fsync", node=2, owner=2),
+            window_event("Wal.Fsync", node=1, owner=3),
         ]
         self.assertEqual(passed(by, *events), [True, False, False, False])
 
     def test_a_filter_can_have_ten_thousand_ids(self) -> None:
         by = Filter.of(nodes=range(0, 20_000, 2), shards=range(10_000))
-        events = [made("Wal.Fsync", node=node, owner=9_999) for node in (19_998, 19_999)]
+        events = [window_event("Wal.Fsync", node=node, owner=9_999) for node in (19_998, 19_999)]
         self.assertEqual(passed(by, *events), [True, False])
 
     def test_equal_filters_are_one_object_whatever_the_order_of_their_ids(self) -> None:
@@ -118,7 +124,7 @@ class FilterTests(SynchronousTestCase):
 
     def test_the_cache_of_a_filter_is_bounded(self) -> None:
         by = Filter.of(nodes=[1])
-        facets = [made("Wal.Fsync", node=node)[0] for node in range(1, 41)]
+        facets = [window_event("Wal.Fsync", node=node)[0] for node in range(1, 41)]
         self.patch(type(by.matches), "MAX_KEPT", 8)
         for _ in range(2):
             self.assertEqual([by.matches[facet] for facet in facets], [node == 1 for node in range(1, 41)])

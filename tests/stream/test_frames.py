@@ -7,7 +7,7 @@ from typing import Any
 import msgpack
 from twisted.trial.unittest import SynchronousTestCase
 
-from tests.stream.made import draft, fsyncs, made, memory_log, window
+from tests.support.events.decoded import draft, fsyncs, memory_log, window, window_event
 from vizd.eventlog.memory import MemoryLog
 from vizd.eventlog.window import Window
 from vizd.stream.encoding import JSON, MESSAGEPACK
@@ -40,8 +40,8 @@ class BatchTests(SynchronousTestCase):
 
     def test_it_spans_its_windows_and_adds_up_their_counts(self) -> None:
         log, windows = listened()
-        log.append(draft(1_000, [*fsyncs(2), made("Swim.Alive")], 40))
-        log.append(draft(1_050, [made("SlotHeat")]))
+        log.append(draft(1_000, [*fsyncs(2), window_event("Swim.Alive")], 40))
+        log.append(draft(1_050, [window_event("SlotHeat")]))
         log.append(draft(1_100, fsyncs(1, first=2), 25))
         parts = [select_events(each, EVERYTHING) for each in windows]
         frame = make_batch(parts, [text for part in parts for text in part.fragments], JSON, {})
@@ -55,7 +55,7 @@ class BatchTests(SynchronousTestCase):
         self.assertEqual((frame.events, frame.is_binary), (5, False))
 
     def test_the_summary_counts_only_the_events_that_are_sent(self) -> None:
-        part = select_events(window([*fsyncs(5), made("Swim.Alive")]), Filter.of(["swim"]))
+        part = select_events(window([*fsyncs(5), window_event("Swim.Alive")]), Filter.of(["swim"]))
         summary = json.loads(make_batch([part], part.fragments, JSON, {}).payload)["data"]["summary"]
         self.assertEqual({name: count for name, count in summary.items() if count}, {"swim_count": 1})
 
@@ -81,7 +81,7 @@ class FramesTests(SynchronousTestCase):
         frames = FrameCache(EPOCH)
         log, windows = listened()
         for number in range(3):
-            log.append(draft(1_000 + 50 * number, [*fsyncs(1, first=number), made("Swim.Alive")]))
+            log.append(draft(1_000 + 50 * number, [*fsyncs(1, first=number), window_event("Swim.Alive")]))
         first, second, third = windows
         asked = [
             ([first], EVERYTHING, JSON),
@@ -100,7 +100,7 @@ class FramesTests(SynchronousTestCase):
             self.assertEqual(said["data"]["events"], right)
 
     def test_each_filter_receives_its_part_of_a_window_whatever_was_read_before(self) -> None:
-        seen = window([*fsyncs(2), made("Swim.Alive"), made("SlotHeat")])
+        seen = window([*fsyncs(2), window_event("Swim.Alive"), window_event("SlotHeat")])
         frames = FrameCache(EPOCH)
         for types in (["swim"], ["wal", "swim"], ["heat"], [], ["swim"]):
             by = Filter.of(types)
@@ -137,7 +137,7 @@ class FramesTests(SynchronousTestCase):
         before = windows_alive()
         frames = FrameCache(EPOCH)
         for number in range(100):
-            seen = window([*fsyncs(20), made("Swim.Alive")], seq=number + 1)
+            seen = window([*fsyncs(20), window_event("Swim.Alive")], seq=number + 1)
             for by in (EVERYTHING, Filter.of(["swim"])):
                 for encoder in (JSON, MESSAGEPACK):
                     live(frames, [seen], by, encoder)

@@ -2,9 +2,9 @@
 
 from twisted.trial.unittest import SynchronousTestCase
 
-from tests.eventlog.test_memory import seal_early
-from tests.stream.conversation import append
-from tests.stream.made import memory_log
+from tests.support.eventlog.small_blocks import seal_early
+from tests.support.events.decoded import memory_log
+from tests.support.stream.conversation import append
 from vizd.eventlog.memory import MemoryLog
 from vizd.eventlog.segment import Segment
 from vizd.eventlog.window import START, Gap, Position

@@ -1,52 +1,18 @@
 """Tests of ``vizd.stream.groups``, ``head_reader`` and ``budget_reader``."""
 
-import json
 from typing import Any
 
 from twisted.trial.unittest import SynchronousTestCase
 
-from tests.stream.conversation import Conversation
-from tests.stream.made import draft, followed, made, memory_log
+from tests.support.events.decoded import draft, followed, memory_log, window_event
+from tests.support.stream.conversation import Listener
 from vizd.stream import groups
 from vizd.stream.budget.shared import ConflatedStreams, ConflationSource
 from vizd.stream.encoding import MESSAGEPACK
 from vizd.stream.filter import Filter
-from vizd.stream.frames import Frame, FrameCache
+from vizd.stream.frames import FrameCache
 from vizd.stream.groups import ClientGroups
 from vizd.stream.live import POSITION_INTERVAL_MS
-
-
-class Listener(Conversation):
-    """A client that joins a group whenever it can."""
-
-    def __init__(self, audiences: ClientGroups, *arguments: Any, **named: Any) -> None:
-        super().__init__(*arguments, **named)
-        self.audiences = audiences
-        self.given: list[Frame] = []
-        self.errors: list[Exception] = []
-        self.dismissals = 0
-        self.fails = False
-
-    def sit_down(self) -> bool:
-        self.alone = self.hear_all()
-        return self.session.join_group(self.audiences, self.take, self)
-
-    def take(self, frame: Frame) -> None:
-        if self.fails:
-            raise ZeroDivisionError
-        self.given.append(frame)
-
-    def on_send_failed(self, error: Exception) -> None:
-        self.errors.append(error)
-        self.session.leave_group()
-
-    def on_group_dissolved(self) -> None:
-        self.dismissals += 1
-        self.session.leave_group()
-
-    @property
-    def heard(self) -> list[dict[str, Any]]:
-        return [json.loads(frame.payload) for frame in self.given]
 
 
 class ClientGroupTests(SynchronousTestCase):
@@ -62,7 +28,9 @@ class ClientGroupTests(SynchronousTestCase):
 
     def append(self, name: str = "Wal.Fsync", count: int = 1) -> None:
         first, self.made = self.made, self.made + count
-        self.log.append(draft(1_000 + 50 * self.log.head.seq, [made(name, ts=1 + first + at) for at in range(count)]))
+        self.log.append(
+            draft(1_000 + 50 * self.log.head.seq, [window_event(name, ts=1 + first + at) for at in range(count)])
+        )
 
     def tell(self, ms: float = 50) -> None:
         self.now_ms += ms
@@ -225,13 +193,13 @@ class BudgetGroupTests(SynchronousTestCase):
         while not all(seated):  # Each client first receives its state, and a batch of its own.
             now_ms += 1_000
             self.assertLess(now_ms, 60_000)
-            log.append(draft(int(now_ms), [made("Raft.StepDown", shard=1, term=1, ts=int(now_ms))]))
+            log.append(draft(int(now_ms), [window_event("Raft.StepDown", shard=1, term=1, ts=int(now_ms))]))
             for at, each in enumerate(two):
                 each.now_ms = now_ms
                 seated[at] = seated[at] or each.sit_down()
             audiences.send_frames(now_ms)
         before = [len(each.given) for each in two]
-        log.append(draft(90_000, [made("Raft.StepDown", shard=2, term=2, ts=90_000)]))
+        log.append(draft(90_000, [window_event("Raft.StepDown", shard=2, term=2, ts=90_000)]))
         audiences.send_frames(90_000)
         self.assertEqual([len(each.given) - was for each, was in zip(two, before, strict=True)], [1, 1])
         self.assertIs(two[0].given[-1], two[1].given[-1])

@@ -6,7 +6,7 @@ from typing import Any
 import msgpack
 from twisted.trial.unittest import TestCase
 
-from tests.stream.made import draft, fsyncs, made, memory_log
+from tests.support.events.decoded import draft, fsyncs, memory_log, window_event
 from vizd.eventlog.memory import MemoryLog
 from vizd.stream.encoding import JSON, MESSAGEPACK
 from vizd.stream.filter import Filter
@@ -27,7 +27,7 @@ def filled(windows: int = 10, max_age_ms: int = 3_600_000) -> MemoryLog:
 
 
 def append(log: MemoryLog, number: int) -> None:
-    events = [] if number % 3 == 2 else [*fsyncs(1, first=number), made("Swim.Alive", node=number)]
+    events = [] if number % 3 == 2 else [*fsyncs(1, first=number), window_event("Swim.Alive", node=number)]
     log.append(draft(1_000 + 100 * number, events, 100))
 
 
@@ -243,7 +243,7 @@ class SpeedTests(TestCase):
         log = memory_log()
         for node, other in ((1, 2), (2, 1), (1, 1)):
             at_ms = (log.head.end_ms or 1_000) + 1_000
-            log.append(draft(at_ms, [made("Wal.Fsync", node=node), made("Swim.Alive", node=other)]))
+            log.append(draft(at_ms, [window_event("Wal.Fsync", node=node), window_event("Swim.Alive", node=other)]))
         reading = Reading(log, by=Filter.of(["swim"], [1]), speed=1.0)
         self.assertEqual(starts(await reading.rest()), [3_050])
 
@@ -251,7 +251,7 @@ class SpeedTests(TestCase):
         log = memory_log()
         for node, other in ((1, 1), (2, 1), (1, 2)):
             at_ms = (log.head.end_ms or 1_000) + 1_000
-            log.append(draft(at_ms, [made("Wal.Fsync", node=node), made("Swim.Alive", node=other)]))
+            log.append(draft(at_ms, [window_event("Wal.Fsync", node=node), window_event("Swim.Alive", node=other)]))
         said = await Reading(log, by=Filter.of(["wal"], [1, 9]), to_ms=3_051, speed=1.0).rest()
         self.assertEqual([each["type"] for each in said], ["batch", "history_end"])
 

@@ -14,11 +14,11 @@ from hypothesis import strategies as st
 from hypothesis.stateful import RuleBasedStateMachine, initialize, precondition, rule, run_state_machine_as_test
 from twisted.trial.unittest import SynchronousTestCase
 
-from tests.eventlog.test_memory import seal_early
-from tests.search import examples
-from tests.stream.conversation import Conversation
-from tests.stream.made import draft, followed, made, memory_log
-from tests.stream.reference import passes
+from tests.support.eventlog.small_blocks import seal_early
+from tests.support.events.decoded import draft, followed, memory_log, window_event
+from tests.support.search import examples
+from tests.support.stream.conversation import Conversation
+from tests.support.stream.reference_filter import passes
 from vizd.eventlog.segment import Segment
 from vizd.eventlog.window import PageLimits, Position, WindowDraft
 from vizd.state.newest.projection import Projection
@@ -226,9 +226,9 @@ class AnyClient(RuleBasedStateMachine):
             for _ in range(count):
                 self.made += 1
                 if self.made % 5 == 0:
-                    events.append(made("Raft.StepDown", publisher=node, shard=self.made % 3, ts=self.made))
+                    events.append(window_event("Raft.StepDown", publisher=node, shard=self.made % 3, ts=self.made))
                 else:
-                    events.append(made("Wal.Fsync", publisher=1, node=node, ms=self.made, ts=self.made))
+                    events.append(window_event("Wal.Fsync", publisher=1, node=node, ms=self.made, ts=self.made))
         self.log.append(draft(1_000 + len(self.windows) * step_ms + 7 * self.copies, events))
 
     @rule(count=st.integers(5, 40))

@@ -4,9 +4,9 @@ from typing import Any
 
 from twisted.trial.unittest import SynchronousTestCase
 
-from tests.eventlog.test_memory import seal_early
-from tests.stream.conversation import Conversation, append, numbers
-from tests.stream.made import draft, made, memory_log
+from tests.support.eventlog.small_blocks import seal_early
+from tests.support.events.decoded import draft, memory_log, window_event
+from tests.support.stream.conversation import Conversation, append, numbers
 from vizd.eventlog.memory import MemoryLog
 from vizd.eventlog.segment import Segment
 from vizd.eventlog.window import Position
@@ -75,7 +75,7 @@ class LiveTests(SynchronousTestCase):
     def test_a_message_ends_at_the_window_that_brings_it_to_a_mebibyte(self) -> None:
         log = memory_log()
         conversation = Conversation(log)
-        event = made("Cache", name="x" * 250)
+        event = window_event("Cache", name="x" * 250)
         for number in range(5):
             log.append(draft(1_000 + number, [event] * 2_000))
         sizes = [len(each["data"]["events"]) * len(event[1]) for each in conversation.hear_all()]
@@ -347,7 +347,7 @@ class SlowTests(SynchronousTestCase):
         conversation = Conversation(log)
         append(log, 0)
         conversation.hear_all()
-        log.append(draft(10**9, [made("Swim.Alive")]))
+        log.append(draft(10**9, [window_event("Swim.Alive")]))
         self.assertEqual(kinds(conversation.hear_all()), ["batch"])
 
 
@@ -448,7 +448,7 @@ class LagAfterResumeTests(SynchronousTestCase):
 
         def append(windows: int) -> None:
             for _ in range(windows):
-                log.append(draft(log.head.end_ms or 1_000, [made("Wal.Fsync")]))
+                log.append(draft(log.head.end_ms or 1_000, [window_event("Wal.Fsync")]))
 
         for catch_up in (True, False):
             client.tell(type="pause")

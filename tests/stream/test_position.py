@@ -2,10 +2,10 @@
 
 import re
 
-from hypothesis import given
 from hypothesis import strategies as st
 from twisted.trial.unittest import SynchronousTestCase
 
+from tests.support.search import given
 from vizd.eventlog.window import START, Position
 from vizd.stream.position import is_before_state, position_from_text, position_to_text, unsent_after_ms
 

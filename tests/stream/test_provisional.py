@@ -7,14 +7,12 @@ from typing import Any
 from twisted.internet.task import Clock
 from twisted.trial.unittest import SynchronousTestCase
 
-from bench.proxy import Proxy
-from tests.eventlog.disk.directories import Here
-from tests.eventlog.disk.test_restart import Held
-from tests.eventlog.redis.logs import Logs
-from tests.stream.budget_case import heats, swims
-from tests.stream.conversation import Conversation, now
-from tests.stream.made import draft, followed, fsyncs
-from tests.stream.test_groups import Listener
+from tests.support.eventlog.disk import HeldWorker, InlineWorker
+from tests.support.eventlog.redis import Logs
+from tests.support.events.decoded import draft, followed, fsyncs
+from tests.support.stream.budget_case import heats, swims
+from tests.support.stream.conversation import Conversation, Listener, now
+from tests.support.tcp_proxy import Proxy
 from vizd.eventlog.disk.log import DiskLog
 from vizd.stream.budget.shared import ConflatedStreams, ConflationSource
 from vizd.stream.encoding import JSON, MESSAGEPACK
@@ -33,9 +31,9 @@ class ProvisionalCase(SynchronousTestCase):
 
     def setUp(self) -> None:
         self.clock = Clock()
-        self.lane = Held()
+        self.lane = HeldWorker()
         self.log = DiskLog(Path(self.mktemp()), "here", 3_600_000, 1 << 30, self.clock, monotonic=self.clock.seconds)
-        self.log._start(self.lane, [Here()])
+        self.log._start(self.lane, [InlineWorker()])
         self.projection = followed(self.log)
         self.frames = FrameCache(self.log.epoch)
         self.streams = ConflatedStreams(

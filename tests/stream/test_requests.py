@@ -5,11 +5,10 @@ import tracemalloc
 from typing import Any
 
 import msgpack
-from hypothesis import given
 from hypothesis import strategies as st
 from twisted.trial.unittest import SynchronousTestCase
 
-from tests.search import examples
+from tests.support.search import examples, given
 from vizd.stream.requests import (
     FilterMessage,
     HistoryCancelMessage,

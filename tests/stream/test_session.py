@@ -3,9 +3,9 @@
 import msgpack
 from twisted.trial.unittest import SynchronousTestCase
 
-from tests.eventlog.test_memory import seal_early
-from tests.stream.conversation import Conversation, append, numbers
-from tests.stream.made import memory_log
+from tests.support.eventlog.small_blocks import seal_early
+from tests.support.events.decoded import memory_log
+from tests.support.stream.conversation import Conversation, append, numbers
 from vizd.eventlog.window import PageLimits
 from vizd.stream import history, live
 from vizd.stream.encoding import JSON, MESSAGEPACK

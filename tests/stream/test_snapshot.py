@@ -5,8 +5,8 @@ from typing import Any
 
 from twisted.trial.unittest import SynchronousTestCase
 
-from tests.stream.conversation import Conversation
-from tests.stream.made import Made, draft, followed, made, memory_log
+from tests.support.events.decoded import WindowEvent, draft, followed, memory_log, window_event
+from tests.support.stream.conversation import Conversation
 from vizd.eventlog.window import Position
 from vizd.stream import snapshot
 from vizd.stream.encoding import JSON, MESSAGEPACK
@@ -16,8 +16,8 @@ from vizd.stream.position import position_from_text, position_to_text
 from vizd.stream.snapshot import StateRequest
 
 
-def heat(slot: int, value: float = 0.5, node: int = 1) -> Made:
-    return made("SlotHeat", node=node, slot=slot, heat=value)
+def heat(slot: int, value: float = 0.5, node: int = 1) -> WindowEvent:
+    return window_event("SlotHeat", node=node, slot=slot, heat=value)
 
 
 def events_of(heard: list[dict[str, Any]]) -> list[Any]:
@@ -31,7 +31,7 @@ class StateFirstTests(SynchronousTestCase):
         self.log = memory_log()
         self.projection = followed(self.log)
 
-    def append(self, *events: Made) -> None:
+    def append(self, *events: WindowEvent) -> None:
         self.log.append(draft(self.log.head.end_ms or 1_000, events))
 
     def connect(
@@ -44,8 +44,8 @@ class StateFirstTests(SynchronousTestCase):
         return position_to_text(self.log.epoch, self.log.head)
 
     def test_the_newest_event_of_each_key_is_sent_in_a_snapshot_batch(self) -> None:
-        self.append(heat(1, 0.1), heat(2, 0.2), made("Swim.Alive", node=3, ts=77))
-        self.append(heat(1, 0.9), made("Lsm.FlushTriggered"))
+        self.append(heat(1, 0.1), heat(2, 0.2), window_event("Swim.Alive", node=3, ts=77))
+        self.append(heat(1, 0.9), window_event("Lsm.FlushTriggered"))
         conversation = self.connect()
         self.assertNotIn("position", conversation.connected)
         [batch] = conversation.hear_all()
@@ -56,7 +56,7 @@ class StateFirstTests(SynchronousTestCase):
         data = batch["data"]
         self.assertEqual((data["window_start"], data["window_end"]), (1_100, 1_100), "both are the time of the state")
         self.assertEqual(
-            [json.loads(each[1]) for each in (made("Swim.Alive", node=3, ts=77), heat(2, 0.2), heat(1, 0.9))],
+            [json.loads(each[1]) for each in (window_event("Swim.Alive", node=3, ts=77), heat(2, 0.2), heat(1, 0.9))],
             data["events"],
         )
         self.assertEqual(
@@ -72,7 +72,7 @@ class StateFirstTests(SynchronousTestCase):
         self.assertEqual([each["event"]["data"]["slot"] for each in events_of([state, live])], [1, 2])
 
     def test_a_position_message_replaces_an_empty_state(self) -> None:
-        self.append(made("Lsm.FlushTriggered"))
+        self.append(window_event("Lsm.FlushTriggered"))
         for by in (None, Filter.of(["raft"])):
             conversation = self.connect(by=by)
             self.assertNotIn("position", conversation.connected)
@@ -86,12 +86,12 @@ class StateFirstTests(SynchronousTestCase):
             self.assertEqual((conversation.connected["position"], conversation.hear_all()), (self.head, []))
 
     def test_the_filter_applies_to_the_newest_event_of_each_key(self) -> None:
-        self.append(made("Raft.LeaderElected", publisher=1, shard=4, term=2, node=1))
-        self.append(made("Raft.StepDown", publisher=1, shard=4, term=3))
+        self.append(window_event("Raft.LeaderElected", publisher=1, shard=4, term=2, node=1))
+        self.append(window_event("Raft.StepDown", publisher=1, shard=4, term=3))
         by = Filter.of(["raft"])
         [batch] = self.connect(by=by).hear_all()
         self.assertEqual([each["event"]["data"]["kind"]["kind"] for each in events_of([batch])], ["StepDown"])
-        self.append(made("Raft.LeaderElected", publisher=2, shard=4, term=4, node=2))
+        self.append(window_event("Raft.LeaderElected", publisher=2, shard=4, term=4, node=2))
         self.assertEqual(events_of(self.connect(by=Filter.of(["raft"], [1])).hear_all()), [])
 
     def test_a_batch_has_at_most_a_thousand_events_and_only_the_last_has_the_position(self) -> None:
@@ -115,8 +115,8 @@ class StateFirstTests(SynchronousTestCase):
         self.log.listen(lambda window: seq_of.update(dict.fromkeys(window.fragments, window.seq)))
         order = ["SlotHeat", "Swim.Alive", "Compaction.Start", "Wal.Fsync", "Raft.LeaderElected", "Cache"]
         for number in range(700):
-            self.append(*[made(order[number % 6], ts=number + 1, **({"name": "x"} if number % 6 == 5 else {}))])
-            self.append(heat(number, node=2), made("Swim.Alive", node=10 + number, ts=number + 1))
+            self.append(*[window_event(order[number % 6], ts=number + 1, **({"name": "x"} if number % 6 == 5 else {}))])
+            self.append(heat(number, node=2), window_event("Swim.Alive", node=10 + number, ts=number + 1))
         for state in (StateRequest.NEWEST, StateRequest.ALL):
             for most in (5_000, 200):  # With and without events that are left out.
                 self.patch(StateRequest, "max_events", property(lambda _, most=most: most))
@@ -127,7 +127,7 @@ class StateFirstTests(SynchronousTestCase):
     def test_five_thousand_events_are_the_default_the_most_important_classes_first(self) -> None:
         for first in range(0, 7_000, 1_000):
             self.append(*[heat(slot) for slot in range(first, first + 1_000)])
-        self.append(made("Swim.Alive", node=3), made("Compaction.Start", node=1, level=2))
+        self.append(window_event("Swim.Alive", node=3), window_event("Compaction.Start", node=1, level=2))
         heard = self.connect().hear_all()
         events = events_of(heard)
         self.assertEqual(len(events), 5_000)

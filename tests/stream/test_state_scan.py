@@ -2,7 +2,7 @@
 
 from twisted.trial.unittest import SynchronousTestCase
 
-from tests.stream.made import Made, draft, followed, made, memory_log
+from tests.support.events.decoded import WindowEvent, draft, followed, memory_log, window_event
 from vizd.stream import snapshot
 from vizd.stream.filter import Filter
 from vizd.stream.snapshot import StateScan
@@ -17,14 +17,14 @@ class StateScanTests(SynchronousTestCase):
         self.log = memory_log()
         self.projection = followed(self.log)
 
-    def append(self, *events: Made) -> None:
+    def append(self, *events: WindowEvent) -> None:
         self.log.append(draft(self.log.head.end_ms or 1_000, events))
 
     def scan(self, most: int = EVERYTHING, newer_than_ms: int | None = None, **limits: list[int]) -> StateScan:
         return StateScan(self.projection.view(), Filter.of(**limits), most, newer_than_ms)
 
-    def heats(self, count: int, first: int = 0, node: int = 1) -> list[Made]:
-        return [made("SlotHeat", node=node, slot=slot) for slot in range(first, first + count)]
+    def heats(self, count: int, first: int = 0, node: int = 1) -> list[WindowEvent]:
+        return [window_event("SlotHeat", node=node, slot=slot) for slot in range(first, first + count)]
 
     def through(self, walk: StateScan) -> list[bytes]:
         """Return all events that the scan finds."""
@@ -33,8 +33,14 @@ class StateScanTests(SynchronousTestCase):
         return list(walk.fragments)
 
     def test_it_finds_transitions_then_phases_then_gauges_the_newest_first_in_each_class(self) -> None:
-        events = [made("Wal.Fsync"), made("Swim.Alive", node=1), made("Lsm.L0Stall"), made("Swim.Alive", node=2),
-                  made("Cache", name="x"), made("Raft.VoteReq")]  # fmt: skip
+        events = [
+            window_event("Wal.Fsync"),
+            window_event("Swim.Alive", node=1),
+            window_event("Lsm.L0Stall"),
+            window_event("Swim.Alive", node=2),
+            window_event("Cache", name="x"),
+            window_event("Raft.VoteReq"),
+        ]
         self.append(*events)
         right = [events[at][1] for at in (3, 1, 2, 4, 0)]
         self.assertEqual(self.through(self.scan()), right)

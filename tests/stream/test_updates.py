@@ -6,8 +6,8 @@ from typing import Any
 import msgpack
 from twisted.trial.unittest import SynchronousTestCase
 
-from tests.logged_cluster import EPOCH, START_MS, LoggedCluster
-from tests.stream.made import fsyncs, made
+from tests.support.events.decoded import fsyncs, window_event
+from tests.support.folds.logged_cluster import EPOCH, START_MS, LoggedCluster
 from vizd.state.newest.projection import Projection
 from vizd.stream.encoding import JSON, MESSAGEPACK
 from vizd.stream.filter import Filter
@@ -30,7 +30,7 @@ class UpdatesCase(SynchronousTestCase):
         self.updates = ClusterUpdates(folds.insight, folds.incidents, self.cluster.log, self.frames)
 
     def happen(self, kind: str, *nodes: int) -> None:
-        self.cluster.happen([made(f"Swim.{kind}", node=node) for node in nodes])
+        self.cluster.happen([window_event(f"Swim.{kind}", node=node) for node in nodes])
 
     def for_client(self, encoder: Any = JSON, **requested: bool) -> ClientUpdates:
         updates = self.updates.for_client(encoder, **{"findings": False, "incidents": False} | requested)

@@ -6,8 +6,8 @@ from pathlib import Path
 from cryptography.hazmat.primitives.asymmetric import ec, ed25519, rsa
 from twisted.trial.unittest import SynchronousTestCase
 
-from tests.access.authority import Authority
-from tests.system.process import Daemon, run_to_end
+from tests.support.certificates import Authority
+from tests.support.processes.daemon import Daemon, run_to_end
 from vizd.access.certificates import grpc_key_problem
 from vizd.client.connected_nodes import request_connected_nodes
 from vizd.client.credentials import tls_credentials

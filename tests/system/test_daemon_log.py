@@ -15,10 +15,10 @@ from twisted.trial.unittest import SynchronousTestCase
 from websockets.exceptions import InvalidStatus
 from websockets.sync.client import connect
 
-from tests.channels import close_channel
-from tests.events.build import event_of
-from tests.stream.made import said
-from tests.system.process import TIMEOUT_S, TWISTD, Daemon, environment, hear, run_to_end
+from tests.support.events.decoded import event_json
+from tests.support.events.protobuf import event_of
+from tests.support.grpc.channels import close_channel
+from tests.support.processes.daemon import TIMEOUT_S, TWISTD, Daemon, environment, hear, run_to_end
 
 _LINE = re.compile(r"\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d\.\d{3}Z (debug|info|warn|error|critical) +(\S+) +\S.*")
 SECRET = "s3cr3tT0kenThatNobodyMaySee"
@@ -36,7 +36,7 @@ class JournalCase(SynchronousTestCase):
         with daemon.watch() as ws:
             hear(ws)
             node = daemon.publisher(7, "node-seven")
-            node.send([event_of(said("Swim.Confirm", ts=1, node=2))])
+            node.send([event_of(event_json("Swim.Confirm", ts=1, node=2))])
             node.wait_stored()
             node.close()
             daemon.wait_for("node-seven.* disconnected")

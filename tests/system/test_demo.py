@@ -5,9 +5,9 @@ from typing import Any
 
 from twisted.trial.unittest import SynchronousTestCase
 
-from bench.redis_server import RedisServer
-from tests.access.authority import Authority
-from tests.system.process import Daemon, run_to_end
+from tests.support.certificates import Authority
+from tests.support.processes.daemon import Daemon, run_to_end
+from tests.support.processes.redis_server import RedisServer
 from vizd.eventlog.redis.scripts import NODES
 
 OLD, NEW = "old-token-0123456789", "the-new-token-0123456789"

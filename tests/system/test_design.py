@@ -6,16 +6,16 @@ coalescer and gRPC ingest bridged in via a thread. ``twistd -n vizd`` starts it.
 
 import json
 import sys
-from pathlib import Path
 
 import msgpack
 from twisted.trial.unittest import SynchronousTestCase
 
-from tests.events.build import event_of
-from tests.stream.made import said
-from tests.system.process import TIMEOUT_S, Daemon
+from tests.support.events.decoded import event_json
+from tests.support.events.protobuf import event_of
+from tests.support.paths import ROOT
+from tests.support.processes.daemon import TIMEOUT_S, Daemon
 
-OBSERVED_TWISTD = [sys.executable, "-P", str(Path(__file__).with_name("observed_twistd.py")), "-n"]
+OBSERVED_TWISTD = [sys.executable, "-P", str(ROOT / "tests/support/processes/observed_twistd.py"), "-n"]
 
 
 class DesignTests(SynchronousTestCase):
@@ -26,7 +26,7 @@ class DesignTests(SynchronousTestCase):
             self.assertEqual(msgpack.unpackb(ws.recv(TIMEOUT_S))["type"], "connected")
             node = daemon.publisher()
             self.addCleanup(node.close)
-            node.send([event_of(said("Wal.Fsync", ts=1, node=1, ms=2))])
+            node.send([event_of(event_json("Wal.Fsync", ts=1, node=1, ms=2))])
             design = json.loads(daemon.wait_for("design: (.*)")[1])
             self.assertEqual(msgpack.unpackb(ws.recv(TIMEOUT_S))["type"], "batch")
 

@@ -11,9 +11,9 @@ from typing import Any
 import grpc
 from twisted.trial.unittest import SynchronousTestCase
 
-from tests.access.authority import Authority
-from tests.channels import close_channel
-from tests.system.process import TIMEOUT_S, Daemon, environment, run_to_end
+from tests.support.certificates import Authority
+from tests.support.grpc.channels import close_channel
+from tests.support.processes.daemon import TIMEOUT_S, Daemon, environment, run_to_end
 from vizd.client.credentials import tls_credentials
 
 VIEWING, PUBLISHING = "viewing-token-0123456789", "publishing-token-0123456789"

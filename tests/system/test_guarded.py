@@ -11,11 +11,11 @@ import grpc
 from twisted.trial.unittest import SynchronousTestCase
 from websockets.sync.client import connect
 
-from tests.access.authority import Authority
-from tests.channels import close_channel
-from tests.events.build import event_of
-from tests.stream.made import said
-from tests.system.process import TIMEOUT_S, Daemon, close_of, run_to_end
+from tests.support.certificates import Authority
+from tests.support.events.decoded import event_json
+from tests.support.events.protobuf import event_of
+from tests.support.grpc.channels import close_channel
+from tests.support.processes.daemon import TIMEOUT_S, Daemon, close_of, run_to_end
 from vizd.config.options import OPTIONS
 from vizd.wire.vizd_pb2 import Events, Hello, PublishRequest, PublishResponse
 
@@ -88,7 +88,7 @@ class GuardedTests(SynchronousTestCase):
         self.addCleanup(close_channel, channel)
         done = threading.Event()
         self.addCleanup(done.set)
-        events = [event_of(said("Wal.Fsync", ts=1, node=1, ms=number)) for number in range(count)]
+        events = [event_of(event_json("Wal.Fsync", ts=1, node=1, ms=number)) for number in range(count)]
 
         def requests() -> Any:
             yield PublishRequest(hello=Hello(node=1, node_name="one", incarnation=99, next_seq=1))

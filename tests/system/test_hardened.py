@@ -11,9 +11,9 @@ from pathlib import Path
 from twisted.trial.unittest import TestCase
 from websockets.sync.client import connect
 
-from tests.access.authority import Authority
-from tests.system import without_executable_memory
-from tests.system.process import TIMEOUT_S, Daemon, hear
+from tests.support.certificates import Authority
+from tests.support.processes import without_executable_memory
+from tests.support.processes.daemon import TIMEOUT_S, Daemon, hear
 from vizd.client.credentials import tls_credentials
 from vizd.client.publisher import Publisher
 from vizd.wire.vizd_pb2 import SWIM_KIND_ALIVE, SwimEvt, VizEvent

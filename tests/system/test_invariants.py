@@ -12,8 +12,8 @@ from typing import Any
 from twisted.trial.unittest import SynchronousTestCase
 
 from bench.invariants.shared import SHARED_FAULTS
-from bench.programs import program
-from tests.system.process import environment
+from tests.support.processes.daemon import environment
+from tests.support.programs import program
 
 TIMEOUT_S = 240
 ROOT = Path(__file__).parents[2]

@@ -11,9 +11,9 @@ from pathlib import Path
 import grpc
 from twisted.trial.unittest import SynchronousTestCase
 
-from tests.events.build import event_of
-from tests.stream.made import said
-from tests.system.process import TWISTD, Daemon, close_of, hear, hear_events, run_to_end
+from tests.support.events.decoded import event_json
+from tests.support.events.protobuf import event_of
+from tests.support.processes.daemon import TWISTD, Daemon, close_of, hear, hear_events, run_to_end
 from vizd import __version__
 from vizd.config.options import OPTIONS, has_ipv6_loopback
 
@@ -21,7 +21,7 @@ from vizd.config.options import OPTIONS, has_ipv6_loopback
 def some(count: int, first: int = 0) -> list[dict]:
     """Return events as dashboards receive them."""
     return [
-        said("Wal.Fsync", publisher=1, ts=1_000 + number, node=1, seg=3, ms=number)
+        event_json("Wal.Fsync", publisher=1, ts=1_000 + number, node=1, seg=3, ms=number)
         for number in range(first, first + count)
     ]
 
@@ -34,9 +34,9 @@ class RunningTests(SynchronousTestCase):
     def test_published_events_are_in_both_encodings_the_history_and_the_stats(self) -> None:
         events = [
             *some(100),
-            said("Lsm.FlushComplete", publisher=1, owner=7, ts=5, node=2**32 - 1, bytes=2**64 - 1),
-            said("Cache", publisher=1, ts=6, name="blöck", hit_ratio=0.5),
-            said("Raft.LeaderElected", publisher=1, ts=7, shard=4, term=9, node=2),
+            event_json("Lsm.FlushComplete", publisher=1, owner=7, ts=5, node=2**32 - 1, bytes=2**64 - 1),
+            event_json("Cache", publisher=1, ts=6, name="blöck", hit_ratio=0.5),
+            event_json("Raft.LeaderElected", publisher=1, ts=7, shard=4, term=9, node=2),
         ]
         before = self.daemon.get("/api/stats")[1]
         with contextlib.ExitStack() as stack:

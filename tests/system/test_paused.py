@@ -3,8 +3,8 @@
 import signal
 import time
 
-from tests.system.process import Daemon
-from tests.system.test_shared import SharedCase
+from tests.support.processes.daemon import Daemon
+from tests.support.processes.shared_case import SharedCase
 from vizd.ingest.publish import SILENT_AFTER_S
 
 

@@ -15,9 +15,9 @@ from unittest import SkipTest
 
 from twisted.trial.unittest import SynchronousTestCase
 
-from tests.access.authority import Authority
-from tests.system.process import TIMEOUT_S, Daemon
-from tests.test_packaging import ROOT
+from tests.support.certificates import Authority
+from tests.support.paths import ROOT
+from tests.support.processes.daemon import TIMEOUT_S, Daemon
 
 NOBODY = 65_534
 TOKEN = "a-token"

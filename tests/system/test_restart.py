@@ -9,9 +9,9 @@ from typing import Any
 
 from twisted.trial.unittest import SynchronousTestCase
 
-from tests.events.build import event_of
-from tests.stream.made import said
-from tests.system.process import Daemon, Publisher, hear, run_to_end
+from tests.support.events.decoded import event_json
+from tests.support.events.protobuf import event_of
+from tests.support.processes.daemon import Daemon, Publisher, hear, run_to_end
 
 
 class RestartTests(SynchronousTestCase):
@@ -30,7 +30,7 @@ class RestartTests(SynchronousTestCase):
     def publish(self, node: Publisher, first: int, count: int = 20) -> None:
         """Send events with consecutive numbers, each in its own message, and return when they are stored."""
         for number in range(first, first + count):
-            node.send([event_of(said("Wal.Fsync", ts=number, node=1, ms=number))])
+            node.send([event_of(event_json("Wal.Fsync", ts=number, node=1, ms=number))])
         node.wait_stored()
 
     def numbers(self, events: list[Any]) -> list[int]:

@@ -11,68 +11,22 @@ from pathlib import Path
 from typing import Any
 
 import grpc
-from twisted.trial.unittest import SynchronousTestCase
 from websockets.sync.client import connect
 
-from bench.proxy import Proxy
-from bench.redis_server import RedisServer
-from tests.access.authority import Authority
-from tests.events.build import event_of
-from tests.faults.case import numbered, numbers
-from tests.stream.made import said
-from tests.system.balancer import GUIDE, Balancer
-from tests.system.process import LISTENING, TIMEOUT_S, Daemon, Publisher, hear, hear_events, run_to_end
+from tests.support.certificates import Authority
+from tests.support.events.decoded import event_json
+from tests.support.events.protobuf import event_of
+from tests.support.processes.bad_network import numbered, numbers
+from tests.support.processes.daemon import LISTENING, TIMEOUT_S, Daemon, hear, hear_events, run_to_end
+from tests.support.processes.reverse_proxies import GUIDE, Balancer
+from tests.support.processes.shared_case import SharedCase
+from tests.support.tcp_proxy import Proxy
 from vizd.client.connected_nodes import request_connected_nodes
 from vizd.client.publisher import Publisher as Client
 from vizd.wire.vizd_pb2 import Hello, PublishRequest
 
 MIN_REPLICAS = ("min-replicas-to-write", "1")
 SHARED = ("/api/state", "/api/coverage", "/api/insight", "/api/history?from=0&to=99999999999999")
-
-
-class SharedCase(SynchronousTestCase):
-    """Starts a Redis, and daemons that use it.
-
-    :ivar server: the Redis of this test.
-    """
-
-    def redis(self, *arguments: str, **options: Any) -> RedisServer:
-        self.server = RedisServer(*arguments, **options)
-        self.addCleanup(self.server.close)
-        return self.server
-
-    def daemon(self, *options: str, **extra: str) -> Daemon:
-        daemon = Daemon(f"--redis-url={self.server.url}", *options, **extra)
-        self.addCleanup(daemon.kill)
-        return daemon
-
-    def watch(self, daemon: Daemon, query: str = "?json=true&state=false&types=wal") -> Any:
-        ws = daemon.watch(query)
-        self.addCleanup(ws.close)
-        self.assertEqual(hear(ws)["type"], "connected")
-        return ws
-
-    def publisher(self, daemon: Daemon, node: int = 1, name: str = "one") -> Publisher:
-        publisher = daemon.publisher(node, name)
-        self.addCleanup(publisher.close)
-        return publisher
-
-    def client(self, daemon: Daemon, node: int = 1, name: str = "one") -> Client:
-        """Return a publisher that reconnects by itself."""
-        client = Client(f"127.0.0.1:{daemon.grpc_port}", node, name)
-        self.addCleanup(client.close, 0)
-        client.start()
-        return client
-
-    def stored(self, daemon: Daemon) -> list[int]:
-        """Return the numbers of all WAL events in the history."""
-        return [number for batch in self.history(daemon) for number in numbers(batch["events"])]
-
-    @staticmethod
-    def history(daemon: Daemon) -> list[Any]:
-        return list(
-            daemon.get(f"/api/history?from=0&to={time.time_ns() // 1_000_000 + 60_000}&types=wal")[1]["batches"]
-        )
 
 
 class SameTests(SharedCase):
@@ -111,7 +65,7 @@ class SameTests(SharedCase):
         again = self.publisher(one)
         self.assertEqual(again.welcome.stored_through, 150)
         again.seq = 150
-        again.send([event_of(said("Raft.LeaderElected", shard=4, term=9, node=1)), *numbered(150, 5)])
+        again.send([event_of(event_json("Raft.LeaderElected", shard=4, term=9, node=1)), *numbered(150, 5)])
         again.wait_stored()
         for ws in watching:
             self.assertEqual(numbers(hear_events(ws, 5)), list(range(150, 155)))

@@ -7,8 +7,8 @@ from pathlib import Path
 
 from twisted.trial.unittest import SynchronousTestCase
 
-from bench.programs import program
-from tests.system.process import TIMEOUT_S, TWISTD, Daemon, environment
+from tests.support.processes.daemon import TIMEOUT_S, TWISTD, Daemon, environment
+from tests.support.programs import program
 
 
 class HangupTests(SynchronousTestCase):

@@ -1,9 +1,9 @@
 """Tests of ``vizd.util.bounded``."""
 
-from hypothesis import given
 from hypothesis import strategies as st
 from twisted.trial.unittest import SynchronousTestCase
 
+from tests.support.search import given
 from vizd.util.bounded import BoundedCache
 
 

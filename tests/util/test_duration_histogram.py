@@ -1,9 +1,9 @@
 """Tests of ``vizd.monitoring.tally``."""
 
-from hypothesis import given
 from hypothesis import strategies as st
 from twisted.trial.unittest import SynchronousTestCase
 
+from tests.support.search import given
 from vizd.util.duration_histogram import BOUNDS_S, DurationHistogram
 
 

@@ -5,12 +5,12 @@ import json
 from collections.abc import Iterator
 from pathlib import Path
 
-from hypothesis import given
 from hypothesis import strategies as st
 from twisted.trial.unittest import SynchronousTestCase
 
-from tests.access.authority import Authority
-from tests.system.process import TIMEOUT_S, Daemon
+from tests.support.certificates import Authority
+from tests.support.processes.daemon import TIMEOUT_S, Daemon
+from tests.support.search import given
 from vizd.access.tokens import TokenFile
 from vizd.client.address import Address
 from vizd.client.credentials import first_token, tls_credentials

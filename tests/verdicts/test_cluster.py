@@ -2,8 +2,8 @@
 
 from twisted.trial.unittest import SynchronousTestCase
 
-from tests.state.windows import Windows, mark
-from tests.stream.made import Made, made, said
+from tests.support.events.decoded import WindowEvent, event_json, window_event
+from tests.support.folds.windows import Windows, mark
 from vizd.eventlog.window import PublisherMark
 from vizd.insight.thresholds import Thresholds
 from vizd.state.coverage import Coverage
@@ -18,7 +18,7 @@ class ClusterTests(SynchronousTestCase):
         self.coverage = Coverage()
         self.cluster = Cluster(self.coverage, Timeline(self.coverage), 3_000, Thresholds().forget_after_ms, None)
 
-    def enter(self, at_ms: int, *events: Made, marks: tuple[PublisherMark, ...] = ()) -> None:
+    def enter(self, at_ms: int, *events: WindowEvent, marks: tuple[PublisherMark, ...] = ()) -> None:
         window = self.windows.make(at_ms, events, marks)
         self.coverage.fold(window)
         self.cluster.time.advance(window)
@@ -31,9 +31,9 @@ class ClusterTests(SynchronousTestCase):
             ("Swim.Suspect", {"node": 3}),
             ("Compaction.Progress", {"node": 3, "level": 2, "pct": 50}),
         ):
-            facet, fragment = made(name, 9, **values)
+            facet, fragment = window_event(name, 9, **values)
             event = read_event(facet, fragment, restated=False, is_late=False)
-            self.assertEqual((event.kind, event.node, event.data), (name.split(".")[1], 9, values), said(name))
+            self.assertEqual((event.kind, event.node, event.data), (name.split(".")[1], 9, values), event_json(name))
 
     def test_the_time_of_the_log_never_decreases(self) -> None:
         for at_ms, now_ms in ((10_000, 10_050), (5_000, 10_051), (20_000, 20_050)):

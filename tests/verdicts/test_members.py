@@ -1,6 +1,6 @@
 """Tests of ``vizd.verdicts.members``: the verdict about each node, and who is a member."""
 
-from tests.insight.scripted import HOUR_MS, Scripted, ScriptedTests
+from tests.support.folds.scripted_cluster import HOUR_MS, ScriptedCluster, ScriptedTests
 from vizd.eventlog.window import INTERRUPTED
 from vizd.insight.thresholds import Thresholds
 from vizd.verdicts.members import Members
@@ -41,7 +41,7 @@ class VerdictTests(ScriptedTests):
         self.assertEqual(self.status(), ("unreachable", "dead", "silent"))
 
     def test_in_a_partition_no_node_is_dead_and_the_majority_takes_writes(self) -> None:
-        cluster = Scripted(shards=1_024, leaders=(1, 2))
+        cluster = ScriptedCluster(shards=1_024, leaders=(1, 2))
         cluster.partition([1, 2], [3])
         cluster.wait(4)
         self.assertEqual(cluster.verdicts(), {1: "up", 2: "up", 3: "partitioned"})
@@ -52,7 +52,7 @@ class VerdictTests(ScriptedTests):
         )
 
     def test_one_node_with_a_bad_network_makes_no_other_one_dead(self) -> None:
-        cluster = Scripted(5, 20, leaders=(1, 2, 3, 4))
+        cluster = ScriptedCluster(5, 20, leaders=(1, 2, 3, 4))
         for kind in ("Suspect", "Confirm"):
             cluster.report(kind, [1, 2, 3, 4], [5])
         self.assertEqual(cluster.said(), "[warning] Node 5 can't reach nodes 1, 2, 3 and 4.")
@@ -168,7 +168,7 @@ class DaemonTests(ScriptedTests):
 
 
 class MembershipTests(ScriptedTests):
-    def kill_and_elect(self, cluster: Scripted) -> None:
+    def kill_and_elect(self, cluster: ScriptedCluster) -> None:
         cluster.kill(2)
         cluster.replace_leader(2, 1, 3)
 
@@ -179,7 +179,7 @@ class MembershipTests(ScriptedTests):
         self.assertEqual([each.severity for each in self.cluster.incidents.open_incidents()], ["critical"])
 
     def test_a_node_that_is_away_for_the_configured_time_is_removed_and_has_not_recovered(self) -> None:
-        cluster = Scripted(thresholds=Thresholds(forget_after_ms=HOUR_MS))
+        cluster = ScriptedCluster(thresholds=Thresholds(forget_after_ms=HOUR_MS))
         self.kill_and_elect(cluster)
         cluster.wait(3_640)
         self.assertEqual(cluster.verdicts(), {1: "up", 3: "up"})
@@ -207,7 +207,7 @@ class MembershipTests(ScriptedTests):
         self.assertEqual(self.cluster.incidents.summary().also, "The problem began 2 h ago.")
 
     def test_a_node_that_was_only_suspected_is_named_and_then_forgotten_like_a_dead_one(self) -> None:
-        cluster = Scripted(thresholds=Thresholds(forget_after_ms=HOUR_MS))
+        cluster = ScriptedCluster(thresholds=Thresholds(forget_after_ms=HOUR_MS))
         cluster.close(1)
         cluster.report("Suspect", [1], [2, 3])
         cluster.close(2, 3)
@@ -218,7 +218,7 @@ class MembershipTests(ScriptedTests):
         self.assertEqual(cluster.said(), "All 3 nodes are up.")
 
     def test_all_folds_forget_dead_nodes(self) -> None:
-        cluster = Scripted(thresholds=Thresholds(forget_after_ms=HOUR_MS))
+        cluster = ScriptedCluster(thresholds=Thresholds(forget_after_ms=HOUR_MS))
         cluster.start(*range(10, 60))
         cluster.write(1, *range(10, 60), shards=[100])
         cluster.kill(*range(10, 60))

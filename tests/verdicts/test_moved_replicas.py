@@ -2,13 +2,13 @@
 
 from twisted.trial.unittest import SynchronousTestCase
 
-from tests.insight.scripted import Scripted
+from tests.support.folds.scripted_cluster import ScriptedCluster
 
 
 class MovedReplicaTests(SynchronousTestCase):
     def setUp(self) -> None:
         """Nodes 1 to 3 have the shard, and node 1 leads it. Node 4 has none."""
-        self.cluster = Scripted(4, 1, leaders=[1], has_storage=False)
+        self.cluster = ScriptedCluster(4, 1, leaders=[1], has_storage=False)
         self.cluster.write(12, 1, 2, 3)
 
     def test_a_dead_replica_remains_if_another_one_has_moved(self) -> None:

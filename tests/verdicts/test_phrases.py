@@ -2,10 +2,10 @@
 
 import unicodedata
 
-from hypothesis import given
 from hypothesis import strategies as st
 from twisted.trial.unittest import SynchronousTestCase
 
+from tests.support.search import given
 from vizd.verdicts.phrases import MAX_NAME, Labels, duration_text, joined, shards_text, short_name
 
 

@@ -11,9 +11,9 @@ from random import Random, randrange
 
 from twisted.trial.unittest import SynchronousTestCase
 
-from tests.insight.score import SAMPLE_MS, Sample, Score, known_share
-from tests.insight.simulated import Simulation
-from tests.search import SEARCH
+from tests.support.search import SEARCH
+from tests.support.sim.daemon import Simulation
+from tests.support.sim.score import SAMPLE_MS, Sample, Score, known_share
 from vizd.verdicts.members import GONE, SEEN
 
 EXAMPLES = 8

@@ -5,8 +5,8 @@ from collections.abc import Callable
 
 from twisted.trial.unittest import SynchronousTestCase
 
-from tests.insight.recordings import NAMES, played
-from tests.insight.score import known_share
+from tests.support.sim.recordings import NAMES, played
+from tests.support.sim.score import known_share
 
 PARTITION = "The cluster was partitioned: nodes 1 and 2 could not reach nodes 3, 4 and 5."
 ISOLATED = "The cluster was partitioned: node 2 could not reach nodes 1, 3, 4 and 5."

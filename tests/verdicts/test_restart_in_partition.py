@@ -1,11 +1,11 @@
 """A node restarts during a partition. Swim does not report it again, and its new process reports nothing."""
 
-from tests.insight.scripted import Scripted, ScriptedTests
+from tests.support.folds.scripted_cluster import ScriptedCluster, ScriptedTests
 
 
 class RestartInPartitionTests(ScriptedTests):
     def test_a_new_process_does_not_count_for_a_leader_that_has_not_seen_it(self) -> None:
-        cluster = Scripted(leaders=[3])
+        cluster = ScriptedCluster(leaders=[3])
         cluster.kill(2)
         cluster.partition([1], [3])
         cluster.start(2)

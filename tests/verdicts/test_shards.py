@@ -1,6 +1,6 @@
 """Tests of ``vizd.verdicts.shards``, ``quorum``, ``leaders`` and ``replicas``: the verdict about each shard."""
 
-from tests.insight.scripted import Scripted, ScriptedTests
+from tests.support.folds.scripted_cluster import ScriptedCluster, ScriptedTests
 from vizd.insight.thresholds import Thresholds, parse_thresholds
 from vizd.verdicts.shards import Shards
 
@@ -28,7 +28,7 @@ class LeaderTests(ShardTests):
         self.assertEqual(self.leader(), ("unknown", "restarted", 2))
 
     def test_a_shard_has_no_leader_if_there_is_evidence_for_it(self) -> None:
-        cluster = self.cluster = Scripted(5)
+        cluster = self.cluster = ScriptedCluster(5)
         cluster.send(cluster.event("Raft.StepDown", 1, shard=0, term=1))
         cluster.kill(2)
         cluster.leave(3)
@@ -38,7 +38,7 @@ class LeaderTests(ShardTests):
         )
 
     def test_the_term_of_a_process_that_has_ended_does_not_outrank_a_new_election(self) -> None:
-        cluster = self.cluster = Scripted(shards=2, leaders=[3])
+        cluster = self.cluster = ScriptedCluster(shards=2, leaders=[3])
         cluster.send(cluster.election(3, 1, 2))
         cluster.leave(3)
         cluster.close(1, 2)
@@ -70,7 +70,7 @@ class LeaderTests(ShardTests):
         self.assertEqual(self.leader(), ("led", "elected", 1))
 
     def test_quiet_shards_stay_while_their_leader_is_away(self) -> None:
-        cluster = Scripted(has_storage=False)
+        cluster = ScriptedCluster(has_storage=False)
         cluster.wait(4_000)
         cluster.close(2)
         cluster.wait(31)
@@ -86,19 +86,19 @@ class LeaderTests(ShardTests):
 class WritesTests(ShardTests):
     def test_a_shard_without_a_majority_takes_no_writes_although_it_has_a_leader(self) -> None:
         for has_storage in (True, False):
-            self.cluster = Scripted(leaders=[1], has_storage=has_storage)
+            self.cluster = ScriptedCluster(leaders=[1], has_storage=has_storage)
             self.cluster.kill(2, 3)
             self.assertEqual((self.leader(), self.writes()[0]), (("led", "elected", 1), "no"))
             self.assertEqual(self.cluster.said(), "[critical] Nodes 2 and 3 died. 12 shards take no writes.")
 
     def test_nodes_that_have_left_still_count_for_the_majority(self) -> None:
-        cluster = self.cluster = Scripted(leaders=[1])
+        cluster = self.cluster = ScriptedCluster(leaders=[1])
         cluster.leave(2, 3)
         self.assertEqual(cluster.said(), "[critical] Nodes 2 and 3 have left. 12 shards take no writes.")
         self.assertEqual(self.writes(), ("no", "It has 1 of 3 replicas, and needs 2: nodes 2 and 3 are missing."))
 
     def test_forgotten_nodes_still_count_until_a_leader_is_elected_without_them(self) -> None:
-        cluster = Scripted(leaders=[1])
+        cluster = ScriptedCluster(leaders=[1])
         cluster.kill(2, 3)
         cluster.forget(2)
         cluster.forget(3)
@@ -143,7 +143,7 @@ class WritesTests(ShardTests):
         self.assertEqual(self.writes()[0], "unknown")
 
     def test_a_restarted_replica_counts_when_it_has_shown_contact(self) -> None:
-        cluster = self.cluster = Scripted(leaders=[1])
+        cluster = self.cluster = ScriptedCluster(leaders=[1])
         cluster.kill(2, 3)
         cluster.start(2)
         self.assertEqual(self.writes()[0], "unknown")
@@ -151,14 +151,14 @@ class WritesTests(ShardTests):
         self.assertEqual(self.writes()[0], "yes")
 
     def test_shards_that_never_elect_a_leader_take_no_writes(self) -> None:
-        cluster = Scripted(leaders=[])
+        cluster = ScriptedCluster(leaders=[])
         cluster.wait(14)
         self.assertEqual(cluster.said(), "All 3 nodes are up. It is not known whether 12 of 12 shards take writes.")
         cluster.wait(2)
         self.assertEqual(cluster.said(), "[critical] 12 shards have no leader. They take no writes.")
 
     def test_shards_that_store_writes_have_a_leader_that_was_not_reported(self) -> None:
-        cluster = Scripted(leaders=[])
+        cluster = ScriptedCluster(leaders=[])
         cluster.write(30, 1, 2, 3)
         self.assertEqual((cluster.reasons(), cluster.told), ({"unreported": 12}, []))
 
@@ -168,7 +168,7 @@ class WritesTests(ShardTests):
         self.assertEqual((self.cluster.reasons(), self.cluster.told), ({"majority": 12, "partly-open": 1}, []))
 
     def test_the_configured_time_for_an_election_is_used(self) -> None:
-        cluster = Scripted(thresholds=parse_thresholds('{"shard-without-leader": {"after_s": 20}}'))
+        cluster = ScriptedCluster(thresholds=parse_thresholds('{"shard-without-leader": {"after_s": 20}}'))
         cluster.kill(2)
         cluster.wait(18)
         self.assertEqual(cluster.said(), "[critical] Node 2 died. 4 shards have no leader yet.")
@@ -176,7 +176,7 @@ class WritesTests(ShardTests):
         self.assertEqual(cluster.said(), "[critical] Node 2 died. 4 shards take no writes.")
 
     def test_a_node_whose_fsyncs_have_stopped_is_a_warning_and_no_part_of_a_majority(self) -> None:
-        cluster = Scripted(leaders=[1])
+        cluster = ScriptedCluster(leaders=[1])
         cluster.write(2, 1, 2, 3)
         cluster.write(7, 1, 3)
         self.assertRegex(cluster.said(), r"^\[warning\] Fsyncs have stopped on node 2\. Its disk may hang")
@@ -193,7 +193,7 @@ class ReplicaTests(ShardTests):
         return set(self.cluster.incidents.shard_copies().values())
 
     def test_all_replicas_are_known_in_a_busy_cluster(self) -> None:
-        cluster = self.cluster = Scripted(shards=1_024, has_storage=False)
+        cluster = self.cluster = ScriptedCluster(shards=1_024, has_storage=False)
         busy = [cluster.event("Wal.Fsync", 1, node=1, owner=0)] * 2_160
         quiet = [
             cluster.event("Lsm.WritePressureUpdate", n, node=n, owner=s) for n in (1, 2, 3) for s in cluster.shards
@@ -208,7 +208,7 @@ class ReplicaTests(ShardTests):
 
     def test_a_group_is_small_only_after_its_other_replicas_had_time_to_report(self) -> None:
         for seconds, reason in ((1, "majority-unseen"), (31, "no-majority")):
-            cluster = Scripted(leaders=[1], has_storage=False)
+            cluster = ScriptedCluster(leaders=[1], has_storage=False)
             cluster.write(seconds, 1, 2)
             cluster.kill(2)
             self.assertEqual(cluster.reasons(), {reason: 12})
@@ -223,7 +223,7 @@ class ReplicaTests(ShardTests):
         self.assertEqual((self.replicas(), cluster.effects()), ({(1, 3, 4)}, []))
 
     def test_a_new_node_replaces_the_one_that_stops_reporting(self) -> None:
-        cluster = self.cluster = Scripted(leaders=[1])
+        cluster = self.cluster = ScriptedCluster(leaders=[1])
         cluster.wait(20)
         cluster.start(4)
         cluster.write(3, 1, 2, 3, 4)
@@ -232,7 +232,7 @@ class ReplicaTests(ShardTests):
         self.assertEqual((self.replicas(), cluster.told), ({(1, 3, 4)}, []))
 
     def test_a_group_grows_if_two_more_replicas_keep_reporting(self) -> None:
-        cluster = self.cluster = Scripted(shards=2, leaders=[1])
+        cluster = self.cluster = ScriptedCluster(shards=2, leaders=[1])
         cluster.wait(20)
         cluster.start(4, 5)
         cluster.write(62, 1, 2, 3, 4, 5)
@@ -240,7 +240,7 @@ class ReplicaTests(ShardTests):
         self.assertEqual(cluster.effects(), ["2 shards have 2 of 5 replicas and take no writes."])
 
     def test_a_replica_that_reports_only_other_shards_for_minutes_is_none_any_more(self) -> None:
-        cluster = self.cluster = Scripted(5, 2, leaders=[1])
+        cluster = self.cluster = ScriptedCluster(5, 2, leaders=[1])
         for _ in range(40):
             cluster.open_shards(1, 2, 3)
             cluster.open_shards(4, 5, shards=[0])
@@ -249,6 +249,6 @@ class ReplicaTests(ShardTests):
 
     def test_the_replication_factor_can_be_configured(self) -> None:
         for factor, reason in ((None, "no-majority"), (1, "majority")):
-            cluster = Scripted(leaders=[1], has_storage=False, thresholds=Thresholds(replication_factor=factor))
+            cluster = ScriptedCluster(leaders=[1], has_storage=False, thresholds=Thresholds(replication_factor=factor))
             cluster.kill(2, 3)
             self.assertEqual(cluster.reasons(), {reason: 12})

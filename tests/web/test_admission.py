@@ -1,9 +1,9 @@
 """Tests of ``vizd.web.admission``."""
 
-from hypothesis import given
 from hypothesis import strategies as st
 from twisted.trial.unittest import SynchronousTestCase
 
+from tests.support.search import given
 from vizd.access.forwarded import parse_network
 from vizd.web.admission import Admission, Refused, parse_host, parse_origin
 

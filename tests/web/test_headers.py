@@ -3,7 +3,7 @@
 from twisted.internet.task import Clock
 from twisted.trial.unittest import SynchronousTestCase
 
-from tests.web.wire import Answer, Browser
+from tests.support.web.memory_http import Answer, Browser
 from vizd.web.admission import Admission, Refused
 from vizd.web.endpoints.static_files import page_files
 from vizd.web.endpoints.status import HealthEndpoint, StatsEndpoint

@@ -7,7 +7,6 @@ import contextlib
 import resource
 import socket
 import struct
-import threading
 import time
 from collections import deque
 from collections.abc import Callable, Iterator
@@ -18,9 +17,10 @@ from twisted.internet.task import Clock
 from twisted.trial.unittest import SynchronousTestCase, TestCase
 from websockets.frames import Frame, Opcode
 
-from bench.speed.durations import record_duration
-from tests.system.process import TIMEOUT_S, Daemon, close_of, hear
-from tests.web.wire import Browser
+from tests.support.durations import record_duration
+from tests.support.processes.bad_network import Steady, descriptors, rss_mb
+from tests.support.processes.daemon import TIMEOUT_S, Daemon, close_of, hear
+from tests.support.web.memory_http import Browser
 from vizd.access.rate_limits import RateLimits
 from vizd.web.admission import Admission
 from vizd.web.endpoints.status import HealthEndpoint, StatsEndpoint
@@ -74,48 +74,6 @@ class RateTests(SynchronousTestCase):
         self.assertLessEqual(browser.transport.value().count(b"HTTP/1.1 200"), REQUESTS_PER_ITERATION)
         self.clock.pump([0] * 20)
         self.assertEqual(browser.transport.value().count(b"HTTP/1.1 200"), 100)
-
-
-class Steady:
-    """A client that sends pings continuously, in a thread.
-
-    :ivar slowest_s: the longest time until a pong.
-    :ivar pongs: the number of answered pings.
-    """
-
-    def __init__(self, daemon: Daemon, **options: Any) -> None:
-        self._socket = daemon.watch(**options)
-        hear(self._socket)
-        self._is_over = False
-        self.slowest_s = 0.0
-        self.pongs = 0
-        self._failure: Exception | None = None
-        self._thread = threading.Thread(target=self._look)
-        self._thread.start()
-
-    def _look(self) -> None:
-        try:
-            while not self._is_over or not self.pongs:
-                self._ping()
-                time.sleep(0.02)  # 50 a second, below the limit of a client.
-        except Exception as failure:
-            self._failure = failure
-
-    def _ping(self) -> None:
-        began_s = time.monotonic()
-        self._socket.send('{"type":"ping"}')
-        while hear(self._socket)["type"] != "pong":
-            pass
-        self.slowest_s = max(self.slowest_s, time.monotonic() - began_s)
-        self.pongs += 1
-
-    def end(self) -> None:
-        """Disconnect. Raise the error if the connection has ended before, or a ping was not answered."""
-        self._is_over = True
-        self._thread.join()
-        self._socket.close()
-        if self._failure is not None:
-            raise self._failure
 
 
 class OverloadTests(TestCase):
@@ -266,17 +224,6 @@ class FrameTests(TestCase):
             (b"\x89\xfe" + struct.pack("!H", 126), 1002),  # A ping may have 125 bytes.
         ):
             self.assertEqual(self.close_after(lambda raw, head=head: raw.sendall(head + mask + b"x" * 99)), code, head)
-
-
-def rss_mb(daemon: Daemon) -> float:
-    """Return the memory of the process."""
-    pages = int(Path(f"/proc/{daemon.process.pid}/statm").read_text().split()[1])
-    return pages * resource.getpagesize() / 1e6
-
-
-def descriptors(daemon: Daemon) -> int:
-    """Return the number of files that the process has open."""
-    return sum(1 for _ in Path(f"/proc/{daemon.process.pid}/fd").iterdir())
 
 
 @contextlib.contextmanager

@@ -1,35 +1,31 @@
 """Tests of ``vizd.web.past_states``. The expected states are folded from the first window on."""
 
 import sqlite3
-from collections.abc import Sequence
 from contextlib import closing
 from pathlib import Path
 from typing import Any
 
-from hypothesis import given
 from twisted.internet.defer import CancelledError, Deferred, ensureDeferred
 from twisted.internet.task import Clock
 from twisted.trial.unittest import SynchronousTestCase
 
-from tests.eventlog.disk.directories import opened_here
-from tests.eventlog.test_memory import seal_early
-from tests.search import examples
-from tests.state.newest.test_keyframe import everything
-from tests.state.streams import Chronicle, Step, steps
-from tests.stream.conversation import now
-from tests.stream.made import Made, draft, fsyncs, made
-from tests.web.wire import step
-from vizd.eventlog.memory import MemoryLog
+from tests.support.eventlog.disk import opened_here
+from tests.support.eventlog.slow_logs import HOUR_MS, FoldedLog, busy
+from tests.support.eventlog.small_blocks import seal_early
+from tests.support.events.decoded import draft, fsyncs, window_event
+from tests.support.folds.state_model import view_contents
+from tests.support.folds.strategies import Step, WindowWriter, steps
+from tests.support.search import examples, given
+from tests.support.stream.conversation import now
+from tests.support.web.memory_http import step
 from vizd.eventlog.segment import Segment
-from vizd.eventlog.window import START, Page, Position, Window, WindowDraft
+from vizd.eventlog.window import START, Position, Window
 from vizd.folds import Folds
 from vizd.state.newest import keyframe as keyframe_module
 from vizd.state.newest.projection import Projection
 from vizd.state.newest.view import View
 from vizd.web.past_states import PastStates
 from vizd.web.scheduling import ReadScheduler
-
-HOUR_MS = 3_600_000
 
 
 class CorruptTests(SynchronousTestCase):
@@ -41,7 +37,7 @@ class CorruptTests(SynchronousTestCase):
         log = opened_here(directory, Clock(), HOUR_MS, 1 << 30)
         folds.subscribe_to(log)
         for number in range(40):
-            log.append(draft(1_000 + 50 * number, [*fsyncs(2), made("Swim.Alive", node=number % 3)]))
+            log.append(draft(1_000 + 50 * number, [*fsyncs(2), window_event("Swim.Alive", node=number % 3)]))
         self.addCleanup(lambda: now(log.close()))
         damaged, other = log._heads[2], log._heads[1].behind
         with closing(sqlite3.connect(directory / "log.sqlite3")) as connection:
@@ -56,67 +52,6 @@ class CorruptTests(SynchronousTestCase):
         self.assertEqual([(each.position, each.truncated) for each in views], [(other, False), (log.tail, True)])
 
 
-class Recorded(MemoryLog):
-    """A log with its folds. It keeps all windows, counts its reads and can delay them.
-
-    :ivar windows: all windows, including trimmed ones. :ivar reads: the number of reads.
-    :ivar wait: reads wait until this fires; ``None``: they do not wait.
-    """
-
-    def __init__(self, max_age_ms: int = HOUR_MS, max_bytes: int = 1 << 30) -> None:
-        self.folds = Folds(max_age_ms)
-        super().__init__("test", max_age_ms, max_bytes, b"an epoch", self.folds.state_pieces)
-        self.folds.subscribe_to(self)
-        self.windows: list[Window] = []
-        self.listen(self.windows.append)
-        self.reads = 0
-        self.wait: Deferred[None] | None = None
-
-    def add(self, events: Sequence[Made] = (), length_ms: int = 50) -> Position:
-        """Append a window directly after the last one, and return the position after it."""
-        self.append(draft(self.head.end_ms or 1_000, events, length_ms))
-        return self.head
-
-    def add_windows(self, windows: Sequence[Window]) -> None:
-        """Append copies of ``windows``."""
-        for each in windows:
-            length_ms = each.end_ms - each.start_ms
-            self.append(WindowDraft(each.start_ms, length_ms, each.facets, each.fragments, each.marks))
-
-    async def read_page(self, *arguments: Any) -> Page:
-        self.reads += 1
-        if self.wait is not None:
-            await self.wait
-        return await super().read_page(*arguments)
-
-    def folded(self, position: Position) -> View:
-        """Return the state after ``position``, folded from the first window on."""
-        projection = self.folds.new_projection()
-        for window in self.windows[: position.seq]:
-            projection.fold(window)
-        return projection.view()
-
-    def places(self) -> list[Position]:
-        """Return all positions that the log still has."""
-        return [self.oldest, *(window.position for window in self.windows[self.oldest.seq :])]
-
-    def borders(self) -> list[Position]:
-        """Return the positions that have a keyframe."""
-        keyframes = [now(self.read_keyframe(place)).position for place in self.places()]
-        return [place for place in self.places() if place in keyframes]
-
-
-def busy(number: int) -> list[Made]:
-    """Return events of each class for the window with this number."""
-    return [
-        made("Swim.Suspect" if number % 3 else "Swim.Alive", node=number % 5, ts=number + 1),
-        made("Raft.LeaderElected", shard=number % 4, term=number // 4 + 1, node=number % 5),
-        made("Compaction.Progress", node=1, level=number % 7, pct=number % 100),
-        made("Cache", name=f"c{number % 11}", hit_ratio=0.5, ts=number + 1),
-        *(made("SlotHeat", node=2, level=1, slot=(number * 5 + each) % 64, ts=number + 1) for each in range(3)),
-    ]
-
-
 class Case(SynchronousTestCase):
     """A log with short segments, and its past states."""
 
@@ -125,9 +60,9 @@ class Case(SynchronousTestCase):
         self.patch(Segment, "MAX_AGE_MS", 300)
         self.patch(keyframe_module, "PIECE_ROWS", 8)
         self.clock = Clock()
-        self.watch(Recorded())
+        self.watch(FoldedLog())
 
-    def watch(self, log: Recorded) -> None:
+    def watch(self, log: FoldedLog) -> None:
         self.log = log
         self.turns = ReadScheduler(self.clock)
         self.instants = PastStates(log, log.folds.projection, log.folds.new_projection, self.turns)
@@ -151,7 +86,7 @@ class Case(SynchronousTestCase):
         self.failureResultOf(asked, LookupError)
 
     def check(self, position: Position) -> None:
-        self.assertEqual(everything(self.at(position)), everything(self.log.folded(position)), position)
+        self.assertEqual(view_contents(self.at(position)), view_contents(self.log.folded(position)), position)
 
 
 class AnyPositionTests(Case):
@@ -163,7 +98,7 @@ class AnyPositionTests(Case):
 
     def test_every_position_of_a_trimmed_log(self) -> None:
         for max_age_ms, max_bytes in ((1_500, 1 << 30), (HOUR_MS, 120_000)):
-            self.watch(Recorded(max_age_ms, max_bytes))
+            self.watch(FoldedLog(max_age_ms, max_bytes))
             self.fill(110)
             self.assertGreater(self.log.oldest.seq, 30)
             self.assertGreater(len(self.log.borders()), 2)
@@ -173,8 +108,8 @@ class AnyPositionTests(Case):
     @examples(8)
     @given(steps(max_size=25))
     def test_any_log(self, given_steps: list[Step]) -> None:
-        self.watch(Recorded(4_000))
-        self.log.add_windows(list(Chronicle().windows(given_steps)))
+        self.watch(FoldedLog(4_000))
+        self.log.add_windows(list(WindowWriter().windows(given_steps)))
         places = self.log.places()
         if self.log.oldest.seq:  # After a jump of the clock there may be no keyframe before the oldest position.
             while places[0] != self.log.head and not self.has_keyframe(places[0]):
@@ -197,15 +132,15 @@ class AnyPositionTests(Case):
         view, before = self.at(place), self.log.folded(place)
         head, at_head = self.at(self.log.head), self.log.folded(self.log.head)
         self.fill(30)
-        self.assertEqual(everything(view), everything(before))
-        self.assertEqual(everything(head), everything(at_head))
+        self.assertEqual(view_contents(view), view_contents(before))
+        self.assertEqual(view_contents(head), view_contents(at_head))
 
 
 class HeadTests(Case):
     def test_the_current_state_is_available_immediately(self) -> None:
         self.fill(5)
         view = self.successResultOf(self.ask(self.log.head))
-        self.assertEqual(everything(view), everything(self.log.folded(self.log.head)))
+        self.assertEqual(view_contents(view), view_contents(self.log.folded(self.log.head)))
         self.assertIs(view, self.instants.current_view())
         self.assertEqual((self.log.reads, self.clock.getDelayedCalls()), (0, []))
 
@@ -221,7 +156,7 @@ class HeadTests(Case):
 class TrimmedTests(Case):
     def setUp(self) -> None:
         super().setUp()
-        self.watch(Recorded(1_500))
+        self.watch(FoldedLog(1_500))
 
     def test_a_position_before_the_oldest_raises_lookup_error(self) -> None:
         self.fill(150)
@@ -337,7 +272,7 @@ class CountingProjection(Projection):
 
 class IterationTests(Case):
     def test_each_piece_of_the_keyframe_and_each_page_has_its_own_iteration(self) -> None:
-        self.log.add([made("SlotHeat", node=1, slot=slot) for slot in range(200)])
+        self.log.add([window_event("SlotHeat", node=1, slot=slot) for slot in range(200)])
         self.fill(120)
         place = self.log.places()[-1 - 4]
         keyframe = now(self.log.read_keyframe(place))
@@ -360,7 +295,7 @@ class IterationTests(Case):
     def test_many_windows_after_the_keyframe_are_read_page_by_page(self) -> None:
         self.patch(Segment, "MAX_AGE_MS", HOUR_MS)
         self.patch(Segment, "MIN_BLOCKS_RATIO", 10**9)
-        self.watch(Recorded())
+        self.watch(FoldedLog())
         self.fill(500)
         self.instants = PastStates(self.log, self.log.folds.projection, lambda: CountingProjection(HOUR_MS), self.turns)
         asked = self.ask(self.log.places()[-2])
@@ -373,7 +308,7 @@ class IterationTests(Case):
     def test_only_a_few_large_windows_are_folded_in_one_iteration(self) -> None:
         self.patch(Segment, "MAX_AGE_MS", HOUR_MS)
         self.patch(Segment, "MIN_BLOCKS_RATIO", 10**9)
-        self.watch(Recorded())
+        self.watch(FoldedLog())
         for number in range(60):
             self.log.add(fsyncs(200, first=1_000 * number))
         self.instants = PastStates(self.log, self.log.folds.projection, lambda: CountingProjection(HOUR_MS), self.turns)

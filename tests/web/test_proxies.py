@@ -17,12 +17,12 @@ from websockets.exceptions import InvalidStatus
 from websockets.sync.client import connect
 from websockets.typing import Origin
 
-from tests.access.authority import Authority
-from tests.events.build import event_of
-from tests.page.browser import open_page
-from tests.stream.made import said
-from tests.system.process import TIMEOUT_S, Daemon, hear
-from tests.web.proxies import EXAMPLES, HAProxy, Nginx
+from tests.support.certificates import Authority
+from tests.support.events.decoded import event_json
+from tests.support.events.protobuf import event_of
+from tests.support.page.chromium import open_page
+from tests.support.processes.daemon import TIMEOUT_S, Daemon, hear
+from tests.support.processes.reverse_proxies import EXAMPLES, HAProxy, Nginx
 from vizd.client.publisher import Publisher
 
 TOKEN = "Viewers-token_0123456789"
@@ -118,7 +118,7 @@ class ExampleTests(SynchronousTestCase):
         publisher.start()
         try:
             count = 40_000
-            publisher.emit_all(event_of(said("Wal.Fsync", ms=at % 1_000)) for at in range(count))
+            publisher.emit_all(event_of(event_json("Wal.Fsync", ms=at % 1_000)) for at in range(count))
             self.assertTrue(publisher.flush(TIMEOUT_S), publisher.stats)
         finally:
             publisher.close(0)

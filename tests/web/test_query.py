@@ -1,10 +1,10 @@
 """Tests of ``vizd.web.query``."""
 
-from hypothesis import given
 from hypothesis import strategies as st
 from twisted.trial.unittest import SynchronousTestCase
 from twisted.web.http import parse_qs
 
+from tests.support.search import given
 from vizd.stream.filter import Filter
 from vizd.web.query import Query
 

@@ -7,7 +7,7 @@ from twisted.internet.task import Clock
 from twisted.trial.unittest import SynchronousTestCase
 from twisted.web.server import NOT_DONE_YET, Request
 
-from tests.web.wire import Browser, step
+from tests.support.web.memory_http import Browser, step
 from vizd.web.admission import Admission
 from vizd.web.responses import PacedResponse
 from vizd.web.scheduling import ReadScheduler

@@ -4,7 +4,7 @@ from twisted.internet.defer import CancelledError
 from twisted.internet.task import Clock
 from twisted.trial.unittest import SynchronousTestCase
 
-from tests.web.wire import step
+from tests.support.web.memory_http import step
 from vizd.web.scheduling import ReadScheduler
 
 

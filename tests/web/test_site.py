@@ -6,7 +6,7 @@ from twisted.internet.task import Clock
 from twisted.trial.unittest import SynchronousTestCase
 from twisted.web.server import Request
 
-from tests.web.wire import Browser
+from tests.support.web.memory_http import Browser
 from vizd.web.admission import Admission, Refused
 from vizd.web.endpoints.status import HealthEndpoint, StatsEndpoint
 from vizd.web.http_channel import (

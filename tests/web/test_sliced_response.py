@@ -7,7 +7,7 @@ from collections.abc import Iterator
 from twisted.internet.task import Clock
 from twisted.trial.unittest import SynchronousTestCase
 
-from tests.web.wire import Browser, step
+from tests.support.web.memory_http import Browser, step
 from vizd.web.admission import Admission
 from vizd.web.query import Query
 from vizd.web.responses import SlicedEndpoint

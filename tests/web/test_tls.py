@@ -5,83 +5,22 @@ import http.client
 import json
 import socket
 import ssl
-import threading
 from pathlib import Path
 from typing import Any
 
 from OpenSSL import SSL
 from twisted.internet import reactor
-from twisted.internet.defer import Deferred
 from twisted.internet.task import deferLater
 from twisted.internet.threads import deferToThread
 from twisted.trial.unittest import TestCase
 
-from tests.access.authority import Authority
-from tests.system.process import Daemon
-from tests.web.websocket import test_protocol as test_websocket
-from tests.web.websocket.test_protocol import TIMEOUT_S, Case, hear
-from vizd.web.tls import HANDSHAKES_PER_ITERATION, TlsConnectionCreator, tls_site
+from tests.support.certificates import Authority
+from tests.support.processes.daemon import TIMEOUT_S, Daemon, hear
+from tests.support.web.port_case import PortCase, Secured
+from vizd.web.tls import HANDSHAKES_PER_ITERATION
 
 
-class Secured:
-    """Makes the connections of a ``Case`` use TLS."""
-
-    scheme = "wss"
-
-    def factory(self, site: Any) -> Any:
-        self.authority = Authority(Path(self.mktemp()))
-        self.trust = ssl.create_default_context(cafile=str(self.authority.path))
-        return tls_site(
-            site, TlsConnectionCreator(*self.authority.signed("127.0.0.1")), self.admission.refusals, reactor
-        )
-
-    def client(self, query: str = "", **options: Any) -> Any:
-        # This client reads and writes one TLS connection in two threads, which OpenSSL does not support. With TLS 1.3
-        # it would read session tickets while it writes its request.
-        context = ssl.create_default_context(cafile=str(self.authority.path))
-        context.maximum_version = ssl.TLSVersion.TLSv1_2
-        return super().client(query, **{"ssl": context} | options)
-
-    def dial(self, receive_buffer_bytes: int | None = None) -> socket.socket:
-        return self.trust.wrap_socket(super().dial(receive_buffer_bytes), server_hostname="127.0.0.1")
-
-
-class StreamTests(Secured, test_websocket.StreamTests):
-    """The same tests with TLS."""
-
-
-class FlowTests(Secured, test_websocket.FlowTests):
-    """The same tests with TLS, and one for a client that stalls."""
-
-    async def test_a_client_that_stalls_receives_every_event_in_order_afterwards(self) -> None:
-        stalled: Deferred[None] = Deferred()
-        go_on = threading.Event()
-
-        def talk() -> list[int]:
-            with self.client("?json=true&max_lag_ms=0", max_queue=1) as ws:
-                hear(ws)
-                reactor.callFromThread(stalled.callback, None)
-                go_on.wait(TIMEOUT_S)
-                numbers: list[int] = []
-                while len(numbers) < 400 * 500:
-                    message = hear(ws)
-                    numbers += [each["event"]["data"]["kind"]["ms"] for each in message["data"]["events"]]
-                return numbers
-
-        talking = deferToThread(talk)
-        await stalled
-        for number in range(400):
-            self._append(500 * number, 500)
-            await deferLater(reactor, 0)
-        go_on.set()
-        self.assertEqual(await talking, list(range(400 * 500)))
-
-
-class DeafTests(Secured, test_websocket.DeafTests):
-    """The same tests with TLS."""
-
-
-class HandshakeTests(Secured, Case):
+class HandshakeTests(Secured, PortCase):
     """The handshake."""
 
     def handshake(self, **limits: Any) -> str | None:

@@ -10,8 +10,8 @@ from twisted.trial.unittest import SynchronousTestCase, TestCase
 from twisted.web.server import Request
 from websockets.exceptions import InvalidStatus
 
-from tests.system.process import Daemon, hear, run_to_end
-from tests.web.wire import Browser
+from tests.support.processes.daemon import Daemon, hear, run_to_end
+from tests.support.web.memory_http import Browser
 from vizd.access.tokens import MAX_BURST, FailedTokens, TokenFile
 from vizd.web.admission import Admission
 from vizd.web.endpoints.static_files import page_files

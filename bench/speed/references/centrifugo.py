@@ -17,9 +17,9 @@ from typing import Any
 from urllib.parse import urlencode
 
 from bench.harness.cores import CLIENTS, SERVER, on
-from bench.redis_server import free_port, wait_for_port
 from bench.speed.references.command import Stamped, stamped
 from bench.speed.servers import START_TIMEOUT_S, Server, Unavailable
+from tests.support.processes.redis_server import free_port, wait_for_port
 
 __all__ = ["centrifugo"]
 

@@ -10,11 +10,11 @@ from pathlib import Path
 from twisted.internet.task import Clock
 from twisted.trial.unittest import SynchronousTestCase
 
-from tests import preloaded
-from tests.eventlog.disk import killed_store
-from tests.eventlog.disk.directories import opened_here
-from tests.eventlog.machine import Wanted, now
-from tests.eventlog.test_memory import made, seal_early
+from tests.support.eventlog import killed_store
+from tests.support.eventlog.disk import opened_here
+from tests.support.eventlog.small_blocks import numbered_draft, seal_early
+from tests.support.eventlog.state_machine import Wanted, now
+from tests.support.processes import preloaded
 from vizd.eventlog.disk.log import DiskLog
 from vizd.eventlog.segment import Segment
 from vizd.eventlog.window import Gap, PageLimits, Position, Window, WindowDraft
@@ -34,7 +34,7 @@ class DamageCase(SynchronousTestCase):
         log = self.open()
         self.epoch = log.epoch
         for number in range(WINDOWS):
-            log.append(made(number))
+            log.append(numbered_draft(number))
         self.head = log.head
         now(log.close())
         self.file = self.directory / "log.sqlite3"
@@ -73,7 +73,7 @@ class DamageCase(SynchronousTestCase):
 
     def check(self, window: Window) -> None:
         """Check that the window has its original content."""
-        draft: WindowDraft = made(window.seq - 1)
+        draft: WindowDraft = numbered_draft(window.seq - 1)
         self.assertEqual(list(window.fragments), list(draft.fragments))
         self.assertEqual(list(window.marks), list(draft.marks))
         self.assertEqual([str(each.kind) for each in window.facets], [str(each.kind) for each in draft.facets])
@@ -143,7 +143,7 @@ class SingleDamageTests(DamageCase):
             self.assertEqual(sum(gap.windows or 0 for gap in gaps), WINDOWS - len(windows))
             now(log.close())
         log = self.open()
-        log.append(made(WINDOWS))
+        log.append(numbered_draft(WINDOWS))
         self.assertEqual(log.head.seq, WINDOWS + 1)
         self.assertEqual(len(self.read(log)[1]), WINDOWS - 1)
         now(log.close())
@@ -153,7 +153,7 @@ class SingleDamageTests(DamageCase):
         log = self.open()
         self.assertEqual(log.head.seq, WINDOWS - 1)
         self.assertNotEqual(log.epoch, self.epoch)
-        log.append(made(WINDOWS - 1))
+        log.append(numbered_draft(WINDOWS - 1))
         gaps, windows = self.read(log)
         self.assertEqual((gaps, len(windows)), ([], WINDOWS))
         now(log.close())
@@ -203,7 +203,7 @@ class RandomDamageTests(DamageCase):
             kept += len(windows)
             whole += not gaps and len(windows) == WINDOWS
             for number in range(log.head.seq, log.head.seq + 10):
-                log.append(made(number))
+                log.append(numbered_draft(number))
             if log.write_error is None:
                 self.read(log)
             else:

@@ -10,11 +10,11 @@ from pathlib import Path
 from twisted.internet.task import Clock
 from twisted.trial.unittest import SynchronousTestCase
 
-from bench.programs import program
-from tests.eventlog.disk.directories import Here
-from tests.eventlog.machine import Wanted, now
-from tests.eventlog.test_memory import seal_early
-from tests.stream.made import draft, fsyncs
+from tests.support.eventlog.disk import InlineWorker
+from tests.support.eventlog.small_blocks import seal_early
+from tests.support.eventlog.state_machine import Wanted, now
+from tests.support.events.decoded import draft, fsyncs
+from tests.support.programs import program
 from vizd.eventlog.disk.log import RETRY_S, DiskLog
 from vizd.eventlog.segment import Segment
 
@@ -40,7 +40,7 @@ class FreeSpaceTests(SynchronousTestCase):
             self.place / "data", "here", HOUR_MS, 1 << 30, self.clock,
             monotonic=self.clock.seconds, min_free_bytes=self.free_bytes() - 24 * MIB,
         )  # fmt: skip
-        self.log._start(Here(), [Here()])
+        self.log._start(InlineWorker(), [InlineWorker()])
 
     def tearDown(self) -> None:
         now(self.log.close())

@@ -11,11 +11,12 @@ from pathlib import Path
 from twisted.internet.task import Clock
 from twisted.trial.unittest import SynchronousTestCase
 
-from tests.eventlog.disk.appender import MAX_AGE_MS, numbered
-from tests.eventlog.disk.directories import opened_here
-from tests.eventlog.machine import Wanted, now
-from tests.preloaded import PreloadedProcess
-from tests.search import SEARCH
+from tests.support.eventlog.appender import MAX_AGE_MS
+from tests.support.eventlog.disk import opened_here
+from tests.support.eventlog.small_blocks import numbered_draft
+from tests.support.eventlog.state_machine import Wanted, now
+from tests.support.processes.preloaded import PreloadedProcess
+from tests.support.search import SEARCH
 from vizd.eventlog.disk.log import DiskLog
 from vizd.eventlog.window import Window
 
@@ -48,7 +49,7 @@ class KilledTests(SynchronousTestCase):
         """
         reading, writing = os.pipe()
         child = PreloadedProcess(
-            "tests.eventlog.disk.appender", str(directory), cwd=str(Path.cwd()), environment=os.environ,
+            "tests.support.eventlog.appender", str(directory), cwd=str(Path.cwd()), environment=os.environ,
             stdout=writing, stderr=2,
         )  # fmt: skip
         os.close(writing)
@@ -87,7 +88,7 @@ class KilledTests(SynchronousTestCase):
         starts = [window.start_ms for window in windows]
         self.assertEqual(starts, sorted(set(starts)))
         for window in windows:
-            self.assertEqual(list(window.fragments), list(numbered(window.seq).fragments))
-            self.assertEqual(list(window.marks), list(numbered(window.seq).marks))
+            self.assertEqual(list(window.fragments), list(numbered_draft(window.seq).fragments))
+            self.assertEqual(list(window.marks), list(numbered_draft(window.seq).marks))
             told.setdefault(window.seq, window.start_ms)
             self.assertEqual(told[window.seq], window.start_ms)

@@ -9,11 +9,11 @@ from hypothesis.stateful import rule, run_state_machine_as_test
 from twisted.internet.task import Clock
 from twisted.trial.unittest import TestCase
 
-from tests.eventlog.contract import LogContract
-from tests.eventlog.disk.directories import Directories, opened_here
-from tests.eventlog.machine import LogMachine, now
-from tests.eventlog.test_memory import seal_early
-from tests.search import examples
+from tests.support.eventlog.contract import LogContract
+from tests.support.eventlog.disk import Directories, opened_here
+from tests.support.eventlog.small_blocks import seal_early
+from tests.support.eventlog.state_machine import LogMachine, now
+from tests.support.search import examples
 from vizd.eventlog import base
 from vizd.eventlog.disk.log import DiskLog
 from vizd.eventlog.interfaces import ILog

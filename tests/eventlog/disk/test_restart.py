@@ -2,20 +2,19 @@
 
 import shutil
 import sqlite3
-from collections.abc import Callable
 from contextlib import closing
 from pathlib import Path
 from typing import Any, TypeVar
 
-from twisted.internet.defer import Deferred, execute
+from twisted.internet.defer import Deferred
 from twisted.internet.task import Clock
 from twisted.trial.unittest import SynchronousTestCase
 
-from tests.eventlog.disk.directories import Directories, Here, opened_here
-from tests.eventlog.drafts import draft
-from tests.eventlog.machine import Wanted, now
-from tests.eventlog.test_memory import made, seal_early
-from tests.stream.made import memory_log
+from tests.support.eventlog.disk import Directories, HeldWorker, InlineWorker, opened_here
+from tests.support.eventlog.drafts import draft
+from tests.support.eventlog.small_blocks import numbered_draft, seal_early
+from tests.support.eventlog.state_machine import Wanted, now
+from tests.support.events.decoded import memory_log
 from vizd.eventlog.disk import log as disk_log
 from vizd.eventlog.disk.log import MAX_BATCH_WINDOWS, RETRY_S, DiskLog
 from vizd.eventlog.interfaces import as_stalling
@@ -28,26 +27,11 @@ T = TypeVar("T")
 HOUR_MS = 3_600_000
 
 
-class Held(Here):
-    """An ``IWorkerThread`` whose jobs wait until the test runs them, like a slow disk."""
-
-    def __init__(self) -> None:
-        self.jobs: list[Callable[[], Any]] = []
-
-    def run(self, job: Callable[[], T]) -> Deferred[T]:
-        done: Deferred[T] = Deferred()
-        self.jobs.append(lambda: execute(job).chainDeferred(done))
-        return done
-
-    def go(self) -> None:
-        self.jobs.pop(0)()
-
-
 class SlowDiskTests(SynchronousTestCase):
     def setUp(self) -> None:
         self.log = DiskLog(Path(self.mktemp()), "here", HOUR_MS, 1 << 30, Clock())
-        self.lane = Held()
-        self.log._start(self.lane, [Here()])
+        self.lane = HeldWorker()
+        self.log._start(self.lane, [InlineWorker()])
         self.heard: list[int] = []
         self.log.listen(lambda window: self.heard.append(window.seq))
 
@@ -133,13 +117,13 @@ class FullDiskTests(SynchronousTestCase):
         [pages] = self.log._log_writer._connection.execute("PRAGMA page_count").fetchone()
         self.bound(pages + 20)
         while self.log.write_error is None:
-            self.log.append(made(self.log.head.seq))
+            self.log.append(numbered_draft(self.log.head.seq))
         return len(self.heard)
 
     def test_committed_windows_stay_readable_and_no_others_are_reported(self) -> None:
         committed = self.fill()
         self.assertIn("full", self.log.write_error)
-        self.log.append(made(committed + 1))
+        self.log.append(numbered_draft(committed + 1))
         self.assertEqual((len(self.heard), self.log.head.seq), (committed, committed))
         page = now(self.log.read_page(START, self.log.head, Wanted(empty=True)))
         self.assertGreater(len(page.windows), 0)
@@ -151,7 +135,7 @@ class FullDiskTests(SynchronousTestCase):
     def test_when_there_is_space_again_each_waiting_window_is_stored_once(self) -> None:
         committed = self.fill()
         for number in range(committed + 1, committed + 30):
-            self.log.append(made(number))
+            self.log.append(numbered_draft(number))
         self.clock.advance(RETRY_S)
         self.assertEqual(len(self.heard), committed)
         self.bound(1 << 20)
@@ -170,8 +154,8 @@ class StallTests(SynchronousTestCase):
     def setUp(self) -> None:
         self.clock = Clock()
         self.log = DiskLog(Path(self.mktemp()), "here", HOUR_MS, 1 << 30, self.clock, monotonic=self.clock.seconds)
-        self.lane = Held()
-        self.log._start(self.lane, [Here()])
+        self.lane = HeldWorker()
+        self.log._start(self.lane, [InlineWorker()])
         self.told = 0
         self.log.listen_stalled(self.hear)
 
@@ -346,9 +330,9 @@ class RestoredHistoryTests(SynchronousTestCase):
     def append_and_close(self, windows: int) -> DiskLog:
         """Open the log, append windows, and close it."""
         log = self.open()
-        log._start(Here(), [Here()])
+        log._start(InlineWorker(), [InlineWorker()])
         for _ in range(windows):
-            log.append(made(log.head.seq))
+            log.append(numbered_draft(log.head.seq))
         now(log.close())
         return log
 

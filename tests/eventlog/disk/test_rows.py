@@ -1,11 +1,11 @@
 """Tests of ``vizd.eventlog.disk.rows``."""
 
-from hypothesis import given
 from hypothesis import strategies as st
 from twisted.trial.unittest import SynchronousTestCase
 
-from tests.eventlog.drafts import mark
-from tests.eventlog.machine import EVENTS
+from tests.support.eventlog.drafts import mark
+from tests.support.eventlog.state_machine import EVENTS
+from tests.support.search import given
 from vizd.eventlog.block import Block, FacetTable
 from vizd.eventlog.disk.rows import Damaged, Row, add_checksum, block_of, check_and_decode, head_of, row_of, window_of
 from vizd.eventlog.window import Position, Window, WindowDraft

@@ -2,7 +2,7 @@
 
 from twisted.trial.unittest import SynchronousTestCase
 
-from tests.eventlog.redis.test_many import OTHER, said
+from tests.support.eventlog.redis import OTHER, numbered_events
 from vizd.eventlog.redis import ownership
 from vizd.eventlog.redis.ownership import Claim, Claims
 from vizd.eventlog.redis.writer import PendingWindows
@@ -34,7 +34,7 @@ class ClaimsTests(SynchronousTestCase):
 
     def test_windows_before_a_claim_do_not_remove_it(self) -> None:
         waiting = PendingWindows("there")
-        waiting.append_draft(said(1, 1), {1: 1})
+        waiting.append_draft(numbered_events(1, 1), {1: 1})
         window = waiting.window_after(0)
         assert window is not None
         self.claims.add_claim(1, Claim(1, window.seq))
@@ -46,8 +46,8 @@ class ClaimsTests(SynchronousTestCase):
 
     def test_nodes_without_a_claim_are_removed_from_a_draft_and_reported(self) -> None:
         self.claims.add_claim(1, Claim(5, 0))
-        draft, tokens = self.claims.filter_draft(said(1, 2))
+        draft, tokens = self.claims.filter_draft(numbered_events(1, 2))
         self.assertEqual((len(draft.fragments), tokens), (2, {1: 5}))
-        draft, tokens = self.claims.filter_draft(said(1, 2, OTHER))
+        draft, tokens = self.claims.filter_draft(numbered_events(1, 2, OTHER))
         self.assertEqual((len(draft.fragments), len(draft.marks), tokens), (0, 0, {}))
         self.assertEqual(self.lost, [OTHER.node])

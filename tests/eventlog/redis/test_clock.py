@@ -4,8 +4,7 @@ import time
 
 from twisted.trial.unittest import SynchronousTestCase
 
-from tests.eventlog.redis.logs import Logs
-from tests.eventlog.redis.test_many import OTHER, said
+from tests.support.eventlog.redis import OTHER, Logs, numbered_events
 from vizd.eventlog.redis.writer import RedisClock
 
 HOUR_MS = 3_600_000
@@ -44,7 +43,7 @@ class WrongClockTests(Logs):
         began_ms = int(time.time() * 1_000)
         for number in range(30):
             at = number % 3
-            logs[at].append(said(number, 0, OTHER, logs[at].now_ms()))
+            logs[at].append(numbered_events(number, 0, OTHER, logs[at].now_ms()))
             await logs[at].flush()
         await self.until(lambda: logs[1].head.seq == 30)
         window = logs[1].window_after(logs[1].oldest)

@@ -5,8 +5,8 @@ from typing import Any
 
 from twisted.logger import capturedLogs, formatEvent
 
-from tests.eventlog.redis.logs import Logs, reactor
-from tests.host_names import install_hosts
+from tests.support.eventlog.redis import Logs, reactor
+from tests.support.host_names import install_hosts
 from vizd.eventlog.redis.address import parse_address
 from vizd.eventlog.redis.connection import refusal_text
 from vizd.eventlog.redis.connector import Connector

@@ -1,8 +1,7 @@
 """A replica is promoted while the old primary continues, and the address then leads to the new one."""
 
-from tests.eventlog.redis.logs import Logs
-from tests.eventlog.redis.test_many import OTHER, events_of, said
-from tests.host_names import install_hosts
+from tests.support.eventlog.redis import OTHER, Logs, events_of, numbered_events
+from tests.support.host_names import install_hosts
 from vizd.eventlog.redis.log import RedisLog
 from vizd.eventlog.redis.scripts import CHANGE_EPOCH, FOLDS, KEYFRAMES, LOG, STREAM, daemon_key
 
@@ -22,7 +21,7 @@ class FailoverTests(Logs):
         await self.store(self.log, 1)
 
     async def store(self, log: RedisLog, number: int) -> None:
-        log.append(said(number, 1) if log is self.log else said(number, 1, OTHER))
+        log.append(numbered_events(number, 1) if log is self.log else numbered_events(number, 1, OTHER))
         await log.flush()
 
     async def promote(self) -> None:
@@ -76,19 +75,19 @@ class FailoverTests(Logs):
         await self.promote()
         self.old.ask("CONFIG", "SET", "min-replicas-to-write", "1")
         self.hosts["primary"] = [self.new.port]
-        self.log.append(said(2, 1))
+        self.log.append(numbered_events(2, 1))
         await self.until(lambda: self.log.head.seq == 2 and self.log.stall is None)
         self.assertEqual((self.new.ask("XLEN", STREAM), self.ended), ("2\n", []))
 
     async def test_windows_that_were_not_read_from_the_old_primary_are_stored_again(self) -> None:
         await self.promote()
         self.old.ask("ACL", "SETUSER", "default", "-xread")
-        self.log.append(said(2, 1))
+        self.log.append(numbered_events(2, 1))
         await self.until(lambda: self.old.ask("XLEN", STREAM) == "2\n")
         self.end_partition()
-        self.log.append(said(3, 1))
+        self.log.append(numbered_events(3, 1))
         await self.until(lambda: not self.log.waiting_count)
-        self.assertEqual((events_of(self.log), self.ended), (list(said(1, 3).fragments), []))
+        self.assertEqual((events_of(self.log), self.ended), (list(numbered_events(1, 3).fragments), []))
 
     async def test_a_server_that_becomes_a_replica_behind_an_open_connection_is_checked(self) -> None:
         await self.promote()
@@ -99,7 +98,7 @@ class FailoverTests(Logs):
         self.old.ask("REPLICAOF", "127.0.0.1", str(self.new.port))
         await self.until(lambda: "master_link_status:up" in self.old.ask("INFO", "replication"))
         self.old.ask("REPLICAOF", "NO", "ONE")
-        self.log.append(said(3, 1))
+        self.log.append(numbered_events(3, 1))
         await self.until(lambda: self.ended)
         self.assertNotEqual(bytes.fromhex(self.old.ask("HGET", LOG, "epoch")), self.log.epoch)
 
@@ -108,6 +107,6 @@ class FailoverTests(Logs):
         await self.store(self.log, 2)
         [key] = self.old.ask("KEYS", daemon_key("*")).split()
         self.old.ask("DECR", key)
-        self.log.append(said(3, 1))
+        self.log.append(numbered_events(3, 1))
         await self.until(lambda: self.ended or not self.log.waiting_count)
         self.assertEqual((self.old.ask("XLEN", STREAM), len(self.ended)), ("2\n", 1))

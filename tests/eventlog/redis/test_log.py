@@ -2,8 +2,8 @@
 
 from typing import Any
 
-from tests.eventlog.contract import LogContract
-from tests.eventlog.redis.logs import Logs
+from tests.support.eventlog.contract import LogContract
+from tests.support.eventlog.redis import Logs
 from vizd.eventlog import base
 from vizd.eventlog.interfaces import ILog
 

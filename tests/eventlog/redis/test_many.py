@@ -3,11 +3,10 @@
 import os
 import re
 import time
-from typing import Any
 
-from bench.proxy import Proxy
-from tests.eventlog.drafts import PUBLISHER, draft, mark
-from tests.eventlog.redis.logs import Logs, lose_newest, reactor
+from tests.support.eventlog.drafts import PUBLISHER, draft, mark
+from tests.support.eventlog.redis import OTHER, Logs, events_of, lose_newest, numbered_events, reactor, windows_of
+from tests.support.tcp_proxy import Proxy
 from vizd.eventlog.interfaces import STALLED_AFTER_S
 from vizd.eventlog.redis.log import RedisLog
 from vizd.eventlog.redis.scripts import STREAM
@@ -17,32 +16,6 @@ from vizd.eventlog.window import START, PublisherId, PublisherMark, Window, Wind
 from vizd.events.catalogue import KINDS
 from vizd.events.facet import Facets
 
-OTHER = PublisherId(2, "two", 7)
-
-
-def said(first: int, count: int, publisher: PublisherId = PUBLISHER, opened_ms: int = 1_000) -> WindowDraft:
-    """Return a draft with ``count`` numbered events of one publisher."""
-    facet = Facets().facet_of(KINDS[0], (publisher.node,), None)
-    fragments = [b'{"ts":1,"of":%d,"is":%d}' % (publisher.node, seq) for seq in range(first, first + count)]
-    marks = [mark(first + count - 1, count, publisher)]
-    return WindowDraft(opened_ms, 50, [facet] * count, fragments, marks)
-
-
-def windows_of(log: RedisLog) -> list[Any]:
-    """Return the content of all plain windows."""
-    found, position = [], log.oldest
-    while (window := log.window_after(position)) is not None:
-        found.append(window)
-        position = window.position
-    return [
-        (each.seq, each.start_ms, each.end_ms, each.origin, list(each.fragments), list(each.marks), each.position)
-        for each in found
-    ]
-
-
-def events_of(log: RedisLog) -> list[bytes]:
-    return [fragment for *_, fragments, _marks, _position in windows_of(log) for fragment in fragments]
-
 
 class SeveralDaemonsTests(Logs):
     """Several daemons, without failures."""
@@ -51,7 +24,9 @@ class SeveralDaemonsTests(Logs):
         url = self.redis().url
         logs = [await self.opened(url, nodes=(node,)) for node in (1, 2, 3)]
         for number in range(60):
-            logs[number % 3].append(said(number + 1, 2, PublisherId(number % 3 + 1, "n", 1), 1_000 + number % 7))
+            logs[number % 3].append(
+                numbered_events(number + 1, 2, PublisherId(number % 3 + 1, "n", 1), 1_000 + number % 7)
+            )
             if number % 5 == 0:
                 await self.moment()
         await self.until(lambda: all(log.head.seq == 60 for log in logs))
@@ -81,7 +56,7 @@ class SeveralDaemonsTests(Logs):
         first_tick = int(time.time())
         for number in range(50):
             for node, log in enumerate(logs, 1):
-                log.append(said(number + 1, 1, PublisherId(node, "n", 1)))
+                log.append(numbered_events(number + 1, 1, PublisherId(node, "n", 1)))
             await logs[-1].flush()
         await self.until(lambda: reader.head.seq == 100)
         ticks = int(time.time()) - first_tick + 1
@@ -114,13 +89,13 @@ class SeveralDaemonsTests(Logs):
     async def test_entries_that_are_no_windows_are_ignored(self) -> None:
         server = self.redis()
         log = await self.opened(server.url)
-        log.append(said(1, 1))
+        log.append(numbered_events(1, 1))
         await log.flush()
         entry_id = server.ask("XADD", "{norikv-vizd}:stream", "*", "w", "somebody else's").strip()
         await self.until(lambda: log._read_point.entry_id == entry_id)
-        log.append(said(2, 1))
+        log.append(numbered_events(2, 1))
         await log.flush()
-        self.assertEqual(events_of(log), list(said(1, 2).fragments))
+        self.assertEqual(events_of(log), list(numbered_events(1, 2).fragments))
         late = await self.opened(server.url)
         self.assertEqual(windows_of(late), windows_of(log))
 
@@ -128,26 +103,26 @@ class SeveralDaemonsTests(Logs):
         server = self.redis()
         log = await self.opened(server.url)
         for number in range(5):
-            log.append(said(number + 1, 1))
+            log.append(numbered_events(number + 1, 1))
         await log.flush()
         third = server.ask("XRANGE", "{norikv-vizd}:stream", "-", "+").split("\n")
         entry_id = [each for each in third if re.fullmatch(r"\d{13}-\d+", each)][2]
         self.assertEqual(server.ask("XDEL", "{norikv-vizd}:stream", entry_id), "1\n")
         late = await self.opened(server.url)
         self.assertEqual((late.oldest.seq, late.head), (3, log.head))
-        self.assertEqual(events_of(late), list(said(4, 2).fragments))
+        self.assertEqual(events_of(late), list(numbered_events(4, 2).fragments))
 
     async def test_while_redis_has_no_memory_left_windows_wait(self) -> None:
         server = self.redis()
         log = await self.opened(server.url)
         server.ask("CONFIG", "SET", "maxmemory", "1mb")
-        log.append(said(1, 2))
+        log.append(numbered_events(1, 2))
         await self.until(lambda: log.stall is not None)
         self.assertIn("OOM", log.stall.reason)
         server.ask("CONFIG", "SET", "maxmemory", "0")
         await log.flush()
         await self.until(lambda: not log.waiting_count)
-        self.assertEqual(events_of(log), list(said(1, 2).fragments))
+        self.assertEqual(events_of(log), list(numbered_events(1, 2).fragments))
 
     async def test_a_full_redis_deletes_the_oldest_windows(self) -> None:
         server = self.redis()
@@ -192,10 +167,10 @@ class MovingNodeTests(Logs):
         here, there = await self.opened(url, nodes=(1, 2)), await self.opened(url, nodes=())
         lost: list[int] = []
         here.nodes.claims.on_lost = lost.append
-        here.append(said(1, 2))
+        here.append(numbered_events(1, 2))
         await here.flush()
         await there.nodes.claim(1)
-        both = [said(3, 2), said(1, 3, OTHER)]
+        both = [numbered_events(3, 2), numbered_events(1, 3, OTHER)]
         merged = WindowDraft(
             2_000, 50, [*both[0].facets, *both[1].facets], [*both[0].fragments, *both[1].fragments],
             [*both[0].marks, *both[1].marks],
@@ -205,20 +180,20 @@ class MovingNodeTests(Logs):
         self.assertEqual(lost, [1])
         self.assertEqual(events_of(here)[2:], list(both[1].fragments))
         self.assertEqual(windows_of(here)[1][5], list(both[1].marks))
-        there.append(said(3, 2))
+        there.append(numbered_events(3, 2))
         await there.flush()
         await self.until(lambda: here.head == there.head)
-        self.assertEqual(sorted(events_of(here)), sorted([*said(1, 4).fragments, *both[1].fragments]))
+        self.assertEqual(sorted(events_of(here)), sorted([*numbered_events(1, 4).fragments, *both[1].fragments]))
         self.assertEqual(windows_of(here), windows_of(there))
 
     async def test_after_a_claim_the_log_has_all_earlier_events_of_the_node(self) -> None:
         url = self.redis().url
         here, there = await self.opened(url), await self.opened(url, nodes=())
         for number in range(30):
-            here.append(said(number + 1, 1))
+            here.append(numbered_events(number + 1, 1))
         await here.flush()
         await there.nodes.claim(1)
-        self.assertEqual(events_of(there), list(said(1, 30).fragments))
+        self.assertEqual(events_of(there), list(numbered_events(1, 30).fragments))
 
     async def test_a_window_of_another_daemon_shows_that_a_node_has_moved(self) -> None:
         url = self.redis().url
@@ -226,14 +201,14 @@ class MovingNodeTests(Logs):
         lost: list[int] = []
         here.nodes.claims.on_lost = lost.append
         await there.nodes.claim(1)
-        there.append(said(1, 1))
+        there.append(numbered_events(1, 1))
         await self.until(lambda: lost == [1])
         self.assertNotIn(1, here.nodes.claims)
         await here.nodes.claim(1)
-        here.append(said(2, 1))
+        here.append(numbered_events(2, 1))
         await here.flush()
         await self.until(lambda: 1 not in there.nodes.claims)
-        self.assertEqual(events_of(here), list(said(1, 2).fragments))
+        self.assertEqual(events_of(here), list(numbered_events(1, 2).fragments))
 
     async def test_events_that_wait_while_a_node_moves_away_and_back_are_not_stored(self) -> None:
         server = self.redis()
@@ -242,42 +217,42 @@ class MovingNodeTests(Logs):
         here = await self.opened(f"redis://127.0.0.1:{proxy.port}")
         there = await self.opened(server.url, nodes=())
         proxy.stall(proxy.up)
-        here.append(said(1, 2))
+        here.append(numbered_events(1, 2))
         await there.nodes.claim(1)
-        there.append(said(1, 2))
+        there.append(numbered_events(1, 2))
         await there.flush()
         proxy.heal()
         await here.nodes.claim(1)
-        here.append(said(3, 1))
+        here.append(numbered_events(3, 1))
         await here.flush()
-        self.assertEqual(events_of(here), list(said(1, 3).fragments))
+        self.assertEqual(events_of(here), list(numbered_events(1, 3).fragments))
 
     async def test_the_mark_of_a_refused_publisher_needs_no_claim(self) -> None:
         log = await self.opened(self.redis().url, nodes=())
         refusal = PublisherMark(OTHER, 1, 0, refused=True)
-        log.append(WindowDraft(0, 1, [], [], [refusal, *said(1, 0, OTHER).marks]))
+        log.append(WindowDraft(0, 1, [], [], [refusal, *numbered_events(1, 0, OTHER).marks]))
         await log.flush()
         self.assertEqual(windows_of(log)[0][5], [refusal])
 
     async def test_nodes_of_a_daemon_that_has_died_are_taken_over_once(self) -> None:
         url = self.redis().url
         dead = await self.opened(url, nodes=(1, 2))
-        dead.append(said(1, 1))
-        dead.append(said(1, 1, OTHER))
+        dead.append(numbered_events(1, 1))
+        dead.append(numbered_events(1, 1, OTHER))
         await dead.flush()
         clock = [1_000.0]
         heirs = [await self.opened(url, nodes=(), monotonic=lambda: clock[0]) for _ in range(2)]
         for heir in heirs:
-            heir.append(said(0, 0))
+            heir.append(numbered_events(0, 0))
             await heir.flush()
         await self.listen(clock, heirs, 4.5)
         self.assertEqual(await heirs[0].adopt_orphans(), [])
         await self.listen(clock, heirs, 1.0)
         self.assertEqual(await heirs[0].adopt_orphans(), [PUBLISHER, OTHER])
         self.assertEqual(await heirs[1].adopt_orphans(), [], "they belong to the other daemon")
-        dead.append(said(2, 1))
+        dead.append(numbered_events(2, 1))
         await dead.flush()
-        self.assertEqual(events_of(dead), [*said(1, 1).fragments, *said(1, 1, OTHER).fragments])
+        self.assertEqual(events_of(dead), [*numbered_events(1, 1).fragments, *numbered_events(1, 1, OTHER).fragments])
 
     async def listen(self, clock: list[float], logs: list[RedisLog], duration_s: float) -> None:
         """Let this time pass while all logs read the stream."""
@@ -289,7 +264,7 @@ class MovingNodeTests(Logs):
         url, clock = self.redis().url, [1_000.0]
         paused = await self.opened(url, nodes=(), monotonic=lambda: clock[0])
         other = await self.opened(url, nodes=(1,))
-        other.append(said(1, 1))
+        other.append(numbered_events(1, 1))
         await other.flush()
         await self.until(lambda: paused.head.seq == 1)
         await self.listen(clock, [paused], 0.5)
@@ -317,13 +292,13 @@ class BrokenConnectionTests(Logs):
             for way in (proxy.down, proxy.up):
                 proxy.truncate(way, after_bytes)
                 for _ in range(3):
-                    log.append(said(seq + 1, 2))
+                    log.append(numbered_events(seq + 1, 2))
                     seq += 2
                     await self.moment()
                 await self.until(lambda: log.stall is not None or not log.waiting_count)
                 proxy.heal()
                 await self.until(lambda: not log.waiting_count)
-        self.assertEqual(events_of(log), list(said(1, seq).fragments))
+        self.assertEqual(events_of(log), list(numbered_events(1, seq).fragments))
         other = await self.opened(server.url)
         self.assertEqual(windows_of(other), windows_of(log))
 
@@ -333,28 +308,30 @@ class BrokenConnectionTests(Logs):
         self.addCleanup(proxy.close)
         clock = [1_000.0]
         log = await self.opened(f"redis://127.0.0.1:{proxy.port}", monotonic=lambda: clock[0])
-        log.append(said(1, 1))
+        log.append(numbered_events(1, 1))
         await log.flush()
         self.assertIsNone(log.stall)
         self.assertIsNone(log.waiting_window_after(log.head.seq))
         stalled: list[int] = []
         log.listen_stalled(lambda: stalled.append(log.waiting_count))
         proxy.stall(proxy.up, proxy.down)
-        log.append(said(2, 1))
+        log.append(numbered_events(2, 1))
         clock[0] += STALLED_AFTER_S * 0.9
         self.assertIsNone(log.stall)
         clock[0] += STALLED_AFTER_S * 0.2
         self.assertIsNotNone(log.stall)
-        log.append(said(3, 1))
+        log.append(numbered_events(3, 1))
         self.assertEqual(stalled[-1], 2)
         shown: list[Window] = []
         seq = log.head.seq
         while (window := log.waiting_window_after(seq)) is not None:
             shown.append(window)
             seq = window.seq
-        self.assertEqual([list(each.fragments) for each in shown], [[each] for each in said(2, 2).fragments])
+        self.assertEqual([list(each.fragments) for each in shown], [[each] for each in numbered_events(2, 2).fragments])
         self.assertGreater(shown[0].seq, PROVISIONAL_SEQ)
-        big = WindowDraft(0, 1, said(1, 1).facets * 60, [b'{"ts":1,"is":"%s"}' % (b"x" * 1_000_000)] * 60, [])
+        big = WindowDraft(
+            0, 1, numbered_events(1, 1).facets * 60, [b'{"ts":1,"is":"%s"}' % (b"x" * 1_000_000)] * 60, []
+        )
         self.assertTrue(log.can_append)
         log.append(big)
         log.append(big)
@@ -375,21 +352,23 @@ class RestartTests(Logs):
         log.on_replaced = other.on_replaced = ended.append
         for turn in range(4):
             for number in range(10):
-                log.append(said(turn * 20 + number + 1, 1))
-                other.append(said(turn * 20 + number + 1, 1, OTHER))
+                log.append(numbered_events(turn * 20 + number + 1, 1))
+                other.append(numbered_events(turn * 20 + number + 1, 1, OTHER))
                 if number % 3 == 0:
                     await self.moment()
             server.kill()
-            log.append(said(turn * 20 + 11, 10))
-            other.append(said(turn * 20 + 11, 10, OTHER))
+            log.append(numbered_events(turn * 20 + 11, 10))
+            other.append(numbered_events(turn * 20 + 11, 10, OTHER))
             await self.until(lambda: log.stall is not None and other.stall is not None)
             self.assertIn("Redis", log.stall.reason + " Redis")
             server.start()
             await self.until(lambda: not log.waiting_count and not other.waiting_count and log.head == other.head)
             await self.until(lambda: log.stall is None and other.stall is None)
         mine = [each for each in events_of(log) if b'"of":1' in each]
-        self.assertEqual(mine, list(said(1, 80).fragments))
-        self.assertEqual([each for each in events_of(log) if b'"of":2' in each], list(said(1, 80, OTHER).fragments))
+        self.assertEqual(mine, list(numbered_events(1, 80).fragments))
+        self.assertEqual(
+            [each for each in events_of(log) if b'"of":2' in each], list(numbered_events(1, 80, OTHER).fragments)
+        )
         self.assertEqual(windows_of(log), windows_of(other))
         self.assertEqual(ended, [])
 
@@ -400,7 +379,7 @@ class RestartTests(Logs):
         ended: list[str] = []
         for log in logs:
             log.on_replaced = ended.append
-        logs[0].append(said(1, 3))
+        logs[0].append(numbered_events(1, 3))
         await logs[0].flush()
         server.kill()
         server.start()
@@ -416,12 +395,12 @@ class RestartTests(Logs):
         for log in logs:
             log.on_replaced = ended.append
         for number in range(5):
-            logs[0].append(said(number + 1, 1))
+            logs[0].append(numbered_events(number + 1, 1))
         await logs[0].flush()
         await self.until(lambda: logs[1].head == logs[0].head)
         lose_newest(server)
         await self.until(lambda: len(ended) == 2)
         again = await self.opened(server.url)
         self.assertNotEqual(again.epoch, logs[0].epoch)
-        self.assertEqual(events_of(again), list(said(1, 4).fragments))
+        self.assertEqual(events_of(again), list(numbered_events(1, 4).fragments))
         self.assertEqual(again.head.seq, 4)

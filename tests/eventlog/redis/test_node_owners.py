@@ -2,7 +2,7 @@
 
 from twisted.trial.unittest import SynchronousTestCase
 
-from tests.eventlog.drafts import PUBLISHER, mark
+from tests.support.eventlog.drafts import PUBLISHER, mark
 from vizd.eventlog.redis.ownership import NodeOwners
 from vizd.eventlog.window import Window, WindowDraft
 

@@ -15,11 +15,10 @@ from twisted.internet.defer import Deferred
 from twisted.internet.task import deferLater
 from twisted.internet.threads import blockingCallFromThread, deferToThread
 
-from bench.proxy import Proxy
-from bench.redis_server import RedisServer
-from tests.eventlog.redis.logs import Logs, reactor
-from tests.eventlog.redis.test_many import said
-from tests.search import SEARCH, examples
+from tests.support.eventlog.redis import Logs, numbered_events, reactor
+from tests.support.processes.redis_server import RedisServer
+from tests.support.search import SEARCH, examples
+from tests.support.tcp_proxy import Proxy
 from vizd.eventlog.redis.log import RedisLog
 from vizd.eventlog.redis.ownership import SILENT_AFTER_S
 from vizd.eventlog.window import PublisherId, PublisherMark, Window, WindowDraft
@@ -117,7 +116,7 @@ class PausedDaemons(RuleBasedStateMachine):
         """Append an event of each node. At a paused daemon, it stays on its way to Redis."""
         for publisher, daemon in self.owners.items():
             self.sent[publisher] += 1
-            daemon.log.append(said(self.sent[publisher], 1, publisher))
+            daemon.log.append(numbered_events(self.sent[publisher], 1, publisher))
         for daemon in self.running:
             await daemon.log.flush()
 

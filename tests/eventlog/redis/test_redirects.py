@@ -5,11 +5,11 @@ from pathlib import Path
 
 from twisted.internet.defer import ensureDeferred
 
-from bench.programs import program
-from bench.redis_server import RedisServer, free_port, wait_for_port
-from tests.docs import DOCS
-from tests.eventlog.drafts import draft
-from tests.eventlog.redis.logs import Logs, reactor
+from tests.support.eventlog.drafts import draft
+from tests.support.eventlog.redis import Logs, reactor
+from tests.support.paths import ROOT
+from tests.support.processes.redis_server import RedisServer, free_port, wait_for_port
+from tests.support.programs import program
 from vizd.eventlog.redis import connector as connector_module
 from vizd.eventlog.redis.address import RedisAddress, parse_address
 from vizd.eventlog.redis.connection import RedisError
@@ -133,6 +133,6 @@ class SentinelTests(Logs):
         self.command(port, "MONITOR", "one", "127.0.0.1", str(server.port), "1")
         url = f"redis://vizd:pw@127.0.0.1:{port}"
         self.assertIn(f"needs the rights {SENTINEL_RIGHTS}", await self.connect_error(url))
-        self.assertIn(f"`{SENTINEL_RIGHTS}`", (DOCS / "howto/scale-out.md").read_text(encoding="utf-8"))
+        self.assertIn(f"`{SENTINEL_RIGHTS}`", (ROOT / "docs" / "howto/scale-out.md").read_text(encoding="utf-8"))
         self.command(port, "SETUSER", "vizd", *SENTINEL_RIGHTS.split(), group="ACL")
         self.assertIsNone((await self.opened(url)).stall)

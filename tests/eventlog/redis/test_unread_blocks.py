@@ -5,10 +5,10 @@ from typing import Any
 
 from twisted.trial.unittest import SynchronousTestCase
 
-from tests.eventlog.contract import LogContract, nothing, with_events
-from tests.eventlog.drafts import mark
-from tests.eventlog.machine import ALIVE, FSYNC, HEAT, Wanted
-from tests.eventlog.redis.logs import Logs, lose_newest
+from tests.support.eventlog.contract import LogContract, nothing, with_events
+from tests.support.eventlog.drafts import mark
+from tests.support.eventlog.redis import Logs, lose_newest
+from tests.support.eventlog.state_machine import ALIVE, FSYNC, HEAT, Wanted
 from vizd.eventlog.block import FacetTable
 from vizd.eventlog.redis import startup
 from vizd.eventlog.redis.entry import EntryDecoder, StoredEntry

@@ -1,9 +1,8 @@
 """Tests of ``vizd.insight.rules.compaction``."""
 
-from tests.insight.rules.test_storage_engine import compaction
-from tests.insight.watched import START_MS, RuleTests
-from tests.state.windows import mark
-from tests.stream.made import made
+from tests.support.events.decoded import compaction, window_event
+from tests.support.folds.folded_cluster import START_MS, RuleTests
+from tests.support.folds.windows import mark
 
 
 class CompactionFailingTests(RuleTests):
@@ -90,13 +89,13 @@ class CompactionUnfinishedTests(RuleTests):
             self.assertEqual((finding.first_ms, finding.positions[0].end_ms), (START_MS + 100, START_MS + 100))
             self.happen([compaction(word, 3)])
             self.assertClosed()
-            self.assertEqual(self.watched.words(self.rule), ["opened", "closed"])
+            self.assertEqual(self.folded.words(self.rule), ["opened", "closed"])
 
     def test_each_progress_report_restarts_the_time(self) -> None:
         self.happen([compaction("Start")])
         for pct in range(0, 100, 10):
             self.wait(500_000)
-            self.happen([made("Compaction.Progress", owner=7, node=1, pct=pct)])
+            self.happen([window_event("Compaction.Progress", owner=7, node=1, pct=pct)])
         self.assertNothing()
         self.wait(600_000)
         self.assertIn("was at 90%", self.one().detail)
@@ -140,7 +139,7 @@ class CompactionUnfinishedTests(RuleTests):
     def test_it_closes_when_the_node_leaves(self) -> None:
         self.happen([compaction("Start")])
         self.wait(601_000)
-        self.happen([made("Swim.Leave", node=1)])
+        self.happen([window_event("Swim.Leave", node=1)])
         self.assertClosed()
 
     def test_it_is_inconclusive_where_events_of_its_node_were_lost(self) -> None:

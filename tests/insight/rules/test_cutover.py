@@ -1,8 +1,8 @@
 """Tests of ``vizd.insight.rules.cutover``."""
 
-from tests.insight.watched import START_MS, RuleTests, restated
-from tests.state.windows import mark
-from tests.stream.made import made
+from tests.support.events.decoded import window_event
+from tests.support.folds.folded_cluster import START_MS, RuleTests, restated
+from tests.support.folds.windows import mark
 
 
 class CutoverWithoutSnapshotTests(RuleTests):
@@ -16,7 +16,7 @@ class CutoverWithoutSnapshotTests(RuleTests):
 
     def move(self, *kinds: str, shard: int = 7, node: int = 1) -> None:
         for kind in kinds:
-            self.happen([made(f"Shard.{kind}", node, shard=shard)], mark(node, events=1))
+            self.happen([window_event(f"Shard.{kind}", node, shard=shard)], mark(node, events=1))
 
     def test_it_opens_after_a_cutover_without_a_snapshot_and_closes_when_the_shard_moves_again(self) -> None:
         for begun in (("Plan",), ("Plan", "SnapshotStart"), ("SnapshotStart",)):
@@ -66,7 +66,7 @@ class CutoverWithoutSnapshotTests(RuleTests):
 
     def test_a_restated_cutover_is_ignored(self) -> None:
         self.move("Plan")
-        self.happen([made("Shard.Cutover", shard=7)], restated(1, 1))
+        self.happen([window_event("Shard.Cutover", shard=7)], restated(1, 1))
         self.wait(5_000)
         self.assertNothing()
 
@@ -83,4 +83,4 @@ class CutoverWithoutSnapshotTests(RuleTests):
         self.assertClosed()
 
     def test_without_moves_there_is_no_data(self) -> None:
-        self.assertNoDataUntil([made("Shard.Plan", shard=7)])
+        self.assertNoDataUntil([window_event("Shard.Plan", shard=7)])

@@ -1,8 +1,8 @@
 """Tests of ``vizd.insight.rules.election_storm``."""
 
-from tests.insight.rules.test_shard_writes import asked, elected
-from tests.insight.watched import START_MS, RuleTests, restated
-from tests.state.windows import mark
+from tests.support.events.decoded import asked, elected
+from tests.support.folds.folded_cluster import START_MS, RuleTests, restated
+from tests.support.folds.windows import mark
 
 
 class ElectionStormTests(RuleTests):
@@ -33,7 +33,7 @@ class ElectionStormTests(RuleTests):
     def test_further_terms_update_it_at_most_once_a_second_and_keep_it_open(self) -> None:
         for term in range(1, 100):
             self.happen([elected(1, term)], after_ms=50)
-        self.assertLess(len(self.watched.words(self.rule)), 12)
+        self.assertLess(len(self.folded.words(self.rule)), 12)
         self.assertEqual(len(self.one().positions), 8)
         for term in range(100, 110):
             self.happen([elected(1, term)], after_ms=20_000)

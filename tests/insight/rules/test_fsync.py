@@ -1,8 +1,8 @@
 """Tests of ``vizd.insight.rules.fsync``."""
 
-from tests.insight.watched import START_MS, RuleTests
-from tests.state.windows import mark
-from tests.stream.made import made
+from tests.support.events.decoded import window_event
+from tests.support.folds.folded_cluster import START_MS, RuleTests
+from tests.support.folds.windows import mark
 
 
 class SlowFsyncTests(RuleTests):
@@ -17,7 +17,7 @@ class SlowFsyncTests(RuleTests):
     def sync(self, seconds: int, *each_ms: int, node: int = 1) -> None:
         """Simulate this many seconds, with these fsyncs in each."""
         for _ in range(seconds):
-            self.happen([made("Wal.Fsync", node=node, ms=ms) for ms in each_ms], after_ms=950)
+            self.happen([window_event("Wal.Fsync", node=node, ms=ms) for ms in each_ms], after_ms=950)
 
     def test_it_opens_after_ten_slow_seconds_and_closes_after_ten_fast_ones(self) -> None:
         self.sync(10, 150)
@@ -39,14 +39,14 @@ class SlowFsyncTests(RuleTests):
         for _ in range(5):
             self.sync(6, 5)
             self.sync(1, 150)
-        self.assertEqual(self.watched.words(self.rule)[0], "opened")
-        self.assertNotIn("closed", self.watched.words(self.rule))
+        self.assertEqual(self.folded.words(self.rule)[0], "opened")
+        self.assertNotIn("closed", self.folded.words(self.rule))
 
     def test_slower_fsyncs_update_it_at_most_once_a_second(self) -> None:
         self.sync(15, 150)
         for ms in range(200, 1_200, 100):
             self.sync(1, ms)
-        words = self.watched.words(self.rule)
+        words = self.folded.words(self.rule)
         self.assertGreater(words.count("updated"), 5)
         self.assertLessEqual(words.count("updated"), 10)
 
@@ -62,7 +62,7 @@ class SlowFsyncTests(RuleTests):
         self.happen([])
         for _ in range(15):
             self.sync(1, 150, node=2)
-            self.happen([made("Wal.Fsync", node=1, ms=5)])
+            self.happen([window_event("Wal.Fsync", node=1, ms=5)])
         self.assertEqual(self.one().subject["node"], 2)
 
     def test_a_minute_without_an_fsync_closes_it(self) -> None:
@@ -85,4 +85,4 @@ class SlowFsyncTests(RuleTests):
         self.assertFalse(self.one().conclusive)
 
     def test_without_fsyncs_there_is_no_data(self) -> None:
-        self.assertNoDataUntil([made("Wal.Fsync", node=1)])
+        self.assertNoDataUntil([window_event("Wal.Fsync", node=1)])

@@ -1,12 +1,12 @@
 """Tests of ``vizd.insight.rules.membership``."""
 
-from tests.insight.watched import START_MS, RuleTests, restated
-from tests.state.windows import mark
-from tests.stream.made import Made, made
+from tests.support.events.decoded import WindowEvent, window_event
+from tests.support.folds.folded_cluster import START_MS, RuleTests, restated
+from tests.support.folds.windows import mark
 
 
-def swim(kind: str, node: int = 2, publisher: int = 1) -> Made:
-    return made(f"Swim.{kind}", publisher, node=node)
+def swim(kind: str, node: int = 2, publisher: int = 1) -> WindowEvent:
+    return window_event(f"Swim.{kind}", publisher, node=node)
 
 
 class MembershipTests(RuleTests):
@@ -42,7 +42,7 @@ class NodeSuspectedTests(MembershipTests):
         self.happen([swim("Suspect", publisher=1)])
         self.happen([swim("Suspect", publisher=3)], mark(3, events=1))
         self.wait(10_000)
-        self.assertEqual(self.watched.words(self.rule), ["opened"])
+        self.assertEqual(self.folded.words(self.rule), ["opened"])
 
     def test_the_last_report_in_a_window_counts(self) -> None:
         self.report("Suspect", "Alive")
@@ -66,7 +66,7 @@ class NodeSuspectedTests(MembershipTests):
     def test_a_talking_node_that_is_confirmed_has_only_lost_contact(self) -> None:
         self.happen([swim("Confirm", node=3)])
         self.assertEqual(self.one().detail, "node-3 has lost contact with other nodes.")
-        self.assertEqual(self.watched.words("node-dead"), [])
+        self.assertEqual(self.folded.words("node-dead"), [])
 
     def test_without_swim_there_is_no_data(self) -> None:
         self.assertNoDataUntil([swim("Alive")])
@@ -100,7 +100,7 @@ class NodeDeadTests(MembershipTests):
     def test_it_replaces_the_finding_about_the_suspicion(self) -> None:
         self.report("Suspect")
         self.report("Confirm")
-        self.assertEqual([each.rule for each in self.watched.insight.open_findings()], ["node-dead"])
+        self.assertEqual([each.rule for each in self.folded.insight.open_findings()], ["node-dead"])
 
     def test_a_node_that_has_never_published_is_shown_with_its_number(self) -> None:
         self.happen([swim("Confirm", node=77)])
@@ -140,7 +140,7 @@ class SwimFlappingTests(MembershipTests):
     def test_another_suspicion_updates_it(self) -> None:
         self.flap(4)
         self.flap(1, after_ms=20_000)
-        self.assertEqual(self.watched.words(self.rule), ["opened", "updated"])
+        self.assertEqual(self.folded.words(self.rule), ["opened", "updated"])
 
     def test_several_observers_of_one_suspicion_count_once(self) -> None:
         for _ in range(3):

@@ -1,8 +1,8 @@
 """Tests of ``vizd.insight.rules.publisher_streams``."""
 
-from tests.insight.watched import START_MS, RuleTests
-from tests.state.windows import mark
-from tests.stream.made import made
+from tests.support.events.decoded import window_event
+from tests.support.folds.folded_cluster import START_MS, RuleTests
+from tests.support.folds.windows import mark
 
 
 class NodeSilentTests(RuleTests):
@@ -28,7 +28,7 @@ class NodeSilentTests(RuleTests):
             self.assertTrue(finding.conclusive)
             self.connect(2, incarnation=incarnation)
             self.assertClosed()
-            self.assertEqual(self.watched.words(self.rule)[-2:], ["opened", "closed"])
+            self.assertEqual(self.folded.words(self.rule)[-2:], ["opened", "closed"])
 
     def test_short_disconnects_are_no_finding(self) -> None:
         for _ in range(10):
@@ -45,18 +45,18 @@ class NodeSilentTests(RuleTests):
         self.assertNothing()
 
     def test_a_node_that_leaves_is_no_finding_whether_before_or_after_its_stream_ends(self) -> None:
-        self.happen([made("Swim.Leave", node=2)])
+        self.happen([window_event("Swim.Leave", node=2)])
         self.disconnect(2)
         self.wait(10_000)
         self.assertNothing()
         self.disconnect(1)
         self.wait(10_000)
         self.one()
-        self.happen([made("Swim.Leave", node=1)], mark(3, events=1))
+        self.happen([window_event("Swim.Leave", node=1)], mark(3, events=1))
         self.assertClosed()
 
     def test_it_opens_again_for_a_node_that_left_and_returned(self) -> None:
-        self.happen([made("Swim.Leave", node=2)])
+        self.happen([window_event("Swim.Leave", node=2)])
         self.disconnect(2)
         self.connect(2, incarnation=2)
         self.disconnect(2, incarnation=2)
@@ -72,12 +72,12 @@ class NodeSilentTests(RuleTests):
     def test_it_stays_open_when_the_log_no_longer_contains_the_node(self) -> None:
         self.disconnect(2)
         self.wait(20_000)
-        self.watched.coverage.trim(START_MS + 15_000)
-        self.watched.insight.trim(START_MS + 15_000)
+        self.folded.coverage.trim(START_MS + 15_000)
+        self.folded.insight.trim(START_MS + 15_000)
         self.one()
 
     def test_without_nodes_there_is_no_data(self) -> None:
-        self.assertNotIn(self.rule, self.watched.insight.no_data)
+        self.assertNotIn(self.rule, self.folded.insight.no_data)
         RuleTests.setUp(self)
         self.assertNoDataUntil([], mark(1, connected=True))
 
@@ -96,7 +96,7 @@ class NodeLossyTests(RuleTests):
         self.assertEqual([each.end_ms for each in finding.positions], [START_MS + 100])
         for _ in range(30):
             self.happen([], mark(2, lost=100), after_ms=50)
-        self.assertEqual(self.watched.words(self.rule), ["opened", "updated", "updated", "updated"])
+        self.assertEqual(self.folded.words(self.rule), ["opened", "updated", "updated", "updated"])
         self.wait(59_900)
         self.assertEqual(self.one().detail, "node-2 has lost 3,001 events.")
         self.wait(200)
@@ -147,9 +147,9 @@ class ClockSkewTests(RuleTests):
     def test_only_larger_changes_of_the_difference_update_it(self) -> None:
         for skew_ms in range(3_000, 3_240, 2):
             self.publish_skew(skew_ms, times=1)
-        self.assertEqual(self.watched.words(self.rule), ["opened"])
+        self.assertEqual(self.folded.words(self.rule), ["opened"])
         self.publish_skew(4_000, times=20)
-        self.assertEqual(self.watched.words(self.rule), ["opened", "updated"])
+        self.assertEqual(self.folded.words(self.rule), ["opened", "updated"])
         self.assertEqual(self.one().detail, "The clock of node-1 is 4.0 s ahead of the daemon's.")
 
     def test_single_delayed_messages_are_no_finding(self) -> None:
@@ -166,7 +166,7 @@ class ClockSkewTests(RuleTests):
         self.connect(1, incarnation=2)
         self.publish_skew(5_000, incarnation=2, times=55)
         self.one()
-        self.happen([made("Swim.Leave", node=1)], mark(1, 2, events=1))
+        self.happen([window_event("Swim.Leave", node=1)], mark(1, 2, events=1))
         self.assertEqual(self.open, [])
 
     def test_without_times_there_is_no_data(self) -> None:

@@ -1,20 +1,8 @@
 """Tests of ``vizd.insight.rules.shard_writes``."""
 
-from tests.insight.watched import START_MS, RuleTests, restated
-from tests.state.windows import mark
-from tests.stream.made import Made, made
-
-
-def elected(leader: int = 1, term: int = 5, shard: int = 7, publisher: int | None = None) -> Made:
-    return made("Raft.LeaderElected", leader if publisher is None else publisher, shard=shard, term=term, node=leader)
-
-
-def stepped_down(node: int = 1, term: int = 5, shard: int = 7) -> Made:
-    return made("Raft.StepDown", node, shard=shard, term=term)
-
-
-def asked(candidate: int, term: int, shard: int = 7) -> Made:
-    return made("Raft.VoteReq", candidate, shard=shard, term=term, **{"from": candidate})
+from tests.support.events.decoded import asked, elected, stepped_down, window_event
+from tests.support.folds.folded_cluster import START_MS, RuleTests, restated
+from tests.support.folds.windows import mark
 
 
 class ShardWithoutLeaderTests(RuleTests):
@@ -41,8 +29,8 @@ class ShardWithoutLeaderTests(RuleTests):
         self.assertTrue(finding.conclusive)
         self.happen([elected(2, 6)])
         self.assertClosed()
-        self.assertEqual(self.watched.words(self.rule), ["opened", "closed"])
-        self.assertEqual(self.all[0].last_ms, self.watched.now_ms)
+        self.assertEqual(self.folded.words(self.rule), ["opened", "closed"])
+        self.assertEqual(self.all[0].last_ms, self.folded.now_ms)
 
     def test_an_election_within_three_seconds_prevents_it(self) -> None:
         for term in range(5, 10):
@@ -65,7 +53,7 @@ class ShardWithoutLeaderTests(RuleTests):
         for term in range(8, 100):
             self.happen([asked(2, term)])
         self.wait(5_000)
-        self.assertEqual(self.watched.words(self.rule), ["opened", "updated", "updated"])
+        self.assertEqual(self.folded.words(self.rule), ["opened", "updated", "updated"])
         self.assertEqual(len(self.one().positions), 4)
 
     def test_votes_for_a_shard_without_any_earlier_leader_open_it(self) -> None:
@@ -117,7 +105,7 @@ class ShardWithoutLeaderTests(RuleTests):
 
     def test_it_closes_when_a_new_process_of_the_dead_leader_connects_and_no_node_has_the_shard_open(self) -> None:
         self.happen([elected(2)])
-        self.happen([made("Swim.Confirm", node=2)], mark(2, connected=False))
+        self.happen([window_event("Swim.Confirm", node=2)], mark(2, connected=False))
         self.wait(3_000)
         self.one()
         self.connect(2, incarnation=2)
@@ -127,7 +115,7 @@ class ShardWithoutLeaderTests(RuleTests):
         for kind, reason in (("Confirm", "was confirmed dead"), ("Leave", "has left")):
             self.setUp()
             self.happen([elected(2)])
-            self.happen([made(f"Swim.{kind}", node=2)], mark(2, connected=False))
+            self.happen([window_event(f"Swim.{kind}", node=2)], mark(2, connected=False))
             self.wait(3_000)
             self.assertEqual(self.one().detail, f"Shard 7 has no leader: its leader node-2 {reason}.")
             self.connect(2)
@@ -135,12 +123,12 @@ class ShardWithoutLeaderTests(RuleTests):
 
     def test_the_publisher_is_the_leader_if_the_event_names_no_known_node(self) -> None:
         self.happen([elected(777, publisher=2)], mark(2, events=1))
-        self.happen([made("Swim.Confirm", node=2)], mark(2, connected=False))
+        self.happen([window_event("Swim.Confirm", node=2)], mark(2, connected=False))
         self.wait(3_000)
         self.assertIn("its leader node-2 was confirmed dead", self.one().detail)
 
     def test_the_time_for_an_election_begins_again_when_events_are_lost(self) -> None:
-        self.happen([elected(), made("Wal.Fsync", node=2, owner=7), stepped_down()])
+        self.happen([elected(), window_event("Wal.Fsync", node=2, owner=7), stepped_down()])
         self.happen([], mark(2, lost=3), after_ms=2_000)
         self.wait(2_000)
         self.assertNothing()
@@ -164,7 +152,7 @@ class ShardWithoutLeaderTests(RuleTests):
     def test_it_stays_open_when_the_shard_no_longer_occurs_in_the_log(self) -> None:
         self.happen([elected(), stepped_down()])
         self.wait(20_000)
-        self.watched.insight.trim(START_MS + 10_000)
+        self.folded.insight.trim(START_MS + 10_000)
         self.one()
 
     def test_without_elections_there_is_no_data(self) -> None:

@@ -1,21 +1,17 @@
 """Tests of ``vizd.insight.rules.storage_engine``."""
 
-from tests.insight.watched import START_MS, RuleTests
-from tests.state.windows import mark
-from tests.stream.made import Made, fsyncs, made
+from tests.support.events.decoded import WindowEvent, compaction, fsyncs, window_event
+from tests.support.folds.folded_cluster import START_MS, RuleTests
+from tests.support.folds.windows import mark
 
 
-def compaction(kind: str, level: int = 0, node: int = 1, shard: int | None = 7) -> Made:
-    return made(f"Compaction.{kind}", node, owner=shard, node=node, level=level)
+def stall(files: int = 12, node: int = 1, shard: int | None = 7) -> WindowEvent:
+    return window_event("Lsm.L0Stall", node, owner=shard, node=node, file_count=files, threshold=8)
 
 
-def stall(files: int = 12, node: int = 1, shard: int | None = 7) -> Made:
-    return made("Lsm.L0Stall", node, owner=shard, node=node, file_count=files, threshold=8)
-
-
-def pressure(ratio: float, node: int = 1, shard: int | None = 7) -> Made:
+def pressure(ratio: float, node: int = 1, shard: int | None = 7) -> WindowEvent:
     high = ratio > 0.75
-    return made("Lsm.WritePressureUpdate", node, owner=shard, node=node, ratio=ratio, high=high, threshold=0.75)
+    return window_event("Lsm.WritePressureUpdate", node, owner=shard, node=node, ratio=ratio, high=high, threshold=0.75)
 
 
 class StallWithoutCompactionTests(RuleTests):
@@ -27,7 +23,7 @@ class StallWithoutCompactionTests(RuleTests):
         super().setUp()
         self.connect(1)
 
-    def stall(self, for_ms: int, *also: Made, shard: int | None = 7) -> None:
+    def stall(self, for_ms: int, *also: WindowEvent, shard: int | None = 7) -> None:
         for _ in range(for_ms // 250):
             self.happen([stall(shard=shard), *also, stall(shard=shard)], after_ms=200)
 
@@ -124,14 +120,14 @@ class StallWithoutCompactionTests(RuleTests):
             "Writes to shard 7 on node-1 stall, and no flush runs."
             " Level 0 is not the cause: it has 2 files, and 8 are allowed.",
         )
-        self.happen([made("Lsm.FlushStart", owner=7, node=1)])
+        self.happen([window_event("Lsm.FlushStart", owner=7, node=1)])
         self.happen([stall(2)])
         self.assertClosed()
 
     def test_with_few_files_in_level_0_flushes_prevent_it_and_compactions_do_not(self) -> None:
         self.happen([compaction("Start")])
         for _ in range(40):
-            self.happen([stall(2), made("Lsm.FlushComplete", owner=7, node=1)], after_ms=200)
+            self.happen([stall(2), window_event("Lsm.FlushComplete", owner=7, node=1)], after_ms=200)
         self.assertNothing()
         for _ in range(80):
             self.happen([stall(2)], after_ms=200)
@@ -144,7 +140,7 @@ class StallWithoutCompactionTests(RuleTests):
         self.one()
 
     def test_without_engines_there_is_no_data(self) -> None:
-        self.assertNoDataUntil([made("Lsm.FlushTriggered", node=1)])
+        self.assertNoDataUntil([window_event("Lsm.FlushTriggered", node=1)])
 
 
 class WritePressureTests(RuleTests):
@@ -189,7 +185,7 @@ class WritePressureTests(RuleTests):
         self.report_pressure(0.97, 40_000)
         self.report_pressure(0.80, 5_000)
         self.assertIn("at 80%", self.one().detail)
-        self.assertEqual(self.watched.words(self.rule), ["opened", "updated"])
+        self.assertEqual(self.folded.words(self.rule), ["opened", "updated"])
 
     def test_short_high_pressure_is_no_finding_and_the_last_reading_of_a_window_counts(self) -> None:
         for _ in range(10):
@@ -199,7 +195,7 @@ class WritePressureTests(RuleTests):
         self.assertNothing()
 
     def test_a_reading_of_nan_can_be_high(self) -> None:
-        nothing = made("Lsm.WritePressureUpdate", owner=7, node=1, ratio=float("nan"), high=True)
+        nothing = window_event("Lsm.WritePressureUpdate", owner=7, node=1, ratio=float("nan"), high=True)
         for _ in range(7):
             self.happen([stall(), nothing], after_ms=5_000)
         self.assertTrue(self.one().detail.endswith("its write pressure stays high."))
@@ -219,7 +215,7 @@ class WritePressureTests(RuleTests):
 
     def test_it_closes_when_the_node_has_left(self) -> None:
         self.report_pressure(0.97, 40_000)
-        self.happen([made("Swim.Leave", node=1)])
+        self.happen([window_event("Swim.Leave", node=1)])
         self.assertClosed()
 
     def test_without_readings_there_is_no_data(self) -> None:

@@ -1,9 +1,8 @@
 """Tests of ``vizd.insight.rules.term_back``."""
 
-from tests.insight.rules.test_shard_writes import asked, elected, stepped_down
-from tests.insight.watched import START_MS, RuleTests, restated
-from tests.state.windows import mark
-from tests.stream.made import Made, made
+from tests.support.events.decoded import WindowEvent, asked, elected, stepped_down, window_event
+from tests.support.folds.folded_cluster import START_MS, RuleTests, restated
+from tests.support.folds.windows import mark
 
 
 class TermBackTests(RuleTests):
@@ -15,11 +14,11 @@ class TermBackTests(RuleTests):
         super().setUp()
         self.connect(1, 2)
 
-    def report(self, node: int, *events: Made, incarnation: int = 1) -> None:
+    def report(self, node: int, *events: WindowEvent, incarnation: int = 1) -> None:
         self.happen(events, mark(node, incarnation, events=len(events)))
 
     def test_a_process_that_reports_a_lower_term_than_before_opens_it(self) -> None:
-        for event in (elected(1, 3), asked(1, 3), made("Raft.VoteGranted", 1, shard=7, term=3)):
+        for event in (elected(1, 3), asked(1, 3), window_event("Raft.VoteGranted", 1, shard=7, term=3)):
             self.setUp()
             self.report(1, elected(1, 5))
             self.report(1, event)
@@ -78,7 +77,7 @@ class TermBackTests(RuleTests):
         self.one()
 
     def test_the_term_of_another_candidate_may_be_outdated(self) -> None:
-        self.report(1, elected(1, 5), made("Raft.VoteReq", 1, shard=7, term=4, **{"from": 2}))
+        self.report(1, elected(1, 5), window_event("Raft.VoteReq", 1, shard=7, term=4, **{"from": 2}))
         self.assertNothing()
 
     def test_a_restated_election_is_ignored(self) -> None:
@@ -120,7 +119,7 @@ class TermBackTests(RuleTests):
     def test_it_stays_open_when_the_log_no_longer_contains_its_events(self) -> None:
         self.report(1, elected(1, 5), elected(1, 3))
         self.wait(20_000)
-        self.watched.insight.trim(START_MS + 10_000)
+        self.folded.insight.trim(START_MS + 10_000)
         self.one()
 
     def test_without_raft_there_is_no_data(self) -> None:

@@ -1,8 +1,8 @@
 """Tests of ``vizd.insight.rules.two_leaders``."""
 
-from tests.insight.rules.test_shard_writes import elected
-from tests.insight.watched import START_MS, RuleTests, restated
-from tests.state.windows import mark
+from tests.support.events.decoded import elected
+from tests.support.folds.folded_cluster import START_MS, RuleTests, restated
+from tests.support.folds.windows import mark
 
 
 class TwoLeadersTests(RuleTests):
@@ -37,7 +37,7 @@ class TwoLeadersTests(RuleTests):
             self.elect(leader)
             self.wait(1_000)
         self.assertIn("node-1 and node-3", self.one().detail)
-        self.assertEqual(self.watched.words(self.rule), ["opened", "updated"])
+        self.assertEqual(self.folded.words(self.rule), ["opened", "updated"])
 
     def test_it_closes_after_ten_minutes(self) -> None:
         self.elect(1)
@@ -112,7 +112,7 @@ class TwoLeadersTests(RuleTests):
         self.elect(1)
         self.elect(2)
         self.wait(20_000)
-        self.watched.insight.trim(START_MS + 10_000)
+        self.folded.insight.trim(START_MS + 10_000)
         self.one()
 
     def test_without_elections_there_is_no_data(self) -> None:

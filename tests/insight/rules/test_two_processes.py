@@ -1,8 +1,8 @@
 """Tests of ``vizd.insight.rules.two_processes``."""
 
-from tests.insight.watched import START_MS, RuleTests
-from tests.state.streams import sealed
-from tests.state.windows import Windows, mark
+from tests.support.folds.folded_cluster import START_MS, RuleTests
+from tests.support.folds.strategies import sealed
+from tests.support.folds.windows import Windows, mark
 from vizd.eventlog.window import PublisherId, PublisherMark
 from vizd.ingest.publish import RefusedPublishers
 
@@ -36,7 +36,7 @@ class TwoProcessesTests(RuleTests):
     def test_it_stays_open_while_the_log_contains_new_refusals(self) -> None:
         for _ in range(10):
             self.happen([], refused(), after_ms=RefusedPublishers.EVERY_MS)
-        self.assertEqual(self.watched.words(self.rule), ["opened"])
+        self.assertEqual(self.folded.words(self.rule), ["opened"])
 
     def test_a_refusal_because_of_another_name_updates_it(self) -> None:
         self.happen([], refused())
@@ -45,13 +45,13 @@ class TwoProcessesTests(RuleTests):
             self.one().detail,
             "other was refused: node number 2 belongs to node-2, and each node needs its own number.",
         )
-        self.assertEqual(self.watched.words(self.rule), ["opened", "updated"])
+        self.assertEqual(self.folded.words(self.rule), ["opened", "updated"])
 
     def test_a_refused_process_does_not_change_the_status_of_the_node(self) -> None:
         self.disconnect(2, incarnation=2)
         self.happen([], refused("other", 7))
         self.wait(6_000)
-        self.assertEqual({each.rule for each in self.watched.insight.open_findings()}, {"two-processes", "node-silent"})
+        self.assertEqual({each.rule for each in self.folded.insight.open_findings()}, {"two-processes", "node-silent"})
         self.assertEqual(self.one().subject["name"], "node-2")
 
     def test_a_sealed_window_keeps_its_refusals(self) -> None:

@@ -1,13 +1,13 @@
 from twisted.trial.unittest import TestCase
 
-from tests.sim.watched import WatchedContext
+from tests.support.sim.recording_context import RecordingContext
 from vizd.sim.model.compaction import Compactor, Heat
 from vizd.sim.model.replica import Replica
 
 
 class CompactorTests(TestCase):
     def setUp(self) -> None:
-        self.context = WatchedContext()
+        self.context = RecordingContext()
         self.replica = Replica(self.context, node=3, shard=7)
         self.compactor = Compactor(self.replica, Heat(self.context.rng))
         self.finished = 0

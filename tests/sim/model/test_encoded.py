@@ -1,6 +1,6 @@
 from twisted.trial.unittest import TestCase
 
-from tests.sim.watched import START_MS
+from tests.support.sim.recording_context import START_MS
 from vizd.events.catalogue import EventClass
 from vizd.sim.model.encoded import decode_event, encode_event, encode_timestamp
 from vizd.wire.vizd_pb2 import SWIM_KIND_ALIVE, SwimEvt, VizEvent

@@ -1,8 +1,8 @@
-from hypothesis import given
 from hypothesis import strategies as st
 from twisted.trial.unittest import TestCase
 
-from tests.sim.watched import WatchedContext
+from tests.support.search import given
+from tests.support.sim.recording_context import RecordingContext
 from vizd.sim.model.engine import StorageEngine
 from vizd.sim.model.replica import Disk
 from vizd.wire.vizd_pb2 import VizEvent
@@ -34,14 +34,14 @@ def fsync(engine: StorageEngine, usual_ms: float = 2.0) -> VizEvent:
 class StorageEngineTests(TestCase):
     @given(seed=st.integers(0, 200))
     def test_a_flush_is_followed_by_a_compaction_step_by_step(self, seed: int) -> None:
-        context = WatchedContext(seed)
+        context = RecordingContext(seed)
         StorageEngine(context, 3, 7, Disk()).flush()
         context.run_for(60_000)
         self.assertIn(context.kinds, (CYCLE, CYCLE + ADJUSTMENT))
         self.assertEqual({(node, event.owner_shard) for node, event in context.reported}, {(3, 7)})
 
     def test_a_second_flush_waits_until_the_first_is_over(self) -> None:
-        context = WatchedContext()
+        context = RecordingContext()
         engine = StorageEngine(context, 1, 1, Disk())
         engine.flush()
         engine.flush()
@@ -52,7 +52,7 @@ class StorageEngineTests(TestCase):
         self.assertEqual(context.kinds.count("Lsm.FlushStart"), 2)
 
     def test_segments_and_files_are_numbered_upwards(self) -> None:
-        context = WatchedContext()
+        context = RecordingContext()
         engine = StorageEngine(context, 1, 1, Disk())
         before = fsync(engine).wal.seg
         for _ in range(2):
@@ -64,7 +64,7 @@ class StorageEngineTests(TestCase):
         self.assertEqual(completed[1], completed[0] + 1)
 
     def test_pressure_rises_until_writes_stall_and_a_flush_relieves_it(self) -> None:
-        context = WatchedContext()
+        context = RecordingContext()
         engine = StorageEngine(context, 1, 1, Disk())
         engine.raise_write_pressure(max_pressure=0.95, stalled_ms=2_000)
         context.run_for(60_000)
@@ -80,7 +80,7 @@ class StorageEngineTests(TestCase):
         self.assertFalse(engine.is_busy)
 
     def test_under_high_pressure_fsyncs_are_slow(self) -> None:
-        context = WatchedContext()
+        context = RecordingContext()
         engine = StorageEngine(context, 1, 1, Disk())
         engine.raise_write_pressure(max_pressure=0.95, stalled_ms=2_000)
         context.run_for(4_500)
@@ -89,14 +89,14 @@ class StorageEngineTests(TestCase):
         self.assertEqual(fsync(engine).wal.fsync.ms, 2)
 
     def test_pressure_below_the_threshold_causes_no_stall(self) -> None:
-        context = WatchedContext()
+        context = RecordingContext()
         StorageEngine(context, 1, 1, Disk()).raise_write_pressure(max_pressure=0.7, stalled_ms=0)
         context.run_for(60_000)
         self.assertNotIn("Lsm.L0Stall", context.kinds)
         self.assertIn("Compaction.Finish", context.kinds)
 
     def test_an_engine_that_fell_behind_recovers_after_its_compaction(self) -> None:
-        context = WatchedContext()
+        context = RecordingContext()
         engine = StorageEngine(context, 1, 1, Disk())
         engine.delay_compaction(40_000)
         context.run_for(39_000)
@@ -112,7 +112,7 @@ class StorageEngineTests(TestCase):
         self.assertFalse(VizEvent.FromString(engine.encode_write_pressure()).lsm.write_pressure_update.high)
 
     def test_scheduled_work_is_cancelled_when_the_process_dies(self) -> None:
-        context = WatchedContext()
+        context = RecordingContext()
         engine = StorageEngine(context, 1, 1, Disk())
         engine.delay_compaction(40_000)
         context.run_for(20_000)
@@ -125,7 +125,7 @@ class StorageEngineTests(TestCase):
         self.assertIn("Compaction.Finish", context.kinds)
 
     def test_readings_contain_its_node_and_shard(self) -> None:
-        engine = StorageEngine(WatchedContext(), 2, 9, Disk())
+        engine = StorageEngine(RecordingContext(), 2, 9, Disk())
         heat, pressure = (
             VizEvent.FromString(each) for each in (engine.encode_slot_heat(), engine.encode_write_pressure())
         )
@@ -134,7 +134,7 @@ class StorageEngineTests(TestCase):
         self.assertEqual((fsync(engine).wal.node, heat.slot_heat.node, pressure.lsm.node), (2, 2, 2))
 
     def test_heat_has_one_peak_that_moves_by_one_slot(self) -> None:
-        engine = StorageEngine(WatchedContext(), 1, 1, Disk())
+        engine = StorageEngine(RecordingContext(), 1, 1, Disk())
 
         def hottest() -> int:
             heats = [VizEvent.FromString(engine.encode_slot_heat()).slot_heat for _ in range(16)]

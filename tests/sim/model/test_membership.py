@@ -2,14 +2,14 @@ from itertools import groupby, product
 
 from twisted.trial.unittest import TestCase
 
-from tests.sim.watched import WatchedContext
+from tests.support.sim.recording_context import RecordingContext
 from vizd.sim.model.membership import Membership
 from vizd.wire.vizd_pb2 import SWIM_KIND_ALIVE
 
 
 class MembershipTests(TestCase):
     def setUp(self) -> None:
-        self.context = WatchedContext()
+        self.context = RecordingContext()
         self.calls: list[tuple[object, ...]] = []
         self.members = self.membership(5)
 

@@ -1,7 +1,7 @@
-from hypothesis import given
 from hypothesis import strategies as st
 from twisted.trial.unittest import TestCase
 
+from tests.support.search import given
 from vizd.sim.model.context import Pace
 
 

@@ -2,13 +2,13 @@ from itertools import pairwise
 
 from twisted.trial.unittest import TestCase
 
-from tests.sim.watched import WatchedContext
+from tests.support.sim.recording_context import RecordingContext
 from vizd.sim.model.raft import ElectionSchedule, RaftGroup
 
 
 class RaftGroupTests(TestCase):
     def setUp(self) -> None:
-        self.context = WatchedContext()
+        self.context = RecordingContext()
         self.away: set[int] = set()
         self.cut: set[int] = set()
         self.group = RaftGroup(self.context, ElectionSchedule(self.context), 4, [1, 2, 3], self.away, self.cut)

@@ -4,7 +4,7 @@ from statistics import quantiles
 
 from twisted.trial.unittest import TestCase
 
-from tests.sim.watched import START_MS, WatchedContext
+from tests.support.sim.recording_context import START_MS, RecordingContext
 from vizd.client.encode import event_class_of
 from vizd.events.decode import kind_of
 from vizd.sim.model.encoded import EncodedEvent, decode_event
@@ -16,7 +16,7 @@ from vizd.wire.vizd_pb2 import VizEvent
 
 class ReadingsTests(TestCase):
     def setUp(self) -> None:
-        context = WatchedContext()
+        context = RecordingContext()
         self.disk = Disk()
         self.engines = [StorageEngine(context, node, shard, self.disk) for node in (1, 2) for shard in range(3)]
         self.flood = Readings(Random(1), nodes=2, shards=3, rate=1_000)

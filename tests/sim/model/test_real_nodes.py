@@ -7,43 +7,23 @@ from math import inf
 
 from twisted.trial.unittest import TestCase
 
-from tests.sim.chronicle import Chronicle, Entry, history_of
-from tests.sim.watched import START_MS, WatchedContext
+from tests.support.events.kinds import EMITTED
+from tests.support.sim.event_record import Entry, EventRecord, history_of
+from tests.support.sim.recording_context import START_MS, RecordingContext
 from vizd.sim.cluster import MAX_NODES, SimulatedCluster
 from vizd.sim.model.real_nodes import TodaysEngine, default_rate, node_number, raft_server_number
 from vizd.sim.model.replica import Disk
 from vizd.sim.scenarios import possible_scenarios
 from vizd.wire.vizd_pb2 import LsmEvt, VizEvent
 
-EMITTED = {
-    "Wal.SegmentRoll",
-    "Wal.Fsync",
-    "Wal.CorruptionTruncated",
-    "Wal.SegmentGc",
-    "Compaction.Start",
-    "Compaction.Finish",
-    "Compaction.BanditSelection",
-    "Compaction.BanditReward",
-    "Lsm.FlushTriggered",
-    "Lsm.FlushStart",
-    "Lsm.FlushComplete",
-    "Lsm.L0Stall",
-    "Lsm.L0AdmissionStart",
-    "Lsm.L0AdmissionComplete",
-    "Lsm.GuardAdjustment",
-    "Lsm.WritePressureUpdate",
-    "Raft.LeaderElected",
-    "SlotHeat",
-}
-"""The kinds that real nodes emit."""
 NODES, SHARDS = 3, 8
 
 
 @cache
-def chronicle_of(scenario: str, seconds: int = 130) -> Chronicle:
+def chronicle_of(scenario: str, seconds: int = 130) -> EventRecord:
     """Return the events of three nodes at the rate of real ones."""
     cluster = SimulatedCluster(NODES, SHARDS, default_rate(NODES), 7, START_MS, scenario, as_of_today=True)
-    return Chronicle(cluster, seconds)
+    return EventRecord(cluster, seconds)
 
 
 @cache
@@ -125,8 +105,8 @@ class NodeNumberTests(TestCase):
 
 class RestartTests(TestCase):
     def test_shard_0_opens_at_the_start_and_each_other_at_its_first_request(self) -> None:
-        chronicle = chronicle_of("healthy")
-        first = {shard: entries[0].at_s for shard in range(SHARDS) if (entries := chronicle.of_shard(shard))}
+        record = chronicle_of("healthy")
+        first = {shard: entries[0].at_s for shard in range(SHARDS) if (entries := record.of_shard(shard))}
         self.assertLess(first[0], 1)
         self.assertEqual(len(first), SHARDS)
         self.assertGreater(sorted(first.values())[SHARDS // 2], 5)
@@ -143,41 +123,41 @@ class RestartTests(TestCase):
         self.assertLess(elected_ms - first_ms, 1_000)
 
     def test_after_all_nodes_were_restarted_terms_begin_at_1_again(self) -> None:
-        chronicle = chronicle_of("rolling-restart")
-        before, after = terms(chronicle.of("Raft", until_s=40)), terms(chronicle.of("Raft", from_s=56))
+        record = chronicle_of("rolling-restart")
+        before, after = terms(record.of("Raft", until_s=40)), terms(record.of("Raft", from_s=56))
         for shard in range(1, SHARDS):
             self.assertGreater(before[shard][-1], 1)
             self.assertEqual(after[shard][0], 1)
         self.assertGreater(after[0][0] if after[0] else inf, 1)
 
     def test_after_a_kill_each_log_reports_once_that_it_was_truncated(self) -> None:
-        chronicle = chronicle_of("rolling-restart")
+        record = chronicle_of("rolling-restart")
         truncated = Counter(
-            (entry.node, entry.event.owner_shard, entry.event.wal.node) for entry in chronicle.of("Wal.Corruption")
+            (entry.node, entry.event.owner_shard, entry.event.wal.node) for entry in record.of("Wal.Corruption")
         )
-        nodes = {node for node, _, _ in chronicle.down}
+        nodes = {node for node, _, _ in record.down}
         logs = {(node, shard, of) for node in nodes for shard in range(SHARDS) for of in (node, 0)}
         self.assertEqual(truncated, dict.fromkeys(logs, 1))
 
     def test_a_crash_is_a_kill_and_a_restart_and_the_others_elect_leaders_in_higher_terms(self) -> None:
-        chronicle = chronicle_of("node-crash")
-        victim, from_s, until_s = chronicle.down[1]  # By then clients have requested all shards.
-        self.assertEqual([entry for entry in chronicle.of("", from_s, until_s - 0.2) if entry.node == victim], [])
-        before, after = terms(chronicle.of("Raft", until_s=from_s)), terms(chronicle.of("Raft", from_s, until_s))
+        record = chronicle_of("node-crash")
+        victim, from_s, until_s = record.down[1]  # By then clients have requested all shards.
+        self.assertEqual([entry for entry in record.of("", from_s, until_s - 0.2) if entry.node == victim], [])
+        before, after = terms(record.of("Raft", until_s=from_s)), terms(record.of("Raft", from_s, until_s))
         self.assertGreaterEqual(len(after), 2)
         for shard, elected in after.items():
             self.assertGreater(elected[0], before[shard][-1])
-        truncated = [entry.node for entry in chronicle.of("Wal.Corruption", from_s=until_s)]
-        earlier = chronicle.down[0][0]  # Its shards open again within a minute.
+        truncated = [entry.node for entry in record.of("Wal.Corruption", from_s=until_s)]
+        earlier = record.down[0][0]  # Its shards open again within a minute.
         self.assertEqual(set(truncated) | {earlier}, {victim, earlier})
         self.assertIn(victim, truncated)
 
 
 class EngineTests(TestCase):
     def test_a_compaction_that_fails_starts_again_every_10_s_and_never_finishes(self) -> None:
-        chronicle = chronicle_of("failing-compaction")
+        record = chronicle_of("failing-compaction")
         starts: defaultdict[tuple[int, int], list[float]] = defaultdict(list)
-        for entry in chronicle.of("Compaction.Start"):
+        for entry in record.of("Compaction.Start"):
             if entry.event.compaction.level == 0:
                 starts[entry.node, entry.event.owner_shard].append(entry.at_s)
         failing = max(starts, key=lambda engine: len(starts[engine]))
@@ -185,8 +165,7 @@ class EngineTests(TestCase):
         self.assertEqual(len(times_s), 13)
         self.assertEqual({round(later - earlier) for earlier, later in pairwise(times_s)}, {10})
         finished = [
-            (entry.node, entry.event.owner_shard)
-            for entry in chronicle.of("Compaction.Finish", times_s[0], times_s[-1])
+            (entry.node, entry.event.owner_shard) for entry in record.of("Compaction.Finish", times_s[0], times_s[-1])
         ]
         self.assertNotIn(failing, finished)
 
@@ -202,7 +181,7 @@ class EngineTests(TestCase):
         self.assertEqual({(reading.ratio > 0.5, reading.high) for reading in readings}, {(True, True), (False, False)})
 
     def test_write_pressure_does_not_fall_until_clients_read(self) -> None:
-        context = WatchedContext()
+        context = RecordingContext()
         engine = TodaysEngine(context, 1, 0, Disk())
 
         def reading() -> LsmEvt.WritePressureUpdate:

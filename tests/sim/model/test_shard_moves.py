@@ -1,6 +1,6 @@
 from twisted.trial.unittest import TestCase
 
-from tests.sim.watched import WatchedContext
+from tests.support.sim.recording_context import RecordingContext
 from vizd.sim.model.raft import ElectionSchedule, RaftGroup
 from vizd.sim.model.shard_moves import ShardMoves
 
@@ -9,7 +9,7 @@ STEPS = ["Shard.Plan", "Shard.SnapshotStart", "Shard.SnapshotDone", "Shard.Cutov
 
 class ShardMovesTests(TestCase):
     def setUp(self) -> None:
-        self.context = WatchedContext()
+        self.context = RecordingContext()
         self.away: set[int] = set()
         self.group = RaftGroup(self.context, ElectionSchedule(self.context), 4, [1, 2, 3], self.away)
         self.moved: list[tuple[RaftGroup, int, int]] = []

@@ -1,16 +1,16 @@
 """Tests of ``vizd.state.newest.entries``: a chain is an ordered dict whose earlier versions can be read."""
 
-from hypothesis import given
 from hypothesis import strategies as st
 from twisted.trial.unittest import TestCase
 
-from tests.state.model import walked
-from tests.stream.made import made
+from tests.support.events.decoded import window_event
+from tests.support.folds.state_model import walked
+from tests.support.search import given
 from vizd.eventlog.window import Position
 from vizd.state.newest.entries import EntryChain, entry_bytes
 from vizd.state.newest.view import ChainView, View
 
-FACET, _ = made("Wal.Fsync")
+FACET, _ = window_event("Wal.Fsync")
 KEYS = [b"%d" % number for number in range(12)]
 
 

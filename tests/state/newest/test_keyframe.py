@@ -2,46 +2,33 @@
 
 from collections.abc import Sequence
 
-from hypothesis import given
 from hypothesis import strategies as st
 from twisted.trial.unittest import TestCase
 
-from tests.state.model import Model
-from tests.state.newest.test_projection import MAX_AGE_MS, Small, holds, nodes
-from tests.state.streams import RAFT, Chronicle, Step, steps
-from tests.stream.made import fsyncs, made, window
+from tests.support.events.decoded import fsyncs, window, window_event
+from tests.support.folds.state_model import MAX_AGE_MS, Model, SmallProjection, holds, nodes, view_contents
+from tests.support.folds.strategies import RAFT, Step, WindowWriter, steps
+from tests.support.search import given
 from vizd.events.catalogue import KINDS
 from vizd.state.newest.keyframe import encode_view, restore_projection
 from vizd.state.newest.projection import Projection
-from vizd.state.newest.view import View
 
 
 def restored(keyframe: Sequence[bytes], max_keys: int = 10**6, max_bytes: int = 1 << 30) -> Projection:
     """Restore a projection from all pieces of a keyframe."""
-    projection = Small(MAX_AGE_MS, max_keys, max_bytes)
+    projection = SmallProjection(MAX_AGE_MS, max_keys, max_bytes)
     steps = sum(1 for _ in restore_projection(projection, iter(keyframe)))
     assert steps == len(keyframe) - 1, "the last piece has no content"
     return projection
-
-
-def everything(view: View) -> tuple[object, ...]:
-    """Return all data of a view."""
-    rows = [
-        ((facet.kind, facet.nodes, facet.shard), fragment, end_ms)
-        for part in view.slices()
-        for facet, fragment, end_ms in zip(part.facets, part.fragments, part.ends_ms, strict=True)
-    ]
-    lost = view.truncated, view.is_permanently_truncated, view.newest_missing_gauge_ms
-    return view.position, view.latest_ms, lost, list(view.nodes.items()), dict(view.shard_terms), rows
 
 
 class RestoredKeyframes(TestCase):
     """A restored projection that folds the later windows has the same state as the original."""
 
     def check(self, given_steps: list[Step], at: int, max_keys: int = 10**6) -> None:
-        windows = list(Chronicle().windows(given_steps))
+        windows = list(WindowWriter().windows(given_steps))
         at = min(at, len(windows))
-        model, original = Model(MAX_AGE_MS, max_keys), Small(MAX_AGE_MS, max_keys)
+        model, original = Model(MAX_AGE_MS, max_keys), SmallProjection(MAX_AGE_MS, max_keys)
         for each in windows[:at]:
             model.fold(each)
             original.fold(each)
@@ -53,14 +40,14 @@ class RestoredKeyframes(TestCase):
             keyframe += [piece for piece in [next(making, None)] if piece]
         keyframe += making
         projection = restored(keyframe, max_keys)
-        self.assertEqual(everything(projection.view()), everything(view))
+        self.assertEqual(view_contents(projection.view()), view_contents(view))
         for each in windows[at:]:
             projection.fold(each)
             model.fold(each)
             self.assertEqual(holds(projection.view()), model.fragments())
             self.assertEqual(nodes(projection.view()), model.nodes)
             self.assertEqual(projection.truncated, model.truncated)
-        self.assertEqual(everything(projection.view()), everything(original.view()))
+        self.assertEqual(view_contents(projection.view()), view_contents(original.view()))
 
     @given(steps(), st.integers(0, 12))
     def test_any_log(self, given_steps: list[Step], at: int) -> None:
@@ -78,8 +65,8 @@ class RestoredKeyframes(TestCase):
     def test_a_projection_with_smaller_bounds_keeps_the_newest_entries(
         self, given_steps: list[Step], max_keys: int
     ) -> None:
-        original = Small(MAX_AGE_MS)
-        for each in Chronicle().windows(given_steps):
+        original = SmallProjection(MAX_AGE_MS)
+        for each in WindowWriter().windows(given_steps):
             original.fold(each)
         held = holds(original.view())
         projection = restored(list(encode_view(original.view())), max_keys)
@@ -89,10 +76,10 @@ class RestoredKeyframes(TestCase):
 
     def test_the_term_of_a_shard_is_restored_only_with_its_event(self) -> None:
         original = Projection(MAX_AGE_MS)
-        elections = [made("Raft.LeaderElected", shard=shard, term=9) for shard in (1, 2)]
+        elections = [window_event("Raft.LeaderElected", shard=shard, term=9) for shard in (1, 2)]
         original.fold(window(elections))
         projection = restored(list(encode_view(original.view())), max_keys=1)
-        lower = made("Raft.LeaderElected", shard=1, term=3)
+        lower = window_event("Raft.LeaderElected", shard=1, term=3)
         projection.fold(window([lower], opened_ms=2_000, seq=2))
         self.assertEqual(holds(projection.view()), [lower[1]])
 
@@ -100,7 +87,7 @@ class RestoredKeyframes(TestCase):
         original = Projection(MAX_AGE_MS)
         original.fold(window([event for node in range(700) for event in fsyncs(1, node)]))
         keyframe = list(encode_view(original.view()))
-        self.assertEqual(everything(restored(keyframe).view()), everything(original.view()))
+        self.assertEqual(view_contents(restored(keyframe).view()), view_contents(original.view()))
 
     def test_an_empty_projection(self) -> None:
         keyframe = list(encode_view(Projection(MAX_AGE_MS).view()))
@@ -111,9 +98,9 @@ class DamagedKeyframes(TestCase):
     """A damaged keyframe raises an error that names the piece."""
 
     def setUp(self) -> None:
-        projection = Small(MAX_AGE_MS)
+        projection = SmallProjection(MAX_AGE_MS)
         names = [str(kind) for kind in KINDS if kind.key]
-        projection.fold(window([made(name) for name in names]))
+        projection.fold(window([window_event(name) for name in names]))
         self.keyframe = list(encode_view(projection.view()))
 
     def refused(self, keyframe: Sequence[bytes], why: str) -> None:

@@ -3,13 +3,13 @@
 import json
 from typing import Any
 
-from hypothesis import given
 from hypothesis import strategies as st
 from twisted.trial.unittest import TestCase
 
-from tests.events.strategies import Sent, good
-from tests.state.model import KEPT, kind_and_fields
-from tests.stream.made import made
+from tests.support.events.decoded import window_event
+from tests.support.events.strategies import Sent, good
+from tests.support.folds.state_model import KEPT, kind_and_fields
+from tests.support.search import given
 from vizd.events.catalogue import KINDS
 from vizd.events.decode import Decoder
 from vizd.events.facet import Facet, Facets
@@ -49,7 +49,7 @@ class AnyEvent(TestCase):
 
     @given(st.integers(0, 2**64 - 1), st.sampled_from(["Raft.LeaderElected", "Raft.StepDown"]))
     def test_a_term_is_read_completely(self, term: int, name: str) -> None:
-        self.assertEqual(term_of(made(name, shard=3, term=term)[1]), term)
+        self.assertEqual(term_of(window_event(name, shard=3, term=term)[1]), term)
 
 
 class KindsOfTheCatalogue(TestCase):
@@ -59,7 +59,7 @@ class KindsOfTheCatalogue(TestCase):
 
     def test_a_kind_of_class_log_has_no_key(self) -> None:
         with self.assertRaisesRegex(ValueError, "Wal.SegmentGc is of a class that has no keys"):
-            Keys().key_of(*made("Wal.SegmentGc"))
+            Keys().key_of(*window_event("Wal.SegmentGc"))
 
     def test_the_number_of_cached_facets_is_bounded(self) -> None:
         class Few(Keys):
@@ -67,6 +67,6 @@ class KindsOfTheCatalogue(TestCase):
 
         keys = Few()
         for node in range(1, 1 + 10):
-            facet, fragment = made("Wal.Fsync", node=node)
+            facet, fragment = window_event("Wal.Fsync", node=node)
             self.assertEqual(keys.key_of(facet, fragment), f"Wal.Fsync/{node}//".encode())
             self.assertLessEqual(len(keys), 3)

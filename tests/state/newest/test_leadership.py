@@ -2,7 +2,7 @@
 
 from twisted.trial.unittest import TestCase
 
-from tests.stream.made import made
+from tests.support.events.decoded import window_event
 from vizd.state.newest.leadership import Leadership, ShardTerm
 from vizd.state.nodes import Node
 
@@ -23,11 +23,11 @@ class LeadershipOfAShard(TestCase):
         return None if incarnation is None else Node("", incarnation, away_ms is None, away_ms)
 
     def elected(self, term: int, publisher: int = 1, leader: int = 1_001, ts: int = 1) -> bool:
-        facet, _ = made("Raft.LeaderElected", publisher, shard=1, term=term, node=leader)
+        facet, _ = window_event("Raft.LeaderElected", publisher, shard=1, term=term, node=leader)
         return self.leadership.fold_event(KEY, facet, term, ts)
 
     def stepped_down(self, term: int, publisher: int = 1) -> bool:
-        facet, _ = made("Raft.StepDown", publisher, shard=1, term=term)
+        facet, _ = window_event("Raft.StepDown", publisher, shard=1, term=term)
         return self.leadership.fold_event(KEY, facet, term, 1)
 
     def test_a_lower_term_is_accepted_if_it_began_after_the_publisher_of_the_higher_one_had_disconnected(self) -> None:

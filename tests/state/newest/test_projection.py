@@ -2,41 +2,22 @@
 
 from collections.abc import Iterator, Sequence
 
-from hypothesis import given
 from hypothesis import strategies as st
 from twisted.trial.unittest import TestCase
 
-from tests.insight.watched import restated
-from tests.search import examples
-from tests.state.model import Model, walked
-from tests.state.streams import RAFT, Chronicle, Step, sealed, steps, steps_of_one_subject
-from tests.state.windows import Windows
-from tests.stream.made import Made, fsyncs, made
+from tests.support.events.decoded import WindowEvent, fsyncs, window_event
+from tests.support.folds.folded_cluster import restated
+from tests.support.folds.state_model import MAX_AGE_MS, Model, SmallProjection, holds, nodes, walked
+from tests.support.folds.strategies import RAFT, Step, WindowWriter, sealed, steps, steps_of_one_subject
+from tests.support.folds.windows import Windows
+from tests.support.search import examples, given
 from vizd.eventlog.window import Window, WindowDraft
 from vizd.events.catalogue import KINDS
 from vizd.state.newest import keys
 from vizd.state.newest.projection import Projection
 from vizd.state.newest.view import Slice, View
 
-MAX_AGE_MS = 3_000
 key_of = keys.Keys().key_of
-
-
-class Small(Projection):
-    """Has small chunks, so that a short log fills several of them."""
-
-    CHUNK_ROWS = 3
-    EXPIRED_PER_FOLD = 0
-
-
-def holds(view: View) -> list[bytes]:
-    """Return all events of a view."""
-    return walked(view.slices(2))
-
-
-def nodes(view: View) -> dict[int, tuple[str, int, bool]]:
-    """Return the nodes of a view in the format of the model."""
-    return {number: (node.name, node.incarnation, node.connected) for number, node in view.nodes.items()}
 
 
 class Log:
@@ -46,7 +27,7 @@ class Log:
         self.projection = projection
         self.last: Window | None = None
 
-    def add(self, events: Sequence[Made] = (), after_ms: int = 50, length_ms: int = 50) -> list[bytes]:
+    def add(self, events: Sequence[WindowEvent] = (), after_ms: int = 50, length_ms: int = 50) -> list[bytes]:
         """Fold a window that starts ``after_ms`` after the previous one, and return all events of the state."""
         before = self.last
         start_ms = before.start_ms + after_ms if before else 1_000
@@ -63,7 +44,7 @@ class ComparisonWithTheModel(TestCase):
     """After each window the view is equal to the model, and later windows do not change it."""
 
     def check(self, windows: Sequence[Window], max_keys: int = 10**6) -> None:
-        projection, model = Small(MAX_AGE_MS, max_keys), Model(MAX_AGE_MS, max_keys)
+        projection, model = SmallProjection(MAX_AGE_MS, max_keys), Model(MAX_AGE_MS, max_keys)
         views: list[tuple[View, list[bytes], dict[int, tuple[str, int, bool]], bool]] = []
         walks: list[tuple[Iterator[Slice], list[bytes]]] = []
         for window in windows:
@@ -86,69 +67,74 @@ class ComparisonWithTheModel(TestCase):
 
     @given(steps())
     def test_any_log(self, given_steps: list[Step]) -> None:
-        self.check(list(Chronicle().windows(given_steps)))
+        self.check(list(WindowWriter().windows(given_steps)))
 
     @examples(75)
     @given(steps(RAFT, max_size=20))
     def test_elections_in_a_cluster_whose_nodes_restart(self, given_steps: list[Step]) -> None:
-        self.check(list(Chronicle().windows(given_steps)))
+        self.check(list(WindowWriter().windows(given_steps)))
 
     @given(steps_of_one_subject())
     def test_events_of_one_subject_replace_each_other_and_expire(self, given_steps: list[Step]) -> None:
-        self.check(sealed(list(Chronicle().windows([*given_steps, (2 * MAX_AGE_MS, 50, [])]))))
+        self.check(sealed(list(WindowWriter().windows([*given_steps, (2 * MAX_AGE_MS, 50, [])]))))
 
     @given(steps(max_size=20), st.integers(0, 6))
     def test_a_bounded_number_of_keys(self, given_steps: list[Step], max_keys: int) -> None:
-        self.check(list(Chronicle().windows(given_steps)), max_keys)
+        self.check(list(WindowWriter().windows(given_steps)), max_keys)
 
     @given(steps())
     def test_windows_that_are_read_from_a_log(self, given_steps: list[Step]) -> None:
-        self.check(sealed(list(Chronicle().windows(given_steps))))
+        self.check(sealed(list(WindowWriter().windows(given_steps))))
 
 
 class Keys(TestCase):
     """Which events have the same key and replace each other."""
 
-    def kept(self, *events: Made) -> list[bytes]:
+    def kept(self, *events: WindowEvent) -> list[bytes]:
         return Log(Projection(MAX_AGE_MS)).add(events)
 
     def test_the_last_event_of_a_key_is_the_newest_whatever_its_ts(self) -> None:
-        older, newer = made("Wal.Fsync", ts=9, node=1, ms=1), made("Wal.Fsync", ts=1, node=1, ms=2)
+        older, newer = window_event("Wal.Fsync", ts=9, node=1, ms=1), window_event("Wal.Fsync", ts=1, node=1, ms=2)
         self.assertEqual(self.kept(older, newer), [newer[1]])
 
     def test_two_equal_facet_objects_have_the_same_key(self) -> None:
-        (facet, older), (_, newer) = made("Wal.Fsync", node=1, ms=1), made("Wal.Fsync", node=1, ms=2)
+        (facet, older), (_, newer) = window_event("Wal.Fsync", node=1, ms=1), window_event("Wal.Fsync", node=1, ms=2)
         other = type(facet)(facet.kind, facet.nodes, facet.shard)
         self.assertEqual(self.kept((facet, older), (other, older), (facet, newer)), [newer])
         self.assertEqual(self.kept((facet, older), (other, newer)), [newer])
 
     def test_kinds_with_the_same_life_replace_each_other(self) -> None:
-        done = made("Compaction.Finish", node=1, level=2)
-        self.assertEqual(self.kept(made("Compaction.Start", node=1, level=2), done), [done[1]])
-        begun = made("Lsm.FlushStart", node=1)
-        self.assertEqual(self.kept(begun, made("Lsm.FlushComplete", node=1), begun), [begun[1]])
+        done = window_event("Compaction.Finish", node=1, level=2)
+        self.assertEqual(self.kept(window_event("Compaction.Start", node=1, level=2), done), [done[1]])
+        begun = window_event("Lsm.FlushStart", node=1)
+        self.assertEqual(self.kept(begun, window_event("Lsm.FlushComplete", node=1), begun), [begun[1]])
 
     def test_the_owner_shard_is_part_of_the_key(self) -> None:
-        ours = [made("Wal.Fsync", node=1, owner=shard) for shard in (None, 0, 1)]
+        ours = [window_event("Wal.Fsync", node=1, owner=shard) for shard in (None, 0, 1)]
         self.assertEqual(len(self.kept(*ours)), 3)
 
     def test_caches_have_different_keys_whatever_characters_are_in_their_names(self) -> None:
         names = ["", "a", 'a","hit_ratio":1', '"name":', '{"name":"b"}', "a/", "\\", '"', "ü", "\n"]
-        caches = [made("Cache", name=name, hit_ratio=0.5) for name in names]
+        caches = [window_event("Cache", name=name, hit_ratio=0.5) for name in names]
         self.assertEqual(self.kept(*caches, *caches), [fragment for _, fragment in reversed(caches)])
 
     def test_events_of_class_log_are_not_kept(self) -> None:
-        self.assertEqual(self.kept(made("Raft.VoteReq", shard=1, term=9), made("Wal.SegmentRoll", node=1)), [])
+        self.assertEqual(
+            self.kept(window_event("Raft.VoteReq", shard=1, term=9), window_event("Wal.SegmentRoll", node=1)), []
+        )
 
 
 class Newest(TestCase):
-    def is_newest(self, log: Log, *events: Made) -> list[bool]:
+    def is_newest(self, log: Log, *events: WindowEvent) -> list[bool]:
         return [log.projection.is_newest(key_of(*event), event[1]) for event in events]
 
     def test_an_event_is_the_newest_until_another_one_has_its_key(self) -> None:
         log = Log(Projection(MAX_AGE_MS))
-        start, finish = made("Compaction.Start", node=1, level=2), made("Compaction.Finish", node=1, level=2)
-        other = made("Compaction.Start", node=1, level=3)
+        start, finish = (
+            window_event("Compaction.Start", node=1, level=2),
+            window_event("Compaction.Finish", node=1, level=2),
+        )
+        other = window_event("Compaction.Start", node=1, level=3)
         log.add([start, other])
         self.assertEqual(self.is_newest(log, start, other, finish), [True, True, False])
         log.add([finish])
@@ -156,20 +142,26 @@ class Newest(TestCase):
 
     def test_a_deleted_event_is_not_the_newest(self) -> None:
         log = Log(Projection(MAX_AGE_MS, max_keys=1))
-        log.add([made("Wal.Fsync", node=1), made("Wal.Fsync", node=2)])
-        self.assertEqual(self.is_newest(log, made("Wal.Fsync", node=1), made("Wal.Fsync", node=2)), [False, True])
+        log.add([window_event("Wal.Fsync", node=1), window_event("Wal.Fsync", node=2)])
+        self.assertEqual(
+            self.is_newest(log, window_event("Wal.Fsync", node=1), window_event("Wal.Fsync", node=2)), [False, True]
+        )
 
     def test_all_events_of_a_view_are_the_newest(self) -> None:
-        log = Log(Small(MAX_AGE_MS))
+        log = Log(SmallProjection(MAX_AGE_MS))
         for number in range(20):
-            log.add([made("SlotHeat", slot=number % 7, ts=number + 1), made("Swim.Alive", node=number % 3)])
+            log.add(
+                [window_event("SlotHeat", slot=number % 7, ts=number + 1), window_event("Swim.Alive", node=number % 3)]
+            )
         for part in log.projection.view().slices():
             self.assertTrue(all(self.is_newest(log, *zip(part.facets, part.fragments, strict=True))))
 
 
 class OrderOfEvents(TestCase):
     def test_transitions_are_first_then_phases_then_gauges_each_with_the_newest_first(self) -> None:
-        events = [made(name, node=node) for node in (1, 2) for name in ("Wal.Fsync", "Lsm.FlushStart", "Swim.Alive")]
+        events = [
+            window_event(name, node=node) for node in (1, 2) for name in ("Wal.Fsync", "Lsm.FlushStart", "Swim.Alive")
+        ]
         held = Log(Projection(MAX_AGE_MS)).add(events)
         self.assertEqual(held, [events[at][1] for at in (5, 2, 4, 1, 3, 0)])
 
@@ -193,7 +185,7 @@ class OrderOfEvents(TestCase):
 class Expiry(TestCase):
     def test_a_gauge_expires_when_its_window_is_older_than_the_maximum_age(self) -> None:
         log = Log(Projection(MAX_AGE_MS))
-        log.add([made("Wal.Fsync", node=1)])
+        log.add([window_event("Wal.Fsync", node=1)])
         self.assertEqual(len(log.add(after_ms=MAX_AGE_MS)), 1)
         self.assertEqual(log.add(after_ms=1), [])
         self.assertFalse(log.projection.truncated)
@@ -202,21 +194,21 @@ class Expiry(TestCase):
     def test_if_a_window_ends_before_the_previous_one_the_later_end_counts(self) -> None:
         log = Log(Projection(MAX_AGE_MS))
         log.add(length_ms=1_000)
-        log.add([made("Wal.Fsync", node=1)], after_ms=1, length_ms=1)
+        log.add([window_event("Wal.Fsync", node=1)], after_ms=1, length_ms=1)
         self.assertEqual(log.projection.as_of_ms, 1_002)
         self.assertEqual(len(log.add(after_ms=MAX_AGE_MS + 949)), 1)
         self.assertEqual(log.add(after_ms=1), [])
 
     def test_phases_and_transitions_do_not_expire(self) -> None:
         log = Log(Projection(MAX_AGE_MS))
-        log.add([made("Lsm.FlushStart", node=1), made("Swim.Alive", node=1)])
+        log.add([window_event("Lsm.FlushStart", node=1), window_event("Swim.Alive", node=1)])
         self.assertEqual(len(log.add(after_ms=10**9)), 2)
 
     def test_a_stall_expires_after_five_seconds_and_a_write_pressure_after_a_minute(
         self,
     ) -> None:
         log = Log(Projection(3_600_000))
-        stall, pressure = (made(f"Lsm.{kind}", owner=7, node=1) for kind in ("L0Stall", "WritePressureUpdate"))
+        stall, pressure = (window_event(f"Lsm.{kind}", owner=7, node=1) for kind in ("L0Stall", "WritePressureUpdate"))
         log.add([stall, pressure])
         log.add([stall], after_ms=4_000)
         self.assertEqual(len(log.add(after_ms=5_000)), 2)
@@ -225,20 +217,29 @@ class Expiry(TestCase):
 
     def test_a_restated_move_does_not_replace_one_with_a_later_ts(self) -> None:
         projection, windows = Projection(MAX_AGE_MS), Windows()
-        later, earlier = made("Shard.Cutover", 1, ts=90, shard=7), made("Shard.SnapshotStart", 2, ts=50, shard=7)
+        later, earlier = (
+            window_event("Shard.Cutover", 1, ts=90, shard=7),
+            window_event("Shard.SnapshotStart", 2, ts=50, shard=7),
+        )
         for events in ([later, earlier], [earlier, later]):
             projection.fold(windows.make(1_000, events, [restated(1, events=2)]))
             self.assertEqual(holds(projection.view()), [later[1]])
 
     def test_the_reports_of_dead_nodes_and_those_that_left_expire_with_the_log(self) -> None:
         log = Log(Projection(MAX_AGE_MS))
-        log.add([made("Swim.Confirm", node=1), made("Swim.Leave", node=2), made("Swim.Confirm", node=3)])
-        log.add([made("Swim.Alive", node=3)])
+        log.add(
+            [
+                window_event("Swim.Confirm", node=1),
+                window_event("Swim.Leave", node=2),
+                window_event("Swim.Confirm", node=3),
+            ]
+        )
+        log.add([window_event("Swim.Alive", node=3)])
         self.assertEqual(len(log.add(after_ms=MAX_AGE_MS + 1)), 1)
 
     def test_a_report_expires_although_an_older_one_is_restated_after_it(self) -> None:
         projection, windows = Projection(MAX_AGE_MS), Windows()
-        dead, alive = made("Swim.Confirm", 1, ts=90, node=3), made("Swim.Alive", 1, ts=50, node=3)
+        dead, alive = window_event("Swim.Confirm", 1, ts=90, node=3), window_event("Swim.Alive", 1, ts=50, node=3)
         projection.fold(windows.make(1_000, [alive, dead, alive], [restated(1, events=3)]))
         self.assertEqual(holds(projection.view()), [dead[1]])
         projection.fold(windows.make(1_001 + MAX_AGE_MS))
@@ -258,20 +259,20 @@ class Bounds(TestCase):
     def test_beyond_the_limit_the_oldest_gauges_are_deleted_first_then_phases_then_transitions(self) -> None:
         log = Log(Projection(MAX_AGE_MS, max_keys=3))
         gauge, phase, alive, other = (
-            made(name, node=node)
+            window_event(name, node=node)
             for name, node in (("Wal.Fsync", 1), ("Lsm.L0Stall", 1), ("Swim.Alive", 1), ("Swim.Alive", 2))
         )
         log.add([alive, phase, gauge])
         self.assertFalse(log.projection.truncated)
         self.assertEqual(log.add([other]), [other[1], alive[1], phase[1]])
         self.assertTrue(log.projection.truncated)
-        third, fourth = made("Swim.Alive", node=3), made("Swim.Alive", node=4)
+        third, fourth = window_event("Swim.Alive", node=3), window_event("Swim.Alive", node=4)
         self.assertEqual(log.add([third]), [third[1], other[1], alive[1]])
         self.assertEqual(log.add([gauge, fourth]), [fourth[1], third[1], other[1]])
 
     def test_a_deleted_gauge_counts_as_missing_until_it_would_have_expired(self) -> None:
         log = Log(Projection(MAX_AGE_MS, max_keys=1))
-        log.add([made("Wal.Fsync", node=1), made("Wal.Fsync", node=2)])
+        log.add([window_event("Wal.Fsync", node=1), window_event("Wal.Fsync", node=2)])
         log.add(after_ms=MAX_AGE_MS)
         self.assertTrue(log.projection.truncated)
         log.add(after_ms=1)
@@ -279,7 +280,7 @@ class Bounds(TestCase):
 
     def test_a_deleted_transition_counts_as_missing_permanently(self) -> None:
         log = Log(Projection(MAX_AGE_MS, max_keys=1))
-        log.add([made("Swim.Alive", node=1), made("Swim.Alive", node=2)])
+        log.add([window_event("Swim.Alive", node=1), window_event("Swim.Alive", node=2)])
         log.add(after_ms=10**6)
         self.assertTrue(log.projection.truncated)
 
@@ -287,10 +288,10 @@ class Bounds(TestCase):
     def test_with_a_limit_in_bytes_the_newest_events_of_each_class_are_kept(
         self, given_steps: list[Step], max_bytes: int
     ) -> None:
-        bounded, free = Small(MAX_AGE_MS, max_bytes=max_bytes), Small(MAX_AGE_MS)
+        bounded, free = SmallProjection(MAX_AGE_MS, max_bytes=max_bytes), SmallProjection(MAX_AGE_MS)
         # Without restated events: they can only replace a newer event if it was deleted because of the bounds.
         fresh = [(*times, [each for each in happenings if each[1] != "restate"]) for *times, happenings in given_steps]
-        for window in Chronicle().windows(fresh):
+        for window in WindowWriter().windows(fresh):
             bounded.fold(window)
             free.fold(window)
             self.assertLessEqual(bounded.memory_bytes, max_bytes)
@@ -300,9 +301,9 @@ class Bounds(TestCase):
 
     def test_invented_keys_do_not_increase_the_memory(self) -> None:
         log = Log(Projection(MAX_AGE_MS, max_keys=500))
-        facet, _ = made("Cache", name="x")
+        facet, _ = window_event("Cache", name="x")
         text = b'{"ts":1,"node":1,"event":{"type":"Cache","data":{"name":"%d","hit_ratio":0.5}}}'
-        first = made("Swim.Alive", node=1)
+        first = window_event("Swim.Alive", node=1)
         log.add([first])
         for number in range(0, 60_000, 2_000):
             held = log.add([(facet, text % each) for each in range(number, number + 2_000)])

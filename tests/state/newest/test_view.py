@@ -4,7 +4,7 @@ import gc
 
 from twisted.trial.unittest import TestCase
 
-from tests.stream.made import fsyncs, window
+from tests.support.events.decoded import fsyncs, window
 from vizd.state.newest.projection import Projection
 from vizd.state.newest.view import View
 

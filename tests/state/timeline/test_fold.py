@@ -4,14 +4,13 @@ import json
 from dataclasses import dataclass, field
 from typing import Any
 
-from hypothesis import given
 from hypothesis import strategies as st
 from twisted.internet.defer import ensureDeferred
 from twisted.trial.unittest import SynchronousTestCase
 
-from tests.search import examples
-from tests.state.windows import Windows, mark
-from tests.stream.made import Made, fsyncs, made
+from tests.support.events.decoded import WindowEvent, fsyncs, window_event
+from tests.support.folds.windows import Windows, mark
+from tests.support.search import examples, given
 from vizd.eventlog.memory import MemoryLog
 from vizd.eventlog.window import END, START, PublisherMark, Window, WindowDraft
 from vizd.state.coverage import Coverage
@@ -67,17 +66,22 @@ class Model:
 
 EVENTS = st.lists(
     st.builds(
-        lambda node, ms, owner: made("Wal.Fsync", node=node, ms=ms, owner=owner),
-        st.integers(1, 3), st.integers(0, 40) | st.integers(0, 32_767), st.none() | st.integers(0, 3),
+        lambda node, ms, owner: window_event("Wal.Fsync", node=node, ms=ms, owner=owner),
+        st.integers(1, 3),
+        st.integers(0, 40) | st.integers(0, 32_767),
+        st.none() | st.integers(0, 3),
     )
     | st.builds(
-        lambda node, ratio: made("Lsm.WritePressureUpdate", node=node, ratio=ratio),
-        st.integers(1, 3), st.sampled_from((0.0, 0.1, 0.9, 1.0, float("nan"), 1e-9)),
+        lambda node, ratio: window_event("Lsm.WritePressureUpdate", node=node, ratio=ratio),
+        st.integers(1, 3),
+        st.sampled_from((0.0, 0.1, 0.9, 1.0, float("nan"), 1e-9)),
     )
-    | st.builds(lambda node, kind: made(f"Swim.{kind}", node=node), st.integers(1, 3), st.sampled_from(SWIM))
-    | st.sampled_from((made("Cache", name="c"), made("Raft.StepDown", shard=1), made("SlotHeat", node=9))),
+    | st.builds(lambda node, kind: window_event(f"Swim.{kind}", node=node), st.integers(1, 3), st.sampled_from(SWIM))
+    | st.sampled_from(
+        (window_event("Cache", name="c"), window_event("Raft.StepDown", shard=1), window_event("SlotHeat", node=9))
+    ),
     max_size=6,
-)  # fmt: skip
+)
 MARKS = st.lists(
     st.builds(
         mark, st.integers(1, 3), lost=st.sampled_from((0, 0, 2)), connected=st.sampled_from((None, None, True, False))
@@ -104,7 +108,7 @@ class Case(SynchronousTestCase):
     def fold(
         self,
         at_ms: int,
-        *events: Made,
+        *events: WindowEvent,
         marks: tuple[PublisherMark, ...] | list[PublisherMark] = (),
         length_ms: int = 50,
     ) -> None:
@@ -132,7 +136,7 @@ class ModelTests(Case):
     @given(LOGS, RANGE, RANGE, st.none() | st.sampled_from((1, 1_000, 3_000, 10_000)), st.integers(0, 14))
     def test_each_value_matches_the_events_of_its_step(
         self,
-        log: list[tuple[int, int, list[Made], list[PublisherMark]]],
+        log: list[tuple[int, int, list[WindowEvent], list[PublisherMark]]],
         from_ms: int | None,
         to_ms: int | None,
         step_ms: int | None,
@@ -204,8 +208,8 @@ class TimelineTests(Case):
 
     def test_an_answer_has_the_documented_format(self) -> None:
         self.fold(10_000, marks=[mark(1, connected=True)])
-        self.fold(11_000, *fsyncs(3, node=1), made("Swim.Alive", node=2))
-        self.fold(13_200, made("Lsm.WritePressureUpdate", node=1, ratio=0.9), marks=[mark(1, connected=False)])
+        self.fold(11_000, *fsyncs(3, node=1), window_event("Swim.Alive", node=2))
+        self.fold(13_200, window_event("Lsm.WritePressureUpdate", node=1, ratio=0.9), marks=[mark(1, connected=False)])
         self.assertEqual(
             self.ask(),
             {
@@ -240,7 +244,7 @@ class TimelineTests(Case):
         self.assertEqual(list(self.ask()["nodes"][0]), OF_A_NODE)
 
     def test_the_answer_has_the_requested_nodes_that_are_known(self) -> None:
-        self.fold(1_000, *(made("Wal.Fsync", node=node) for node in (1, 2, 2**32 - 1)))
+        self.fold(1_000, *(window_event("Wal.Fsync", node=node) for node in (1, 2, 2**32 - 1)))
         self.assertEqual([each["node"] for each in self.ask()["nodes"]], [1, 2, 2**32 - 1])
         asked = self.ask(None, None, None, 2**32 - 1, 77)
         self.assertEqual(([each["node"] for each in asked["nodes"]], asked["counts"]["wal"]), ([2**32 - 1], [3]))
@@ -277,7 +281,9 @@ class TimelineTests(Case):
     def test_older_records_are_coarser_and_still_correct(self) -> None:
         for second in range(3_000):
             ms = second * 7 % 40
-            self.fold(second * 1_000, made("Wal.Fsync", node=1, ms=ms), made("Wal.Fsync", node=1, ms=50))
+            self.fold(
+                second * 1_000, window_event("Wal.Fsync", node=1, ms=ms), window_event("Wal.Fsync", node=1, ms=50)
+            )
         answer = self.ask()
         self.assertEqual((answer["step_ms"], set(answer["counts"]["wal"])), (20_000, {40}))
         node = self.node(1)
@@ -303,7 +309,7 @@ class TimelineTests(Case):
         self.assertEqual(self.node(1)["fsync_max"][-1], 1)
 
     def test_the_last_report_of_swim_stays_valid_unless_the_node_left(self) -> None:
-        self.fold(0, made("Swim.Suspect", node=1), made("Swim.Leave", node=2))
+        self.fold(0, window_event("Swim.Suspect", node=1), window_event("Swim.Leave", node=2))
         for second in range(1, 400):
             self.fold(second * 1_000)
             self.timeline.trim(second * 1_000 - 10_000)
@@ -332,7 +338,7 @@ class LogTests(Case):
 
         log.listen(lambda window: fold(followed, window))
         for number in range(600):
-            events = [*fsyncs(number % 7, node=number % 3), made("Swim.Alive", node=number)]
+            events = [*fsyncs(number % 7, node=number % 3), window_event("Swim.Alive", node=number)]
             facets, texts = [facet for facet, _ in events], [text for _, text in events]
             log.append(WindowDraft(50 * number, 50, facets, texts, [mark(number % 3, lost=int(number % 50 == 0))]))
         self.assertGreater(log.tail.seq, 100, "most of it is sealed")
@@ -351,8 +357,8 @@ class BoundsTests(Case):
 
     def test_beyond_the_limit_new_nodes_are_left_out_and_the_answer_is_truncated(self) -> None:
         self.begin(max_nodes=3)
-        self.fold(1_000, *(made("Wal.Fsync", node=node) for node in range(1, 6)))
-        self.fold(2_000, *(made("Swim.Alive", node=node) for node in range(1, 6)))
+        self.fold(1_000, *(window_event("Wal.Fsync", node=node) for node in range(1, 6)))
+        self.fold(2_000, *(window_event("Swim.Alive", node=node) for node in range(1, 6)))
         answer = self.ask()
         self.assertEqual([each["node"] for each in answer["nodes"]], [1, 2, 3])
         self.assertEqual((list(answer)[-1], answer["truncated"]), ("truncated", True))
@@ -360,10 +366,12 @@ class BoundsTests(Case):
 
     def test_a_publishing_node_replaces_one_that_does_not_publish(self) -> None:
         self.begin(max_nodes=3)
-        self.fold(1_000, *(made("Wal.Fsync", node=node, ms=5) for node in range(1, 6)))
+        self.fold(1_000, *(window_event("Wal.Fsync", node=node, ms=5) for node in range(1, 6)))
         for second in (2, 3):
-            self.fold(second * 1_000, made("Wal.Fsync", node=9, ms=7), marks=[mark(9, connected=second == 2 or None)])
-        self.fold(4_000, *(made("Wal.Fsync", node=node, ms=6) for node in (1, 2, 3, 9)))
+            self.fold(
+                second * 1_000, window_event("Wal.Fsync", node=9, ms=7), marks=[mark(9, connected=second == 2 or None)]
+            )
+        self.fold(4_000, *(window_event("Wal.Fsync", node=node, ms=6) for node in (1, 2, 3, 9)))
         told = {each["node"]: each["fsync_max"] for each in self.ask()["nodes"]}
         self.assertEqual(told[9], [None, None, 7, 6])
         self.assertEqual((len(told), self.timeline.truncated), (3, True))
@@ -372,7 +380,7 @@ class BoundsTests(Case):
 
     def test_the_memory_is_bounded(self) -> None:
         self.begin(max_bytes=60_000)
-        values = [made("Wal.Fsync", node=node, ms=1 << bit) for bit in range(15) for node in (1, 2)]
+        values = [window_event("Wal.Fsync", node=node, ms=1 << bit) for bit in range(15) for node in (1, 2)]
         for second in range(2_000):
             self.fold(second * 1_000, *values)
             self.assertLess(self.timeline.memory_bytes, 60_000 + 130_000)
@@ -380,7 +388,7 @@ class BoundsTests(Case):
 
     def test_windows_can_be_folded_between_the_slices_of_a_long_answer(self) -> None:
         for second in range(300):
-            self.fold(second * 1_000, *(made("Wal.Fsync", node=node, ms=node) for node in range(1, 21)))
+            self.fold(second * 1_000, *(window_event("Wal.Fsync", node=node, ms=node) for node in range(1, 21)))
         slices = [*timeline_json(self.timeline, self.timeline.steps())]
         self.assertGreater(len(slices), 10)
         between = []
@@ -391,12 +399,12 @@ class BoundsTests(Case):
         self.assertEqual(b"".join(between), b"".join(slices))
 
     def test_invalid_fragments_are_ignored(self) -> None:
-        facet, text = made("Swim.Alive", node=1)
-        self.fold(1_000, (facet, b'{"other":true}'), (facet, text), (made("Wal.Fsync", node=2)[0], b"{}"))
+        facet, text = window_event("Swim.Alive", node=1)
+        self.fold(1_000, (facet, b'{"other":true}'), (facet, text), (window_event("Wal.Fsync", node=2)[0], b"{}"))
         self.assertEqual(self.node(1)["liveness"], ["alive"])
 
     def test_the_pressure_is_the_f32_that_the_node_sent(self) -> None:
         for second, ratio in enumerate((0.1, 0.9, 1e-10, 3.4028234663852886e38, -1.5)):
-            self.fold(second * 1_000, made("Lsm.WritePressureUpdate", node=1, ratio=ratio, owner=3))
+            self.fold(second * 1_000, window_event("Lsm.WritePressureUpdate", node=1, ratio=ratio, owner=3))
         right = [0.1, 0.9, 1e-10, 3.4028235e38, -1.5]
         self.assertEqual(self.node(1)["pressure"], right)

@@ -1,17 +1,17 @@
 """Tests of ``vizd.state.timeline.readings``."""
 
-from hypothesis import given
 from hypothesis import strategies as st
 from twisted.trial.unittest import SynchronousTestCase
 
-from tests.stream.made import Made, made
+from tests.support.events.decoded import WindowEvent, window_event
+from tests.support.search import given
 from vizd.state.timeline.readings import ERROR, EXACT_MS, FsyncTally, bin_of
 
 DURATIONS = st.integers(0, 40) | st.integers(0, 2**32 - 1) | st.sampled_from((9_999, EXACT_MS - 1, EXACT_MS, 2**32 - 1))
 OWNERS = st.none() | st.integers(0, 12) | st.just(2**32 - 1)
 
 
-def tallied(tally: FsyncTally, *events: Made) -> list[bytes]:
+def tallied(tally: FsyncTally, *events: WindowEvent) -> list[bytes]:
     return tally.count_events([facet for facet, _ in events], [text for _, text in events])
 
 
@@ -20,7 +20,7 @@ class FsyncTallyTests(SynchronousTestCase):
     def test_each_fsync_is_counted_for_its_node_in_its_bin(
         self, fsyncs: list[tuple[int, int, int | None]], first: int
     ) -> None:
-        events = [made("Wal.Fsync", node=node, ms=ms, seg=ms, owner=owner) for node, ms, owner in fsyncs]
+        events = [window_event("Wal.Fsync", node=node, ms=ms, seg=ms, owner=owner) for node, ms, owner in fsyncs]
         tally = FsyncTally(lambda node: node)
         tallied(tally, *events[:first])
         tallied(tally, *events[first:])
@@ -35,13 +35,13 @@ class FsyncTallyTests(SynchronousTestCase):
 
     def test_only_swim_and_pressure_events_are_returned_in_order(self) -> None:
         events = [
-            made("Swim.Alive", node=3),
-            made("Wal.Fsync", node=2, ms=7),
-            made("Wal.SegmentRoll", node=2, bytes=7),
-            made("Lsm.WritePressureUpdate", node=2, ratio=0.5, owner=9),
-            made("Lsm.L0Stall", node=2),
-            made("Cache", name='"ms":5}}}}'),
-            made("Swim.Leave", node=4),
+            window_event("Swim.Alive", node=3),
+            window_event("Wal.Fsync", node=2, ms=7),
+            window_event("Wal.SegmentRoll", node=2, bytes=7),
+            window_event("Lsm.WritePressureUpdate", node=2, ratio=0.5, owner=9),
+            window_event("Lsm.L0Stall", node=2),
+            window_event("Cache", name='"ms":5}}}}'),
+            window_event("Swim.Leave", node=4),
         ]
         tally = FsyncTally(lambda node: node)
         self.assertEqual(tallied(tally, *events), [events[0][1], events[3][1], events[6][1]])
@@ -50,17 +50,17 @@ class FsyncTallyTests(SynchronousTestCase):
     def test_a_node_without_an_index_is_not_counted_until_it_has_one(self) -> None:
         indexes: dict[int, int] = {}
         tally = FsyncTally(indexes.get)
-        tallied(tally, made("Wal.Fsync", node=5, ms=1))
+        tallied(tally, window_event("Wal.Fsync", node=5, ms=1))
         indexes[5] = 77
-        tallied(tally, made("Wal.Fsync", node=5, ms=2))
+        tallied(tally, window_event("Wal.Fsync", node=5, ms=2))
         self.assertEqual(tally.take_counts(), {77: ({2: 1}, 2)})
         indexes[5] = 78
         tally.clear_indexes()
-        tallied(tally, made("Wal.Fsync", node=5, ms=3))
+        tallied(tally, window_event("Wal.Fsync", node=5, ms=3))
         self.assertEqual(tally.take_counts(), {78: ({3: 1}, 3)})
 
     def test_a_fragment_without_a_duration_is_not_counted(self) -> None:
-        facet, text = made("Wal.Fsync", node=1, ms=5)
+        facet, text = window_event("Wal.Fsync", node=1, ms=5)
         tally = FsyncTally(lambda node: node)
         tally.count_events([facet] * 4, [b"", b"}}}}", text.replace(b'"ms":5', b'"ms":null'), text])
         self.assertEqual(tally.take_counts(), {1: ({5: 1}, 5)})

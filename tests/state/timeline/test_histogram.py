@@ -2,10 +2,10 @@
 
 from collections import Counter
 
-from hypothesis import given
 from hypothesis import strategies as st
 from twisted.trial.unittest import SynchronousTestCase
 
+from tests.support.search import given
 from vizd.state.timeline.readings import BINS, ERROR, bin_of, middle_of, percentiles
 
 U32 = st.integers(0, 2**32 - 1) | st.integers(0, 300) | st.integers(0, 31).map(lambda bit: 1 << bit)

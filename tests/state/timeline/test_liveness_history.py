@@ -1,9 +1,9 @@
 """Tests of ``vizd.state.timeline.node``."""
 
-from hypothesis import given
 from hypothesis import strategies as st
 from twisted.trial.unittest import SynchronousTestCase
 
+from tests.support.search import given
 from vizd.state.timeline.node import LivenessHistory
 
 NOTED = st.lists(st.tuples(st.integers(0, 4), st.integers(0, 3)), max_size=40)

@@ -1,9 +1,9 @@
 """Tests of ``vizd.state.timeline.readings``."""
 
-from hypothesis import given
 from hypothesis import strategies as st
 from twisted.trial.unittest import SynchronousTestCase
 
+from tests.support.search import given
 from vizd.state.timeline.readings import StorageReading, merge_readings
 
 READINGS = st.builds(

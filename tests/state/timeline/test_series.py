@@ -2,11 +2,10 @@
 
 from collections.abc import Iterable
 
-from hypothesis import given
 from hypothesis import strategies as st
 from twisted.trial.unittest import SynchronousTestCase
 
-from tests.search import examples
+from tests.support.search import examples, given
 from vizd.state.timeline.series import TIERS, Series, finest_width_s
 
 FEW = ((1, 20), (5, 100), (10, 400))

@@ -1,9 +1,9 @@
 """Tests of ``vizd.state.timeline.series``."""
 
-from hypothesis import given
 from hypothesis import strategies as st
 from twisted.trial.unittest import SynchronousTestCase
 
+from tests.support.search import given
 from vizd.state.timeline.series import MAX_STEPS, Steps, finest_width_s, steps_of
 
 NOW_S = 1_765_000_123

@@ -1,9 +1,9 @@
 """Tests of ``vizd.stream.budget.byte_budget``."""
 
-from hypothesis import given
 from hypothesis import strategies as st
 from twisted.trial.unittest import SynchronousTestCase
 
+from tests.support.search import given
 from vizd.stream.budget.byte_budget import MAX_KBPS, MIN_KBPS, ByteBudget
 
 BUDGETS = st.sampled_from([MIN_KBPS, 8, 20, 150, 10_000, MAX_KBPS])

@@ -3,7 +3,7 @@
 import json
 from typing import Any
 
-from tests.stream.budget.test_conflated_stream import StreamCase, heats, swims
+from tests.support.stream.budget_case import StreamCase, heats, swims
 from vizd.eventlog.window import Page, Position
 from vizd.stream.budget import cursor
 from vizd.stream.budget.cursor import CatchUpReader

@@ -2,8 +2,8 @@
 
 import json
 
-from tests.stream.budget_case import StreamCase, batches, events_of, swims
-from tests.stream.made import made
+from tests.support.events.decoded import window_event
+from tests.support.stream.budget_case import StreamCase, batches, events_of, swims
 from vizd.stream.filter import Filter
 
 KBPS = 64
@@ -19,7 +19,7 @@ class ChangingStreamsTests(StreamCase):
         self.ours = self.client(KBPS)
 
     def change_all_values(self, node: int = NODES[0]) -> None:
-        self.window(*(made("SlotHeat", node=node, slot=slot, ts=self.log.head.seq + 1) for slot in range(15)))
+        self.window(*(window_event("SlotHeat", node=node, slot=slot, ts=self.log.head.seq + 1) for slot in range(15)))
         for other in self.others:
             other.hear_all()
 

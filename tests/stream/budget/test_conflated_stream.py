@@ -4,10 +4,10 @@ import json
 from itertools import pairwise
 from typing import Any
 
-from tests.eventlog.test_memory import seal_early
-from tests.stream.budget_case import StreamCase, batches, events_of, heats, slots_of, swims
-from tests.stream.conversation import Conversation
-from tests.stream.made import fsyncs, made
+from tests.support.eventlog.small_blocks import seal_early
+from tests.support.events.decoded import fsyncs, window_event
+from tests.support.stream.budget_case import StreamCase, batches, events_of, heats, slots_of, swims
+from tests.support.stream.conversation import Conversation
 from vizd.stream.budget import shared
 from vizd.stream.budget.shared import KEPT_FRAMES, min_batch_bytes
 from vizd.stream.encoding import MESSAGEPACK
@@ -29,7 +29,7 @@ class BatchTests(StreamCase):
 
     def test_a_batch_has_the_numbers_of_sent_and_of_counted_events(self) -> None:
         client = self.client()
-        self.window(*fsyncs(30), *swims(2), made("Raft.VoteReq"))
+        self.window(*fsyncs(30), *swims(2), window_event("Raft.VoteReq"))
         [batch] = client.hear_all()
         self.assertEqual(list(batch), ["type", "data", "position", "sent", "of"])
         self.assertEqual((batch["sent"], batch["of"]), (4, 33))
@@ -100,7 +100,7 @@ class BatchTests(StreamCase):
 
     def test_messagepack_has_the_same_content(self) -> None:
         clients = self.client(20), self.client(20, MESSAGEPACK)
-        self.window(*swims(3), *heats(range(3)), made("Cache", name="blocks", hit_ratio=0.5))
+        self.window(*swims(3), *heats(range(3)), window_event("Cache", name="blocks", hit_ratio=0.5))
         ours, theirs = (client.hear_all() for client in clients)
         self.assertEqual(theirs, ours)
         self.assertEqual(theirs[0]["sent"], 7)
@@ -140,7 +140,10 @@ class FairnessTests(StreamCase):
         client = self.client(50)
         since: dict[int, int] = {}
         for turn in range(200):
-            rare = [made("Lsm.L0Stall", node=turn, ts=10_000 + turn), made("Raft.VoteReq", ts=20_000 + turn)]
+            rare = [
+                window_event("Lsm.L0Stall", node=turn, ts=10_000 + turn),
+                window_event("Raft.VoteReq", ts=20_000 + turn),
+            ]
             self.window(*heats(range(300), ts=turn + 1), *(rare if turn % 10 == 0 else []))
             if turn % 10 == 0:
                 since |= {10_000 + turn: turn, 20_000 + turn: turn}
@@ -152,7 +155,7 @@ class FairnessTests(StreamCase):
     def test_an_event_that_is_larger_than_a_batch_is_dropped_and_does_not_block_others(self) -> None:
         self.patch(shared, "MIN_BATCH_BYTES", 500)
         client = self.client(20)
-        self.window(made("Cache", name="x" * 250), *heats(range(4)))
+        self.window(window_event("Cache", name="x" * 250), *heats(range(4)))
         heard = client.hear_all() + self.silence(10, client)[0]
         self.assertEqual([each["event"]["type"] for each in events_of(heard)], ["SlotHeat"] * 4)
         self.assertEqual(sum(each["of"] for each in batches(heard)), 5, "it is still counted")
@@ -213,7 +216,9 @@ class BudgetTests(StreamCase):
         heard = []
         for turn in range(100):
             rare = swims(1, turn) if turn % 20 == 0 else []
-            self.window(*heats(range(50)), *fsyncs(20), made("Lsm.L0Stall"), made("Raft.VoteReq"), *rare)
+            self.window(
+                *heats(range(50)), *fsyncs(20), window_event("Lsm.L0Stall"), window_event("Raft.VoteReq"), *rare
+            )
             heard += client.hear_all()
         heard += self.silence(100, client)[0]
         self.assertEqual([each["event"]["type"] for each in events_of(heard)], ["Swim"] * 5)
@@ -221,7 +226,7 @@ class BudgetTests(StreamCase):
 
     def test_waiting_events_are_sent_while_the_cluster_is_silent(self) -> None:
         client = self.client(20)
-        self.window(*heats(range(150)), made("Lsm.L0Stall"), *[made("Raft.VoteReq")] * 10)
+        self.window(*heats(range(150)), window_event("Lsm.L0Stall"), *[window_event("Raft.VoteReq")] * 10)
         heard = client.hear_all()
         [silent] = self.silence(15, client)
         self.assertEqual(sorted(slots_of(heard + silent)), list(range(150)))

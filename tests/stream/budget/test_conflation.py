@@ -2,10 +2,10 @@
 
 from collections.abc import Iterable
 
-from hypothesis import given
 from hypothesis import strategies as st
 from twisted.trial.unittest import SynchronousTestCase
 
+from tests.support.search import given
 from vizd.events.catalogue import TYPES
 from vizd.stream.budget.conflation import MAX_LOGS, Conflation, WindowDigest
 

@@ -3,10 +3,10 @@
 from collections.abc import Callable
 from typing import Any
 
-from tests.eventlog.test_memory import seal_early
-from tests.stream.budget_case import StreamCase, batches, events_of, heats, slots_of, swims
-from tests.stream.conversation import Conversation
-from tests.stream.made import made, memory_log
+from tests.support.eventlog.small_blocks import seal_early
+from tests.support.events.decoded import memory_log, window_event
+from tests.support.stream.budget_case import StreamCase, batches, events_of, heats, slots_of, swims
+from tests.support.stream.conversation import Conversation
 from vizd.eventlog.segment import Segment
 from vizd.stream.budget import cursor, shared
 from vizd.stream.encoding import JSON, MESSAGEPACK
@@ -152,7 +152,9 @@ class BehindTests(BudgetCursorCase):
     def test_only_events_that_pass_the_filter_are_sent_and_counted(self) -> None:
         position = self.text()
         for turn in range(10):
-            self.window(*swims(1, turn), made("Raft.LeaderElected", shard=turn, node=1, term=1), *heats(range(9)))
+            self.window(
+                *swims(1, turn), window_event("Raft.LeaderElected", shard=turn, node=1, term=1), *heats(range(9))
+            )
         [since] = self.reconnect_at(position, by=Filter.of(["raft", "heat"])).hear_all()
         self.assertEqual((since["sent"], since["of"], since["data"]["summary"]["swim_count"]), (10, 100, 0))
 

@@ -3,8 +3,8 @@
 import json
 from typing import Any
 
-from tests.stream.budget_case import StreamCase, heats, swims
-from tests.stream.made import Made, made
+from tests.support.events.decoded import WindowEvent, window_event
+from tests.support.stream.budget_case import StreamCase, heats, swims
 from vizd.eventlog.window import Position
 from vizd.stream.budget.client_budget import ClientBudget
 from vizd.stream.budget.shared import STATE_BUDGET_SHARE
@@ -17,9 +17,9 @@ from vizd.stream.position import position_to_text
 ALL = 2**63
 
 
-def suspects(count: int) -> list[Made]:
+def suspects(count: int) -> list[WindowEvent]:
     """Return transitions of ``count`` nodes."""
-    return [made("Swim.Suspect", node=number) for number in range(count)]
+    return [window_event("Swim.Suspect", node=number) for number in range(count)]
 
 
 def message(frame: Frame | None) -> dict[str, Any]:
@@ -59,7 +59,7 @@ class InitialStateTests(StreamCase):
         return position_to_text(self.log.epoch, self.log.head)
 
     def test_a_state_that_the_budget_allows_is_one_batch_with_a_position(self) -> None:
-        self.window(*heats(range(3)), *suspects(2), made("Lsm.L0Stall"))
+        self.window(*heats(range(3)), *suspects(2), window_event("Lsm.L0Stall"))
         [batch] = self.all_of(self.first())
         self.assertEqual(types_of(batch), ["Swim", "Swim", "Lsm", "SlotHeat", "SlotHeat", "SlotHeat"])
         self.assertEqual((batch["snapshot"], batch["position"], "truncated" in batch), (True, self.head, False))
@@ -187,7 +187,7 @@ class RemainingStateTests(StreamCase):
         self.assertEqual(sorted(self.slots([first, *heard])), list(range(100, 200)))
 
     def test_an_event_that_is_larger_than_the_budget_allows_is_sent_too(self) -> None:
-        self.window(made("Cache", name="x" * 250))
+        self.window(window_event("Cache", name="x" * 250))
         heard = self.through(self.rest(2))
         self.assertEqual([len(each["data"]["events"]) for each in heard], [1])
 

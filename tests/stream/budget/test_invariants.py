@@ -15,11 +15,11 @@ from hypothesis import strategies as st
 from hypothesis.stateful import RuleBasedStateMachine, initialize, invariant, rule, run_state_machine_as_test
 from twisted.trial.unittest import SynchronousTestCase
 
-from tests.eventlog.test_memory import seal_early
-from tests.search import examples
-from tests.stream.conversation import Conversation
-from tests.stream.made import Made, draft, followed, made, memory_log
-from tests.stream.reference import passes
+from tests.support.eventlog.small_blocks import seal_early
+from tests.support.events.decoded import WindowEvent, draft, followed, memory_log, window_event
+from tests.support.search import examples
+from tests.support.stream.conversation import Conversation
+from tests.support.stream.reference_filter import passes
 from vizd.eventlog.segment import Segment
 from vizd.events.catalogue import TYPES, EventClass
 from vizd.state.newest.keys import Keys
@@ -60,11 +60,11 @@ second for each key: a quarter of this budget is one batch with one event a seco
 _KEYS = Keys()
 
 
-def class_of(event: Made) -> EventClass:
+def class_of(event: WindowEvent) -> EventClass:
     return event[0].kind.event_class
 
 
-def matches(event: Made, limits: dict[str, Any]) -> bool:
+def matches(event: WindowEvent, limits: dict[str, Any]) -> bool:
     return passes(json.loads(event[1]), **limits)
 
 
@@ -109,7 +109,7 @@ class BudgetClients(RuleBasedStateMachine):
         self.now_ms = 0.0
         self.made = 0
         self.log = memory_log(max_age_ms=6_000)
-        self.windows: list[list[Made]] = []
+        self.windows: list[list[WindowEvent]] = []
         self.log.listen(lambda window: self.windows.append(list(zip(window.facets, window.fragments, strict=True))))
         self.projection = followed(self.log)
         frames = FrameCache(self.log.epoch)
@@ -119,7 +119,7 @@ class BudgetClients(RuleBasedStateMachine):
         self.audiences = ClientGroups()
         self.failed: list[Exception] = []
         self.clients: list[Client] = []
-        self.by_text: dict[str, Made] = {}
+        self.by_text: dict[str, WindowEvent] = {}
 
     @initialize(
         events=EVENTS,
@@ -162,7 +162,9 @@ class BudgetClients(RuleBasedStateMachine):
         for name, one, other in events:
             self.made += 1
             values = dict(zip(NAMES[name], (one, other), strict=False))
-            event = made(name, ts=self.made, **({"term": self.made} if name.startswith("Raft") else {}), **values)
+            event = window_event(
+                name, ts=self.made, **({"term": self.made} if name.startswith("Raft") else {}), **values
+            )
             self.by_text[canonical(event[1])] = event
             window.append(event)
         self.log.append(draft(1_000_000 + int(self.now_ms), window))
@@ -437,7 +439,7 @@ class BudgetClients(RuleBasedStateMachine):
         if "position" in message:
             self.check_counts(client, message, [0] * len(TYPES), [])
 
-    def record_event(self, client: Client, event: Made, text: str) -> None:
+    def record_event(self, client: Client, event: WindowEvent, text: str) -> None:
         """Record an event, and check that it is not older than the last one of its key."""
         key = _KEYS[event[0]]
         if key is None:

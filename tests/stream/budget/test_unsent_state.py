@@ -2,9 +2,9 @@
 
 from typing import Any
 
-from tests.stream.budget_case import StreamCase, heats, slots_of
-from tests.stream.conversation import Conversation
-from tests.stream.made import made
+from tests.support.events.decoded import window_event
+from tests.support.stream.budget_case import StreamCase, heats, slots_of
+from tests.support.stream.conversation import Conversation
 from vizd.stream.filter import Filter
 from vizd.stream.position import position_to_text
 from vizd.stream.snapshot import StateRequest
@@ -89,7 +89,7 @@ class SharedStreamTests(StreamCase):
 
     def test_it_does_not_receive_values_again_that_it_has_from_its_previous_filter(self) -> None:
         client, other = self.client(KBPS, by=Filter.of(types=["wal"])), self.client(KBPS)
-        self.window(*heats(SLOTS), made("Wal.Fsync"))
+        self.window(*heats(SLOTS), window_event("Wal.Fsync"))
         self.assertEqual([each["sent"] for each in client.hear_all()], [1])
         other.hear_all()
         client.tell(type="filter")

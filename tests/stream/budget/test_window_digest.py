@@ -4,11 +4,11 @@ import json
 from collections import Counter
 from typing import Any
 
-from hypothesis import given
 from twisted.trial.unittest import SynchronousTestCase
 
-from tests.stream.made import Made, draft, fsyncs, made, window
-from tests.stream.reference import EVENTS, LIMITS, passes
+from tests.support.events.decoded import WindowEvent, draft, fsyncs, window, window_event
+from tests.support.search import given
+from tests.support.stream.reference_filter import EVENTS, LIMITS, passes
 from vizd.eventlog.window import Window
 from vizd.events.catalogue import TYPES, EventClass
 from vizd.state.newest.keys import Keys
@@ -16,7 +16,7 @@ from vizd.stream.budget.conflation import WindowDigest, make_digest
 from vizd.stream.filter import Filter
 
 
-def found(events: list[Made], **limits: Any) -> WindowDigest:
+def found(events: list[WindowEvent], **limits: Any) -> WindowDigest:
     """Return the digest of a window with these events."""
     return make_digest(window(events), Filter.of(**limits).matches, Keys())
 
@@ -30,49 +30,52 @@ class DigestTests(SynchronousTestCase):
     """The digest of one window."""
 
     def test_it_has_all_transitions_and_logs_in_order_of_arrival(self) -> None:
-        events = [made("Swim.Suspect", node=1, ts=1), made("Raft.VoteReq", shard=1, ts=2),
-                  made("Swim.Alive", node=1, ts=3), made("Raft.VoteReq", shard=1, ts=4)]  # fmt: skip
+        events = [window_event("Swim.Suspect", node=1, ts=1), window_event("Raft.VoteReq", shard=1, ts=2),
+                  window_event("Swim.Alive", node=1, ts=3), window_event("Raft.VoteReq", shard=1, ts=4)]  # fmt: skip
         digested = found(events)
         self.assertEqual(digested.transitions, [events[0][1], events[2][1]])
         self.assertEqual(digested.logs, [(1, events[1][1]), (3, events[3][1])])
 
     def test_it_has_only_the_newest_gauge_and_phase_of_a_key(self) -> None:
-        events = [*fsyncs(5, node=1), *fsyncs(5, node=2), made("Compaction.Progress", node=1, pct=5, ts=1),
-                  made("Compaction.Progress", node=1, pct=6, ts=2)]  # fmt: skip
+        events = [*fsyncs(5, node=1), *fsyncs(5, node=2), window_event("Compaction.Progress", node=1, pct=5, ts=1),
+                  window_event("Compaction.Progress", node=1, pct=6, ts=2)]  # fmt: skip
         digested = found(events)
         self.assertEqual(texts(digested.gauges.values()), [events[4][1], events[9][1]])
         self.assertEqual(texts(digested.phases.values()), [events[11][1]])
 
     def test_kinds_that_share_a_key_replace_each_other(self) -> None:
-        start, finish = made("Compaction.Start", node=1, level=2), made("Compaction.Finish", node=1, level=2)
+        start, finish = (
+            window_event("Compaction.Start", node=1, level=2),
+            window_event("Compaction.Finish", node=1, level=2),
+        )
         self.assertEqual(texts(found([start, finish]).phases.values()), [finish[1]])
         self.assertEqual(texts(found([finish, start]).phases.values()), [start[1]])
 
     def test_keys_that_need_more_than_the_facet_are_cut_out_of_the_event(self) -> None:
-        events = [made("SlotHeat", node=1, slot=number % 3, ts=number) for number in range(1, 8)]
+        events = [window_event("SlotHeat", node=1, slot=number % 3, ts=number) for number in range(1, 8)]
         self.assertEqual(texts(found(events).gauges.values()), [event for _, event in events[-3:]])
 
     def test_all_events_that_pass_are_counted(self) -> None:
-        digested = found([*fsyncs(7), made("Swim.Alive"), made("Raft.VoteReq")])
+        digested = found([*fsyncs(7), window_event("Swim.Alive"), window_event("Raft.VoteReq")])
         self.assertEqual((digested.events, list(digested.counts)), (9, [7, 0, 0, 1, 1, 0, 0, 0]))
 
     def test_events_that_do_not_pass_are_left_out_and_not_counted(self) -> None:
-        digested = found([*fsyncs(3, node=1), *fsyncs(4, node=2), made("Swim.Alive", node=1)], nodes=[2])
+        digested = found([*fsyncs(3, node=1), *fsyncs(4, node=2), window_event("Swim.Alive", node=1)], nodes=[2])
         self.assertEqual((digested.events, digested.transitions, len(digested.gauges)), (4, [], 1))
 
     def test_the_place_of_an_event_is_the_number_of_events_before_it(self) -> None:
-        votes = [made("Raft.VoteReq", ts=1), made("Raft.VoteReq", ts=2)]
+        votes = [window_event("Raft.VoteReq", ts=1), window_event("Raft.VoteReq", ts=2)]
         later = Window(7, 2_000, "test", draft(2_000, votes), 1_000)
         self.assertEqual([place for place, _ in make_digest(later, Filter.of().matches, Keys()).logs], [1_000, 1_001])
 
     def test_its_memory_depends_on_the_events_that_it_has(self) -> None:
         self.assertEqual(found(fsyncs(1)).memory_bytes, found(fsyncs(1_000)).memory_bytes)
-        of_votes = found([made("Raft.VoteReq")] * 1_000).memory_bytes
+        of_votes = found([window_event("Raft.VoteReq")] * 1_000).memory_bytes
         self.assertGreater(of_votes, 100 * found(fsyncs(1)).memory_bytes)
 
     @given(EVENTS, LIMITS)
     def test_it_equals_the_result_of_checking_single_events(
-        self, events: list[Made], limits: dict[str, list[Any]]
+        self, events: list[WindowEvent], limits: dict[str, list[Any]]
     ) -> None:
         digested, keys = found(events, **limits), Keys()
         passing = [(at, *each) for at, each in enumerate(events) if passes(json.loads(each[1]), **limits)]

@@ -5,11 +5,10 @@ from typing import Any
 from twisted.internet.task import Clock
 from twisted.trial.unittest import SynchronousTestCase
 
-from tests.insight.rules.test_shard_writes import elected
-from tests.insight.watched import START_MS, Watched
-from tests.state.windows import mark
-from tests.stream.made import made
-from tests.web.wire import Browser
+from tests.support.events.decoded import elected, window_event
+from tests.support.folds.folded_cluster import START_MS, FoldedCluster
+from tests.support.folds.windows import mark
+from tests.support.web.memory_http import Browser
 from vizd.web.admission import Admission
 from vizd.web.endpoints.state import ClusterEndpoint
 from vizd.web.scheduling import ReadScheduler
@@ -18,9 +17,9 @@ from vizd.web.site import Root
 
 class ClusterTests(SynchronousTestCase):
     def setUp(self) -> None:
-        self.watched, self.clock = Watched(), Clock()
+        self.folded, self.clock = FoldedCluster(), Clock()
         self.root = Root(Admission())
-        endpoint = ClusterEndpoint(Admission(), self.watched.insight.statuses, ReadScheduler(self.clock))
+        endpoint = ClusterEndpoint(Admission(), self.folded.insight.statuses, ReadScheduler(self.clock))
         self.root.add_endpoint("/api/cluster", endpoint)
 
     def get(self, query: str = "", status: int = 200) -> Any:
@@ -38,8 +37,8 @@ class ClusterTests(SynchronousTestCase):
         self.assertEqual(self.get(), {"change": 0, "statuses": []})
 
     def test_the_answer_contains_nodes_and_shards(self) -> None:
-        self.watched.connect(1)
-        self.watched.happen([elected(1, 5)])
+        self.folded.connect(1)
+        self.folded.happen([elected(1, 5)])
         node, shard = self.get()["statuses"]
         self.assertEqual(
             node,
@@ -58,10 +57,10 @@ class ClusterTests(SynchronousTestCase):
         )  # fmt: skip
 
     def test_statuses_of_a_time_range_and_after_a_change(self) -> None:
-        self.watched.connect(1)
-        self.watched.happen([elected(1, 5)])
+        self.folded.connect(1)
+        self.folded.happen([elected(1, 5)])
         change = self.get()["change"]
-        self.watched.disconnect(1)
+        self.folded.disconnect(1)
         self.assertEqual(self.states(), [(1, "disconnected"), (7, "unknown")])
         self.assertEqual(self.states(f"to={START_MS + 60}"), [(1, "connected")])
         self.assertEqual(
@@ -72,11 +71,11 @@ class ClusterTests(SynchronousTestCase):
         self.assertEqual(self.states(f"after={change + 2}"), [])
 
     def test_after_a_change_of_another_log_all_statuses_are_returned(self) -> None:
-        self.watched.connect(1, 2)
+        self.folded.connect(1, 2)
         self.assertEqual(self.states("after=1000"), [(1, "connected"), (2, "connected")])
 
     def test_many_statuses_are_sent_in_slices(self) -> None:
-        self.watched.happen([made("Swim.Alive", node=node) for node in range(1, 1_001)], mark(1, events=1_000))
+        self.folded.happen([window_event("Swim.Alive", node=node) for node in range(1, 1_001)], mark(1, events=1_000))
         self.assertEqual(len(self.get()["statuses"]), 1_000)
 
     def test_errors_name_the_parameter(self) -> None:

@@ -3,8 +3,8 @@
 from twisted.internet.task import Clock
 from twisted.trial.unittest import SynchronousTestCase
 
-from tests.state.windows import Windows, mark
-from tests.web.wire import Answer, Browser
+from tests.support.folds.windows import Windows, mark
+from tests.support.web.memory_http import Answer, Browser
 from vizd.eventlog.window import PublisherMark
 from vizd.state.coverage import Coverage
 from vizd.web.admission import Admission

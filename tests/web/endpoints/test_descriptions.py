@@ -12,33 +12,14 @@ import msgpack
 from twisted.trial.unittest import SynchronousTestCase
 from websockets.sync.client import ClientConnection
 
-from tests.events.build import event_of
-from tests.schema.closed import Described
-from tests.schema.test_openapi import VALUES
-from tests.stream.made import said
-from tests.system.process import TIMEOUT_S, Daemon, hear
+from tests.support.events.kinds import NOT_A_NUMBER, WITH_FINDINGS, published
+from tests.support.events.protobuf import event_of
+from tests.support.processes.daemon import TIMEOUT_S, Daemon, hear
+from tests.support.web.schemas import Described
 from vizd.schema.schema import ref
-from vizd.wire.vizd_pb2 import VizEvent
 
 TOKEN = "a-token-of-the-tests"
-WRONGS = [
-    said("Swim.Suspect", ts=1, node=3),
-    said("Raft.LeaderElected", ts=2, shard=9, term=5, node=1),
-    said("Raft.LeaderElected", ts=3, shard=9, term=5, node=2),
-]
-"""Events that cause findings."""
-NOT_A_NUMBER = VizEvent(ts_ms=4)
 NOT_A_NUMBER.cache.name, NOT_A_NUMBER.cache.hit_ratio = "block", float("nan")
-
-
-def published(daemon: Daemon) -> Any:
-    """Return a connected node that has published an event of each kind and some that cause findings."""
-    node = daemon.publisher(7, "seven")
-    whole = [each for each in VALUES if "null" not in json.dumps(each)]
-    node.send([*map(event_of, whole), NOT_A_NUMBER, *map(event_of, WRONGS)])
-    node.send([VizEvent(ts_ms=1)])  # Invalid.
-    node.wait_stored()
-    return node
 
 
 class HttpTests(SynchronousTestCase):
@@ -199,7 +180,7 @@ class WebSocketTests(SynchronousTestCase):
                 ws.send(json.dumps(request))
             self.hear_until(ws, "pong")
             self.assertFalse(self.hear_until(ws, "history_end")["cancelled"])
-            node.send([event_of(event) for event in WRONGS])  # A history of one window would end at once.
+            node.send([event_of(event) for event in WITH_FINDINGS])  # A history of one window would end at once.
             node.wait_stored()
             for request in (
                 {"type": "filter"},
@@ -212,7 +193,7 @@ class WebSocketTests(SynchronousTestCase):
             for wrong in ("no", "[]", "{}", '{"type":"stop"}', '{"type":"filter","nodes":[-1]}'):
                 ws.send(wrong)
                 self.hear_until(ws, "error")
-            node.send([event_of(event) for event in WRONGS])
+            node.send([event_of(event) for event in WITH_FINDINGS])
             node.wait_stored()
             ws.send('{"type":"resume"}')
             self.assertEqual(self.hear_until(ws, "gap")["reason"], "paused")
@@ -223,7 +204,7 @@ class WebSocketTests(SynchronousTestCase):
             self.hear_until(ws, "batch")
         with self.daemon.watch(f"{query}&max_kbps=100&state=false") as ws:
             self.hear(ws)
-            node.send([event_of(event) for event in WRONGS])
+            node.send([event_of(event) for event in WITH_FINDINGS])
             self.hear_until(ws, "batch")
 
     def test_all_json_messages_match_the_document(self) -> None:

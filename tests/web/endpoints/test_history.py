@@ -3,37 +3,21 @@
 import gzip
 import json
 from collections.abc import Callable
-from typing import Any
 
 import msgpack
 from twisted.internet.defer import Deferred
 from twisted.internet.task import Clock
 from twisted.trial.unittest import SynchronousTestCase
 
-from tests.stream.made import draft, fsyncs, made
-from tests.web.wire import Answer, Browser, step
-from vizd.eventlog.memory import MemoryLog
-from vizd.eventlog.window import Page, PageLimits
+from tests.support.eventlog.slow_logs import SlowLog
+from tests.support.events.decoded import draft, fsyncs, window_event
+from tests.support.web.memory_http import Answer, Browser, step
+from vizd.eventlog.window import PageLimits
 from vizd.stream.history import ReadSlots
 from vizd.web.admission import Admission
 from vizd.web.endpoints.history import HistoryEndpoint
 from vizd.web.scheduling import ReadScheduler
 from vizd.web.site import Root, with_gzip
-
-
-class SlowLog(MemoryLog):
-    """A log that counts its reads and can delay them, like a log on a disk."""
-
-    def __init__(self, max_age_ms: int = 3_600_000) -> None:
-        super().__init__("test", max_age_ms, 1 << 30)
-        self.reads = 0
-        self.wait: Deferred[None] | None = None
-
-    async def read_page(self, *arguments: Any) -> Page:
-        self.reads += 1
-        if self.wait is not None:
-            await self.wait
-        return await super().read_page(*arguments)
 
 
 class HistoryEndpointTests(SynchronousTestCase):
@@ -55,7 +39,9 @@ class HistoryEndpointTests(SynchronousTestCase):
     def fill(self, windows: int = 10, events: int = 2) -> None:
         """Append a window every 100 ms, from 1,000 ms on. Every third window is empty."""
         for number in range(windows):
-            content = [] if number % 3 == 2 else [*fsyncs(events - 1, first=number), made("Swim.Alive", node=number)]
+            content = (
+                [] if number % 3 == 2 else [*fsyncs(events - 1, first=number), window_event("Swim.Alive", node=number)]
+            )
             self.log.append(draft(1_000 + 100 * number, content, 100))
 
     def turn(self) -> None:
@@ -299,7 +285,10 @@ class HistoryEndpointTests(SynchronousTestCase):
         self.assertEqual(said["total_events"], 2 * len(starts))
 
     def test_events_are_copied_unchanged_from_the_log(self) -> None:
-        events = [made("Cache", name='sü"ß\n', hit_ratio=0.5), made("Lsm.FlushComplete", bytes=2**64 - 1)]
+        events = [
+            window_event("Cache", name='sü"ß\n', hit_ratio=0.5),
+            window_event("Lsm.FlushComplete", bytes=2**64 - 1),
+        ]
         self.log.append(draft(1_000, events))
         body = self.get().body
         for _, text in events:

@@ -7,12 +7,12 @@ from typing import Any
 from twisted.internet.task import Clock
 from twisted.trial.unittest import SynchronousTestCase
 
-from tests.events.build import event_of
-from tests.incident_file.test_replay import exported
-from tests.logged_cluster import START_MS, LoggedCluster
-from tests.stream.made import fsyncs, said
-from tests.system.process import TIMEOUT_S, Daemon
-from tests.web.wire import Answer, Browser
+from tests.support.events.decoded import event_json, fsyncs
+from tests.support.events.protobuf import event_of
+from tests.support.folds.logged_cluster import START_MS, LoggedCluster
+from tests.support.processes.daemon import TIMEOUT_S, Daemon
+from tests.support.processes.incident_files import exported
+from tests.support.web.memory_http import Answer, Browser
 from vizd.incident_file.reader import IncidentReader
 from vizd.stream.history import ReadSlots
 from vizd.web.admission import Admission
@@ -175,9 +175,9 @@ class DaemonTests(SynchronousTestCase):
         node = daemon.publisher(1, "one")
         self.addCleanup(node.close)
         for events in (
-            [said("Swim.Alive", ts=1, node=1), said("Raft.LeaderElected", ts=1, shard=3, term=1, node=2)],
-            [said("Swim.Confirm", ts=2, node=2)],
-            [said("Cache", ts=3, hit_ratio=0.25)],
+            [event_json("Swim.Alive", ts=1, node=1), event_json("Raft.LeaderElected", ts=1, shard=3, term=1, node=2)],
+            [event_json("Swim.Confirm", ts=2, node=2)],
+            [event_json("Cache", ts=3, hit_ratio=0.25)],
         ):
             node.send(map(event_of, events))
             node.wait_stored()

@@ -6,10 +6,10 @@ from typing import Any
 from twisted.internet.task import Clock
 from twisted.trial.unittest import SynchronousTestCase
 
-from tests.logged_cluster import EPOCH, START_MS, LoggedCluster
-from tests.schema.closed import Described
-from tests.stream.made import made
-from tests.web.wire import Browser
+from tests.support.events.decoded import window_event
+from tests.support.folds.logged_cluster import EPOCH, START_MS, LoggedCluster
+from tests.support.web.memory_http import Browser
+from tests.support.web.schemas import Described
 from vizd.schema.openapi import build_document
 from vizd.schema.schema import ref
 from vizd.stream.position import position_to_text
@@ -172,12 +172,14 @@ class CopiesEndpointTests(IncidentsCase):
     def test_a_node_that_reports_storage_events_of_a_shard_has_a_copy(self) -> None:
         self.cluster.connect(1, 2, 3)
         self.assertEqual(self.copies(), [])
-        self.cluster.happen([made("Wal.Fsync", node=node, owner=shard) for node, shard in ((3, 7), (1, 7), (2, 4))])
+        self.cluster.happen(
+            [window_event("Wal.Fsync", node=node, owner=shard) for node, shard in ((3, 7), (1, 7), (2, 4))]
+        )
         self.assertEqual(self.copies(), [{"shard": 4, "nodes": [2]}, {"shard": 7, "nodes": [1, 3]}])
 
     def test_many_shards(self) -> None:
         self.cluster.connect(1)
         for first in range(0, 1_200, 400):
-            self.cluster.happen([made("Wal.Fsync", node=1, owner=shard) for shard in range(first, first + 400)])
+            self.cluster.happen([window_event("Wal.Fsync", node=1, owner=shard) for shard in range(first, first + 400)])
             self.cluster.wait(1)
         self.assertEqual([each["shard"] for each in self.copies()], list(range(1_200)))

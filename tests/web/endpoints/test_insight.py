@@ -7,10 +7,10 @@ from functools import partial
 from twisted.internet.task import Clock
 from twisted.trial.unittest import SynchronousTestCase
 
-from tests.insight.watched import START_MS, Watched
-from tests.state.windows import mark
-from tests.stream.made import made
-from tests.web.wire import Answer, Browser
+from tests.support.events.decoded import window_event
+from tests.support.folds.folded_cluster import START_MS, FoldedCluster
+from tests.support.folds.windows import mark
+from tests.support.web.memory_http import Answer, Browser
 from vizd.insight.thresholds import parse_thresholds
 from vizd.stream.position import position_from_text, position_to_text
 from vizd.web.admission import Admission
@@ -25,14 +25,14 @@ class InsightEndpointTests(SynchronousTestCase):
     """``GET /api/insight``."""
 
     def setUp(self) -> None:
-        self.serve(Watched())
+        self.serve(FoldedCluster())
 
-    def serve(self, watched: Watched) -> None:
+    def serve(self, folded: FoldedCluster) -> None:
         self.clock = Clock()
-        self.watched = watched
+        self.folded = folded
         admission = Admission()
         position_text = partial(position_to_text, EPOCH)
-        endpoint = InsightEndpoint(admission, watched.insight, position_text, ReadScheduler(self.clock))
+        endpoint = InsightEndpoint(admission, folded.insight, position_text, ReadScheduler(self.clock))
         self.root = Root(admission)
         self.root.add_endpoint("/api/insight", with_gzip(endpoint))
 
@@ -49,13 +49,13 @@ class InsightEndpointTests(SynchronousTestCase):
         self.assertIn("node-silent", said["no_data"])
 
     def test_a_finding_has_the_documented_fields_in_order(self) -> None:
-        self.watched.connect(1, 2)
-        self.watched.happen([made("Swim.Confirm", node=2)], mark(2, connected=False))
+        self.folded.connect(1, 2)
+        self.folded.happen([window_event("Swim.Confirm", node=2)], mark(2, connected=False))
         answer = self.get()
         self.assertEqual(answer.headers["content-type"], "application/json")
         [finding] = answer.json["findings"]
         [position] = finding["positions"]
-        self.assertEqual(position_from_text(EPOCH, position), self.watched.windows_position)
+        self.assertEqual(position_from_text(EPOCH, position), self.folded.windows_position)
         self.assertEqual(
             list(finding.items()),
             [
@@ -73,21 +73,21 @@ class InsightEndpointTests(SynchronousTestCase):
         )
 
     def test_open_findings_come_first_then_the_highest_severity_then_the_newest(self) -> None:
-        self.watched.connect(1)
+        self.folded.connect(1)
         for kind, node in (("Suspect", 2), ("Confirm", 3), ("Suspect", 4), ("Confirm", 5), ("Alive", 3)):
-            self.watched.happen([made(f"Swim.{kind}", node=node)])
+            self.folded.happen([window_event(f"Swim.{kind}", node=node)])
         self.assertEqual([each["subject"]["node"] for each in self.get().json["findings"]], [5, 4, 2, 3])
 
     def test_many_findings_are_sent_in_slices_and_compressed_on_request(self) -> None:
-        self.watched.connect(1)
-        self.watched.happen([made("Swim.Suspect", node=node) for node in range(200)])
+        self.folded.connect(1)
+        self.folded.happen([window_event("Swim.Suspect", node=node) for node in range(200)])
         answer = self.get("whatever=1", accept_encoding="gzip")
         said = json.loads(gzip.decompress(answer.body))
         self.assertEqual((len(said["findings"]), said["truncated"]), (100, True))
         self.assertEqual(len({each["id"] for each in said["findings"]}), 100)
 
     def test_a_disabled_rule_is_not_in_the_answer(self) -> None:
-        self.serve(Watched(parse_thresholds('{"node-dead": {"enabled": false}}')))
+        self.serve(FoldedCluster(parse_thresholds('{"node-dead": {"enabled": false}}')))
         self.assertNotIn("node-dead", self.get().json["no_data"])
-        self.watched.happen([made("Swim.Confirm", node=2)])
+        self.folded.happen([window_event("Swim.Confirm", node=2)])
         self.assertEqual(self.get().json["findings"], [])

@@ -5,7 +5,7 @@ import gzip
 from twisted.internet.task import Clock
 from twisted.trial.unittest import SynchronousTestCase
 
-from tests.web.wire import Answer, Browser
+from tests.support.web.memory_http import Answer, Browser
 from vizd.web.admission import Admission
 from vizd.web.endpoints.status import MetricsEndpoint
 from vizd.web.site import Root, with_gzip

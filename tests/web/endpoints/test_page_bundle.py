@@ -6,7 +6,7 @@ from pathlib import Path
 
 from twisted.trial.unittest import SynchronousTestCase
 
-from bench.programs import program
+from tests.support.programs import program
 from vizd.web.endpoints.page_bundle import bundle_modules, bundle_styles
 
 

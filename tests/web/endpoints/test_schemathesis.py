@@ -8,8 +8,8 @@ from pathlib import Path
 
 from twisted.trial.unittest import SynchronousTestCase
 
-from tests.system.process import Daemon
-from tests.web.endpoints.test_descriptions import published
+from tests.support.events.kinds import published
+from tests.support.processes.daemon import Daemon
 
 SEED = 9
 EXAMPLES = 15

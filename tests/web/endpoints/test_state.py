@@ -10,15 +10,15 @@ from twisted.internet.defer import Deferred
 from twisted.internet.task import Clock
 from twisted.trial.unittest import SynchronousTestCase
 
-from tests.eventlog.test_memory import seal_early
-from tests.state.model import Model
-from tests.state.streams import VALUES, Chronicle, Step, all_of
-from tests.state.windows import mark
-from tests.stream.conversation import Conversation
-from tests.stream.made import fsyncs, made
-from tests.stream.reference import passes
-from tests.web.test_past_states import HOUR_MS, Recorded, busy
-from tests.web.wire import Answer, Browser, step
+from tests.support.eventlog.slow_logs import HOUR_MS, FoldedLog, busy
+from tests.support.eventlog.small_blocks import seal_early
+from tests.support.events.decoded import fsyncs, window_event
+from tests.support.folds.state_model import Model
+from tests.support.folds.strategies import VALUES, Step, WindowWriter, all_of
+from tests.support.folds.windows import mark
+from tests.support.stream.conversation import Conversation
+from tests.support.stream.reference_filter import passes
+from tests.support.web.memory_http import Answer, Browser, step
 from vizd.eventlog.segment import Segment
 from vizd.eventlog.window import PublisherMark, WindowDraft
 from vizd.events.catalogue import KINDS
@@ -42,9 +42,9 @@ class Case(SynchronousTestCase):
         self.patch(Segment, "MAX_AGE_MS", 300)
         self.clock = Clock()
         self.now_ms: int | None = None
-        self.serve(Recorded())
+        self.serve(FoldedLog())
 
-    def serve(self, log: Recorded, empty: Callable[[], Projection] | None = None) -> None:
+    def serve(self, log: FoldedLog, empty: Callable[[], Projection] | None = None) -> None:
         self.log = log
         turns = ReadScheduler(self.clock)
         self.instants = PastStates(log, log.folds.projection, empty or log.folds.new_projection, turns)
@@ -95,7 +95,7 @@ class Case(SynchronousTestCase):
 
 class CurrentStateTests(Case):
     def test_the_answer_is_one_json_object(self) -> None:
-        self.log.add([made("Swim.Alive", node=3), made("Cache", name='sü"ß', hit_ratio=0.5)])
+        self.log.add([window_event("Swim.Alive", node=3), window_event("Cache", name='sü"ß', hit_ratio=0.5)])
         answer = self.get()
         position = position_to_text(b"an epoch", self.log.head)
         self.assertEqual((answer.status, answer.headers["content-type"]), (200, "application/json"))
@@ -184,7 +184,7 @@ class PastStateTests(Case):
         self.assert_gone("at=999", 1_000)
 
     def test_a_time_before_the_log_is_answered_with_410_and_the_oldest_time(self) -> None:
-        self.serve(Recorded(1_500))
+        self.serve(FoldedLog(1_500))
         self.fill(150)
         oldest_ms = self.log.oldest_start_ms
         self.assertGreater(oldest_ms, 2_000)
@@ -197,7 +197,7 @@ class PastStateTests(Case):
         self.assert_gone(f"at={NOW_MS - YEAR_MS}", NOW_MS)
 
     def test_the_oldest_time_in_the_answer_410_is_available_even_if_windows_overlap(self) -> None:
-        self.serve(Recorded(1_500))
+        self.serve(FoldedLog(1_500))
         for number in range(150):
             self.log.append(WindowDraft(1_000 + 50 * number, 53, [], [], ()))
         self.assertGreater(self.log.oldest.seq, 30)
@@ -213,7 +213,7 @@ class PastStateTests(Case):
 
     def test_a_state_that_is_trimmed_during_the_request_is_answered_with_410(self) -> None:
         for headers in ({}, {"Accept-Encoding": "gzip"}):
-            self.serve(Recorded(1_500))
+            self.serve(FoldedLog(1_500))
             self.fill(150)
             browser = self.ask(f"at={self.log.oldest_start_ms + 200}", **headers)
             while self.log.oldest.seq < 150:
@@ -226,7 +226,7 @@ class PastStateTests(Case):
 
     def test_a_past_state_and_the_windows_after_it_give_the_current_state(self) -> None:
         self.fill(55)
-        self.log.add([made("Swim.Leave", node=3)])
+        self.log.add([window_event("Swim.Leave", node=3)])
         for window in self.log.windows[5::9]:
             said = self.state(f"at={window.end_ms}")
             client = Conversation(self.log, position=said["position"])
@@ -243,8 +243,8 @@ class PastStateTests(Case):
 
 class ContentTests(Case):
     def test_the_filter_is_applied_to_the_newest_event_of_each_key(self) -> None:
-        self.log.add([made("Raft.LeaderElected", shard=1, term=1, node=1), made("Swim.Alive", node=1)])
-        self.log.add([made("Raft.LeaderElected", publisher=2, shard=1, term=2, node=2), *fsyncs(1, node=2)])
+        self.log.add([window_event("Raft.LeaderElected", shard=1, term=1, node=1), window_event("Swim.Alive", node=1)])
+        self.log.add([window_event("Raft.LeaderElected", publisher=2, shard=1, term=2, node=2), *fsyncs(1, node=2)])
         self.log.add()
         for at in ("", f"&at={self.log.windows[1].end_ms}"):
             self.assertEqual([each["event"]["type"] for each in self.state(f"nodes=1{at}")["events"]], ["Swim"])
@@ -290,7 +290,10 @@ class ContentTests(Case):
         self.assertTrue(self.state("at=1050&types=shard")["truncated"])
 
     def test_events_are_copied_unchanged_from_the_log(self) -> None:
-        events = [made("Cache", name='sü"ß\n', hit_ratio=0.1), made("Lsm.FlushComplete", bytes=2**64 - 1)]
+        events = [
+            window_event("Cache", name='sü"ß\n', hit_ratio=0.1),
+            window_event("Lsm.FlushComplete", bytes=2**64 - 1),
+        ]
         self.log.add(events)
         self.fill()
         for query in ("", "at=1050"):
@@ -350,7 +353,7 @@ class AnswerTests(Case):
         self.assertEqual((self.instants.pending_count, self.get("at=2000").status), (0, 200))
 
     def test_a_large_state_is_written_in_several_iterations_as_fast_as_the_client_reads(self) -> None:
-        self.log.add([made("SlotHeat", node=1, slot=slot) for slot in range(20_000)])
+        self.log.add([window_event("SlotHeat", node=1, slot=slot) for slot in range(20_000)])
         self.log.add()
         for query in ("", "at=1050"):
             browser, turns, most = self.ask(query), 0, 0
@@ -370,17 +373,17 @@ class AnswerTests(Case):
             self.assertLess(most, 20_000 * 100 / 3)
 
     def test_events_that_are_appended_during_the_answer_are_not_in_it(self) -> None:
-        self.log.add([made("SlotHeat", node=1, slot=slot, heat=1.0) for slot in range(10_000)])
+        self.log.add([window_event("SlotHeat", node=1, slot=slot, heat=1.0) for slot in range(10_000)])
         browser = self.ask()
         step(self.clock)
-        self.log.add([made("SlotHeat", node=1, slot=slot, heat=2.0) for slot in range(10_001)])
+        self.log.add([window_event("SlotHeat", node=1, slot=slot, heat=2.0) for slot in range(10_001)])
         self.clock.advance(0)
         said = browser.heard().json
         heats = [event["event"]["data"]["heat"] for event in said["events"]]
         self.assertEqual((heats, self.seq_of(said)), ([1.0] * 10_000, 1))
 
     def test_a_client_can_disconnect_at_any_time(self) -> None:
-        self.log.add([made("SlotHeat", node=1, slot=slot) for slot in range(10_000)])
+        self.log.add([window_event("SlotHeat", node=1, slot=slot) for slot in range(10_000)])
         self.fill()
         for query in ("", "at=1500"):
             for turns in range(12):
@@ -411,7 +414,7 @@ class ModelTests(Case):
     MAX_AGE_MS = 6_000
 
     def random_steps(self, chance: random.Random, windows: int) -> list[Step]:
-        """Return random steps like ``tests.state.streams.steps``, but more of them."""
+        """Return random steps like ``tests.support.folds.strategies.steps``, but more of them."""
         events = [event for kind in KINDS for event in all_of(kind)]
         steps: list[Step] = []
         for _ in range(windows):
@@ -430,8 +433,8 @@ class ModelTests(Case):
         answered = gone = 0
         for seed in range(12):
             chance = random.Random(seed)
-            self.serve(Recorded(self.MAX_AGE_MS))
-            self.log.add_windows(list(Chronicle().windows(self.random_steps(chance, 250))))
+            self.serve(FoldedLog(self.MAX_AGE_MS))
+            self.log.add_windows(list(WindowWriter().windows(self.random_steps(chance, 250))))
             self.now_ms = max(window.end_ms for window in self.log.windows) + 100
             first_ms, trimmed = self.log.windows[0].start_ms, self.log.windows[: self.log.oldest.seq]
             for _ in range(20):

@@ -11,8 +11,8 @@ from urllib.parse import urljoin
 
 from twisted.trial.unittest import SynchronousTestCase
 
-from tests.system.process import TIMEOUT_S, Daemon
-from tests.web.wire import Answer, Browser
+from tests.support.processes.daemon import TIMEOUT_S, Daemon
+from tests.support.web.memory_http import Answer, Browser
 from vizd.access.rate_limits import RateLimits
 from vizd.web.admission import Admission
 from vizd.web.endpoints.page_bundle import bundle_modules, bundle_styles

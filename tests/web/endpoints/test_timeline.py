@@ -6,9 +6,9 @@ import json
 from twisted.internet.task import Clock
 from twisted.trial.unittest import SynchronousTestCase
 
-from tests.state.windows import Windows, mark
-from tests.stream.made import made
-from tests.web.wire import Answer, Browser, step
+from tests.support.events.decoded import window_event
+from tests.support.folds.windows import Windows, mark
+from tests.support.web.memory_http import Answer, Browser, step
 from vizd.state.coverage import Coverage
 from vizd.state.timeline.fold import Timeline
 from vizd.web.admission import Admission
@@ -32,7 +32,7 @@ class TimelineEndpointTests(SynchronousTestCase):
         )
 
     def fold(self, at_ms: int, nodes: int = 1) -> None:
-        events = [made("Wal.Fsync", node=node, ms=node) for node in range(1, nodes + 1)]
+        events = [window_event("Wal.Fsync", node=node, ms=node) for node in range(1, nodes + 1)]
         window = self.windows.make(at_ms, events, [mark(node) for node in range(1, nodes + 1)])
         self.coverage.fold(window)
         self.timeline.fold(window)

@@ -10,10 +10,11 @@ from twisted.internet.threads import blockingCallFromThread, deferToThread
 from websockets.exceptions import InvalidStatus
 from websockets.sync.client import ClientConnection
 
-from tests.state.windows import mark
-from tests.stream.budget_case import events_of, heats, slots_of, swims
-from tests.stream.made import Made, draft, fsyncs, made
-from tests.web.websocket.test_protocol import TIMEOUT_S, UPGRADE, Case, hear, read_frame
+from tests.support.events.decoded import WindowEvent, draft, fsyncs, window_event
+from tests.support.folds.windows import mark
+from tests.support.processes.daemon import TIMEOUT_S, hear
+from tests.support.stream.budget_case import events_of, heats, slots_of, swims
+from tests.support.web.port_case import UPGRADE, PortCase, read_frame
 from vizd.stream.budget.shared import KEPT_FRAMES
 from vizd.web.websocket import dashboard
 
@@ -21,7 +22,7 @@ reactor: Any = installed_reactor
 THIN = "?json=true&max_kbps=20"
 
 
-class BudgetCase(Case):
+class BudgetCase(PortCase):
     """A log with a fake clock, and clients in threads."""
 
     timeout = 120
@@ -31,7 +32,7 @@ class BudgetCase(Case):
         super().setUp()
         self.patch(dashboard, "INACTIVITY_TIMEOUT_S", 1e9)  # The fake clock leaves no time for pongs.
 
-    def happen(self, *events: Made, pass_ms: int = 50) -> None:
+    def happen(self, *events: WindowEvent, pass_ms: int = 50) -> None:
         """Let time pass and append a window with events of node 1. Called from a thread."""
 
         def append() -> None:
@@ -102,7 +103,7 @@ class BudgetStreamTests(BudgetCase):
         def talk(ws: ClientConnection) -> Any:
             hear(ws)
             self.all_now(ws)
-            self.happen(*fsyncs(30), *swims(2), made("Raft.VoteReq", term=2**40))
+            self.happen(*fsyncs(30), *swims(2), window_event("Raft.VoteReq", term=2**40))
             [batch] = self.until(ws, "batch")
             return batch["sent"], batch["of"], [each["event"]["type"] for each in batch["data"]["events"]]
 
@@ -275,23 +276,23 @@ class FindingMessageTests(BudgetCase):
             self.assertEqual(hear(ws)["type"], "connected")
             at_once = hear(ws)
             self.assertEqual((at_once["type"], at_once["rule"], at_once["open"]), ("finding", "node-dead", True))
-            self.happen(made("Swim.Confirm", node=3))
+            self.happen(window_event("Swim.Confirm", node=3))
             opened = self.until(ws, "finding")[-1]
             self.assertEqual((opened["subject"]["node"], opened["open"], opened["severity"]), (3, True, "critical"))
-            self.happen(made("Swim.Alive", node=2), made("Swim.Alive", node=3))
+            self.happen(window_event("Swim.Alive", node=2), window_event("Swim.Alive", node=3))
             closed = [self.until(ws, "finding")[-1] for _ in range(2)]
             self.assertEqual({each["id"] for each in closed}, {at_once["id"], opened["id"]})
             self.assertEqual([each["open"] for each in closed], [False, False])
 
         for query in ("?json=true&findings=true", "?findings=true", THIN + "&findings=true"):
-            await deferToThread(self.happen, made("Swim.Confirm", node=2))
+            await deferToThread(self.happen, window_event("Swim.Confirm", node=2))
             await self.talk(talk, query)
 
     async def test_findings_are_sent_on_request_only(self) -> None:
         def talk(ws: ClientConnection) -> None:
             hear(ws)
             for node in range(5):
-                self.happen(made("Swim.Confirm", node=node))
+                self.happen(window_event("Swim.Confirm", node=node))
             self.assertEqual({each["type"] for each in self.all_now(ws)}, {"batch"})
 
         await self.talk(talk)

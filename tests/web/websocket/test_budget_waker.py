@@ -2,7 +2,7 @@
 
 from twisted.internet.task import Clock
 
-from tests.stream.budget_case import StreamCase, heats
+from tests.support.stream.budget_case import StreamCase, heats
 from vizd.web.websocket.clients import CHECK_EVERY_S, BudgetWaker
 
 

@@ -5,7 +5,7 @@ from typing import Any
 from twisted.internet.defer import ensureDeferred
 from twisted.trial.unittest import SynchronousTestCase
 
-from tests.web.sockets import House, Person
+from tests.support.web.fake_sockets import FakeSocketClient, FakeSocketServer
 from vizd.stream.groups import Traffic
 from vizd.web.admission import Refused
 from vizd.web.websocket.clients import DRAIN_TIMEOUT_S
@@ -31,107 +31,107 @@ class _Faulty:
 
 
 class CheckRoomTests(SynchronousTestCase):
-    def refusal(self, house: House) -> Refused | None:
+    def refusal(self, server: FakeSocketServer) -> Refused | None:
         try:
-            house.clients.check_capacity()
+            server.clients.check_capacity()
         except Refused as why:
             return why
         return None
 
     def test_clients_above_the_maximum_are_refused(self) -> None:
-        house = House(max_clients=2)
+        server = FakeSocketServer(max_clients=2)
         people = []
         for _ in range(2):
-            self.assertIsNone(self.refusal(house))
-            people.append(Person(house))
-        why = self.refusal(house)
+            self.assertIsNone(self.refusal(server))
+            people.append(FakeSocketClient(server))
+        why = self.refusal(server)
         self.assertEqual((why.status, why.code, why.retry_after_s), (503, "max_clients", 5))
         self.assertIn("--max-clients", why.text)
         people[0].dashboard.on_disconnected(1000, "")
-        self.assertIsNone(self.refusal(house))
+        self.assertIsNone(self.refusal(server))
 
     def test_clients_are_refused_during_the_shutdown(self) -> None:
-        house = House()
-        house.clients.is_accepting = False
-        self.assertEqual((self.refusal(house).status, self.refusal(house).code), (503, "draining"))
+        server = FakeSocketServer()
+        server.clients.is_accepting = False
+        self.assertEqual((self.refusal(server).status, self.refusal(server).code), (503, "draining"))
 
     def test_a_client_that_is_removed_twice_is_counted_once(self) -> None:
-        house = House()
-        person = Person(house)
-        house.clients.remove_client(person.dashboard, 1000)
-        house.clients.remove_client(person.dashboard, 1000)
-        self.assertEqual((len(house.clients), house.clients.closes), (0, {1000: 1}))
+        server = FakeSocketServer()
+        client = FakeSocketClient(server)
+        server.clients.remove_client(client.dashboard, 1000)
+        server.clients.remove_client(client.dashboard, 1000)
+        self.assertEqual((len(server.clients), server.clients.closes), (0, {1000: 1}))
 
 
 class ErrorTests(SynchronousTestCase):
     def test_an_error_in_a_client_closes_only_its_connection(self) -> None:
-        house = House()
+        server = FakeSocketServer()
         faulty = _Faulty()
-        house.clients.add_client(faulty)
-        person = Person(house)
-        house.append()
-        self.assertEqual((person.numbers(), faulty.aborted), ([0], 1))
+        server.clients.add_client(faulty)
+        client = FakeSocketClient(server)
+        server.append()
+        self.assertEqual((client.numbers(), faulty.aborted), ([0], 1))
         self.assertEqual(len(self.flushLoggedErrors(ZeroDivisionError)), 1)
 
     def test_an_error_in_a_client_does_not_stop_the_pings_of_others(self) -> None:
-        house = House()
+        server = FakeSocketServer()
         faulty = _Faulty()
-        house.clients.add_client(faulty)
-        person = Person(house)
-        house.pass_time(45)
-        self.assertEqual(person.socket.did, ["ping", "ping"])
+        server.clients.add_client(faulty)
+        client = FakeSocketClient(server)
+        server.pass_time(45)
+        self.assertEqual(client.socket.did, ["ping", "ping"])
         self.assertGreaterEqual(faulty.aborted, 1)
         self.flushLoggedErrors(ZeroDivisionError)
 
 
 class DrainTests(SynchronousTestCase):
-    def drain(self, house: House) -> list[Any]:
+    def drain(self, server: FakeSocketServer) -> list[Any]:
         done: list[Any] = []
-        ensureDeferred(house.clients.drain()).addBoth(done.append)
+        ensureDeferred(server.clients.drain()).addBoth(done.append)
         return done
 
     def test_it_ends_when_all_clients_are_disconnected(self) -> None:
-        house = House()
-        people = [Person(house) for _ in range(3)]
-        house.append(turn=False)
-        done = self.drain(house)
-        house.clock.advance(0)
-        for person in people:
-            self.assertEqual((done, person.numbers(), person.socket.close_codes), ([], [0], [1001]))
-            person.dashboard.on_disconnected(1001, "")
+        server = FakeSocketServer()
+        people = [FakeSocketClient(server) for _ in range(3)]
+        server.append(turn=False)
+        done = self.drain(server)
+        server.clock.advance(0)
+        for client in people:
+            self.assertEqual((done, client.numbers(), client.socket.close_codes), ([], [0], [1001]))
+            client.dashboard.on_disconnected(1001, "")
         self.assertEqual(done, [None])
-        house.clients.stopService()
-        self.assertEqual(house.clock.getDelayedCalls(), [])
+        server.clients.stopService()
+        self.assertEqual(server.clock.getDelayedCalls(), [])
 
     def test_without_clients_it_ends_immediately(self) -> None:
-        self.assertEqual(self.drain(House()), [None])
+        self.assertEqual(self.drain(FakeSocketServer()), [None])
 
     def test_new_clients_are_refused(self) -> None:
-        house = House()
-        self.drain(house)
-        self.assertRaises(Refused, house.clients.check_capacity)
+        server = FakeSocketServer()
+        self.drain(server)
+        self.assertRaises(Refused, server.clients.check_capacity)
 
     def test_clients_that_do_not_answer_the_close_are_aborted(self) -> None:
-        house = House()
-        polite, stalled, deaf = (Person(house) for _ in range(3))
+        server = FakeSocketServer()
+        polite, stalled, deaf = (FakeSocketClient(server) for _ in range(3))
         stalled.stall()
-        house.append()
-        done = self.drain(house)
-        house.clock.advance(0)
+        server.append()
+        done = self.drain(server)
+        server.clock.advance(0)
         polite.dashboard.on_disconnected(1001, "")
-        house.clock.advance(DRAIN_TIMEOUT_S - 0.01)
-        self.assertEqual([person.socket.did.count("abort") for person in (polite, stalled, deaf)], [0, 0, 0])
-        house.clock.advance(0.01)
-        self.assertEqual([person.socket.did.count("abort") for person in (polite, stalled, deaf)], [0, 1, 1])
-        for person in (stalled, deaf):
-            person.dashboard.on_disconnected(1006, "")
+        server.clock.advance(DRAIN_TIMEOUT_S - 0.01)
+        self.assertEqual([client.socket.did.count("abort") for client in (polite, stalled, deaf)], [0, 0, 0])
+        server.clock.advance(0.01)
+        self.assertEqual([client.socket.did.count("abort") for client in (polite, stalled, deaf)], [0, 1, 1])
+        for client in (stalled, deaf):
+            client.dashboard.on_disconnected(1006, "")
         self.assertEqual(done, [None])
 
     def test_a_client_can_disconnect_while_it_is_being_closed(self) -> None:
-        house = House()
-        people = [Person(house) for _ in range(3)]
-        for person in people:
-            person.socket.close = lambda code, reason, person=person: person.dashboard.on_disconnected(code, reason)
-        done = self.drain(house)
-        house.clock.advance(0)
-        self.assertEqual((done, house.clients.closes), ([None], {1001: 3}))
+        server = FakeSocketServer()
+        people = [FakeSocketClient(server) for _ in range(3)]
+        for client in people:
+            client.socket.close = lambda code, reason, client=client: client.dashboard.on_disconnected(code, reason)
+        done = self.drain(server)
+        server.clock.advance(0)
+        self.assertEqual((done, server.clients.closes), ([None], {1001: 3}))

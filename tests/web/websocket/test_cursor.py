@@ -12,7 +12,8 @@ from twisted.internet.threads import blockingCallFromThread, deferToThread
 from websockets.frames import Frame, Opcode
 from websockets.sync.client import ClientConnection
 
-from tests.web.websocket.test_protocol import TIMEOUT_S, UPGRADE, Case, hear, read_frame
+from tests.support.processes.daemon import TIMEOUT_S, hear
+from tests.support.web.port_case import UPGRADE, PortCase, read_frame
 from vizd.stream.position import position_to_text
 
 reactor: Any = installed_reactor
@@ -24,7 +25,7 @@ def numbers_of(message: Any) -> list[int]:
     return [event["event"]["data"]["kind"]["ms"] for event in events]
 
 
-class ResumeTests(Case):
+class ResumeTests(PortCase):
     """Clients that connect again with their last position."""
 
     max_clients = 600
@@ -99,7 +100,7 @@ class ResumeTests(Case):
         return True
 
 
-class FloodTests(Case):
+class FloodTests(PortCase):
     """Clients that request much and read nothing."""
 
     async def test_the_daemon_does_not_read_from_a_client_that_does_not_read(self) -> None:

@@ -5,10 +5,10 @@ from typing import Any
 from twisted.internet.defer import Deferred
 from twisted.trial.unittest import SynchronousTestCase
 
-from tests.stream.made import draft, made, memory_log
-from tests.web.endpoints.test_history import SlowLog
-from tests.web.sockets import WALL_MS, House, Person
-from tests.web.wire import step
+from tests.support.eventlog.slow_logs import SlowLog
+from tests.support.events.decoded import draft, memory_log, window_event
+from tests.support.web.fake_sockets import WALL_MS, FakeSocketClient, FakeSocketServer
+from tests.support.web.memory_http import step
 from vizd import __version__
 from vizd.eventlog.memory import MemoryLog
 from vizd.eventlog.window import Position
@@ -23,166 +23,166 @@ from vizd.web.websocket import dashboard
 
 class BeginTests(SynchronousTestCase):
     def test_connected_contains_the_range_of_the_log(self) -> None:
-        house = House()
-        house.append()
-        house.append()
-        [connected] = Person(house).heard()
+        server = FakeSocketServer()
+        server.append()
+        server.append()
+        [connected] = FakeSocketClient(server).heard()
         self.assertEqual(
             connected,
             {"type": "connected", "version": __version__, "oldest_timestamp_ms": 1_000, "newest_timestamp_ms": 1_100,
              "server_time_ms": WALL_MS, "coalesce_ms": 50,
-             "position": position_to_text(house.log.epoch, house.log.head)},
+             "position": position_to_text(server.log.epoch, server.log.head)},
         )  # fmt: skip
         self.assertEqual(next(iter(connected)), "type")
 
     def test_the_times_are_null_if_the_log_is_empty(self) -> None:
-        [connected] = Person(House(), MESSAGEPACK).heard()
+        [connected] = FakeSocketClient(FakeSocketServer(), MESSAGEPACK).heard()
         self.assertEqual((connected["oldest_timestamp_ms"], connected["newest_timestamp_ms"]), (None, None))
 
     def test_new_events_follow(self) -> None:
-        house = House()
-        house.append()
-        one, two = Person(house), Person(house, MESSAGEPACK, Filter.of(["swim"]))
-        house.append()
-        self.assertEqual((one.numbers(), len(house.clients)), ([1], 2))
+        server = FakeSocketServer()
+        server.append()
+        one, two = FakeSocketClient(server), FakeSocketClient(server, MESSAGEPACK, Filter.of(["swim"]))
+        server.append()
+        self.assertEqual((one.numbers(), len(server.clients)), ([1], 2))
         self.assertEqual([each["type"] for each in two.heard()], ["connected"])
 
     def test_a_client_that_connects_as_paused_receives_no_live_events_until_it_resumes(self) -> None:
-        house = House()
-        position = position_to_text(house.log.epoch, house.log.head)
-        house.append()
+        server = FakeSocketServer()
+        position = position_to_text(server.log.epoch, server.log.head)
+        server.append()
         for budget in (None, 1_000):
-            person = Person(house, position=position, paused=True, max_kbps=budget)
-            house.append()
-            self.assertEqual([each["type"] for each in person.heard()], ["connected"])
-            person.tell(type="resume", catch_up=True)
-            house.clock.advance(0)
-            self.assertTrue(person.heard())
+            peer = FakeSocketClient(server, position=position, paused=True, max_kbps=budget)
+            server.append()
+            self.assertEqual([each["type"] for each in peer.heard()], ["connected"])
+            peer.tell(type="resume", catch_up=True)
+            server.clock.advance(0)
+            self.assertTrue(peer.heard())
 
     def test_a_client_that_waits_for_the_log_counts_and_is_closed_when_the_daemon_stops(self) -> None:
         log = memory_log()
         log.peer_lag_s = 5.0
-        house = House(log, max_clients=1)
+        server = FakeSocketServer(log, max_clients=1)
         ahead = position_to_text(log.epoch, Position(9, 9, 9_000))
-        person = Person(house, position=ahead)
-        house.append()
-        self.assertEqual((person.heard(), len(house.clients)), ([], 1))
-        self.assertRaises(Refused, house.clients.check_capacity)
-        person.dashboard.drain_and_close()
-        house.pass_time(10)
-        self.assertEqual((person.heard(), person.socket.close_codes), ([], [1001]))
+        peer = FakeSocketClient(server, position=ahead)
+        server.append()
+        self.assertEqual((peer.heard(), len(server.clients)), ([], 1))
+        self.assertRaises(Refused, server.clients.check_capacity)
+        peer.dashboard.drain_and_close()
+        server.pass_time(10)
+        self.assertEqual((peer.heard(), peer.socket.close_codes), ([], [1001]))
 
     def test_connected_is_sent_before_the_first_batch(self) -> None:
-        house = House()
-        person = Person(house)
-        house.append()
-        self.assertEqual([each["type"] for each in person.heard()], ["connected", "batch"])
+        server = FakeSocketServer()
+        peer = FakeSocketClient(server)
+        server.append()
+        self.assertEqual([each["type"] for each in peer.heard()], ["connected", "batch"])
 
 
 class TickTests(SynchronousTestCase):
     def test_windows_that_one_tick_appends_are_one_batch(self) -> None:
-        house = House()
-        person, other = Person(house), Person(house, by=Filter.of(["wal"]))
+        server = FakeSocketServer()
+        peer, other = FakeSocketClient(server), FakeSocketClient(server, by=Filter.of(["wal"]))
         for _ in range(3):
-            house.append(turn=False)
-        house.clock.advance(0)
-        for each in (person, other):
+            server.append(turn=False)
+        server.clock.advance(0)
+        for each in (peer, other):
             [_, batch] = each.heard()
             self.assertEqual(len(batch["data"]["events"]), 3)
             self.assertEqual((batch["data"]["window_start"], batch["data"]["window_end"]), (1_000, 1_150))
 
     def test_clients_with_the_same_request_share_a_frame(self) -> None:
-        house = House()
-        people = [Person(house, by=Filter.of(["wal"])) for _ in range(3)]
-        house.append()
-        self.assertEqual(len({id(person.socket.frames[-1]) for person in people}), 1)
+        server = FakeSocketServer()
+        people = [FakeSocketClient(server, by=Filter.of(["wal"])) for _ in range(3)]
+        server.append()
+        self.assertEqual(len({id(peer.socket.frames[-1]) for peer in people}), 1)
 
 
 class IntervalTests(SynchronousTestCase):
     """``interval_ms``."""
 
     def test_the_windows_of_an_interval_are_one_batch_for_all_clients(self) -> None:
-        house = House()
-        people = [Person(house, interval_ms=250) for _ in range(3)]
-        every_window = Person(house)
+        server = FakeSocketServer()
+        people = [FakeSocketClient(server, interval_ms=250) for _ in range(3)]
+        every_window = FakeSocketClient(server)
         for _ in range(100):
-            house.append()
-            house.clock.advance(0.05)
-        house.clock.advance(0.25)
-        for person in people:
-            batches = [each for each in person.heard() if each["type"] == "batch"]
+            server.append()
+            server.clock.advance(0.05)
+        server.clock.advance(0.25)
+        for peer in people:
+            batches = [each for each in peer.heard() if each["type"] == "batch"]
             self.assertIn(len(batches), range(20, 23))
             numbers = [event["event"]["data"]["kind"]["ms"] for each in batches for event in each["data"]["events"]]
             self.assertEqual(numbers, list(range(100)), "the last ones arrive without another window")
         self.assertEqual(len(every_window.heard()), 101)
-        self.assertEqual(len({id(person.socket.frames[-1]) for person in people}), 1)
+        self.assertEqual(len({id(peer.socket.frames[-1]) for peer in people}), 1)
 
     def test_nothing_is_held_back_when_the_daemon_stops(self) -> None:
-        house = House()
-        person = Person(house, interval_ms=5_000)
+        server = FakeSocketServer()
+        peer = FakeSocketClient(server, interval_ms=5_000)
         for _ in range(3):
-            house.append()
-        person.dashboard.drain_and_close()
-        self.assertEqual((person.numbers(), person.socket.close_codes), ([0, 1, 2], [1001]))
+            server.append()
+        peer.dashboard.drain_and_close()
+        self.assertEqual((peer.numbers(), peer.socket.close_codes), ([0, 1, 2], [1001]))
 
 
 class FullSocketTests(SynchronousTestCase):
     """A client that does not read."""
 
     def test_nothing_is_sent_or_read_while_the_socket_is_full(self) -> None:
-        house = House()
-        person = Person(house)
-        person.stall()
-        self.assertFalse(person.socket.reading)
+        server = FakeSocketServer()
+        peer = FakeSocketClient(server)
+        peer.stall()
+        self.assertFalse(peer.socket.reading)
         for _ in range(3):
-            house.append()
-        self.assertEqual(person.numbers(), [])
-        person.take()
-        self.assertEqual((person.numbers(), person.socket.reading), ([0, 1, 2], True))
+            server.append()
+        self.assertEqual(peer.numbers(), [])
+        peer.take()
+        self.assertEqual((peer.numbers(), peer.socket.reading), ([0, 1, 2], True))
 
     def test_the_events_of_that_time_are_sent_as_one_batch(self) -> None:
-        house = House()
-        person = Person(house)
-        person.stall()
+        server = FakeSocketServer()
+        peer = FakeSocketClient(server)
+        peer.stall()
         for _ in range(100):
-            house.append()
-        person.take()
-        house.clock.advance(0)
-        self.assertEqual([each["type"] for each in person.heard()], ["connected", "batch"])
+            server.append()
+        peer.take()
+        server.clock.advance(0)
+        self.assertEqual([each["type"] for each in peer.heard()], ["connected", "batch"])
 
     def test_a_full_socket_does_not_delay_other_clients(self) -> None:
-        house = House()
-        slow, quick = Person(house), Person(house)
+        server = FakeSocketServer()
+        slow, quick = FakeSocketClient(server), FakeSocketClient(server)
         slow.stall()
-        house.append()
+        server.append()
         self.assertEqual(quick.numbers(), [0])
 
     def test_sending_stops_when_the_socket_is_full_again(self) -> None:
-        house = House()
-        person = Person(house)
-        person.stall()
+        server = FakeSocketServer()
+        peer = FakeSocketClient(server)
+        peer.stall()
         for _ in range(4):
-            house.append(10_000)
-        person.take(2)
-        self.assertEqual(len(person.heard()), 1 + 2)
-        self.assertFalse(person.socket.reading)
-        person.take()
-        self.assertEqual(len(person.heard()), 2)
+            server.append(10_000)
+        peer.take(2)
+        self.assertEqual(len(peer.heard()), 1 + 2)
+        self.assertFalse(peer.socket.reading)
+        peer.take()
+        self.assertEqual(len(peer.heard()), 2)
 
     def test_a_long_backlog_is_sent_in_several_iterations(self) -> None:
-        house = House()
-        person = Person(house)
-        person.tell(type="pause")
+        server = FakeSocketServer()
+        peer = FakeSocketClient(server)
+        peer.tell(type="pause")
         for _ in range(40):
-            house.append(250)
+            server.append(250)
         self.patch(live_module, "CATCH_UP_BYTES", {(True, False): 300_000})
-        person.tell(type="resume", catch_up=True)
-        self.assertEqual(person.numbers(), [], "nothing is read in the iteration of the request")
+        peer.tell(type="resume", catch_up=True)
+        self.assertEqual(peer.numbers(), [], "nothing is read in the iteration of the request")
         numbers: list[int] = []
         turns = 0
         while len(numbers) < 10_000:
-            step(house.clock)
-            new = person.numbers()
+            step(server.clock)
+            new = peer.numbers()
             self.assertLess(len(new), 10_000)
             numbers += new
             turns += 1
@@ -193,279 +193,279 @@ class FullSocketTests(SynchronousTestCase):
         self.patch(dashboard, "MAX_BYTES_PER_ITERATION", 70_000)
         self.patch(groups, "MAX_BYTES_PER_ITERATION", 70_000)
         self.patch(live_module, "MAX_EVENTS", 500)
-        house = House()
-        person = Person(house)
-        person.heard()
+        server = FakeSocketServer()
+        peer = FakeSocketClient(server)
+        peer.heard()
         for _ in range(8):
-            house.append(250, turn=False)
+            server.append(250, turn=False)
         turns = []
         for _ in range(3):
-            step(house.clock)
-            turns.append(len(person.heard()))
+            step(server.clock)
+            turns.append(len(peer.heard()))
         self.assertEqual(turns, [2, 2, 0])
 
     def test_a_client_that_lags_by_more_than_ten_seconds_continues_at_the_head_after_a_gap(self) -> None:
-        house = House()
-        person = Person(house)
-        person.stall()
+        server = FakeSocketServer()
+        peer = FakeSocketClient(server)
+        peer.stall()
         for _ in range(202):
-            house.append()
-        person.take()
-        house.append()
-        _, gap, batch = person.heard()
+            server.append()
+        peer.take()
+        server.append()
+        _, gap, batch = peer.heard()
         self.assertEqual((gap["type"], gap["reason"], gap["windows"]), ("gap", "slow", 202))
         self.assertEqual(len(batch["data"]["events"]), 1)
-        self.assertEqual((person.socket.did, person.socket.reading), ([], True))
+        self.assertEqual((peer.socket.did, peer.socket.reading), ([], True))
 
     def test_a_client_that_reads_just_fast_enough_misses_nothing(self) -> None:
-        house = House()
-        person = Person(house)
-        person.stall()
+        server = FakeSocketServer()
+        peer = FakeSocketClient(server)
+        peer.stall()
         for _ in range(3):
             for _ in range(199):
-                house.append()
-            person.take()
-            house.clock.advance(0)
-            person.stall()
-        self.assertEqual(person.numbers(), list(range(597)))
+                server.append()
+            peer.take()
+            server.clock.advance(0)
+            peer.stall()
+        self.assertEqual(peer.numbers(), list(range(597)))
 
     def test_a_client_can_set_its_maximum_lag(self) -> None:
-        house = House()
-        patient, hasty = Person(house, max_lag_ms=0), Person(house, max_lag_ms=100)
-        for person in (patient, hasty):
-            person.stall()
+        server = FakeSocketServer()
+        patient, hasty = FakeSocketClient(server, max_lag_ms=0), FakeSocketClient(server, max_lag_ms=100)
+        for peer in (patient, hasty):
+            peer.stall()
         for _ in range(300):
-            house.append()
-        for person in (patient, hasty):
-            person.take()
-            house.clock.advance(0)
+            server.append()
+        for peer in (patient, hasty):
+            peer.take()
+            server.clock.advance(0)
         self.assertEqual(patient.numbers(), list(range(300)))
         self.assertEqual([each.get("reason") for each in hasty.heard()], [None, "slow"])
 
     def test_a_client_that_reconnects_continues_after_its_position(self) -> None:
-        house = House()
-        person = Person(house)
-        house.append()
-        position = person.heard()[-1]["position"]
+        server = FakeSocketServer()
+        peer = FakeSocketClient(server)
+        server.append()
+        position = peer.heard()[-1]["position"]
         for _ in range(500):
-            house.append()
-        again = Person(house, position=position)
-        house.clock.advance(0)
+            server.append()
+        again = FakeSocketClient(server, position=position)
+        server.clock.advance(0)
         self.assertEqual(again.numbers(), list(range(1, 501)))
 
     def test_all_clients_that_catch_up_read_one_page_per_iteration_together(self) -> None:
-        house = House()
-        begins = Person(house).heard()[0]["position"]
+        server = FakeSocketServer()
+        begins = FakeSocketClient(server).heard()[0]["position"]
         for _ in range(500):
-            house.append(20)
-        log = house.log
+            server.append(20)
+        log = server.log
         reads: list[int] = []
         read = log.read_page
         self.patch(log, "read_page", lambda position, *rest: reads.append(position.seq) or read(position, *rest))
         # Each filter matches all events but is different, so that no client can use the pages of another.
-        readers = [Person(house, by=Filter.of(nodes=[1, 100 + each]), position=begins) for each in range(20)]
-        live = Person(house)
+        readers = [FakeSocketClient(server, by=Filter.of(nodes=[1, 100 + each]), position=begins) for each in range(20)]
+        live = FakeSocketClient(server)
         live.heard()
-        house.append(turn=False)
+        server.append(turn=False)
         for turn in range(1, 10):
-            step(house.clock)
+            step(server.clock)
             self.assertEqual(len(reads), turn)
         self.assertEqual(len(live.numbers()), 1, "in the first of these iterations")
         self.assertEqual(reads, [0] * 9, "in the order of the requests")
-        house.clock.advance(0)
+        server.clock.advance(0)
         for reader in readers:
             self.assertEqual(reader.numbers(), list(range(10_001)))
 
     def test_clients_with_the_same_request_share_the_pages_that_were_read(self) -> None:
-        house = House()
-        begins = Person(house).heard()[0]["position"]
+        server = FakeSocketServer()
+        begins = FakeSocketClient(server).heard()[0]["position"]
         for _ in range(500):
-            house.append(20)
+            server.append(20)
         reads: list[int] = []
-        read = house.log.read_page
-        self.patch(house.log, "read_page", lambda position, *rest: reads.append(position.seq) or read(position, *rest))
-        readers = [Person(house, position=begins) for _ in range(20)]
-        house.clock.advance(0)
+        read = server.log.read_page
+        self.patch(server.log, "read_page", lambda position, *rest: reads.append(position.seq) or read(position, *rest))
+        readers = [FakeSocketClient(server, position=begins) for _ in range(20)]
+        server.clock.advance(0)
         for reader in readers:
             self.assertEqual(reader.numbers(), list(range(10_000)))
         self.assertEqual(len(set(reads)), len(reads), "nothing is read twice")
 
     def test_a_client_can_disconnect_while_it_waits_for_a_read(self) -> None:
-        house = House()
-        begins = Person(house).heard()[0]["position"]
+        server = FakeSocketServer()
+        begins = FakeSocketClient(server).heard()[0]["position"]
         for _ in range(500):
-            house.append()
-        person = Person(house, position=begins)
-        person.dashboard.on_disconnected(1006, "")
-        house.clock.advance(0)
-        self.assertEqual([each["type"] for each in person.heard()], ["connected"])
+            server.append()
+        peer = FakeSocketClient(server, position=begins)
+        peer.dashboard.on_disconnected(1006, "")
+        server.clock.advance(0)
+        self.assertEqual([each["type"] for each in peer.heard()], ["connected"])
 
     def test_a_slow_client_stays_connected_while_it_acknowledges_bytes(self) -> None:
-        house = House()
-        person = Person(house)
-        person.stall()
+        server = FakeSocketServer()
+        peer = FakeSocketClient(server)
+        peer.stall()
         for number in range(5):
-            house.pass_time(40)
-            person.socket.taken = number
-        self.assertEqual(person.socket.close_codes, [])
-        house.pass_time(62)
-        self.assertEqual(person.socket.close_codes, [4008])
+            server.pass_time(40)
+            peer.socket.taken = number
+        self.assertEqual(peer.socket.close_codes, [])
+        server.pass_time(62)
+        self.assertEqual(peer.socket.close_codes, [4008])
 
 
 class KeepAliveTests(SynchronousTestCase):
     """Pings and timeouts."""
 
     def setUp(self) -> None:
-        self.house = House()
-        self.person = Person(self.house)
+        self.server = FakeSocketServer()
+        self.peer = FakeSocketClient(self.server)
 
     def pings(self, seconds: int) -> int:
-        before = self.person.socket.did.count("ping")
-        self.house.pass_time(seconds)
-        return self.person.socket.did.count("ping") - before
+        before = self.peer.socket.did.count("ping")
+        self.server.pass_time(seconds)
+        return self.peer.socket.did.count("ping") - before
 
     def test_a_ping_is_sent_every_twenty_seconds(self) -> None:
         counts = []
         for _ in range(6):
             counts.append(self.pings(20))
-            self.person.dashboard.record_activity()
+            self.peer.dashboard.record_activity()
         self.assertEqual(counts, [1] * 6)
 
     def test_a_client_that_sends_nothing_for_sixty_seconds_is_closed_with_4008(self) -> None:
-        self.house.pass_time(60)
-        self.assertEqual(self.person.socket.close_codes, [])
-        self.house.pass_time(1)
-        [(code, reason)] = [each for each in self.person.socket.did if each != "ping"]
+        self.server.pass_time(60)
+        self.assertEqual(self.peer.socket.close_codes, [])
+        self.server.pass_time(1)
+        [(code, reason)] = [each for each in self.peer.socket.did if each != "ping"]
         self.assertEqual((code, "60" in reason), (4008, True))
         self.assertEqual(self.pings(40), 0)
 
     def test_pongs_and_all_messages_keep_the_connection_open(self) -> None:
         for sign in (
-            self.person.dashboard.record_activity,
-            lambda: self.person.tell(type="ping"),
-            lambda: self.person.tell(x=1),
+            self.peer.dashboard.record_activity,
+            lambda: self.peer.tell(type="ping"),
+            lambda: self.peer.tell(x=1),
         ):
             for _ in range(3):
-                self.house.pass_time(50)
+                self.server.pass_time(50)
                 sign()
-        self.assertEqual(self.person.socket.close_codes, [])
+        self.assertEqual(self.peer.socket.close_codes, [])
 
     def test_a_client_that_reads_nothing_for_sixty_seconds_is_closed_with_4008(self) -> None:
-        self.house.pass_time(30)
-        self.person.dashboard.record_activity()
-        self.person.stall()
-        self.house.pass_time(60)
-        self.assertEqual(self.person.socket.close_codes, [])
-        self.house.pass_time(1)
-        [(code, reason)] = [each for each in self.person.socket.did if each != "ping"]
+        self.server.pass_time(30)
+        self.peer.dashboard.record_activity()
+        self.peer.stall()
+        self.server.pass_time(60)
+        self.assertEqual(self.peer.socket.close_codes, [])
+        self.server.pass_time(1)
+        [(code, reason)] = [each for each in self.peer.socket.did if each != "ping"]
         self.assertEqual((code, "60" in reason), (4008, True))
 
     def test_the_timeout_starts_again_when_the_socket_is_drained(self) -> None:
-        self.house.pass_time(30)
-        self.person.stall()
-        self.house.pass_time(55)
-        self.person.take()
-        self.house.pass_time(59)
-        self.assertEqual(self.person.socket.close_codes, [])
-        self.house.pass_time(2)
-        self.assertEqual(self.person.socket.close_codes, [4008])
+        self.server.pass_time(30)
+        self.peer.stall()
+        self.server.pass_time(55)
+        self.peer.take()
+        self.server.pass_time(59)
+        self.assertEqual(self.peer.socket.close_codes, [])
+        self.server.pass_time(2)
+        self.assertEqual(self.peer.socket.close_codes, [4008])
 
     def test_a_full_socket_is_not_pinged(self) -> None:
-        self.person.stall()
+        self.peer.stall()
         self.assertEqual(self.pings(50), 0)
 
 
 class HistoryTests(SynchronousTestCase):
-    def fill(self, log: MemoryLog, windows: int = 600) -> House:
-        house = House(log)
+    def fill(self, log: MemoryLog, windows: int = 600) -> FakeSocketServer:
+        server = FakeSocketServer(log)
         for _ in range(windows):
-            house.append()
-        return house
+            server.append()
+        return server
 
     def test_a_history_is_read_page_by_page_and_ends_with_history_end(self) -> None:
         log = SlowLog()
-        house = self.fill(log)
-        person = Person(house)
-        person.tell(type="history", from_ms=0, to_ms=10**12)
-        self.assertEqual(len(person.heard()), 1, "nothing is read in the iteration of the request")
-        house.clock.advance(0)
-        heard = person.heard()
+        server = self.fill(log)
+        peer = FakeSocketClient(server)
+        peer.tell(type="history", from_ms=0, to_ms=10**12)
+        self.assertEqual(len(peer.heard()), 1, "nothing is read in the iteration of the request")
+        server.clock.advance(0)
+        heard = peer.heard()
         self.assertEqual((len(heard), heard[-1]["type"], heard[-1]["batches"]), (601, "history_end", 600))
         self.assertGreaterEqual(log.reads, 3)
-        self.assertEqual(house.slots.taken, 0)
+        self.assertEqual(server.slots.taken, 0)
 
     def test_live_batches_are_sent_during_a_history(self) -> None:
-        house = self.fill(memory_log())
-        person = Person(house)
-        person.tell(type="history", from_ms=0, to_ms=10**12)
-        person.heard()
-        step(house.clock)
-        house.append(turn=False)
+        server = self.fill(memory_log())
+        peer = FakeSocketClient(server)
+        peer.tell(type="history", from_ms=0, to_ms=10**12)
+        peer.heard()
+        step(server.clock)
+        server.append(turn=False)
         for _ in range(3):
-            step(house.clock)
-        heard = person.heard()
+            step(server.clock)
+        heard = peer.heard()
         live = [at for at, each in enumerate(heard) if each["type"] == "batch" and "history" not in each]
         self.assertEqual(len(live), 1)
-        house.clock.advance(0)
-        self.assertEqual((heard + person.heard())[-1]["type"], "history_end")
+        server.clock.advance(0)
+        self.assertEqual((heard + peer.heard())[-1]["type"], "history_end")
         self.assertLess(live[0], 599)
 
     def test_nothing_is_read_while_the_socket_is_full(self) -> None:
         log = SlowLog()
-        house = self.fill(log)
-        person = Person(house)
-        person.socket.room = 10
-        person.tell(type="history", from_ms=0, to_ms=10**12)
-        house.clock.advance(0)
-        house.pass_time(30)
-        self.assertEqual((len(person.heard()), log.reads), (11, 1))
-        person.take()
-        house.clock.advance(0)
-        self.assertEqual(person.heard()[-1]["type"], "history_end")
+        server = self.fill(log)
+        peer = FakeSocketClient(server)
+        peer.socket.room = 10
+        peer.tell(type="history", from_ms=0, to_ms=10**12)
+        server.clock.advance(0)
+        server.pass_time(30)
+        self.assertEqual((len(peer.heard()), log.reads), (11, 1))
+        peer.take()
+        server.clock.advance(0)
+        self.assertEqual(peer.heard()[-1]["type"], "history_end")
 
     def test_a_history_with_a_speed_is_paced(self) -> None:
-        house = self.fill(memory_log(), 4)
-        person = Person(house)
-        person.tell(type="history", from_ms=0, to_ms=10**12, speed=0.05)
-        house.clock.advance(0)
-        self.assertEqual(len(person.heard()), 2)
-        house.clock.advance(0.999)
-        self.assertEqual(len(person.heard()), 0)
-        house.clock.advance(0.001)
-        self.assertEqual(len(person.heard()), 1)
-        house.clock.advance(1)
-        house.clock.advance(1)
-        self.assertEqual([each["type"] for each in person.heard()], ["batch", "batch", "history_end"])
+        server = self.fill(memory_log(), 4)
+        peer = FakeSocketClient(server)
+        peer.tell(type="history", from_ms=0, to_ms=10**12, speed=0.05)
+        server.clock.advance(0)
+        self.assertEqual(len(peer.heard()), 2)
+        server.clock.advance(0.999)
+        self.assertEqual(len(peer.heard()), 0)
+        server.clock.advance(0.001)
+        self.assertEqual(len(peer.heard()), 1)
+        server.clock.advance(1)
+        server.clock.advance(1)
+        self.assertEqual([each["type"] for each in peer.heard()], ["batch", "batch", "history_end"])
 
     def test_a_page_of_a_cancelled_history_does_not_affect_the_live_stream(self) -> None:
         log = SlowLog()
-        house = self.fill(log, 10)
-        person, other = Person(house), Person(house)
+        server = self.fill(log, 10)
+        peer, other = FakeSocketClient(server), FakeSocketClient(server)
         log.wait = Deferred()
-        person.tell(type="history", from_ms=1_000, to_ms=1_200)
-        house.clock.advance(0)
-        person.tell(type="history_cancel")
-        house.append()
+        peer.tell(type="history", from_ms=1_000, to_ms=1_200)
+        server.clock.advance(0)
+        peer.tell(type="history_cancel")
+        server.append()
         wait, log.wait = log.wait, None
         wait.callback(None)
-        house.clock.advance(0)
-        house.append()
-        house.append()
-        for each in (person, other):
+        server.clock.advance(0)
+        server.append()
+        server.append()
+        for each in (peer, other):
             self.assertEqual(each.numbers(), [10, 11, 12])
 
     def test_a_page_of_a_cancelled_history_is_not_used_for_the_next_history(self) -> None:
         log = SlowLog()
-        house = self.fill(log, 10)
-        person = Person(house)
+        server = self.fill(log, 10)
+        peer = FakeSocketClient(server)
         log.wait = Deferred()
-        person.tell(type="history", from_ms=1_000, to_ms=1_200)
-        house.clock.advance(0)
-        person.tell(type="history", from_ms=1_300, to_ms=1_500)
+        peer.tell(type="history", from_ms=1_000, to_ms=1_200)
+        server.clock.advance(0)
+        peer.tell(type="history", from_ms=1_300, to_ms=1_500)
         wait, log.wait = log.wait, None
         wait.callback(None)
-        house.clock.advance(0)
-        heard = [each for each in person.heard() if each["type"] in ("batch", "history_end")]
+        server.clock.advance(0)
+        heard = [each for each in peer.heard() if each["type"] in ("batch", "history_end")]
         self.assertEqual(
             [each.get("cancelled", each.get("data", {}).get("window_start")) for each in heard],
             [True, 1_300, 1_350, 1_400, 1_450, False],
@@ -473,186 +473,188 @@ class HistoryTests(SynchronousTestCase):
 
     def test_a_read_error_closes_with_1011_and_is_logged(self) -> None:
         log = SlowLog()
-        house = self.fill(log, 10)
-        person = Person(house)
+        server = self.fill(log, 10)
+        peer = FakeSocketClient(server)
         log.wait = Deferred()
-        person.tell(type="history", from_ms=0, to_ms=10**12)
-        house.clock.advance(0)
+        peer.tell(type="history", from_ms=0, to_ms=10**12)
+        server.clock.advance(0)
         log.wait.errback(OSError("the disk is gone"))
-        self.assertEqual(person.socket.close_codes, [1011])
+        self.assertEqual(peer.socket.close_codes, [1011])
         self.assertEqual(len(self.flushLoggedErrors(OSError)), 1)
 
     def test_the_state_for_a_history_does_not_delay_the_live_stream(self) -> None:
         log = SlowLog()
-        house = self.fill(log, 10)
-        person = Person(house)
+        server = self.fill(log, 10)
+        peer = FakeSocketClient(server)
         log.wait = Deferred()
-        person.tell(type="history", from_ms=1_200, to_ms=1_300, state=True)
-        house.clock.advance(0)
-        self.assertEqual(house.around.past_states.pending_count, 1)
-        person.heard()
-        person.tell(type="filter", types=["wal"], state=True)
-        step(house.clock)
-        house.append()
-        self.assertEqual(["snapshot" in each for each in person.heard()], [True, False])
-        self.assertEqual(house.around.past_states.pending_count, 1, "the state for the history is still being computed")
+        peer.tell(type="history", from_ms=1_200, to_ms=1_300, state=True)
+        server.clock.advance(0)
+        self.assertEqual(server.around.past_states.pending_count, 1)
+        peer.heard()
+        peer.tell(type="filter", types=["wal"], state=True)
+        step(server.clock)
+        server.append()
+        self.assertEqual(["snapshot" in each for each in peer.heard()], [True, False])
+        self.assertEqual(
+            server.around.past_states.pending_count, 1, "the state for the history is still being computed"
+        )
 
     def test_no_state_is_computed_for_a_disconnected_client_or_a_cancelled_history(self) -> None:
         log = SlowLog()
-        house = self.fill(log, 10)
+        server = self.fill(log, 10)
         log.wait = Deferred()
-        person, other = Person(house), Person(house)
-        for each in (person, other):
+        peer, other = FakeSocketClient(server), FakeSocketClient(server)
+        for each in (peer, other):
             each.tell(type="history", from_ms=1_200, to_ms=1_300, state=True)
-        house.clock.advance(0)
-        self.assertEqual(house.around.past_states.pending_count, 2)
-        person.dashboard.on_disconnected(1006, "")
+        server.clock.advance(0)
+        self.assertEqual(server.around.past_states.pending_count, 2)
+        peer.dashboard.on_disconnected(1006, "")
         other.tell(type="history_cancel")
-        self.assertEqual(house.around.past_states.pending_count, 0)
+        self.assertEqual(server.around.past_states.pending_count, 0)
 
     def test_a_client_that_disconnects_during_a_history_releases_its_slot(self) -> None:
         for speed in ({}, {"speed": 0.1}):
             log = SlowLog()
-            house = self.fill(log, 10)
-            person = Person(house)
+            server = self.fill(log, 10)
+            peer = FakeSocketClient(server)
             log.wait = Deferred()
-            person.tell(type="history", from_ms=0, to_ms=10**12, **speed)
-            house.clock.advance(0)
-            person.dashboard.on_disconnected(1006, "")
-            self.assertEqual((house.slots.taken, len(house.clients)), (0, 0))
+            peer.tell(type="history", from_ms=0, to_ms=10**12, **speed)
+            server.clock.advance(0)
+            peer.dashboard.on_disconnected(1006, "")
+            self.assertEqual((server.slots.taken, len(server.clients)), (0, 0))
             log.wait.callback(None)
-            house.clock.advance(0)
-            self.assertEqual((house.slots.taken, len(person.heard())), (0, 1))
-            house.clients.stopService()
-            self.assertEqual(house.clock.getDelayedCalls(), [])
+            server.clock.advance(0)
+            self.assertEqual((server.slots.taken, len(peer.heard())), (0, 1))
+            server.clients.stopService()
+            self.assertEqual(server.clock.getDelayedCalls(), [])
 
 
 class FinishTests(SynchronousTestCase):
     """The shutdown of the daemon."""
 
-    def finish(self, person: Person) -> list[Any]:
+    def finish(self, peer: FakeSocketClient) -> list[Any]:
         done: list[Any] = []
-        person.dashboard.drain_and_close().addCallback(done.append)
+        peer.dashboard.drain_and_close().addCallback(done.append)
         return done
 
     def test_the_remaining_events_are_sent_before_the_close_with_1001(self) -> None:
-        house = House()
-        person = Person(house)
+        server = FakeSocketServer()
+        peer = FakeSocketClient(server)
         for _ in range(3):
-            house.append(turn=False)
-        done = self.finish(person)
-        house.clock.advance(0)
-        self.assertEqual((person.numbers(), person.socket.close_codes, done), ([0, 1, 2], [1001], []))
-        person.dashboard.on_disconnected(1001, "")
+            server.append(turn=False)
+        done = self.finish(peer)
+        server.clock.advance(0)
+        self.assertEqual((peer.numbers(), peer.socket.close_codes, done), ([0, 1, 2], [1001], []))
+        peer.dashboard.on_disconnected(1001, "")
         self.assertEqual(done, [None])
 
     def test_a_client_with_a_full_socket_receives_the_rest_when_it_reads_again(self) -> None:
-        house = House()
-        person = Person(house)
-        person.stall()
-        house.append()
-        self.finish(person)
-        self.assertEqual(person.socket.close_codes, [])
-        person.take()
-        house.clock.advance(0)
-        self.assertEqual((person.numbers(), person.socket.close_codes), ([0], [1001]))
+        server = FakeSocketServer()
+        peer = FakeSocketClient(server)
+        peer.stall()
+        server.append()
+        self.finish(peer)
+        self.assertEqual(peer.socket.close_codes, [])
+        peer.take()
+        server.clock.advance(0)
+        self.assertEqual((peer.numbers(), peer.socket.close_codes), ([0], [1001]))
 
     def test_a_long_backlog_is_sent_completely(self) -> None:
         self.patch(dashboard, "MAX_BYTES_PER_ITERATION", 50_000)
-        house = House()
-        person = Person(house)
-        person.tell(type="pause")
+        server = FakeSocketServer()
+        peer = FakeSocketClient(server)
+        peer.tell(type="pause")
         for _ in range(30):
-            house.append(1_000)
-        person.tell(type="resume", catch_up=True)
-        self.finish(person)
-        house.clock.advance(0)
-        self.assertEqual((len(person.numbers()), person.socket.close_codes), (30_000, [1001]))
+            server.append(1_000)
+        peer.tell(type="resume", catch_up=True)
+        self.finish(peer)
+        server.clock.advance(0)
+        self.assertEqual((len(peer.numbers()), peer.socket.close_codes), (30_000, [1001]))
 
     def test_a_paused_client_is_closed_immediately(self) -> None:
-        house = House()
-        person = Person(house)
-        person.tell(type="pause")
-        house.append()
-        self.finish(person)
-        self.assertEqual((person.numbers(), person.socket.close_codes), ([], [1001]))
+        server = FakeSocketServer()
+        peer = FakeSocketClient(server)
+        peer.tell(type="pause")
+        server.append()
+        self.finish(peer)
+        self.assertEqual((peer.numbers(), peer.socket.close_codes), ([], [1001]))
 
     def test_a_history_ends_as_cancelled(self) -> None:
         for speed in ({"speed": 0.001}, {}):
-            house = House()
+            server = FakeSocketServer()
             for _ in range(500):
-                house.append()
-            person = Person(house)
-            person.tell(type="history", from_ms=0, to_ms=10**12, **speed)
-            step(house.clock)
-            self.finish(person)
-            house.clock.advance(0)
-            end = person.heard()[-1]
+                server.append()
+            peer = FakeSocketClient(server)
+            peer.tell(type="history", from_ms=0, to_ms=10**12, **speed)
+            step(server.clock)
+            self.finish(peer)
+            server.clock.advance(0)
+            end = peer.heard()[-1]
             self.assertEqual((end["type"], end["cancelled"]), ("history_end", True))
-            self.assertEqual((person.socket.close_codes, house.slots.taken), ([1001], 0))
+            self.assertEqual((peer.socket.close_codes, server.slots.taken), ([1001], 0))
 
     def test_finish_waits_for_a_connection_that_is_already_closing(self) -> None:
-        house = House()
-        person = Person(house)
-        house.pass_time(61)
-        done = self.finish(person)
-        self.assertEqual((person.socket.close_codes, done), ([4008], []))
-        person.dashboard.on_disconnected(4008, "")
+        server = FakeSocketServer()
+        peer = FakeSocketClient(server)
+        server.pass_time(61)
+        done = self.finish(peer)
+        self.assertEqual((peer.socket.close_codes, done), ([4008], []))
+        peer.dashboard.on_disconnected(4008, "")
         self.assertEqual(done, [None])
 
     def test_nothing_is_sent_or_scheduled_after_the_end_of_the_connection(self) -> None:
-        house = House()
-        person = Person(house)
-        person.tell(type="history", from_ms=0, to_ms=10**12)
-        person.dashboard.on_disconnected(1000, "bye")
-        person.heard()
-        house.append()
-        person.dashboard.on_socket_drained()
-        person.tell(type="ping")
-        house.clients.stopService()
-        self.assertEqual((person.heard(), house.clock.getDelayedCalls()), ([], []))
+        server = FakeSocketServer()
+        peer = FakeSocketClient(server)
+        peer.tell(type="history", from_ms=0, to_ms=10**12)
+        peer.dashboard.on_disconnected(1000, "bye")
+        peer.heard()
+        server.append()
+        peer.dashboard.on_socket_drained()
+        peer.tell(type="ping")
+        server.clients.stopService()
+        self.assertEqual((peer.heard(), server.clock.getDelayedCalls()), ([], []))
 
 
 class MixedTests(SynchronousTestCase):
     def test_a_batch_that_cannot_be_encoded_ends_the_connection_instead_of_being_skipped(self) -> None:
-        house = House()
-        in_group, alone = Person(house, MESSAGEPACK), Person(house, MESSAGEPACK)
+        server = FakeSocketServer()
+        in_group, alone = FakeSocketClient(server, MESSAGEPACK), FakeSocketClient(server, MESSAGEPACK)
         alone.stall()
-        facet, text = made("Wal.Fsync")
-        house.log.append(draft(1_000, [(facet, text[:-1])]))
-        house.clock.advance(0)
+        facet, text = window_event("Wal.Fsync")
+        server.log.append(draft(1_000, [(facet, text[:-1])]))
+        server.clock.advance(0)
         alone.take()
-        house.append()
+        server.append()
         for client in (in_group, alone):
             self.assertEqual((client.numbers(), client.socket.did), ([], ["abort"]))
         self.assertEqual(len(self.flushLoggedErrors()), 2)
 
     def test_windows_whose_events_were_joined_are_sent_in_messagepack(self) -> None:
-        house = House()
-        client = Person(house, MESSAGEPACK, interval_ms=2_000)
+        server = FakeSocketServer()
+        client = FakeSocketClient(server, MESSAGEPACK, interval_ms=2_000)
         for _ in range(30):
-            house.append(2)
-        house.pass_time(2)
+            server.append(2)
+        server.pass_time(2)
         self.assertEqual(client.numbers(), list(range(60)))
 
     def test_a_malformed_message_is_answered_with_an_error_and_the_stream_continues(self) -> None:
-        house = House()
-        person = Person(house)
-        person.dashboard.on_message(b"\xff\x00", True)
-        house.append()
-        self.assertEqual([each["type"] for each in person.heard()], ["connected", "error", "batch"])
-        self.assertEqual(person.socket.did, [])
+        server = FakeSocketServer()
+        peer = FakeSocketClient(server)
+        peer.dashboard.on_message(b"\xff\x00", True)
+        server.append()
+        self.assertEqual([each["type"] for each in peer.heard()], ["connected", "error", "batch"])
+        self.assertEqual(peer.socket.did, [])
 
     def test_the_traffic_includes_disconnected_clients(self) -> None:
-        house = House()
-        one, two = Person(house), Person(house, by=Filter.of(["swim"]))
-        house.append(3)
-        house.log.append(draft(2_000, [made("Swim.Alive")]))
-        house.clock.advance(0)
-        before = house.clients.total_traffic()
+        server = FakeSocketServer()
+        one, two = FakeSocketClient(server), FakeSocketClient(server, by=Filter.of(["swim"]))
+        server.append(3)
+        server.log.append(draft(2_000, [window_event("Swim.Alive")]))
+        server.clock.advance(0)
+        before = server.clients.total_traffic()
         self.assertEqual((before.batches, before.events), (3, 5))
         self.assertEqual(before.sent["json"].frames, 5, "including a connected message for each")
         one.dashboard.on_disconnected(1000, "")
         two.dashboard.on_disconnected(1006, "")
-        self.assertEqual(house.clients.total_traffic(), before)
-        self.assertEqual(house.clients.closes, {1000: 1, 1006: 1})
+        self.assertEqual(server.clients.total_traffic(), before)
+        self.assertEqual(server.clients.closes, {1000: 1, 1006: 1})

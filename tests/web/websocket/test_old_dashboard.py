@@ -5,8 +5,8 @@ from typing import Any
 
 from twisted.trial.unittest import SynchronousTestCase
 
-from tests.stream.made import Made, draft, made
-from tests.web.sockets import House, Person
+from tests.support.events.decoded import WindowEvent, draft, window_event
+from tests.support.web.fake_sockets import FakeSocketClient, FakeSocketServer
 from vizd.stream.snapshot import StateRequest
 
 
@@ -38,51 +38,51 @@ class OldDashboard:
 
 class OldDashboardTests(SynchronousTestCase):
     def setUp(self) -> None:
-        self.house = House()
+        self.server = FakeSocketServer()
         self.dashboard = OldDashboard()
 
-    def append(self, *events: Made) -> None:
-        self.house.log.append(draft(self.house.log.head.end_ms or 1_000, events))
-        self.house.clock.advance(0.05)
+    def append(self, *events: WindowEvent) -> None:
+        self.server.log.append(draft(self.server.log.head.end_ms or 1_000, events))
+        self.server.clock.advance(0.05)
 
     def elect(self, shard: int, term: int) -> None:
-        self.append(made("Raft.LeaderElected", shard=shard, term=term, node=1, ts=term))
+        self.append(window_event("Raft.LeaderElected", shard=shard, term=term, node=1, ts=term))
 
-    def connect(self, **options: Any) -> Person:
-        person = Person(self.house, **options)
-        self.house.clock.pump([0.01] * 5)
-        self.dashboard.receive(person.heard())
-        return person
+    def connect(self, **options: Any) -> FakeSocketClient:
+        client = FakeSocketClient(self.server, **options)
+        self.server.clock.pump([0.01] * 5)
+        self.dashboard.receive(client.heard())
+        return client
 
     def test_it_ends_with_the_newest_value_of_a_node_that_has_several_engines(self) -> None:
         for number, owner in enumerate((3, 1, 2), 1):
-            self.append(made("Lsm.WritePressureUpdate", owner=owner, node=1, ratio=number / 4, ts=number))
+            self.append(window_event("Lsm.WritePressureUpdate", owner=owner, node=1, ratio=number / 4, ts=number))
         self.connect(state=StateRequest.NEWEST)
         self.assertEqual(self.dashboard.pressure, {1: 0.75})
 
     def test_with_state_once_it_counts_no_election_twice_after_a_gap(self) -> None:
         for state, counts in ((StateRequest.NEWEST, {1: 2, 2: 2}), (StateRequest.ONCE, {1: 1, 2: 2})):
             self.dashboard = OldDashboard()
-            self.house = House()
+            self.server = FakeSocketServer()
             self.elect(1, 1)
             self.elect(2, 1)
-            person = self.connect(state=state, max_lag_ms=100)
-            person.stall()
+            client = self.connect(state=state, max_lag_ms=100)
+            client.stall()
             self.elect(2, 2)
             for _ in range(10):
                 self.append()
-            person.take()
-            self.house.clock.pump([0.01] * 5)
-            heard = person.heard()
+            client.take()
+            self.server.clock.pump([0.01] * 5)
+            heard = client.heard()
             self.assertEqual([each["type"] for each in heard], ["gap", "batch"], json.dumps(heard))
             self.dashboard.receive(heard)
             self.assertEqual(self.dashboard.elections, counts, state)
 
     def test_with_an_interval_it_receives_few_messages(self) -> None:
-        person = self.connect(state=StateRequest.ONCE, interval_ms=500)
+        client = self.connect(state=StateRequest.ONCE, interval_ms=500)
         for term in range(1, 41):
             self.elect(1, term)
-        self.house.clock.advance(0.5)
-        self.dashboard.receive(person.heard())
+        self.server.clock.advance(0.5)
+        self.dashboard.receive(client.heard())
         self.assertEqual(self.dashboard.elections, {1: 40})
         self.assertLessEqual(self.dashboard.batches, 6)

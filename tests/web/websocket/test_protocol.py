@@ -2,133 +2,24 @@
 
 import contextlib
 import json
-import socket
-from collections.abc import Callable, Iterator
+import threading
+from collections.abc import Iterator
 from typing import Any
 
 import msgpack
 from twisted.internet import reactor
 from twisted.internet.defer import Deferred
-from twisted.internet.task import Clock, deferLater
+from twisted.internet.task import deferLater
 from twisted.internet.threads import blockingCallFromThread, deferToThread
-from twisted.trial.unittest import TestCase
 from websockets.exceptions import ConnectionClosed, InvalidStatus
 from websockets.frames import Frame, Opcode
 from websockets.sync.client import ClientConnection, connect
 
-from tests.stream.made import draft, followed, fsyncs, memory_log, updates_of
-from vizd.state.newest.projection import Projection
-from vizd.stream.budget.shared import ConflatedStreams, ConflationSource
-from vizd.stream.frames import FrameCache
-from vizd.stream.history import ReadSlots
-from vizd.web.admission import Admission
-from vizd.web.http_channel import SPARE_CONNECTIONS
-from vizd.web.past_states import PastStates
-from vizd.web.scheduling import ReadScheduler
-from vizd.web.site import Root, make_site
+from tests.support.events.decoded import fsyncs
+from tests.support.processes.daemon import TIMEOUT_S, hear
+from tests.support.web.port_case import UPGRADE, PortCase, Secured, read_frame
 from vizd.web.websocket import protocol
-from vizd.web.websocket.clients import Clients
-from vizd.web.websocket.dashboard import DaemonServices
-from vizd.web.websocket.protocol import MAX_CLIENT_MESSAGE_BYTES, SUBPROTOCOL, EventsEndpoint
-
-TIMEOUT_S = 60
-
-
-class Case(TestCase):
-    """The HTTP port of a daemon, on a free port. Its timeouts use a fake clock."""
-
-    timeout = 120
-    max_clients = 3
-    scheme = "ws"
-
-    def setUp(self) -> None:
-        self.clock = Clock()
-        self.log = memory_log()
-        self.projection = followed(self.log)
-        turns = ReadScheduler(reactor)
-        frames = FrameCache(self.log.epoch)
-        updates = updates_of(self.log, frames)
-        self.clients = Clients(self.log, self.max_clients, reactor, self.clock.seconds, updates.change_count)
-        self.admission = Admission()
-        around = DaemonServices(
-            self.log,
-            frames,
-            ConflatedStreams(ConflationSource(self.log, frames, self.projection.view, self.projection.is_newest)),
-            ReadSlots(),
-            turns,
-            PastStates(self.log, self.projection, lambda: Projection(3_600_000), turns),
-            updates,
-            self.clients,
-            reactor,
-            self.clock.seconds,
-            lambda: 1_765_000_000_000,
-            50,
-        )
-        root = Root(self.admission)
-        root.add_endpoint("/ws/events", EventsEndpoint(self.admission, around))
-        listening = reactor.listenTCP(
-            0, self.factory(make_site(root, reactor, self.admission.refusals, self.room)), interface="127.0.0.1"
-        )
-        self.addCleanup(self.close, listening)
-        self.port = listening.getHost().port
-        self.clients.startService()
-
-    def factory(self, site: Any) -> Any:
-        """Return the factory of the connections."""
-        return site
-
-    def dial(self, receive_buffer_bytes: int | None = None) -> socket.socket:
-        """Return a new connection."""
-        raw = socket.socket()
-        raw.settimeout(TIMEOUT_S)
-        if receive_buffer_bytes is not None:
-            raw.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, receive_buffer_bytes)
-        raw.connect(("127.0.0.1", self.port))
-        return raw
-
-    def room(self) -> int:
-        return SPARE_CONNECTIONS + self.max_clients - len(self.clients)
-
-    async def close(self, listening: Any) -> None:
-        await self.clients.drain()
-        self.clients.stopService()
-        await listening.stopListening()
-        for call in reactor.getDelayedCalls():
-            if "_notify_bucket" in str(call):  # Autobahn does not cancel its timeout for a close that was aborted.
-                call.cancel()
-
-    def client(self, query: str = "", **options: Any) -> Any:
-        options = {
-            "max_size": None,
-            "open_timeout": TIMEOUT_S,
-            "close_timeout": TIMEOUT_S,
-            "ping_interval": None,
-        } | options
-        if "state=" not in query:
-            query += f"{'&' if query else '?'}state=false"
-        return connect(f"{self.scheme}://127.0.0.1:{self.port}/ws/events{query}", **options)
-
-    async def talk(self, talk: Callable[[ClientConnection], Any], query: str = "?json=true", **options: Any) -> Any:
-        """Run ``talk`` with a client in a thread."""
-
-        def run() -> Any:
-            with self.client(query, **options) as ws:
-                return talk(ws)
-
-        return await deferToThread(run)
-
-    def append(self, first: int = 0, count: int = 1) -> None:
-        """Append a window. Can be called from any thread."""
-        reactor.callFromThread(self._append, first, count)
-
-    def _append(self, first: int, count: int) -> None:
-        self.log.append(draft(self.log.head.end_ms or 1_000, fsyncs(count, first=first)))
-
-
-def hear(ws: ClientConnection) -> Any:
-    """Return the next message, decoded."""
-    payload = ws.recv(TIMEOUT_S)
-    return msgpack.unpackb(payload) if isinstance(payload, bytes) else json.loads(payload)
+from vizd.web.websocket.protocol import MAX_CLIENT_MESSAGE_BYTES, SUBPROTOCOL
 
 
 def close_of(ws: ClientConnection) -> tuple[int, str]:
@@ -145,7 +36,7 @@ def send_raw(ws: ClientConnection, opcode: Opcode, data: bytes, fin: bool = True
     ws.socket.sendall(Frame(opcode, data, fin).serialize(mask=True))
 
 
-class StreamTests(Case):
+class StreamTests(PortCase):
     """Messages in both encodings and both directions."""
 
     async def test_json_is_text(self) -> None:
@@ -259,7 +150,7 @@ class StreamTests(Case):
         self.assertEqual((len(self.clients), dict(self.clients.closes)), (0, {4321: 1}))
 
 
-class LimitTests(Case):
+class LimitTests(PortCase):
     """Messages and frames that close the connection."""
 
     async def test_64_kib_are_accepted_and_one_byte_more_closes_with_1009(self) -> None:
@@ -327,13 +218,6 @@ class LimitTests(Case):
         self.assertEqual(await deferToThread(talk), [Opcode.TEXT, Opcode.CLOSE])
 
 
-UPGRADE = (
-    b"GET /ws/events?json=true&state=false HTTP/1.1\r\nHost: 127.0.0.1:%d\r\n"
-    b"Upgrade: websocket\r\nConnection: Upgrade\r\n"
-    b"Sec-WebSocket-Key: dGhlIHNhbXBsZSBub25jZQ==\r\nSec-WebSocket-Version: 13\r\n\r\n"
-)
-
-
 def skip_head(received: Any) -> None:
     """Skip the status and headers of an answer. Raise EOFError if they do not end."""
     while (line := received.readline()) != b"\r\n":
@@ -341,18 +225,7 @@ def skip_head(received: Any) -> None:
             raise EOFError
 
 
-def read_frame(received: Any) -> tuple[int, bytes]:
-    """Return opcode and payload of an unmasked frame. Raise EOFError if there is none."""
-    head = received.read(2)
-    if len(head) < 2:
-        raise EOFError
-    length = head[1] & 127
-    if length >= 126:
-        length = int.from_bytes(received.read(2 if length == 126 else 8), "big")
-    return head[0] & 15, received.read(length)
-
-
-class AdmissionTests(Case):
+class AdmissionTests(PortCase):
     """Connections that are refused before the upgrade."""
 
     def refusal(self, query: str = "", **options: Any) -> Iterator[Any]:
@@ -437,7 +310,7 @@ class AdmissionTests(Case):
         self.assertEqual(await deferToThread(run, whole), (b"101", None))
 
 
-class FlowTests(Case):
+class FlowTests(PortCase):
     """Clients that stall or are silent."""
 
     async def test_a_client_that_stalls_receives_everything_afterwards(self) -> None:
@@ -522,7 +395,7 @@ class FlowTests(Case):
         self.assertEqual(dict(self.clients.closes), {1001: 1})
 
 
-class DeafTests(Case):
+class DeafTests(PortCase):
     """A client that does not answer the close."""
 
     def setUp(self) -> None:
@@ -547,3 +420,38 @@ class DeafTests(Case):
         while len(self.clients):
             await deferLater(reactor, 0)
         self.assertEqual(dict(self.clients.closes), {4008: 1})
+
+
+class TlsStreamTests(Secured, StreamTests):
+    """The same tests with TLS."""
+
+
+class TlsFlowTests(Secured, FlowTests):
+    """The same tests with TLS, and one for a client that stalls."""
+
+    async def test_a_client_that_stalls_receives_every_event_in_order_afterwards(self) -> None:
+        stalled: Deferred[None] = Deferred()
+        go_on = threading.Event()
+
+        def talk() -> list[int]:
+            with self.client("?json=true&max_lag_ms=0", max_queue=1) as ws:
+                hear(ws)
+                reactor.callFromThread(stalled.callback, None)
+                go_on.wait(TIMEOUT_S)
+                numbers: list[int] = []
+                while len(numbers) < 400 * 500:
+                    message = hear(ws)
+                    numbers += [each["event"]["data"]["kind"]["ms"] for each in message["data"]["events"]]
+                return numbers
+
+        talking = deferToThread(talk)
+        await stalled
+        for number in range(400):
+            self._append(500 * number, 500)
+            await deferLater(reactor, 0)
+        go_on.set()
+        self.assertEqual(await talking, list(range(400 * 500)))
+
+
+class TlsDeafTests(Secured, DeafTests):
+    """The same tests with TLS."""

@@ -18,14 +18,15 @@ from twisted.internet.threads import blockingCallFromThread, deferToThread
 from twisted.trial.unittest import SynchronousTestCase
 from websockets.sync.client import ClientConnection
 
-from tests.eventlog.test_memory import seal_early
-from tests.state.model import Model
-from tests.stream.conversation import Conversation, append
-from tests.stream.made import Made, followed, fsyncs, made, memory_log
-from tests.stream.reference import passes
-from tests.web.test_past_states import HOUR_MS, Recorded
-from tests.web.websocket import test_protocol as test_websocket
-from tests.web.websocket.test_protocol import TIMEOUT_S, hear
+from tests.support.eventlog.slow_logs import HOUR_MS, FoldedLog
+from tests.support.eventlog.small_blocks import seal_early
+from tests.support.events.decoded import WindowEvent, followed, fsyncs, memory_log, window_event
+from tests.support.folds.state_model import Model
+from tests.support.processes.daemon import TIMEOUT_S, hear
+from tests.support.stream.conversation import Conversation, append
+from tests.support.stream.reference_filter import passes
+from tests.support.web import port_case
+from tests.support.web.port_case import PortCase
 from vizd.eventlog.keyframe import Keyframe
 from vizd.eventlog.segment import Segment
 from vizd.eventlog.window import Position
@@ -88,25 +89,25 @@ def text(event: Any) -> bytes:
     return json.dumps(event, ensure_ascii=False, separators=(",", ":")).encode()
 
 
-def happening(chance: random.Random, number: int) -> list[Made]:
+def happening(chance: random.Random, number: int) -> list[WindowEvent]:
     """Return events of a cluster without restarts for one window. The last one passes all filters."""
     ts = 1_000 + number
     events = [
-        made("Raft.LeaderElected", shard=chance.randrange(4), term=max(1, number // 3 - chance.randrange(4)),
+        window_event("Raft.LeaderElected", shard=chance.randrange(4), term=max(1, number // 3 - chance.randrange(4)),
              node=chance.randrange(1, 4), ts=ts),
-        made("Swim.Suspect", node=chance.randrange(5), ts=ts),
-        made("Shard.Cutover", shard=chance.randrange(4), ts=ts),
-        made("Compaction.Start", node=1, level=chance.randrange(7), ts=ts),
-        made("Compaction.Progress", node=1, level=chance.randrange(7), pct=50, ts=ts),
-        made("Cache", name=chance.choice(['"', "ü", "a/b", ""]), hit_ratio=0.1, ts=ts),
-        made("Wal.SegmentRoll", node=1, ts=ts),
-        *(made("SlotHeat", node=2, owner=chance.randrange(3), slot=chance.randrange(50), heat=0.25, ts=ts)
+        window_event("Swim.Suspect", node=chance.randrange(5), ts=ts),
+        window_event("Shard.Cutover", shard=chance.randrange(4), ts=ts),
+        window_event("Compaction.Start", node=1, level=chance.randrange(7), ts=ts),
+        window_event("Compaction.Progress", node=1, level=chance.randrange(7), pct=50, ts=ts),
+        window_event("Cache", name=chance.choice(['"', "ü", "a/b", ""]), hit_ratio=0.1, ts=ts),
+        window_event("Wal.SegmentRoll", node=1, ts=ts),
+        *(window_event("SlotHeat", node=2, owner=chance.randrange(3), slot=chance.randrange(50), heat=0.25, ts=ts)
           for _ in range(4)),
     ]  # fmt: skip
-    return [*chance.sample(events, 6), made("Swim.Alive", node=1, ts=ts)]
+    return [*chance.sample(events, 6), window_event("Swim.Alive", node=1, ts=ts)]
 
 
-class Case(test_websocket.Case):
+class Case(PortCase):
     """A log with short segments that keeps all windows."""
 
     max_clients = 20
@@ -116,12 +117,12 @@ class Case(test_websocket.Case):
         seal_early(self.patch)
         self.patch(Segment, "MAX_AGE_MS", 300)
         self.recorded = self.make_log()
-        self.patch(test_websocket, "memory_log", lambda: self.recorded)
+        self.patch(port_case, "memory_log", lambda: self.recorded)
         self.chance = random.Random(1)
         super().setUp()
 
-    def make_log(self) -> Recorded:
-        return Recorded(HOUR_MS, self.max_bytes)
+    def make_log(self) -> FoldedLog:
+        return FoldedLog(HOUR_MS, self.max_bytes)
 
     # Called in the reactor.
 
@@ -131,7 +132,7 @@ class Case(test_websocket.Case):
 
     def heat(self, keys: int, heat: float = 0.5) -> None:
         """Append a window with this number of keys."""
-        self.recorded.add([made("SlotHeat", node=9, slot=slot, heat=heat) for slot in range(keys)])
+        self.recorded.add([window_event("SlotHeat", node=9, slot=slot, heat=heat) for slot in range(keys)])
 
     async def while_windows_come(self, count: int, client: "Deferred[Any]") -> Any:
         """Append windows continuously until the log has ``count`` of them, and return the result of ``client``."""
@@ -244,7 +245,7 @@ class BeginTests(Case):
             self.assertEqual(pong["type"], "pong")
 
         await check("?json=true&state=true")
-        self.recorded.add([made("Wal.SegmentRoll", node=1)])
+        self.recorded.add([window_event("Wal.SegmentRoll", node=1)])
         await check("?json=true&state=all")
         self.recorded.add(fsyncs(5))
         await check("?state=true&types=raft")
@@ -282,8 +283,8 @@ class SizeTests(Case):
     def fill(self) -> None:
         self.heat(7_000)
         self.recorded.add([
-            *(made("Swim.Alive", node=node) for node in range(30)),
-            *(made("Lsm.FlushStart", node=node) for node in range(1, 21)),
+            *(window_event("Swim.Alive", node=node) for node in range(30)),
+            *(window_event("Lsm.FlushStart", node=node) for node in range(1, 21)),
         ])  # fmt: skip
 
     def snapshot(self, ws: ClientConnection) -> list[Any]:
@@ -353,10 +354,10 @@ class BoundedTests(Case):
     """A state that exceeds the limits of the daemon."""
 
     def setUp(self) -> None:
-        self.patch(test_websocket, "followed", self.follow)
+        self.patch(port_case, "followed", self.follow)
         super().setUp()
 
-    def follow(self, log: Recorded) -> Projection:
+    def follow(self, log: FoldedLog) -> Projection:
         projection = Projection(HOUR_MS, max_keys=2_500)
         log.listen(projection.fold)
         return projection
@@ -517,7 +518,7 @@ class GapTests(Case):
         self.assertEqual(([each["reason"] for each in screen.gaps], screen.snapshots), (["restart"], []))
 
 
-class Held(Recorded):
+class Held(FoldedLog):
     """A log whose keyframes are not available until ``hold`` fires."""
 
     hold: "Deferred[None] | None" = None
@@ -533,7 +534,7 @@ class TrimmedAgainTests(Case):
 
     max_bytes = 150_000
 
-    def make_log(self) -> Recorded:
+    def make_log(self) -> FoldedLog:
         self.held = Held(HOUR_MS, self.max_bytes)
         return self.held
 

@@ -5,16 +5,16 @@ from typing import Any
 
 from twisted.trial.unittest import SynchronousTestCase
 
-from tests.state.windows import mark
-from tests.stream.made import draft, made
-from tests.web.sockets import House, Person
+from tests.support.events.decoded import draft, window_event
+from tests.support.folds.windows import mark
+from tests.support.web.fake_sockets import FakeSocketClient, FakeSocketServer
 from vizd.stream.filter import Filter
 from vizd.web.websocket.dashboard import Dashboard
 
 
 class GroupTests(SynchronousTestCase):
     def setUp(self) -> None:
-        self.house = House()
+        self.server = FakeSocketServer()
         self.woken = Counter[Dashboard]()
         wake = Dashboard.wake
 
@@ -24,35 +24,35 @@ class GroupTests(SynchronousTestCase):
 
         self.patch(Dashboard, "wake", counted)
 
-    def people(self) -> list[Person]:
+    def people(self) -> list[FakeSocketClient]:
         """Return clients with different options. All but the last one receive incidents."""
         options: list[dict[str, Any]] = [{"incidents": True}, {"incidents": True, "findings": True}] * 2
         options += [{"incidents": True, "max_kbps": 150}, {"incidents": True, "by": Filter.of(["swim"])}, {}]
-        people = [Person(self.house, **each) for each in options]
+        people = [FakeSocketClient(self.server, **each) for each in options]
         for _ in range(3):
-            self.house.append()
-        for person in people:
-            person.heard()
+            self.server.append()
+        for client in people:
+            client.heard()
         self.woken.clear()
         return people
 
     def happen(self, kind: str, node: int) -> None:
-        events = [made(f"Swim.{kind}", node=node)]
-        self.house.log.append(draft(self.house.log.head.end_ms or 0, events, marks=[mark(1, events=1)]))
-        self.house.clock.advance(0)
+        events = [window_event(f"Swim.{kind}", node=node)]
+        self.server.log.append(draft(self.server.log.head.end_ms or 0, events, marks=[mark(1, events=1)]))
+        self.server.clock.advance(0)
 
     def test_clients_are_not_woken_individually_without_an_update(self) -> None:
         people = self.people()
         for _ in range(10):
-            self.house.append()
+            self.server.append()
         self.assertEqual(self.woken, {})
-        for person in (*people[:4], people[-1]):
-            self.assertEqual(person.numbers(), list(range(3, 13)))
+        for client in (*people[:4], people[-1]):
+            self.assertEqual(client.numbers(), list(range(3, 13)))
 
     def test_an_update_is_sent_to_each_client_that_has_requested_it_and_no_event_is_missing(self) -> None:
         people = self.people()
         self.happen("Confirm", 2)
-        heard = [[each["type"] for each in person.heard()] for person in people]
+        heard = [[each["type"] for each in client.heard()] for client in people]
         self.assertEqual(heard[0], ["summary", "incident", "batch"])
         self.assertEqual(heard[1], ["summary", "incident", "finding", "batch"])
         self.assertEqual(heard[2:], [*heard[:2], heard[0], heard[0], ["batch"]])
@@ -61,15 +61,15 @@ class GroupTests(SynchronousTestCase):
     def test_clients_return_to_their_group_after_an_update(self) -> None:
         people = self.people()
         self.happen("Confirm", 2)
-        for person in people:
-            person.heard()
-        self.house.append()
+        for client in people:
+            client.heard()
+        self.server.append()
         self.woken.clear()
         for _ in range(5):
-            self.house.append()
+            self.server.append()
         self.assertEqual(self.woken, {})
-        for person in people[:4]:
-            self.assertEqual(person.numbers(), list(range(3, 9)))
+        for client in people[:4]:
+            self.assertEqual(client.numbers(), list(range(3, 9)))
 
     def test_equal_clients_receive_the_same_frames(self) -> None:
         people = self.people()
@@ -79,14 +79,14 @@ class GroupTests(SynchronousTestCase):
         )
 
     def test_a_client_that_does_not_read_receives_the_newest_version_later(self) -> None:
-        person, _ = self.people()[:2]
-        person.stall()
+        client, _ = self.people()[:2]
+        client.stall()
         for kind in ("Confirm", "Alive"):
             self.happen(kind, 2)
             for _ in range(800):
-                self.house.append(0)
-        person.take()
-        incidents = [each for each in person.heard() if each["type"] == "incident"]
+                self.server.append(0)
+        client.take()
+        incidents = [each for each in client.heard() if each["type"] == "incident"]
         self.assertEqual([each["open"] for each in incidents], [False])
 
     def test_a_client_that_disconnects_is_not_woken_again(self) -> None:

@@ -1,0 +1,1 @@
+"""What tests share. Tests import this package and never each other. Benchmarks may import it too."""

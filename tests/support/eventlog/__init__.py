@@ -1,0 +1,1 @@
+"""Logs for tests, and what every log must do."""

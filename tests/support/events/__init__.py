@@ -1,0 +1,1 @@
+"""Events for tests, in each of their forms."""

@@ -1,0 +1,1 @@
+"""Windows for the folds, and models of what the folds compute."""

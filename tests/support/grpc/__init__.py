@@ -1,0 +1,1 @@
+"""Both ends of a gRPC connection, in the process of the test."""

@@ -1,0 +1,1 @@
+"""Browsers, and data for the page."""

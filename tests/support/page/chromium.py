@@ -1,0 +1,133 @@
+"""Headless Chromium, driven over WebDriver, for tests that open the page as an operator does.
+
+It needs Debian's ``chromium`` and ``chromium-driver``, or other builds of one version on the path. All tests of a
+process share one browser, and each page has its own tab.
+"""
+
+import atexit
+import base64
+import functools
+import os
+import tempfile
+from pathlib import Path
+from typing import Any
+
+from selenium import webdriver
+from selenium.webdriver.chrome.service import Service
+from selenium.webdriver.remote.webelement import WebElement
+
+from tests.support.page.content import NOTE_FIRST_DATA, PageContent
+from tests.support.programs import program
+
+__all__ = ["Page", "open_page"]
+
+_HEADLESS_SHELL = Path("/usr/lib/chromium/chromium-headless-shell")
+"""Debian's Chromium without its user interface, which needs much less CPU time. The script of this name on the path
+would leave the browser running at the end."""
+_FLAGS = (
+    "--headless=new",
+    *(["--no-sandbox"] if os.geteuid() == 0 else []),  # Chromium does not start as root with its sandbox.
+    "--disable-gpu",
+    "--disable-dev-shm-usage",
+    "--hide-scrollbars",
+    "--disable-extensions",
+    "--disable-features=SpareRendererForSitePerProcess,PreloadTopChromeWebUI",  # Processes that no test uses.
+    # The browser must connect to the daemon only.
+    "--disable-quic",
+    "--no-first-run",
+    "--disable-background-networking",
+    "--disable-component-update",
+    "--disable-sync",
+    "--disable-default-apps",
+)
+
+
+@functools.cache
+def _driver() -> webdriver.Chrome:
+    """Start the browser that all tests share. It ends with this process."""
+    options = webdriver.ChromeOptions()
+    # With both paths given, selenium does not search for or download anything.
+    if _HEADLESS_SHELL.exists():
+        options.binary_location = str(_HEADLESS_SHELL)
+        options.set_capability("browserName", "chrome-headless-shell")
+    else:
+        options.binary_location = program("chromium")
+    service = Service(program("chromedriver"))
+    profile = tempfile.TemporaryDirectory(prefix="vizd-chromium-")
+    atexit.register(profile.cleanup)
+    for flag in (*_FLAGS, f"--user-data-dir={profile.name}"):
+        options.add_argument(flag)
+    options.set_capability("goog:loggingPrefs", {"browser": "ALL"})
+    driver = webdriver.Chrome(options=options, service=service)
+    atexit.register(driver.quit)
+    return driver
+
+
+class Page(PageContent):
+    """A browser tab. Only one is open at a time.
+
+    :ivar driver: the WebDriver, for actions that have no method here.
+    """
+
+    def __init__(self, width: int, height: int, scheme: str) -> None:
+        self.driver = _driver()
+        self._home = self.driver.window_handles[0]
+        self.driver.switch_to.new_window("tab")
+        self.resize(width, height)
+        self.command("Emulation.setEmulatedMedia", features=[{"name": "prefers-color-scheme", "value": scheme}])
+        self.command("Emulation.setTimezoneOverride", timezoneId="UTC")
+        self.command("Page.addScriptToEvaluateOnNewDocument", source=NOTE_FIRST_DATA)
+        self.driver.get_log("browser")  # Discard the messages of earlier tabs.
+
+    def command(self, name: str, **parameters: Any) -> Any:
+        """Call a method of the DevTools protocol."""
+        return self.driver.execute_cdp_cmd(name, parameters)
+
+    def resize(self, width: int, height: int) -> None:
+        """Set the size of the viewport in CSS pixels. Below a width of 720 it is that of a phone."""
+        self.command(
+            "Emulation.setDeviceMetricsOverride", width=width, height=height, deviceScaleFactor=1, mobile=width < 720
+        )
+
+    def visit(self, url: str) -> None:
+        """Open ``url`` and wait until the document and its modules are loaded."""
+        self.driver.get(url)
+
+    def run(self, script: str, *arguments: Any) -> Any:
+        """See ``PageContent``."""
+        return self.driver.execute_script(script, *arguments)
+
+    def find(self, selector: str) -> list[WebElement]:
+        """Return all elements that match, in document order."""
+        return self.driver.find_elements("css selector", selector)
+
+    def press(self, *keys: str) -> None:
+        """See ``PageContent``."""
+        webdriver.ActionChains(self.driver).send_keys(*keys).perform()
+
+    def complaints(self) -> list[str]:
+        """See ``PageContent``."""
+        return [
+            f"{each['source']}: {each['message']}"
+            for each in self.driver.get_log("browser")
+            if each["level"] == "SEVERE" or each["source"] == "security"
+        ]
+
+    def picture(self) -> bytes:
+        """See ``PageContent``."""
+        return base64.b64decode(self.command("Page.captureScreenshot", format="png")["data"])
+
+    def close(self) -> None:
+        """See ``PageContent``."""
+        self.driver.close()
+        self.driver.switch_to.window(self._home)
+
+
+def open_page(url: str, width: int = 1440, height: int = 900, scheme: str = "dark") -> Page:
+    """Open ``url`` in a new tab.
+
+    :param scheme: the colour scheme, ``dark`` or ``light``.
+    """
+    page = Page(width, height, scheme)
+    page.visit(url)
+    return page

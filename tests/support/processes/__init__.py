@@ -1,0 +1,1 @@
+"""Real programs for tests: the daemon, its commands, Redis and reverse proxies."""

@@ -1,0 +1,1 @@
+"""Simulated clusters, and a daemon that watches them in simulated time."""

@@ -1,0 +1,197 @@
+"""The daemon's code on a simulated clock, without sockets and without waiting; and a simulated cluster for it.
+
+Each node uses the send buffer and the encoding of the client library. Its messages pass through the daemon's stream
+handling, registry, decoder, inbox, coalescer and log to the folds. Only the transport and the clock are simulated.
+"""
+
+import asyncio
+from collections.abc import Callable
+from typing import Self
+
+from tests.support.sim.node_process import MANY_EVENTS, Process
+from vizd.eventlog.memory import MemoryLog
+from vizd.eventlog.window import Position, Window
+from vizd.eventlog.window_builder import WindowBuilder
+from vizd.folds import Folds
+from vizd.ingest.inbox import Inbox
+from vizd.ingest.publish import PublishCalls
+from vizd.ingest.registry import Registry
+from vizd.insight.finding import Finding
+from vizd.sim.cluster import SimulatedCluster
+from vizd.sim.model.encoded import EncodedEvent
+from vizd.wire.vizd_pb2 import Hello
+
+START_MS = 1_765_000_000_000
+SEED = 7
+_KEPT_MS = 24 * 3_600_000
+_LEAST_TURNS = 6
+"""Iterations of the event loop that are needed to process a message completely, up to the answer or the end of the
+call."""
+
+
+def troubled_node(scenario: str, rate: int, seed: int = SEED) -> int:
+    """Return the node that has the first publishing problem of the scenario, 5 s after the start. It is the same in
+    each simulation with this seed.
+    """
+    cluster = SimulatedCluster(5, 24, rate, seed, START_MS, scenario)
+    for second in range(1, 7):
+        cluster.advance_encoded(START_MS + 1_000 * second)
+    (node,) = cluster.clock_errors_ms or (
+        node for node, uplink in cluster.uplinks.items() if uplink.is_paused or uplink.has_duplicate
+    )
+    return node
+
+
+class SimulatedDaemon:
+    """The ingest, the log and the folds of a daemon. A subclass publishes to ``calls`` in ``publish``.
+
+    :ivar told: each version of each finding in order, with ``opened``, ``updated`` or ``closed``.
+    """
+
+    def __init__(self, tick_ms: int = 100, start_ms: int = START_MS) -> None:
+        """
+        :param tick_ms: the interval at which nodes send and the daemon writes a window.
+        """
+        self.folds = Folds(_KEPT_MS)
+        self.insight, self.incidents = self.folds.insight, self.folds.incidents
+        self.told: list[tuple[Finding, str]] = []
+        self.insight.listen(lambda finding, word: self.told.append((finding, word)))
+        self.log = MemoryLog("here", _KEPT_MS, 1 << 30)
+        self.log.listen(self._fold)
+        self.start_ms = self.now_ms = start_ms
+        self.loop = _SimulatedLoop()
+        self._tick_ms = tick_ms
+        self._inbox = Inbox()
+        self._builder = WindowBuilder(self.log, start_ms, 0)
+        self.calls = self.loop.run_until_complete(self._made_calls())
+        self._inbox.on_drained = self.calls.resume_reading
+        self._watching = self.loop.create_task(self.calls.mark_silent_nodes())  # Loops keep weak references.
+
+    async def _made_calls(self) -> PublishCalls:
+        return PublishCalls(Registry(), self._inbox, lambda: self.now_ms, lambda *_: None)
+
+    def publish(self) -> None:
+        """Send what the nodes send until ``now_ms``."""
+        raise NotImplementedError
+
+    def has_unread(self) -> bool:
+        """Return whether the daemon has not read all that was sent."""
+        raise NotImplementedError
+
+    def run(self, seconds: float) -> Self:
+        """Simulate this many seconds."""
+        for _ in range(round(seconds * 1_000 / self._tick_ms)):
+            self.now_ms += self._tick_ms
+            self.loop.now_s += self._tick_ms / 1_000
+            self.publish()
+            self.loop.settle(self.has_unread)
+            self._builder.tick(self._inbox.drain_messages(), self.now_ms, self.now_ms - self.start_ms)
+        return self
+
+    def end(self) -> Self:
+        """Close the event loop. ``run`` cannot be called any more."""
+        self.loop.end()
+        return self
+
+    def window(self, position: Position) -> Window:
+        """Return the window before ``position``, read from the log."""
+        reading = self.log.read_page(Position(position.seq - 1, 0, None), position, lambda summary: True)
+        try:
+            reading.send(None)
+        except StopIteration as done:  # A log in memory returns the page without waiting.
+            (window,) = done.value.windows
+            return window
+        raise AssertionError("the log has not answered")
+
+    def _fold(self, window: Window) -> None:
+        # Not with ``Folds.fold``, which only logs an error.
+        for each in (self.folds.coverage, self.folds.timeline, self.insight, self.incidents):
+            each.fold(window)
+        self.calls.acknowledge_marks(window.marks)
+
+
+class Simulation(SimulatedDaemon):
+    """A simulated cluster, and what the daemon concludes about it.
+
+    :ivar refused_nodes: nodes whose connections to the daemon are reset, and which can't open new ones.
+    """
+
+    def __init__(
+        self,
+        scenario: str,
+        rate: int = 200,
+        *,
+        as_of_today: bool = False,
+        tick_ms: int = 100,
+        seed: int = SEED,
+        start_ms: int = START_MS,
+        nodes: int = 5,
+        shards: int = 24,
+    ) -> None:
+        """
+        :param rate: events per second of the whole cluster.
+        """
+        super().__init__(tick_ms, start_ms)
+        self.cluster = SimulatedCluster(nodes, shards, rate, seed, start_ms, scenario, as_of_today)
+        self.refused_nodes: set[int] = set()
+        self._incarnations = 0
+        self._nodes: dict[int, list[Process]] = {node: [] for node in self.cluster.names}
+        self._ended: dict[int, list[Process]] = {node: [] for node in self.cluster.names}
+        """The processes whose end has not reached the daemon yet."""
+
+    def has_unread(self) -> bool:
+        return any(process.unread for each in self._nodes.values() for process in each)
+
+    def publish(self) -> None:
+        by_node: dict[int, list[EncodedEvent]] = {node: [] for node in self._nodes}
+        for node, event in self.cluster.advance_encoded(self.now_ms):
+            by_node[node].append(event)
+        for node, processes in self._nodes.items():
+            uplink = self.cluster.uplinks[node]
+            wanted = 0 if node in self.cluster.down_nodes else 1 + uplink.has_duplicate
+            while len(processes) < wanted:
+                processes.append(self._process(node, uplink.max_buffered_events or MANY_EVENTS))
+            if processes:
+                processes[-1].emit(by_node[node])
+            if node in self.refused_nodes:
+                for process in processes:
+                    process.disconnect()
+            elif not uplink.is_silent:
+                for process in processes:
+                    process.speak(self.now_ms + self.cluster.clock_errors_ms.get(node, 0))
+            while len(processes) > wanted:
+                self._ended[node].append(processes.pop(0))
+            while self._ended[node] and not uplink.is_paused:
+                self._ended[node].pop().end()
+
+    def _process(self, node: int, max_buffered_events: int) -> Process:
+        self._incarnations += 1
+        hello = Hello(node=node, node_name=self.cluster.names[node], incarnation=self._incarnations)
+        return Process(hello, max_buffered_events, self.loop, self.calls)
+
+
+class _SimulatedLoop(asyncio.SelectorEventLoop):
+    """:ivar now_s: the current time."""
+
+    now_s = 0.0
+
+    def time(self) -> float:
+        return self.now_s
+
+    def settle(self, is_busy: Callable[[], bool]) -> None:
+        """Run the loop until nothing is left to do at the current time."""
+
+        async def turn() -> None:
+            turns = 0
+            while turns < _LEAST_TURNS or is_busy():
+                turns += 1
+                await asyncio.sleep(0)
+
+        self.run_until_complete(turn())
+
+    def end(self) -> None:
+        tasks = asyncio.all_tasks(self)
+        for task in tasks:
+            task.cancel()
+        self.run_until_complete(asyncio.gather(*tasks, return_exceptions=True))
+        self.close()

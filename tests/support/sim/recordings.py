@@ -1,0 +1,118 @@
+"""Plays the recordings of real clusters in ``tests/real/`` into a daemon, in simulated time.
+
+``python -m tests.support.sim.recordings [NAME]...`` prints what happened, and each sentence that the daemon said.
+"""
+
+import gzip
+import json
+import re
+import sys
+from collections import deque
+from functools import cache
+
+from google.protobuf.json_format import ParseDict
+
+from tests.support.paths import REAL
+from tests.support.sim.daemon import SimulatedDaemon
+from tests.support.sim.node_process import Stream
+from tests.support.sim.score import SAMPLE_MS, Sample, Score
+from vizd.wire.vizd_pb2 import Events, Hello, PublishRequest, VizEvent
+
+NAMES = sorted(f"{each.parent.name}/{each.name.partition('.')[0]}" for each in REAL.glob("*/*.ndjson.gz"))
+
+
+class Recording(SimulatedDaemon):
+    """A recording that has been played.
+
+    :ivar truth: its first line; see ``tests/real/README.md``.
+    :ivar samples: what the daemon said, twice a second.
+    """
+
+    def __init__(self, name: str) -> None:
+        super().__init__()
+        with gzip.open(REAL / f"{name}.ndjson.gz", "rt") as file:
+            self.truth, *lines = map(json.loads, file)
+        self.samples: list[Sample] = []
+        self.score = Score()
+        self._lines = deque(lines)
+        self._streams: dict[int, Stream] = {}
+        self._next_seqs: dict[tuple[int, int], int] = {}
+        self._incarnations: dict[int, int] = {}
+        self._messages_ms: dict[int, list[int]] = {}
+        no_writes = {int(shard): spans for shard, spans in self.truth["no_writes"].items()}
+        while (at_ms := self.now_ms - self.start_ms + SAMPLE_MS) < self.truth["length_ms"] - 1_000:
+            self.run(SAMPLE_MS / 1_000)
+            self.samples.append(Sample(self.folds, at_ms))
+            self.score.add(self.samples[-1], no_writes, [node for node in self._streams if self._sends(node, at_ms)])
+        self.end()
+
+    def _sends(self, node: int, at_ms: int) -> bool:
+        """Return whether a node has run, and sent messages, throughout the last 4 s."""
+        if not any(begin <= at_ms - 4_000 and at_ms <= end for begin, end in self.truth["running"].get(str(node), ())):
+            return False
+        recent = [each for each in self._messages_ms.get(node, ())[-100:] if each > at_ms - 4_000]
+        return bool(recent) and recent[0] < at_ms - 2_500 and recent[-1] > at_ms - 1_500
+
+    def has_unread(self) -> bool:
+        return any(each.unread for each in self._streams.values())
+
+    def publish(self) -> None:
+        while self._lines and self.start_ms + self._lines[0]["t_ms"] <= self.now_ms:
+            line = self._lines.popleft()
+            node = line["node"]
+            if "connect" in line:
+                self.loop.settle(self.has_unread)
+                incarnation = self._incarnations[node] = line["connect"]["incarnation"]
+                next_seq = self._next_seqs.setdefault((node, incarnation), 1)
+                hello = Hello(node=node, node_name=line["connect"]["name"], incarnation=incarnation, next_seq=next_seq)
+                stream = self._streams[node] = Stream()
+                stream.task = self.loop.create_task(stream.converse(self.calls))
+                stream.send(PublishRequest(hello=hello).SerializeToString())
+            elif "disconnect" in line:
+                self._streams[node].send(None)
+            else:
+                events = [
+                    ParseDict(each | {"ts_ms": self.start_ms + each["ts_ms"]}, VizEvent()) for each in line["events"]
+                ]
+                process = node, self._incarnations[node]
+                message = Events(
+                    first_seq=self._next_seqs[process], sent_ms=self.start_ms + line["sent_ms"], events=events
+                )
+                self._next_seqs[process] += len(events)
+                self._streams[node].send(PublishRequest(events=message).SerializeToString())
+                self._messages_ms.setdefault(node, []).append(line["t_ms"])
+
+    def said(self) -> list[tuple[int, str]]:
+        """Return each summary that differs from the one before in more than its durations, with its time."""
+        found, last = [], None
+        for sample in self.samples:
+            summary = sample.summary
+            text = " ".join(filter(None, (f"[{summary.severity}]", summary.title, summary.rest, summary.also)))
+            if (shape := re.sub(r"\d+ (min|m?s)( \d+ s)?", "", text)) != last:
+                found.append((sample.at_ms, text))
+                last = shape
+        return found
+
+
+@cache
+def played(name: str) -> Recording:
+    """Play a recording such as ``raft/kill``, once for all tests."""
+    return Recording(name)
+
+
+def _print_story(name: str) -> None:
+    recording = played(name)
+    lines = [(each["t_ms"], f"TRUE {each['what']}") for each in recording.truth["timeline"]] + recording.said()
+    lines += [(sys.maxsize, f"ERROR {each}") for each in recording.score.errors[:3]]
+    text = [f"{name}: {recording.truth['incidents']} incidents are right"]
+    text += [f"  {min(at_ms / 1_000, 999):5.1f}  {line}" for at_ms, line in sorted(lines)]
+    for incident in recording.incidents.between(None, None):
+        text.append(f"  INCIDENT [{incident.severity}] {incident.title} {incident.rest} {incident.impact.fields()}")
+        text += [f"    {(each.at_ms - recording.start_ms) / 1_000:5.1f}  {each.text}" for each in incident.steps]
+        text += [f"    now    {each.text}" for each in incident.effects]
+    sys.stdout.write("\n".join(text) + "\n")
+
+
+if __name__ == "__main__":
+    for each_name in sys.argv[1:] or NAMES:
+        _print_story(each_name)

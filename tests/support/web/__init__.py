@@ -1,0 +1,1 @@
+"""The HTTP port in the process of the test."""
