@@ -20,11 +20,13 @@ import time
 from collections.abc import Sequence
 from concurrent.futures import ProcessPoolExecutor, as_completed
 from dataclasses import dataclass
+from multiprocessing import resource_tracker
 from pathlib import Path
 
 from twisted.trial.reporter import Reporter
 from twisted.trial.runner import TestLoader, TrialRunner
 
+from tests.support import line_coverage
 from tests.support.programs import MissingProgramError
 
 PROCESSES_PER_CORE = 3
@@ -50,6 +52,7 @@ class Result:
     """The result of a group of modules.
 
     :ivar without_program: the number of tests that were skipped because a program is not installed.
+    :ivar cpu_s: the processor time, with that of the programs that have ended.
     :ivar report: the output of trial, then the standard error.
     """
 
@@ -58,6 +61,7 @@ class Result:
     skipped: int
     without_program: int
     seconds: float
+    cpu_s: float
     report: str
 
 
@@ -74,7 +78,7 @@ def _run_group(names: Sequence[str], directory: str) -> Result:
         signal.signal(number, signal.SIG_DFL)
     # Many tests keep large numbers of parsed events. By default the collector visits them again and again.
     gc.set_threshold(50_000)
-    began_s, report = time.monotonic(), io.StringIO()
+    began_s, used_s, report = time.monotonic(), sum(os.times()[:4]), io.StringIO()
     with tempfile.TemporaryFile("a+", errors="replace") as errors, os.fdopen(os.dup(2), "w") as terminal:
 
         class WatchedReporter(Reporter):
@@ -92,16 +96,11 @@ def _run_group(names: Sequence[str], directory: str) -> Result:
         report.write(errors.read())
     failed = len(ran.failures) + len(ran.errors) + len(ran.unexpectedSuccesses)
     without_program = sum(str(reason).startswith(MissingProgramError.PREFIX) for _, reason in ran.skips)
-    return Result(ran.successes, failed, len(ran.skips), without_program, time.monotonic() - began_s, report.getvalue())
+    seconds, cpu_s = time.monotonic() - began_s, sum(os.times()[:4]) - used_s
+    return Result(ran.successes, failed, len(ran.skips), without_program, seconds, cpu_s, report.getvalue())
 
 
-def main(arguments: Sequence[str]) -> int:
-    """Run the tests, and return the exit status."""
-    parser = argparse.ArgumentParser(prog="python -m tests.parallel", description="Run tests in several processes.")
-    parser.add_argument("names", nargs="*", metavar="MODULE", help="default: all modules")
-    parser.add_argument("--require-programs", action="store_true", help="fail if a test needs a missing program")
-    options = parser.parse_args(arguments)
-    groups = [(name,) for name in options.names] or module_groups()
+def _run_groups(groups: Sequence[Sequence[str]]) -> list[Result]:
     processes = PROCESSES_PER_CORE * len(os.sched_getaffinity(0))
     results = []
     with (
@@ -113,9 +112,29 @@ def main(arguments: Sequence[str]) -> int:
             result = future.result()
             results.append(result)
             verdict = "FAILED" if result.failed else "ok"
-            print(f"{verdict:6} {result.seconds:5.1f} s  {' '.join(running[future])}", flush=True)  # noqa: T201
+            times = f"{result.seconds:5.1f} s, CPU {result.cpu_s:4.1f} s"
+            print(f"{verdict:6} {times}  {' '.join(running[future])}", flush=True)  # noqa: T201
             if result.failed or result.skipped:
                 print(result.report, flush=True)  # noqa: T201
+    return results
+
+
+def main(arguments: Sequence[str]) -> int:
+    """Run the tests, and return the exit status."""
+    parser = argparse.ArgumentParser(prog="python -m tests.parallel", description="Run tests in several processes.")
+    parser.add_argument("names", nargs="*", metavar="MODULE", help="default: all modules")
+    parser.add_argument("--require-programs", action="store_true", help="fail if a test needs a missing program")
+    parser.add_argument("--coverage", action="store_true", help="print how much of vizd/ the tests have run")
+    parser.add_argument("--missing", type=Path, metavar="FILE", help="with --coverage: write the other lines to FILE")
+    options = parser.parse_args(arguments)
+    groups = [(name,) for name in options.names] or module_groups()
+    with tempfile.TemporaryDirectory(prefix="vizd-coverage-", ignore_cleanup_errors=True) as folder:
+        if options.coverage:
+            resource_tracker.ensure_running()  # It would try to save its lines after the folder is deleted.
+            line_coverage.measure_new_processes(Path(folder))
+        results = _run_groups(groups)
+        if options.coverage:
+            print(f"\n{line_coverage.report(options.missing)}\n")  # noqa: T201
     passed, failed = sum(each.passed for each in results), sum(each.failed for each in results)
     if options.require_programs:
         failed += sum(each.without_program for each in results)

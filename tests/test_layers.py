@@ -4,6 +4,7 @@ import ast
 import graphlib
 import importlib.util
 import json
+import os
 import re
 import subprocess
 import sys
@@ -14,6 +15,7 @@ from pathlib import Path
 from twisted.trial.unittest import TestCase
 
 import vizd
+from tests.support import line_coverage
 
 ROOT = Path(vizd.__file__).parent
 
@@ -214,9 +216,12 @@ class FreshInterpreter(TestCase):
         """Return all modules that a new interpreter has loaded after importing these."""
         script = "import importlib, json, sys\nfor name in sys.argv[1:]: importlib.import_module(name)\n"
         script += "print(json.dumps(sorted(sys.modules)))"
+        # coverage.py would load sqlite3.
+        environment = {name: text for name, text in os.environ.items() if name != line_coverage.VARIABLE}
         done = subprocess.run(
-            [sys.executable, "-c", script, *names], cwd=ROOT.parent, capture_output=True, text=True, timeout=60
-        )
+            [sys.executable, "-c", script, *names],
+            cwd=ROOT.parent, env=environment, capture_output=True, text=True, timeout=60,
+        )  # fmt: skip
         self.assertEqual(done.returncode, 0, done.stderr)
         loaded: list[str] = json.loads(done.stdout)
         return loaded

@@ -6,13 +6,14 @@ own, with its own arguments, environment, directory and output.
 
 import array
 import atexit
+import contextlib
 import ctypes
 import gc
 import importlib
 import json
+import math
 import os
 import runpy
-import select
 import signal
 import socket
 import subprocess
@@ -25,6 +26,8 @@ from functools import cache
 from pathlib import Path
 from typing import Any
 
+from tests.support import line_coverage
+
 __all__ = ["PreloadedProcess", "can_run", "run"]
 
 MODULES = (
@@ -34,6 +37,7 @@ MODULES = (
     "vizd.sim.runner", "vizd.sim.cluster",
 )  # fmt: skip
 PROGRAMS = {"twistd": ("twisted.scripts.twistd", "run"), "vizctl": ("vizd.cli.main", "main")}
+SAVE_TIMEOUT_S = 2
 MAX_REQUEST_BYTES = 1 << 20
 _SET_PARENT_DEATH_SIGNAL = 1
 _SET_CHILD_SUBREAPER = 36
@@ -71,15 +75,11 @@ class PreloadedProcess:
 
     def wait(self, timeout: float | None = None) -> int:
         """Wait for the end, and return the exit status."""
-        watched = None if self.poll() is not None else os.pidfd_open(self.pid)
-        if watched is not None:
-            try:
-                give_up_s = None if timeout is None else time.monotonic() + timeout
-                _wait_readable(watched, give_up_s, self.pid)
-            finally:
-                os.close(watched)
-        status = self.poll()
-        assert status is not None
+        give_up_s = math.inf if timeout is None else time.monotonic() + timeout
+        while (status := self.poll()) is None:  # Not each build of Python has ``os.pidfd_open``.
+            if time.monotonic() > give_up_s:
+                raise subprocess.TimeoutExpired(f"process {self.pid}", timeout or 0)
+            time.sleep(0.005)
         return status
 
     def send_signal(self, number: int) -> None:
@@ -89,7 +89,14 @@ class PreloadedProcess:
 
     def kill(self) -> None:
         """Kill the program, unless it has ended."""
+        if line_coverage.is_measured() and self.poll() is None and not self._is_stopped():
+            self.send_signal(line_coverage.SAVE_AND_DIE)
+            with contextlib.suppress(subprocess.TimeoutExpired):
+                self.wait(SAVE_TIMEOUT_S)
         self.send_signal(signal.SIGKILL)
+
+    def _is_stopped(self) -> bool:
+        return Path(f"/proc/{self.pid}/stat").read_text().rpartition(")")[2].split()[0] == "T"
 
 
 def run(
@@ -123,14 +130,6 @@ def can_run(environment: Mapping[str, str]) -> bool:
     )
 
 
-def _wait_readable(file: int, give_up_s: float | None, pid: int) -> None:
-    poll = select.poll()
-    poll.register(file, select.POLLIN)
-    left_ms = None if give_up_s is None else max(0.0, give_up_s - time.monotonic()) * 1_000
-    if not poll.poll(left_ms):
-        raise subprocess.TimeoutExpired(f"process {pid}", 0 if left_ms is None else left_ms / 1_000)
-
-
 @cache
 def _server() -> socket.socket:
     """Start the process that is forked, and return the connection to it."""
@@ -162,6 +161,8 @@ def _serve(connection: socket.socket) -> None:
     for name in MODULES:
         importlib.import_module(name)
     assert "twisted.internet.reactor" not in sys.modules, "the programs would share its epoll descriptor"
+    if line_coverage.is_measured():
+        line_coverage.save_on_signal()
     gc.freeze()  # Otherwise each program copies the memory of these modules when it collects garbage.
     while True:
         data, ancillary, _, _ = connection.recvmsg(MAX_REQUEST_BYTES, socket.CMSG_SPACE(3 * 4))
