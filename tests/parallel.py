@@ -37,11 +37,15 @@ FIRST_GROUPS = (
      "tests.insight.test_everywhere"),
     ("tests.system.test_invariants",),
     ("tests.insight.test_scenarios",),
+    ("tests.incidents.test_scenarios", "tests.incidents.test_restored"),
+    ("tests.verdicts.test_real_clusters",),
+    ("tests.test_packaging",),
     ("tests.cli.test_vizctl",),
     ("tests.bench.test_durability", "tests.eventlog.redis.test_log", "tests.system.test_paused"),
     ("tests.incident_file.test_recorded", "tests.web.endpoints.test_schemathesis", "tests.eventlog.disk.test_log"),
 )  # fmt: skip
-"""These take longest, so they begin first. The modules of a group share a process, and with it a browser."""
+"""These take longest, so they begin first. The modules of a group share a process, and with it a browser
+and the scenarios that are already simulated."""
 TEST_TIMEOUT_S = 600
 """If a test or an import hangs for this time, the stacks of its process are printed and the run fails."""
 _ROOT = Path(__file__).parents[1]

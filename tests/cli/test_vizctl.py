@@ -10,6 +10,7 @@ from pathlib import Path
 
 from twisted.trial.unittest import SynchronousTestCase
 
+from tests.support.processes import preloaded
 from tests.support.processes.daemon import TIMEOUT_S, Daemon
 from tests.support.processes.vizctl import VIZCTL, VizctlCase, environment
 from tests.support.programs import program
@@ -319,9 +320,9 @@ class TerminalTests(VizctlCase):
     def in_terminal(self, columns: int, *arguments: str, **extra: str) -> str:
         """Return everything that a command prints to a terminal of this width."""
         far, near = pty.openpty()
-        process = subprocess.Popen(
-            [VIZCTL, "--url", self.url, *arguments], stdin=near, stdout=near, stderr=near, close_fds=True,
-            env=environment(TERM="xterm-256color", COLUMNS=str(columns), **extra),
+        process = preloaded.PreloadedProcess(
+            "vizctl", "--url", self.url, *arguments, cwd=str(Path.cwd()), stdout=near, stderr=near,
+            environment=environment(TERM="xterm-256color", COLUMNS=str(columns), **extra),
         )  # fmt: skip
         os.close(near)
         heard = b""

@@ -1,5 +1,6 @@
 """A copy of the tree, in which a test changes files as a recipe says."""
 
+import importlib.util
 import os
 import shutil
 import subprocess
@@ -23,7 +24,17 @@ def _copy_tree(destination: Path) -> None:
         if name and (ROOT / name).is_file():
             target = destination / name
             target.parent.mkdir(parents=True, exist_ok=True)
-            shutil.copy(ROOT / name, target)
+            shutil.copy2(ROOT / name, target)
+            if target.suffix == ".py":
+                _copy_bytecode(ROOT / name, target)
+
+
+def _copy_bytecode(source: Path, target: Path) -> None:
+    """Spare the copy of a module its compilation. Python ignores the bytecode once the file has changed."""
+    compiled, copied = (Path(importlib.util.cache_from_source(str(each))) for each in (source, target))
+    if compiled.exists():
+        copied.parent.mkdir(parents=True, exist_ok=True)
+        shutil.copy(compiled, copied)
 
 
 class CopiedTree:

@@ -44,8 +44,10 @@ def measure_new_processes(folder: Path) -> None:
 
 
 def save_on_signal() -> None:
-    """Make this process save its lines and kill itself when it receives ``SAVE_AND_DIE``."""
+    """Make this process save its lines and kill itself when it receives ``SAVE_AND_DIE``. Call this before forks."""
     from coverage import Coverage
+
+    Coverage.current().save()  # Otherwise each fork would save the lines of the imports again.
 
     def save(*_: object) -> None:
         try:

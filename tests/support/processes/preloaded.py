@@ -35,6 +35,8 @@ MODULES = (
     "vizd.eventlog.disk.log", "vizd.cli.main",
     "vizd.cli.top.screen", "vizd.client.api", "vizd.client.subscriber", "rich.table", "rich.progress",
     "vizd.sim.runner", "vizd.sim.cluster",
+    # Libraries import these at their first use. httpcore imports all of Trio, which Selenium installs.
+    "httpcore", "anyio._backends._asyncio", "encodings.idna", "twisted.cred.strcred", "unittest",
 )  # fmt: skip
 PROGRAMS = {"twistd": ("twisted.scripts.twistd", "run"), "vizctl": ("vizd.cli.main", "main")}
 SAVE_TIMEOUT_S = 2

@@ -9,6 +9,7 @@ import json
 import random
 import socket
 from collections.abc import Sequence
+from functools import cache
 from typing import Any
 
 from twisted.internet import reactor as installed_reactor
@@ -107,6 +108,12 @@ def happening(chance: random.Random, number: int) -> list[WindowEvent]:
     return [*chance.sample(events, 6), window_event("Swim.Alive", node=1, ts=ts)]
 
 
+@cache
+def heats(keys: int, heat: float) -> tuple[WindowEvent, ...]:
+    """Return an event for each of this number of keys. All tests share them."""
+    return tuple(window_event("SlotHeat", node=9, slot=slot, heat=heat) for slot in range(keys))
+
+
 class Case(PortCase):
     """A log with short segments that keeps all windows."""
 
@@ -132,7 +139,7 @@ class Case(PortCase):
 
     def heat(self, keys: int, heat: float = 0.5) -> None:
         """Append a window with this number of keys."""
-        self.recorded.add([window_event("SlotHeat", node=9, slot=slot, heat=heat) for slot in range(keys)])
+        self.recorded.add(list(heats(keys, heat)))
 
     async def while_windows_come(self, count: int, client: "Deferred[Any]") -> Any:
         """Append windows continuously until the log has ``count`` of them, and return the result of ``client``."""
