@@ -64,7 +64,7 @@ ALLOWED_DEPENDENCIES = {
     "access": ("cryptography", "twisted"),
     "ingest": ("google.protobuf", "grpc", "grpc_health", "grpc_reflection", "twisted"),
     "web": ("zope.interface", "twisted", "autobahn", "OpenSSL"),
-    "config": ("cryptography", "twisted"),
+    "config": ("cryptography", "OpenSSL", "twisted"),
     "monitoring": ("prometheus_client", "twisted", "zope.interface"),
     "client": ("grpc", "google.protobuf", "httpx", "msgspec", "websockets"),
     "client/tx": ("OpenSSL", "service_identity", "twisted", "websockets", "zope.interface"),
@@ -216,11 +216,9 @@ class FreshInterpreter(TestCase):
         """Return all modules that a new interpreter has loaded after importing these."""
         script = "import importlib, json, sys\nfor name in sys.argv[1:]: importlib.import_module(name)\n"
         script += "print(json.dumps(sorted(sys.modules)))"
-        # coverage.py would load sqlite3.
-        environment = {name: text for name, text in os.environ.items() if name != line_coverage.VARIABLE}
         done = subprocess.run(
             [sys.executable, "-c", script, *names],
-            cwd=ROOT.parent, env=environment, capture_output=True, text=True, timeout=60,
+            cwd=ROOT.parent, env=os.environ | line_coverage.OFF, capture_output=True, text=True, timeout=60,
         )  # fmt: skip
         self.assertEqual(done.returncode, 0, done.stderr)
         loaded: list[str] = json.loads(done.stdout)

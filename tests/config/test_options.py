@@ -16,7 +16,7 @@ from vizd.eventlog.redis.address import RedisAddress
 from vizd.insight.thresholds import Thresholds
 from vizd.tap import Options
 
-FILES = Path(__file__).parent
+FILES = Path(__file__).parents[1]
 TOKENS = FILES / "tokens"
 INCIDENT = FILES / "incident_file" / "node-crash.viz"
 

@@ -6,7 +6,7 @@ from pkgutil import iter_modules
 
 from twisted.trial.unittest import SynchronousTestCase
 
-import vizd.insight
+import vizd.insight.rules
 from vizd.events.catalogue import KINDS
 from vizd.insight.finding import SEVERITIES
 from vizd.insight.rule import Rule
@@ -18,7 +18,7 @@ INPUTS = {str(kind) for kind in KINDS} | {kind.type.name for kind in KINDS} | {"
 
 class RulesTests(SynchronousTestCase):
     def test_the_table_contains_all_rules(self) -> None:
-        for _, name, _ in iter_modules(vizd.insight.__path__):
+        for _, name, _ in iter_modules(vizd.insight.rules.__path__):
             module = import_module(f"vizd.insight.rules.{name}")
             rules = {
                 each.__name__

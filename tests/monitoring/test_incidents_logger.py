@@ -31,7 +31,7 @@ class IncidentsLoggerTests(TestCase):
     def test_an_incident_is_logged_when_it_opens_and_when_it_ends(self) -> None:
         opened, ended = self.lines("Confirm", "Alive")
         incident = self.folded.one()
-        self.assertEqual(opened, ("critical", f"{incident.id}: {self.watched.told[0][1].title}"))
+        self.assertEqual(opened, ("critical", f"{incident.id}: {self.folded.told[0][1].title}"))
         self.assertEqual(ended[0], "info")
         self.assertTrue(ended[1].startswith(f"{incident.id}: ended after 4.1 s: {incident.title}"), ended)
 

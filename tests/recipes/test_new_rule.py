@@ -58,10 +58,10 @@ class NewRuleTests(SynchronousTestCase):
             "tests.insight.test_scenarios.RuleTests.test_node_left",
             "tests.docs.test_generated",
         )
-        (tree.root / "vizd/insight/node_left.py").write_text(RULE)
+        (tree.root / "vizd/insight/rules/node_left.py").write_text(RULE)
         tree.insert("vizd/insight/rules/__init__.py", '    "node_left",\n', before='    "two_processes",\n')
         output = tree.run_tests(*tests, expected_status=1)
-        self.assertIn('add one to vizd/sim/*_scenarios.py, with findings=("node-left",)', output)
+        self.assertIn('add one to vizd/sim/scenarios/, with findings=("node-left",)', output)
         self.assertIn("run: python docs/generate.py", output)
 
         tree.insert("vizd/sim/scenarios/nodes.py", SCENARIO, before="SCENARIOS: Mapping[str, Scenario] = {\n")

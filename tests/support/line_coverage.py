@@ -12,10 +12,12 @@ from pathlib import Path
 
 from tests.support.paths import ROOT
 
-__all__ = ["SAVE_AND_DIE", "VARIABLE", "is_measured", "measure_new_processes", "report", "save_on_signal"]
+__all__ = ["OFF", "SAVE_AND_DIE", "is_measured", "measure_new_processes", "report", "save_on_signal"]
 
 VARIABLE = "COVERAGE_PROCESS_START"
 """The path of the configuration. With it, coverage.py starts together with Python."""
+OFF = {VARIABLE: ""}
+"""The environment of a process whose modules a test checks. coverage.py would load ``sqlite3``."""
 SAVE_AND_DIE = signal.SIGVTALRM
 """A signal that no program of this project uses."""
 _CONFIGURATION = """

@@ -485,7 +485,7 @@ class RedisAccessTests(SharedCase):
     def test_a_user_of_redis_needs_only_the_rights_in_the_guide(self) -> None:
         server = self.redis()
         guide = GUIDE.read_text(encoding="utf-8")
-        rights = guide.partition("the daemon needs these rights:\n  `")[2].partition("`")[0].split()
+        rights = guide.partition("An ACL user needs\n  `")[2].partition("`")[0].split()
         self.assertIn("+@stream", rights)
         server.ask("ACL", "SETUSER", "vizd", "on", ">pw", "resetkeys", "-@all", *rights)
         daemon = self.start(None, f"redis://vizd:pw@127.0.0.1:{server.port}")

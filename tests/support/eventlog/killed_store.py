@@ -21,7 +21,7 @@ def open_until_killed(directory: Path, lines: int) -> None:
 
     def trace(frame: FrameType, event: str, _: object) -> Any:
         nonlocal lines
-        if Path(frame.f_code.co_filename).name not in ("store.py", "rescue.py", "replacement.py"):
+        if Path(frame.f_code.co_filename).name not in ("store.py", "repair.py"):
             return None
         lines -= event == "line"
         if lines < 0:

@@ -282,8 +282,6 @@ def story_of(rule: str) -> Story:
     """
     scenarios = [name for name, each in SCENARIOS.items() if rule in each.findings]
     if not scenarios:
-        raise AssertionError(
-            f'no scenario is for {rule}: add one to vizd/sim/*_scenarios.py, with findings=("{rule}",)'
-        )
+        raise AssertionError(f'no scenario is for {rule}: add one to vizd/sim/scenarios/, with findings=("{rule}",)')
     scenario = min(scenarios, key=lambda name: SCENARIOS[name].findings.index(rule))
     return replace(STORIES.get(rule, Story()), scenario=scenario)
