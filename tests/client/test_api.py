@@ -13,6 +13,7 @@ from tests.support.certificates import Authority
 from tests.support.events.protobuf import fsyncs
 from tests.support.processes.daemon import TIMEOUT_S, Daemon
 from tests.support.tcp_proxy import Proxy
+from vizd.client import api as api_module
 from vizd.client.api import Api
 from vizd.client.errors import DaemonError
 
@@ -150,6 +151,33 @@ class ApiTests(TestCase):
         self.assertRegex(str(self.error_of(self.serve_once(b"SSH-2.0\r\n"), lambda api: api.stats())), "/api/stats")
         listing = b"HTTP/1.1 200 OK\r\nContent-Length: 2\r\n\r\n[]"
         self.assertRegex(str(self.error_of(self.serve_once(listing), lambda api: api.stats())), "not a JSON object")
+
+    def serve_body(self, body: bytes, status: int = 200, missing_bytes: int = 0) -> int:
+        length = len(body) + missing_bytes
+        return self.serve_once(b"HTTP/1.1 %d \r\nContent-Length: %d\r\n\r\n%s" % (status, length, body))
+
+    def test_an_answer_that_ends_early_may_be_requested_again(self) -> None:
+        for body in (b'{"events":[]}\n', b'{"events":[]}\n{"total_ev'):
+            error = self.error_of(self.serve_body(body), lambda api: self.all(api.history()))
+            self.assertEqual((str(error).rpartition(": ")[2], error.may_pass), ("the answer is incomplete", True))
+        cut = self.error_of(self.serve_body(b"x", missing_bytes=1), lambda api: self.all(api.incident_file("a")))
+        self.assertIn("/api/incidents/a/file: ", str(cut))
+        self.assertTrue(cut.may_pass)
+
+    def test_an_answer_that_is_too_large_is_not_read_to_its_end(self) -> None:
+        for name in ("MAX_ANSWER_BYTES", "MAX_LINE_BYTES", "_MAX_REFUSAL_BYTES"):
+            self.patch(api_module, name, 10)
+        for status, question, text in (
+            (200, lambda api: api.stats(), "the answer is larger than"),
+            (200, lambda api: self.all(api.history()), "a line is larger than"),
+            (500, lambda api: self.all(api.history()), "refused the request with status 500"),
+        ):
+            self.assertIn(text, str(self.error_of(self.serve_body(b"x" * 11, status, missing_bytes=1), question)))
+
+    def test_a_server_that_does_not_answer_is_reported(self) -> None:
+        with socket.create_server(("127.0.0.1", 0)) as silent:
+            error = self.error_of(silent.getsockname()[1], lambda api: api.stats(), timeout_s=0.05)
+        self.assertEqual((str(error).rpartition(": ")[2], error.may_pass), ("timeout", True))
 
     def test_an_older_daemon_without_incidents_is_reported(self) -> None:
         body = b'{"error":{"code":"not_found","message":"there is no /api/incidents: see /, /health"}}'

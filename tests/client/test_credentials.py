@@ -61,6 +61,15 @@ class CredentialsTests(ServerTests):
         ):
             self.assert_last_error(error, self.publisher(**(right | changed)))
 
+    def test_a_publisher_waits_for_a_token_file_that_is_missing(self) -> None:
+        later = self.place / "later"
+        publisher = self.publisher(
+            token=lambda: first_token(later), credentials=self.node_credentials("one"), tls_name="vizd.example"
+        )
+        self.assert_last_error("UNAUTHENTICATED: cannot read", publisher)
+        later.write_text("first-one")
+        self.assertTrue(publisher.flush(PATIENCE_S))
+
     def error_of(self, *paths: Path | None) -> str:
         return str(self.assertRaises(ValueError, tls_credentials, *paths))
 

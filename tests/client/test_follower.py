@@ -89,6 +89,39 @@ class FollowerTests(SynchronousTestCase):
         self.assertEqual([message["type"] for message in client.sent], ["resume"])
         self.assertTrue(client.sent[0]["catch_up"])
 
+    def test_a_filter_that_is_set_while_it_connects_is_sent(self) -> None:
+        client = _Client(lines=1)
+
+        async def talk() -> None:
+            await asyncio.gather(client._connect(), client.filter(types=["raft"]))
+
+        asyncio.run(talk())
+        self.assertNotIn("types", client.queries[0])
+        self.assertEqual([message["types"] for message in client.sent], [["raft"]])
+
+    def test_a_history_can_be_cancelled(self) -> None:
+        client = _Client(lines=1)
+
+        async def talk() -> None:
+            await client._connect()
+            await client.cancel_history()
+
+        asyncio.run(talk())
+        self.assertEqual(client.sent, [{"type": "history_cancel"}])
+
+    def test_delays_do_not_grow_after_connections_that_have_lasted(self) -> None:
+        self.patch(follower, "STEADY_S", 0.0)
+        client = _Client(lines=7)
+
+        async def talk() -> None:
+            for _ in range(7):
+                await (await client._connect()).close()
+                delays_s.append((await anext(aiter(client))).retry_s)
+
+        delays_s: list[float] = []
+        asyncio.run(talk())
+        self.assertLess(max(delays_s), 2)
+
     def test_a_client_that_is_closed_after_a_disconnect_does_not_wait_for_the_retry(self) -> None:
         client = _Client()
 

@@ -2,15 +2,19 @@
 
 import asyncio
 import http.server
+import socket
 import threading
 from collections.abc import Awaitable, Callable, Coroutine
 from pathlib import Path
 from typing import Any
 
+import msgspec
 from twisted.internet import reactor
 from twisted.internet.defer import Deferred, ensureDeferred
 from twisted.internet.task import deferLater
+from twisted.internet.testing import StringTransport
 from twisted.trial.unittest import TestCase
+from websockets.server import ServerProtocol
 
 from tests.support.certificates import Authority
 from tests.support.durations import timed
@@ -19,12 +23,14 @@ from tests.support.host_names import install_hosts
 from tests.support.processes.daemon import Daemon
 from tests.support.stepped_loop import SteppedLoop, run_stepped
 from tests.support.tcp_proxy import Proxy
+from tests.support.web.scripted_daemon import ScriptedDaemon, closing
 from vizd.client.errors import DaemonError
-from vizd.client.follower import Follower
+from vizd.client.follower import ConnectionEnded, Follower
 from vizd.client.handshake import CLOSE_WITHIN_S, MAX_WAITING_MESSAGES
 from vizd.client.messages import Batch, Connected, Disconnected, Gap, HistoryEnd, Message, Pong
 from vizd.client.subscriber import MAX_SILENCES, PING_AFTER_S, Subscriber
 from vizd.client.subscription import Subscription
+from vizd.client.tx.connection import WebSocket
 from vizd.client.tx.subscriber import TxSubscriber
 from vizd.wire.vizd_pb2 import SWIM_KIND_ALIVE, SwimEvt, VizEvent
 
@@ -260,6 +266,49 @@ class Cases:
 
         return self.run_with(talk())
 
+    def test_a_server_that_does_not_answer_is_reported(self) -> Any:
+        silent = socket.create_server(("127.0.0.1", 0))
+        self.addCleanup(silent.close)
+
+        async def talk() -> None:
+            with self.assertRaisesRegex(
+                DaemonError, r"no answer from ws://.* within 0.2 s|no daemon at .*(?i:time)"
+            ) as refused:
+                await self.make(f"http://127.0.0.1:{silent.getsockname()[1]}", timeout_s=0.2).__aenter__()
+            self.assertTrue(refused.exception.may_pass)
+
+        return self.run_with(talk())
+
+    def test_messages_of_a_newer_daemon_are_skipped_and_an_invalid_one_ends_the_stream(self) -> Any:
+        def binary(**message: Any) -> Any:
+            return lambda connection: connection.send(msgspec.msgpack.encode(message))
+
+        async def talk() -> None:
+            for invalid in ({"type": "pong"}, binary(type="pong")):
+                fragments = ['{"type":"pong",', '"timestamp_ms":7}']
+                daemon = ScriptedDaemon(self, [{"type": "newer"}, binary(type="newer"), fragments, invalid])
+                async with self.make(daemon.url) as stream:
+                    messages = aiter(stream)
+                    self.assertEqual(await anext(messages), Pong(timestamp_ms=7))
+                    with self.assertRaisesRegex(DaemonError, "invalid message .*timestamp_ms"):
+                        await anext(messages)
+
+        return self.run_with(talk())
+
+    def test_a_closed_connection_is_reported_with_its_reason_and_takes_no_request(self) -> Any:
+        async def talk() -> None:
+            for step, reason in (
+                (closing(1001), "the daemon is shutting down"),
+                (closing(4008, "too slow"), "closed with code 4008 (too slow)"),
+            ):
+                daemon = ScriptedDaemon(self, [step])
+                async with self.make(daemon.url) as stream:
+                    self.assertEqual((await anext(aiter(stream))).reason, f"{daemon.url}: {reason}")
+                    with self.assertRaisesRegex(DaemonError, "not connected"):
+                        await stream.ping()
+
+        return self.run_with(talk())
+
     def test_tls_trusts_only_the_given_authority(self) -> Any:
         authority = Authority(Path(self.mktemp()).absolute())  # type: ignore[attr-defined]
         cert, key = authority.signed("localhost", "127.0.0.1")
@@ -421,3 +470,19 @@ class TwistedTests(Cases, TestCase):
         with self.assertRaisesRegex(DaemonError, "not valid for this host"):
             async with self.make("https://vizd_2", ca=authority.path):
                 self.fail("the certificate was accepted")
+
+    def test_a_connection_may_be_closed_in_the_packet_of_its_handshake(self) -> None:
+        client, server, transport = WebSocket("ws://127.0.0.1/ws/events", {}), ServerProtocol(), StringTransport()
+        client.makeConnection(transport)
+        server.receive_data(transport.value())
+        server.send_response(server.accept(*server.events_received()))
+        server.send_text(b"last")
+        server.send_close(1001)
+        client.dataReceived(b"".join(server.data_to_send()))
+        self.successResultOf(client.opened)
+        self.failureResultOf(ensureDeferred(client.send(b"")), ConnectionEnded)
+        client.connectionLost()
+        self.assertEqual(self.successResultOf(ensureDeferred(client.receive())), "last")
+        self.assertIn(
+            "shutting down", str(self.failureResultOf(ensureDeferred(client.receive()), ConnectionEnded).value)
+        )

@@ -13,7 +13,7 @@ from twisted.protocols.policies import TimeoutMixin
 from twisted.python.failure import Failure
 from websockets.client import ClientProtocol
 from websockets.frames import Frame, Opcode
-from websockets.protocol import OPEN
+from websockets.protocol import CONNECTING, OPEN
 from websockets.uri import parse_uri
 
 from vizd.client.follower import ConnectionEnded
@@ -83,7 +83,7 @@ class WebSocket(Protocol, TimeoutMixin):
         if not self.opened.called:
             if self._websocket.handshake_exc is not None:
                 self.opened.errback(self._websocket.handshake_exc)
-            elif self._websocket.state is OPEN:
+            elif self._websocket.state is not CONNECTING:  # A close frame can arrive together with the handshake.
                 self.opened.callback(None)
         self._send_pending()
 

@@ -1,0 +1,68 @@
+"""A server with the answers that a test gives it, for cases that a real daemon has only by chance or after a fault."""
+
+import json
+import threading
+from collections.abc import Callable, Sequence
+from contextlib import suppress
+from typing import Any
+
+from websockets.datastructures import Headers
+from websockets.exceptions import ConnectionClosed
+from websockets.http11 import Request, Response
+from websockets.sync.server import ServerConnection, serve
+
+Answer = int | bytes | dict[str, Any] | list[dict[str, Any]]
+"""An error status, a body, a JSON object, or lines of JSON."""
+Step = str | list[str] | dict[str, Any] | Callable[[ServerConnection], object]
+"""A text message, its fragments, a JSON message, or something else to do with the connection."""
+
+
+class ScriptedDaemon:
+    """Listens on a free port until the test ends.
+
+    :ivar targets: the path and query of each request so far.
+    """
+
+    def __init__(self, case: Any, *connections: Sequence[Step], **answers: Sequence[Answer]) -> None:
+        """
+        :param connections: the steps of each WebSocket connection. After them, it stays open. Further connections are
+            refused with status 401.
+        :param answers: those of ``/api/NAME``, in order. The last one is repeated.
+        """
+        self.targets: list[str] = []
+        self._connections = list(connections)
+        self._answers = {name: list(each) for name, each in ({"coverage": [{"nodes": []}]} | answers).items()}
+        server = serve(self._run_steps, "127.0.0.1", 0, process_request=self._answer, ping_interval=None)
+        self.url = f"http://127.0.0.1:{server.socket.getsockname()[1]}"
+        thread = threading.Thread(target=server.serve_forever)
+        thread.start()
+        case.addCleanup(thread.join)
+        case.addCleanup(server.shutdown)
+
+    def _answer(self, connection: ServerConnection, request: Request) -> Response | None:
+        self.targets.append(request.path)
+        if request.path.startswith("/ws/"):
+            return None if self._connections else connection.respond(401, "")
+        answers = self._answers.get(request.path.partition("?")[0].rpartition("/")[2], [404])
+        answer = answers.pop(0) if len(answers) > 1 else answers[0]
+        if isinstance(answer, int):
+            return connection.respond(answer, "")
+        if not isinstance(answer, bytes):
+            answer = "".join(f"{json.dumps(each)}\n" for each in (answer if isinstance(answer, list) else [answer]))
+            answer = answer.encode()
+        return Response(200, "OK", Headers({"Content-Length": str(len(answer)), "Connection": "close"}), answer)
+
+    def _run_steps(self, connection: ServerConnection) -> None:
+        with suppress(ConnectionClosed):
+            for step in self._connections.pop(0):
+                if callable(step):
+                    step(connection)
+                else:
+                    connection.send(json.dumps(step) if isinstance(step, dict) else step)
+            for _ in connection:
+                pass
+
+
+def closing(code: int, reason: str = "") -> Step:
+    """Return the step that closes the connection."""
+    return lambda connection: connection.close(code, reason)
