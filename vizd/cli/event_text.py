@@ -108,9 +108,9 @@ def _part_text(part: Part, values: Mapping[str, Any], name_of: NameOf) -> str:
 def _bytes(size: float) -> str:
     for unit in _UNITS:
         if size < 1_000 or unit == _UNITS[-1]:
-            return f"{size:.0f} {unit}" if size >= 10 or unit == "B" else f"{size:.1f} {unit}"
+            break
         size /= 1_000
-    raise AssertionError
+    return f"{size:.0f} {unit}" if size >= 10 or unit == "B" else f"{size:.1f} {unit}"
 
 
 _FORMATS: dict[str, Callable[..., str]] = {

@@ -29,8 +29,6 @@ class Instant(click.ParamType):  # type: ignore[type-arg] # Only generic since c
     name = "time"
 
     def convert(self, value: Any, param: click.Parameter | None, ctx: click.Context | None) -> int:
-        if isinstance(value, int):
-            return value
         text = str(value).strip()
         if text == "now":
             return now_ms()

@@ -471,15 +471,6 @@ class Coverage:
             states.append(is_open if last_ms >= known.first_seen_ms else None)
         return states
 
-    def has_open_stream(self, node: int, at_ms: int) -> bool:
-        """Return whether the node's stream was open at a time. ``False`` before the node was first seen."""
-        known = self._nodes.get(node)
-        if known is None or at_ms < known.first_seen_ms:
-            return False
-        if known.disconnected_ms is not None and known.disconnected_ms <= at_ms:
-            return False
-        return not known.disconnected or not known.disconnected.overlapping(at_ms, at_ms + 1)
-
     def describe_nodes(self, from_ms: int | None = None, to_ms: int | None = None) -> Iterator[dict[str, Any]]:
         """Yield the nodes of ``/api/coverage`` in the order of their ids: those that had been seen before ``to_ms``.
 

@@ -75,8 +75,6 @@ def find_sides(nodes: Collection[int], reports: Iterable[Link]) -> Sides:
 
 def _two_sides(unreachable: dict[int, set[int]]) -> Sides:
     """Return the two sides if all reports are between two groups. Some pairs may have no report."""
-    if not unreachable:
-        return ()
     first = next(iter(unreachable))
     side_of, waiting = {first: 0}, [first]
     while waiting:

@@ -53,11 +53,7 @@ def history(
     if follow and (to_ms is not None or limit is not None):
         raise click.UsageError("--follow cannot be used with --to or --limit")
 
-    async def work() -> None:
-        if follow:
-            subscription = Subscription(nodes, types, shards, state="none", max_lag_ms=0)
-            await _print_stream(options, subscription, from_ms or 0)
-            return
+    async def print_past() -> None:
         output = Output(options.is_json)
         async with options.api() as api:
             if not options.is_json:
@@ -73,7 +69,11 @@ def history(
                             tell(start_ms, begin_ms, to_ms or now_ms())
                         _print_item(output, item)
 
-    run_to_end(work(), is_endless=follow)
+    if follow:
+        subscription = Subscription(nodes, types, shards, state="none", max_lag_ms=0)
+        run_to_end(_print_stream(options, subscription, from_ms or 0), is_endless=True)
+    else:
+        run_to_end(print_past())
 
 
 def _print_item(output: Output, item: dict[str, Any]) -> None:

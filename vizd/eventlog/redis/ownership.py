@@ -55,9 +55,6 @@ class Claims:
         """Can be called in any thread."""
         return node in self._claims
 
-    def __getitem__(self, node: int) -> Claim:
-        return self._claims[node]
-
     def was_claimed(self, node: int) -> bool:
         """Return whether the node belonged to this daemon before. Some of its events may still wait in the daemon."""
         return node in self._former_nodes

@@ -87,10 +87,6 @@ class Leadership:
         others = tuple(each for each in shard_term.reporters if each[0] != publisher)
         return (*others, reporter)[: self.MAX_REPORTERS]
 
-    def get(self, key: bytes) -> ShardTerm | None:
-        """Return the term of a shard; ``None`` if it is not known."""
-        return self._shard_terms.current.get(key)
-
     def restore_term(self, key: bytes, shard_term: ShardTerm) -> None:
         """Restore the term of a shard from a keyframe."""
         self._shard_terms.set_last(key, shard_term)
