@@ -5,7 +5,9 @@ from typing import Any
 from twisted.trial.unittest import SynchronousTestCase
 
 from tests.support.events.decoded import event_json
-from vizd.cli.event_text import SHORT_TYPES, event_text, subject_text
+from vizd.cli.event_text import SHORT_TYPES, event_text, shard_text, subject_text, with_known_nodes
+from vizd.cli.times import duration_text
+from vizd.client.timestamps import clock
 from vizd.events.catalogue import KINDS
 from vizd.events.samples import sample
 
@@ -53,3 +55,28 @@ class EventTextTests(SynchronousTestCase):
     def test_every_kind_has_a_text(self) -> None:
         for kind in KINDS:
             self.assertNotRegex(line(sample(kind)), r"[{}\[\]]|None|\| $", str(kind))
+
+    def test_node_0_is_the_publisher_unless_there_is_such_a_node(self) -> None:
+        event = event_json("Wal.Fsync", publisher=2, node=0, ms=5)
+        self.assertEqual(line(with_known_nodes(event, {2})), "Wal | N2 | fsync 5 ms")
+        self.assertEqual(line(with_known_nodes(event, {0, 2})), "Wal | N0 | fsync 5 ms")
+
+    def test_a_shard_of_an_older_daemon_is_described_by_its_leader(self) -> None:
+        for state, reason, last_leader, text in (
+            ("led", "elected", None, ""),
+            ("none", "dead", 2, "no leader: dead, last led by N2"),
+            ("unknown", "disconnected", None, "leader not known: disconnected"),
+        ):
+            status = {"state": state, "reason": reason, "last_leader": last_leader}
+            self.assertEqual(shard_text(status, "N{}".format), text)
+
+
+class TimeTextTests(SynchronousTestCase):
+    def test_a_duration_has_its_two_largest_units(self) -> None:
+        self.assertEqual(
+            [duration_text(seconds * 1_000) for seconds in (59, 85, 7_530, 86_400, 3 * 86_400 - 1)],
+            ["59 s", "1 min 25 s", "2 h 5 min", "1 d", "2 d 23 h"],
+        )
+
+    def test_a_time_without_a_date_is_shown_as_a_number(self) -> None:
+        self.assertEqual([clock(ms) for ms in (None, -1, 2**63)], ["-", "-1 ms", f"{2**63} ms"])

@@ -106,6 +106,24 @@ class OneDaemonTests(ForgetCase):
             self.assertIn("update the daemon", self.vizctl("forget", "2", "--grpc", peer.target, status=1).stderr)
 
 
+class OptionTests(ForgetCase):
+    """The token file does not exist, so the command ends before it connects, also if it accepts the options."""
+
+    def error(self, *options: str, status: int = 2) -> str:
+        return self.trouble("forget", "2", "--publish-token-file", "absent", *options, status=status)
+
+    def test_a_certificate_needs_the_authority(self) -> None:
+        self.assertIn("need --ca", self.error("--tls-cert", "cert", "--tls-key", "key"))
+
+    def test_the_url_of_another_host_needs_its_grpc_port(self) -> None:
+        for url in ("http://vizd.invalid:9090", "vizd.invalid", "http://[::1"):
+            self.assertIn("--grpc HOST:PORT", self.error("--url", url))
+
+    def test_the_url_of_this_host_or_one_with_a_grpc_port_is_accepted(self) -> None:
+        for options in (("http://localhost:9090",), ("http://vizd.invalid", "--grpc", self.closed_port())):
+            self.assertRegex(self.error("--url", *options, status=1), "UNAUTHENTICATED: .*absent")
+
+
 class SharedLogTests(ForgetCase):
     def test_any_daemon_removes_a_node_for_all(self) -> None:
         server = RedisServer()

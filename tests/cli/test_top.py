@@ -232,6 +232,18 @@ class ScreenTests(SynchronousTestCase):
         self.assertRegex(text, r"(?m)^db-2 +dead .*\ngone +- ")
         self.assertIn("!! no leader: s1\n?  leader not known: s3", text)
 
+    def test_missing_events_and_moving_shards_are_shown(self) -> None:
+        model = Model()
+        model.process_message(Connected(version="x"), NOW_MS)
+        model.update_coverage({"nodes": [{"node": 1, "name": "one", "connected": True, "lost": [{"events": 1_200}]}]})
+        model.process_message(
+            batch(event("Shard", {"shard": 4, "kind": "Plan"}), snapshot=True, truncated=True), NOW_MS
+        )
+        model.process_message(batch(event("Shard", {"shard": 5, "kind": "Plan"}), provisional=True), NOW_MS)
+        text = "\n".join(line.plain for line in draw(model, NOW_MS, 160, 40))
+        self.assertIn("1,200 events lost by nodes  the state is not complete", text)
+        self.assertRegex(text, "(?m)moving: s4 Plan$")
+
     def test_ten_thousand_shards_and_nodes_fit_on_the_screen(self) -> None:
         model = Model()
         model.update_statuses(cluster(*map(node_is, range(10_000)), *(shard_is(each, each) for each in range(10_000))))

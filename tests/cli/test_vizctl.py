@@ -1,20 +1,31 @@
 """Tests of the command ``vizctl``, with a daemon."""
 
+import asyncio
+import io
 import json
 import os
 import pty
 import re
 import signal
 import subprocess
+from contextlib import redirect_stdout
 from pathlib import Path
+from typing import Any
 
 from twisted.trial.unittest import SynchronousTestCase
 
+from tests.support.events.decoded import event_json
 from tests.support.processes import preloaded
 from tests.support.processes.daemon import TIMEOUT_S, Daemon
 from tests.support.processes.vizctl import VIZCTL, VizctlCase, environment
 from tests.support.programs import program
 from tests.support.tcp_proxy import Proxy
+from tests.support.web.scripted_daemon import ScriptedDaemon, closing
+from vizd.cli.commands import events as event_commands
+from vizd.cli.options import CommonOptions
+from vizd.client.errors import DaemonError
+from vizd.client.subscription import Subscription
+from vizd.incident_file.export import read_content
 from vizd.wire.vizd_pb2 import (
     SWIM_KIND_ALIVE,
     SWIM_KIND_CONFIRM,
@@ -204,6 +215,97 @@ class EndedIncidentTests(VizctlCase):
         self.assertIn("reconnecting", self.end(process)[1])
 
 
+EVENT = event_json("Swim.Alive", node=1) | {"ts": 1_000, "node": 1}
+EVENT_LINE = "1970-01-01T00:00:01.000Z  Swim  node 1       alive"
+WINDOW = {"window_start": 1_000, "window_end": 1_050, "events": [EVENT], "summary": {}}
+BATCH = {"type": "batch", "data": WINDOW}
+ERROR = {"type": "error", "message": "the end"}
+GAP = {"from_ms": 0, "to_ms": 1_000, "windows": 20, "events": 1_234, "reason": "trimmed"}
+HISTORY = [{"gap": GAP}, WINDOW, {"total_events": 1, "next_from": None}]
+STATE = {"at": 1_000, "position": "here", "events": [EVENT], "unknown": [], "truncated": False}
+
+
+class RareAnswerTests(VizctlCase):
+    """What commands do with answers that a daemon gives when its log is full, damaged or unavailable."""
+
+    def setUp(self) -> None:
+        """Do not start the daemon of ``VizctlCase``."""
+
+    def run_with(self, daemon: ScriptedDaemon, *arguments: str, status: int = 0) -> tuple[list[str], list[str]]:
+        """Return the lines of the output and of the messages."""
+        done = self.vizctl("--url", daemon.url, *arguments, status=status)
+        return done.stdout.splitlines(), done.stderr.splitlines()
+
+    def test_history_prints_a_gap(self) -> None:
+        daemon = ScriptedDaemon(self, history=[HISTORY])
+        missing = (
+            "-- missing from 1970-01-01T00:00:00.000Z to 1970-01-01T00:00:01.000Z: 1,234 events in 20 windows (trimmed)"
+        )
+        self.assertEqual(self.run_with(daemon, "history")[0], [missing, EVENT_LINE])
+        self.assertEqual(json.loads(self.run_with(daemon, "history", "--json")[0][0]), {"gap": GAP})
+
+    def test_tail_reports_each_stall_once_and_prints_only_stored_events(self) -> None:
+        early = BATCH | {"provisional": True}
+        daemon = ScriptedDaemon(self, [early, early, BATCH, early, ERROR])
+        stalled = "the daemon cannot store events now; new events are shown when they are stored"
+        self.assertEqual(
+            self.run_with(daemon, "tail", status=1),
+            ([EVENT_LINE], [stalled, stalled, f"vizctl: {daemon.url}: the end"]),
+        )
+
+    def test_tail_requests_the_name_of_a_new_node_until_it_gets_it(self) -> None:
+        self.patch(event_commands, "NAMES_INTERVAL_S", -1.0)
+        coverage: list[Any] = [{"nodes": []}, 503, {"nodes": [{"node": 1, "name": "db-1"}]}]
+        daemon = ScriptedDaemon(self, [BATCH, BATCH, BATCH, ERROR], coverage=coverage)
+        with redirect_stdout(io.StringIO()) as output, self.assertRaisesRegex(DaemonError, "the end"):
+            asyncio.run(event_commands._print_stream(CommonOptions(daemon.url), Subscription()))
+        self.assertEqual(re.findall("node 1|db-1", output.getvalue()), ["node 1", "db-1", "db-1"])
+        self.assertEqual(daemon.targets.count("/api/coverage"), 3)
+
+    def test_history_with_follow_tries_again_if_the_oldest_window_was_just_deleted(self) -> None:
+        stats = [{"oldest_event_ms": ms} for ms in (500, 600)]
+        daemon = ScriptedDaemon(self, [BATCH, ERROR], stats=stats, state=[410, STATE])
+        self.assertEqual(self.run_with(daemon, "history", "--follow", status=1)[0], [EVENT_LINE])
+        self.assertRegex(" ".join(daemon.targets), "at=500.*at=600.*/ws/events.*=here")
+
+    def test_the_attempts_to_get_the_oldest_state_are_limited(self) -> None:
+        for command, attempts in ((("history", "--follow"), 3), (("export", self.mktemp()), 5)):
+            daemon = ScriptedDaemon(self, stats=[{"oldest_event_ms": 500}], history=[HISTORY], state=[410])
+            self.assertIn("status 410", self.trouble("--url", daemon.url, *command))
+            self.assertEqual(sum(each.startswith("/api/state") for each in daemon.targets), attempts)
+
+    def test_an_export_contains_its_gaps_and_reports_them(self) -> None:
+        file = Path(self.mktemp())
+        _, messages = self.run_with(ScriptedDaemon(self, history=[HISTORY], state=[410, STATE]), "export", str(file))
+        self.assertIn("missing, because the daemon no longer had", messages[1])
+        with file.open("rb") as source:
+            content = read_content(source)
+        self.assertEqual((content.keys, content.events, content.gaps), (1, 1, 1))
+
+    def test_an_incomplete_file_of_an_incident_is_not_kept(self) -> None:
+        file = Path(self.mktemp())
+        recorded = Path(__file__).parent.parent / "incident_file" / "node-crash.viz"
+        daemon = ScriptedDaemon(self, file=[recorded.read_bytes()[:1_000]])
+        self.assertIn("not complete", self.trouble("--url", daemon.url, "export", "--incident", "x", str(file)))
+        self.assertEqual(list(file.parent.glob(f"{file.name}*")), [])
+
+    def test_state_says_that_keys_are_missing(self) -> None:
+        _, messages = self.run_with(ScriptedDaemon(self, state=[STATE | {"truncated": True}]), "state")
+        self.assertIn("some keys are missing: there are more than the daemon keeps", messages)
+
+    def test_findings_with_follow_reports_a_lost_connection(self) -> None:
+        daemon = ScriptedDaemon(self, [closing(1001)], insight=[{}])
+        _, messages = self.run_with(daemon, "findings", "--follow", status=1)
+        self.assertRegex(messages[0], r"the daemon is shutting down; reconnecting in \d")
+
+    def test_top_ends_with_the_error_of_its_stream(self) -> None:
+        daemon = ScriptedDaemon(self, ["no message"])
+        self.assertIn("invalid message", self.trouble("--url", daemon.url, "top", "--json"))
+
+    def test_without_a_command_the_help_is_printed(self) -> None:
+        self.assertRegex(self.vizctl(status=2).stderr, r"(?s)^Usage: vizctl .*\n  history ")
+
+
 class ErrorTests(VizctlCase):
     """How commands report errors."""
 
@@ -342,6 +444,10 @@ class TerminalTests(VizctlCase):
         for options, extra in ((("--no-color",), {}), ((), {"NO_COLOR": "1"})):
             self.assertNotIn("\x1b[3", self.in_terminal(120, "history", *options, **extra))
             self.assertNotIn("\x1b[3", self.in_terminal(120, "stats", *options, **extra))
+
+    def test_an_export_shows_its_progress(self) -> None:
+        self.publish()
+        self.assertRegex(self.in_terminal(120, "export", self.mktemp()), r"(?s)\d%.*3 events in 1 window")
 
     def test_the_output_fits_into_twenty_columns(self) -> None:
         self.publish()
