@@ -22,24 +22,25 @@ ROOT = Path(vizd.__file__).parent
 ALLOWED_PACKAGES = {
     "wire": (),
     "util": (),
+    "messages": (),
     "events": ("wire",),
     "eventlog": ("events",),
     "eventlog/disk": ("events", "eventlog"),
     "eventlog/redis": ("events", "eventlog", "util"),
     "state": ("events", "eventlog.window"),
-    "verdicts": ("events", "eventlog.window", "state"),
-    "insight": ("events", "eventlog.window", "state", "verdicts"),
-    "incidents": ("events", "eventlog.window", "state", "verdicts", "insight"),
-    "stream": ("events", "eventlog", "state", "insight", "incidents", "util.bounded"),
-    "schema": ("events", "state", "verdicts", "insight", "stream"),
+    "verdicts": ("events", "messages", "eventlog.window", "state"),
+    "insight": ("events", "messages", "eventlog.window", "state", "verdicts"),
+    "incidents": ("events", "messages", "eventlog.window", "state", "verdicts", "insight"),
+    "stream": ("events", "messages", "eventlog", "state", "insight", "incidents", "util.bounded"),
+    "schema": ("events", "messages", "state", "verdicts", "insight", "stream"),
     "access": ("util",),
     "ingest": ("access", "events", "wire", "eventlog.window", "eventlog.window_builder", "util"),
     "web": ("access", "stream", "incidents", "insight", "verdicts", "state", "eventlog", "events",
-            "incident_file.writer"),
+            "incident_file.writer", "messages", "schema"),
     "config": ("access", "eventlog.redis.address", "incident_file", "ingest", "insight.thresholds", "util", "web"),
-    "monitoring": ("events", "eventlog", "state", "verdicts", "insight", "incidents", "stream", "schema", "ingest",
-                   "web", "config", "coalescer", "util"),
-    "client": ("wire", "events", "util.text_file"),
+    "monitoring": ("events", "messages", "eventlog", "state", "verdicts", "insight", "incidents", "stream",
+                   "schema", "ingest", "web", "config", "coalescer", "util"),
+    "client": ("wire", "messages", "events", "util.text_file"),
     "client/tx": ("client", "util.tcp_client"),
     "sim": ("client", "events", "wire"),
     "incident_file": ("client", "events", "wire"),
@@ -51,6 +52,7 @@ the version, are always allowed. ``daemon`` and the modules directly in ``vizd``
 ALLOWED_DEPENDENCIES = {
     "wire": ("google.protobuf",),
     "events": ("google.protobuf",),
+    "messages": ("msgspec",),
     "util": ("twisted", "zope.interface"),
     "eventlog": ("zope.interface", "msgspec", "zstandard"),
     "eventlog/disk": ("zope.interface", "msgspec", "twisted"),
@@ -63,7 +65,7 @@ ALLOWED_DEPENDENCIES = {
     "schema": ("msgspec",),
     "access": ("cryptography", "twisted"),
     "ingest": ("google.protobuf", "grpc", "grpc_health", "grpc_reflection", "twisted"),
-    "web": ("zope.interface", "twisted", "autobahn", "OpenSSL"),
+    "web": ("zope.interface", "twisted", "autobahn", "OpenSSL", "msgspec"),
     "config": ("cryptography", "OpenSSL", "twisted"),
     "monitoring": ("prometheus_client", "twisted", "zope.interface"),
     "client": ("grpc", "google.protobuf", "httpx", "msgspec", "websockets"),
@@ -74,7 +76,7 @@ ALLOWED_DEPENDENCIES = {
 }
 """What each package may import besides ``vizd`` and the standard library."""
 
-PURE = ("events", "eventlog", "state", "verdicts", "insight", "incidents", "stream", "schema")
+PURE = ("events", "messages", "eventlog", "state", "verdicts", "insight", "incidents", "stream", "schema")
 FORBIDDEN_IN_PURE = {"asyncio", "datetime", "selectors", "socket", "sqlite3", "subprocess", "threading", "time"}
 """Modules of the standard library. Clocks, threads and sockets are passed to pure packages as arguments."""
 EXCEPTIONS = {"vizd.eventlog.zstd": {"threading"}}

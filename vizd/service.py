@@ -31,7 +31,6 @@ from vizd.config.options import Config, has_ipv6_loopback
 from vizd.daemon.log_service import LogService, open_log
 from vizd.daemon.memory_release import MemoryRelease, free_memory_trimmer
 from vizd.daemon.process import SELECT_CLIENTS, SELECT_CONNECTIONS, raise_file_limit, uses_select
-from vizd.daemon.routes import create_root
 from vizd.daemon.systemd import SupervisorNotifier
 from vizd.eventlog.interfaces import ILog, UnusableDirectory, as_stalling
 from vizd.eventlog.window import PublisherId
@@ -47,6 +46,7 @@ from vizd.ingest.registry import Registry, StreamError
 from vizd.ingest.service import IngestService
 from vizd.monitoring.announcements import FindingsLogger, IncidentsLogger, ShortHistoryWarning
 from vizd.monitoring.health import DaemonStatus
+from vizd.monitoring.metrics import DaemonCollector, Exposition
 from vizd.monitoring.tally import Tally
 from vizd.stream.budget.shared import ConflatedStreams, ConflationSource
 from vizd.stream.frames import FrameCache
@@ -54,7 +54,9 @@ from vizd.stream.history import ReadSlots
 from vizd.stream.updates import ClusterUpdates
 from vizd.web.admission import Admission
 from vizd.web.http_channel import SPARE_CONNECTIONS
+from vizd.web.parts import DaemonParts
 from vizd.web.past_states import PastStates
+from vizd.web.routes import create_root
 from vizd.web.scheduling import ReadScheduler
 from vizd.web.service import HttpService
 from vizd.web.site import make_site
@@ -241,19 +243,29 @@ class Vizd(MultiService):
             admission, self._storage.folds.insight, self._monotonic, self._monotonic(),
         )  # fmt: skip
 
+    def _create_parts(self) -> DaemonParts:
+        log, folds, sessions, status = self._storage.log, self._storage.folds, self._sessions, self.status
+        tally = Tally()
+        log.listen(tally.count_window)
+        folds.insight.listen(tally.count_finding)
+        collector = DaemonCollector(self._config, status, folds.insight, folds.incidents, folds.timeline, tally)
+        return DaemonParts(
+            admission=status.admission, log=log, read_scheduler=sessions.read_scheduler, read_slots=sessions.read_slots,
+            past_states=sessions.past_states, position_text=sessions.frames.position_text, wall_ms=self._wall_ms,
+            coverage=folds.coverage, timeline=folds.timeline, statuses=folds.insight.statuses, insight=folds.insight,
+            incidents=folds.incidents, health=status.health, ready=status.ready, stats=status.stats,
+            metrics=Exposition(collector).response, sessions=sessions,
+        )  # fmt: skip
+
     def _create_http(self) -> HttpService:
         config, clients = self._config, self._sessions.clients
-        tally = Tally()
-        self._storage.log.listen(tally.count_window)
-        self._storage.folds.insight.listen(tally.count_finding)
-        root = create_root(config, self._sessions, self._storage.folds, self.status, tally)
 
         def max_connections() -> int:
             # Dashboards have their own limit. What they do not use of it is available to other connections.
             total = min(SPARE_CONNECTIONS + config.max_clients, self._left_by_nodes(SELECT_CONNECTIONS))
             return max(1, int(total) - len(clients))
 
-        site = make_site(root, self._reactor, self._refusals, max_connections)
+        site = make_site(create_root(self._create_parts()), self._reactor, self._refusals, max_connections)
         tls = self._credentials.http
         factory = site if tls is None else tls_site(site, tls, self._refusals, self._reactor)
         return HttpService(factory, config.interface, config.port, self._reactor)

@@ -1,6 +1,6 @@
 """Tests of the types of incidents in the client library: they have exactly the fields that the daemon sends."""
 
-import inspect
+from typing import get_type_hints
 
 import msgspec
 from twisted.trial.unittest import SynchronousTestCase
@@ -17,7 +17,7 @@ class IncidentTypesTests(SynchronousTestCase):
 
     def test_messages_and_maps_have_equal_types(self) -> None:
         for message, map_ in ((IncidentUpdate, types.Incident), (Summary, types.ClusterSummary)):
-            self.assertEqual(inspect.get_annotations(message), inspect.get_annotations(map_))
+            self.assertEqual(get_type_hints(message), get_type_hints(map_))
 
     def test_the_maps_of_the_api_have_these_types(self) -> None:
         for field in ("steps", "effects", "changes", "sides"):

@@ -4,26 +4,12 @@ from twisted.trial.unittest import SynchronousTestCase
 
 from tests.docs import DOCS
 from vizd.config.options import OPTIONS
-from vizd.events.table import markdown
-from vizd.monitoring.table import markdown as markdown_of_metrics
 
 
 def rows(page: str) -> list[list[str]]:
     """Return the cells of all table rows, without backquotes."""
     lines = [line for line in (DOCS / page).read_text().splitlines() if line.startswith("| ")]
     return [[cell.strip().replace("`", "") for cell in line.strip("|").split("|")] for line in lines]
-
-
-class Events(SynchronousTestCase):
-    def test_the_table_of_kinds_is_up_to_date(self) -> None:
-        _, table = (DOCS / "reference/events.md").read_text().split("<!-- python -m vizd.events.table -->\n")
-        self.assertEqual(table, markdown())
-
-
-class Metrics(SynchronousTestCase):
-    def test_the_table_of_metrics_is_up_to_date(self) -> None:
-        _, table = (DOCS / "reference/metrics.md").read_text().split("<!-- python -m vizd.monitoring.table -->\n")
-        self.assertEqual(table, markdown_of_metrics())
 
 
 class Configuration(SynchronousTestCase):

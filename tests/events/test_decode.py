@@ -11,10 +11,10 @@ from twisted.trial.unittest import TestCase
 from tests.support.events.protobuf import event_of, kind_named
 from tests.support.events.strategies import REJECTED, UNKNOWN, Sent, bad, good, with_unknown
 from tests.support.search import examples, given
+from tools.samples import sample
 from vizd.events.catalogue import KINDS, OWNER_SHARD
 from vizd.events.decode import Decoded, Decoder, Rejection, kind_of
 from vizd.events.facet import Facet, Facets
-from vizd.events.samples import sample
 from vizd.wire.vizd_pb2 import VizEvent
 
 NOW_MS = 1_764_547_999_999

@@ -23,7 +23,7 @@ class DescribeTests(ScriptedTests):
             ("Shards 1, 4, 7 and 10 take writes again.", True),
         ])  # fmt: skip
         self.assertEqual(
-            cluster.one().impact.fields(), {"shards": 4, "no_writes_ms": 7_150, "may_have_lost_data": False}
+            cluster.one().fields(str)["impact"], {"shards": 4, "no_writes_ms": 7_150, "may_have_lost_data": False}
         )
 
     def test_the_order_of_the_log_decides_and_not_the_clock_of_a_node(self) -> None:

@@ -21,9 +21,9 @@ from vizd.ingest.inbox import Inbox
 from vizd.ingest.registry import Registry
 from vizd.ingest.service import IngestService
 from vizd.monitoring.health import DaemonStatus
-from vizd.schema.openapi import build_document
 from vizd.schema.schema import ref
 from vizd.web.admission import Admission
+from vizd.web.routes import openapi
 from vizd.web.websocket.clients import Clients
 
 
@@ -154,7 +154,7 @@ class StatusTests(SynchronousTestCase):
     def test_the_stats_match_their_schema(self) -> None:
         self.registry.connect(PublisherId(7, "seven", 1), 1, 0, lambda _: None)
         stats = self.status.stats()
-        self.assertEqual(Described(build_document()).faults(ref("Stats"), stats), [])
+        self.assertEqual(Described(openapi()).faults(ref("Stats"), stats), [])
         self.assertEqual(len(stats["publishers"]), 1)
 
     def test_the_stats_contain_uptime_lateness_and_refusals(self) -> None:

@@ -88,7 +88,7 @@ class NewEventTests(SynchronousTestCase):
         self.tree.insert(PROTO, MESSAGE, before="  message L0Stall {\n")
         self.tree.insert(PROTO, ONEOF_FIELDS, before="  }\n}\n\nmessage RaftEvt {\n")
         self.tree.insert("vizd/events/catalogue.py", ENTRY, before='    )),\n    EventType("Raft"')
-        self.tree.run("python", "protos/generate.py")
+        self.tree.run("python", "tools/generate.py")
 
     def test_an_event_of_a_new_kind_reaches_all_clients_and_documents(self) -> None:
         daemon = Daemon(PYTHONPATH=str(self.tree.root))

@@ -62,11 +62,11 @@ class NewRuleTests(SynchronousTestCase):
         tree.insert("vizd/insight/rules/__init__.py", '    "node_left",\n', before='    "two_processes",\n')
         output = tree.run_tests(*tests, expected_status=1)
         self.assertIn('add one to vizd/sim/scenarios/, with findings=("node-left",)', output)
-        self.assertIn("run: python docs/generate.py", output)
+        self.assertIn("run: python tools/generate.py", output)
 
         tree.insert("vizd/sim/scenarios/nodes.py", SCENARIO, before="SCENARIOS: Mapping[str, Scenario] = {\n")
         tree.insert("vizd/sim/scenarios/nodes.py", SCENARIO_ENTRY, before='    "node-crash": Scenario(\n')
-        tree.run("python", "docs/generate.py")
+        tree.run("python", "tools/generate.py")
         tree.run_tests(*tests)
         self.assertIn('"node-left": "left"', tree.read("vizd/page/text/symbols.js"))
         self.assertIn("| `node-left` | info |", tree.read("docs/reference/insight.md"))

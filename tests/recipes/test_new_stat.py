@@ -21,7 +21,7 @@ class NewStatTests(SynchronousTestCase):
     def test_a_field_is_one_line_with_its_description(self) -> None:
         tree = CopiedTree(Path(self.mktemp()))
         tree.insert("vizd/schema/stats.py", FIELD, before='    Field("version",')
-        self.assertEqual(tree.run("python", "docs/generate.py"), "wrote docs/reference/http.md\n")
+        self.assertEqual(tree.run("python", "tools/generate.py"), "docs/reference/http.md\n")
         self.assertIn("| `stored_windows` | windows stored since the log began |", tree.read("docs/reference/http.md"))
         # One of the tests compares the answer with the OpenAPI document.
         tree.insert("tests/monitoring/test_health.py", TEST, before="    def test_it_is_healthy_while_it_ticks(")

@@ -29,6 +29,6 @@ class NewTypeTests(SynchronousTestCase):
         tree.insert(PROTO, MESSAGE, before="message RaftEvt {\n")
         tree.insert(PROTO, "    BackupEvt backup = 100;\n", before="    WalEvt wal = 3;\n")
         tree.insert("vizd/events/catalogue.py", ENTRY, before=')  # fmt: skip\n"""All types')
-        tree.run("python", "protos/generate.py")
+        tree.run("python", "tools/generate.py")
         self.assertIn("Backup", tree.read("docs/reference/events.md"))
         tree.run_tests("tests.released.test_released.FilesTests")

@@ -16,11 +16,11 @@ import click
 from google.protobuf.descriptor import FieldDescriptor
 
 import vizd.client
+from tools.tables import markdown
 from vizd.cli.main import vizctl
-from vizd.insight.table import markdown as rules_table
 from vizd.monitoring.metric_definitions import METRICS
-from vizd.schema import asyncapi, openapi
 from vizd.tap import Options
+from vizd.web.routes import asyncapi, openapi
 from vizd.wire.vizd_pb2 import DESCRIPTOR
 
 __all__ = ["Names", "documented", "public_names"]
@@ -29,7 +29,10 @@ Names = dict[str, dict[str, str]]
 """By subject, then by name."""
 Named = Iterator[tuple[str, str]]
 
-CLIENT_PAGES = [Path(__file__).parents[2] / "docs" / name for name in ("reference/client.md", "howto/python.md")]
+CLIENT_PAGES = [
+    Path(__file__).parents[2] / "docs" / name
+    for name in ("reference/client.md", "reference/http.md", "howto/python.md")
+]
 _VARIABLE = re.compile(r"\[(VIZD_\w+)\](?: \[default: (.+)\])?$")
 _THRESHOLD = re.compile(r"^\| `([\w-]+)` \| `(\w+)` \| (\d+) \|", re.MULTILINE)
 _SCALARS = {
@@ -47,11 +50,11 @@ def public_names() -> Names:
     subjects: dict[str, Callable[[], Named]] = {
         "daemon": _daemon_options,
         "thresholds": lambda: (
-            (f"{rule}.{name}", default) for rule, name, default in _THRESHOLD.findall(rules_table())
+            (f"{rule}.{name}", default) for rule, name, default in _THRESHOLD.findall(markdown("thresholds"))
         ),
         "vizctl": lambda: _command("vizctl", vizctl),
-        "http": lambda: _http(openapi.build_document()),
-        "websocket": lambda: _websocket(asyncapi.build_document()),
+        "http": lambda: _http(openapi()),
+        "websocket": lambda: _websocket(asyncapi()),
         "metrics": _metrics,
         "client": _client,
         "protobuf": _protobuf,

@@ -9,13 +9,13 @@ import json
 from twisted.trial.unittest import SynchronousTestCase
 
 from tests.support.web.schemas import Described, references
-from vizd.schema.asyncapi import build_document
 from vizd.stream.requests import ClientMessage, parse_message
+from vizd.web.routes import asyncapi
 
 
 class AsyncApiTests(SynchronousTestCase):
     def setUp(self) -> None:
-        self.described = Described(json.loads(json.dumps(build_document())))
+        self.described = Described(json.loads(json.dumps(asyncapi())))
         self.document = self.described.document
 
     def test_the_document_has_the_structure_of_asyncapi_3(self) -> None:

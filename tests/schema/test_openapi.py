@@ -1,4 +1,4 @@
-"""Tests of ``vizd.schema.openapi``, ``vizd.schema.responses`` and ``vizd.schema.events``."""
+"""Tests of ``vizd.schema.openapi`` and ``vizd.schema.events``."""
 
 import json
 
@@ -9,13 +9,13 @@ from twisted.trial.unittest import SynchronousTestCase
 from tests.support.events.kinds import VALUES
 from tests.support.web.schemas import Described, references
 from vizd.events.catalogue import KINDS
-from vizd.schema.openapi import build_document
 from vizd.schema.schema import ref
+from vizd.web.routes import openapi
 
 
 class OpenApiTests(SynchronousTestCase):
     def setUp(self) -> None:
-        self.described = Described(build_document())
+        self.described = Described(openapi())
 
     def test_the_document_is_valid_openapi_and_json(self) -> None:
         validate(json.loads(json.dumps(self.described.document)))

@@ -6,6 +6,7 @@ from twisted.trial.unittest import SynchronousTestCase
 
 from tests.support.events.decoded import draft, followed, memory_log, window_event
 from tests.support.stream.conversation import Listener
+from vizd.messages.websocket import Pong
 from vizd.stream import groups
 from vizd.stream.budget.shared import ConflatedStreams, ConflationSource
 from vizd.stream.encoding import MESSAGEPACK
@@ -94,7 +95,7 @@ class ClientGroupTests(SynchronousTestCase):
     def test_a_client_that_needs_messages_of_its_own_does_not_join(self) -> None:
         self.append()
         busy = self.listener()
-        busy.session.send_message({"type": "pong"})
+        busy.session.send_message(Pong(timestamp_ms=0))
         self.assertFalse(busy.session.join_group(self.audiences, busy.take, busy), "it has a reply")
         paused = self.listener()
         paused.tell(type="pause")

@@ -8,6 +8,7 @@ from twisted.trial.unittest import SynchronousTestCase
 
 from tests.support.events.decoded import fsyncs, window_event
 from tests.support.folds.logged_cluster import EPOCH, START_MS, LoggedCluster
+from vizd.messages.websocket import Connected
 from vizd.state.newest.projection import Projection
 from vizd.stream.encoding import JSON, MESSAGEPACK
 from vizd.stream.filter import Filter
@@ -200,7 +201,7 @@ class SessionTests(UpdatesCase):
         log = self.cluster.log
         live = LiveCursor(log, Projection(0).view, self.frames, JSON, Filter.of(), 0, StateRequest.NONE)
         session = Session(log, self.frames, ReadSlots(), JSON, live, updates)
-        session.start_stream({}, None, 0)
+        session.start_stream(Connected(version="test"), None, 0)
         return session
 
     def kinds(self, session: Session) -> list[str]:

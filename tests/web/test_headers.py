@@ -4,6 +4,7 @@ from twisted.internet.task import Clock
 from twisted.trial.unittest import SynchronousTestCase
 
 from tests.support.web.memory_http import Answer, Browser
+from tests.support.web.parts import some_parts
 from vizd.web.admission import Admission, Refused
 from vizd.web.endpoints.static_files import page_files
 from vizd.web.endpoints.status import HealthEndpoint, StatsEndpoint
@@ -28,8 +29,8 @@ class HeaderTests(SynchronousTestCase):
     def setUp(self) -> None:
         admission = Admission()
         self.root = Root(admission)
-        self.root.add_endpoint("/api/stats", with_gzip(StatsEndpoint(admission, dict)))
-        self.root.add_endpoint("/health", HealthEndpoint(admission, lambda: (200, {})))
+        self.root.add_endpoint("/api/stats", with_gzip(StatsEndpoint(some_parts(admission, stats=dict))))
+        self.root.add_endpoint("/health", HealthEndpoint(some_parts(admission, health=lambda: (200, {}))))
         self.root.add_endpoint("/busy", _Busy(admission))
         self.root.add_endpoint("/broken", _Broken(admission))
         for path, file in page_files(admission).items():

@@ -21,6 +21,7 @@ from tests.support.durations import record_duration
 from tests.support.processes.bad_network import Steady, descriptors, rss_mb
 from tests.support.processes.daemon import TIMEOUT_S, Daemon, close_of, hear
 from tests.support.web.memory_http import Browser
+from tests.support.web.parts import some_parts
 from vizd.access.rate_limits import RateLimits
 from vizd.web.admission import Admission
 from vizd.web.endpoints.status import HealthEndpoint, StatsEndpoint
@@ -36,8 +37,8 @@ class RateTests(SynchronousTestCase):
         self.clock = Clock()
         self.admission = Admission(request_rates=RateLimits(2, 5, self.clock.seconds))
         self.root = Root(self.admission)
-        self.root.add_endpoint("/api/stats", StatsEndpoint(self.admission, dict))
-        self.root.add_endpoint("/health", HealthEndpoint(self.admission, lambda: (200, {})))
+        self.root.add_endpoint("/api/stats", StatsEndpoint(some_parts(self.admission, stats=dict)))
+        self.root.add_endpoint("/health", HealthEndpoint(some_parts(self.admission, health=lambda: (200, {}))))
 
     def get(self, path: str = "/api/stats") -> Any:
         return Browser(self.root, self.clock).get(path)

@@ -1,68 +1,79 @@
 """Tests of ``vizd.web.query``."""
 
+from typing import Any
+
 from hypothesis import strategies as st
 from twisted.trial.unittest import SynchronousTestCase
 from twisted.web.http import parse_qs
 
 from tests.support.search import given
 from vizd.stream.filter import Filter
-from vizd.web.query import Query
+from vizd.web.endpoints.history import HistoryEndpoint
+from vizd.web.query import AT, Query
+from vizd.web.websocket.protocol import EventsEndpoint
+
+DECLARED = {each.name: each for endpoint in (HistoryEndpoint, EventsEndpoint) for each in endpoint.operation.parameters}
 
 
 def query(text: str) -> Query:
     """Return the query as twisted.web parses it."""
-    return Query(parse_qs(text.encode(), 1))
+    return Query(parse_qs(text.encode(), 1), list(DECLARED.values()))
+
+
+def read(parameters: Query, name: str) -> Any:
+    """Return the value of a parameter, or the filter of which it is a part."""
+    return parameters.filter() if name in ("types", "nodes", "shards") else parameters[DECLARED[name]]
 
 
 class QueryTests(SynchronousTestCase):
-    def assert_wrong(self, text: str, name: str, kind: str) -> None:
+    def assert_wrong(self, text: str, name: str) -> None:
         with self.assertRaises(ValueError) as raised:
-            getattr(query(text), kind)(*([] if kind in ("filter", "state") else [name]))
+            read(query(text), name)
         self.assertTrue(str(raised.exception).startswith(f"{name}: "), str(raised.exception))
         self.assertIn("use ", str(raised.exception))
 
     def test_times_are_milliseconds_since_the_epoch(self) -> None:
-        self.assertEqual(query("from=0").milliseconds("from"), 0)
-        self.assertEqual(query("from=18446744073709551615").milliseconds("from"), 2**64 - 1)
-        self.assertEqual(query("from=%20123%20").milliseconds("from"), 123)
-        self.assertIsNone(query("to=1").milliseconds("from"))
+        self.assertEqual(read(query("from=0"), "from"), 0)
+        self.assertEqual(read(query("from=18446744073709551615"), "from"), 2**64 - 1)
+        self.assertEqual(read(query("from=%20123%20"), "from"), 123)
+        self.assertIsNone(read(query("to=1"), "from"))
 
     def test_an_invalid_time_is_named(self) -> None:
         for value in ("", "x", "-1", "1.5", "1e3", "18446744073709551616", "9" * 5_000, "%D9%A1", "%FF", "0x10", "+"):
-            self.assert_wrong(f"from={value}", "from", "milliseconds")
+            self.assert_wrong(f"from={value}", "from")
 
     def test_a_count_is_at_least_1(self) -> None:
-        self.assertEqual(query("limit=1").count("limit"), 1)
+        self.assertEqual(read(query("limit=1"), "limit"), 1)
         for value in ("0", "", "-1", "all"):
-            self.assert_wrong(f"limit={value}", "limit", "count")
+            self.assert_wrong(f"limit={value}", "limit")
 
     def test_a_flag_is_true_or_false_in_any_case(self) -> None:
         for text, right in (
             ("json=true", True), ("json=TRUE", True), ("json=1", True), ("json=false", False), ("json=False", False),
             ("json=0", False), ("json=", False), ("", False),
         ):  # fmt: skip
-            self.assertIs(query(text).flag("json"), right, text)
+            self.assertIs(read(query(text), "json"), right, text)
         for value in ("yes", "2", "tru", "%00"):
-            self.assert_wrong(f"json={value}", "json", "flag")
+            self.assert_wrong(f"json={value}", "json")
 
     def test_a_duration_may_be_zero(self) -> None:
-        self.assertEqual(query("max_lag_ms=0").duration_ms("max_lag_ms"), 0)
-        self.assertEqual(query("max_lag_ms=2500").duration_ms("max_lag_ms"), 2_500)
-        self.assertIsNone(query("").duration_ms("max_lag_ms"))
+        self.assertEqual(read(query("max_lag_ms=0"), "max_lag_ms"), 0)
+        self.assertEqual(read(query("max_lag_ms=2500"), "max_lag_ms"), 2_500)
+        self.assertIsNone(read(query(""), "max_lag_ms"))
         for wrong in ("-1", "1.5", "soon"):
-            self.assert_wrong(f"max_lag_ms={wrong}", "max_lag_ms", "duration_ms")
+            self.assert_wrong(f"max_lag_ms={wrong}", "max_lag_ms")
 
     def test_a_budget_is_a_whole_number_of_kilobits_within_bounds(self) -> None:
         for text, right in (("max_kbps=1", 1), ("max_kbps=20", 20), ("max_kbps=10000000", 10_000_000), ("", None)):
-            self.assertEqual(query(text).kbps("max_kbps"), right)
+            self.assertEqual(read(query(text), "max_kbps"), right)
         for wrong in ("0", "-1", "1e12", "1000000000000", "10000001", "abc", "", "20.5", "%D9%A1"):
-            self.assert_wrong(f"max_kbps={wrong}", "max_kbps", "kbps")
+            self.assert_wrong(f"max_kbps={wrong}", "max_kbps")
         with self.assertRaisesRegex(ValueError, "from 1 to 10000000"):
-            query("max_kbps=0").kbps("max_kbps")
+            read(query("max_kbps=0"), "max_kbps")
 
     def test_an_interval_has_a_maximum(self) -> None:
-        self.assertEqual(query("interval_ms=250").interval_ms("interval_ms"), 250)
-        self.assert_wrong("interval_ms=5001", "interval_ms", "interval_ms")
+        self.assertEqual(read(query("interval_ms=250"), "interval_ms"), 250)
+        self.assert_wrong("interval_ms=5001", "interval_ms")
 
     def test_the_state_is_requested_by_default(self) -> None:
         for text, right in (
@@ -72,8 +83,8 @@ class QueryTests(SynchronousTestCase):
             ("state=once", "ONCE"),
             ("", "NEWEST"),
         ):
-            self.assertEqual(query(text).state().name, right)
-        self.assert_wrong("state=some", "state", "state")
+            self.assertEqual(read(query(text), "state").name, right)
+        self.assert_wrong("state=some", "state")
 
     def test_a_filter_has_three_lists(self) -> None:
         self.assertIs(query("").filter(), Filter.of())
@@ -84,16 +95,19 @@ class QueryTests(SynchronousTestCase):
 
     def test_an_invalid_filter_is_named(self) -> None:
         for text, name in (("types=raft,waal", "types"), ("nodes=1,x", "nodes"), ("shards=4294967296", "shards")):
-            self.assert_wrong(text, name, "filter")
+            self.assert_wrong(text, name)
 
     def test_the_last_value_is_used_and_unknown_parameters_are_ignored(self) -> None:
-        self.assertEqual(query("from=1&from=2&position=x&max_kbps=y").milliseconds("from"), 2)
+        self.assertEqual(read(query("from=1&from=2&position=x&max_kbps=y"), "from"), 2)
         self.assertIs(query("nodes=1&nodes=2").filter(), Filter.of(nodes=[2]))
 
-    @given(st.binary(max_size=40), st.sampled_from(["milliseconds", "count", "flag", "filter"]))
-    def test_any_value_is_accepted_or_refused(self, value: bytes, kind: str) -> None:
-        for name in ("from", "types", "nodes"):
+    def test_a_parameter_that_is_not_declared_can_not_be_read(self) -> None:
+        self.assertRaises(KeyError, lambda: query("at=1")[AT])
+
+    @given(st.binary(max_size=40))
+    def test_any_value_is_accepted_or_refused(self, value: bytes) -> None:
+        for name in DECLARED:
             try:
-                getattr(Query({name.encode(): [value]}), kind)(*([] if kind in ("filter", "state") else [name]))
+                read(Query({name.encode(): [value]}, list(DECLARED.values())), name)
             except ValueError as why:
                 self.assertTrue(str(why).startswith(f"{name}: "))

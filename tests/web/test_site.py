@@ -7,6 +7,7 @@ from twisted.trial.unittest import SynchronousTestCase
 from twisted.web.server import Request
 
 from tests.support.web.memory_http import Browser
+from tests.support.web.parts import some_parts
 from vizd.web.admission import Admission, Refused
 from vizd.web.endpoints.status import HealthEndpoint, StatsEndpoint
 from vizd.web.http_channel import (
@@ -44,8 +45,12 @@ class SiteTests(SynchronousTestCase):
     def setUp(self) -> None:
         self.admission = Admission()
         self.root = Root(self.admission)
-        self.root.add_endpoint("/api/stats", StatsEndpoint(self.admission, lambda: {"name": "süß", "n": 1}))
-        self.root.add_endpoint("/health", HealthEndpoint(self.admission, lambda: (503, {"status": "unhealthy"})))
+        self.root.add_endpoint(
+            "/api/stats", StatsEndpoint(some_parts(self.admission, stats=lambda: {"name": "süß", "n": 1}))
+        )
+        self.root.add_endpoint(
+            "/health", HealthEndpoint(some_parts(self.admission, health=lambda: (503, {"status": "unhealthy"})))
+        )
         self.root.add_endpoint("/broken", _Broken(self.admission))
         self.root.add_endpoint("/wrong", _Wrong(self.admission))
         self.root.add_endpoint("/full", _Full(self.admission))
@@ -68,7 +73,7 @@ class SiteTests(SynchronousTestCase):
         for path in ("/", "/api", "/api/stats/", "/api/statsx", "/api//stats", "/api/stats/x", "/%00", "/a%ff"):
             answer = self.browser.get(path)
             self.assertEqual((answer.status, answer.json["error"]["code"]), (404, "not_found"), path)
-            self.assertIn("/api/history", answer.json["error"]["message"])
+            self.assertIn("see /api/stats, /health, ", answer.json["error"]["message"])
 
     def test_an_unknown_path_is_answered_with_404_for_any_method(self) -> None:
         self.browser.ask("/nowhere", "POST")
@@ -162,7 +167,7 @@ class SiteTests(SynchronousTestCase):
             self.assertTrue(browser.transport.is_gone)
 
     def test_head_with_gzip_has_no_body(self) -> None:
-        self.root.add_endpoint("/packed", with_gzip(StatsEndpoint(self.admission, lambda: {"n": 1})))
+        self.root.add_endpoint("/packed", with_gzip(StatsEndpoint(some_parts(self.admission, stats=lambda: {"n": 1}))))
         for accepted, encoding in (("gzip", "gzip"), ("gzip;q=0.5", "gzip"), ("gzip ; q=0", None), ("br", None)):
             get = self.browser.get("/packed", Accept_Encoding=accepted)
             self.browser.ask("/packed", "HEAD", Accept_Encoding=accepted)

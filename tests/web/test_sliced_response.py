@@ -8,8 +8,10 @@ from twisted.internet.task import Clock
 from twisted.trial.unittest import SynchronousTestCase
 
 from tests.support.web.memory_http import Browser, step
+from tests.support.web.parts import some_parts
+from vizd.schema.openapi import Operation
 from vizd.web.admission import Admission
-from vizd.web.query import Query
+from vizd.web.query import FROM, TO, Query
 from vizd.web.responses import SlicedEndpoint
 from vizd.web.scheduling import ReadScheduler
 from vizd.web.site import Root, with_gzip
@@ -18,6 +20,7 @@ from vizd.web.site import Root, with_gzip
 class Counted(SlicedEndpoint):
     """An array with one number in each slice. It counts the numbers that were created."""
 
+    operation = Operation("/api/numbers", "numbers", "Numbers", (FROM, TO))
     made = 0
 
     def slices(self, query: Query) -> Iterator[bytes]:
@@ -41,7 +44,7 @@ class SlicedEndpointTests(SynchronousTestCase):
         self.clock = Clock()
         admission = Admission()
         self.root = Root(admission)
-        self.endpoint = Counted(admission, ReadScheduler(self.clock))
+        self.endpoint = Counted(some_parts(admission, read_scheduler=ReadScheduler(self.clock)))
         self.root.add_endpoint("/api/numbers", with_gzip(self.endpoint))
 
     def ask(self, query: str = "", method: str = "GET", **headers: str) -> Browser:

@@ -12,6 +12,7 @@ from websockets.exceptions import InvalidStatus
 
 from tests.support.processes.daemon import Daemon, hear, run_to_end
 from tests.support.web.memory_http import Browser
+from tests.support.web.parts import some_parts
 from vizd.access.tokens import MAX_BURST, FailedTokens, TokenFile
 from vizd.web.admission import Admission
 from vizd.web.endpoints.static_files import page_files
@@ -39,8 +40,8 @@ class EndpointTests(SynchronousTestCase):
             tokens=TokenFile(path, self.clock.seconds), failed_tokens=FailedTokens(self.clock.seconds)
         )
         self.root = Root(self.admission)
-        self.root.add_endpoint("/api/stats", StatsEndpoint(self.admission, dict))
-        self.root.add_endpoint("/health", HealthEndpoint(self.admission, lambda: (200, {})))
+        self.root.add_endpoint("/api/stats", StatsEndpoint(some_parts(self.admission, stats=dict)))
+        self.root.add_endpoint("/health", HealthEndpoint(some_parts(self.admission, health=lambda: (200, {}))))
         self.root.add_endpoint("/broken", _Broken(self.admission))
         for name, file in page_files(self.admission).items():
             self.root.add_endpoint(name, file)

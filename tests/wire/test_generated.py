@@ -1,6 +1,5 @@
-"""The generated files are current, and the protobuf module has what nodes of earlier versions send."""
+"""The protobuf module has what nodes of earlier versions send."""
 
-import importlib.util
 from pathlib import Path
 
 from google.protobuf import descriptor_pool
@@ -9,7 +8,6 @@ from twisted.trial.unittest import TestCase
 import vizd.wire
 from vizd.wire import vizd_pb2
 
-ROOT = Path(__file__).parents[2]
 RELEASED_NUMBERS = {
     "ts_ms": 1,
     "owner_shard": 2,
@@ -25,16 +23,6 @@ RELEASED_NUMBERS = {
 
 
 class GeneratedFiles(TestCase):
-    def test_they_are_current(self) -> None:
-        specification = importlib.util.spec_from_file_location("generate", ROOT / "protos" / "generate.py")
-        assert specification is not None
-        assert specification.loader is not None
-        generate = importlib.util.module_from_spec(specification)
-        specification.loader.exec_module(generate)
-        for path, content in generate.generate().items():
-            if (ROOT / path).read_text(encoding="utf-8") != content:
-                self.fail(f"{path} is out of date. Run: python protos/generate.py")
-
     def test_no_other_module_is_committed(self) -> None:
         names = {path.name for path in Path(vizd.wire.__path__[0]).glob("*.py*")}
         self.assertEqual(names, {"__init__.py", "vizd_pb2.py", "vizd_pb2.pyi"})

@@ -32,6 +32,7 @@ from vizd.ingest.inbox import Inbox
 from vizd.insight.finding import SEVERITIES
 from vizd.insight.fold import Insight
 from vizd.insight.rules import RULES
+from vizd.messages.websocket import GAP_REASONS
 from vizd.monitoring import metric_definitions as the
 from vizd.monitoring.health import DaemonStatus
 from vizd.monitoring.metric_definitions import Metric, MetricType
@@ -39,7 +40,6 @@ from vizd.monitoring.tally import Tally, escape_controls
 from vizd.state.timeline.fold import Timeline
 from vizd.state.timeline.readings import StorageReading
 from vizd.stream.encoding import JSON, MESSAGEPACK
-from vizd.stream.frames import GAP_REASONS
 from vizd.stream.groups import SentCounts
 from vizd.util.duration_histogram import DurationHistogram
 from vizd.verdicts.status import TALKING, VERDICTS, WRITES_REASONS, NodeStatus, Statuses

@@ -1,20 +1,25 @@
-"""The AsyncAPI 3.0 document of the WebSocket interface.
-
-``python -m vizd.schema.asyncapi`` prints it.
-"""
+"""The AsyncAPI 3.0 document of the WebSocket interface."""
 
 import json
 from typing import Any
 
-from vizd import __version__
-from vizd.schema.events import event_schemas
-from vizd.schema.messages import CLIENT_EXAMPLES, SERVER_EXAMPLES, client_schemas, server_schemas
-from vizd.schema.openapi import filter_schemas
-from vizd.schema.schema import BOOLEAN, STRING, Schema, integer, object_with, string_enum, with_description
-from vizd.stream.budget.byte_budget import MAX_KBPS, MIN_KBPS
-from vizd.stream.live import MAX_INTERVAL_MS
+import msgspec
 
-__all__ = ["SERVER_MESSAGE_SUMMARIES", "build_document"]
+from vizd import __version__
+from vizd.messages.fields import message_fields
+from vizd.schema.messages import (
+    CLIENT_EXAMPLES,
+    SERVER_EXAMPLES,
+    SERVER_MESSAGES,
+    client_schemas,
+    schema_of,
+    shared_schemas,
+    summary_of,
+)
+from vizd.schema.openapi import SECURITY_SCHEMES, Operation, Parameter
+from vizd.schema.schema import STRING, Schema, object_with, with_description
+
+__all__ = ["asyncapi_document"]
 
 _DESCRIPTION = """\
 The daemon sends the events of a NoriKV cluster to its clients, and clients can send requests. Messages are JSON in text
@@ -25,28 +30,20 @@ If the daemon has a token file, the opening request needs a token: in the header
 browser, as one of the subprotocols `norikv.viz.v1, bearer.T`. The daemon selects `norikv.viz.v1`. If it refuses the
 opening request, it answers over HTTP with an `Error` of `/api/openapi.json`."""
 
-SERVER_MESSAGE_SUMMARIES = {
-    "connected": "The first message: the version of the daemon, and where the stream begins",
-    "batch": "Events in the order of the log",
-    "pong": "The answer to a ping",
-    "error": "The daemon could not process a message of the client; the connection stays open",
-    "gap": "A part of the log that the client does not receive, and the reason; the stream continues at `position`",
-    "position": "The current position of the stream, when no event has passed the filter for a while",
-    "history_end": "The end of a history, complete or cancelled",
-    "finding": "A problem in the cluster has opened, changed or closed; replaces earlier findings with the same id",
-    "incident": "Findings that belong together have opened, changed or ended; replaces earlier ones with the same id",
-    "summary": "The cluster in one or two sentences; replaces the earlier summary",
-}
 _CHANNEL_REF = "#/channels/events"
 
 
-def build_document() -> dict[str, Any]:
-    """Return the document as JSON values."""
-    server, client = server_schemas(), client_schemas()
+def asyncapi_document(opening: Operation) -> dict[str, Any]:
+    """Return the document as JSON values.
+
+    :param opening: the request that opens a connection.
+    """
+    server, client = {name: _server_schema(name) for name in SERVER_MESSAGES}, client_schemas()
     messages = {
-        **{name: _message(name, SERVER_MESSAGE_SUMMARIES[name], SERVER_EXAMPLES[name]) for name in server},
+        **{name: _message(name, summary_of(each), _server_example(name)) for name, each in SERVER_MESSAGES.items()},
         **{name: _message(name, schema["description"], CLIENT_EXAMPLES[name]) for name, schema in client.items()},
     }
+    query = object_with({}, {each.name: _parameter_schema(each) for each in opening.parameters})
     return {
         "asyncapi": "3.0.0",
         "info": {
@@ -66,9 +63,9 @@ def build_document() -> dict[str, Any]:
         },
         "channels": {
             "events": {
-                "address": "/ws/events",
+                "address": opening.path,
                 "messages": {name: {"$ref": f"#/components/messages/{name}"} for name in messages},
-                "bindings": {"ws": {"method": "GET", "query": _query_schema(), "bindingVersion": "0.1.0"}},
+                "bindings": {"ws": {"method": "GET", "query": query, "bindingVersion": "0.1.0"}},
             }
         },
         "operations": {
@@ -78,16 +75,10 @@ def build_document() -> dict[str, Any]:
         "components": {
             "messages": messages,
             "schemas": {
-                **event_schemas(),
+                **shared_schemas(),
                 **{_schema_name(name): schema for name, schema in {**server, **client}.items()},
             },
-            "securitySchemes": {
-                "token": {
-                    "type": "http",
-                    "scheme": "bearer",
-                    "description": "a line of --token-file; not needed if the daemon has no token file",
-                }
-            },
+            "securitySchemes": SECURITY_SCHEMES,
         },
     }
 
@@ -114,40 +105,20 @@ def _operation(action: str, summary: str, names: list[str]) -> dict[str, Any]:
     }
 
 
-def _query_schema() -> Schema:
-    """Return the schema of the query parameters of the opening request."""
-    listed = {
-        name: with_description(STRING, f"separated by commas, each one of {json.dumps(each['items'])}")
-        for name, each in filter_schemas().items()
+def _server_schema(name: str) -> Schema:
+    schema = schema_of(SERVER_MESSAGES[name])
+    return schema | {
+        "properties": {"type": {"const": name}, **schema["properties"]},
+        "required": ["type", *schema["required"]],
     }
-    return object_with(
-        {},
-        {
-            "json": with_description(
-                BOOLEAN | {"default": False}, "JSON in text frames, not MessagePack in binary frames"
-            ),
-            **listed,
-            "position": with_description(
-                STRING, "continue after this position; an invalid one causes a gap, not an error"
-            ),
-            "state": string_enum(("true", "all", "once", "false"))
-            | {
-                "default": "true",
-                "description": "up to 5,000 events, without limit, after a gap only its changes, or none",
-            },
-            "max_kbps": with_description(integer(MIN_KBPS, MAX_KBPS), "a budget, in kilobits of 1000 a second"),
-            "max_lag_ms": with_description(
-                integer(), "the maximum lag of the client; 0: no limit but the length of the log"
-            ),
-            "interval_ms": with_description(
-                integer(0, MAX_INTERVAL_MS), "merge the windows of this time into one batch"
-            ),
-            "paused": with_description(BOOLEAN | {"default": False}, "begin as after a pause message"),
-            "findings": with_description(BOOLEAN | {"default": False}, "also send findings"),
-            "incidents": with_description(BOOLEAN | {"default": False}, "also send incidents and the summary"),
-        },
-    )
 
 
-if __name__ == "__main__":
-    print(json.dumps(build_document(), indent=2))  # noqa: T201
+def _server_example(name: str) -> dict[str, Any]:
+    return message_fields(msgspec.convert(SERVER_EXAMPLES[name], SERVER_MESSAGES[name]))
+
+
+def _parameter_schema(parameter: Parameter[Any]) -> Schema:
+    """AsyncAPI has no style for lists in a query, so they are described as strings."""
+    if "items" in parameter.schema:
+        return with_description(STRING, f"separated by commas, each one of {json.dumps(parameter.schema['items'])}")
+    return with_description(parameter.schema, parameter.description)

@@ -1,21 +1,17 @@
-"""Schemas that both interfaces use: events, batches, gaps and findings. Derived from the catalogue and the rules."""
+"""The schemas of events, from their catalogue."""
 
 from collections.abc import Iterable
 
 from vizd.events.catalogue import OWNER_SHARD, TYPES, EventType, Field, Kind
 from vizd.events.to_json import FLUSH_REASONS, MAX_STRING_BYTES
-from vizd.insight.finding import SEVERITIES
-from vizd.insight.rules import RULES
 from vizd.schema.schema import (
     BOOLEAN,
     COUNT,
     MS,
     NUMBER,
-    POSITION,
     STRING,
     U32,
     Schema,
-    array,
     integer,
     nullable,
     object_with,
@@ -23,9 +19,8 @@ from vizd.schema.schema import (
     string_enum,
     with_description,
 )
-from vizd.stream.frames import GAP_REASONS
 
-__all__ = ["event_schemas", "finding_fields", "gap_fields"]
+__all__ = ["event_schemas"]
 
 _SCHEMAS_BY_WIDTH: dict[str, Schema] = {
     "u8": integer(most=2**8 - 1),
@@ -48,41 +43,6 @@ def event_schemas() -> dict[str, Schema]:
         "Summary": object_with(
             {f"{each.count_name}_count": COUNT for each in TYPES}, description="the number of events of each type"
         ),
-        "Batch": object_with(
-            {"window_start": MS, "window_end": MS, "events": array(ref("Event")), "summary": ref("Summary")},
-            description="the events of one or more consecutive windows, in the order of the log",
-        ),
-        "Gap": object_with(gap_fields(), description="a missing part of the log; values that are not known are null"),
-        "Finding": object_with(finding_fields(), description="a problem in the cluster; closed if `open` is false"),
-    }
-
-
-def gap_fields() -> dict[str, Schema]:
-    """Return the properties of a gap."""
-    return {
-        "from_ms": nullable(MS),
-        "to_ms": nullable(MS),
-        "windows": nullable(COUNT),
-        "events": nullable(COUNT),
-        "reason": string_enum(GAP_REASONS),
-    }
-
-
-def finding_fields() -> dict[str, Schema]:
-    """Return the properties of a finding."""
-    return {
-        "id": with_description(STRING | {"maxLength": 128}, "identifies the finding from its opening to its closing"),
-        "rule": string_enum([rule.name for rule in RULES]),
-        "severity": string_enum(SEVERITIES),
-        "subject": object_with(
-            {}, {"node": U32, "name": nullable(STRING), "shard": U32, "term": integer(), "level": integer(most=255)}
-        ),
-        "first_ms": MS,
-        "last_ms": MS,
-        "open": BOOLEAN,
-        "conclusive": with_description(BOOLEAN, "false if the log lacks data that could contradict the finding"),
-        "detail": with_description(STRING, "the problem in one sentence"),
-        "positions": array(POSITION),
     }
 
 

@@ -1,22 +1,26 @@
-"""The schema and an example of each WebSocket message, by its ``type``.
+"""The schemas of messages, from their declarations, and an example of each WebSocket message."""
 
-The schemas of client messages are generated from the types that validate them.
-"""
-
-from typing import Any
+import inspect
+from typing import Any, get_args
 
 import msgspec
 
 from vizd.events.catalogue import TYPES
-from vizd.schema.events import finding_fields, gap_fields
-from vizd.schema.incidents import INCIDENT, SUMMARY
+from vizd.insight.finding import SEVERITIES
+from vizd.insight.rules import RULES
+from vizd.messages.fields import FieldType, Format, declared_fields
+from vizd.messages.websocket import FindingUpdate, FromDaemon, Gap, Windows
+from vizd.schema.events import event_schemas
 from vizd.schema.schema import (
     BOOLEAN,
     COUNT,
     MS,
+    NUMBER,
     POSITION,
     STRING,
+    U32,
     Schema,
+    array,
     integer,
     nullable,
     object_with,
@@ -26,7 +30,35 @@ from vizd.schema.schema import (
 )
 from vizd.stream.requests import ClientMessage
 
-__all__ = ["CLIENT_EXAMPLES", "SERVER_EXAMPLES", "client_schemas", "server_schemas"]
+__all__ = [
+    "CLIENT_EXAMPLES",
+    "FORMATS",
+    "SERVER_EXAMPLES",
+    "SERVER_MESSAGES",
+    "client_schemas",
+    "schema_of",
+    "shared_schemas",
+    "summary_of",
+]
+
+SERVER_MESSAGES: dict[str, type[msgspec.Struct]] = {each.__struct_config__.tag: each for each in get_args(FromDaemon)}
+"""The messages to a client, by ``type``."""
+FORMATS: dict[Format, Schema] = {
+    Format.U8: integer(most=255),
+    Format.U32: U32,
+    Format.U64: integer(),
+    Format.MS: MS,
+    Format.COALESCE_MS: integer(10, 1_000),
+    Format.POSITION: POSITION,
+    Format.FINDING_ID: STRING | {"maxLength": 128},
+    Format.INCIDENT_ID: STRING | {"pattern": "^[A-Za-z0-9_.-]{1,128}$"},
+    Format.RULE: string_enum([rule.name for rule in RULES]),
+    Format.SEVERITY: string_enum(SEVERITIES),
+    Format.EVENT: ref("Event"),
+    Format.COUNTS: ref("Summary"),
+    Format.WINDOWS: ref("Batch"),
+}
+_SCALARS = {bool: BOOLEAN, int: COUNT, float: NUMBER, str: STRING}
 
 _POSITION = "YtjfBmF8pmMAAAAAAAABIAAAAAAAADhJAAABogpxsJzo77bM"
 _FSYNC_EVENT = {
@@ -88,7 +120,7 @@ SERVER_EXAMPLES: dict[str, dict[str, Any]] = {
         "shards": {"total": 24, "led": 22, "with_writes": 22, "without_writes": 2},
     },
 }  # fmt: skip
-"""Without their ``type``."""
+"""Without their ``type``. Fields that are missing here have their defaults."""
 
 CLIENT_EXAMPLES: dict[str, dict[str, Any]] = {
     "filter": {"nodes": [1, 2], "types": ["Raft", "Swim"], "shards": [], "state": True},
@@ -100,55 +132,43 @@ CLIENT_EXAMPLES: dict[str, dict[str, Any]] = {
 }
 """Without their ``type``."""
 
-_HISTORY = {"history": with_description({"const": True}, "part of a history, not of the live stream")}
+
+def schema_of(declaration: type, description: str = "", *, with_optional: bool = True) -> Schema:
+    """Return the schema of a ``Struct`` without its ``type``, or of a ``TypedDict``."""
+    fields = declared_fields(declaration).items()
+    required = {name: _field_schema(each) for name, each in fields if not each.is_optional}
+    optional = {name: _field_schema(each) for name, each in fields if each.is_optional and with_optional}
+    return object_with(required, optional, description)
 
 
-def server_schemas() -> dict[str, Schema]:
-    """Return the schemas of the messages to a client, by ``type``."""
-    bodies: dict[str, tuple[dict[str, Schema], dict[str, Schema]]] = {
-        "connected": (
-            {
-                "version": STRING,
-                "oldest_timestamp_ms": nullable(MS),
-                "newest_timestamp_ms": nullable(MS),
-                "server_time_ms": MS,
-                "coalesce_ms": integer(10, 1_000),
-            },
-            {"position": POSITION},
-        ),
-        "batch": (
-            {"data": ref("Batch")},
-            {
-                "position": POSITION,
-                **_HISTORY,
-                "snapshot": with_description({"const": True}, "the newest event of each key, as of window_end"),
-                "truncated": with_description({"const": True}, "the state is not complete"),
-                "provisional": with_description(
-                    {"const": True}, "not stored yet: the events are sent again with a position"
-                ),
-                "sent": with_description(COUNT, "with a budget: the number of events in the batch"),
-                "of": with_description(COUNT, "with a budget: the number of events since the previous batch"),
-            },
-        ),
-        "pong": ({"timestamp_ms": MS}, {}),
-        "error": (
-            {"message": STRING, "code": string_enum(("malformed", "unknown_type", "invalid", "busy"))},
-            {},
-        ),
-        "gap": (gap_fields(), {"position": POSITION, **_HISTORY}),
-        "position": ({"position": POSITION}, {}),
-        "history_end": (
-            {"from_ms": MS, "to_ms": MS, "batches": COUNT, "events": COUNT, "cancelled": BOOLEAN},
-            {},
-        ),
-        "finding": (finding_fields(), {}),
-        "incident": (INCIDENT, {}),
-        "summary": (SUMMARY, {}),
+def summary_of(declaration: type) -> str:
+    """Return the first line of the docstring of a message."""
+    return (inspect.getdoc(declaration) or "").partition("\n")[0]
+
+
+def shared_schemas() -> dict[str, Schema]:
+    """Return the schemas for the ``components`` of both interfaces, by name."""
+    return event_schemas() | {
+        "Batch": schema_of(Windows, summary_of(Windows)),
+        "Gap": schema_of(Gap, "a missing part of the log; values that are not known are null", with_optional=False),
+        "Finding": schema_of(FindingUpdate, "a problem in the cluster; closed if `open` is false"),
     }
-    return {
-        name: object_with({"type": {"const": name}, **always}, sometimes)
-        for name, (always, sometimes) in bodies.items()
-    }
+
+
+def _field_schema(field: FieldType) -> Schema:
+    if field.format:
+        schema = FORMATS[field.format]
+    elif field.choices:
+        schema = string_enum(field.choices)
+    elif field.item:
+        item = _field_schema(field.item)
+        schema = array(item) if field.base is list else {"type": "object", "additionalProperties": item}
+    elif field.base is bool and field.is_optional:
+        schema = {"const": True}
+    else:
+        schema = _SCALARS.get(field.base) or schema_of(field.base)
+    schema = nullable(schema) if field.is_nullable else schema
+    return with_description(schema, field.description) if field.description else schema
 
 
 def client_schemas() -> dict[str, Schema]:

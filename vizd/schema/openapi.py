@@ -1,21 +1,24 @@
-"""The OpenAPI 3.1 document of the HTTP interface.
+"""How an endpoint is declared, and the OpenAPI 3.1 document that follows from these declarations."""
 
-``python -m vizd.schema.openapi`` prints it.
-"""
-
-import json
-from typing import Any
+from collections.abc import Callable, Mapping, Sequence
+from dataclasses import dataclass, field
+from typing import Any, Generic, TypeVar
 
 from vizd import __version__
-from vizd.events.catalogue import TYPES
-from vizd.schema.events import event_schemas
-from vizd.schema.incidents import INCIDENT_ID
-from vizd.schema.responses import response_schemas
-from vizd.schema.schema import BOOLEAN, STRING, U32, Schema, array, integer, ref, string_enum
+from vizd.schema.messages import shared_schemas
+from vizd.schema.schema import STRING, Schema, integer, object_with, ref, with_description
 
-__all__ = ["build_document", "filter_schemas"]
+__all__ = ["SECURITY_SCHEMES", "Operation", "Parameter", "openapi_document"]
 
-_Operation = dict[str, Any]
+T = TypeVar("T", covariant=True)
+
+SECURITY_SCHEMES = {
+    "token": {
+        "type": "http",
+        "scheme": "bearer",
+        "description": "a line of --token-file; not needed if the daemon has no token file",
+    }
+}
 _DESCRIPTION = """\
 Events and state of a running NoriKV cluster. `/api/asyncapi.json` describes the WebSocket at `/ws/events`.
 
@@ -35,155 +38,84 @@ _ERRORS = {
 }
 _LICENSE = {"name": "MIT", "identifier": "MIT"}
 _RETRY_AFTER = {"Retry-After": {"description": "seconds", "schema": integer(1), "required": True}}
+_ERROR_FIELDS = {
+    "code": with_description(STRING, "identifies the kind of error"),
+    "message": with_description(STRING, "the error, and how to correct it"),
+}
+_ERROR = object_with({"error": object_with(_ERROR_FIELDS)}, description="the answer to a refused request")
 
 
-def build_document() -> dict[str, Any]:
+@dataclass(frozen=True, slots=True)
+class Parameter(Generic[T]):
+    """A parameter of the query, or a part of the path such as ``{id}``.
+
+    :ivar parse: returns the value from the text, which is ``None`` if the parameter is not given. It raises
+        ``ValueError`` with a text that names the parameter and describes valid values.
+    """
+
+    name: str
+    schema: Schema
+    description: str
+    parse: Callable[[str | None], T]
+
+
+@dataclass(frozen=True, slots=True)
+class Operation:
+    """The GET request of one path, and its answers.
+
+    :ivar name: the ``operationId``.
+    :ivar schemas: by name. The first is that of the answer, and can refer to the others.
+    :ivar content: the schemas of the answer by media type, if it is not only JSON of the first schema.
+    :ivar refusals: the statuses of errors besides those of the access control and of invalid parameters.
+    :ivar failure: for a health check: when the answer has the status 503.
+    """
+
+    path: str
+    name: str
+    summary: str
+    parameters: Sequence[Parameter[Any]] = ()
+    schemas: Mapping[str, Schema] = field(default_factory=dict)
+    content: Mapping[str, Mapping[str, Schema]] | None = None
+    refusals: Sequence[str] = ()
+    requires_token: bool = True
+    failure: str | None = None
+
+
+def openapi_document(operations: Sequence[Operation]) -> dict[str, Any]:
     """Return the document as JSON values."""
+    schemas = {name: schema for each in operations for name, schema in each.schemas.items()}
     return {
         "openapi": "3.1.0",
         "info": {"title": "norikv-vizd", "version": __version__, "description": _DESCRIPTION, "license": _LICENSE},
         "servers": [{"url": "/"}],
         "security": [{"token": []}, {}],
-        "paths": {path: {"get": operation} for path, operation in _paths().items()},
+        "paths": {each.path: {"get": _operation(each)} for each in operations},
         "components": {
-            "schemas": {**event_schemas(), **response_schemas()},
+            "schemas": {**shared_schemas(), "Error": _ERROR, **schemas},
             "responses": {name: _error_response(status, text) for status, (name, text) in _ERRORS.items()},
-            "securitySchemes": {
-                "token": {
-                    "type": "http",
-                    "scheme": "bearer",
-                    "description": "a line of --token-file; not needed if the daemon has no token file",
-                }
-            },
+            "securitySchemes": SECURITY_SCHEMES,
         },
     }
 
 
-def filter_schemas() -> dict[str, Schema]:
-    """Return the schemas of ``types``, ``nodes`` and ``shards``. A missing or empty filter matches all events."""
-    names = [each.name for each in TYPES]
-    accepted = dict.fromkeys([*names, *(name.lower() for name in names), *(each.count_name for each in TYPES)])
-    return {"types": array(string_enum(list(accepted))), "nodes": array(U32), "shards": array(U32)}
-
-
-def _paths() -> dict[str, _Operation]:
-    limits = filter_schemas()
-    types, nodes, shards = (
-        _parameter("types", limits["types"], "only events of these types, in upper or lower case"),
-        _parameter("nodes", limits["nodes"], "only events about these nodes"),
-        _parameter("shards", limits["shards"], "only events of these shards, and events without a shard"),
-    )
-    begin = _parameter("from", integer(), "milliseconds since the Unix epoch; not after `to`")
-    end = _parameter("to", integer(), "milliseconds since the Unix epoch; not part of the range")
-    range_ms = [begin, end]
-    at = _parameter("at", integer(), "milliseconds since the Unix epoch; a time in the future means now")
-    return {
-        "/health": _health_operation("health", "Whether the daemon works", "Health", "The tick is more than 5 s late."),
-        "/ready": _health_operation("ready", "Whether the daemon accepts connections", "Ready", "See `reasons`."),
-        "/api/stats": _json_operation("stats", "Counters of the daemon, its clients and its publishers", "Stats"),
-        "/api/history": _history_operation([*range_ms, types, nodes, shards]),
-        "/api/state": _json_operation(
-            "state", "The newest event of each key, now or at an earlier time", "State",
-            [at, types, nodes, shards], ("400", "410", "503"),
-        ),
-        "/api/cluster": _json_operation(
-            "cluster", "The status of each node and the leader of each shard, now or over time", "Cluster",
-            [*range_ms, _parameter("after", integer(), "a `change`: return only later changes, and ignore the range")],
-            ("400",),
-        ),
-        "/api/timeline": _json_operation(
-            "timeline", "Event counts and measurements in equal time steps", "Timeline",
-            [*range_ms,
-             _parameter("step_ms", integer(1), "rounded up to a multiple of the resolution that is kept"),
-             _parameter("nodes", limits["nodes"], "only these nodes; the counts include all nodes")], ("400",),
-        ),
-        "/api/coverage": _json_operation("coverage", "When events are missing", "Coverage", range_ms, ("400",)),
-        "/api/insight": _json_operation("insight", "Problems in the cluster, open and recently closed", "Insight"),
-        "/api/incidents": _json_operation(
-            "incidents", "What has happened in the cluster: findings that belong together, and a summary", "Incidents",
-            [begin, _parameter("to", integer(), "milliseconds since the Unix epoch"), at,
-             _parameter("open", BOOLEAN | {"default": False}, "true: only open incidents")], ("400",),
-        ),
-        "/api/incidents/{id}/file": _file_operation(),
-        "/api/reachability": _json_operation(
-            "reachability", "Which nodes can't reach which others", "Reachability", [at], ("400",),
-        ),
-        "/api/copies": _json_operation("copies", "Which nodes have a copy of each shard", "Copies"),
-        "/api/openapi.json": _document_operation("openapi", "This document"),
-        "/api/asyncapi.json": _document_operation("asyncapi", "The WebSocket messages as an AsyncAPI 3 document"),
-        "/metrics": _operation(
-            "metrics", "Metrics for Prometheus",
-            {"text/plain": {"schema": STRING}, "application/openmetrics-text": {"schema": STRING}},
-        ),
-        "/": _operation("page", "The built-in page", {"text/html": {"schema": STRING}}) | {"security": []},
-    }  # fmt: skip
-
-
-def _parameter(name: str, schema: Schema, description: str) -> dict[str, Any]:
-    style = {"style": "form", "explode": False} if schema["type"] == "array" else {}
-    return {"name": name, "in": "query", "description": description, "schema": schema, **style}
-
-
-def _operation(
-    name: str,
-    summary: str,
-    content: dict[str, Any],
-    parameters: list[dict[str, Any]] | None = None,
-    refusals: tuple[str, ...] = (),
-) -> _Operation:
-    responses: dict[str, Any] = {"200": {"description": summary, "content": content}}
-    for status in sorted({"401", "403", "429", *refusals}):
+def _operation(operation: Operation) -> dict[str, Any]:
+    content = operation.content or {"application/json": {"schema": ref(next(iter(operation.schemas)))}}
+    parameters = [_parameter(each, operation.path) for each in operation.parameters]
+    responses: dict[str, Any] = {"200": {"description": operation.summary, "content": content}}
+    refusals = {"429", *operation.refusals, *(() if operation.failure else ("401", "403"))}
+    for status in sorted(refusals | {"400" for each in parameters if each["in"] == "query"}):
         responses[status] = {"$ref": f"#/components/responses/{_ERRORS[status][0]}"}
-    return {"operationId": name, "summary": summary, "parameters": parameters or [], "responses": responses}
+    if operation.failure:
+        responses["503"] = {"description": operation.failure, "content": content}
+    described = {"operationId": operation.name, "summary": operation.summary, "parameters": parameters}
+    return described | {"responses": responses} | ({} if operation.requires_token else {"security": []})
 
 
-def _json_operation(
-    name: str,
-    summary: str,
-    schema: str,
-    parameters: list[dict[str, Any]] | None = None,
-    refusals: tuple[str, ...] = (),
-) -> _Operation:
-    return _operation(name, summary, {"application/json": {"schema": ref(schema)}}, parameters, refusals)
-
-
-def _document_operation(name: str, summary: str) -> _Operation:
-    return _operation(name, summary, {"application/json": {"schema": {"type": "object"}}})
-
-
-def _health_operation(name: str, summary: str, schema: str, failure_description: str) -> _Operation:
-    """Describe an endpoint that checks neither a token nor the Host and Origin headers."""
-    operation = _json_operation(name, summary, schema)
-    content = operation["responses"]["200"]["content"]
-    operation["responses"] = {
-        "200": {"description": "Yes.", "content": content},
-        "429": operation["responses"]["429"],
-        "503": {"description": failure_description, "content": content},
-    }
-    return operation | {"security": []}
-
-
-def _history_operation(parameters: list[dict[str, Any]]) -> _Operation:
-    """Describe ``/api/history``, which has three formats.
-
-    OpenAPI 3.1 cannot describe the items of a sequence, hence ``x-item-schema``.
-    """
-    limit = _parameter("limit", integer(1), "whole windows with at most this many events, but at least one window")
-    content = {
-        "application/json": {"schema": ref("History")},
-        "application/x-ndjson": {"schema": STRING, "x-item-schema": ref("HistoryItem")},
-        "application/msgpack": {"x-item-schema": ref("HistoryItem")},
-    }
-    return _operation("history", "A part of the log, oldest first", content, [*parameters, limit], ("400", "503"))
-
-
-def _file_operation() -> _Operation:
-    """Describe ``/api/incidents/{id}/file``."""
-    name = {"name": "id", "in": "path", "required": True, "description": "the `id` of an incident"}
-    return _operation(
-        "incidentFile", "The events around an incident, as a file that `vizctl replay` can read",
-        {"application/octet-stream": {"schema": STRING}}, [name | {"schema": INCIDENT_ID}], ("404", "410", "503"),
-    )  # fmt: skip
+def _parameter(parameter: Parameter[Any], path: str) -> dict[str, Any]:
+    described = {"name": parameter.name, "description": parameter.description, "schema": parameter.schema}
+    if f"{{{parameter.name}}}" in path:
+        return described | {"in": "path", "required": True}
+    return described | {"in": "query"} | ({"style": "form", "explode": False} if "items" in parameter.schema else {})
 
 
 def _error_response(status: str, text: str) -> dict[str, Any]:
@@ -191,7 +123,3 @@ def _error_response(status: str, text: str) -> dict[str, Any]:
     if status in ("429", "503"):
         response["headers"] = _RETRY_AFTER
     return response
-
-
-if __name__ == "__main__":
-    print(json.dumps(build_document(), indent=2))  # noqa: T201

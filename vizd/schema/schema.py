@@ -14,6 +14,7 @@ __all__ = [
     "NUMBER",
     "POSITION",
     "STRING",
+    "TRUNCATED",
     "U32",
     "Schema",
     "array",
@@ -46,6 +47,8 @@ POSITION: Schema = {
     "pattern": "^[A-Za-z0-9._~-]{1,64}$",
     "description": "a position in the log; clients do not interpret it",
 }
+TRUNCATED = {"truncated": BOOLEAN | {"description": "true: there was more data than the daemon keeps"}}
+"""An optional property of several answers."""
 
 
 def ref(name: str) -> Schema:

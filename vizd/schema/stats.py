@@ -1,6 +1,6 @@
 """The fields of ``/api/stats``. A new field is one line in one of these tables.
 
-``vizd/monitoring/health.py`` makes the answer from the tables, and ``responses.py`` its schema in the OpenAPI
+``vizd/monitoring/health.py`` makes the answer from the tables, and ``StatsEndpoint`` its schema in the OpenAPI
 document. The table "Statistics" in ``docs/reference/http.md`` is generated from them, too.
 """
 
@@ -27,7 +27,7 @@ from vizd.schema.schema import (
     with_description,
 )
 
-__all__ = ["STATS", "PUBLISHER_FIELDS", "CLIENT_SCHEMA", "Field", "fields_schema", "markdown", "read_fields"]
+__all__ = ["STATS", "PUBLISHER_FIELDS", "CLIENT_SCHEMA", "Field", "fields_schema", "read_fields"]
 
 
 @dataclass(frozen=True, slots=True)
@@ -168,20 +168,3 @@ STATS = (
     ),
 )
 """All fields, in the order of the answer. Their source is ``StatsSource`` in ``vizd/monitoring/health.py``."""
-
-
-def markdown() -> str:
-    """Return a table of all fields in Markdown."""
-    lines = ["| field | meaning |", "|---|---|"]
-    for prefix, schema in (
-        ("", fields_schema(STATS)),
-        ("clients[].", CLIENT_SCHEMA),
-        ("ingest.", fields_schema(_INGEST_FIELDS)),
-        ("publishers[].", fields_schema(PUBLISHER_FIELDS)),
-    ):
-        lines += [f"| `{prefix}{name}` | {each['description']} |" for name, each in schema["properties"].items()]
-    return "\n".join(lines) + "\n"
-
-
-if __name__ == "__main__":
-    print(markdown(), end="")  # noqa: T201

@@ -7,10 +7,14 @@ from collections.abc import Callable, Sequence
 from dataclasses import dataclass, field
 from typing import Any
 
+import msgspec
+
 from vizd.eventlog.interfaces import ILog
 from vizd.eventlog.window import Gap, Position, Window
 from vizd.incidents.incident import Incident, Summary
 from vizd.insight.finding import Finding
+from vizd.messages import websocket as messages
+from vizd.messages.fields import message_fields
 from vizd.stream.encoding import JSON
 from vizd.stream.filter import Filter
 from vizd.stream.interfaces import IEncoder
@@ -26,16 +30,13 @@ __all__ = [
     "EncodedPage",
     "make_batch",
     "make_gap_message",
+    "make_message",
     "make_position_message",
     "select_events",
-    "GAP_REASONS",
     "gap_fields",
     "skipped_gap",
     "trimmed_gap",
 ]
-
-GAP_REASONS = ("trimmed", "paused", "slow", "restart", "corrupt", "budget")
-"""All reasons in ``docs/reference/websocket.md``, "Gaps"."""
 
 
 def gap_fields(gap: Gap) -> dict[str, Any]:
@@ -151,14 +152,19 @@ def make_batch(
     return Frame(encoder.batch(data, extras), encoder.is_binary, sum(counts))
 
 
+def make_message(message: msgspec.Struct, encoder: IEncoder) -> Frame:
+    """Return a message of ``vizd.messages`` that is not a batch."""
+    return Frame(encoder.message(message_fields(message)), encoder.is_binary)
+
+
 def make_gap_message(gap: Gap, text: str, encoder: IEncoder) -> Frame:
     """Return a ``gap`` message of a live stream that continues at this encoded position."""
-    return Frame(encoder.message({"type": "gap", **gap_fields(gap), "position": text}), encoder.is_binary)
+    return make_message(messages.Gap(**gap_fields(gap), position=text), encoder)
 
 
 def make_position_message(text: str, encoder: IEncoder) -> Frame:
     """Return a ``position`` message with this encoded position."""
-    return Frame(encoder.message({"type": "position", "position": text}), encoder.is_binary)
+    return make_message(messages.PositionAt(position=text), encoder)
 
 
 @dataclass(frozen=True, slots=True)

@@ -6,12 +6,21 @@ The cursor does no I/O. Its owner reads the pages that ``next_request`` returns,
 from collections import deque
 from collections.abc import Callable
 from dataclasses import dataclass
-from typing import Any
 
 from vizd.eventlog.interfaces import ILog
 from vizd.eventlog.window import Page, PageLimits, Position, WindowContents
+from vizd.messages import websocket as messages
 from vizd.stream.filter import Filter
-from vizd.stream.frames import Frame, FrameCache, SelectedEvents, gap_fields, make_batch, select_events, trimmed_gap
+from vizd.stream.frames import (
+    Frame,
+    FrameCache,
+    SelectedEvents,
+    gap_fields,
+    make_batch,
+    make_message,
+    select_events,
+    trimmed_gap,
+)
 from vizd.stream.interfaces import IEncoder
 from vizd.stream.snapshot import ScanStep, Snapshot, StateRequest, ViewRequest
 
@@ -145,7 +154,7 @@ class HistoryCursor:
             return None
         if self._gap:
             gap, self._gap = self._gap, None
-            return self._make_frame({"type": "gap", **gap_fields(gap), "history": True})
+            return make_message(messages.Gap(**gap_fields(gap), history=True), self._encoder)
         if self._snapshot:
             frame = self._snapshot.pull(in_history=True)
             if self._snapshot.ended:
@@ -167,19 +176,12 @@ class HistoryCursor:
         self._snapshot = None
         self._release_slot()
         from_ms, to_ms = self._range_ms
-        return self._make_frame({
-            "type": "history_end",
-            "from_ms": from_ms,
-            "to_ms": to_ms,
-            "batches": self._batches,
-            "events": self._events,
-            "cancelled": cancelled,
-        })  # fmt: skip
+        end = messages.HistoryEnd(
+            from_ms=from_ms, to_ms=to_ms, batches=self._batches, events=self._events, cancelled=cancelled
+        )
+        return make_message(end, self._encoder)
 
     def _release_slot(self) -> None:
         if self._holds_slot:
             self._holds_slot = False
             self._slots.release_slot()
-
-    def _make_frame(self, fields: dict[str, Any]) -> Frame:
-        return Frame(self._encoder.message(fields), self._encoder.is_binary)

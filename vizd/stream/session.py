@@ -16,11 +16,14 @@ from collections import deque
 from collections.abc import Callable
 from typing import Any
 
+from msgspec.structs import replace
+
 from vizd.eventlog.interfaces import ILog
 from vizd.eventlog.window import Page
+from vizd.messages.websocket import Connected, Error, FromDaemon, Pong
 from vizd.state.newest.view import View
 from vizd.stream.filter import Filter
-from vizd.stream.frames import Frame, FrameCache
+from vizd.stream.frames import Frame, FrameCache, make_message
 from vizd.stream.groups import ClientGroups, GroupClient, GroupMembership, SentCounts, Traffic
 from vizd.stream.history import HistoryCursor, PageRequest, ReadSlots
 from vizd.stream.interfaces import ICursor, IEncoder
@@ -70,29 +73,27 @@ class Session:
         self._membership: GroupMembership | None = None
 
     def start_stream(
-        self, greeting: dict[str, Any], position: str | None, monotonic_ms: float, *, is_paused: bool = False
+        self, greeting: Connected, position: str | None, monotonic_ms: float, *, is_paused: bool = False
     ) -> None:
-        """Send ``connected`` with the fields of ``greeting``, and start the live stream.
+        """Send ``greeting`` with the position, and start the live stream.
 
         :param position: the position that the client has sent, to continue after it.
         :param is_paused: begin as after a ``pause``.
         """
         begins_at, gap = self._live.start_at(position, monotonic_ms)
-        if begins_at is not None:
-            greeting = {**greeting, "position": begins_at}
-        self.send_message({"type": "connected", **greeting})
+        self.send_message(replace(greeting, position=begins_at))
         if gap:
             self._replies.append(gap)
         if is_paused:
             self._live.pause()
 
-    def send_message(self, fields: dict[str, Any]) -> None:
+    def send_message(self, message: FromDaemon) -> None:
         """Send a message that is not a batch."""
-        self._replies.append(Frame(self._encoder.message(fields), self._encoder.is_binary))
+        self._replies.append(make_message(message, self._encoder))
 
     def send_error(self, code: str, text: str) -> None:
         """Send an ``error``."""
-        self.send_message({"type": "error", "message": text, "code": code})
+        self.send_message(Error(message=text, code=code))
 
     def receive(self, payload: bytes, is_binary: bool, wall_ms: int) -> None:
         """Process a message of the client.
@@ -107,7 +108,7 @@ class Session:
     def _process_message(self, message: ClientMessage, wall_ms: int) -> None:
         match message:
             case PingMessage():
-                self.send_message({"type": "pong", "timestamp_ms": wall_ms})
+                self.send_message(Pong(timestamp_ms=wall_ms))
             case FilterMessage(nodes, types, shards, state):
                 try:
                     by = Filter.of(types or (), nodes or (), shards or ())

@@ -7,11 +7,12 @@ Findings, incidents, ``/api/state``, ``/api/cluster``, metrics, the page and ``v
 from collections import Counter, deque
 from collections.abc import Iterable
 from itertools import chain, islice
-from typing import Any, ClassVar
+from typing import Annotated, Any, ClassVar
 
 import msgspec
 
 from vizd.eventlog.window import CLOSED, FORGOTTEN, INTERRUPTED, SILENT
+from vizd.messages.fields import U32, Format, Ms
 
 __all__ = [
     "DEAD",
@@ -69,25 +70,16 @@ WRITES_REASONS = {
 
 
 class NodeStatus(msgspec.Struct, frozen=True, array_like=True, tag="node"):
-    """The status of a node.
+    """The status of a node. Clients receive all fields; ``vizd/messages/fields.py`` explains the annotations."""
 
-    :ivar name: ``None`` if the node has never published.
-    :ivar state: one of ``NODE_STATES``. It follows from the verdict and the reports of Swim.
-    :ivar since_ms: when the state began.
-    :ivar verdict: one of ``VERDICTS``.
-    :ivar stream: one of ``STREAMS``.
-    :ivar label: the short name of the node. It differs from those of all other members.
-    :ivar changed_ms: when the daemon came to this status.
-    """
-
-    node: int
-    name: str | None
-    state: str
-    since_ms: int
-    verdict: str = NOT_REPORTING
-    stream: str = NEVER_OPENED
-    label: str = ""
-    changed_ms: int = 0
+    node: U32
+    name: Annotated[str | None, "null if the node has never published"]
+    state: Annotated[str, NODE_STATES, "follows from `verdict` and the reports of Swim"]
+    since_ms: Annotated[Ms, "when the state began"]
+    verdict: Annotated[str, VERDICTS] = NOT_REPORTING
+    stream: Annotated[str, STREAMS] = NEVER_OPENED
+    label: Annotated[str, "the short name in sentences; no other member has the same"] = ""
+    changed_ms: Annotated[Ms, "when the daemon came to this status"] = 0
 
     @property
     def key(self) -> tuple[str, int]:
@@ -96,36 +88,23 @@ class NodeStatus(msgspec.Struct, frozen=True, array_like=True, tag="node"):
 
 
 class ShardStatus(msgspec.Struct, frozen=True, array_like=True, tag="shard"):
-    """The status of a shard.
+    """The status of a shard. Clients receive all fields."""
 
-    :ivar state: one of ``SHARD_STATES``.
-    :ivar reason: one of ``SHARD_REASONS``.
-    :ivar since_ms: when the state began, with this leader.
-    :ivar leader: the node that leads the shard; ``None`` if there is none or it is not known.
-    :ivar last_leader: the previous leader.
-    :ivar term: the term of the newest election or StepDown; ``None`` if none was reported.
-    :ivar candidates: the number of nodes that have requested or granted votes since the shard had a leader, up to
-        ``leaders.MAX_CANDIDATES``.
-    :ivar writes: one of ``WRITES``.
-    :ivar writes_reason: one of ``WRITES_REASONS``.
-    :ivar writes_detail: the reason as a sentence; empty if the shard takes writes.
-    :ivar replicas: the nodes that report its storage, in order.
-    :ivar changed_ms: when the daemon came to this status.
-    """
-
-    shard: int
-    state: str
-    reason: str
-    since_ms: int
-    leader: int | None = None
-    last_leader: int | None = None
-    term: int | None = None
-    candidates: int = 0
-    writes: str = "unknown"
-    writes_reason: str = "unreported"
-    writes_detail: str = ""
-    replicas: tuple[int, ...] = ()
-    changed_ms: int = 0
+    shard: U32
+    state: Annotated[
+        str, SHARD_STATES, "`none`: there is evidence that no node leads the shard; `unknown`: there is no evidence"
+    ]
+    reason: Annotated[str, SHARD_REASONS]
+    since_ms: Annotated[Ms, "when the state began, with this leader"]
+    leader: Annotated[U32 | None, "null unless `state` is `led`"] = None
+    last_leader: Annotated[U32 | None, "the previous leader, or the last one if there is none"] = None
+    term: Annotated[int | None, Format.U64, "that of the newest election or StepDown; null if none was reported"] = None
+    candidates: Annotated[int, "nodes that requested or granted votes since the last leader, up to a limit"] = 0
+    writes: Annotated[str, WRITES, "whether the shard takes writes"] = "unknown"
+    writes_reason: Annotated[str, tuple(WRITES_REASONS)] = "unreported"
+    writes_detail: Annotated[str, "the reason as a sentence; empty if the shard takes writes"] = ""
+    replicas: Annotated[tuple[U32, ...], "the nodes that report its storage, in order"] = ()
+    changed_ms: Annotated[Ms, "when the daemon came to this status"] = 0
 
     @property
     def key(self) -> tuple[str, int]:

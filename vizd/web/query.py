@@ -1,94 +1,109 @@
-"""Parses and checks query parameters, and the headers in which a client lists what it accepts.
+"""Declares and parses query parameters, and the headers in which a client lists what it accepts.
 
 Unknown parameters are ignored, like unknown keys of messages, so that a newer client works with an older daemon.
 """
 
 from collections.abc import Mapping, Sequence
+from typing import Any, TypeVar
 
-from vizd.stream.budget.byte_budget import MAX_KBPS, MIN_KBPS
+from vizd.events.catalogue import TYPES
+from vizd.schema.openapi import Parameter
+from vizd.schema.schema import (
+    BOOLEAN,
+    MAX_U64,
+    U32,
+    array,
+    integer,
+    string_enum,
+)
 from vizd.stream.filter import Filter, ids_from_text
-from vizd.stream.live import MAX_INTERVAL_MS
-from vizd.stream.snapshot import StateRequest
 
-__all__ = ["Query", "accepts_gzip", "parse_weights"]
+__all__ = ["AT", "FILTER", "FROM", "NODES", "TO", "Query", "accepts_gzip", "flag", "instant", "number", "parse_weights"]
 
-_MAX_MS = 2**64 - 1
+T = TypeVar("T")
+
+
+def number(
+    name: str, description: str, expected: str = "", least: int = 0, most: int = MAX_U64
+) -> Parameter[int | None]:
+    """Declare a whole number; ``None`` if it is not given.
+
+    :param expected: describes valid values in an error.
+    """
+
+    def parse(text: str | None) -> int | None:
+        if text is None:
+            return None
+        if not (text.isascii() and text.isdigit() and len(text) <= 20 and least <= int(text) <= most):
+            raise ValueError(f"{name}: {text[:40]!r} is wrong: use {expected or f'a number of {least} or more'}")
+        return int(text)
+
+    return Parameter(name, integer(least, most), description, parse)
+
+
+def instant(name: str, remark: str = "") -> Parameter[int | None]:
+    """Declare a time in milliseconds since the Unix epoch; ``None`` if it is not given."""
+    unit = "milliseconds since the Unix epoch"
+    return number(name, f"{unit}; {remark}" if remark else unit, f"{unit}, such as 1765000000000")
+
+
+def flag(name: str, description: str) -> Parameter[bool]:
+    """Declare a boolean; false if it is not given."""
+
+    def parse(text: str | None) -> bool:
+        text = (text or "false").lower()
+        if text not in ("true", "false", "1", "0"):
+            raise ValueError(f"{name}: {text[:40]!r} is wrong: use true or false")
+        return text in ("true", "1")
+
+    return Parameter(name, BOOLEAN | {"default": False}, description, parse)
+
+
+def _ids(name: str, description: str) -> Parameter[list[int]]:
+    return Parameter(name, array(U32), description, lambda text: ids_from_text(name, text or ""))
+
+
+def _names(text: str | None) -> list[str]:
+    return [name for each in (text or "").split(",") if (name := each.strip())]
+
+
+FROM, TO = instant("from", "not after `to`"), instant("to", "not part of the range")
+AT = instant("at", "a time in the future means now")
+_TYPE_NAMES = [each.name for each in TYPES]
+_ACCEPTED_TYPES = list(
+    dict.fromkeys([*_TYPE_NAMES, *map(str.lower, _TYPE_NAMES), *(each.count_name for each in TYPES)])
+)
+_TYPES = Parameter(
+    "types", array(string_enum(_ACCEPTED_TYPES)), "only events of these types, in upper or lower case", _names
+)
+NODES = _ids("nodes", "only events about these nodes")
+_SHARDS = _ids("shards", "only events of these shards, and events without a shard")
+FILTER = (_TYPES, NODES, _SHARDS)
 
 
 class Query:
     """The parameters of one request. If a parameter is given more than once, the last value is used.
 
-    Every method raises ``ValueError`` with a text that names the parameter and describes valid values. Parameters that
-    are not given are ``None``, unless a method says otherwise.
+    Reading an invalid one raises ``ValueError``. Reading one that the endpoint has not declared raises ``KeyError``.
     """
 
-    def __init__(self, arguments: Mapping[bytes, list[bytes]]) -> None:
-        self._arguments = arguments
+    def __init__(self, arguments: Mapping[bytes, list[bytes]], declared: Sequence[Parameter[Any]]) -> None:
+        self._values = {each.name: arguments.get(each.name.encode()) for each in declared}
 
-    def text(self, name: str) -> str | None:
-        """Return the value without spaces around it."""
-        values = self._arguments.get(name.encode())
-        return values[-1].decode("utf-8", "replace").strip() if values else None
-
-    def milliseconds(self, name: str) -> int | None:
-        """Return milliseconds since the Unix epoch."""
-        return self._number(name, 0, _MAX_MS, "milliseconds since the Unix epoch, such as 1765000000000")
+    def __getitem__(self, parameter: Parameter[T]) -> T:
+        values = self._values[parameter.name]
+        return parameter.parse(values[-1].decode("utf-8", "replace").strip() if values else None)
 
     def range_ms(self) -> tuple[int | None, int | None]:
-        """Return ``from`` and ``to``, in milliseconds since the Unix epoch."""
-        from_ms, to_ms = self.milliseconds("from"), self.milliseconds("to")
+        """Return ``FROM`` and ``TO``."""
+        from_ms, to_ms = self[FROM], self[TO]
         if from_ms is not None and to_ms is not None and from_ms > to_ms:
             raise ValueError(f"from: {from_ms} is after to, {to_ms}: use a from that is not after to")
         return from_ms, to_ms
 
-    def duration_ms(self, name: str) -> int | None:
-        """Return a duration in milliseconds."""
-        return self._number(name, 0, _MAX_MS, "a number of milliseconds")
-
-    def count(self, name: str) -> int | None:
-        """Return a number of at least 1."""
-        return self._number(name, 1, _MAX_MS, "a number of 1 or more")
-
-    def number(self, name: str) -> int | None:
-        """Return a number of at least 0."""
-        return self._number(name, 0, _MAX_MS, "a number of 0 or more")
-
-    def kbps(self, name: str) -> int | None:
-        """Return a budget in kilobits a second."""
-        return self._number(name, MIN_KBPS, MAX_KBPS, f"kilobits a second, a number from {MIN_KBPS} to {MAX_KBPS}")
-
-    def interval_ms(self, name: str) -> int | None:
-        """Return the interval between two batches in milliseconds."""
-        return self._number(name, 0, MAX_INTERVAL_MS, f"a number of milliseconds from 0 to {MAX_INTERVAL_MS}")
-
-    def _number(self, name: str, least: int, most: int, expected: str) -> int | None:
-        text = self.text(name)
-        if text is None:
-            return None
-        if not (text.isascii() and text.isdigit() and len(text) <= 20 and least <= int(text) <= most):
-            raise ValueError(f"{name}: {text[:40]!r} is wrong: use {expected}")
-        return int(text)
-
-    def flag(self, name: str) -> bool:
-        """Return a boolean; false if it is not given."""
-        text = (self.text(name) or "false").lower()
-        if text not in ("true", "false", "1", "0"):
-            raise ValueError(f"{name}: {text[:40]!r} is wrong: use true or false")
-        return text in ("true", "1")
-
-    def state(self) -> StateRequest:
-        """Return the requested state; ``StateRequest.NEWEST`` if it is not given."""
-        text = (self.text("state") or "true").lower()
-        try:
-            return StateRequest(text)
-        except ValueError:
-            raise ValueError(f"state: {text[:40]!r} is wrong: use true, all, once or false") from None
-
     def filter(self) -> Filter:
-        """Return the filter from ``types``, ``nodes`` and ``shards``."""
-        types = filter(None, map(str.strip, (self.text("types") or "").split(",")))
-        nodes, shards = (ids_from_text(name, self.text(name) or "") for name in ("nodes", "shards"))
-        return Filter.of(types, nodes, shards)
+        """Return the filter from the parameters ``FILTER``."""
+        return Filter.of(self[_TYPES], self[NODES], self[_SHARDS])
 
 
 MAX_READ_BYTES = 2_048

@@ -1,8 +1,10 @@
-"""Long HTTP answers, written as fast as the client reads. They share the reactor with other readers of old data."""
+"""The base classes of the API's endpoints, and long answers that are written as fast as the client reads."""
 
-from collections.abc import Coroutine, Iterator
-from typing import Any, cast
+from collections.abc import Coroutine, Iterable, Iterator
+from itertools import islice
+from typing import Any, ClassVar, cast
 
+import msgspec
 from twisted.internet.defer import CancelledError, Deferred, ensureDeferred
 from twisted.internet.interfaces import IPushProducer
 from twisted.internet.task import LoopingCall
@@ -10,14 +12,15 @@ from twisted.python.failure import Failure
 from twisted.web.server import NOT_DONE_YET, Request
 from zope.interface import implementer
 
-from vizd.web.admission import Admission
+from vizd.schema.openapi import Operation
 from vizd.web.http_channel import HttpConnection
+from vizd.web.parts import DaemonParts
 from vizd.web.query import Query
 from vizd.web.scheduling import ReadScheduler
 from vizd.web.site import Endpoint
 from vizd.web.tcp_progress import INACTIVITY_TIMEOUT_S, acknowledged_bytes, socket_of
 
-__all__ = ["PacedResponse", "PacedEndpoint", "SlicedEndpoint", "write_slices"]
+__all__ = ["ApiEndpoint", "PacedEndpoint", "PacedResponse", "SlicedEndpoint", "json_items", "write_slices"]
 
 CHECK_EVERY_S = 10.0
 
@@ -91,12 +94,26 @@ class PacedResponse:
         self._request.finish()
 
 
-class PacedEndpoint(Endpoint):
-    """An endpoint with long answers."""
+class ApiEndpoint(Endpoint):
+    """An endpoint that declares its path, parameters and answer. ``routes`` lists them.
 
-    def __init__(self, admission: Admission, read_scheduler: ReadScheduler) -> None:
-        super().__init__(admission)
-        self._read_scheduler = read_scheduler
+    :cvar is_compressed: its answers are compressed if the client accepts this.
+    """
+
+    operation: ClassVar[Operation]
+    is_compressed: ClassVar[bool] = True
+
+    def __init__(self, parts: DaemonParts) -> None:
+        super().__init__(parts.admission)
+        self.parts = parts
+
+    def query(self, request: Request) -> Query:
+        """Return the declared parameters of a request."""
+        return Query(request.args or {}, self.operation.parameters)
+
+
+class PacedEndpoint(ApiEndpoint):
+    """An endpoint with long answers. They share the reactor with other readers of old data."""
 
     def start_response(
         self, request: Request, content_type: bytes = b"application/json", vary: bytes = b"Accept-Encoding"
@@ -131,6 +148,14 @@ async def write_slices(paced: PacedResponse, slices: Iterator[bytes]) -> None:
     paced.finish()
 
 
+def json_items(items: Iterable[Any], per_slice: int = 1) -> Iterator[bytes]:
+    """Yield the items of a JSON array in slices, without the brackets. A slice should take less than 1 ms."""
+    remaining, separator = iter(items), b""
+    while some := list(islice(remaining, per_slice)):
+        yield separator + msgspec.json.encode(some)[1:-1]
+        separator = b","
+
+
 class SlicedEndpoint(PacedEndpoint):
     """An endpoint whose answer depends only on the query."""
 
@@ -143,7 +168,7 @@ class SlicedEndpoint(PacedEndpoint):
 
     def get(self, request: Request) -> int:
         """See ``Endpoint``."""
-        slices = self.slices(Query(request.args or {}))
+        slices = self.slices(self.query(request))
         if self.start_response(request):
-            self.run_response(request, write_slices(PacedResponse(request, self._read_scheduler), slices))
+            self.run_response(request, write_slices(PacedResponse(request, self.parts.read_scheduler), slices))
         return NOT_DONE_YET

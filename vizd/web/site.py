@@ -1,12 +1,12 @@
 """What all endpoints have in common: access control, methods, JSON errors, CORS and security headers.
 
-``http_connection`` has the limits of connections.
+``http_channel`` has the limits of connections.
 """
 
 import json
 import re
 from collections import Counter
-from collections.abc import Callable
+from collections.abc import Callable, Collection
 from typing import Any, ClassVar
 
 from twisted.internet.interfaces import IReactorTime
@@ -38,6 +38,7 @@ __all__ = [
     "list_header",
     "make_site",
     "peer_address",
+    "send_body",
     "send_json",
 ]
 
@@ -59,14 +60,18 @@ _HSTS = b"max-age=86400"
 """A day, because HSTS applies to all ports of a host, and another port may have no TLS."""
 
 _logger = Logger("vizd.site")
-"""Endpoints log under the names of their modules, but all of them refuse in the same way."""
+"""For refusals, which are the same for all endpoints."""
 
 
 def send_json(request: Request, status: int, value: Any) -> bytes:
     """Set status and headers of a JSON answer, and return its body."""
     request.setResponseCode(status)
-    request.setHeader(b"Content-Type", b"application/json")
-    body = json.dumps(value, ensure_ascii=False).encode()
+    return send_body(request, b"application/json", json.dumps(value, ensure_ascii=False).encode())
+
+
+def send_body(request: Request, content_type: bytes, body: bytes) -> bytes:
+    """Set the headers of an answer, and return its body; for HEAD an empty one."""
+    request.setHeader(b"Content-Type", content_type)
     request.setHeader(b"Content-Length", b"%d" % len(body))
     return b"" if request.method == b"HEAD" else body
 
@@ -223,16 +228,13 @@ class Endpoint(Resource):
 class _NotFoundEndpoint(Endpoint):
     methods = None
 
+    def __init__(self, admission: Admission, paths: Collection[str]) -> None:
+        super().__init__(admission)
+        self._paths = paths
+
     def get(self, request: Request) -> bytes:
-        path = request.path[:80].decode("latin-1")
-        raise Refused(
-            404,
-            "not_found",
-            f"there is no {path}: see /, /health, /ready, /api/stats, /api/history, /api/state, /api/cluster,"
-            " /api/timeline, /api/coverage, /api/insight, /api/incidents, /api/incidents/{id}/file,"
-            " /api/reachability, /api/copies, /api/openapi.json,"
-            " /api/asyncapi.json, /metrics, /ws/events",
-        )
+        known = ", ".join(each for each in self._paths if not each.startswith("/static/"))
+        raise Refused(404, "not_found", f"there is no {request.path[:80].decode('latin-1')}: see {known}")
 
 
 class _Gzip(GzipEncoderFactory):
@@ -260,7 +262,8 @@ class Root(Resource):
 
     def __init__(self, admission: Admission) -> None:
         super().__init__()
-        self._not_found = _NotFoundEndpoint(admission)
+        self._paths: list[str] = []
+        self._not_found = _NotFoundEndpoint(admission, self._paths)
         self._endpoints: dict[bytes, IResource] = {}
         self._patterns: list[tuple[re.Pattern[bytes], IResource]] = []
 
@@ -269,6 +272,7 @@ class Root(Resource):
 
         :param path: ``{id}`` in it stands for any part between two slashes.
         """
+        self._paths.append(path)
         if "{" in path:
             pattern = re.compile(self._SEGMENT.sub(rb"[^/]+", re.escape(path.encode())))
             self._patterns.append((pattern, endpoint))

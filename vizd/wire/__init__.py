@@ -1,1 +1,1 @@
-"""Generated protobuf modules, and nothing else: see ``protos/generate.py``."""
+"""Generated protobuf modules, and nothing else: see ``tools/generate.py``."""

@@ -8,8 +8,8 @@ from typing import Any
 from hypothesis import strategies as st
 
 from tests.support.events.protobuf import REASONS, event_of
+from tools.samples import data_of, sample
 from vizd.events.catalogue import KINDS, OWNER_SHARD, TYPES, Kind
-from vizd.events.samples import data_of, sample
 from vizd.wire.vizd_pb2 import VizEvent
 
 U8 = st.integers(0, 2**8 - 1)

@@ -107,7 +107,7 @@ def _print_story(name: str) -> None:
     text = [f"{name}: {recording.truth['incidents']} incidents are right"]
     text += [f"  {min(at_ms / 1_000, 999):5.1f}  {line}" for at_ms, line in sorted(lines)]
     for incident in recording.incidents.between(None, None):
-        text.append(f"  INCIDENT [{incident.severity}] {incident.title} {incident.rest} {incident.impact.fields()}")
+        text.append(f"  INCIDENT [{incident.severity}] {incident.title} {incident.rest} {incident.impact}")
         text += [f"    {(each.at_ms - recording.start_ms) / 1_000:5.1f}  {each.text}" for each in incident.steps]
         text += [f"    now    {each.text}" for each in incident.effects]
     sys.stdout.write("\n".join(text) + "\n")

@@ -8,6 +8,7 @@ import msgpack
 from tests.support.events.decoded import draft, fsyncs
 from vizd.eventlog.memory import MemoryLog
 from vizd.eventlog.window import Page, Position
+from vizd.messages.websocket import Connected
 from vizd.state.newest.projection import Projection
 from vizd.state.newest.view import View
 from vizd.stream.budget.cursor import BudgetCursor
@@ -71,7 +72,7 @@ class Conversation:
         self.session = Session(log, frames, slots or ReadSlots(), encoder, self.cursor)
         self.now_ms = now_ms
         self._loads = json.loads if encoder is JSON else msgpack.unpackb
-        self.session.start_stream({"version": "test"}, position, now_ms)
+        self.session.start_stream(Connected(version="test"), position, now_ms)
         self.connected: dict[str, Any] = self.hear() or {}
 
     def tell(self, **fields: Any) -> None:

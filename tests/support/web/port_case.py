@@ -15,6 +15,7 @@ from websockets.sync.client import ClientConnection, connect
 from tests.support.certificates import Authority
 from tests.support.events.decoded import draft, followed, fsyncs, memory_log, updates_of
 from tests.support.processes.daemon import TIMEOUT_S
+from tests.support.web.parts import some_parts
 from vizd.state.newest.projection import Projection
 from vizd.stream.budget.shared import ConflatedStreams, ConflationSource
 from vizd.stream.frames import FrameCache
@@ -63,7 +64,7 @@ class PortCase(TestCase):
             50,
         )
         root = Root(self.admission)
-        root.add_endpoint("/ws/events", EventsEndpoint(self.admission, around))
+        root.add_endpoint("/ws/events", EventsEndpoint(some_parts(self.admission, sessions=around)))
         listening = reactor.listenTCP(
             0, self.factory(make_site(root, reactor, self.admission.refusals, self.room)), interface="127.0.0.1"
         )

@@ -9,6 +9,7 @@ from tests.support.events.decoded import elected, window_event
 from tests.support.folds.folded_cluster import START_MS, FoldedCluster
 from tests.support.folds.windows import mark
 from tests.support.web.memory_http import Browser
+from tests.support.web.parts import some_parts
 from vizd.web.admission import Admission
 from vizd.web.endpoints.state import ClusterEndpoint
 from vizd.web.scheduling import ReadScheduler
@@ -19,7 +20,9 @@ class ClusterTests(SynchronousTestCase):
     def setUp(self) -> None:
         self.folded, self.clock = FoldedCluster(), Clock()
         self.root = Root(Admission())
-        endpoint = ClusterEndpoint(Admission(), self.folded.insight.statuses, ReadScheduler(self.clock))
+        endpoint = ClusterEndpoint(
+            some_parts(Admission(), statuses=self.folded.insight.statuses, read_scheduler=ReadScheduler(self.clock))
+        )
         self.root.add_endpoint("/api/cluster", endpoint)
 
     def get(self, query: str = "", status: int = 200) -> Any:

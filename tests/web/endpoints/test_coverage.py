@@ -5,6 +5,7 @@ from twisted.trial.unittest import SynchronousTestCase
 
 from tests.support.folds.windows import Windows, mark
 from tests.support.web.memory_http import Answer, Browser
+from tests.support.web.parts import some_parts
 from vizd.eventlog.window import PublisherMark
 from vizd.state.coverage import Coverage
 from vizd.web.admission import Admission
@@ -26,7 +27,10 @@ class CoverageEndpointTests(SynchronousTestCase):
         admission = Admission()
         self.root = Root(admission)
         self.root.add_endpoint(
-            "/api/coverage", with_gzip(CoverageEndpoint(admission, coverage, ReadScheduler(self.clock)))
+            "/api/coverage",
+            with_gzip(
+                CoverageEndpoint(some_parts(admission, coverage=coverage, read_scheduler=ReadScheduler(self.clock)))
+            ),
         )
 
     def fold(self, at_ms: int, *marks: PublisherMark) -> None:

@@ -12,6 +12,7 @@ from twisted.trial.unittest import SynchronousTestCase
 from tests.support.eventlog.slow_logs import SlowLog
 from tests.support.events.decoded import draft, fsyncs, window_event
 from tests.support.web.memory_http import Answer, Browser, step
+from tests.support.web.parts import some_parts
 from vizd.eventlog.window import PageLimits
 from vizd.stream.history import ReadSlots
 from vizd.web.admission import Admission
@@ -33,7 +34,12 @@ class HistoryEndpointTests(SynchronousTestCase):
         admission = Admission()
         self.root = Root(admission)
         self.root.add_endpoint(
-            "/api/history", with_gzip(HistoryEndpoint(admission, log, self.slots, ReadScheduler(self.clock)))
+            "/api/history",
+            with_gzip(
+                HistoryEndpoint(
+                    some_parts(admission, log=log, read_slots=self.slots, read_scheduler=ReadScheduler(self.clock))
+                )
+            ),
         )
 
     def fill(self, windows: int = 10, events: int = 2) -> None:

@@ -13,6 +13,7 @@ from tests.support.folds.logged_cluster import START_MS, LoggedCluster
 from tests.support.processes.daemon import TIMEOUT_S, Daemon
 from tests.support.processes.incident_files import exported
 from tests.support.web.memory_http import Answer, Browser
+from tests.support.web.parts import some_parts
 from vizd.incident_file.reader import IncidentReader
 from vizd.stream.history import ReadSlots
 from vizd.web.admission import Admission
@@ -43,7 +44,16 @@ class IncidentFileTests(SynchronousTestCase):
         self.root.add_endpoint(
             "/api/incidents/{id}/file",
             IncidentFileEndpoint(
-                admission, folds.incidents, cluster.log, past_states, folds.coverage, self.slots, scheduler, lambda: 7
+                some_parts(
+                    admission,
+                    incidents=folds.incidents,
+                    log=cluster.log,
+                    past_states=past_states,
+                    coverage=folds.coverage,
+                    read_slots=self.slots,
+                    read_scheduler=scheduler,
+                    wall_ms=lambda: 7,
+                )
             ),
         )
 

@@ -9,16 +9,17 @@ from twisted.trial.unittest import SynchronousTestCase
 from tests.support.events.decoded import window_event
 from tests.support.folds.logged_cluster import EPOCH, START_MS, LoggedCluster
 from tests.support.web.memory_http import Browser
+from tests.support.web.parts import some_parts
 from tests.support.web.schemas import Described
-from vizd.schema.openapi import build_document
 from vizd.schema.schema import ref
 from vizd.stream.position import position_to_text
 from vizd.web.admission import Admission
 from vizd.web.endpoints.incidents import CopiesEndpoint, IncidentsEndpoint, ReachabilityEndpoint
+from vizd.web.routes import openapi
 from vizd.web.scheduling import ReadScheduler
 from vizd.web.site import Root, with_gzip
 
-DESCRIBED = Described(build_document())
+DESCRIBED = Described(openapi())
 
 
 class IncidentsCase(SynchronousTestCase):
@@ -32,13 +33,29 @@ class IncidentsCase(SynchronousTestCase):
         self.root.add_endpoint(
             "/api/incidents",
             with_gzip(
-                IncidentsEndpoint(admission, incidents, cluster.log, partial(position_to_text, EPOCH), scheduler)
+                IncidentsEndpoint(
+                    some_parts(
+                        admission,
+                        incidents=incidents,
+                        log=cluster.log,
+                        position_text=partial(position_to_text, EPOCH),
+                        read_scheduler=scheduler,
+                    )
+                )
             ),
         )
         self.root.add_endpoint(
-            "/api/reachability", with_gzip(ReachabilityEndpoint(admission, incidents, cluster.log, scheduler))
+            "/api/reachability",
+            with_gzip(
+                ReachabilityEndpoint(
+                    some_parts(admission, incidents=incidents, log=cluster.log, read_scheduler=scheduler)
+                )
+            ),
         )
-        self.root.add_endpoint("/api/copies", with_gzip(CopiesEndpoint(admission, incidents, scheduler)))
+        self.root.add_endpoint(
+            "/api/copies",
+            with_gzip(CopiesEndpoint(some_parts(admission, incidents=incidents, read_scheduler=scheduler))),
+        )
 
     def get(self, target: str, status: int = 200) -> Any:
         browser = Browser(self.root, self.clock)

@@ -11,6 +11,7 @@ from tests.support.events.decoded import window_event
 from tests.support.folds.folded_cluster import START_MS, FoldedCluster
 from tests.support.folds.windows import mark
 from tests.support.web.memory_http import Answer, Browser
+from tests.support.web.parts import some_parts
 from vizd.insight.thresholds import parse_thresholds
 from vizd.stream.position import position_from_text, position_to_text
 from vizd.web.admission import Admission
@@ -32,7 +33,11 @@ class InsightEndpointTests(SynchronousTestCase):
         self.folded = folded
         admission = Admission()
         position_text = partial(position_to_text, EPOCH)
-        endpoint = InsightEndpoint(admission, folded.insight, position_text, ReadScheduler(self.clock))
+        endpoint = InsightEndpoint(
+            some_parts(
+                admission, insight=folded.insight, position_text=position_text, read_scheduler=ReadScheduler(self.clock)
+            )
+        )
         self.root = Root(admission)
         self.root.add_endpoint("/api/insight", with_gzip(endpoint))
 

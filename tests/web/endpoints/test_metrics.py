@@ -6,6 +6,7 @@ from twisted.internet.task import Clock
 from twisted.trial.unittest import SynchronousTestCase
 
 from tests.support.web.memory_http import Answer, Browser
+from tests.support.web.parts import some_parts
 from vizd.web.admission import Admission
 from vizd.web.endpoints.status import MetricsEndpoint
 from vizd.web.site import Root, with_gzip
@@ -19,7 +20,7 @@ class MetricsEndpointTests(SynchronousTestCase):
         self.clock = Clock()
         admission = Admission()
         self.root = Root(admission)
-        self.root.add_endpoint("/metrics", with_gzip(MetricsEndpoint(admission, self.answer)))
+        self.root.add_endpoint("/metrics", with_gzip(MetricsEndpoint(some_parts(admission, metrics=self.answer))))
 
     def answer(self, is_openmetrics: bool) -> tuple[str, bytes]:
         self.accepted.append(is_openmetrics)

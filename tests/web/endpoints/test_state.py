@@ -19,6 +19,7 @@ from tests.support.folds.windows import mark
 from tests.support.stream.conversation import Conversation
 from tests.support.stream.reference_filter import passes
 from tests.support.web.memory_http import Answer, Browser, step
+from tests.support.web.parts import some_parts
 from vizd.eventlog.segment import Segment
 from vizd.eventlog.window import PublisherMark, WindowDraft
 from vizd.events.catalogue import KINDS
@@ -55,7 +56,11 @@ class Case(SynchronousTestCase):
         def now_ms() -> int:
             return self.now_ms or log.head.end_ms or NOW_MS
 
-        endpoint = StateEndpoint(admission, log, self.instants, statuses, turns, now_ms)
+        endpoint = StateEndpoint(
+            some_parts(
+                admission, log=log, past_states=self.instants, statuses=statuses, read_scheduler=turns, wall_ms=now_ms
+            )
+        )
         self.root.add_endpoint("/api/state", with_gzip(endpoint))
 
     def fill(self, windows: int = 60) -> None:

@@ -9,6 +9,7 @@ from twisted.trial.unittest import SynchronousTestCase
 from tests.support.events.decoded import window_event
 from tests.support.folds.windows import Windows, mark
 from tests.support.web.memory_http import Answer, Browser, step
+from tests.support.web.parts import some_parts
 from vizd.state.coverage import Coverage
 from vizd.state.timeline.fold import Timeline
 from vizd.web.admission import Admission
@@ -28,7 +29,12 @@ class TimelineEndpointTests(SynchronousTestCase):
         admission = Admission()
         self.root = Root(admission)
         self.root.add_endpoint(
-            "/api/timeline", with_gzip(TimelineEndpoint(admission, self.timeline, ReadScheduler(self.clock)))
+            "/api/timeline",
+            with_gzip(
+                TimelineEndpoint(
+                    some_parts(admission, timeline=self.timeline, read_scheduler=ReadScheduler(self.clock))
+                )
+            ),
         )
 
     def fold(self, at_ms: int, nodes: int = 1) -> None:

@@ -1,5 +1,5 @@
 /**
- * Generated from `vizd/events/catalogue.py`; do not edit. To update it, run `python protos/generate.py`.
+ * Generated from `vizd/events/catalogue.py`; do not edit. To update it, run `python tools/generate.py`.
  *
  * `subjectShard` is the field with the shard that the events are about; it is empty if they are about a node.
  * The texts of a type are by kind: a text, and the most important value if there is one. Each is a list of strings and

@@ -1,6 +1,7 @@
 /**
- * The symbol of each rule, for the incidents that it causes. `python docs/generate.py` writes this file, from the rules
- * in `vizd/insight/`. The symbols are in `index.html`.
+ * Generated from the rules in `vizd/insight/rules/`; do not edit. To update it, run `python tools/generate.py`.
+ *
+ * The symbol of each rule, for the incidents that it causes. The symbols are in `index.html`.
  */
 export const SYMBOLS = {
   "two-leaders": "noleader",

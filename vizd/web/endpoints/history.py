@@ -3,7 +3,7 @@
 The answer is created page by page. While the client's socket is full, nothing is read from the log, so memory does not
 grow with the range. The reactor does other work between two pages, so live windows are not delayed.
 
-All have the same content: the batches, the gaps and, at the end, the totals.
+All formats have the same content: the batches, the gaps and, at the end, the totals.
 """
 
 from collections.abc import Iterator, Sequence
@@ -14,14 +14,26 @@ from zope.interface import Attribute, Interface, implementer
 
 from vizd.eventlog.interfaces import ILog
 from vizd.eventlog.window import Gap, Page
+from vizd.messages import websocket as messages
+from vizd.schema.messages import schema_of
+from vizd.schema.openapi import Operation
+from vizd.schema.schema import (
+    COUNT,
+    STRING,
+    array,
+    integer,
+    nullable,
+    object_with,
+    ref,
+    with_description,
+)
 from vizd.stream.encoding import JSON, MESSAGEPACK
 from vizd.stream.filter import Filter
 from vizd.stream.frames import SelectedEvents, gap_fields, select_events, trimmed_gap
 from vizd.stream.history import PAGE_LIMITS, ReadSlots
-from vizd.web.admission import Admission, Refused
-from vizd.web.query import Query, parse_weights
+from vizd.web.admission import Refused
+from vizd.web.query import FILTER, FROM, TO, number, parse_weights
 from vizd.web.responses import PacedEndpoint, PacedResponse
-from vizd.web.scheduling import ReadScheduler
 
 __all__ = ["HistoryAnswer", "HistoryEndpoint", "take_slot", "write_answer", "FORMATS", "select_format", "IFormat"]
 
@@ -136,28 +148,60 @@ def select_format(accept: Sequence[bytes]) -> IFormat:
 
 
 RETRY_AFTER_S = 1
+_LIMIT = number("limit", "whole windows with at most this many events, but at least one window", least=1)
 
 
 class HistoryEndpoint(PacedEndpoint):
     """See ``docs/reference/http.md``, "Events of a time range"."""
 
     log_source = "history"
-
-    def __init__(self, admission: Admission, log: ILog, slots: ReadSlots, read_scheduler: ReadScheduler) -> None:
-        super().__init__(admission, read_scheduler)
-        self._history_log = log
-        self._slots = slots
+    operation = Operation(
+        "/api/history",
+        "history",
+        "A part of the log, oldest first",
+        (FROM, TO, *FILTER, _LIMIT),
+        {
+            "History": object_with(
+                {
+                    "batches": array(ref("Batch")),
+                    "gaps": array(ref("Gap")),
+                    "total_events": COUNT,
+                    "next_from": ref("NextFrom"),
+                }
+            ),
+            "HistoryItem": {
+                "oneOf": [
+                    ref("Batch"),
+                    object_with({"gap": schema_of(messages.Gap, with_optional=False)}),
+                    object_with({"total_events": COUNT, "next_from": ref("NextFrom")}),
+                ],
+                "description": "a batch, a gap, or the totals at the end",
+            },
+            "NextFrom": with_description(
+                nullable(integer()), "the `from` of the next request; null: the answer is complete"
+            ),
+        },
+        # OpenAPI 3.1 cannot describe the items of a sequence.
+        content={
+            "application/json": {"schema": ref("History")},
+            "application/x-ndjson": {"schema": STRING, "x-item-schema": ref("HistoryItem")},
+            "application/msgpack": {"x-item-schema": ref("HistoryItem")},
+        },
+        refusals=("503",),
+    )
 
     def get(self, request: Request) -> int:
         """See ``Endpoint``."""
-        query = Query(request.args or {})
-        (from_ms, to_ms), limit, by = query.range_ms(), query.count("limit"), query.filter()
+        query = self.query(request)
+        (from_ms, to_ms), limit, by = query.range_ms(), query[_LIMIT], query.filter()
         form = select_format(request.requestHeaders.getRawHeaders(b"Accept", []))
         if self.start_response(request, form.content_type, b"Accept, Accept-Encoding"):
-            take_slot(self._slots)
-            answer = HistoryAnswer(self._history_log, by, from_ms, to_ms, limit, form)
-            running = self.run_response(request, write_answer(answer, PacedResponse(request, self._read_scheduler)))
-            running.addBoth(lambda _: self._slots.release_slot())
+            take_slot(self.parts.read_slots)
+            answer = HistoryAnswer(self.parts.log, by, from_ms, to_ms, limit, form)
+            running = self.run_response(
+                request, write_answer(answer, PacedResponse(request, self.parts.read_scheduler))
+            )
+            running.addBoth(lambda _: self.parts.read_slots.release_slot())
         return NOT_DONE_YET
 
 

@@ -3,29 +3,28 @@
 The file is written page by page, as fast as the client reads, so memory does not grow with the length of the incident.
 """
 
-from collections.abc import Callable, Sequence
+from collections.abc import Sequence
 from typing import Any
 from urllib.parse import unquote_to_bytes
 
 from twisted.web.server import NOT_DONE_YET, Request
 from zope.interface import implementer
 
-from vizd.eventlog.interfaces import ILog
 from vizd.eventlog.window import Gap
 from vizd.incident_file.writer import IncidentWriter
-from vizd.incidents.fold import Incidents
 from vizd.incidents.incident import Incident
-from vizd.state.coverage import Coverage
+from vizd.messages.fields import Format
+from vizd.schema.messages import FORMATS
+from vizd.schema.openapi import Operation, Parameter
+from vizd.schema.schema import STRING
 from vizd.state.newest.view import View
 from vizd.stream.encoding import MESSAGEPACK
 from vizd.stream.filter import Filter
 from vizd.stream.frames import SelectedEvents, gap_fields
-from vizd.stream.history import PAGE_LIMITS, ReadSlots
-from vizd.web.admission import Admission, Refused
+from vizd.stream.history import PAGE_LIMITS
+from vizd.web.admission import Refused
 from vizd.web.endpoints.history import HistoryAnswer, IFormat, take_slot, write_answer
-from vizd.web.past_states import PastStates
 from vizd.web.responses import PacedEndpoint, PacedResponse
-from vizd.web.scheduling import ReadScheduler
 from vizd.web.site import header
 
 __all__ = ["MARGIN_MS", "IncidentFileEndpoint"]
@@ -42,41 +41,28 @@ class IncidentFileEndpoint(PacedEndpoint):
     """See ``docs/reference/http.md``, "Incidents"."""
 
     log_source = "incident_file"
-
-    def __init__(
-        self,
-        admission: Admission,
-        incidents: Incidents,
-        log: ILog,
-        past_states: PastStates,
-        coverage: Coverage,
-        slots: ReadSlots,
-        read_scheduler: ReadScheduler,
-        wall_ms: Callable[[], int],
-    ) -> None:
-        """
-        :param wall_ms: the wall clock, in milliseconds since the Unix epoch.
-        """
-        super().__init__(admission, read_scheduler)
-        self._incidents = incidents
-        self._history_log = log
-        self._past_states = past_states
-        self._coverage = coverage
-        self._slots = slots
-        self._wall_ms = wall_ms
+    is_compressed = False
+    operation = Operation(
+        "/api/incidents/{id}/file",
+        "incidentFile",
+        "The events around an incident, as a file that `vizctl replay` can read",
+        (Parameter("id", FORMATS[Format.INCIDENT_ID], "the `id` of an incident", str),),
+        content={"application/octet-stream": {"schema": STRING}},
+        refusals=("404", "410", "503"),
+    )
 
     def get(self, request: Request) -> int:
         """See ``Endpoint``."""
         name = unquote_to_bytes(request.path.split(b"/")[3]).decode("utf-8", "replace")
-        incident = self._incidents.get(name)
+        incident = self.parts.incidents.get(name)
         if incident is None:
             text = f"there is no incident {name[:128]!r} in the log: use an id from /api/incidents"
             raise Refused(404, "not_found", text)
         request.setHeader(b"Content-Disposition", b'attachment; filename="%s.vizd"' % name.encode())
         if self.start_response(request, b"application/octet-stream"):
-            take_slot(self._slots)
+            take_slot(self.parts.read_slots)
             running = self.run_response(request, self._write_file(request, incident))
-            running.addBoth(lambda _: self._slots.release_slot())
+            running.addBoth(lambda _: self.parts.read_slots.release_slot())
         return NOT_DONE_YET
 
     async def _write_file(self, request: Request, incident: Incident) -> None:
@@ -89,13 +75,13 @@ class IncidentFileEndpoint(PacedEndpoint):
             request.finish()
             return
         first_ms, view = found
-        paced = PacedResponse(request, self._read_scheduler)
+        paced = PacedResponse(request, self.parts.read_scheduler)
         writer = IncidentWriter(paced)
         writer.begin(
             url=f"{'https' if request.isSecure() else 'http'}://{header(request, 'host') or ''}",
             from_ms=first_ms,
             to_ms=to_ms,
-            at_ms=self._wall_ms(),
+            at_ms=self.parts.wall_ms(),
             state_is_truncated=view.truncated,
             unknown=sorted(number for number, node in view.nodes.items() if not node.connected),
             coverage=await self._describe_coverage(paced, first_ms, to_ms),
@@ -104,7 +90,7 @@ class IncidentFileEndpoint(PacedEndpoint):
             await paced.wait_until_ready()
             for event in MESSAGEPACK.events(part.fragments):
                 writer.add_state(event)
-        answer = HistoryAnswer(self._history_log, Filter.of(), from_ms, to_ms, None, _WindowsOfFile(writer))
+        answer = HistoryAnswer(self.parts.log, Filter.of(), from_ms, to_ms, None, _WindowsOfFile(writer))
         await write_answer(answer, paced)
 
     async def _find_beginning(self, from_ms: int, to_ms: int | None) -> tuple[int, View] | None:
@@ -114,17 +100,17 @@ class IncidentFileEndpoint(PacedEndpoint):
             if first_ms is None:
                 break
             try:
-                return first_ms, await self._past_states.view_at(self._history_log.position_before_ms(first_ms))
+                return first_ms, await self.parts.past_states.view_at(self.parts.log.position_before_ms(first_ms))
             except LookupError:  # Deleted from the log meanwhile.
                 continue
         return None
 
     async def _find_first_window(self, from_ms: int, to_ms: int | None) -> int | None:
-        log = self._history_log
+        log = self.parts.log
         position = log.position_before_ms(from_ms)
         end = log.head if to_ms is None else log.position_before_ms(to_ms)
         while position.seq < end.seq:
-            await self._read_scheduler.schedule_read()
+            await self.parts.read_scheduler.schedule_read()
             page = await log.read_page(position, end, Filter.of().may_match, PAGE_LIMITS)
             for window in page.windows:
                 if window.types:
@@ -135,11 +121,11 @@ class IncidentFileEndpoint(PacedEndpoint):
     async def _describe_coverage(self, paced: PacedResponse, from_ms: int, to_ms: int | None) -> dict[str, Any]:
         """Return the answer of ``/api/coverage`` for the time of the file."""
         nodes = []
-        for node in self._coverage.describe_nodes(from_ms, to_ms):
+        for node in self.parts.coverage.describe_nodes(from_ms, to_ms):
             nodes.append(node)
             if len(nodes) % _NODES_PER_ITERATION == 0:
                 await paced.wait_until_ready()
-        return {"nodes": nodes} | ({"truncated": True} if self._coverage.truncated else {})
+        return {"nodes": nodes} | ({"truncated": True} if self.parts.coverage.truncated else {})
 
 
 @implementer(IFormat)

@@ -1,46 +1,59 @@
 """``GET /api/state`` and ``/api/cluster``: the newest events, and the verdicts, now or at an earlier time."""
 
-import json
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Iterable, Iterator, Sequence
 from itertools import compress, islice
 
 from twisted.web.server import NOT_DONE_YET, Request
 
-from vizd.eventlog.interfaces import ILog
 from vizd.eventlog.window import Position
+from vizd.schema.messages import schema_of
+from vizd.schema.openapi import Operation
+from vizd.schema.schema import BOOLEAN, COUNT, MS, POSITION, U32, array, object_with, ref, with_description
 from vizd.state.newest.view import View
 from vizd.stream.encoding import JSON
 from vizd.stream.filter import Filter
 from vizd.stream.position import position_to_text
-from vizd.verdicts.status import NodeStatus, ShardStatus, Statuses, SubjectStatus, status_fields
-from vizd.web.admission import Admission, Refused
-from vizd.web.past_states import PastStates
-from vizd.web.query import Query
-from vizd.web.responses import PacedEndpoint, PacedResponse, SlicedEndpoint, write_slices
-from vizd.web.scheduling import ReadScheduler
+from vizd.verdicts.status import NodeStatus, ShardStatus, SubjectStatus, status_fields
+from vizd.web.admission import Refused
+from vizd.web.query import AT, FILTER, FROM, TO, Query, number
+from vizd.web.responses import PacedEndpoint, PacedResponse, SlicedEndpoint, json_items, write_slices
 
 __all__ = ["StateEndpoint", "ClusterEndpoint"]
 
-_STATUSES_PER_SLICE = 200
-"""One slice takes less than 1 ms."""
+_AFTER = number("after", "a `change`: return only later changes, and ignore the range")
 
 
 class ClusterEndpoint(SlicedEndpoint):
     """See ``docs/reference/http.md``, "Nodes and leaders"."""
 
     log_source = "cluster"
-
-    def __init__(self, admission: Admission, statuses: Statuses, read_scheduler: ReadScheduler) -> None:
-        super().__init__(admission, read_scheduler)
-        self._statuses = statuses
+    operation = Operation(
+        "/api/cluster",
+        "cluster",
+        "The status of each node and the leader of each shard, now or over time",
+        (FROM, TO, _AFTER),
+        {
+            "Cluster": object_with(
+                {
+                    "change": with_description(COUNT, "the number of the newest change, for `after`"),
+                    "statuses": with_description(
+                        array({"oneOf": [ref("NodeStatus"), ref("ShardStatus")]}),
+                        "in order: a later item replaces earlier items of the same node or shard",
+                    ),
+                }
+            ),
+            "NodeStatus": schema_of(NodeStatus),
+            "ShardStatus": schema_of(ShardStatus),
+        },
+    )
 
     def slices(self, query: Query) -> Iterator[bytes]:
         """See ``SlicedEndpoint``."""
-        (from_ms, to_ms), after = query.range_ms(), query.number("after")
-        return self._answer_slices(self._statuses.change_count, self._select_statuses(from_ms, to_ms, after))
+        (from_ms, to_ms), after = query.range_ms(), query[_AFTER]
+        return self._answer_slices(self.parts.statuses.change_count, self._select_statuses(from_ms, to_ms, after))
 
     def _select_statuses(self, from_ms: int | None, to_ms: int | None, after: int | None) -> Sequence[SubjectStatus]:
-        statuses = self._statuses
+        statuses = self.parts.statuses
         if after is not None:
             return statuses.changed_since(after)
         if from_ms is None:
@@ -51,16 +64,12 @@ class ClusterEndpoint(SlicedEndpoint):
     @staticmethod
     def _answer_slices(change: int, statuses: Sequence[SubjectStatus]) -> Iterator[bytes]:
         yield b'{"change":%d,"statuses":[' % change
-        yield from json_items(statuses)
+        yield from _status_items(statuses)
         yield b"]}"
 
 
-def json_items(statuses: Sequence[SubjectStatus]) -> Iterator[bytes]:
-    """Yield the items of a JSON array, in slices."""
-    for begin in range(0, len(statuses), _STATUSES_PER_SLICE):
-        some = statuses[begin : begin + _STATUSES_PER_SLICE]
-        items = ",".join(json.dumps(status_fields(each), ensure_ascii=False, separators=(",", ":")) for each in some)
-        yield (("," if begin else "") + items).encode()
+def _status_items(statuses: Iterable[SubjectStatus]) -> Iterator[bytes]:
+    return json_items(map(status_fields, statuses), 200)
 
 
 MAX_PENDING_STATES = 8
@@ -74,31 +83,37 @@ class StateEndpoint(PacedEndpoint):
     """See ``docs/reference/http.md``, "State at a time"."""
 
     log_source = "state"
-
-    def __init__(
-        self,
-        admission: Admission,
-        log: ILog,
-        past_states: PastStates,
-        statuses: Statuses,
-        read_scheduler: ReadScheduler,
-        wall_ms: Callable[[], int],
-    ) -> None:
-        super().__init__(admission, read_scheduler)
-        self._history_log = log
-        self._past_states = past_states
-        self._statuses = statuses
-        self._wall_ms = wall_ms
+    operation = Operation(
+        "/api/state",
+        "state",
+        "The newest event of each key, now or at an earlier time",
+        (AT, *FILTER),
+        {
+            "State": object_with(
+                {
+                    "at": MS,
+                    "position": POSITION,
+                    "events": array(ref("Event")),
+                    "nodes": with_description(array(ref("NodeStatus")), "the status of each node"),
+                    "shards": with_description(array(ref("ShardStatus")), "the leader of each shard"),
+                    "unknown": with_description(array(U32), "nodes that had no open stream at that time"),
+                    "truncated": BOOLEAN,
+                },
+                description="the newest event of each key",
+            ),
+        },
+        refusals=("410", "503"),
+    )
 
     def get(self, request: Request) -> int:
         """See ``Endpoint``."""
-        query = Query(request.args or {})
-        asked_ms, by = query.milliseconds("at"), query.filter()
+        query = self.query(request)
+        asked_ms, by = query[AT], query.filter()
         # The time of the log can be ahead of the clock, after the clock was set back.
-        now_ms = max(self._wall_ms(), self._history_log.head.end_ms or 0)
+        now_ms = max(self.parts.wall_ms(), self.parts.log.head.end_ms or 0)
         at_ms = now_ms if asked_ms is None else min(asked_ms, now_ms)
-        position = self._history_log.head if at_ms == now_ms else self._position_at(at_ms)
-        if position != self._history_log.head and self._past_states.pending_count >= MAX_PENDING_STATES:
+        position = self.parts.log.head if at_ms == now_ms else self._position_at(at_ms)
+        if position != self.parts.log.head and self.parts.past_states.pending_count >= MAX_PENDING_STATES:
             raise Refused(
                 503, "busy", f"{MAX_PENDING_STATES} requests for past states are waiting: try again", RETRY_AFTER_S
             )
@@ -108,34 +123,34 @@ class StateEndpoint(PacedEndpoint):
 
     def _position_at(self, at_ms: int) -> Position:
         """Return the position after the last window that had ended at ``at_ms``."""
-        oldest_ms = self._history_log.oldest_start_ms
+        oldest_ms = self.parts.log.oldest_start_ms
         if oldest_ms is None:
-            return self._history_log.head
-        if at_ms < oldest_ms and not self._history_log.oldest.seq:
+            return self.parts.log.head
+        if at_ms < oldest_ms and not self.parts.log.oldest.seq:
             raise self._expired_error()
         try:
-            return self._history_log.position_ended_by(at_ms)
+            return self.parts.log.position_ended_by(at_ms)
         except LookupError:
             raise self._expired_error() from None
 
     def _expired_error(self) -> Refused:
-        log = self._history_log
+        log = self.parts.log
         # A window may begin shortly before the previous one has ended.
         oldest_ms = max(log.oldest_start_ms or 0, log.oldest.end_ms or 0)
         return Refused(410, "gone", f"at: the log no longer contains this time: the oldest is {oldest_ms}")
 
     async def _write_answer(self, request: Request, at_ms: int, position: Position, event_filter: Filter) -> None:
         try:
-            view = await self._past_states.view_at(position)
+            view = await self.parts.past_states.view_at(position)
         except LookupError:  # Deleted from the log meanwhile.
             request.write(self._send_refusal(request, self._expired_error()))
             request.finish()
             return
-        text = position_to_text(self._history_log.epoch, view.position)
-        is_newest = view.position.seq == self._history_log.head.seq
-        statuses = self._statuses.newest() if is_newest else self._statuses.at(view.as_of_ms or 0)
+        text = position_to_text(self.parts.log.epoch, view.position)
+        is_newest = view.position.seq == self.parts.log.head.seq
+        statuses = self.parts.statuses.newest() if is_newest else self.parts.statuses.at(view.as_of_ms or 0)
         await write_slices(
-            PacedResponse(request, self._read_scheduler), _slices(view, at_ms, text, event_filter, statuses)
+            PacedResponse(request, self.parts.read_scheduler), _slices(view, at_ms, text, event_filter, statuses)
         )
 
 
@@ -154,21 +169,14 @@ def _slices(
             separator = b","
         else:
             yield b""
+    nodes, shards = event_filter.nodes, event_filter.shards
     yield b'],"nodes":['
-    yield from json_items(
-        [
-            each
-            for each in statuses
-            if isinstance(each, NodeStatus) and (not event_filter.nodes or each.node in event_filter.nodes)
-        ]
+    yield from _status_items(
+        each for each in statuses if isinstance(each, NodeStatus) and (not nodes or each.node in nodes)
     )
     yield b'],"shards":['
-    yield from json_items(
-        [
-            each
-            for each in statuses
-            if isinstance(each, ShardStatus) and (not event_filter.shards or each.shard in event_filter.shards)
-        ]
+    yield from _status_items(
+        each for each in statuses if isinstance(each, ShardStatus) and (not shards or each.shard in shards)
     )
     unknown = sorted(number for number, node in view.nodes.items() if not node.connected)
     yield b"]," + JSON.message({"unknown": unknown, "truncated": view.truncated})[1:]

@@ -1,89 +1,91 @@
-"""The endpoints about the daemon itself: health, statistics, metrics, and the descriptions of its interfaces."""
-
-import json
-from collections.abc import Callable
-from functools import cached_property
-from typing import Any
+"""The endpoints about the daemon itself: health, statistics and metrics."""
 
 from twisted.web.server import Request
 
-from vizd.web.admission import Admission
+from vizd.schema.openapi import Operation
+from vizd.schema.schema import (
+    STRING,
+    array,
+    object_with,
+    string_enum,
+)
+from vizd.schema.stats import CLIENT_SCHEMA, PUBLISHER_FIELDS, STATS, fields_schema
 from vizd.web.query import parse_weights
-from vizd.web.site import Endpoint, send_json
+from vizd.web.responses import ApiEndpoint
+from vizd.web.site import send_body, send_json
 
-__all__ = ["HealthEndpoint", "StatsEndpoint", "MetricsEndpoint", "DescriptionEndpoint"]
+__all__ = ["HealthEndpoint", "MetricsEndpoint", "ReadyEndpoint", "StatsEndpoint"]
+
+_REASONS = {"reasons": array(STRING)}
 
 
-class HealthEndpoint(Endpoint):
+class _Probe(ApiEndpoint):
     """For health checks, which have no token and may use any host name."""
 
     log_source = "status_endpoints"
-    checks_host_and_origin = requires_token = False
+    checks_host_and_origin = requires_token = is_compressed = False
 
-    def __init__(self, admission: Admission, probe: Callable[[], tuple[int, dict[str, Any]]]) -> None:
-        """
-        :param probe: returns an HTTP status and a body.
-        """
-        super().__init__(admission)
-        self._probe = probe
+
+class HealthEndpoint(_Probe):
+    operation = Operation(
+        "/health",
+        "health",
+        "Whether the daemon works",
+        schemas={
+            "Health": object_with({"status": string_enum(("ok", "degraded", "unhealthy")), "version": STRING}, _REASONS)
+        },
+        requires_token=False,
+        failure="The tick is more than 5 s late.",
+    )
 
     def get(self, request: Request) -> bytes:
-        """See ``Endpoint``."""
-        return send_json(request, *self._probe())
+        return send_json(request, *self.parts.health())
 
 
-class StatsEndpoint(Endpoint):
-    """``GET /api/stats``."""
+class ReadyEndpoint(_Probe):
+    operation = Operation(
+        "/ready",
+        "ready",
+        "Whether the daemon accepts connections",
+        schemas={"Ready": object_with({"status": string_enum(("ready", "not ready"))}, _REASONS)},
+        requires_token=False,
+        failure="See `reasons`.",
+    )
 
+    def get(self, request: Request) -> bytes:
+        return send_json(request, *self.parts.ready())
+
+
+class StatsEndpoint(ApiEndpoint):
     log_source = "status_endpoints"
-
-    def __init__(self, admission: Admission, stats: Callable[[], dict[str, Any]]) -> None:
-        super().__init__(admission)
-        self._stats = stats
+    is_compressed = False
+    operation = Operation(
+        "/api/stats",
+        "stats",
+        "Counters of the daemon, its clients and its publishers",
+        schemas={
+            "Stats": fields_schema(STATS),
+            "StatsClient": CLIENT_SCHEMA,
+            "StatsPublisher": fields_schema(PUBLISHER_FIELDS),
+        },
+    )
 
     def get(self, request: Request) -> bytes:
-        """See ``Endpoint``."""
-        return send_json(request, 200, self._stats())
+        return send_json(request, 200, self.parts.stats())
 
 
-class MetricsEndpoint(Endpoint):
-    """See ``docs/reference/metrics.md``."""
-
+class MetricsEndpoint(ApiEndpoint):
     log_source = "metrics"
-
-    def __init__(self, admission: Admission, answer: Callable[[bool], tuple[str, bytes]]) -> None:
-        """
-        :param answer: returns content type and body in OpenMetrics if its argument is true, else in Prometheus text.
-        """
-        super().__init__(admission)
-        self._answer = answer
+    operation = Operation(
+        "/metrics",
+        "metrics",
+        "Metrics for Prometheus",
+        content={"text/plain": {"schema": STRING}, "application/openmetrics-text": {"schema": STRING}},
+    )
 
     def get(self, request: Request) -> bytes:
-        """See ``Endpoint``."""
         weights = parse_weights(request.requestHeaders.getRawHeaders(b"Accept", []))
         text = next((weights[each] for each in (b"text/plain", b"text/*", b"*/*") if each in weights), 0.0)
         openmetrics = weights.get(b"application/openmetrics-text", 0.0)
-        content_type, body = self._answer(openmetrics > 0 and openmetrics >= text)
-        request.setHeader(b"Content-Type", content_type.encode())
-        request.setHeader(b"Content-Length", b"%d" % len(body))
-        return b"" if request.method == b"HEAD" else body
-
-
-class DescriptionEndpoint(Endpoint):
-    """Serves one JSON document, which is made when it is first requested."""
-
-    log_source = "descriptions"
-
-    def __init__(self, admission: Admission, build_document: Callable[[], dict[str, Any]]) -> None:
-        super().__init__(admission)
-        self._build_document = build_document
-
-    @cached_property
-    def _body(self) -> bytes:
-        return json.dumps(self._build_document(), ensure_ascii=False, separators=(",", ":")).encode()
-
-    def get(self, request: Request) -> bytes:
-        """See ``Endpoint``."""
-        request.setHeader(b"Content-Type", b"application/json")
-        request.setHeader(b"Content-Length", b"%d" % len(self._body))
-        return b"" if request.method == b"HEAD" else self._body
+        content_type, body = self.parts.metrics(openmetrics > 0 and openmetrics >= text)
+        return send_body(request, content_type.encode(), body)

@@ -1,18 +1,77 @@
 """``GET /api/timeline`` and ``/api/coverage``: counts and measurements over time, and when events are missing."""
 
-import json
 from collections.abc import Iterator
+from dataclasses import replace
 
-from vizd.state.coverage import Coverage
+from vizd.events.catalogue import TYPES
+from vizd.schema.openapi import Operation
+from vizd.schema.schema import (
+    BOOLEAN,
+    COUNT,
+    MAX_U64,
+    MS,
+    NUMBER,
+    STRING,
+    TRUNCATED,
+    U32,
+    Schema,
+    array,
+    integer,
+    nullable,
+    object_with,
+    string_enum,
+    with_description,
+)
+from vizd.state.coverage import COMPLETE, DISCONNECTED, LOSSY
 from vizd.state.timeline.answer import timeline_json
-from vizd.state.timeline.fold import Timeline
-from vizd.stream.filter import ids_from_text
-from vizd.web.admission import Admission
-from vizd.web.query import Query
-from vizd.web.responses import SlicedEndpoint
-from vizd.web.scheduling import ReadScheduler
+from vizd.state.timeline.fold import LIVENESS
+from vizd.web.query import FROM, NODES, TO, Query, number
+from vizd.web.responses import SlicedEndpoint, json_items
 
 __all__ = ["TimelineEndpoint", "CoverageEndpoint"]
+
+_STEP = number("step_ms", "rounded up to a multiple of the resolution that is kept", least=1)
+_NODES = replace(NODES, description="only these nodes; the counts include all nodes")
+
+
+def _timeline_schema() -> Schema:
+    liveness = (*LIVENESS, "connected", "unknown")
+    node = object_with(
+        {
+            "node": U32,
+            "name": with_description(nullable(STRING), "null if it is not known"),
+            "fsync_p50": array(nullable(NUMBER)),
+            "fsync_p99": array(nullable(NUMBER)),
+            "fsync_max": array(nullable(NUMBER)),
+            "pressure": array(nullable(NUMBER)),
+            "liveness": array(nullable(string_enum(liveness))),
+            "coverage": array(nullable(string_enum((COMPLETE, LOSSY, DISCONNECTED)))),
+        }
+    )
+    return object_with(
+        {
+            "from": with_description(nullable(integer()), "the start of the first step; null if there is none"),
+            "step_ms": COUNT,
+            "counts": object_with({each.count_name: array(nullable(COUNT)) for each in TYPES}),
+            "nodes": array(node),
+        },
+        TRUNCATED,
+        "arrays with one value for each time step; null: no data",
+    )
+
+
+def _node_coverage_schema() -> Schema:
+    return object_with(
+        {
+            "node": U32,
+            "name": STRING,
+            "connected": BOOLEAN,
+            "skew_ms": nullable(integer(-MAX_U64)),
+            "received": COUNT,
+            "lost": array(object_with({"from_ms": MS, "to_ms": MS, "events": nullable(COUNT)})),
+            "disconnected": array(object_with({"from_ms": MS, "to_ms": MS})),
+        }
+    )
 
 
 class TimelineEndpoint(SlicedEndpoint):
@@ -22,34 +81,37 @@ class TimelineEndpoint(SlicedEndpoint):
     """
 
     log_source = "timeline"
-
-    def __init__(self, admission: Admission, timeline: Timeline, read_scheduler: ReadScheduler) -> None:
-        super().__init__(admission, read_scheduler)
-        self._timeline = timeline
+    operation = Operation(
+        "/api/timeline",
+        "timeline",
+        "Event counts and measurements in equal time steps",
+        (FROM, TO, _STEP, _NODES),
+        {"Timeline": _timeline_schema()},
+    )
 
     def slices(self, query: Query) -> Iterator[bytes]:
         """See ``SlicedEndpoint``."""
-        steps = self._timeline.steps(*query.range_ms(), query.count("step_ms"))
-        return timeline_json(self._timeline, steps, ids_from_text("nodes", query.text("nodes") or ""))
+        steps = self.parts.timeline.steps(*query.range_ms(), query[_STEP])
+        return timeline_json(self.parts.timeline, steps, query[_NODES])
 
 
 class CoverageEndpoint(SlicedEndpoint):
     """See ``docs/reference/http.md``, "Coverage". Each slice is a node."""
 
     log_source = "coverage"
-
-    def __init__(self, admission: Admission, coverage: Coverage, read_scheduler: ReadScheduler) -> None:
-        super().__init__(admission, read_scheduler)
-        self._coverage = coverage
+    operation = Operation(
+        "/api/coverage",
+        "coverage",
+        "When events are missing",
+        (FROM, TO),
+        {"Coverage": object_with({"nodes": array(_node_coverage_schema())}, TRUNCATED)},
+    )
 
     def slices(self, query: Query) -> Iterator[bytes]:
         """See ``SlicedEndpoint``."""
         return self._answer_slices(*query.range_ms())
 
     def _answer_slices(self, from_ms: int | None, to_ms: int | None) -> Iterator[bytes]:
-        before = '{"nodes":['
-        for node in self._coverage.describe_nodes(from_ms, to_ms):
-            yield (before + json.dumps(node, ensure_ascii=False, separators=(",", ":"))).encode()
-            before = ","
-        end = '],"truncated":true}' if self._coverage.truncated else "]}"
-        yield (end if before == "," else before + end).encode()
+        yield b'{"nodes":['
+        yield from json_items(self.parts.coverage.describe_nodes(from_ms, to_ms))
+        yield b'],"truncated":true}' if self.parts.coverage.truncated else b"]}"

@@ -19,6 +19,7 @@ from twisted.python.failure import Failure
 from vizd import __version__
 from vizd.eventlog.interfaces import ILog
 from vizd.eventlog.window import Page
+from vizd.messages.websocket import Connected
 from vizd.state.newest.view import View
 from vizd.stream.budget.cursor import BudgetCursor
 from vizd.stream.budget.shared import ConflatedStreams
@@ -278,13 +279,13 @@ class Dashboard:
     def _start_session(self) -> None:
         services = self._services
         self._has_started = True
-        greeting = {
-            "version": __version__,
-            "oldest_timestamp_ms": services.log.oldest_event_ms,
-            "newest_timestamp_ms": services.log.newest_event_ms,
-            "server_time_ms": services.wall_ms(),
-            "coalesce_ms": services.coalesce_ms,
-        }
+        greeting = Connected(
+            version=__version__,
+            oldest_timestamp_ms=services.log.oldest_event_ms,
+            newest_timestamp_ms=services.log.newest_event_ms,
+            server_time_ms=services.wall_ms(),
+            coalesce_ms=services.coalesce_ms,
+        )
         self._session.start_stream(greeting, self._position, services.monotonic() * 1000, is_paused=self._starts_paused)
         self._send_frames()
 

@@ -27,13 +27,22 @@ from zope.interface import implementer
 from vizd import __version__
 from vizd.access.forwarded import Client
 from vizd.access.rate_limits import RateLimits
+from vizd.schema.openapi import Operation, Parameter
+from vizd.schema.schema import (
+    STRING,
+    string_enum,
+)
+from vizd.stream.budget.byte_budget import MAX_KBPS, MIN_KBPS
 from vizd.stream.encoding import JSON, MESSAGEPACK
 from vizd.stream.frames import Frame
-from vizd.stream.live import MAX_LAG_MS
-from vizd.web.admission import Admission, Refused
+from vizd.stream.live import MAX_INTERVAL_MS, MAX_LAG_MS
+from vizd.stream.snapshot import StateRequest
+from vizd.web.admission import Refused
 from vizd.web.http_channel import HttpConnection
-from vizd.web.query import Query
-from vizd.web.site import Endpoint, header, headers, list_header
+from vizd.web.parts import DaemonParts
+from vizd.web.query import FILTER, flag, number
+from vizd.web.responses import ApiEndpoint
+from vizd.web.site import header, headers, list_header
 from vizd.web.tcp_progress import acknowledged_bytes, socket_of
 from vizd.web.websocket.dashboard import ConnectionOptions, DaemonServices, Dashboard
 
@@ -331,14 +340,60 @@ def _check_upgrade(request: Request, address: str) -> None:
         raise Refused(400, "upgrade", "Sec-WebSocket-Key is missing or wrong: use 16 random bytes in base64")
 
 
-class EventsEndpoint(Endpoint):
+def _parse_state(text: str | None) -> StateRequest:
+    text = (text or "true").lower()
+    try:
+        return StateRequest(text)
+    except ValueError:
+        raise ValueError(f"state: {text[:40]!r} is wrong: use true, all, once or false") from None
+
+
+_JSON = flag("json", "JSON in text frames, not MessagePack in binary frames")
+_POSITION: Parameter[str | None] = Parameter(
+    "position", STRING, "continue after this position; an invalid one causes a gap, not an error", lambda text: text
+)
+_STATE = Parameter(
+    "state",
+    string_enum(("true", "all", "once", "false")) | {"default": "true"},
+    "up to 5,000 events, without limit, after a gap only its changes, or none",
+    _parse_state,
+)
+_MAX_KBPS = number(
+    "max_kbps",
+    "a budget, in kilobits of 1000 a second",
+    f"kilobits a second, a number from {MIN_KBPS} to {MAX_KBPS}",
+    MIN_KBPS,
+    MAX_KBPS,
+)
+_MAX_LAG = number(
+    "max_lag_ms", "the maximum lag of the client; 0: no limit but the length of the log", "a number of milliseconds"
+)
+_INTERVAL = number(
+    "interval_ms",
+    "merge the windows of this time into one batch",
+    f"a number of milliseconds from 0 to {MAX_INTERVAL_MS}",
+    most=MAX_INTERVAL_MS,
+)
+_PAUSED = flag("paused", "begin as after a pause message")
+_FINDINGS = flag("findings", "also send findings")
+_INCIDENTS = flag("incidents", "also send incidents and the summary")
+
+
+class EventsEndpoint(ApiEndpoint):
     """Checks the whole request while an HTTP error can still be sent, then passes the connection to Autobahn."""
 
     log_source = "websocket"
+    is_compressed = False
+    operation = Operation(
+        "/ws/events",
+        "events",
+        "The live stream",
+        (_JSON, *FILTER, _POSITION, _STATE, _MAX_KBPS, _MAX_LAG, _INTERVAL, _PAUSED, _FINDINGS, _INCIDENTS),
+    )
 
-    def __init__(self, admission: Admission, services: DaemonServices) -> None:
-        super().__init__(admission)
-        self._services = services
+    def __init__(self, parts: DaemonParts) -> None:
+        super().__init__(parts)
+        self._services = services = parts.sessions
         self._factory = WebSocketServerFactory(server=f"norikv-vizd/{__version__}", reactor=services.reactor)
         self._factory.setProtocolOptions(
             maxFramePayloadSize=MAX_CLIENT_MESSAGE_BYTES,
@@ -356,19 +411,19 @@ class EventsEndpoint(Endpoint):
 
     def get(self, request: Request) -> int:
         """See ``Endpoint``."""
-        query = Query(request.args or {})
-        max_lag_ms = query.duration_ms("max_lag_ms")
+        query = self.query(request)
+        max_lag_ms = query[_MAX_LAG]
         options = ConnectionOptions(
-            encoder=JSON if query.flag("json") else MESSAGEPACK,
+            encoder=JSON if query[_JSON] else MESSAGEPACK,
             filter=query.filter(),
-            position=query.text("position"),
+            position=query[_POSITION],
             max_lag_ms=MAX_LAG_MS if max_lag_ms is None else max_lag_ms,
-            state=query.state(),
-            max_kbps=query.kbps("max_kbps"),
-            findings=query.flag("findings"),
-            incidents=query.flag("incidents"),
-            paused=query.flag("paused"),
-            interval_ms=query.interval_ms("interval_ms") or 0,
+            state=query[_STATE],
+            max_kbps=query[_MAX_KBPS],
+            findings=query[_FINDINGS],
+            incidents=query[_INCIDENTS],
+            paused=query[_PAUSED],
+            interval_ms=query[_INTERVAL] or 0,
         )
         client = self.client_of(request)
         is_tls = request.isSecure() if client.scheme is None else client.scheme == "https"

@@ -10,7 +10,7 @@ __all__ = ["rust"]
 _HEADER = """\
 //! The class of each kind of event, and the key of each transition.
 //!
-//! Generated from `vizd/events/catalogue.py`; do not edit. To update it, run `python protos/generate.py`.
+//! Generated from `vizd/events/catalogue.py`; do not edit. To update it, run `python tools/generate.py`.
 
 use crate::event::Class;
 use crate::wire::{viz_event::Event, *};

@@ -1,15 +1,16 @@
-"""Formats the texts of the catalogue as the JavaScript module that the page reads: ``page/text/event-texts.js``."""
+"""The generated modules of the built-in page: the texts of events, and the symbols of rules."""
 
 import json
 
 from vizd.events.catalogue import REASON_TEXTS, TYPES, EventType, Kind
 from vizd.events.text_template import Part, parse_template
+from vizd.insight.rules import RULES
 
-__all__ = ["javascript"]
+__all__ = ["javascript", "symbols"]
 
 _HEADER = """\
 /**
- * Generated from `vizd/events/catalogue.py`; do not edit. To update it, run `python protos/generate.py`.
+ * Generated from `vizd/events/catalogue.py`; do not edit. To update it, run `python tools/generate.py`.
  *
  * `subjectShard` is the field with the shard that the events are about; it is empty if they are about a node.
  * The texts of a type are by kind: a text, and the most important value if there is one. Each is a list of strings and
@@ -39,3 +40,18 @@ def _text(kind: Kind) -> str:
 
 def _part(part: Part) -> str | list[str]:
     return part if isinstance(part, str) else [part.format, *part.fields]
+
+
+_SYMBOLS_HEADER = """\
+/**
+ * Generated from the rules in `vizd/insight/rules/`; do not edit. To update it, run `python tools/generate.py`.
+ *
+ * The symbol of each rule, for the incidents that it causes. The symbols are in `index.html`.
+ */
+"""
+
+
+def symbols() -> str:
+    """Return the module with the symbol of each rule."""
+    lines = [f"  {json.dumps(rule.name)}: {json.dumps(rule.symbol)}," for rule in RULES]
+    return "\n".join([f"{_SYMBOLS_HEADER}export const SYMBOLS = {{", *lines, "};"]) + "\n"

@@ -1,0 +1,1 @@
+"""Generators of files in this repository. They are not installed; ``tools/generate.py`` runs them."""

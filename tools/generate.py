@@ -1,0 +1,67 @@
+"""Write all files and tables that are generated from ``vizd.proto`` and from declarations in the code:
+
+    python tools/generate.py
+
+It prints the paths of those that were out of date. In the documentation, a generated table follows a comment
+``<!-- table: NAME -->``, with a name from ``tools/tables.py``.
+
+It needs the ``grpcio-tools`` of the ``test`` extra. Their version is pinned there, because it decides the oldest
+protobuf runtime that can load the modules. No ``_pb2_grpc`` module is generated: it would import ``norikv.viz.v1``
+absolutely, which does not exist in the package.
+"""
+
+import re
+import sys
+import tempfile
+from collections.abc import Iterator
+from pathlib import Path
+
+from grpc_tools import protoc
+
+ROOT = Path(__file__).resolve().parents[1]
+PROTO_FOLDER = ROOT / "protos"
+PROTO = "norikv/viz/v1/vizd.proto"
+TABLE = re.compile(r"(?P<comment><!-- table: (?P<name>.+) -->\n)(?:\|.*\n)*")
+
+
+def generate() -> Iterator[tuple[str, str]]:
+    """Yield the path and the content of each generated file. The protobuf modules are first.
+
+    :raises RuntimeError: protoc refused the proto file; it has printed the reason.
+    """
+    yield from _protobuf_modules()
+
+    # These import the protobuf module, which may have been out of date until now.
+    from tools import page_modules, rust_module, samples, tables
+
+    yield "publishers/rust/proto/vizd.proto", _read(f"protos/{PROTO}")
+    yield "publishers/rust/src/event_classes.rs", rust_module.rust()
+    yield "vizd/page/text/event-texts.js", page_modules.javascript()
+    yield "vizd/page/text/symbols.js", page_modules.symbols()
+    yield "tests/events/values.json", samples.add_missing_samples(_read("tests/events/values.json"))
+    for page in sorted(ROOT.glob("docs/**/*.md")):
+        path = str(page.relative_to(ROOT))
+        text, count = TABLE.subn(lambda found: found["comment"] + tables.markdown(found["name"]), _read(path))
+        if count:
+            yield path, text
+
+
+def _protobuf_modules() -> list[tuple[str, str]]:
+    with tempfile.TemporaryDirectory() as scratch:
+        arguments = ["protoc", f"-I{PROTO_FOLDER}", f"--python_out={scratch}", f"--pyi_out={scratch}", PROTO]
+        if protoc.main(arguments) != 0:
+            raise RuntimeError(f"protoc could not compile {PROTO_FOLDER / PROTO}")
+        modules = sorted(Path(scratch, PROTO).parent.glob("vizd_pb2.py*"))
+        return [(f"vizd/wire/{path.name}", path.read_text(encoding="utf-8")) for path in modules]
+
+
+def _read(path: str) -> str:
+    return (ROOT / path).read_text(encoding="utf-8")
+
+
+if __name__ == "__main__":
+    sys.path[0] = str(ROOT)  # The declarations of this tree, even if another tree is installed.
+    for file, content in generate():
+        if not (ROOT / file).exists() or _read(file) != content:
+            (ROOT / file).write_text(content, encoding="utf-8")
+            print(file)

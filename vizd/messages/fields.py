@@ -1,0 +1,140 @@
+"""How the fields of a message are declared, and how they are read from an object of the daemon.
+
+A message is a ``msgspec.Struct``, and an object in it a ``TypedDict``. The type of a field is what a client accepts,
+also from older and newer daemons. ``Annotated`` adds what this daemon sends, which a client does not check:
+
+- a string: the description
+- a ``Format``
+- a tuple: the possible values
+- a type: the exact type, if it is narrower
+- ``IF_SET``: the field is left out if it is empty, as with ``NotRequired``
+"""
+
+from collections.abc import Callable, Mapping
+from dataclasses import dataclass, replace
+from enum import Enum, auto
+from functools import cache
+from types import NoneType, UnionType
+from typing import Annotated, Any, NotRequired, Union, get_args, get_origin, get_type_hints, is_typeddict
+
+import msgspec
+
+__all__ = [
+    "IF_SET",
+    "U32",
+    "FieldType",
+    "Format",
+    "Ms",
+    "PositionText",
+    "declared_fields",
+    "field_type",
+    "message_fields",
+    "sent_fields",
+]
+
+
+class Format(Enum):
+    """Kinds of values whose schema is in ``FORMATS`` of ``vizd/schema/messages.py``."""
+
+    U8 = auto()
+    U32 = auto()
+    U64 = auto()
+    MS = auto()
+    COALESCE_MS = auto()
+    POSITION = auto()
+    FINDING_ID = auto()
+    INCIDENT_ID = auto()
+    RULE = auto()
+    SEVERITY = auto()
+    EVENT = auto()
+    COUNTS = auto()
+    WINDOWS = auto()
+
+
+IF_SET = object()
+U32 = Annotated[int, Format.U32]
+Ms = Annotated[int, Format.MS]
+"""Milliseconds since the Unix epoch."""
+PositionText = Annotated[str, Format.POSITION]
+
+
+@dataclass(frozen=True, slots=True)
+class FieldType:
+    """What the daemon sends in a field.
+
+    :ivar base: a class, or ``list`` or ``dict`` with the type ``item`` of their values.
+    :ivar choices: the possible values; empty: all values of ``base``.
+    """
+
+    base: Any
+    item: "FieldType | None" = None
+    format: Format | None = None
+    choices: tuple[str, ...] = ()
+    description: str = ""
+    is_nullable: bool = False
+    is_optional: bool = False
+
+
+def field_type(hint: Any) -> FieldType:
+    """Return what an annotation declares."""
+    origin, arguments = get_origin(hint), get_args(hint)
+    if origin is NotRequired:
+        return replace(field_type(arguments[0]), is_optional=True)
+    if origin in (Union, UnionType):
+        [other] = (each for each in arguments if each is not NoneType)
+        return replace(field_type(other), is_nullable=True)
+    if origin in (list, tuple, dict):
+        return FieldType(dict if origin is dict else list, field_type(arguments[origin is dict]))
+    if origin is not Annotated:
+        return FieldType(hint)
+    found = field_type(arguments[0])
+    for each in arguments[1:]:
+        if isinstance(each, str):
+            found = replace(found, description=each)
+        elif isinstance(each, Format):
+            found = replace(found, format=each)
+        elif isinstance(each, tuple):
+            found = replace(found, choices=each)
+        elif each is IF_SET:
+            found = replace(found, is_optional=True, is_nullable=False)
+        else:
+            found = field_type(each)
+    return found
+
+
+@cache
+def declared_fields(declaration: type) -> Mapping[str, FieldType]:
+    """Return the fields of a ``Struct`` or ``TypedDict``, in order."""
+    return {name: field_type(hint) for name, hint in get_type_hints(declaration, include_extras=True).items()}
+
+
+def sent_fields(declaration: type, source: object, position_text: Callable[[Any], str] = str) -> dict[str, Any]:
+    """Return the declared fields as JSON values, each from the attribute of ``source`` with its name.
+
+    :param position_text: returns a position as the text that clients use.
+    """
+    return {
+        name: _json_value(field, value, position_text)
+        for name, field in declared_fields(declaration).items()
+        if (value := getattr(source, name)) or not field.is_optional
+    }
+
+
+def message_fields(message: msgspec.Struct) -> dict[str, Any]:
+    """Return a message as JSON values, with its ``type``."""
+    return {"type": message.__struct_config__.tag, **sent_fields(type(message), message)}
+
+
+def _json_value(field: FieldType, value: Any, position_text: Callable[[Any], str]) -> Any:
+    if value is None or isinstance(value, dict):
+        return value
+    if field.format is Format.POSITION:
+        return position_text(value)
+    if field.base is list and field.item is not None:
+        # Lists of shards are long.
+        return (
+            list(value) if field.item.base is int else [_json_value(field.item, each, position_text) for each in value]
+        )
+    if is_typeddict(field.base) or isinstance(value, msgspec.Struct):
+        return sent_fields(field.base, value, position_text)
+    return value

@@ -1,0 +1,209 @@
+"""The messages and answers about incidents. ``fields`` explains the annotations.
+
+The answers are plain maps, as all answers of ``vizd.client.api``.
+"""
+
+from typing import Annotated, Any, NotRequired, TypedDict
+
+import msgspec
+
+from vizd.messages.fields import U32, Format, Ms, PositionText
+
+__all__ = [
+    "Change",
+    "ClusterSummary",
+    "Copies",
+    "Effect",
+    "Impact",
+    "Incident",
+    "IncidentUpdate",
+    "Incidents",
+    "Reachability",
+    "ReachabilityNode",
+    "Report",
+    "ShardCopies",
+    "Step",
+    "Summary",
+]
+
+_Sides = Annotated[list[list[U32]], "the nodes of each side, if the cluster is partitioned; else empty"]
+
+
+class _StepSubject(TypedDict):
+    node: NotRequired[U32]
+    nodes: NotRequired[list[U32]]
+    shard: NotRequired[U32]
+    shards: NotRequired[list[U32]]
+
+
+class Step(TypedDict):
+    """One thing that happened."""
+
+    at_ms: Annotated[Ms, "when it happened"]
+    text: Annotated[str, "one sentence"]
+    position: Annotated[PositionText | None, "the position after the window that shows it; `null` if it is not known"]
+    subject: Annotated[
+        dict[str, Any], _StepSubject, "what it is about: `node`, `shard`, or up to 100 `nodes` or `shards`"
+    ]
+    over: Annotated[bool, "`false`: a problem that still lasts"]
+
+
+class Effect(TypedDict):
+    """What is affected now."""
+
+    text: Annotated[str, "such as `2 shards have 1 of 3 replicas and take no writes.`"]
+    shards: NotRequired[Annotated[list[U32], "the affected shards, if there are any"]]
+    nodes: NotRequired[Annotated[list[U32], "the affected nodes, if there are any"]]
+
+
+class Change(TypedDict):
+    """A measurement that differs from the minute before the incident."""
+
+    measure: Annotated[str, "`fsync_p99_ms`, `write_pressure_percent`, `shards_led` or `elections_per_minute`"]
+    node: Annotated[U32 | None, "`null`: the value is that of the whole cluster"]
+    before: Annotated[float, "the median of the minute before the incident"]
+    now: Annotated[float, "the newest value"]
+    text: Annotated[str, "the same for people, such as `fsync p99 of node 4: 7 → 197 ms`"]
+
+
+class Impact(TypedDict):
+    """What users of the database have noticed."""
+
+    shards: Annotated[int, "the number of shards that are known to have taken no writes"]
+    no_writes_ms: Annotated[int, "for how long at least one of them took none"]
+    may_have_lost_data: Annotated[bool, "whether acknowledged writes may be lost"]
+
+
+class IncidentUpdate(msgspec.Struct, tag_field="type", tag="incident", frozen=True, kw_only=True):
+    """Findings that belong together have opened, changed or ended. A later message with the same `id` replaces it.
+
+    A field with a default is missing in the messages of older daemons.
+    """
+
+    id: Annotated[str, Format.INCIDENT_ID, "identifies the incident from its beginning to its end"]
+    severity: Annotated[str, Format.SEVERITY, "that of the worst problem that lasts; after the end, the worst of all"]
+    title: Annotated[str, "the first sentence"]
+    rest: Annotated[str, "the second sentence; can be empty"]
+    cause: Annotated[str, Format.RULE, "the rule of the finding that explains the others"]
+    open: Annotated[bool, "`false`: the incident has ended"]
+    from_ms: Annotated[Ms, "when the first problem began"]
+    to_ms: Annotated[Ms | None, "when the last problem ended; `null` while the incident is open"]
+    steps: Annotated[list[Step], "what happened, in the order of time"]
+    effects: Annotated[list[Effect], "what is affected now"]
+    changes: Annotated[list[Change], "up to three measurements that differ most from the minute before"]
+    findings: Annotated[list[str], "the `id` of its findings"]
+    nodes: Annotated[list[U32], "the nodes that it is about"] = []
+    shards: Annotated[list[U32], "the shards that it is about"] = []
+    sides: _Sides = []
+    omitted: Annotated[dict[str, int], 'how many items the lists leave out, such as `{"steps":12}`'] = {}
+    part_of: Annotated[str | None, Format.INCIDENT_ID, "the `id` of the incident into which this one was merged"] = None
+    impact: Annotated[Impact | None, Impact, "what users of the database have noticed; it stays after the end"] = None
+
+
+class Incident(TypedDict):
+    """``IncidentUpdate`` as a map. Its fields are repeated here, because type checkers can't derive them."""
+
+    id: str
+    severity: str
+    title: str
+    rest: str
+    cause: str
+    open: bool
+    from_ms: int
+    to_ms: int | None
+    steps: list[Step]
+    effects: list[Effect]
+    changes: list[Change]
+    findings: list[str]
+    nodes: list[int]
+    shards: list[int]
+    sides: list[list[int]]
+    omitted: dict[str, int]
+    part_of: str | None
+    impact: Impact | None
+
+
+class _NodeCounts(TypedDict):
+    total: Annotated[int, "the members that have not left"]
+    up: Annotated[int, "those that are talking, or known only from Swim as alive"]
+
+
+class _ShardCounts(TypedDict):
+    total: Annotated[int, "all shards"]
+    led: Annotated[int, "those that have a leader"]
+    with_writes: Annotated[int, "those whose `writes` is `yes`; missing with older daemons"]
+    without_writes: Annotated[int, "those whose `writes` is `no`; missing with older daemons"]
+
+
+class Summary(msgspec.Struct, tag_field="type", tag="summary", frozen=True, kw_only=True):
+    """The whole cluster in one or two sentences. A later message replaces it."""
+
+    severity: Annotated[str | None, Format.SEVERITY, "that of the worst open problem; `null` if there is none"]
+    title: Annotated[str, "the first sentence"]
+    rest: Annotated[str, "the second sentence; can be empty"]
+    also: Annotated[
+        str, "when the problem began, and other open incidents; or the last one that has ended; can be empty"
+    ]
+    short: Annotated[str, "a short form of the title, for the title of a window"]
+    nodes: Annotated[dict[str, int], _NodeCounts, "numbers of nodes"]
+    shards: Annotated[dict[str, int], _ShardCounts, "numbers of shards"]
+
+
+class ClusterSummary(TypedDict):
+    """``Summary`` as a map."""
+
+    severity: str | None
+    title: str
+    rest: str
+    also: str
+    short: str
+    nodes: dict[str, int]
+    shards: dict[str, int]
+
+
+class Incidents(TypedDict):
+    """The answer of ``/api/incidents``. Open incidents are first."""
+
+    summary: ClusterSummary
+    incidents: list[Incident]
+
+
+class ReachabilityNode(TypedDict):
+    """A node in ``Reachability``."""
+
+    node: Annotated[U32, "the number of the node"]
+    name: Annotated[str | None, "its name; `null` if it is not known"]
+    connected: Annotated[bool, "whether its stream is open"]
+
+
+# A class can't have an attribute with this name.
+_From = TypedDict("_From", {"from": Annotated[U32, "the node that reports"]})
+
+
+class Report(_From):
+    """One node reports another one as unreachable."""
+
+    to: Annotated[U32, "the node that it can't reach"]
+    state: Annotated[str, ("suspect", "dead"), "`suspect` or `dead`"]
+    since_ms: Annotated[Ms, "when this was first reported"]
+
+
+class Reachability(TypedDict):
+    """Which nodes can't reach which others."""
+
+    nodes: Annotated[list[ReachabilityNode], "the nodes that have not left"]
+    reports: Annotated[list[Report], "which node reports which other one as unreachable"]
+    sides: _Sides
+
+
+class ShardCopies(TypedDict):
+    """A shard, and the nodes that have a replica of it."""
+
+    shard: Annotated[U32, "the number of the shard"]
+    nodes: Annotated[list[U32], "the nodes that have a replica, in order"]
+
+
+class Copies(TypedDict):
+    """Which nodes have a replica of each shard."""
+
+    copies: Annotated[list[ShardCopies], "the shards of which a replica is known, in order"]

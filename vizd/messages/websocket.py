@@ -1,0 +1,141 @@
+"""The messages from the daemon to a WebSocket client. ``fields`` explains the annotations.
+
+An event is a map, such as ``{"ts": 1765000000123, "node": 1, "event": {"type": "Wal", "data": {...}}}``.
+"""
+
+from typing import Annotated, Any, NotRequired, TypedDict
+
+import msgspec
+
+from vizd.messages.fields import IF_SET, U32, Format, Ms, PositionText
+from vizd.messages.incidents import IncidentUpdate, Summary
+
+__all__ = [
+    "GAP_REASONS",
+    "Batch",
+    "Connected",
+    "Error",
+    "Event",
+    "FindingUpdate",
+    "FromDaemon",
+    "Gap",
+    "HistoryEnd",
+    "Pong",
+    "PositionAt",
+    "Windows",
+]
+
+Event = dict[str, Any]
+GAP_REASONS = ("trimmed", "paused", "slow", "restart", "corrupt", "budget")
+_InHistory = Annotated[bool, IF_SET, "part of a requested history, not of the live stream"]
+
+
+class _Message(msgspec.Struct, tag_field="type", frozen=True):
+    pass
+
+
+class Connected(_Message, tag="connected", frozen=True, kw_only=True):
+    """The first message of a connection."""
+
+    version: str
+    oldest_timestamp_ms: Ms | None = None
+    newest_timestamp_ms: Ms | None = None
+    server_time_ms: Ms = 0
+    coalesce_ms: Annotated[int, Format.COALESCE_MS] = 50
+    position: Annotated[
+        PositionText | None, IF_SET, "where the stream begins; missing if a gap or the state follows with the position"
+    ] = None
+
+
+class Windows(msgspec.Struct, frozen=True, kw_only=True):
+    """The events of one or more consecutive windows, in the order of the log."""
+
+    window_start: Ms
+    window_end: Ms
+    events: list[Annotated[Event, Format.EVENT]]
+    summary: Annotated[
+        dict[str, int], Format.COUNTS, "the number of events of each type; with a budget, also of those not sent"
+    ]
+
+
+class Batch(_Message, tag="batch", frozen=True, kw_only=True):
+    """Events, oldest first.
+
+    The daemon joins this message from events that are already encoded, in ``vizd/stream/encoding.py``.
+    """
+
+    data: Annotated[Windows, Format.WINDOWS]
+    position: Annotated[PositionText | None, IF_SET] = None
+    snapshot: Annotated[bool, IF_SET, "the newest event of each key, as of window_end"] = False
+    history: _InHistory = False
+    provisional: Annotated[bool, IF_SET, "not stored yet: the events are sent again with a position"] = False
+    truncated: Annotated[bool, IF_SET, "the state is not complete"] = False
+    sent: Annotated[int | None, IF_SET, "with a budget: the number of events in the batch"] = None
+    of: Annotated[int | None, IF_SET, "with a budget: the number of events since the previous batch"] = None
+
+
+class Gap(_Message, tag="gap", frozen=True, kw_only=True):
+    """A part of the log that the client does not receive. The stream continues at `position`."""
+
+    from_ms: Ms | None = None
+    to_ms: Ms | None = None
+    windows: Annotated[int | None, "the missing windows, whatever the filter; null if this is not known"] = None
+    events: Annotated[int | None, "the same for events"] = None
+    reason: Annotated[str, GAP_REASONS]
+    position: Annotated[PositionText | None, IF_SET] = None
+    history: _InHistory = False
+
+
+class PositionAt(_Message, tag="position", frozen=True, kw_only=True):
+    """The current position of the stream, if no event has passed the filter for some time."""
+
+    position: PositionText
+
+
+class Pong(_Message, tag="pong", frozen=True, kw_only=True):
+    """The answer to `ping`, with the time of the daemon."""
+
+    timestamp_ms: Ms
+
+
+class Error(_Message, tag="error", frozen=True, kw_only=True):
+    """The daemon could not process a message of the client. The stream continues."""
+
+    message: str
+    code: Annotated[str, ("malformed", "unknown_type", "invalid", "busy")] = ""
+
+
+class HistoryEnd(_Message, tag="history_end", frozen=True, kw_only=True):
+    """The end of a requested history, complete or cancelled."""
+
+    from_ms: Ms
+    to_ms: Ms
+    batches: int
+    events: int
+    cancelled: bool = False
+
+
+class _FindingSubject(TypedDict):
+    node: NotRequired[U32]
+    name: NotRequired[str | None]
+    shard: NotRequired[U32]
+    term: NotRequired[Annotated[int, Format.U64]]
+    level: NotRequired[Annotated[int, Format.U8]]
+
+
+class FindingUpdate(_Message, tag="finding", frozen=True, kw_only=True):
+    """A problem in the cluster has opened, changed or closed. A later message with the same `id` replaces it."""
+
+    id: Annotated[str, Format.FINDING_ID, "identifies the finding from its opening to its closing"]
+    rule: Annotated[str, Format.RULE]
+    severity: Annotated[str, Format.SEVERITY]
+    subject: Annotated[dict[str, Any], _FindingSubject, "the affected shard or node"]
+    first_ms: Annotated[Ms, "when the problem began"]
+    last_ms: Annotated[Ms, "open: the time of this version; closed: when the problem ended"]
+    open: bool
+    conclusive: Annotated[bool, "false if the log lacks data that could contradict the finding"]
+    detail: Annotated[str, "the problem in one sentence"]
+    positions: Annotated[list[PositionText], "after the first and the last windows that show the problem"] = []
+
+
+FromDaemon = Connected | Batch | Gap | PositionAt | Pong | Error | HistoryEnd | FindingUpdate | IncidentUpdate | Summary

@@ -1,0 +1,51 @@
+"""What the endpoints read: the parts of the daemon."""
+
+from collections.abc import Callable
+from dataclasses import dataclass
+from typing import Any
+
+from vizd.eventlog.interfaces import ILog
+from vizd.eventlog.window import Position
+from vizd.incidents.fold import Incidents
+from vizd.insight.fold import Insight
+from vizd.state.coverage import Coverage
+from vizd.state.timeline.fold import Timeline
+from vizd.stream.history import ReadSlots
+from vizd.verdicts.status import Statuses
+from vizd.web.admission import Admission
+from vizd.web.past_states import PastStates
+from vizd.web.scheduling import ReadScheduler
+from vizd.web.websocket.dashboard import DaemonServices
+
+__all__ = ["DaemonParts"]
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class DaemonParts:
+    """Each endpoint receives this object, and reads what it needs.
+
+    :ivar position_text: returns a position as the text that clients use.
+    :ivar wall_ms: returns the wall clock, in milliseconds since the Unix epoch.
+    :ivar health: returns the HTTP status and the body of ``/health``.
+    :ivar ready: the same for ``/ready``.
+    :ivar metrics: returns a content type and a body: OpenMetrics if its argument is true, else Prometheus text.
+    :ivar sessions: what the WebSocket clients share.
+    """
+
+    admission: Admission
+    log: ILog
+    read_scheduler: ReadScheduler
+    read_slots: ReadSlots
+    past_states: PastStates
+    position_text: Callable[[Position], str]
+    wall_ms: Callable[[], int]
+    coverage: Coverage
+    timeline: Timeline
+    statuses: Statuses
+    insight: Insight
+    incidents: Incidents
+    health: Callable[[], tuple[int, dict[str, Any]]]
+    ready: Callable[[], tuple[int, dict[str, Any]]]
+    stats: Callable[[], dict[str, Any]]
+    metrics: Callable[[bool], tuple[str, bytes]]
+    sessions: DaemonServices

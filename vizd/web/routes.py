@@ -1,0 +1,86 @@
+"""The list of endpoints. The routes and the descriptions of the interfaces follow from their declarations."""
+
+from functools import cached_property
+from typing import Any
+
+import msgspec
+from twisted.web.server import Request
+
+from vizd.schema.asyncapi import asyncapi_document
+from vizd.schema.openapi import Operation, openapi_document
+from vizd.schema.schema import STRING
+from vizd.web.endpoints import history, incident_file, incidents, state, status, timeline
+from vizd.web.endpoints.static_files import page_files
+from vizd.web.parts import DaemonParts
+from vizd.web.responses import ApiEndpoint
+from vizd.web.site import Root, send_body, with_gzip
+from vizd.web.websocket.protocol import EventsEndpoint
+
+__all__ = ["ENDPOINTS", "asyncapi", "create_root", "openapi"]
+
+_ANY_OBJECT = {"application/json": {"schema": {"type": "object"}}}
+_PAGE = Operation("/", "page", "The built-in page", content={"text/html": {"schema": STRING}}, requires_token=False)
+
+
+def openapi() -> dict[str, Any]:
+    """Return the OpenAPI document of the HTTP interface."""
+    return openapi_document([*(each.operation for each in ENDPOINTS), _PAGE])
+
+
+def asyncapi() -> dict[str, Any]:
+    """Return the AsyncAPI document of the WebSocket interface."""
+    return asyncapi_document(EventsEndpoint.operation)
+
+
+class _OpenApiEndpoint(ApiEndpoint):
+    """The document is made when it is first requested."""
+
+    log_source = "descriptions"
+    operation = Operation("/api/openapi.json", "openapi", "This document", content=_ANY_OBJECT)
+    build_document = staticmethod(openapi)
+
+    @cached_property
+    def _body(self) -> bytes:
+        return msgspec.json.encode(self.build_document())
+
+    def get(self, request: Request) -> bytes:
+        return send_body(request, b"application/json", self._body)
+
+
+class _AsyncApiEndpoint(_OpenApiEndpoint):
+    operation = Operation(
+        "/api/asyncapi.json", "asyncapi", "The WebSocket messages as an AsyncAPI 3 document", content=_ANY_OBJECT
+    )
+    build_document = staticmethod(asyncapi)
+
+
+ENDPOINTS: tuple[type[ApiEndpoint], ...] = (
+    status.HealthEndpoint,
+    status.ReadyEndpoint,
+    status.StatsEndpoint,
+    history.HistoryEndpoint,
+    state.StateEndpoint,
+    state.ClusterEndpoint,
+    timeline.TimelineEndpoint,
+    timeline.CoverageEndpoint,
+    incidents.InsightEndpoint,
+    incidents.IncidentsEndpoint,
+    incident_file.IncidentFileEndpoint,
+    incidents.ReachabilityEndpoint,
+    incidents.CopiesEndpoint,
+    _OpenApiEndpoint,
+    _AsyncApiEndpoint,
+    status.MetricsEndpoint,
+)
+"""All but the page and the WebSocket."""
+
+
+def create_root(parts: DaemonParts) -> Root:
+    """Return the root resource with the page, all endpoints and the WebSocket."""
+    root = Root(parts.admission)
+    for path, file in page_files(parts.admission).items():
+        root.add_endpoint(path, file)
+    endpoints: list[type[ApiEndpoint]] = [*ENDPOINTS, EventsEndpoint]
+    for each in endpoints:
+        root.add_endpoint(each.operation.path, with_gzip(each(parts)) if each.is_compressed else each(parts))
+    return root
