@@ -109,7 +109,7 @@ class Folds:
         return self._log_errors(encode_view(self.projection.view()))
 
     def keyframe_parts(self, *, whole: bool = False) -> Iterator[tuple[str, bytes]]:
-        """Return the pieces of all folds as they are now, each with the name of its part, see ``OF_USE_MS``.
+        """Return the pieces of all folds as they are now, each with the name of its part, see ``PART_RETENTION_MS``.
 
         They can be created while windows are folded. The log must store all of them or none. If it stores none, some
         seconds of the timeline are missing after a restart, because the next keyframe does not repeat them.

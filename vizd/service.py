@@ -213,7 +213,6 @@ class Vizd(MultiService):
         return ingest
 
     def _list_members(self) -> list[ClusterMember]:
-        """See ``ForgetCalls``."""
         if stall := as_stalling(self._storage.log).stall:
             raise StreamError("UNAVAILABLE", f"the log stores nothing at the moment: {stall.reason}")
         insight = self._storage.folds.insight

@@ -180,7 +180,6 @@ class _CreatedAtStart(MultiService):
         self._make = make
 
     def startService(self) -> None:
-        """See ``IService``."""
         super().startService()
         self._make().setServiceParent(self)
 
@@ -200,7 +199,6 @@ class _WithLogObserver(MultiService):
         self._reactor = reactor
 
     def setServiceParent(self, parent: Any) -> None:
-        """See ``IService``."""
         config, twistd = self._options.config, self._options.parent
         if twistd is not None and not twistd.get("logger"):  # --logger selects another observer.
             parent.setComponent(

@@ -7,7 +7,7 @@ from twisted.trial.unittest import SynchronousTestCase
 from tests.recipes.copied_tree import CopiedTree
 
 FIELD = """\
-    Field("stored_windows", COUNT, "windows stored since the log began", lambda daemon: daemon.log.head.seq),
+    Statistic("stored_windows", COUNT, "windows stored since the log began", lambda daemon: daemon.log.head.seq),
 """
 TEST = """\
     def test_the_stats_count_all_stored_windows(self) -> None:
@@ -20,7 +20,7 @@ TEST = """\
 class NewStatTests(SynchronousTestCase):
     def test_a_field_is_one_line_with_its_description(self) -> None:
         tree = CopiedTree(Path(self.mktemp()))
-        tree.insert("vizd/schema/stats.py", FIELD, before='    Field("version",')
+        tree.insert("vizd/schema/stats.py", FIELD, before='    Statistic("version",')
         self.assertEqual(tree.run("python", "tools/generate.py"), "docs/reference/http.md\n")
         self.assertIn("| `stored_windows` | windows stored since the log began |", tree.read("docs/reference/http.md"))
         # One of the tests compares the answer with the OpenAPI document.

@@ -31,7 +31,8 @@ _ADDRESS_WITH_PORT = re.compile(r"\[([^\]]+)\](?::\w+)?|([\d.]+):\w+")
 class Client:
     """The client of a request.
 
-    :ivar address: its IP address. :ivar is_proxied: whether a trusted proxy has reported the address.
+    :ivar address: its IP address.
+    :ivar is_proxied: whether a trusted proxy has reported the address.
     :ivar scheme: ``http`` or ``https``, as the client has sent the request; ``None``: no trusted proxy has reported it.
     """
 
@@ -70,7 +71,8 @@ def find_client(trusted: Collection[Network], peer: str, headers: Callable[[str]
     If both headers are present and name different clients, a client has probably sent one of them, and the result is
     the proxy itself.
 
-    :param trusted: the addresses of the proxies. :param peer: the address that the request comes from.
+    :param trusted: the addresses of the proxies.
+    :param peer: the address that the request comes from.
     :param headers: returns all values of a header.
     """
     address = _parse_address(peer)

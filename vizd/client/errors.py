@@ -18,7 +18,8 @@ _MAX_TEXT_LENGTH = 300
 class DaemonError(Exception):
     """The daemon could not be reached, or refused a request. The text is one line with the address and the reason.
 
-    :ivar status: the HTTP status, if there is one. :ivar code: the error code of the daemon, if there is one.
+    :ivar status: the HTTP status, if there is one.
+    :ivar code: the error code of the daemon, if there is one.
     :ivar may_pass: whether a later attempt can succeed without any change.
     :ivar retry_after_s: how long to wait before the next attempt, in seconds; 0 if the daemon did not send it.
     """
@@ -42,12 +43,13 @@ class DaemonError(Exception):
 def from_refusal(where: str, status: int, body: bytes, retry_after: str | None = None) -> DaemonError:
     """Return the error for an HTTP answer with an unexpected status.
 
-    :param where: the URL of the request. :param retry_after: the ``Retry-After`` header.
+    :param where: the URL of the request.
+    :param retry_after: the ``Retry-After`` header.
     """
     code = message = None
     try:
-        said = json.loads(body)["error"]
-        code, message = str(said["code"]), str(said["message"])
+        refusal = json.loads(body)["error"]
+        code, message = str(refusal["code"]), str(refusal["message"])
     except (ValueError, KeyError, TypeError):
         pass
     text = message or _DEFAULT_MESSAGES.get(status) or "no reason given"

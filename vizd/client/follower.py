@@ -36,7 +36,8 @@ class Connection(Protocol):
     async def receive(self) -> str | bytes:
         """Return the next message.
 
-        :raises ConnectionEnded: the connection has ended. :raises CancelledError: of asyncio, if the task is cancelled.
+        :raises ConnectionEnded: the connection has ended.
+        :raises CancelledError: of asyncio, if the task is cancelled.
         """
 
     async def send(self, message: bytes) -> None:

@@ -159,7 +159,6 @@ class Outbox:
 
     @property
     def sendable(self) -> int:
-        """See ``SendBuffer.sendable``."""
         with self._lock:
             return self._buffer.sendable
 

@@ -347,14 +347,14 @@ class Publisher:
 
     def _record_error(self, error: StreamEnded, was_connected: bool) -> None:
         name = self._identity.node_name
-        said = str(error)
+        reason = str(error)
         if error.code is grpc.StatusCode.FAILED_PRECONDITION:
             self._fenced = True
             self._outbox.close()
-            self._log.error("%s: another process publishes as this node; stopped permanently (%s)", name, said)
-        elif was_connected or said != self._last_error:
-            self._log.warning("%s: not connected to %s, reconnecting (%s)", name, self._target, said)
-        self._last_error = said
+            self._log.error("%s: another process publishes as this node; stopped permanently (%s)", name, reason)
+        elif was_connected or reason != self._last_error:
+            self._log.warning("%s: not connected to %s, reconnecting (%s)", name, self._target, reason)
+        self._last_error = reason
 
     async def _run_stream(self) -> None:
         hello = Hello()

@@ -30,7 +30,6 @@ class _DaemonLogHandler(logging.Handler):
     """Writes the log lines of the simulation to the daemon's log."""
 
     def emit(self, record: logging.LogRecord) -> None:
-        """See ``logging.Handler``."""
         level = LogLevel.info if record.levelno < logging.WARNING else LogLevel.warn
         _logger.emit(level, "{text}", text=record.getMessage())
 

@@ -39,15 +39,12 @@ class NodeHandover:
         self._reactor = reactor
 
     def owns_node(self, node: int) -> bool:
-        """See ``INodeOwnership``."""
         return node in self._log.nodes.claims
 
     def connected_publishers(self) -> list[PublisherId]:
-        """See ``INodeOwnership``."""
         return [each for each, place in self._folds.positions if place.connected and not place.fenced]
 
     def claim_node(self, publisher: PublisherId) -> Deferred[Iterable[KnownPublisher]]:
-        """See ``INodeOwnership``."""
         coming = ensureDeferred(self._claim(publisher))
         coming.addTimeout(CLAIM_TIMEOUT_S, self._reactor)
         return coming.addErrback(self._raise_timeout)
@@ -96,12 +93,10 @@ class NodeAdoption(Service):
         self._timer.clock = reactor
 
     def startService(self) -> None:
-        """See ``IService``."""
         super().startService()
         self._timer.start(ADOPTION_INTERVAL_S, now=False)
 
     def stopService(self) -> None:
-        """See ``IService``."""
         super().stopService()
         if self._timer.running:
             self._timer.stop()

@@ -97,15 +97,15 @@ async def _read_starting_point(connector: Connector, max_bytes: int, reactor: An
 
     :raises RedisError: Redis can't be reached.
     """
-    said = ""
+    logged = ""
     while True:
         connection = await connector.connect()
         try:
             return await find_starting_point(connection, max_bytes)
         except ValueError as why:
-            if str(why) != said:
-                said = str(why)
-                _logger.error("can't read the log in Redis, trying again: {why}", why=said)
+            if str(why) != logged:
+                logged = str(why)
+                _logger.error("can't read the log in Redis, trying again: {why}", why=logged)
         finally:
             await connection.close()
         await deferLater(reactor, RETRY_S)

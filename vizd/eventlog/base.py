@@ -104,7 +104,8 @@ class BaseLog:
     ) -> None:
         """
         :param origin: the name of this daemon, for the windows that it appends.
-        :param max_age_ms: see ``Retention``. :param max_bytes: the same.
+        :param max_age_ms: see ``Retention``.
+        :param max_bytes: the same.
         :param epoch: see ``ILog``; random if clients receive positions.
         :param create_boundaries: creates the segment boundaries from the maximum size of a segment in bytes.
         """
@@ -150,32 +151,27 @@ class BaseLog:
 
     @property
     def retention_ms(self) -> int:
-        """See ``ILog``."""
         oldest_ms = self.oldest_start_ms
         return 0 if oldest_ms is None else (self.head.end_ms or 0) - oldest_ms
 
     @property
     def oldest_start_ms(self) -> int | None:
-        """See ``ILog``."""
         if self._heads:
             return self._heads[0].starts[0]
         return self._plain[0].start_ms if self._plain else None
 
     @property
     def memory_bytes(self) -> int:
-        """See ``ILog``."""
         return (
             self._plain_bytes + self._boundaries.memory_bytes + sum(segment.memory_bytes for segment in self._segments)
         )
 
     @property
     def uncompressed_bytes(self) -> int:
-        """See ``ILog``."""
         return self._plain_bytes
 
     @property
     def oldest_event_ms(self) -> int | None:
-        """See ``ILog``."""
         if self.head.total_events == self.oldest.total_events:
             return None
         for head in self._heads:
@@ -184,7 +180,6 @@ class BaseLog:
         return next((window.start_ms for window in self._plain if window.types), None)
 
     def listen(self, listener: Callable[[Window], None]) -> None:
-        """See ``ILog``."""
         self._listeners.append(listener)
 
     # Writing.
@@ -201,7 +196,6 @@ class BaseLog:
 
     @property
     def has_unsealed_block(self) -> bool:
-        """See ``ILog``."""
         return False
 
     def seal_block(self) -> None:
@@ -318,7 +312,6 @@ class BaseLog:
     # Reading.
 
     def window_after(self, position: Position) -> Window | None:
-        """See ``ILog``."""
         if position.seq >= self.head.seq:
             return None
         if position.seq < self.tail.seq:
@@ -326,7 +319,6 @@ class BaseLog:
         return self._plain[position.seq - self.tail.seq]
 
     def position_after(self, seq: int) -> Position | None:
-        """See ``ILog``."""
         if not self.oldest.seq <= seq <= self.head.seq:
             return None
         if seq == self.oldest.seq:
@@ -350,7 +342,6 @@ class BaseLog:
         return bisect_left(self._heads, seq, key=lambda head: head.behind.seq)
 
     def position_before_ms(self, start_ms: int) -> Position:
-        """See ``ILog``."""
         at = bisect_left(self._plain, start_ms, key=_start_ms)
         if at > 0:
             return self._plain[at - 1].position
@@ -361,7 +352,6 @@ class BaseLog:
         return head.position(bisect_left(head.starts, start_ms) - 1)
 
     def position_ended_by(self, at_ms: int) -> Position:
-        """See ``ILog``."""
         if at_ms < self._trimmed_latest_ms:
             raise LookupError(f"windows that ended after {at_ms} have been trimmed")
         at = bisect_right(self._heads, at_ms, key=lambda head: head.latest_ms)

@@ -167,12 +167,10 @@ class FacetSummary:
 
     @property
     def nodes(self) -> frozenset[int]:
-        """See ``WindowContents``."""
         return frozenset(node for facet in self._facets() for node in facet.nodes)
 
     @property
     def shards(self) -> frozenset[int | None]:
-        """See ``WindowContents``."""
         return frozenset(facet.shard for facet in self._facets())
 
     @property

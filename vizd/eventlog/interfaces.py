@@ -178,7 +178,6 @@ class StallDetector:
         return Stall(self._default_reason, for_s) if is_waiting and for_s > STALLED_AFTER_S else None
 
     def listen(self, listener: Callable[[], None]) -> None:
-        """See ``IStalling.listen_stalled``."""
         self._listeners.append(listener)
 
     def notify_listeners(self) -> None:
@@ -196,7 +195,6 @@ class _NeverStalling:
     late_through_seq = 0
 
     def waiting_window_after(self, seq: int) -> Window | None:
-        """See ``IStalling``."""
         return None
 
     def listen_stalled(self, listener: Callable[[], None]) -> None:

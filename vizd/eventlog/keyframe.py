@@ -104,7 +104,6 @@ class MultipartKeyframe(Keyframe):
         self.parts: dict[str, list[bytes]] = {STATE: self._made}
 
     def make_pieces(self, count: int) -> bool:
-        """See ``Keyframe``."""
         for _ in range(count):
             parted = self._next_piece(self._parted)
             if parted is None:

@@ -53,7 +53,6 @@ class MemoryLog(BaseLog):
         """See ``ILog``."""
 
     def append(self, draft: WindowDraft) -> None:
-        """See ``ILog``."""
         self._append_window(self._make_window(limit_marks(draft), self.head, self._newest_start_ms()))
 
     def _append_window(self, window: Window) -> None:
@@ -66,7 +65,6 @@ class MemoryLog(BaseLog):
 
     @property
     def has_unsealed_block(self) -> bool:
-        """See ``ILog``."""
         return self._next_block_size() is not None
 
     def seal_block(self) -> None:
@@ -81,7 +79,6 @@ class MemoryLog(BaseLog):
         return cast(Block, head)
 
     async def read_keyframe(self, position: Position) -> Keyframe:
-        """See ``ILog``."""
         for keyframe in self._keyframes_before(position):
             return keyframe
         return self._first_keyframe(position)
@@ -93,7 +90,6 @@ class MemoryLog(BaseLog):
         wanted: Callable[[WindowContents], bool],
         limits: PageLimits = PageLimits(),  # noqa: B008 -- frozen
     ) -> Page:
-        """See ``ILog``."""
         gap, position = self._skip_trimmed(position, stop)
         page = PageBuilder(position, min(stop.seq, self.head.seq), wanted, limits)
         at = self._block_index(position.seq + 1)

@@ -109,7 +109,6 @@ class SealedWindow(Window):
         return list(compress(events, passes)), self._counts_of(compress(indexes, passes))
 
     def count_events(self, matches: Mapping[Facet, bool]) -> Sequence[int]:
-        """See ``Window``."""
         indexes = self._unpacked.facet_indexes(self._index)
         return self._counts_of(filter(self._passing_indexes(indexes, matches).__contains__, indexes))
 
@@ -133,12 +132,10 @@ class _WindowOutline:
 
     @cached_property
     def nodes(self) -> frozenset[int]:
-        """See ``WindowContents``."""
         return self._block.everything.nodes
 
     @cached_property
     def shards(self) -> frozenset[int | None]:
-        """See ``WindowContents``."""
         return self._block.everything.shards
 
 

@@ -3,7 +3,7 @@
 The protobuf decoder, the JSON encoder, validation, the filters, the texts in ``vizctl`` and on the page, and the table
 in ``docs/reference/events.md`` all read ``TYPES``. A new kind needs one entry here and one message in ``vizd.proto``;
 then ``python tools/generate.py`` updates the generated files. ``definitions`` describes the parts of an entry, and
-``writers`` how fields are read, checked and written.
+``to_json`` how fields are read, checked and written.
 
 The kinds are the same as in NoriKV's crate ``nori-observe``.
 """

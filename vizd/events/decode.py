@@ -1,7 +1,7 @@
 """Decodes the events of a protobuf message to facets and JSON fragments, and describes invalid events.
 
 Each event is converted to JSON once, here. Windows, histories and frames join these fragments and do not parse
-them. ``writers`` defines how each kind is read and written.
+them. ``to_json`` defines how each kind is read and written.
 """
 
 from collections.abc import Iterable
@@ -43,7 +43,8 @@ class Rejection:
 class Decoded:
     """The result of decoding a message.
 
-    :ivar facets: of the valid events, in order. :ivar fragments: the same events as JSON.
+    :ivar facets: of the valid events, in order.
+    :ivar fragments: the same events as JSON.
     :ivar rejections: the invalid events.
     :ivar unknown: the number of events with a type, kind or enum value that only a newer daemon knows.
     """
@@ -57,7 +58,8 @@ class Decoded:
 class _KindFinder:
     """Finds the kinds of the events of one type.
 
-    :ivar has_enum_kind: the kind is an enum. :ivar only_kind: the kind of a type without named kinds.
+    :ivar has_enum_kind: the kind is an enum.
+    :ivar only_kind: the kind of a type without named kinds.
     :ivar kinds: the kinds by oneof field or enum number.
     """
 

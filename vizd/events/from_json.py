@@ -1,4 +1,4 @@
-"""Converts the JSON of an event back to protobuf: the inverse of ``writers``, from the same catalogue."""
+"""Converts the JSON of an event back to protobuf: the inverse of ``to_json``, from the same catalogue."""
 
 import math
 from collections.abc import Mapping
@@ -17,17 +17,17 @@ _REASONS = {name: number for number, name in FLUSH_REASONS.items()}
 _ENUM_NUMBERS = {kind: number for each in TYPES if each.has_enum_kind for number, kind in enum_kinds(each).items()}
 
 
-def event_from_json(said: Mapping[str, Any]) -> VizEvent:
+def event_from_json(decoded: Mapping[str, Any]) -> VizEvent:
     """Return the protobuf event for an event in the JSON format of ``docs/reference/events.md``.
 
-    A floating-point number that is ``null`` becomes NaN. The publishing node, ``said["node"]``, is ignored: in the
+    A floating-point number that is ``null`` becomes NaN. The publishing node, ``decoded["node"]``, is ignored: in the
     protocol it is part of the stream.
 
     :raises ValueError: the event is invalid or this version does not know its kind. The text names the field.
     """
     try:
-        name, data = said["event"]["type"], said["event"]["data"]
-        ts_ms = said["ts"]
+        name, data = decoded["event"]["type"], decoded["event"]["data"]
+        ts_ms = decoded["ts"]
     except (KeyError, TypeError):
         raise ValueError("an event has the keys ts, node and event, and event has the keys type and data") from None
     if not isinstance(name, str) or name not in _TYPES or not isinstance(data, Mapping):
@@ -35,8 +35,8 @@ def event_from_json(said: Mapping[str, Any]) -> VizEvent:
     kind = _kind_of(name, data)
     event = VizEvent()
     _set(event, "ts_ms", ts_ms, "ts")
-    if "shard" in said:
-        _set(event, "owner_shard", said["shard"], "shard")
+    if "shard" in decoded:
+        _set(event, "owner_shard", decoded["shard"], "shard")
     message = getattr(event, kind.type.oneof_field)
     message.SetInParent()
     _fill(message, kind.type.fields, data, f"event.data of {kind}")

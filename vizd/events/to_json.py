@@ -136,7 +136,7 @@ _EXPRESSIONS = {
 
 
 def writer_source(kind: Kind) -> str:
-    """Return the code for a kind: ``bind(node, facet_of)``, which returns its ``Write`` function."""
+    """Return the code for a kind: ``bind(node, facet_of)``, which returns its write function."""
     arm = kind.type.oneof_field
     outer = [(each, f"message.{each.proto_name}", f"{arm}.{each.proto_name}") for each in kind.type.fields]
     inner = [(each, f"inside.{each.proto_name}", f"{arm}.{kind.proto_name}.{each.proto_name}") for each in kind.fields]
@@ -187,7 +187,7 @@ def _json_template(kind: Kind, outer: list[Field], inner: list[Field], values: M
 
 
 def compile_writer(kind: Kind) -> Callable[..., WriteEvent]:
-    """Return ``bind(node, facets)``, which returns the ``Write`` function for the events of a publishing node.
+    """Return ``bind(node, facets)``, which returns the write function for the events of a publishing node.
 
     :raises SyntaxError: a name in the catalogue is not a valid Python name.
     """

@@ -57,9 +57,11 @@ class NotAnIncident(ValueError):
 class Head(msgspec.Struct, frozen=True, kw_only=True):
     """The head of a chunk.
 
-    :ivar number: 0, 1, ...; if a number is skipped, a chunk is missing. :ivar kind: ``header``, ``coverage``,
-        ``state``, ``windows`` or ``end``.
-    :ivar from_ms: start of the first window. :ivar to_ms: end of the last window. :ivar events: number of events.
+    :ivar number: 0, 1, ...; if a number is skipped, a chunk is missing.
+    :ivar kind: ``header``, ``coverage``, ``state``, ``windows`` or ``end``.
+    :ivar from_ms: start of the first window.
+    :ivar to_ms: end of the last window.
+    :ivar events: number of events.
     """
 
     number: int
@@ -81,7 +83,8 @@ class Chunk:
 class DamagedPart:
     """A damaged part of the file.
 
-    :ivar offset: where it begins, in bytes. :ivar head: the head of the chunk, if that is undamaged.
+    :ivar offset: where it begins, in bytes.
+    :ivar head: the head of the chunk, if that is undamaged.
     """
 
     offset: int
@@ -107,8 +110,8 @@ def write_chunk(file: Writable, head: Head, items: Sequence[Any]) -> None:
 
 def _pack_prefix(packed_head: bytes, body_bytes: int, body_sum: int) -> bytes:
     """Return the bytes before the head. The checksum of the head also covers the lengths and the other checksum."""
-    said = struct.pack(">III", len(packed_head), body_bytes, body_sum)
-    return _PREFIX.pack(_MARKER, len(packed_head), body_bytes, zlib.crc32(said + packed_head), body_sum)
+    lengths = struct.pack(">III", len(packed_head), body_bytes, body_sum)
+    return _PREFIX.pack(_MARKER, len(packed_head), body_bytes, zlib.crc32(lengths + packed_head), body_sum)
 
 
 def read_chunks(file: BinaryIO) -> Iterator[Chunk | DamagedPart]:

@@ -29,8 +29,10 @@ _encode = msgspec.msgpack.Encoder().encode
 class Exported:
     """The content of an exported file.
 
-    :ivar from_ms: start of the first window. :ivar to_ms: end of the last window. :ivar keys: number of events in the
-        state. :ivar gaps: number of parts that the daemon no longer had.
+    :ivar from_ms: start of the first window.
+    :ivar to_ms: end of the last window.
+    :ivar keys: number of events in the state.
+    :ivar gaps: number of parts that the daemon no longer had.
     """
 
     from_ms: int
@@ -53,7 +55,8 @@ async def export(
 
     The memory that this needs does not depend on the number of windows.
 
-    :param from_ms: ``None``: from the oldest window. :param to_ms: ``None``: until now.
+    :param from_ms: ``None``: from the oldest window.
+    :param to_ms: ``None``: until now.
     :param progress: called with the end of the current window and the start of the first one.
     :raises DaemonError: a request failed, or the daemon has no events of this time span.
     :raises OSError: the file cannot be written.

@@ -49,9 +49,9 @@ class CannotReplay(Exception):
 class ReplayResult:
     """The result of a replay.
 
-    :ivar skipped: number of events that are invalid or of a kind that this version does not know. :ivar stored: whether
-        the daemon has acked all other events. :ivar behind_s: the maximum delay relative to the requested speed, in
-        seconds.
+    :ivar skipped: number of events that are invalid or of a kind that this version does not know.
+    :ivar stored: whether the daemon has acked all other events.
+    :ivar behind_s: the maximum delay relative to the requested speed, in seconds.
     """
 
     windows: int = 0

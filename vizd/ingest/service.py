@@ -133,7 +133,6 @@ class IngestService(Service):
             self._reactor.callFromThread(self._refusal_log.add_counts, counts, last)
 
     def release_node(self, node: int) -> None:
-        """See ``PublishCalls.release_node``."""
         if self._server is not None:
             self._server.release_node(node)
 

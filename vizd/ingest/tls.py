@@ -50,8 +50,8 @@ def check_certificate_name(auth_context: Mapping[str, Sequence[bytes]], node_nam
     """
     names = auth_context.get("peer_dns") or auth_context.get("x509_common_name") or []
     if node_name.encode() not in names:
-        said = ", ".join(repr(name.decode(errors="replace")[:80]) for name in names[:4]) or "no name"
+        listed = ", ".join(repr(name.decode(errors="replace")[:80]) for name in names[:4]) or "no name"
         raise StreamError(
             "PERMISSION_DENIED",
-            f"node_name is {node_name[:80]!r}, but the certificate contains {said}: they must match",
+            f"node_name is {node_name[:80]!r}, but the certificate contains {listed}: they must match",
         )

@@ -387,11 +387,11 @@ class Cases:
         self._cases[case.key].add_evidence(self._cluster.time.position)
         self._store_version(case, f"{self._rule}/{case.key}/{self._cluster.time.position.seq}", now_ms, is_open=True)
 
-    def _update_finding(self, case: Case, told: Finding, now_ms: int) -> None:
-        if case.detail == told.detail and self._is_conclusive(case) == told.conclusive:
+    def _update_finding(self, case: Case, stored: Finding, now_ms: int) -> None:
+        if case.detail == stored.detail and self._is_conclusive(case) == stored.conclusive:
             return
         if now_ms >= case.told_ms + _UPDATE_MS:
-            self._store_version(case, told.id, now_ms, is_open=True)
+            self._store_version(case, stored.id, now_ms, is_open=True)
         else:
             self._schedule_check(case, case.told_ms + _UPDATE_MS)
 

@@ -249,5 +249,5 @@ class _RulesByFacet(dict[Facet, tuple[Rule, ...] | None]):
         self.seen |= {str(kind), kind.type.name}
         rules = self._by_kind[kind]
         is_looked_into = rules or kind.type.name in ("Swim", "Raft")  # For the statuses.
-        heard = self[facet] = rules if is_looked_into else None
-        return heard
+        listeners = self[facet] = rules if is_looked_into else None
+        return listeners

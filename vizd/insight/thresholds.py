@@ -50,18 +50,18 @@ def parse_thresholds(text: str) -> Thresholds:
 
     rules_by_name = {rule.name: rule for rule in RULES}
     try:
-        said = json.loads(text, object_pairs_hook=_object_with_unique_keys)
+        decoded = json.loads(text, object_pairs_hook=_object_with_unique_keys)
     except json.JSONDecodeError as why:
         raise ValueError(
             f"it is not JSON: {why.msg} in line {why.lineno}, column {why.colno}; use an object with the rules as keys"
         ) from None
     except RecursionError:
         raise ValueError("it is nested too deeply; use an object with the rules as keys") from None
-    if not isinstance(said, dict):
-        raise ValueError(f"it contains {_json_text(said)}; use an object with the rules as keys")
+    if not isinstance(decoded, dict):
+        raise ValueError(f"it contains {_json_text(decoded)}; use an object with the rules as keys")
     given: dict[str, dict[str, int]] = {}
     disabled = set()
-    for name, values in said.items():
+    for name, values in decoded.items():
         rule = rules_by_name.get(name)
         if rule is None:
             raise ValueError(f"{_json_text(name)} is not a rule; use {', '.join(rules_by_name)}")
@@ -95,12 +95,12 @@ def _parse_value(rule: "type[Rule]", key: str, value: Any) -> int:
 
 
 def _object_with_unique_keys(pairs: list[tuple[str, Any]]) -> dict[str, Any]:
-    said: dict[str, Any] = {}
+    decoded: dict[str, Any] = {}
     for key, value in pairs:
-        if key in said:
+        if key in decoded:
             raise ValueError(f"{_json_text(key)} occurs twice; use it once")
-        said[key] = value
-    return said
+        decoded[key] = value
+    return decoded
 
 
 def _json_text(value: Any) -> str:

@@ -93,7 +93,6 @@ class ShortHistoryWarning:
         self._was_shortened = False
 
     def __call__(self, _: Window) -> None:
-        """See ``ILog.listen``."""
         if self._event_log.is_trimmed_by_size == self._was_shortened:
             return
         self._was_shortened = self._event_log.is_trimmed_by_size

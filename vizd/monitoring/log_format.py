@@ -52,7 +52,7 @@ def _text(event: LogEvent) -> str:
 
 def _json(event: LogEvent) -> str:
     """Return a line in ASCII."""
-    said: dict[str, Any] = {
+    line: dict[str, Any] = {
         "time": _time(event),
         "level": level_of(event).name,
         "source": _source(event),
@@ -60,11 +60,11 @@ def _json(event: LogEvent) -> str:
     }
     fields = _fields(event)
     if fields:
-        said["fields"] = fields
+        line["fields"] = fields
     traceback = _traceback(event)
     if traceback is not None:
-        said["traceback"] = traceback
-    return json.dumps(said).replace("\x7f", "\\u007f") + "\n"
+        line["traceback"] = traceback
+    return json.dumps(line).replace("\x7f", "\\u007f") + "\n"
 
 
 FORMATS: Mapping[str, Callable[[LogEvent], str]] = {"text": _text, "json": _json}

@@ -149,7 +149,6 @@ class LogRateLimiter:
         self._groups: dict[_Key, _EventGroup] = {}
 
     def __call__(self, event: LogEvent) -> None:
-        """See ``ILogObserver``."""
         if level_of(event) < LogLevel.warn:
             self._observer(event)
             return
@@ -198,7 +197,6 @@ class TwistedLogHandler(logging.Handler):
     """Forwards records from any thread."""
 
     def emit(self, record: logging.LogRecord) -> None:
-        """See ``logging.Handler``."""
         log = Logger(namespace=record.name)
         level = _level(record.levelno)
         error = record.exc_info[1] if record.exc_info else None
@@ -240,7 +238,6 @@ class Writer:
         self._lock = threading.RLock()  # Lines of two threads do not mix.
 
     def __call__(self, event: LogEvent) -> None:
-        """See ``ILogObserver``."""
         lines = self._line(event)
         with self._lock:
             self._output(level_of(event).name, lines)
@@ -258,7 +255,6 @@ class EventFilter:
         self._lowest_level = LogLevel.levelWithName(lowest_level)
 
     def __call__(self, event: LogEvent) -> None:
-        """See ``ILogObserver``."""
         who = str(event.get("log_namespace")).split(".")[0]
         if who == _AUTOBAHN and not _EXCEPTION_FIELDS.intersection(event):
             return

@@ -106,7 +106,6 @@ class DaemonCollector(Collector):
     tally: Tally
 
     def collect(self) -> Iterator[Family]:
-        """See ``Collector``."""
         yield _family(the.BUILD_INFO, {(__version__, platform.python_version()): 1})
         yield _family_without_labels(the.READY, self.status.ready()[0] == 200)
         yield from self._publisher_metrics()

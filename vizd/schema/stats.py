@@ -27,14 +27,15 @@ from vizd.schema.schema import (
     with_description,
 )
 
-__all__ = ["STATS", "PUBLISHER_FIELDS", "CLIENT_SCHEMA", "Field", "fields_schema", "read_fields"]
+__all__ = ["STATS", "PUBLISHER_FIELDS", "CLIENT_SCHEMA", "Statistic", "fields_schema", "read_fields"]
 
 
 @dataclass(frozen=True, slots=True)
-class Field:
+class Statistic:
     """A field of the answer, or of an object in it.
 
-    :ivar schema: its type. :ivar meaning: its description, as a phrase without a full stop.
+    :ivar schema: its type.
+    :ivar meaning: its description, as a phrase without a full stop.
     :ivar value: returns the value. The docstring of each table says from what.
     """
 
@@ -44,12 +45,12 @@ class Field:
     value: Callable[[Any], Any]
 
 
-def read_fields(fields: Iterable[Field], source: Any) -> dict[str, Any]:
+def read_fields(fields: Iterable[Statistic], source: Any) -> dict[str, Any]:
     """Return the values of ``fields`` by name."""
     return {field.name: field.value(source) for field in fields}
 
 
-def fields_schema(fields: Iterable[Field]) -> Schema:
+def fields_schema(fields: Iterable[Statistic]) -> Schema:
     """Return the schema of an object with ``fields``."""
     return object_with({field.name: with_description(field.schema, field.meaning) for field in fields})
 
@@ -58,25 +59,29 @@ _SIGNED = integer(-MAX_U64)
 _COUNTS_BY_NAME: Schema = {"type": "object", "additionalProperties": COUNT}
 
 _INGEST_FIELDS = (
-    Field("duplicates", COUNT, "events that were received again", lambda daemon: daemon.totals.duplicates),
-    Field("invalid", COUNT, "events with an invalid field", lambda daemon: daemon.totals.invalid),
-    Field("unknown", COUNT, "events of kinds that this version does not know", lambda daemon: daemon.totals.unknown),
-    Field("lost", COUNT, "events that a node dropped or that never arrived", lambda daemon: daemon.totals.lost),
-    Field("waiting", COUNT, "received events that are not in a window yet", lambda daemon: daemon.inbox.event_count),
+    Statistic("duplicates", COUNT, "events that were received again", lambda daemon: daemon.totals.duplicates),
+    Statistic("invalid", COUNT, "events with an invalid field", lambda daemon: daemon.totals.invalid),
+    Statistic(
+        "unknown", COUNT, "events of kinds that this version does not know", lambda daemon: daemon.totals.unknown
+    ),
+    Statistic("lost", COUNT, "events that a node dropped or that never arrived", lambda daemon: daemon.totals.lost),
+    Statistic(
+        "waiting", COUNT, "received events that are not in a window yet", lambda daemon: daemon.inbox.event_count
+    ),
 )
 """The fields of ``ingest``. Their source is the same as of ``STATS``."""
 
 PUBLISHER_FIELDS = (
-    Field("node", U32, "number of the node", lambda stream: stream.known.publisher.node),
-    Field("name", STRING, "name of the node", lambda stream: stream.known.publisher.name),
-    Field("connected", BOOLEAN, "false if the node has sent nothing for 5 s", lambda stream: not stream.silent),
-    Field("stored_through", integer(), "highest stored seq", lambda stream: stream.known.stored_through),
-    Field("received", COUNT, "stored events", lambda stream: stream.known.received),
-    Field("duplicates", COUNT, "as in `ingest`", lambda stream: stream.known.duplicates),
-    Field("invalid", COUNT, "as in `ingest`", lambda stream: stream.known.invalid),
-    Field("unknown", COUNT, "as in `ingest`", lambda stream: stream.known.unknown),
-    Field("lost", COUNT, "as in `ingest`", lambda stream: stream.known.lost),
-    Field("skew_ms", nullable(_SIGNED), "the node's clock minus the daemon's", lambda stream: stream.known.skew_ms),
+    Statistic("node", U32, "number of the node", lambda stream: stream.known.publisher.node),
+    Statistic("name", STRING, "name of the node", lambda stream: stream.known.publisher.name),
+    Statistic("connected", BOOLEAN, "false if the node has sent nothing for 5 s", lambda stream: not stream.silent),
+    Statistic("stored_through", integer(), "highest stored seq", lambda stream: stream.known.stored_through),
+    Statistic("received", COUNT, "stored events", lambda stream: stream.known.received),
+    Statistic("duplicates", COUNT, "as in `ingest`", lambda stream: stream.known.duplicates),
+    Statistic("invalid", COUNT, "as in `ingest`", lambda stream: stream.known.invalid),
+    Statistic("unknown", COUNT, "as in `ingest`", lambda stream: stream.known.unknown),
+    Statistic("lost", COUNT, "as in `ingest`", lambda stream: stream.known.lost),
+    Statistic("skew_ms", nullable(_SIGNED), "the node's clock minus the daemon's", lambda stream: stream.known.skew_ms),
 )
 """The fields of each item of ``publishers``. Their source is a ``Stream`` of ``vizd/ingest/registry.py``."""
 
@@ -99,68 +104,72 @@ CLIENT_SCHEMA = object_with(
 """Each item of ``clients``. ``Session.stats_fields`` in ``vizd/stream/session.py`` returns the values."""
 
 STATS = (
-    Field("version", STRING, "version of the daemon", lambda daemon: __version__),
-    Field("uptime_ms", COUNT, "time since the start of the daemon", lambda daemon: daemon.uptime_ms),
-    Field(
+    Statistic("version", STRING, "version of the daemon", lambda daemon: __version__),
+    Statistic("uptime_ms", COUNT, "time since the start of the daemon", lambda daemon: daemon.uptime_ms),
+    Statistic(
         "total_events_received",
         COUNT,
         "stored events, without duplicate, invalid and unknown ones",
         lambda daemon: daemon.log.head.total_events,
     ),
-    Field("total_batches_sent", COUNT, "batches sent to clients", lambda daemon: daemon.traffic.batches),
-    Field("total_events_sent", COUNT, "events in these batches", lambda daemon: daemon.traffic.events),
-    Field("buffer_size", COUNT, "windows in the log", lambda daemon: daemon.log.head.seq - daemon.log.oldest.seq),
-    Field(
+    Statistic("total_batches_sent", COUNT, "batches sent to clients", lambda daemon: daemon.traffic.batches),
+    Statistic("total_events_sent", COUNT, "events in these batches", lambda daemon: daemon.traffic.events),
+    Statistic("buffer_size", COUNT, "windows in the log", lambda daemon: daemon.log.head.seq - daemon.log.oldest.seq),
+    Statistic(
         "buffer_events",
         COUNT,
         "events in the log",
         lambda daemon: daemon.log.head.total_events - daemon.log.oldest.total_events,
     ),
-    Field("buffer_bytes", COUNT, "size of the log in bytes", lambda daemon: daemon.log.memory_bytes),
-    Field("retention_ms", COUNT, "how long the log keeps events", lambda daemon: daemon.log.retention_ms),
-    Field(
+    Statistic("buffer_bytes", COUNT, "size of the log in bytes", lambda daemon: daemon.log.memory_bytes),
+    Statistic("retention_ms", COUNT, "how long the log keeps events", lambda daemon: daemon.log.retention_ms),
+    Statistic(
         "retention_bound",
         string_enum(("minutes", "bytes")),
         "the limit that determines `retention_ms`: `minutes` or `bytes`",
         lambda daemon: "bytes" if daemon.log.is_trimmed_by_size else "minutes",
     ),
-    Field("oldest_event_ms", nullable(MS), "start of the log", lambda daemon: daemon.log.oldest_event_ms),
-    Field("newest_event_ms", nullable(MS), "end of the log", lambda daemon: daemon.log.newest_event_ms),
-    Field("connected_clients", COUNT, "number of WebSocket clients", lambda daemon: len(daemon.clients)),
-    Field("clients", array(ref("StatsClient")), "the WebSocket clients", lambda daemon: daemon.clients.stats_fields()),
-    Field(
+    Statistic("oldest_event_ms", nullable(MS), "start of the log", lambda daemon: daemon.log.oldest_event_ms),
+    Statistic("newest_event_ms", nullable(MS), "end of the log", lambda daemon: daemon.log.newest_event_ms),
+    Statistic("connected_clients", COUNT, "number of WebSocket clients", lambda daemon: len(daemon.clients)),
+    Statistic(
+        "clients", array(ref("StatsClient")), "the WebSocket clients", lambda daemon: daemon.clients.stats_fields()
+    ),
+    Statistic(
         "connected_publishers",
         COUNT,
         "number of connected nodes",
         lambda daemon: sum(not stream.silent for stream in daemon.streams),
     ),
-    Field(
+    Statistic(
         "grpc",
         object_with({"interfaces": array(STRING), "port": integer(most=65535)}),
         "`interfaces` and `port` of the gRPC server",
         lambda daemon: {"interfaces": list(daemon.ingest.hosts), "port": daemon.ingest.port},
     ),
-    Field(
+    Statistic(
         "ingest",
         fields_schema(_INGEST_FIELDS),
         "events of all nodes since the start of the daemon",
         lambda daemon: read_fields(_INGEST_FIELDS, daemon),
     ),
-    Field(
+    Statistic(
         "publishers",
         array(ref("StatsPublisher")),
         "the open streams of nodes",
         lambda daemon: [read_fields(PUBLISHER_FIELDS, stream) for stream in daemon.streams],
     ),
-    Field("tick_late_ms", COUNT, "how late the tick is", lambda daemon: max(0, int(daemon.coalescer.late_s * 1000))),
-    Field("tick_failures", COUNT, "number of failed ticks", lambda daemon: daemon.coalescer.failures),
-    Field(
+    Statistic(
+        "tick_late_ms", COUNT, "how late the tick is", lambda daemon: max(0, int(daemon.coalescer.late_s * 1000))
+    ),
+    Statistic("tick_failures", COUNT, "number of failed ticks", lambda daemon: daemon.coalescer.failures),
+    Statistic(
         "closes",
         _COUNTS_BY_NAME,
         "closed WebSocket connections, by close code",
         lambda daemon: {str(code): count for code, count in sorted(daemon.clients.closes.items())},
     ),
-    Field(
+    Statistic(
         "refusals",
         _COUNTS_BY_NAME,
         "refused requests and calls, by reason",

@@ -478,7 +478,8 @@ class Coverage:
         seconds; adjacent ones are joined. ``disconnected`` is cut to the range. ``connected`` is the value at
         ``to_ms``; ``name`` and ``skew_ms`` are the newest values.
 
-        :param from_ms: default: the beginning of the log. :param to_ms: default and maximum: the end of the log.
+        :param from_ms: default: the beginning of the log.
+        :param to_ms: default and maximum: the end of the log.
         """
         newest_ms, oldest_ms = self.newest_ms or 0, self.oldest_ms or 0
         to_ms = newest_ms if to_ms is None else min(to_ms, newest_ms)

@@ -13,8 +13,10 @@ __all__ = ["Node", "Nodes"]
 class Node:
     """A publishing node.
 
-    :ivar name: ``Hello.node_name``. :ivar incarnation: ``Hello.incarnation`` of its newest process.
-    :ivar connected: its stream is open. :ivar away_ms: when the stream ended; ``None``: it is open, or not known.
+    :ivar name: ``Hello.node_name``.
+    :ivar incarnation: ``Hello.incarnation`` of its newest process.
+    :ivar connected: its stream is open.
+    :ivar away_ms: when the stream ended; ``None``: it is open, or not known.
     """
 
     name: str

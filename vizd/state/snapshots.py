@@ -61,13 +61,11 @@ class CopiedDict(dict[K, V]):
         super().__delitem__(key)
 
     def get(self, key: K, default: Any = None) -> Any:
-        """See ``dict.get``."""
         if self._uncopied_keys:
             self._encode_for_copy(key)
         return super().get(key, default)
 
     def pop(self, key: K, *default: Any) -> Any:
-        """See ``dict.pop``."""
         if self._uncopied_keys:
             self._encode_for_copy(key)
         return super().pop(key, *default)

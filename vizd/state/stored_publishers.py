@@ -21,7 +21,8 @@ class StoredPublisher(msgspec.Struct, array_like=True):
     :ivar stored_through: the log has all events up to this seq, except lost ones.
     :ivar accounted_through: all events up to this seq are stored, or known to be lost.
     :ivar given_up: the number of events that the process dropped before they had a seq.
-    :ivar connected: its stream is open. :ivar fenced: a newer process of the same node has replaced it.
+    :ivar connected: its stream is open.
+    :ivar fenced: a newer process of the same node has replaced it.
     """
 
     stored_through: int

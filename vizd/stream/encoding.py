@@ -28,15 +28,12 @@ class _Json:
     _tail = '],"summary":{' + ",".join(f'"{name}":%d' for name in _COUNTS) + "}}"
 
     def message(self, fields: dict[str, Any]) -> bytes:
-        """See ``IEncoder``."""
         return msgspec.json.encode(fields)
 
     def events(self, fragments: Sequence[bytes]) -> Sequence[bytes]:
-        """See ``IEncoder``."""
         return fragments
 
     def data(self, start_ms: int, end_ms: int, events: Sequence[bytes], counts: Sequence[int]) -> bytes:
-        """See ``IEncoder``."""
         return b"".join(self.data_pieces(start_ms, end_ms, events, counts))
 
     def data_pieces(
@@ -47,7 +44,6 @@ class _Json:
         return begin, b",".join(events), (self._tail % tuple(counts)).encode()
 
     def batch(self, data: bytes, extras: dict[str, Any]) -> bytes:
-        """See ``IEncoder``."""
         tail = b"," + msgspec.json.encode(extras)[1:] if extras else b"}"
         return b"".join((b'{"type":"batch","data":', data, tail))
 
@@ -58,17 +54,14 @@ class _MessagePack:
     is_binary = True
 
     def message(self, fields: dict[str, Any]) -> bytes:
-        """See ``IEncoder``."""
         return msgpack.packb(fields)
 
     def events(self, fragments: Sequence[bytes]) -> Sequence[bytes]:
-        """See ``IEncoder``."""
         # One after the other: all values of a window at once would trigger a garbage collection that stops the process
         # for milliseconds.
         return [_pack_messagepack(_parse_json(event)) for text in fragments for event in split_events(text)]
 
     def data(self, start_ms: int, end_ms: int, events: Sequence[bytes], counts: Sequence[int]) -> bytes:
-        """See ``IEncoder``."""
         pack = msgpack.Packer()
         bounds = msgpack.packb({"window_start": start_ms, "window_end": end_ms})[1:]
         array = pack.pack_array_header(len(events))
@@ -78,7 +71,6 @@ class _MessagePack:
         ))  # fmt: skip
 
     def batch(self, data: bytes, extras: dict[str, Any]) -> bytes:
-        """See ``IEncoder``."""
         header = msgpack.Packer().pack_map_header(2 + len(extras))
         kind = msgpack.packb({"type": "batch"})[1:]
         return b"".join((header, kind, msgpack.packb("data"), data, msgpack.packb(extras)[1:]))

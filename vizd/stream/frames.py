@@ -328,7 +328,6 @@ class FrameCache:
         return make_position_message(self.position_text(position, is_before_state=is_before_state), encoder)
 
     def position_text(self, position: Position, *, is_before_state: bool = False) -> str:
-        """See ``position_to_text``."""
         return position_to_text(self._epoch, position, is_before_state=is_before_state)
 
     def _encode_events(self, part: SelectedEvents, encoder: IEncoder) -> Sequence[bytes]:

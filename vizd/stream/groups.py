@@ -160,7 +160,6 @@ class ClientGroup:
     def add_member(
         self, reader: Any, sent: SentCounts, send: Callable[[Frame], None], client: GroupClient
     ) -> GroupMembership:
-        """See ``ClientGroups.join_group``."""
         self.reader.merge_reader(reader)
         membership = GroupMembership(self, reader, sent, client)
         self._members[membership] = send

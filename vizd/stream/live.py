@@ -96,11 +96,9 @@ class HeadReader:
 
     @property
     def key(self) -> Hashable:
-        """See ``IReader``."""
         return HeadReader, self.filter, self._encoder.name, self.interval_ms
 
     def copy(self) -> "HeadReader":
-        """See ``IReader``."""
         return copy(self)
 
     def is_at_position_of(self, other: "HeadReader") -> bool:
@@ -114,7 +112,6 @@ class HeadReader:
         self._batch_sent_ms = max(self._batch_sent_ms, other._batch_sent_ms)
 
     def move_to(self, other: "HeadReader") -> None:
-        """See ``IReader``."""
         self.position, self._position_sent_ms, self._position_sent_seq = (
             other.position,
             other._position_sent_ms,
@@ -158,7 +155,6 @@ class HeadReader:
         return self.is_at_head and self._stalling.waiting_window_after(self._last_sent_seq) is not None
 
     def due_in_ms(self, now_ms: float) -> float | None:
-        """See ``IReader``."""
         if self.is_at_head and not self.has_provisional_windows:
             return None
         if not self.interval_ms or self._batch_sent_ms // self.interval_ms < now_ms // self.interval_ms:
@@ -166,7 +162,6 @@ class HeadReader:
         return self.interval_ms - now_ms % self.interval_ms
 
     def pull(self, now_ms: float) -> Frame | None:
-        """See ``IReader``."""
         if not self.is_near:
             raise TooFarBehind(f"window {self.position.seq + 1} is no longer near the head")
         if self.due_in_ms(now_ms):
@@ -328,18 +323,15 @@ class LiveCursor:
 
     @property
     def filter(self) -> Filter:
-        """See ``ICursor``."""
         return self._head_reader.filter
 
     @property
     def position(self) -> Position:
-        """See ``ICursor``."""
         return self._head_reader.position
 
     # Requests of the client.
 
     def start_at(self, text: str | None, now_ms: float) -> tuple[str | None, Frame | None]:
-        """See ``ICursor``."""
         gap = None
         if text is None:
             self._start_state(self.state_request)
@@ -387,7 +379,6 @@ class LiveCursor:
 
     @property
     def explicit_state_request(self) -> StateRequest:
-        """See ``ICursor``."""
         return self.state_request.explicit
 
     def _start_state(self, state_request: StateRequest, after_ms: int | None = None) -> None:
@@ -414,7 +405,6 @@ class LiveCursor:
             self._start_state(*self._pending_state)
 
     def resume(self, *, catch_up: bool) -> Frame | None:
-        """See ``ICursor``."""
         if not self.is_paused:
             return None
         self.is_paused = False
@@ -426,7 +416,6 @@ class LiveCursor:
     # Sending.
 
     def due_in_ms(self, now_ms: float) -> float | None:
-        """See ``ICursor``."""
         if self._snapshot:
             return 0 if self._snapshot.is_due() else None
         if self.is_paused:
@@ -436,7 +425,6 @@ class LiveCursor:
         return self._head_reader.due_in_ms(now_ms) if self._head_reader.is_near else None
 
     def send_immediately(self) -> None:
-        """See ``ICursor``."""
         self._head_reader.interval_ms = 0
 
     @property
@@ -447,7 +435,6 @@ class LiveCursor:
         return self._head_reader.is_at_head or not self._head_reader.is_near
 
     def shared_reader(self) -> HeadReader | None:
-        """See ``ICursor``."""
         if self._snapshot or self._postponed or self.is_paused or self._unsent_page or self._lag_limit.is_catching_up:
             return None
         return (
@@ -457,7 +444,6 @@ class LiveCursor:
         )
 
     def pull(self, now_ms: float) -> Frame | None:
-        """See ``ICursor``."""
         if self._snapshot:
             return self._pull_state(self._snapshot, now_ms)
         if self.is_paused:
@@ -494,7 +480,6 @@ class LiveCursor:
         return page.frame
 
     def next_request(self) -> PageRequest | ViewRequest | ScanStep | None:
-        """See ``ICursor``."""
         if self._snapshot:
             return self._snapshot.next_request()
         if self.is_paused or self._unsent_page or self._head_reader.is_near:
@@ -512,7 +497,6 @@ class LiveCursor:
         return gap
 
     def add_page(self, page: Page) -> None:
-        """See ``ICursor``."""
         if page.gap:  # The next ``pull`` reports the gap, and reading continues after it.
             self._after_damage = page.position if page.gap.reason == "corrupt" else None
             return
@@ -527,7 +511,6 @@ class LiveCursor:
         self._set_page(read)
 
     def use_cached_page(self) -> bool:
-        """See ``ICursor``."""
         is_before_state = self._head_reader.is_before_state
         page = self._frames.cached_page(self.position, self.filter, self._encoder, is_before_state=is_before_state)
         if page is None:
@@ -552,15 +535,12 @@ class LiveCursor:
     # Lag.
 
     def stats_fields(self) -> dict[str, Any]:
-        """See ``ICursor``."""
         return {}
 
     def lag_windows(self) -> int:
-        """See ``ICursor``."""
         return self._log.head.seq - self.position.seq
 
     def lag_ms(self) -> int:
-        """See ``ICursor``."""
         if self.position.seq >= self._log.head.seq:
             return 0
         waits_ms = self.position.end_ms or self._log.oldest_start_ms or 0

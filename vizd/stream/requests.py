@@ -99,8 +99,8 @@ def parse_message(payload: bytes, is_binary: bool) -> ClientMessage:
         raise InvalidMessage("malformed", f'a message is a map such as {{"type":"ping"}}, not {_type_name(fields)}')
     kind = fields.get("type")
     if kind not in _TYPES:
-        said = f"unknown type {kind[:40]!r}" if isinstance(kind, str) else "type is missing or not a string"
-        raise InvalidMessage("unknown_type", f"{said}: use one of {', '.join(_TYPES)}")
+        problem = f"unknown type {kind[:40]!r}" if isinstance(kind, str) else "type is missing or not a string"
+        raise InvalidMessage("unknown_type", f"{problem}: use one of {', '.join(_TYPES)}")
     try:
         message = msgspec.convert(fields, ClientMessage)
     except (msgspec.ValidationError, RecursionError) as why:

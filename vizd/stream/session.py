@@ -273,7 +273,6 @@ class Session:
         }
 
     def lag_ms(self) -> int:
-        """See ``ICursor``."""
         if self._membership:
             self._membership.update_client()
         return self._live.lag_ms()

@@ -108,7 +108,6 @@ class OrderedStateScan(StateScan):
     """
 
     def __init__(self, view: View, event_filter: Filter, max_events: int, newer_than_ms: int | None = None) -> None:
-        """See ``StateScan``."""
         super().__init__(view, event_filter, max_events, newer_than_ms)
         self._is_in_order = view.max_events <= max_events
         self._max_events = max_events
@@ -120,7 +119,6 @@ class OrderedStateScan(StateScan):
         return self.is_complete or (self._is_in_order and len(self) >= count)
 
     def scan_entries(self, enough: int) -> None:
-        """See ``StateScan``."""
         super().scan_entries(enough if self._is_in_order else self._max_events + 1)
         if self.is_complete and not self._is_in_order:
             self._is_in_order = True
@@ -200,7 +198,8 @@ class Scanner(Protocol):
 class Snapshot:
     """One state for one client.
 
-    :ivar state_request: how much of it was requested. :ivar changed_after_ms: see the constructor.
+    :ivar state_request: how much of it was requested.
+    :ivar changed_after_ms: see the constructor.
     :ivar view: the state; ``None``: it is not available yet.
     :ivar ended: all messages were pulled.
     """

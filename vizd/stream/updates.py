@@ -99,11 +99,9 @@ class _ItemUpdates(Generic[T]):
         self._sent_change = source.change_count
 
     def is_due(self) -> bool:
-        """See ``_Updates``."""
         return bool(self._initial_items) or self._source.change_count > self._sent_change
 
     def pull(self) -> Frame | None:
-        """See ``_Updates``."""
         if self._initial_items:
             return self._make_frame(self._initial_items.popleft())
         if not self.is_due():
@@ -123,11 +121,9 @@ class _SummaryUpdates:
         self._sent_change = 0
 
     def is_due(self) -> bool:
-        """See ``_Updates``."""
         return self._summary.change_count() > self._sent_change
 
     def pull(self) -> Frame | None:
-        """See ``_Updates``."""
         if not self.is_due():
             return None
         self._sent_change = self._summary.change_count()

@@ -92,10 +92,10 @@ class Event(NamedTuple):
 
 def read_event(facet: Facet, fragment: bytes, restated: bool, is_late: bool) -> Event:
     """Decode an event from its JSON."""
-    said = _decode(fragment)
-    data = said["event"]["data"]
+    decoded = _decode(fragment)
+    data = decoded["event"]["data"]
     kind = data.get("kind")
     if isinstance(kind, dict):
         data |= kind
     data.pop("kind", None)
-    return Event(said["ts"], facet.kind.name, said["node"], facet.shard, facet, data, restated, is_late)
+    return Event(decoded["ts"], facet.kind.name, decoded["node"], facet.shard, facet, data, restated, is_late)

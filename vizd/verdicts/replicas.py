@@ -77,7 +77,8 @@ class Group(msgspec.Struct, array_like=True):
     def find_replaced(self, size: int, second: int, away: Collection[int], gone: Collection[int]) -> list[int]:
         """Return the nodes that newer replicas have replaced in a group of ``size``, as far as this is clear.
 
-        :param away: the replicas that are not talking. :param gone: those of them whose processes have ended.
+        :param away: the replicas that are not talking.
+        :param gone: those of them whose processes have ended.
         """
         replicas, excess = self.replicas, len(self.replicas) - size
         newest_s = max(each.seen_s for each in replicas.values())
@@ -94,7 +95,7 @@ class Group(msgspec.Struct, array_like=True):
             if node not in stopped and each.first_s < joined_s
         )
         if is_clear and (len(stopped) + len(away) <= excess or len(gone) == len(away)):
-            # If more replicas are quiet than can have moved, this says nothing about them.
+            # If more replicas are quiet than can have moved, it is not known which have moved.
             first = away if len(stopped) > excess else stopped
             return sorted((*stopped, *away), key=lambda node: (node not in first, replicas[node].seen_s, node))[:excess]
         return sorted(stopped, key=lambda node: (replicas[node].seen_s, node))[:excess]

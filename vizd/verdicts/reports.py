@@ -102,7 +102,8 @@ def _several_sides(unreachable: dict[int, set[int]]) -> Sides:
 class Report(NamedTuple):
     """A node reports another one.
 
-    :ivar reporter: the publisher of the Swim event. :ivar node: the node that the event is about.
+    :ivar reporter: the publisher of the Swim event.
+    :ivar node: the node that the event is about.
     :ivar state: ``SUSPECTED`` or ``CONFIRMED``.
     """
 

@@ -218,7 +218,6 @@ class Judge:
         return election.at_ms > _majority_lost_ms(shard, quorum) + _VOTE_DELAY_MS
 
     def stopped_since(self, status: ShardStatus, shard: Shard) -> tuple[int, Position]:
-        """See ``Shards.stopped_since``."""
         members = self._members
         quorum, election = self.quorum_of(shard), shard.leadership.election
         position = shard.leaderless or self._time.position

@@ -214,7 +214,7 @@ class Shards:
                 continue
             replicas = shard.group.replicas
             for node in [node for node, each in replicas.items() if shard.seen_s - each.seen_s > _MOVED_S]:
-                # A replica that is cut off from its leader stores nothing, and has not moved.
+                # A replica that can't reach its leader stores nothing, and has not moved.
                 if not (all(map(members.is_up, replicas)) and members.has_open(node, replicas[node].seen_s)):
                     continue
                 up_s = max(self._statuses.nodes[node].changed_ms, time.listening_ms) // 1_000

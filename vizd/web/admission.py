@@ -36,7 +36,9 @@ _WILDCARDS = frozenset({"0.0.0.0", "::", ""})  # noqa: S104 -- compared, not bou
 class Refused(Exception):
     """The request is refused before it is processed.
 
-    :ivar status: the HTTP status. :ivar code: the reason, for programs and counters. :ivar text: the message for users.
+    :ivar status: the HTTP status.
+    :ivar code: the reason, for programs and counters.
+    :ivar text: the message for users.
     :ivar retry_after_s: seconds after which the client can try again; ``None``: trying again does not help.
     """
 
@@ -91,10 +93,12 @@ def _host_and_port(text: str) -> tuple[str, int | None]:
 class Admission:
     """The access rules, and how many requests were refused.
 
-    :ivar interfaces: the addresses that the daemon listens on. :ivar hosts: more allowed hosts, in lower case.
+    :ivar interfaces: the addresses that the daemon listens on.
+    :ivar hosts: more allowed hosts, in lower case.
     :ivar origins: the allowed origins of other sites; ``None``: those of this machine, on any port.
     :ivar trusted_proxies: the addresses of proxies that report the addresses of their clients.
-    :ivar tokens: the valid tokens; ``None``: no token is needed. :ivar refusals: by code.
+    :ivar tokens: the valid tokens; ``None``: no token is needed.
+    :ivar refusals: by code.
     """
 
     interfaces: Sequence[str] = ()

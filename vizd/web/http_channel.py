@@ -70,7 +70,6 @@ class HttpConnection(HTTPChannel):
             self._send_error(b"503 Service Unavailable\r\nRetry-After: 5")
 
     def close_immediately(self) -> None:
-        """See ``connections.Connection``."""
         self.transport.abortConnection()
 
     def release_to_websocket(self) -> None:
@@ -220,7 +219,8 @@ class Connections:
 
     def __init__(self, max_connections: Callable[[], int], refusals: Counter[str]) -> None:
         """
-        :param max_connections: returns the current limit. :param refusals: by reason; counts the closed connections.
+        :param max_connections: returns the current limit.
+        :param refusals: by reason; counts the closed connections.
         """
         self._max_connections = max_connections
         self._refusals = refusals

@@ -167,7 +167,6 @@ class SlicedEndpoint(PacedEndpoint):
         raise NotImplementedError
 
     def get(self, request: Request) -> int:
-        """See ``Endpoint``."""
         slices = self.slices(self.query(request))
         if self.start_response(request):
             self.run_response(request, write_slices(PacedResponse(request, self.parts.read_scheduler), slices))

@@ -133,7 +133,8 @@ class Endpoint(Resource):
     def get(self, request: Request) -> bytes | int:
         """Answer a GET or HEAD request with a body or ``NOT_DONE_YET``.
 
-        :raises Refused: the request is refused. :raises ValueError: a parameter is invalid; the text names it.
+        :raises Refused: the request is refused.
+        :raises ValueError: a parameter is invalid; the text names it.
         """
         raise NotImplementedError
 

@@ -56,7 +56,6 @@ class TlsConnectionCreator:
         self._context = context
 
     def serverConnectionForTLS(self, protocol: TLSMemoryBIOProtocol) -> SSL.Connection:
-        """See ``IOpenSSLServerConnectionCreator``."""
         return SSL.Connection(self._context, None)
 
 

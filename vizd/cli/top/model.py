@@ -35,8 +35,10 @@ class NodeRow:
     :ivar state: the state in ``/api/cluster``, such as ``alive``; empty if it has none.
     :ivar verdict: such as ``unreachable``, and ``short_name``: its label; empty if the daemon has sent none.
     :ivar is_connected: whether the node publishes; ``None`` if it never did.
-    :ivar fsync_ms: the newest value. :ivar pressure: the newest value, 0 to 1, and when it arrived.
-    :ivar compactions: the running ones, by shard and level. :ivar lost: number of lost events.
+    :ivar fsync_ms: the newest value.
+    :ivar pressure: the newest value, 0 to 1, and when it arrived.
+    :ivar compactions: the running ones, by shard and level.
+    :ivar lost: number of lost events.
     """
 
     number: int
@@ -71,12 +73,14 @@ class NodeRow:
 class Model:
     """The status of the cluster, from one daemon.
 
-    :ivar shards: the statuses in ``/api/cluster``, by number. :ivar moves: the last step of each shard that is moving.
+    :ivar shards: the statuses in ``/api/cluster``, by number.
+    :ivar moves: the last step of each shard that is moving.
     :ivar change: the newest known change of ``/api/cluster``; ``None`` if none is known.
     :ivar summary: the newest summary of the daemon; ``None``: it has sent none on this connection.
     :ivar findings: the open ones, by id.
     :ivar connection_error: why there is no connection; ``None`` if there is one.
-    :ivar gaps: number of gaps in the stream. :ivar is_truncated: whether the state is not complete.
+    :ivar gaps: number of gaps in the stream.
+    :ivar is_truncated: whether the state is not complete.
     """
 
     def __init__(self) -> None:

@@ -45,7 +45,8 @@ def draw(
 ) -> list[Text]:
     """Return the lines of the screen: at most ``height``, each at most ``width`` wide.
 
-    :param scroll: the number of nodes to skip. :param has_unicode: whether characters other than ASCII can be used.
+    :param scroll: the number of nodes to skip.
+    :param has_unicode: whether characters other than ASCII can be used.
     """
     width, height = max(1, width), max(1, height)
     lines = [*_verdict(model, width, height), _status(model, now_ms, url, is_paused)]

@@ -35,7 +35,8 @@ class WebSocket(Protocol, TimeoutMixin):
 
     def __init__(self, url: str, headers: dict[str, str]) -> None:
         """
-        :param url: ``ws:`` or ``wss:``, with the query. :param headers: additional headers for the handshake.
+        :param url: ``ws:`` or ``wss:``, with the query.
+        :param headers: additional headers for the handshake.
         """
         self.opened: Deferred[None] = Deferred()
         self._websocket = ClientProtocol(parse_uri(url), max_size=MAX_MESSAGE_BYTES)

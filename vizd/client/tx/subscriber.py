@@ -111,7 +111,6 @@ class _Tls:
         self._context = ssl.CertificateOptions(trustRoot=trust).getContext()
 
     def clientConnectionForTLS(self, protocol: TLSMemoryBIOProtocol) -> SSL.Connection:
-        """See ``IOpenSSLClientConnectionCreator``."""
 
         def verify(_connection: object, certificate: X509, _error: int, depth: int, is_trusted: int) -> bool:
             if is_trusted and depth == 0:

@@ -142,7 +142,6 @@ class BaseDiskLog(BaseLog):
                 ahead[index] = stored
 
     async def read_keyframe(self, position: Position) -> Keyframe:
-        """See ``ILog``."""
         for keyframe in self._keyframes_before(position):
             if not isinstance(keyframe, StoredKeyframe):
                 return keyframe
@@ -162,7 +161,6 @@ class BaseDiskLog(BaseLog):
         wanted: Callable[[WindowContents], bool],
         limits: PageLimits = PageLimits(),  # noqa: B008 -- frozen
     ) -> Page:
-        """See ``ILog``."""
         gap, begin = self._skip_trimmed(position, stop)
         end_seq = min(stop.seq, self.head.seq)
         page = PageBuilder(begin, end_seq, wanted, limits)
@@ -296,7 +294,6 @@ class DiskLog(BaseDiskLog):
     # Starting and stopping.
 
     def start(self) -> None:
-        """See ``ILog``."""
         self._start(
             WorkerThread("log writer", self._reactor),
             [WorkerThread(f"log reader {each}", self._reactor) for each in range(READER_THREADS)],
@@ -311,7 +308,6 @@ class DiskLog(BaseDiskLog):
         self._write_next_batch()
 
     async def flush(self) -> None:
-        """See ``ILog``."""
         if self._batch is not None and self.write_error is None:
             idle: Deferred[None] = Deferred()
             self._flush_waiters.append(idle)
@@ -331,23 +327,19 @@ class DiskLog(BaseDiskLog):
 
     @property
     def stall(self) -> Stall | None:
-        """See ``IStalling``."""
         return self._stall_detector.current_stall(self.write_error, is_waiting=bool(self._waiting))
 
     @property
     def waiting_count(self) -> int:
-        """See ``IStalling``."""
         return len(self._waiting)
 
     def waiting_window_after(self, seq: int) -> Window | None:
-        """See ``IStalling``."""
         if self.stall is None or not self._waiting:
             return None
         at = max(0, seq + 1 - self._waiting[0].window.seq)
         return self._waiting[at].window if at < len(self._waiting) else None
 
     def listen_stalled(self, listener: Callable[[], None]) -> None:
-        """See ``IStalling``."""
         self._stall_detector.listen(listener)
 
     def _notify_if_stalled(self) -> None:
@@ -358,11 +350,9 @@ class DiskLog(BaseDiskLog):
 
     @property
     def can_append(self) -> bool:
-        """See ``ILog``."""
         return self._waiting_bytes < MAX_WAITING_BYTES
 
     def append(self, draft: WindowDraft) -> None:
-        """See ``ILog``."""
         if not self._waiting:
             self._stall_detector.note_progress()
         window = self._make_window(limit_marks(draft), self._appended, self._appended_start_ms)

@@ -185,15 +185,15 @@ def block_of(head: BlockHead, rest: bytes | None, events: bytes | None, column: 
     :raises Damaged: a column is damaged.
     """
     seq = head.before.seq + 1
-    said = check_and_decode(rest, seq, "rest", lambda body: _decode_rest(decompress(body)))
+    decoded = check_and_decode(rest, seq, "rest", lambda body: _decode_rest(decompress(body)))
     table = FacetTable()
     try:
-        table.facets = [facets.facet_of_row(row) for row in said.facets]
+        table.facets = [facets.facet_of_row(row) for row in decoded.facets]
     except LookupError as why:
         raise Damaged(f"row {seq}, rest: unknown kind of event: {why}") from None
     packed = check_and_decode(events, seq, column, _decode_events)
     events_again = PackedEvents(packed.events, packed.facets, _array("I", packed.sizes), _array("I", packed.counts))
-    return Block.from_parts(head, table, events_again, said.packed_marks)
+    return Block.from_parts(head, table, events_again, decoded.packed_marks)
 
 
 def window_of(block: Block) -> Window:

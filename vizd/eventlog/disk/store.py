@@ -63,7 +63,6 @@ class LostBlocks(BlockHead):
         self.behind = right.before
 
     def position(self, window: int) -> Position:
-        """See ``BlockHead``."""
         return self.before if window < 0 else self.behind
 
 

@@ -42,7 +42,6 @@ class WorkerThread:
             job()
 
     def run(self, job: Callable[[], T]) -> Deferred[T]:
-        """See ``IWorkerThread``."""
         done: Deferred[T] = Deferred()
 
         def run() -> None:
@@ -57,6 +56,5 @@ class WorkerThread:
         return done
 
     def stop(self) -> None:
-        """See ``IWorkerThread``."""
         self._jobs.put(None)
         self._thread.join()

@@ -47,7 +47,6 @@ class TlsToRedis:
         self._connection: SSL.Connection | None = None
 
     def clientConnectionForTLS(self, protocol: TLSMemoryBIOProtocol) -> SSL.Connection:
-        """See ``IOpenSSLClientConnectionCreator``."""
         self._connection = SSL.Connection(self._context, None)
         if not self._is_address():
             self._connection.set_tlsext_host_name(self._host.encode("idna"))
@@ -219,9 +218,9 @@ async def open_connection(
 
 def refusal_text(answer: str) -> str:
     """Return the text for an error that Redis has answered: with advice, and without the user and the password."""
-    said = f"Redis answered with an error: {_CREDENTIALS.sub('', answer)}"
+    problem = f"Redis answered with an error: {_CREDENTIALS.sub('', answer)}"
     advice = next((text for code, text in _ADVICE.items() if code in answer), None)
-    return f"{advice} ({said})" if advice else said
+    return f"{advice} ({problem})" if advice else problem
 
 
 def _error_text(why: Exception) -> str:

@@ -137,7 +137,6 @@ class RedisLog(MemoryLog):
         self.nodes.owners.start_listening()
 
     def start(self) -> None:
-        """See ``ILog``."""
         self._connection.keep_running("append", self._stream_writer.send_windows)
 
     def start_without_redis(self) -> None:
@@ -160,14 +159,12 @@ class RedisLog(MemoryLog):
         await self._when_connected
 
     async def flush(self) -> None:
-        """See ``ILog``."""
         if self._waiting and self._connection.error is None:
             idle: Deferred[None] = Deferred()
             self._flush_waiters.append(idle)
             await idle
 
     async def close(self) -> None:
-        """See ``ILog``."""
         await self._connection.close()
         self._finish_flush()
 
@@ -202,12 +199,10 @@ class RedisLog(MemoryLog):
 
     @property
     def stall(self) -> Stall | None:
-        """See ``IStalling``."""
         return self._stall_detector.current_stall(self._connection.error, is_waiting=bool(self._waiting))
 
     @property
     def waiting_count(self) -> int:
-        """See ``IStalling``."""
         return len(self._waiting)
 
     def waiting_window_after(self, seq: int) -> Window | None:
@@ -215,7 +210,6 @@ class RedisLog(MemoryLog):
         return None if self.stall is None else self._waiting.window_after(seq)
 
     def listen_stalled(self, listener: Callable[[], None]) -> None:
-        """See ``IStalling``."""
         self._stall_detector.listen(listener)
 
     def _notify_if_stalled(self) -> None:
@@ -242,7 +236,6 @@ class RedisLog(MemoryLog):
 
     @property
     def can_append(self) -> bool:  # type: ignore[override]
-        """See ``ILog``."""
         return self._waiting.can_append
 
     def append(self, draft: WindowDraft) -> None:

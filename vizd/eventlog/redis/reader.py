@@ -48,8 +48,10 @@ class LogReplaced(Exception):
 class ReadPoint:
     """How far a daemon has read the stream.
 
-    :ivar entry_id: of the last entry. :ivar entry_start: its first bytes.
-    :ivar own_number: of the last window of this daemon. :ivar own_ms: when Redis has stored it.
+    :ivar entry_id: of the last entry.
+    :ivar entry_start: its first bytes.
+    :ivar own_number: of the last window of this daemon.
+    :ivar own_ms: when Redis has stored it.
     """
 
     entry_id: str = FIRST_ID

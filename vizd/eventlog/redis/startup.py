@@ -78,12 +78,10 @@ class _Summary:
 
     @property
     def nodes(self) -> frozenset[int]:
-        """See ``Summary``."""
         return self._lazy_block.block.everything.nodes
 
     @property
     def shards(self) -> frozenset[int | None]:
-        """See ``Summary``."""
         return self._lazy_block.block.everything.shards
 
 

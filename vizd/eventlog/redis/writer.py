@@ -117,7 +117,6 @@ class PendingWindows:
 
     @property
     def can_append(self) -> bool:
-        """See ``MAX_WAITING_BYTES``."""
         return self._bytes < MAX_WAITING_BYTES
 
     @property

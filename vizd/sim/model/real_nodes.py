@@ -3,8 +3,7 @@
 Nodes report all Wal, Lsm and SlotHeat events, Compaction events without schedules and progress, and of Raft only
 ``LeaderElected``. They do not report Swim, Shard and Cache yet. The node number in engine events is a hash of the node
 name. In ``LeaderElected`` it is a hash of the name of the node's Raft server, which differs for each shard, so the two
-never match. ``today_engine`` and ``today_raft`` have the behaviour of engines and Raft groups, and ``shard_opener``
-decides when shards open.
+never match.
 
 Nodes report nothing about a shard that is not open. Such a shard is healthy.
 """

@@ -22,7 +22,8 @@ class ScenarioCluster:
 
     :ivar nodes: the node numbers.
     :ivar engines: the storage engines by node and shard. They change when replicas move.
-    :ivar disks: by node. :ivar uplinks: by node.
+    :ivar disks: by node.
+    :ivar uplinks: by node.
     :ivar clock_errors_ms: by node, the error of its clock (its time minus the correct time), if it has one.
     :ivar rate: events per second of the whole cluster.
     """

@@ -57,7 +57,8 @@ class _Nodes(msgspec.Struct, array_like=True, tag="nodes"):
 class _Entries(msgspec.Struct, array_like=True, tag="entries"):
     """Events of one class.
 
-    :ivar indexes: the index of each event's facet in ``facets``. :ivar lines: the events, separated by line breaks.
+    :ivar indexes: the index of each event's facet in ``facets``.
+    :ivar lines: the events, separated by line breaks.
     """
 
     facets: list[FacetRow]
@@ -140,7 +141,6 @@ def restore_projection(projection: Projection, pieces: Iterable[bytes]) -> Itera
 
 
 def _restore_entries(projection: Projection, index: int, entries: _Entries, shared: Facets) -> bool:
-    """See ``Projection.restore_events``."""
     try:
         facets = [shared.facet_of_row(row) for row in entries.facets]
         fragments = entries.lines.split(b"\n")

@@ -34,7 +34,8 @@ class Slice:
 class ChainView:
     """The entries of one class.
 
-    :ivar chunks: all chunks. The last one can have grown since. :ivar rows: the number of its rows in this view.
+    :ivar chunks: all chunks. The last one can have grown since.
+    :ivar rows: the number of its rows in this view.
     :ivar fresh_ms: entries with an earlier end have expired; ``None``: entries do not expire.
     """
 
@@ -53,7 +54,8 @@ class View:
 
     For keyframes:
 
-    :ivar shard_terms: the terms of the shards, by key. :ivar latest_ms: the latest end of a window.
+    :ivar shard_terms: the terms of the shards, by key.
+    :ivar latest_ms: the latest end of a window.
     :ivar is_permanently_truncated: a transition or a phase is missing, or windows could not be read.
     :ivar newest_missing_gauge_ms: the ``end_ms`` of the newest gauge that was deleted because of the bounds; ``None``:
         none was.
@@ -96,7 +98,8 @@ def _class_slices(
 ) -> Iterator[Slice]:
     """Yield the slices of one class, and remove the chunks from ``chunks``.
 
-    :param row_count: the number of rows of the last chunk. :param seq: the seq of the view's last window.
+    :param row_count: the number of rows of the last chunk.
+    :param seq: the seq of the view's last window.
     """
     while chunks:
         chunk = chunks.pop()
@@ -159,7 +162,8 @@ def _oldest_slices(
 ) -> Iterator[Slice]:
     """Yield the slices of one class, the oldest first, and remove the chunks from ``chunks``.
 
-    :param row_count: the number of rows of the last chunk. :param seq: the seq of the view's last window.
+    :param row_count: the number of rows of the last chunk.
+    :param seq: the seq of the view's last window.
     """
     while chunks:
         chunk = chunks.popleft()

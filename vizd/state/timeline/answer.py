@@ -4,7 +4,7 @@ Each array has one value per step, and ``null`` where there is no data.
 
 - ``counts``: events by type. If the log has no window in a step, ``counts`` and ``coverage`` are ``null``.
 - ``fsync_p50``, ``fsync_p99``: milliseconds, with a relative error of at most ``histogram.ERROR``.
-- ``fsync_max``: milliseconds, exact below ``fsync_tally.EXACT_MS``.
+- ``fsync_max``: milliseconds, exact below ``readings.EXACT_MS``.
 - ``pressure``: the highest ratio of all WritePressureUpdates in the step.
 - ``liveness``: as reported by Swim at the end of the step: ``alive``, ``suspect``, ``confirm`` or ``leave``. Before
   the first report: ``connected`` or ``unknown``, depending on the stream of the node.
@@ -141,11 +141,11 @@ class _TimelineJson:
     def _liveness_values(self, node: int, subject: TimelineNode | None) -> list[str | None]:
         steps = self._steps
         by_marks = self._coverage.step_connections(node, self._from_ms, self._step_ms, steps.count)
-        told = [None if is_open is None else "connected" if is_open else "unknown" for is_open in by_marks]
+        states = [None if is_open is None else "connected" if is_open else "unknown" for is_open in by_marks]
         if subject is not None:
             by_swim = subject.liveness.states_at_step_ends(steps.from_s, steps.step_s, steps.count)
-            told = [word if state is None else LIVENESS[state] for word, state in zip(told, by_swim, strict=True)]
-        return told
+            states = [word if state is None else LIVENESS[state] for word, state in zip(states, by_swim, strict=True)]
+        return states
 
     def _coverage_values(self, node: int) -> list[str | None]:
         words = self._coverage.step_statuses(node, self._from_ms, self._step_ms, self._steps.count)

@@ -101,7 +101,7 @@ class _SavedSeries:
 
 
 def encode_parts(
-    place: TimelineHeader, counts: Series, subjects: Sequence[TimelineNode], *, whole: bool
+    header: TimelineHeader, counts: Series, subjects: Sequence[TimelineNode], *, whole: bool
 ) -> dict[str, Iterator[bytes]]:
     """Return the pieces of each part for the current content.
 
@@ -110,13 +110,13 @@ def encode_parts(
     again, unless it is whole.
     """
     rows = [_Row(each.node, each.index, each.liveness.to_columns(), each.readings.extent()) for each in subjects]
-    made = {TIMELINE_PART: _codec.encode_contents(chain([place], map(_Subjects, batched(rows, _SUBJECTS))))}
-    told: list[_SavedSeries] = []
-    if place.second is not None:
-        told.append(_SavedSeries(COUNTS_INDEX, counts, place.counts, place.second, whole=whole))
+    made = {TIMELINE_PART: _codec.encode_contents(chain([header], map(_Subjects, batched(rows, _SUBJECTS))))}
+    saved: list[_SavedSeries] = []
+    if header.second is not None:
+        saved.append(_SavedSeries(COUNTS_INDEX, counts, header.counts, header.second, whole=whole))
         for each, row in zip(subjects, rows, strict=True):
-            told.append(_SavedSeries(each.index, each.readings, row.outline, place.second, whole=whole))
-    return made | {part: _history.encode_contents(_records(told, tier, whole=whole)) for part, tier in _TIER.items()}
+            saved.append(_SavedSeries(each.index, each.readings, row.outline, header.second, whole=whole))
+    return made | {part: _history.encode_contents(_records(saved, tier, whole=whole)) for part, tier in _TIER.items()}
 
 
 def _records(saved_series: Sequence[_SavedSeries], tier: int, *, whole: bool) -> Iterator[_Records]:
@@ -134,15 +134,15 @@ def decode_timeline(pieces: Iterable[bytes]) -> tuple[TimelineHeader, list[Timel
 
     :raises ValueError: the part is invalid.
     """
-    place, contents = _codec.decode_with_place(TimelineHeader, pieces)
+    header, contents = _codec.decode_with_place(TimelineHeader, pieces)
     subjects = []
     for content in contents:
         for row in content.rows if isinstance(content, _Subjects) else ():
             subject = TimelineNode(row.node, row.index)
             subject.liveness = LivenessHistory.from_columns(*row.liveness)
-            subject.readings.restore_extent(row.outline, place.second or 0)
+            subject.readings.restore_extent(row.outline, header.second or 0)
             subjects.append(subject)
-    return place, subjects
+    return header, subjects
 
 
 def restore_records(part: str, pieces: Iterable[bytes], series: Mapping[int, Series]) -> None:

@@ -42,7 +42,8 @@ class LivenessHistory:
     def record_state(self, second: int, state: int) -> None:
         """Set the state from ``second`` on.
 
-        :param second: not before that of the previous call. :param state: 0 to 255.
+        :param second: not before that of the previous call.
+        :param state: 0 to 255.
         """
         if self._seconds and self._seconds[-1] == second:
             self._states[-1] = state
@@ -79,7 +80,8 @@ LIVENESS = ("alive", "suspect", "confirm", "leave")
 class TimelineNode:
     """A node that events are about.
 
-    :ivar readings: packed ``StorageReading`` records. :ivar liveness: the reports of Swim, see ``LIVENESS``.
+    :ivar readings: packed ``StorageReading`` records.
+    :ivar liveness: the reports of Swim, see ``LIVENESS``.
     """
 
     __slots__ = ("index", "liveness", "node", "pressure", "readings")

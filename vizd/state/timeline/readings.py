@@ -62,7 +62,8 @@ _MIDDLES = tuple(map(middle_of, range(BINS)))
 def percentiles(bins: Mapping[int, int], percents: Iterable[int]) -> list[int]:
     """Return percentiles by the nearest-rank method, in milliseconds. Each is the middle of its bin.
 
-    :param bins: the number of durations in each bin; not empty. :param percents: 1 to 100.
+    :param bins: the number of durations in each bin; not empty.
+    :param percents: 1 to 100.
     """
     numbers = sorted(bins)
     passed = list(accumulate(map(bins.__getitem__, numbers)))
@@ -79,7 +80,8 @@ _WIDTHS = ((2**8, b"B"), (2**16, b"H"), (2**32, b"I"), (2**64, b"Q"))
 class StorageReading:
     """Describes one second or a longer period.
 
-    :ivar bins: the number of fsyncs in each bin of ``histogram``. :ivar longest_ms: 0 if there was no fsync.
+    :ivar bins: the number of fsyncs in each bin of ``histogram``.
+    :ivar longest_ms: 0 if there was no fsync.
     :ivar pressure: the highest ratio of a WritePressureUpdate, an f32; ``None`` if there was none.
     """
 

@@ -35,7 +35,8 @@ _NO_RECORDS_S = 2**63
 class SeriesExtent(msgspec.Struct, array_like=True):
     """The extent of a series, without its records.
 
-    :ivar through_s: for each tier, see ``_Tier``. :ivar from_s: for each tier, the start of its oldest record.
+    :ivar through_s: for each tier, see ``_Tier``.
+    :ivar from_s: for each tier, the start of its oldest record.
     """
 
     through_s: list[int]
@@ -50,7 +51,8 @@ def finest_width_s(age_s: int) -> int:
 class _Tier:
     """The records of one width.
 
-    :ivar through_s: the tier is complete up to this second. :ivar saved_s: keyframes are complete up to this second.
+    :ivar through_s: the tier is complete up to this second.
+    :ivar saved_s: keyframes are complete up to this second.
     :ivar from_s: older records are not restored from keyframes.
     """
 

@@ -176,13 +176,11 @@ class BudgetCursor:
 
     @property
     def position(self) -> Position:
-        """See ``ICursor``."""
         return self._stream_reader.position if self._stream_reader else self._position
 
     # Requests of the client.
 
     def start_at(self, text: str | None, now_ms: float) -> tuple[str | None, Frame | None]:
-        """See ``ICursor``."""
         gap = None
         self._position_sent_ms = now_ms
         self._budget = ClientBudget(self.kbps, now_ms)
@@ -200,7 +198,6 @@ class BudgetCursor:
         return (None if gap else text), gap
 
     def set_filter(self, event_filter: Filter, *, with_state: bool) -> None:
-        """See ``ICursor``."""
         self._leave_stream()
         self._unsent.is_due |= with_state or self._unsent.is_partial
         self._initial_state = None
@@ -212,17 +209,14 @@ class BudgetCursor:
 
     @property
     def explicit_state_request(self) -> StateRequest:
-        """See ``ICursor``."""
         return self.state_request.explicit
 
     def pause(self) -> None:
-        """See ``ICursor``."""
         self._leave_stream()
         self._catch_up_reader.drop_page()
         self.is_paused = True
 
     def resume(self, *, catch_up: bool) -> Frame | None:
-        """See ``ICursor``."""
         if not self.is_paused:
             return None
         self.is_paused = False
@@ -235,7 +229,6 @@ class BudgetCursor:
     # Sending.
 
     def due_in_ms(self, now_ms: float) -> float | None:
-        """See ``ICursor``."""
         if self._catch_up_reader.unreported_since and self.position.seq == self._log.head.seq:  # The counts wait.
             return None if self.is_paused or self._is_shutting_down else CHECK_INTERVAL_MS
         return 0 if self._is_due() else None
@@ -263,7 +256,6 @@ class BudgetCursor:
         return self.position.seq >= max(self._log.tail.seq, self._log.head.seq - NEAR_WINDOWS)
 
     def pull(self, now_ms: float) -> Frame | None:
-        """See ``ICursor``."""
         frame = None
         if self._initial_state:
             frame = self._pull_initial_state(self._initial_state, now_ms)
@@ -278,12 +270,10 @@ class BudgetCursor:
         return frame
 
     def shared_reader(self) -> BudgetReader | None:
-        """See ``ICursor``."""
         reader = self._stream_reader
         return reader if reader and reader.can_be_shared and self._budget.is_kept_by_stream else None
 
     def next_request(self) -> PageRequest | ScanStep | None:
-        """See ``ICursor``."""
         if self._initial_state:
             return self._initial_state.next_request()
         if self._remaining_state:
@@ -293,21 +283,18 @@ class BudgetCursor:
         return PageRequest(self.position, END, self.filter.may_match, PAGE_LIMITS)
 
     def add_page(self, page: Page) -> None:
-        """See ``ICursor``."""
         if not page.gap:
             self._catch_up_reader.set_page(page)
         elif page.gap.reason == "corrupt":  # ``pull`` itself notices windows that were trimmed.
             self._after_damage = page.position
 
     def use_cached_page(self) -> bool:
-        """See ``ICursor``."""
         return False
 
     def skip_state(self) -> None:
         """See ``ICursor``. Does nothing, because the state is always that of the head."""
 
     def close(self) -> None:
-        """See ``ICursor``."""
         self._leave_stream()
 
     # Behind the head.
@@ -411,11 +398,9 @@ class BudgetCursor:
     # Lag.
 
     def lag_windows(self) -> int:
-        """See ``ICursor``."""
         return 0 if self._has_read_all() else self._log.head.seq - self.position.seq
 
     def lag_ms(self) -> int:
-        """See ``ICursor``."""
         return 0 if self._has_read_all() else max(0, (self._log.head.end_ms or 0) - (self.position.end_ms or 0))
 
     def _has_read_all(self) -> bool:
@@ -423,7 +408,6 @@ class BudgetCursor:
         return self._stream_reader is not None and self._stream_reader.has_read_all
 
     def stats_fields(self) -> dict[str, Any]:
-        """See ``ICursor``."""
         return {"max_kbps": self.kbps}
 
     # Gaps.

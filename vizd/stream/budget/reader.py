@@ -64,17 +64,14 @@ class BudgetReader:
 
     @property
     def key(self) -> Hashable:
-        """See ``IReader``."""
         return self.stream, self._unsent.is_in_positions
 
     def copy(self) -> "BudgetReader":
-        """See ``IReader``."""
         twin = copy(self)
         twin._unsent = copy(self._unsent)  # The client's own changes after it has left the group.
         return twin
 
     def is_at_position_of(self, other: "BudgetReader") -> bool:
-        """See ``IReader``."""
         return self._next_number == other._next_number
 
     def merge_reader(self, other: "BudgetReader") -> None:
@@ -84,7 +81,6 @@ class BudgetReader:
         self.position_sent_ms = min(self.position_sent_ms, other.position_sent_ms)
 
     def move_to(self, other: "BudgetReader") -> None:
-        """See ``IReader``."""
         self._next_number, self.waiting_since = other._next_number, other.waiting_since
         self.position, self.position_sent_ms = other.position, other.position_sent_ms
 
@@ -92,7 +88,6 @@ class BudgetReader:
         """See ``IReader``. ``BudgetWaker`` wakes these readers."""
 
     def pull(self, now_ms: float) -> Frame | None:
-        """See ``IReader``."""
         return self.pull_batch(now_ms) or self.pull_position(now_ms)
 
     # Reading.

@@ -65,11 +65,9 @@ class _Json:
         self._gaps: list[dict[str, Any]] = []
 
     def format_start(self) -> bytes:
-        """See ``IFormat``."""
         return b'{"batches":['
 
     def format_batch(self, part: SelectedEvents) -> Sequence[bytes]:
-        """See ``IFormat``."""
         separator, self._separator = self._separator, b","
         return separator, *JSON.data_pieces(part.start_ms, part.end_ms, part.fragments, part.counts)
 
@@ -79,7 +77,6 @@ class _Json:
         return b""
 
     def format_end(self, totals: dict[str, Any]) -> bytes:
-        """See ``IFormat``."""
         return b"]," + JSON.message({"gaps": self._gaps, **totals})[1:]
 
 
@@ -88,19 +85,15 @@ class _Ndjson:
     content_type = b"application/x-ndjson"
 
     def format_start(self) -> bytes:
-        """See ``IFormat``."""
         return b""
 
     def format_batch(self, part: SelectedEvents) -> Sequence[bytes]:
-        """See ``IFormat``."""
         return *JSON.data_pieces(part.start_ms, part.end_ms, part.fragments, part.counts), b"\n"
 
     def format_gap(self, gap: Gap) -> bytes:
-        """See ``IFormat``."""
         return JSON.message({"gap": gap_fields(gap)}) + b"\n"
 
     def format_end(self, totals: dict[str, Any]) -> bytes:
-        """See ``IFormat``."""
         return JSON.message(totals) + b"\n"
 
 
@@ -111,19 +104,15 @@ class _MessagePack:
     content_type = b"application/msgpack"
 
     def format_start(self) -> bytes:
-        """See ``IFormat``."""
         return b""
 
     def format_batch(self, part: SelectedEvents) -> Sequence[bytes]:
-        """See ``IFormat``."""
         return (MESSAGEPACK.data(part.start_ms, part.end_ms, MESSAGEPACK.events(part.fragments), part.counts),)
 
     def format_gap(self, gap: Gap) -> bytes:
-        """See ``IFormat``."""
         return MESSAGEPACK.message({"gap": gap_fields(gap)})
 
     def format_end(self, totals: dict[str, Any]) -> bytes:
-        """See ``IFormat``."""
         return MESSAGEPACK.message(totals)
 
 
@@ -191,7 +180,6 @@ class HistoryEndpoint(PacedEndpoint):
     )
 
     def get(self, request: Request) -> int:
-        """See ``Endpoint``."""
         query = self.query(request)
         (from_ms, to_ms), limit, by = query.range_ms(), query[_LIMIT], query.filter()
         form = select_format(request.requestHeaders.getRawHeaders(b"Accept", []))

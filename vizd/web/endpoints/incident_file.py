@@ -52,7 +52,6 @@ class IncidentFileEndpoint(PacedEndpoint):
     )
 
     def get(self, request: Request) -> int:
-        """See ``Endpoint``."""
         name = unquote_to_bytes(request.path.split(b"/")[3]).decode("utf-8", "replace")
         incident = self.parts.incidents.get(name)
         if incident is None:
@@ -138,22 +137,18 @@ class _WindowsOfFile:
         self._writer = writer
 
     def format_start(self) -> bytes:
-        """See ``IFormat``."""
         return b""
 
     def format_batch(self, part: SelectedEvents) -> Sequence[bytes]:
-        """See ``IFormat``."""
         events = MESSAGEPACK.events(part.fragments)
         window = MESSAGEPACK.data(part.start_ms, part.end_ms, events, part.counts)
         self._writer.add_window(window, part.start_ms, part.end_ms, part.events)
         return ()
 
     def format_gap(self, gap: Gap) -> bytes:
-        """See ``IFormat``."""
         self._writer.add_gap(MESSAGEPACK.message({"gap": gap_fields(gap)}))
         return b""
 
     def format_end(self, totals: dict[str, Any]) -> bytes:
-        """See ``IFormat``."""
         self._writer.end()
         return b""

@@ -35,7 +35,6 @@ class IncidentsEndpoint(SlicedEndpoint):
     )
 
     def slices(self, query: Query) -> Iterator[bytes]:
-        """See ``SlicedEndpoint``."""
         (from_ms, to_ms), only_open = query.range_ms(), query[_OPEN]
         at_ms = _past_ms(self.parts.log, query[AT])
         if at_ms is None:
@@ -67,7 +66,6 @@ class ReachabilityEndpoint(SlicedEndpoint):
     )
 
     def slices(self, query: Query) -> Iterator[bytes]:
-        """See ``SlicedEndpoint``."""
         at_ms = _past_ms(self.parts.log, query[AT])
         return iter((JSON.message(self.parts.incidents.reachability(at_ms).fields()),))
 
@@ -84,7 +82,6 @@ class CopiesEndpoint(SlicedEndpoint):
     )
 
     def slices(self, query: Query) -> Iterator[bytes]:
-        """See ``SlicedEndpoint``."""
         copies = [{"shard": shard, "nodes": nodes} for shard, nodes in self.parts.incidents.shard_copies().items()]
         yield b'{"copies":['
         yield from json_items(copies, 500)
@@ -125,7 +122,6 @@ class InsightEndpoint(SlicedEndpoint):
     )
 
     def slices(self, query: Query) -> Iterator[bytes]:
-        """See ``SlicedEndpoint``."""
         findings = self.parts.insight.findings()
         thresholds = {rule.name: dict(rule.threshold_values) for rule in self.parts.insight.rules}
         end = {"no_data": self.parts.insight.no_data, "thresholds": thresholds} | (

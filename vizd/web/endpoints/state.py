@@ -48,7 +48,6 @@ class ClusterEndpoint(SlicedEndpoint):
     )
 
     def slices(self, query: Query) -> Iterator[bytes]:
-        """See ``SlicedEndpoint``."""
         (from_ms, to_ms), after = query.range_ms(), query[_AFTER]
         return self._answer_slices(self.parts.statuses.change_count, self._select_statuses(from_ms, to_ms, after))
 
@@ -106,7 +105,6 @@ class StateEndpoint(PacedEndpoint):
     )
 
     def get(self, request: Request) -> int:
-        """See ``Endpoint``."""
         query = self.query(request)
         asked_ms, by = query[AT], query.filter()
         # The time of the log can be ahead of the clock, after the clock was set back.

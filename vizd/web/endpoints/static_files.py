@@ -58,7 +58,6 @@ class FileEndpoint(Endpoint):
         self._compressed = gzip.compress(content, 9, mtime=0), b'"%s-gzip"' % digest.encode()
 
     def get(self, request: Request) -> bytes | int:
-        """See ``Endpoint``."""
         is_packed = accepts_gzip(request.requestHeaders.getRawHeaders(b"accept-encoding", []))
         content, etag = self._compressed if is_packed else self._plain
         # The browser revalidates each file, so after an upgrade it does not mix two versions of the page.

@@ -90,7 +90,6 @@ class TimelineEndpoint(SlicedEndpoint):
     )
 
     def slices(self, query: Query) -> Iterator[bytes]:
-        """See ``SlicedEndpoint``."""
         steps = self.parts.timeline.steps(*query.range_ms(), query[_STEP])
         return timeline_json(self.parts.timeline, steps, query[_NODES])
 
@@ -108,7 +107,6 @@ class CoverageEndpoint(SlicedEndpoint):
     )
 
     def slices(self, query: Query) -> Iterator[bytes]:
-        """See ``SlicedEndpoint``."""
         return self._answer_slices(*query.range_ms())
 
     def _answer_slices(self, from_ms: int | None, to_ms: int | None) -> Iterator[bytes]:

@@ -56,7 +56,8 @@ class ClientReads:
         on_failed: Callable[[Failure], None],
     ) -> None:
         """
-        :param on_read: called when the session has received data. :param on_failed: called when a read has failed.
+        :param on_read: called when the session has received data.
+        :param on_failed: called when a read has failed.
         """
         self._session = session
         self._log = log
@@ -116,7 +117,8 @@ class ClientReads:
 class DaemonServices:
     """What all connections need from the daemon.
 
-    :ivar monotonic: a monotonic clock, in seconds. :ivar wall_ms: the wall clock, in milliseconds since the Unix epoch.
+    :ivar monotonic: a monotonic clock, in seconds.
+    :ivar wall_ms: the wall clock, in milliseconds since the Unix epoch.
     """
 
     log: ILog
@@ -137,11 +139,14 @@ class DaemonServices:
 class ConnectionOptions:
     """What a client requests when it connects.
 
-    :ivar position: continue after this position. :ivar max_lag_ms: see ``LagLimit``.
+    :ivar position: continue after this position.
+    :ivar max_lag_ms: see ``LagLimit``.
     :ivar state: how much of the state to send, without a position and after a gap.
-    :ivar max_kbps: the budget; ``None``: no budget. :ivar findings: also send findings.
+    :ivar max_kbps: the budget; ``None``: no budget.
+    :ivar findings: also send findings.
     :ivar incidents: also send incidents and the summary.
-    :ivar paused: begin as after a ``pause`` message. :ivar interval_ms: see ``HeadReader``.
+    :ivar paused: begin as after a ``pause`` message.
+    :ivar interval_ms: see ``HeadReader``.
     """
 
     encoder: IEncoder
@@ -379,19 +384,16 @@ class Dashboard:
             self._services.clients.stop_waking(self, until_update=self._session.has_updates)
 
     def leave_group(self) -> None:
-        """See ``clients.Client``."""
         self._session.leave_group()
         self._services.clients.resume_waking(self)
 
     # Called by client groups.
 
     def on_group_dissolved(self) -> None:
-        """See ``client_groups.GroupClient``."""
         self.leave_group()
         self._schedule_next_call(0)
 
     def on_send_failed(self, error: Exception) -> None:
-        """See ``client_groups.GroupClient``."""
         _logger.failure("cannot send to {peer}, closing the connection", Failure(error), peer=self._peer)
         self.abort()
 
@@ -416,27 +418,21 @@ class Dashboard:
 
     @property
     def encoding(self) -> str:
-        """See ``clients.Client``."""
         return self._session.encoding
 
     def lag_ms(self) -> int:
-        """See ``clients.Client``."""
         return self._session.lag_ms()
 
     def add_traffic_to(self, traffic: Traffic) -> None:
-        """See ``clients.Client``."""
         self._session.add_to(traffic)
 
     def stats_fields(self) -> dict[str, Any]:
-        """See ``clients.Client``."""
         return {"peer": self._peer, **self._session.stats_fields()}
 
     def wake(self) -> None:
-        """See ``clients.Client``."""
         self._send_frames()
 
     def check_liveness(self, now_s: float) -> None:
-        """See ``clients.Client``."""
         if self._is_full:
             taken = self._socket.acknowledged_bytes()
             if taken != self._acknowledged_bytes:
@@ -450,7 +446,6 @@ class Dashboard:
             self._socket.ping()
 
     def drain_and_close(self) -> Deferred[None]:
-        """See ``clients.Client``."""
         if not self._has_started:  # It has received nothing, so it can resume with its position.
             self._close(GOING_AWAY, "the daemon is shutting down")
             return self._disconnected
@@ -461,7 +456,6 @@ class Dashboard:
         return self._disconnected
 
     def abort(self) -> None:
-        """See ``clients.Client``."""
         self.on_close_sent()
         self._socket.abort()
 

@@ -139,11 +139,9 @@ class _ProtocolSocket:
         self.send = frame_writer(self._transport, _add_framing)
 
     def ping(self) -> None:
-        """See ``dashboard.Socket``."""
         self._protocol.sendPing()
 
     def set_reading(self, is_reading: bool) -> None:
-        """See ``dashboard.Socket``."""
         if is_reading != self._is_reading and not self._protocol.is_ignoring_data:
             self._is_reading = is_reading
             if is_reading:
@@ -152,7 +150,6 @@ class _ProtocolSocket:
                 self._transport.pauseProducing()
 
     def acknowledged_bytes(self) -> int | None:
-        """See ``dashboard.Socket``."""
         return acknowledged_bytes(cast(socket.socket, socket_of(self._transport)))
 
     def close(self, code: int, reason: str) -> None:
@@ -160,7 +157,6 @@ class _ProtocolSocket:
         self._protocol.sendCloseFrame(code=code, reasonUtf8=reason.encode(), isReply=False)
 
     def abort(self) -> None:
-        """See ``dashboard.Socket``."""
         self._transport.abortConnection()
 
     def pauseProducing(self) -> None:
@@ -404,13 +400,11 @@ class EventsEndpoint(ApiEndpoint):
         )
 
     def authorization_values(self, request: Request) -> list[str]:
-        """See ``Endpoint``."""
         protocols = [each.strip() for line in headers(request, "sec-websocket-protocol") for each in line.split(",")]
         brought = [f"Bearer {each.removeprefix(TOKEN_PREFIX)}" for each in protocols if each.startswith(TOKEN_PREFIX)]
         return super().authorization_values(request) or brought
 
     def get(self, request: Request) -> int:
-        """See ``Endpoint``."""
         query = self.query(request)
         max_lag_ms = query[_MAX_LAG]
         options = ConnectionOptions(
