@@ -2,7 +2,10 @@
 
 from pathlib import Path
 
+import msgspec
+
 from tests.support.certificates import Authority
+from tests.support.events.decoded import event_json
 from tests.support.grpc.scripted_peer import ScriptedPeer, store_all
 from tests.support.processes.daemon import Daemon
 from tests.support.processes.simulator import run_simulator as simulate
@@ -10,7 +13,35 @@ from tests.support.processes.vizctl import NAME, VizctlCase
 from vizd.cli import options as options_module
 from vizd.cli.options import CommonOptions, connected_nodes_over_http
 from vizd.client.publisher import Publisher
+from vizd.incident_file.writer import IncidentWriter
 from vizd.wire.vizd_pb2 import SWIM_KIND_ALIVE, SwimEvt, VizEvent
+
+
+class ReplayMessageTests(VizctlCase):
+    def setUp(self) -> None:
+        """Write a file with an event in its state, and a window with an event of a newer version."""
+        self.file = self.mktemp()
+        known = event_json("Swim.Alive", node=1)
+        newer = {"ts": 0, "node": 1, "event": {"type": "Spline", "data": {}}}
+        with Path(self.file).open("wb") as file:
+            writer = IncidentWriter(file)
+            writer.begin(
+                url="", from_ms=0, to_ms=50, at_ms=50, state_is_truncated=False, unknown=(), coverage={"nodes": []}
+            )
+            writer.add_state(msgspec.msgpack.encode(known))
+            writer.add_window(
+                msgspec.msgpack.encode({"window_start": 0, "window_end": 50, "events": [newer]}), 0, 50, 1
+            )
+            writer.end()
+
+    def test_a_missing_daemon_is_reported(self) -> None:
+        closed = self.closed_port()
+        self.assertIn(f"no daemon at {closed} accepted a stream", self.trouble("replay", self.file, "--grpc", closed))
+
+    def test_events_of_a_newer_version_are_counted(self) -> None:
+        with ScriptedPeer(store_all) as peer:
+            done = self.vizctl("replay", self.file, "--grpc", peer.target, "--speed", "max", "--force")
+        self.assertIn("were skipped: this version does not know their type or kind", done.stderr)
 
 
 class ConnectedNodesTests(VizctlCase):

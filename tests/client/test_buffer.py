@@ -44,6 +44,12 @@ class SendBufferTests(TestCase):
         batch = buffer.take(100, 1_000)
         self.assertEqual((batch.first_seq, batch.events), (2, [b"1", b"2", b"3"]))
 
+    def test_events_that_are_sent_again_stay_within_the_size_of_a_batch(self) -> None:
+        buffer = filled(*DROP_ORDER)
+        buffer.take(3, 1_000)
+        buffer.rewind(0, 1_000)
+        self.assertEqual([buffer.take(100, 2).events for _ in range(2)], [[b"0", b"1"], [b"2", b"3"]])
+
     def test_acked_events_are_not_sent_again_to_a_daemon_that_lost_its_log(self) -> None:
         buffer = filled(*DROP_ORDER)
         buffer.take(3, 1_000)

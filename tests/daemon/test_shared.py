@@ -4,16 +4,20 @@ import time
 from typing import Any
 
 from twisted.internet import reactor
+from twisted.internet.defer import ensureDeferred
 from twisted.internet.task import deferLater
 from twisted.internet.threads import deferToThread
 from twisted.trial.unittest import TestCase
 
 from tests.support.events.decoded import fsyncs, window_event
 from tests.support.folds.state_model import view_contents
+from tests.support.log_lines import logged
 from tests.support.processes.redis_server import RedisServer
 from vizd.client.publisher import Publisher as Client
 from vizd.config.options import Config
+from vizd.daemon import shared as shared_module
 from vizd.daemon.shared import SharedLog, open_shared_log
+from vizd.eventlog.redis import startup
 from vizd.eventlog.redis.scripts import KEYFRAMES
 from vizd.eventlog.window import PublisherId, PublisherMark, WindowDraft
 from vizd.service import Vizd
@@ -74,6 +78,20 @@ class LateTests(TestCase):
         )
         begins_ms = max(each.folds.coverage.oldest_ms or 0 for each in (first, late))
         self.assertLess(begins_ms, BEGAN_MS + 540_000)
+
+    async def test_it_waits_while_redis_is_too_old(self) -> None:
+        self.patch(shared_module, "RETRY_S", 0.001)
+        too_old = self.patch(startup, "MIN_VERSION", (99, 0))
+        with logged() as lines:
+            opening = ensureDeferred(self.opened())
+            while not any("trying again" in text for _, text in lines):
+                await deferLater(reactor, 0.01)
+        self.assertNoResult(opening)
+        too_old.restore()
+        await opening
+        self.assertRegex(
+            " ".join(text for _, text in lines), "can't read the log in Redis, trying again: .* is too old"
+        )
 
     async def test_without_a_keyframe_the_state_is_truncated(self) -> None:
         await self.written()

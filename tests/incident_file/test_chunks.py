@@ -18,6 +18,7 @@ from vizd.incident_file.chunks import (
     Chunk,
     Head,
     NotAnIncident,
+    _pack_prefix,
     read_chunks,
     write_chunk,
     write_file_header,
@@ -92,6 +93,17 @@ class IncidentFileTests(SynchronousTestCase):
         self.assertTrue(all(each == window(each["window_start"] // 50) for each in found))
         self.assertGreaterEqual(len(found), WINDOWS - 12)
         self.assertTrue(damage)
+
+    def test_an_invalid_head_or_length_is_reported_although_its_checksum_is_right(self) -> None:
+        for head, body_bytes, text in (
+            ([], 0, "the head of a chunk is invalid"),
+            (Head(number=4, kind="windows"), MAX_BODY_BYTES + 1, "the length of a chunk is invalid"),
+        ):
+            packed = msgspec.msgpack.encode(head)
+            chunk = _pack_prefix(packed, body_bytes, 0) + packed
+            found, damage = windows_of(FILE[: BORDERS[4]] + chunk + FILE[BORDERS[4] :])
+            self.assertEqual(len(found), WINDOWS)
+            self.assertIn(text, damage[0])
 
     def test_the_report_of_a_damaged_body_contains_the_missing_time_span(self) -> None:
         content = bytearray(FILE)

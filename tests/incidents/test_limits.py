@@ -3,6 +3,7 @@
 import json
 
 from tests.support.folds.scripted_cluster import ScriptedCluster, ScriptedTests
+from vizd.incidents import record
 from vizd.incidents.fold import Incidents
 from vizd.incidents.incident import Incident
 
@@ -57,6 +58,18 @@ class LimitTests(ScriptedTests):
             self.assertEqual(cluster.incidents.summary().shards["without_writes"], count)
             for text in (cluster.said(), cluster.one().rest, cluster.effects()[0]):
                 self.assertIn(f"{count} shards", text)
+
+    def test_problems_that_are_dropped_from_an_open_incident_are_counted(self) -> None:
+        self.patch(record, "_MAX_ENDED", 2)
+        self.cluster.kill(2)
+        self.cluster.wait(5)
+        findings = len(self.cluster.one().findings)
+        self.cluster.replace_leader(2, 1)
+        self.cluster.wait(120)
+        incident = self.cluster.one()
+        self.assertEqual(incident.title, "Node 2 died.")
+        self.assertLess(len(incident.findings), findings)
+        self.assertEqual(incident.omitted, {"steps": findings - len(incident.findings)})
 
     def test_a_node_that_is_flapping_for_hours(self) -> None:
         cluster = self.cluster

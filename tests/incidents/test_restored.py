@@ -7,6 +7,7 @@ from hypothesis import strategies as st
 from twisted.trial.unittest import SynchronousTestCase
 
 from tests.support.folds.restored import Keyframes, fold
+from tests.support.folds.scripted_cluster import ScriptedCluster
 from tests.support.folds.strategies import HASTY, LOUD, SPICES, Step, WindowWriter, spiced, steps
 from tests.support.search import examples, given
 from tests.support.sim.incidents import run
@@ -17,6 +18,7 @@ from vizd.incidents.fold import Incidents
 from vizd.incidents.grouping import Groups
 from vizd.insight.cases import Cases
 from vizd.insight.finding import FindingStore
+from vizd.insight.keyframe_v1 import incidents_codec
 from vizd.insight.thresholds import parse_thresholds
 from vizd.state import snapshots
 from vizd.verdicts.reports import Reports
@@ -120,6 +122,40 @@ class AnyLogTests(SynchronousTestCase):
         ):  # fmt: skip
             self.patch(owner, name, bound)
         self.check(spiced(WindowWriter().windows(log), spices), 60_000, seed)
+
+
+class SecondReleaseTests(SynchronousTestCase):
+    def test_an_open_incident_about_a_dead_node_continues_and_keeps_its_time_without_writes(self) -> None:
+        cluster = ScriptedCluster()
+        cluster.kill(2)
+        cluster.wait(5)
+        cluster.replace_leader(2, 1)
+        before = cluster.one()
+        [known] = cluster.incidents._groups.records.values()
+        problems = {
+            each.finding: (each.finding, each.rule, "", each.node, each.shard, each.from_ms, each.to_ms, each.position)
+            for each in known.problems
+            if each.finding
+        }
+        tables = [
+            ("records", [(before.id, (before.id, before.from_ms, None, None, problems))]),
+            ("incidents", [before]),
+        ]
+        keyframes = Keyframes(alone=True)
+        keyframes.draw(cluster.windows[-1].position, cluster.folds)
+        keyframes.make_all()
+        keyframes.all[0].parts["incidents"] = list(incidents_codec.encode_contents(tables))
+        restored, position = keyframes.restored()
+        [incident] = restored.incidents.between(None, None)
+        self.assertEqual((incident.id, incident.title, incident.open), (before.id, "Node 2 died.", True))
+        self.assertEqual(incident.impact, before.impact)
+        cluster.start(2)
+        cluster.report("Alive", [2], [1, 3])
+        cluster.wait(35)
+        for window in cluster.windows[position.seq :]:
+            fold(restored, window, KEPT_MS)
+        [incident] = restored.incidents.between(None, None)
+        self.assertEqual((incident.open, incident.steps[-1].text), (False, cluster.steps()[-1]))
 
 
 class WithoutIncidentsTests(SynchronousTestCase):

@@ -2,6 +2,7 @@
 
 from tests.support.folds.scripted_cluster import START_MS, ScriptedCluster, ScriptedTests
 from vizd.incidents import versions
+from vizd.incidents.summary import summarize_stored
 from vizd.insight.thresholds import parse_thresholds
 
 
@@ -11,6 +12,14 @@ class SummaryTests(ScriptedTests):
         cluster.wait(5)
         self.assertEqual(cluster.said(), "No node has sent data yet.")
         self.assertEqual(cluster.said(START_MS - 1), "There is no data for this time.")
+
+    def test_for_a_time_of_an_earlier_version_it_is_made_from_the_statuses_and_incidents(self) -> None:
+        cluster = self.cluster
+        summary = summarize_stored(cluster.statuses.newest(), cluster.all_incidents())
+        self.assertEqual((summary.severity, summary.title), (None, "3 of 3 nodes are up."))
+        cluster.kill(2)
+        summary = summarize_stored(cluster.statuses.newest(), cluster.all_incidents())
+        self.assertEqual((summary.severity, summary.short, summary.nodes["up"]), ("critical", "Node 2 died", 2))
 
     def test_it_counts_nodes_and_shards(self) -> None:
         self.cluster.kill(2)

@@ -1,11 +1,17 @@
 """Which member ``ForgetNode`` selects, and what its mark does to the readers of the log."""
 
+import asyncio
+
 from twisted.trial.unittest import SynchronousTestCase
 
+from tests.support.grpc.server import PATIENCE_S, ServerTests
+from vizd.client.connected_nodes import FORGET_METHOD
 from vizd.eventlog.redis.ownership import Claim, Claims, NodeOwners
 from vizd.eventlog.window import FORGOTTEN, PublisherId, PublisherMark, Window, WindowDraft
 from vizd.folds import Folds
-from vizd.ingest.forget import ClusterMember, find_member
+from vizd.ingest import forget
+from vizd.ingest.forget import ClusterMember, ForgetCalls, find_member
+from vizd.ingest.inbox import Inbox
 from vizd.ingest.registry import StreamError
 
 MEMBERS = [
@@ -44,6 +50,41 @@ class FindMemberTests(SynchronousTestCase):
             self.assertEqual(error.code, code)
             self.assertIn(part, error.details)
             self.assertLess(len(error.details), 300)
+
+
+class RequestTests(ServerTests):
+    def test_an_invalid_request_and_an_unknown_node_are_refused(self) -> None:
+        call = self.channel().unary_unary(FORGET_METHOD)
+        for request, code in ((b"\xff", "INVALID_ARGUMENT"), (b"\x0a\x012", "NOT_FOUND")):
+            self.assertEqual(call.future(request, PATIENCE_S).code().name, code)
+
+
+class NotStoredTests(SynchronousTestCase):
+    """Nothing reads the inbox."""
+
+    def setUp(self) -> None:
+        async def list_members() -> list[ClusterMember]:
+            return MEMBERS
+
+        self.inbox = Inbox()
+        self.calls = ForgetCalls(self.inbox, list_members, lambda context, name: None)
+
+    def refusal(self) -> str:
+        error = self.assertRaises(StreamError, asyncio.run, self.calls._forget("5", None))
+        self.assertEqual(error.code, "UNAVAILABLE")
+        return error.details
+
+    def test_a_request_during_the_shutdown_has_no_effect(self) -> None:
+        self.calls.is_draining = True
+        self.assertIn("shutting down", self.refusal())
+        self.assertEqual(self.inbox.event_count, 0)
+
+    def test_a_late_request_may_take_effect_and_one_to_a_full_inbox_does_not(self) -> None:
+        self.patch(forget, "STORE_TIMEOUT_S", 0)
+        self.patch(Inbox, "MAX_EVENTS", 1)
+        self.assertIn("may still take effect", self.refusal())
+        self.assertIn("try again later", self.refusal())
+        self.assertEqual(self.inbox.event_count, 1)
 
 
 class MarkTests(SynchronousTestCase):

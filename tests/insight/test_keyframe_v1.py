@@ -7,6 +7,7 @@ and node 1 was a candidate for it. Node 2 had disconnected 7 s before the keyfra
 
 from collections.abc import Iterable
 from pathlib import Path
+from typing import Any
 
 import msgspec
 from twisted.trial.unittest import SynchronousTestCase
@@ -15,6 +16,9 @@ from tests.support.events.decoded import WindowEvent, draft, elected
 from tests.support.folds.windows import mark
 from vizd.eventlog.window import Position, PublisherMark, Window, WindowDraft
 from vizd.folds import Folds
+from vizd.insight import keyframe_v1
+from vizd.state.codec import KeyframeCodec
+from vizd.verdicts.leaders import RaftEvidence
 from vizd.verdicts.status import NodeStatus, ShardStatus
 
 KEYFRAME = Path(__file__).with_name("keyframe-1.msgpack")
@@ -89,3 +93,29 @@ class OldKeyframeTests(SynchronousTestCase):
         self.assertEqual(len(fragments), 8)
         self.happen(50, marks=(mark(2, connected=True),))
         self.assertEqual(self.folds.projection.position, self.position)
+
+
+class SecondReleaseTests(SynchronousTestCase):
+    """Rows that the recorded keyframes do not have."""
+
+    def read(self, **tables: list[Any]) -> keyframe_v1.Evidence:
+        def pieces(*tags: str) -> list[bytes]:
+            return list(codec.encode_contents([(tag, tables.get(tag, [])) for tag in tags]))
+
+        codec: KeyframeCodec[Any] = KeyframeCodec(1, keyframe_v1.Content)
+        header = keyframe_v1.InsightHeader(100_000, 99_950, Position(1, 0, 100_000), 100, 99, 0, 0, set())
+        contents = list(codec.decode_pieces(pieces("swim", "swim_ms", "leaders")))
+        return keyframe_v1.read_evidence(header, contents, (), lambda: pieces("copies"))
+
+    def test_replicas_are_kept_with_the_time_at_which_they_were_seen(self) -> None:
+        shards = dict(self.read(copies=[(1, [4, 5], [9, 7]), (2, [4], [8])]).shards)
+        seen_s = {n: {node: each.seen_s for node, each in shard.group.replicas.items()} for n, shard in shards.items()}
+        self.assertEqual(seen_s, {4: {1: 90, 2: 80}, 5: {1: 70}})
+
+    def test_a_dead_node_that_never_had_a_stream_is_away_since_its_report(self) -> None:
+        [(node, member)] = self.read(swim=[(9, "Confirm")], swim_ms=[(9, 70_000)]).members
+        self.assertEqual((node, member.is_dead, member.away_ms), (9, True, 70_000))
+
+    def test_a_shard_that_never_had_a_leader_keeps_its_candidates(self) -> None:
+        [(_, shard)] = self.read(leaders=[(ShardStatus(4, "none", "no-election", 0), None, [2], [], None)]).shards
+        self.assertEqual(shard.leadership, RaftEvidence(candidates=frozenset([2])))

@@ -1,11 +1,13 @@
 """``python -m vizd.sim`` in a process of its own."""
 
+import io
 import json
 import os
 import signal
 import subprocess
 import sys
 from collections.abc import Callable
+from contextlib import redirect_stderr
 
 import grpc
 
@@ -97,6 +99,17 @@ class CommandTests(PeerTestCase):
         ended = run_simulator("--grpc", peer.target, "--nodes", "1", "--seconds", "0.3")
         self.assertEqual(ended.returncode, 1)
         self.assertIn("python -m vizd.sim: another process publishes as these nodes\n", ended.stderr)
+
+    def test_invalid_credentials_and_durations_are_reported(self) -> None:
+        for options, complaint in (
+            (["--seconds", "long"], "'long' is not a number of seconds"),
+            (["--token-file", "absent"], "argument --token-file: cannot read 'absent'"),
+            (["--tls-cert", "absent"], "--tls-cert and --tls-key need --tls-ca"),
+            (["--tls-ca", "absent"], "'absent' is not a PEM file"),
+        ):
+            with redirect_stderr(io.StringIO()) as messages:
+                self.assertRaises(SystemExit, parse_options, options, "simulate")
+            self.assertIn(complaint, messages.getvalue())
 
     def test_an_invalid_option_is_reported_in_one_line_that_names_it(self) -> None:
         for options, complaint in (

@@ -51,6 +51,11 @@ class CodecTests(SynchronousTestCase):
         self.refused([*pieces, pieces[-1]], "piece 3: it follows the last piece")
         self.refused([pieces[0][:4]], "piece 0: 4 bytes are too few for a piece")
 
+    def test_a_keyframe_has_to_begin_with_its_position(self) -> None:
+        for contents in ([], [Line("one"), Number(2)]):
+            with self.assertRaisesRegex(ValueError, "the position must be the first piece"):
+                CODEC.decode_with_place(Number, CODEC.encode_contents(contents))
+
     def test_another_version_and_other_contents_are_refused(self) -> None:
         older: KeyframeCodec[Line] = KeyframeCodec(2, Line)
         self.refused(

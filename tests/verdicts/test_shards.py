@@ -27,6 +27,14 @@ class LeaderTests(ShardTests):
         self.cluster.start(2)
         self.assertEqual(self.leader(), ("unknown", "restarted", 2))
 
+    def test_a_shard_without_a_leader_is_forgotten_if_it_has_not_occurred_for_long(self) -> None:
+        cluster = ScriptedCluster(shards=2, thresholds=Thresholds(forget_after_ms=60_000))
+        cluster.send(cluster.event("Raft.StepDown", 1, shard=0, term=1))
+        cluster.wait(50)
+        self.assertEqual(sorted(cluster.statuses.shards), [0, 1])
+        cluster.wait(130)
+        self.assertEqual(sorted(cluster.statuses.shards), [1])
+
     def test_a_shard_has_no_leader_if_there_is_evidence_for_it(self) -> None:
         cluster = self.cluster = ScriptedCluster(5)
         cluster.send(cluster.event("Raft.StepDown", 1, shard=0, term=1))

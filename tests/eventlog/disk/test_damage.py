@@ -164,6 +164,18 @@ class SingleDamageTests(DamageCase):
         self.assertEqual([gap.windows for gap in self.read(log)[0]], [3])
         now(log.close())
 
+    def test_a_row_that_disappears_from_an_open_log_is_a_gap(self) -> None:
+        log = self.open()
+        self.change("DELETE FROM blocks WHERE seq = 4")
+        self.assertEqual([gap.windows for gap in self.read(log)[0]], [3])
+        now(log.close())
+
+    def test_a_row_that_sqlite_cannot_read_is_a_gap(self) -> None:
+        log = self.open()
+        self.change("UPDATE blocks SET whole = CAST(x'ff' AS TEXT) WHERE seq = 4")
+        self.assertEqual([gap.windows for gap in self.read(log)[0]], [3])
+        now(log.close())
+
     def test_a_damaged_keyframe_is_not_used(self) -> None:
         log = self.open()
         keyframe = now(log.read_keyframe(self.head))

@@ -1,5 +1,6 @@
 """Tests of ``vizd.eventlog.disk.rows``."""
 
+import msgspec
 from hypothesis import strategies as st
 from twisted.trial.unittest import SynchronousTestCase
 
@@ -89,6 +90,10 @@ class ChecksumTests(SynchronousTestCase):
         with self.assertRaises(Damaged) as raised:
             check_and_decode(bytes(sealed), 7, "whole", bytes)
         self.assertIn("row 7, whole", str(raised.exception))
+
+    def test_data_that_cannot_be_decoded_is_damaged_although_its_checksum_is_right(self) -> None:
+        with self.assertRaisesRegex(Damaged, "row 7, head: "):
+            check_and_decode(add_checksum(b"\xc1", 7, "head"), 7, "head", msgspec.msgpack.decode)
 
     def test_data_of_another_row_or_column_is_detected(self) -> None:
         sealed = add_checksum(b"something", 7, "whole")

@@ -99,6 +99,13 @@ class StoreTests(SynchronousTestCase):
         aside = self.directory / "log.sqlite3.damaged-1"
         self.assertEqual(aside.read_bytes(), b"not a database, " * 1_000)
 
+    def test_a_database_of_another_program_or_without_its_epoch_is_renamed_and_replaced(self) -> None:
+        Store(self.directory).close()
+        for number, statement in enumerate(("PRAGMA application_id = 7", "DELETE FROM meta"), 1):
+            self.change(statement)
+            Store(self.directory).close()
+            self.assertTrue((self.directory / f"log.sqlite3.damaged-{number}").exists())
+
     def test_renamed_databases_are_not_overwritten(self) -> None:
         self.directory.mkdir()
         for number in (1, 2):

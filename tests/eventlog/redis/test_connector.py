@@ -1,14 +1,17 @@
 """Host names of Redis, and what the daemon says about a server."""
 
 import socket
+from pathlib import Path
 from typing import Any
 
+from OpenSSL import crypto
 from twisted.logger import capturedLogs, formatEvent
 
+from tests.support.certificates import Authority
 from tests.support.eventlog.redis import Logs, reactor
 from tests.support.host_names import install_hosts
 from vizd.eventlog.redis.address import parse_address
-from vizd.eventlog.redis.connection import refusal_text
+from vizd.eventlog.redis.connection import RedisError, refusal_text
 from vizd.eventlog.redis.connector import Connector
 
 
@@ -18,6 +21,17 @@ class HostNameTests(Logs):
     async def test_a_name_may_contain_an_underscore(self) -> None:
         install_hosts(self, redis_cache=[self.redis().port])
         self.assertIsNone((await self.opened("redis://redis_cache")).stall)
+
+    async def test_the_certificate_has_to_be_trusted_and_for_the_name_in_the_url(self) -> None:
+        authority = Authority(Path.cwd() / self.mktemp())
+        server = self.redis(tls=authority.signed("right", "127.0.0.1"))
+        install_hosts(self, right=[server.port], wrong=[server.port])
+        trusted = [crypto.load_certificate(crypto.FILETYPE_PEM, authority.path.read_bytes())]
+        connection = await Connector(parse_address("rediss://right"), trusted, reactor).connect()
+        await connection.close()
+        with self.assertRaisesRegex(RedisError, "not valid for 'wrong'"):
+            await Connector(parse_address("rediss://wrong"), trusted, reactor).connect()
+        self.assertIn("TLS failed", await self.connect_error("rediss://right"))
 
     async def test_the_next_address_is_used_if_a_server_accepts_connections_and_hangs(self) -> None:
         hanging = socket.create_server(("127.0.0.1", 0))

@@ -254,6 +254,14 @@ class MovingNodeTests(Logs):
         await dead.flush()
         self.assertEqual(events_of(dead), [*numbered_events(1, 1).fragments, *numbered_events(1, 1, OTHER).fragments])
 
+    async def test_a_node_whose_windows_were_trimmed_is_taken_over_too(self) -> None:
+        url, clock = self.redis().url, [1_000.0]
+        await self.opened(url)  # It claims the node, and appends nothing.
+        heir = await self.opened(url, nodes=(), monotonic=lambda: clock[0])
+        await heir.nodes.read_owners([PUBLISHER])
+        await self.listen(clock, [heir], 5.5)
+        self.assertEqual(await heir.adopt_orphans(), [PUBLISHER])
+
     async def listen(self, clock: list[float], logs: list[RedisLog], duration_s: float) -> None:
         """Let this time pass while all logs read the stream."""
         for _ in range(int(duration_s / 0.5)):

@@ -68,6 +68,7 @@ class UnreadTests(Logs):
                 for one in (log, late)
             ]
             self.assertEqual(both[0], both[1])
+            self.assertEqual({shard for each in late._heads for shard in each.everything.shards}, {None})
             self.assertEqual(bool(both[0]), wanted is not nothing)
             for at_ms in range(700_000, 1_200_000, 7_777):
                 self.assertEqual(late.position_before_ms(at_ms), log.position_before_ms(at_ms))
