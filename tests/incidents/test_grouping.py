@@ -1,6 +1,9 @@
 """Which problems become one incident, and when it begins and ends."""
 
+from dataclasses import replace
+
 from tests.support.folds.scripted_cluster import ScriptedCluster, ScriptedTests
+from vizd.eventlog.window import PublisherId
 
 
 class GroupingTests(ScriptedTests):
@@ -23,6 +26,19 @@ class GroupingTests(ScriptedTests):
             {"node-suspected", "node-dead", "node-silent", "shard-without-leader"},
         )
         self.assertEqual(self.cluster.said(), "[critical] Node 2 died. 3 shards take no writes.")
+
+    def test_a_node_that_restarts_and_disconnects_at_once_stays_in_its_incident(self) -> None:
+        cluster = self.cluster
+        self.kill(2)
+        first = cluster.one().id
+        cluster.wait(5)
+        marks = [
+            replace(cluster.mark(2, connected=each), publisher=PublisherId(2, "node-2", 99)) for each in (True, False)
+        ]
+        cluster.send(marks=marks)
+        cluster.wait(5)
+        self.assertEqual((cluster.one().id, cluster.one().open), (first, True))
+        self.assertIn("Node 2 came back with a new process.", cluster.steps())
 
     def test_problems_of_different_nodes_are_different_incidents(self) -> None:
         self.kill(2)

@@ -20,6 +20,14 @@ class DemoTests(SynchronousTestCase):
         self.assertEqual(ended.returncode, 1)
         self.assertRegex(ended.stderr, r"\Avizd: --demo: the certificate in .* has no DNS name.*\n\Z")
 
+    def test_the_simulated_nodes_disconnect_when_the_daemon_stops(self) -> None:
+        daemon = Daemon("--demo")
+        self.addCleanup(daemon.kill)
+        daemon.wait_for("5 of 5 simulated nodes are connected")
+        self.assertEqual(daemon.end(), 0)
+        self.assertEqual(sum(" disconnected after " in line for line in daemon.lines), 5)
+        self.assertEqual([line for line in daemon.lines if "Traceback" in line], [])
+
     def test_a_simulated_node_reconnects_after_the_token_file_was_replaced(self) -> None:
         tokens = Path(self.mktemp()).absolute()
         tokens.write_text(OLD)

@@ -158,3 +158,9 @@ class OtherVersionsTests(SynchronousTestCase):
         self.assertEqual(counts, [[*[1] * (known - 1), 0], [2] * known, [3] * known])
         positions = [block.position(window) for window in range(3)]
         self.assertEqual(positions, [stored[1].before, stored[2].before, before])
+
+
+class EntryTests(SynchronousTestCase):
+    def test_an_entry_of_another_format_is_refused(self) -> None:
+        with self.assertRaisesRegex(ValueError, "not a window in a format that this version can read"):
+            StoredEntry.parse(b"2 1 0 - 0 50 origin 1\n0\n")
