@@ -37,7 +37,7 @@ ALLOWED_PACKAGES = {
     "ingest": ("access", "events", "wire", "eventlog.window", "eventlog.window_builder", "util"),
     "web": ("access", "stream", "incidents", "insight", "verdicts", "state", "eventlog", "events",
             "incident_file.writer", "messages", "schema"),
-    "config": ("access", "eventlog.redis.address", "incident_file", "ingest", "insight.thresholds", "util", "web"),
+    "config": ("access", "eventlog.redis.url", "incident_file", "ingest", "insight.thresholds", "util", "web"),
     "monitoring": ("events", "messages", "eventlog", "state", "verdicts", "insight", "incidents", "stream",
                    "schema", "ingest", "web", "config", "coalescer", "util"),
     "client": ("wire", "messages", "events", "util.text_file"),

@@ -10,7 +10,7 @@ from vizd.incidents.sentences import problem_clause
 from vizd.insight.rules import RULES
 from vizd.messages import incidents
 from vizd.monitoring.metric_definitions import METRICS
-from vizd.schema import stats
+from vizd.schema import daemon_stats
 from vizd.schema.messages import schema_of
 from vizd.schema.schema import Schema
 from vizd.verdicts.phrases import Labels
@@ -103,8 +103,11 @@ def _fields(properties: Mapping[str, Schema]) -> Rows:
 
 
 def _stats() -> Rows:
-    items = {"clients": stats.CLIENT_SCHEMA, "publishers": stats.fields_schema(stats.PUBLISHER_FIELDS)}
-    properties = stats.fields_schema(stats.STATS)["properties"]
+    items = {
+        "clients": daemon_stats.CLIENT_SCHEMA,
+        "publishers": daemon_stats.fields_schema(daemon_stats.PUBLISHER_FIELDS),
+    }
+    properties = daemon_stats.fields_schema(daemon_stats.STATS)["properties"]
     return _fields(properties | {name: properties[name] | {"items": each} for name, each in items.items()})
 
 

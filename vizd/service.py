@@ -48,7 +48,7 @@ from vizd.monitoring.announcements import FindingsLogger, IncidentsLogger, Short
 from vizd.monitoring.health import DaemonStatus
 from vizd.monitoring.metrics import DaemonCollector, Exposition
 from vizd.monitoring.tally import Tally
-from vizd.stream.budget.shared import ConflatedStreams, ConflationSource
+from vizd.stream.budget.conflated_stream import ConflatedStreams, ConflationSource
 from vizd.stream.frames import FrameCache
 from vizd.stream.history import ReadSlots
 from vizd.stream.updates import ClusterUpdates
@@ -66,7 +66,7 @@ from vizd.web.websocket.dashboard import DaemonServices
 
 if TYPE_CHECKING:  # Imported only when they are used, so that a daemon without them starts sooner.
     from vizd.daemon.demo import Demo, DemoFile
-    from vizd.daemon.shared import SharedLog
+    from vizd.daemon.shared_log import SharedLog
 
 __all__ = ["CannotStart", "Vizd"]
 

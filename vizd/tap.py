@@ -25,7 +25,7 @@ from vizd.monitoring.log_output import create_observer
 
 if TYPE_CHECKING:  # ``makeService`` imports the daemon, so that ``--check`` and ``--help`` do not have to wait for it.
     from vizd.config.credentials import Credentials
-    from vizd.daemon.shared import SharedLog
+    from vizd.daemon.shared_log import SharedLog
     from vizd.service import Vizd
 
 __all__ = ["Options", "makeService"]
@@ -126,7 +126,7 @@ def makeService(options: Options, reactor: Any = None) -> IService:
     if config.redis_url is None:
         _CreatedAtStart(partial(_create_alone, config, reactor, credentials)).setServiceParent(daemon)
     else:
-        from vizd.daemon.shared import SharedLogDaemon  # Redis needs modules that other daemons do not.
+        from vizd.daemon.shared_log import SharedLogDaemon  # Redis needs modules that other daemons do not.
 
         create_daemon = partial(_create_daemon, reactor)
         SharedLogDaemon(config, reactor, credentials, create_daemon, os.environ, _exit_with_error).setServiceParent(

@@ -62,7 +62,7 @@ def _fill(url: str, minutes: int, rate: int) -> int:
     from twisted.internet import reactor as global_reactor
     from twisted.internet.defer import ensureDeferred
 
-    from vizd.daemon.shared import open_shared_log
+    from vizd.daemon.shared_log import open_shared_log
 
     reactor: Any = global_reactor
     found: list[Any] = []

@@ -12,7 +12,7 @@ from tests.support.certificates import Authority
 from tests.support.search import examples, given
 from vizd.config import options as options_module
 from vizd.config.options import OPTIONS, Config, ConfigError
-from vizd.eventlog.redis.address import RedisAddress
+from vizd.eventlog.redis.url import RedisAddress
 from vizd.insight.thresholds import Thresholds
 from vizd.tap import Options
 

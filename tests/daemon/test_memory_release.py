@@ -5,7 +5,7 @@ from twisted.trial.unittest import TestCase
 
 from tests.support.eventlog.drafts import draft
 from vizd.daemon.memory_release import SEAL_INTERVAL_S, TRIMMED_BYTES, MemoryRelease, free_memory_trimmer
-from vizd.eventlog.base import BLOCK_BYTES
+from vizd.eventlog.base_log import BLOCK_BYTES
 from vizd.eventlog.memory import MemoryLog
 
 BURST_MS = 10_000

@@ -12,7 +12,7 @@ from tests.support.eventlog.drafts import draft
 from tests.support.eventlog.small_blocks import RAFT, numbered_draft, seal_early
 from tests.support.eventlog.state_machine import LogMachine, now
 from tests.support.search import examples
-from vizd.eventlog import base
+from vizd.eventlog import base_log
 from vizd.eventlog.block import PackedEvents
 from vizd.eventlog.interfaces import ILog
 from vizd.eventlog.memory import MemoryLog
@@ -24,7 +24,7 @@ from vizd.events.facet import Facet
 
 
 class MemoryLogContractTests(LogContract, TestCase):
-    TRIMS_LATE_BY = base.BLOCK_WINDOWS_QUIET
+    TRIMS_LATE_BY = base_log.BLOCK_WINDOWS_QUIET
 
     async def make(
         self,
@@ -97,11 +97,11 @@ class MemoryLogTests(TestCase):
         for number in range(500):
             log.append(draft(50 * number, 100))
             kept = log.head.seq - log.tail.seq
-            self.assertGreaterEqual(kept, min(number + 1, base.PLAIN_MS // 50))
-        self.assertLess(kept, base.PLAIN_MS // 50 + base.BLOCK_WINDOWS)
+            self.assertGreaterEqual(kept, min(number + 1, base_log.PLAIN_MS // 50))
+        self.assertLess(kept, base_log.PLAIN_MS // 50 + base_log.BLOCK_WINDOWS)
         for number in range(500):
             log.append(draft(10**6 + 1_000 * number, 100))
-            self.assertGreaterEqual(log.head.seq - log.tail.seq, base.PLAIN_WINDOWS)
+            self.assertGreaterEqual(log.head.seq - log.tail.seq, base_log.PLAIN_WINDOWS)
 
     def test_an_hour_of_silence_needs_little_memory(self) -> None:
         log = MemoryLog("here", 3_600_000, 1 << 30)

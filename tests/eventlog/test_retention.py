@@ -1,8 +1,8 @@
-"""Tests of ``vizd.eventlog.base``."""
+"""Tests of ``vizd.eventlog.base_log``."""
 
 from twisted.trial.unittest import SynchronousTestCase
 
-from vizd.eventlog.base import Retention
+from vizd.eventlog.base_log import Retention
 
 
 class RetentionTests(SynchronousTestCase):

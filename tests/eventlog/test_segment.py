@@ -3,7 +3,7 @@
 from twisted.trial.unittest import SynchronousTestCase
 
 from tests.support.eventlog.drafts import draft
-from vizd.eventlog.base import PLAIN_SHARE, PLAIN_WINDOWS
+from vizd.eventlog.base_log import PLAIN_SHARE, PLAIN_WINDOWS
 from vizd.eventlog.block import Block
 from vizd.eventlog.keyframe import Keyframe
 from vizd.eventlog.memory import MemoryLog

@@ -64,8 +64,8 @@ class NewRuleTests(SynchronousTestCase):
         self.assertIn('add one to vizd/sim/scenarios/, with findings=("node-left",)', output)
         self.assertIn("run: python tools/generate.py", output)
 
-        tree.insert("vizd/sim/scenarios/nodes.py", SCENARIO, before="SCENARIOS: Mapping[str, Scenario] = {\n")
-        tree.insert("vizd/sim/scenarios/nodes.py", SCENARIO_ENTRY, before='    "node-crash": Scenario(\n')
+        tree.insert("vizd/sim/scenarios/node_faults.py", SCENARIO, before="SCENARIOS: Mapping[str, Scenario] = {\n")
+        tree.insert("vizd/sim/scenarios/node_faults.py", SCENARIO_ENTRY, before='    "node-crash": Scenario(\n')
         tree.run("python", "tools/generate.py")
         tree.run_tests(*tests)
         self.assertIn('"node-left": "left"', tree.read("vizd/page/text/symbols.js"))

@@ -20,7 +20,7 @@ TEST = """\
 class NewStatTests(SynchronousTestCase):
     def test_a_field_is_one_line_with_its_description(self) -> None:
         tree = CopiedTree(Path(self.mktemp()))
-        tree.insert("vizd/schema/stats.py", FIELD, before='    Statistic("version",')
+        tree.insert("vizd/schema/daemon_stats.py", FIELD, before='    Statistic("version",')
         self.assertEqual(tree.run("python", "tools/generate.py"), "docs/reference/http.md\n")
         self.assertIn("| `stored_windows` | windows stored since the log began |", tree.read("docs/reference/http.md"))
         # One of the tests compares the answer with the OpenAPI document.

@@ -8,7 +8,7 @@ from tests.support.events.decoded import draft, followed, memory_log, window_eve
 from tests.support.stream.conversation import Listener
 from vizd.messages.websocket import Pong
 from vizd.stream import groups
-from vizd.stream.budget.shared import ConflatedStreams, ConflationSource
+from vizd.stream.budget.conflated_stream import ConflatedStreams, ConflationSource
 from vizd.stream.encoding import MESSAGEPACK
 from vizd.stream.filter import Filter
 from vizd.stream.frames import FrameCache

@@ -14,7 +14,7 @@ from tests.support.stream.budget_case import heats, swims
 from tests.support.stream.conversation import Conversation, Listener, now
 from tests.support.tcp_proxy import Proxy
 from vizd.eventlog.disk.log import DiskLog
-from vizd.stream.budget.shared import ConflatedStreams, ConflationSource
+from vizd.stream.budget.conflated_stream import ConflatedStreams, ConflationSource
 from vizd.stream.encoding import JSON, MESSAGEPACK
 from vizd.stream.filter import Filter
 from vizd.stream.frames import FrameCache

@@ -6,8 +6,8 @@ from twisted.trial.unittest import SynchronousTestCase
 from tests.support.web.memory_http import Answer, Browser
 from tests.support.web.parts import some_parts
 from vizd.web.admission import Admission, Refused
+from vizd.web.endpoints.monitoring import HealthEndpoint, StatsEndpoint
 from vizd.web.endpoints.static_files import page_files
-from vizd.web.endpoints.status import HealthEndpoint, StatsEndpoint
 from vizd.web.site import Endpoint, Root, with_gzip
 
 

@@ -24,7 +24,7 @@ from tests.support.web.memory_http import Browser
 from tests.support.web.parts import some_parts
 from vizd.access.rate_limits import RateLimits
 from vizd.web.admission import Admission
-from vizd.web.endpoints.status import HealthEndpoint, StatsEndpoint
+from vizd.web.endpoints.monitoring import HealthEndpoint, StatsEndpoint
 from vizd.web.http_channel import MAX_HEADER_BYTES, REQUESTS_PER_ITERATION, SPARE_CONNECTIONS
 from vizd.web.site import Root
 from vizd.web.websocket.protocol import MAX_FRAGMENTS, MAX_FRAME_BURST

@@ -9,7 +9,7 @@ from twisted.web.server import Request
 from tests.support.web.memory_http import Browser
 from tests.support.web.parts import some_parts
 from vizd.web.admission import Admission, Refused
-from vizd.web.endpoints.status import HealthEndpoint, StatsEndpoint
+from vizd.web.endpoints.monitoring import HealthEndpoint, StatsEndpoint
 from vizd.web.http_channel import (
     HEADERS_TIMEOUT_S,
     MAX_HEADER_BYTES,

@@ -11,8 +11,8 @@ from vizd.cli.commands.events import history, tail
 from vizd.cli.commands.forget import forget
 from vizd.cli.commands.incident_files import export, replay
 from vizd.cli.commands.incidents import incidents
+from vizd.cli.commands.overview import findings, state, stats
 from vizd.cli.commands.simulate import simulate
-from vizd.cli.commands.status import findings, state, stats
 from vizd.cli.options import common_options, store_options
 from vizd.cli.output import INTERRUPTED, exit_with_error
 from vizd.cli.top.run import top

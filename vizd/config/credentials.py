@@ -42,7 +42,7 @@ class PublisherAccess:
 class Credentials:
     """The credentials of a process until it ends.
 
-    A daemon that is created anew in this process (see ``daemon.shared``) uses them again: by then the files may be
+    A daemon that is created anew in this process (see ``daemon.shared_log``) uses them again: by then the files may be
     partly changed, or the process may have lost the right to read them. Only token files are read again when they
     change.
 

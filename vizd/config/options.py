@@ -15,7 +15,7 @@ from typing import Any
 from vizd.access.forwarded import Network, parse_network
 from vizd.access.tokens import TokenFile
 from vizd.config.environment import is_service_link
-from vizd.eventlog.redis.address import RedisAddress, parse_address
+from vizd.eventlog.redis.url import RedisAddress, parse_address
 from vizd.insight.thresholds import Thresholds, parse_thresholds
 from vizd.util.text_file import to_utf8
 from vizd.web.admission import parse_host, parse_origin

@@ -6,7 +6,7 @@ from typing import Any, cast
 
 from zope.interface import implementer
 
-from vizd.eventlog.base import BaseLog
+from vizd.eventlog.base_log import BaseLog
 from vizd.eventlog.block import Block, BlockHead
 from vizd.eventlog.interfaces import ILog
 from vizd.eventlog.keyframe import Keyframe

@@ -12,7 +12,7 @@ from vizd.ingest.registry import Registry, Stream, Totals
 from vizd.ingest.service import IngestService
 from vizd.insight.fold import Insight
 from vizd.insight.rules.publisher_streams import DaemonLate
-from vizd.schema.stats import STATS, read_fields
+from vizd.schema.daemon_stats import STATS, read_fields
 from vizd.stream.groups import Traffic
 from vizd.web.admission import Admission
 from vizd.web.websocket.clients import Clients
@@ -97,7 +97,7 @@ class DaemonStatus:
         return 200, {"status": "ready"}
 
     def stats(self) -> dict[str, Any]:
-        """Return the body of ``/api/stats``. ``vizd/schema/stats.py`` declares its fields."""
+        """Return the body of ``/api/stats``. ``vizd/schema/daemon_stats.py`` declares its fields."""
         source = StatsSource(
             uptime_ms=int((self.monotonic() - self.started_s) * 1000),
             log=self.log,

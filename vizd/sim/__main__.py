@@ -28,8 +28,8 @@ from vizd.sim.cluster import MAX_NODES, MAX_RATE, MAX_SHARDS, MIN_RATE, Simulate
 from vizd.sim.model.real_nodes import default_rate
 from vizd.sim.runner import SimulationRunner, wall_ms
 from vizd.sim.scenarios import DEFAULT_SCENARIO, SCENARIOS, possible_scenarios
-from vizd.sim.scenarios.base import Scenario
 from vizd.sim.scenarios.real_nodes import TODAYS_SCENARIOS
+from vizd.sim.scenarios.scenario import Scenario
 
 __all__ = ["main"]
 

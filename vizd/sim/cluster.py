@@ -26,7 +26,7 @@ from vizd.sim.model.real_nodes import (
 from vizd.sim.model.replica import Disk
 from vizd.sim.model.shard_moves import ShardMoves
 from vizd.sim.scenarios import DEFAULT_SCENARIO, possible_scenarios
-from vizd.sim.scenarios.base import ScenarioCluster
+from vizd.sim.scenarios.scenario import ScenarioCluster
 from vizd.wire.vizd_pb2 import VizEvent
 
 __all__ = ["MAX_NODES", "MAX_RATE", "MAX_SHARDS", "MIN_RATE", "SimulatedCluster"]

@@ -9,7 +9,7 @@ from twisted.web.server import Request
 from vizd.schema.asyncapi import asyncapi_document
 from vizd.schema.openapi import Operation, openapi_document
 from vizd.schema.schema import STRING
-from vizd.web.endpoints import history, incident_file, incidents, state, status, timeline
+from vizd.web.endpoints import history, incident_file, incidents, monitoring, state, timeline
 from vizd.web.endpoints.static_files import page_files
 from vizd.web.parts import DaemonParts
 from vizd.web.responses import ApiEndpoint
@@ -55,9 +55,9 @@ class _AsyncApiEndpoint(_OpenApiEndpoint):
 
 
 ENDPOINTS: tuple[type[ApiEndpoint], ...] = (
-    status.HealthEndpoint,
-    status.ReadyEndpoint,
-    status.StatsEndpoint,
+    monitoring.HealthEndpoint,
+    monitoring.ReadyEndpoint,
+    monitoring.StatsEndpoint,
     history.HistoryEndpoint,
     state.StateEndpoint,
     state.ClusterEndpoint,
@@ -70,7 +70,7 @@ ENDPOINTS: tuple[type[ApiEndpoint], ...] = (
     incidents.CopiesEndpoint,
     _OpenApiEndpoint,
     _AsyncApiEndpoint,
-    status.MetricsEndpoint,
+    monitoring.MetricsEndpoint,
 )
 """All but the page and the WebSocket."""
 

@@ -14,14 +14,14 @@ from tests.support.eventlog.disk import Directories, opened_here
 from tests.support.eventlog.small_blocks import seal_early
 from tests.support.eventlog.state_machine import LogMachine, now
 from tests.support.search import examples
-from vizd.eventlog import base
+from vizd.eventlog import base_log
 from vizd.eventlog.disk.log import DiskLog
 from vizd.eventlog.interfaces import ILog
 from vizd.eventlog.segment import Segment
 
 
 class DiskLogContractTests(LogContract, Directories):
-    TRIMS_LATE_BY = base.BLOCK_WINDOWS_QUIET
+    TRIMS_LATE_BY = base_log.BLOCK_WINDOWS_QUIET
 
     async def make(self, **options: Any) -> ILog:
         return await self.opened(self.directory(), **options)

@@ -10,9 +10,9 @@ from twisted.logger import capturedLogs, formatEvent
 from tests.support.certificates import Authority
 from tests.support.eventlog.redis import Logs, reactor
 from tests.support.host_names import install_hosts
-from vizd.eventlog.redis.address import parse_address
 from vizd.eventlog.redis.connection import RedisError, refusal_text
 from vizd.eventlog.redis.connector import Connector
+from vizd.eventlog.redis.url import parse_address
 
 
 class HostNameTests(Logs):

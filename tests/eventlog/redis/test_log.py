@@ -4,12 +4,12 @@ from typing import Any
 
 from tests.support.eventlog.contract import LogContract
 from tests.support.eventlog.redis import Logs
-from vizd.eventlog import base
+from vizd.eventlog import base_log
 from vizd.eventlog.interfaces import ILog
 
 
 class RedisLogContractTests(LogContract, Logs):
-    TRIMS_LATE_BY = base.BLOCK_WINDOWS_QUIET
+    TRIMS_LATE_BY = base_log.BLOCK_WINDOWS_QUIET
     OVERLAPS = False
     KEEPS = False
 

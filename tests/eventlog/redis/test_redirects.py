@@ -11,10 +11,10 @@ from tests.support.paths import ROOT
 from tests.support.processes.redis_server import RedisServer, free_port, wait_for_port
 from tests.support.programs import program
 from vizd.eventlog.redis import connector as connector_module
-from vizd.eventlog.redis.address import RedisAddress, parse_address
 from vizd.eventlog.redis.connection import RedisError
 from vizd.eventlog.redis.connector import SENTINEL_RIGHTS, Connector, moved_address
 from vizd.eventlog.redis.scripts import STREAM
+from vizd.eventlog.redis.url import RedisAddress, parse_address
 
 
 def has_role(server: RedisServer, role: str) -> bool:

@@ -1,4 +1,4 @@
-"""Tests of ``vizd.stream.budget.shared``."""
+"""Tests of ``vizd.stream.budget.conflated_stream``."""
 
 import json
 from itertools import pairwise
@@ -8,8 +8,8 @@ from tests.support.eventlog.small_blocks import seal_early
 from tests.support.events.decoded import fsyncs, window_event
 from tests.support.stream.budget_case import StreamCase, batches, events_of, heats, slots_of, swims
 from tests.support.stream.conversation import Conversation
-from vizd.stream.budget import shared
-from vizd.stream.budget.shared import KEPT_FRAMES, min_batch_bytes
+from vizd.stream.budget import conflated_stream as shared
+from vizd.stream.budget.conflated_stream import KEPT_FRAMES, min_batch_bytes
 from vizd.stream.encoding import MESSAGEPACK
 from vizd.stream.filter import Filter
 from vizd.stream.frames import Frame

@@ -8,7 +8,7 @@ from tests.support.events.decoded import memory_log, window_event
 from tests.support.stream.budget_case import StreamCase, batches, events_of, heats, slots_of, swims
 from tests.support.stream.conversation import Conversation
 from vizd.eventlog.segment import Segment
-from vizd.stream.budget import cursor, shared
+from vizd.stream.budget import conflated_stream, cursor
 from vizd.stream.encoding import JSON, MESSAGEPACK
 from vizd.stream.filter import Filter
 from vizd.stream.position import position_from_text, position_to_text
@@ -395,7 +395,7 @@ class PositionTests(BudgetCursorCase):
         self.assertEqual(stream.catching_up_count, 0)
 
     def test_a_client_that_disconnects_during_the_state_leaves_no_stream(self) -> None:
-        self.patch(shared, "MIN_BATCH_BYTES", 500)
+        self.patch(conflated_stream, "MIN_BATCH_BYTES", 500)
         self.window(*heats(range(900)))
         ours, theirs = self.client(100, state=StateRequest.NEWEST), self.client(100)
         stream = self.streams.get_stream(Filter.of(), JSON, 100, self.now_ms)

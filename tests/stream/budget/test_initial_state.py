@@ -7,7 +7,7 @@ from tests.support.events.decoded import WindowEvent, window_event
 from tests.support.stream.budget_case import StreamCase, heats, swims
 from vizd.eventlog.window import Position
 from vizd.stream.budget.client_budget import ClientBudget
-from vizd.stream.budget.shared import STATE_BUDGET_SHARE
+from vizd.stream.budget.conflated_stream import STATE_BUDGET_SHARE
 from vizd.stream.budget.unsent_state import InitialState, RemainingState, UnsentState
 from vizd.stream.encoding import JSON, MESSAGEPACK
 from vizd.stream.filter import Filter

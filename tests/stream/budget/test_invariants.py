@@ -24,8 +24,8 @@ from vizd.eventlog.segment import Segment
 from vizd.events.catalogue import TYPES, EventClass
 from vizd.state.newest.keys import Keys
 from vizd.stream import snapshot
-from vizd.stream.budget import shared, unsent_state
-from vizd.stream.budget.shared import ConflatedStreams, ConflationSource
+from vizd.stream.budget import conflated_stream, unsent_state
+from vizd.stream.budget.conflated_stream import ConflatedStreams, ConflationSource
 from vizd.stream.encoding import JSON, MESSAGEPACK
 from vizd.stream.filter import Filter
 from vizd.stream.frames import Frame, FrameCache
@@ -507,6 +507,6 @@ class RandomClientTests(SynchronousTestCase):
         self.patch(snapshot, "ENTRIES_PER_STEP", 4)
         self.patch(unsent_state, "PREPARED_EVENTS", 5)
         self.patch(unsent_state, "BATCH_EVENTS", 5)
-        self.patch(shared, "KEPT_FRAMES", 3)
-        self.patch(shared, "MAX_EVENTS", 12)
+        self.patch(conflated_stream, "KEPT_FRAMES", 3)
+        self.patch(conflated_stream, "MAX_EVENTS", 12)
         run_state_machine_as_test(BudgetClients, settings=examples(15, steps=25))

@@ -4,7 +4,8 @@ from collections.abc import Callable
 from typing import Any
 
 from tests.support.eventlog.drafts import draft, mark
-from vizd.eventlog import base, pages
+from vizd.eventlog import base_log as base
+from vizd.eventlog import pages
 from vizd.eventlog.window import WindowDraft
 from vizd.events.catalogue import KINDS
 
@@ -19,7 +20,7 @@ SMALL = {
     "BLOCK_WINDOWS_QUIET": 6,
     "BLOCK_BYTES": 9_000,
 }
-"""Limits of ``vizd.eventlog.base`` for tests with a few windows."""
+"""Limits of ``vizd.eventlog.base_log`` for tests with a few windows."""
 
 
 RAFT = next(index for index, kind in enumerate(KINDS) if str(kind) == "Raft.LeaderElected")

@@ -16,9 +16,9 @@ from vizd.eventlog.disk.log import DiskLog
 from vizd.eventlog.window import Window, WindowDraft
 from vizd.folds import PART_RETENTION_MS, Folds
 from vizd.sim.scenarios import SCENARIOS
-from vizd.sim.scenarios.base import MINUTE_MS, Scenario, ScenarioCluster
 from vizd.sim.scenarios.healthy import start_healthy_activity
-from vizd.sim.scenarios.nodes import _crash
+from vizd.sim.scenarios.node_faults import _crash
+from vizd.sim.scenarios.scenario import MINUTE_MS, Scenario, ScenarioCluster
 
 __all__ = ["write_hour"]
 

@@ -1,6 +1,6 @@
 """What the findings of each rule have to be in the simulated scenario that is for it.
 
-The scenario names the rule in its ``findings``, see ``vizd.sim.scenarios.base``. A new rule needs no entry here.
+The scenario names the rule in its ``findings``, see ``vizd.sim.scenarios.scenario``. A new rule needs no entry here.
 
 The expected subject is computed from a second simulation of the same scenario without a daemon, since a simulation is
 deterministic.

@@ -1,4 +1,4 @@
-"""Tests of ``vizd.web.endpoints.status``."""
+"""Tests of ``vizd.web.endpoints.monitoring``."""
 
 import gzip
 
@@ -8,7 +8,7 @@ from twisted.trial.unittest import SynchronousTestCase
 from tests.support.web.memory_http import Answer, Browser
 from tests.support.web.parts import some_parts
 from vizd.web.admission import Admission
-from vizd.web.endpoints.status import MetricsEndpoint
+from vizd.web.endpoints.monitoring import MetricsEndpoint
 from vizd.web.site import Root, with_gzip
 
 BODY = b"# HELP a A metric.\n# TYPE a gauge\na 1.0\n" * 100

@@ -15,7 +15,7 @@ from tests.support.folds.windows import mark
 from tests.support.processes.daemon import TIMEOUT_S, hear
 from tests.support.stream.budget_case import events_of, heats, slots_of, swims
 from tests.support.web.port_case import UPGRADE, PortCase, read_frame
-from vizd.stream.budget.shared import KEPT_FRAMES
+from vizd.stream.budget.conflated_stream import KEPT_FRAMES
 from vizd.web.websocket import dashboard
 
 reactor: Any = installed_reactor

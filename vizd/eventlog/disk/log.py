@@ -24,7 +24,7 @@ from twisted.logger import Logger
 from twisted.python.failure import Failure
 from zope.interface import implementer
 
-from vizd.eventlog.base import BaseLog
+from vizd.eventlog.base_log import BaseLog
 from vizd.eventlog.block import BlockHead
 from vizd.eventlog.disk.reader import READER_THREADS, BlockCache, Reader
 from vizd.eventlog.disk.rows import Damaged, StoredKeyframe

@@ -17,7 +17,7 @@ from twisted.protocols.tls import TLSMemoryBIOProtocol
 from twisted.python.failure import Failure
 from zope.interface import implementer
 
-from vizd.eventlog.redis.address import RedisAddress
+from vizd.eventlog.redis.url import RedisAddress
 
 __all__ = ["CONNECT_TIMEOUT_S", "RedisConnection", "RedisRefusal", "RedisError", "open_connection", "refusal_text"]
 

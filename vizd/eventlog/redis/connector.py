@@ -15,9 +15,9 @@ from twisted.internet.error import ConnectError, DNSLookupError
 from twisted.internet.task import deferLater
 from twisted.logger import Logger
 
-from vizd.eventlog.redis.address import RedisAddress
 from vizd.eventlog.redis.connection import CONNECT_TIMEOUT_S, RedisConnection, RedisError, RedisRefusal, open_connection
 from vizd.eventlog.redis.scripts import LOG
+from vizd.eventlog.redis.url import RedisAddress
 from vizd.util.tcp_client import connect_to_host
 
 __all__ = ["Connector", "moved_address", "SentinelWatch"]

@@ -6,9 +6,9 @@ that describes it. This module gives them their names.
 
 from collections.abc import Mapping
 
-from vizd.sim.scenarios import engines, healthy, nodes, publishing, shards
-from vizd.sim.scenarios.base import Scenario
+from vizd.sim.scenarios import engines, healthy, node_faults, publishing, shard_faults
 from vizd.sim.scenarios.real_nodes import TODAYS_SCENARIOS
+from vizd.sim.scenarios.scenario import Scenario
 
 __all__ = ["DEFAULT_SCENARIO", "SCENARIOS", "possible_scenarios"]
 
@@ -16,8 +16,8 @@ DEFAULT_SCENARIO = "lively"
 
 SCENARIOS: Mapping[str, Scenario] = {
     **healthy.SCENARIOS,
-    **nodes.SCENARIOS,
-    **shards.SCENARIOS,
+    **node_faults.SCENARIOS,
+    **shard_faults.SCENARIOS,
     **engines.SCENARIOS,
     **publishing.SCENARIOS,
 }

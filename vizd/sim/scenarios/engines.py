@@ -3,8 +3,8 @@
 from collections.abc import Mapping
 
 from vizd.sim.model.engine import StorageEngine
-from vizd.sim.scenarios.base import MINUTE_MS, Scenario, ScenarioCluster
 from vizd.sim.scenarios.healthy import start_healthy_activity
+from vizd.sim.scenarios.scenario import MINUTE_MS, Scenario, ScenarioCluster
 
 __all__ = ["SCENARIOS"]
 

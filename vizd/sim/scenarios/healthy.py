@@ -6,7 +6,7 @@ This activity also continues in all other scenarios.
 from collections.abc import Callable, Mapping
 
 from vizd.sim.model.engine import StorageEngine
-from vizd.sim.scenarios.base import Scenario, ScenarioCluster
+from vizd.sim.scenarios.scenario import Scenario, ScenarioCluster
 
 __all__ = ["SCENARIOS", "start_healthy_activity"]
 

@@ -5,8 +5,8 @@ from functools import partial
 from typing import cast
 
 from vizd.sim.model.real_nodes import TodaysRaftGroup
-from vizd.sim.scenarios.base import MINUTE_MS, Scenario, ScenarioCluster
 from vizd.sim.scenarios.healthy import start_healthy_activity
+from vizd.sim.scenarios.scenario import MINUTE_MS, Scenario, ScenarioCluster
 
 __all__ = ["TODAYS_SCENARIOS"]
 

@@ -8,7 +8,7 @@ and has to fit beside the other frames of the last two seconds.
 import math
 
 from vizd.stream.budget.byte_budget import REMEMBERED_MS, ByteBudget
-from vizd.stream.budget.shared import STATE_BUDGET_SHARE, ConflatedStream, min_batch_bytes
+from vizd.stream.budget.conflated_stream import STATE_BUDGET_SHARE, ConflatedStream, min_batch_bytes
 
 __all__ = ["ClientBudget"]
 

@@ -17,7 +17,7 @@ from twisted.logger import Logger
 
 from vizd.eventlog.interfaces import ILog, as_stalling
 from vizd.eventlog.window import Window
-from vizd.stream.budget.shared import ConflatedStreams
+from vizd.stream.budget.conflated_stream import ConflatedStreams
 from vizd.stream.groups import ClientGroups, Traffic
 from vizd.web.admission import Refused
 

@@ -21,8 +21,8 @@ from vizd.eventlog.interfaces import ILog
 from vizd.eventlog.window import Page
 from vizd.messages.websocket import Connected
 from vizd.state.newest.view import View
+from vizd.stream.budget.conflated_stream import ConflatedStreams
 from vizd.stream.budget.cursor import BudgetCursor
-from vizd.stream.budget.shared import ConflatedStreams
 from vizd.stream.filter import Filter
 from vizd.stream.frames import Frame, FrameCache
 from vizd.stream.groups import MAX_BYTES_PER_ITERATION, Traffic

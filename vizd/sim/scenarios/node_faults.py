@@ -4,8 +4,8 @@ from collections.abc import Mapping, Sequence
 from functools import partial
 
 from vizd.sim.model.raft import RaftGroup
-from vizd.sim.scenarios.base import MINUTE_MS, Scenario, ScenarioCluster
 from vizd.sim.scenarios.healthy import start_healthy_activity
+from vizd.sim.scenarios.scenario import MINUTE_MS, Scenario, ScenarioCluster
 
 __all__ = ["SCENARIOS"]
 

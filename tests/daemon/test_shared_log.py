@@ -15,8 +15,8 @@ from tests.support.log_lines import logged
 from tests.support.processes.redis_server import RedisServer
 from vizd.client.publisher import Publisher as Client
 from vizd.config.options import Config
-from vizd.daemon import shared as shared_module
-from vizd.daemon.shared import SharedLog, open_shared_log
+from vizd.daemon import shared_log as shared_module
+from vizd.daemon.shared_log import SharedLog, open_shared_log
 from vizd.eventlog.redis import startup
 from vizd.eventlog.redis.scripts import KEYFRAMES
 from vizd.eventlog.window import PublisherId, PublisherMark, WindowDraft

@@ -2,6 +2,7 @@
 
 from twisted.web.server import Request
 
+from vizd.schema.daemon_stats import CLIENT_SCHEMA, PUBLISHER_FIELDS, STATS, fields_schema
 from vizd.schema.openapi import Operation
 from vizd.schema.schema import (
     STRING,
@@ -9,7 +10,6 @@ from vizd.schema.schema import (
     object_with,
     string_enum,
 )
-from vizd.schema.stats import CLIENT_SCHEMA, PUBLISHER_FIELDS, STATS, fields_schema
 from vizd.web.query import parse_weights
 from vizd.web.responses import ApiEndpoint
 from vizd.web.site import send_body, send_json
