@@ -5,8 +5,10 @@ stream of the running node and refuses it until that node is restarted.
 """
 
 from collections.abc import Callable, Collection, Mapping
+from typing import TypeVar
 
 import grpc
+from google.protobuf.message import Message
 
 from vizd.client.address import Token
 from vizd.client.errors import DaemonError
@@ -30,6 +32,7 @@ _POLL_S = 0.1
 _NOT_OFFERED = (grpc.StatusCode.UNIMPLEMENTED, grpc.StatusCode.PERMISSION_DENIED)
 """The answers of an earlier daemon, and of a proxy that passes on only ``Publish``."""
 _CHANNEL_OPTIONS = (("grpc.use_local_subchannel_pool", 1), ("grpc.enable_http_proxy", 0))  # As in ``Publisher``.
+_Response = TypeVar("_Response", bound=Message)
 
 
 class NotListed(Exception):
@@ -48,24 +51,18 @@ def request_connected_nodes(
     :raises DaemonError: no daemon has answered, or it has refused the call.
     :raises NotListed: see there.
     """
-    metadata = _metadata(token)
+    request, metadata = ListConnectedNodesRequest(), _metadata(token)
     with _open_channel(target, credentials) as channel:
-        call = channel.unary_unary(
-            METHOD, ListConnectedNodesRequest.SerializeToString, ListConnectedNodesResponse.FromString
-        ).future(ListConnectedNodesRequest(), TIMEOUT_S, metadata)
-        while True:
-            try:
-                return {each.node: each.node_name for each in call.result(_POLL_S).nodes}
-            except grpc.FutureTimeoutError:
-                if is_cancelled():
-                    raise DaemonError("stopped before a stream was open") from None
-            except grpc.RpcError:
-                if call.code() in _NOT_OFFERED:
-                    raise NotListed(
-                        f"the daemon at {target} does not list its nodes, so a connected one may be replaced:"
-                        " update the daemon, or give vizctl its --url"
-                    ) from None
-                raise DaemonError(f"{call.code().name}: {call.details()}") from None
+        try:
+            response = _call(channel, METHOD, request, ListConnectedNodesResponse, metadata, is_cancelled)
+        except grpc.RpcError as error:
+            if error.code() in _NOT_OFFERED:
+                raise NotListed(
+                    f"the daemon at {target} does not list its nodes, so a connected one may be replaced:"
+                    " update the daemon, or give vizctl its --url"
+                ) from None
+            raise DaemonError(f"{error.code().name}: {error.details()}") from None
+    return {each.node: each.node_name for each in response.nodes}
 
 
 def request_forget(
@@ -78,20 +75,32 @@ def request_forget(
     """
     request, metadata = ForgetNodeRequest(node=node), _metadata(token)
     with _open_channel(target, credentials) as channel:
-        call = channel.unary_unary(
-            FORGET_METHOD, ForgetNodeRequest.SerializeToString, ForgetNodeResponse.FromString
-        ).future(request, TIMEOUT_S, metadata)
-        while True:
-            try:
-                response: ForgetNodeResponse = call.result(_POLL_S)
-                return response
-            except grpc.FutureTimeoutError:
-                continue  # Ctrl-C has no effect during a wait.
-            except grpc.RpcError:
-                why = call.details()
-                if call.code() is grpc.StatusCode.UNIMPLEMENTED:
-                    why = "it has no ForgetNode: update the daemon, or let its proxy pass on this method"
-                raise DaemonError(f"{target}: {call.code().name}: {why}") from None
+        try:
+            return _call(channel, FORGET_METHOD, request, ForgetNodeResponse, metadata)
+        except grpc.RpcError as error:
+            why = error.details()
+            if error.code() is grpc.StatusCode.UNIMPLEMENTED:
+                why = "it has no ForgetNode: update the daemon, or let its proxy pass on this method"
+            raise DaemonError(f"{target}: {error.code().name}: {why}") from None
+
+
+def _call(
+    channel: grpc.Channel,
+    method: str,
+    request: Message,
+    response_type: type[_Response],
+    metadata: tuple[tuple[str, str], ...],
+    is_cancelled: Callable[[], bool] = lambda: False,
+) -> _Response:
+    """Return the answer to a request. It waits in short steps, because Ctrl-C has no effect during a wait."""
+    call = channel.unary_unary(method, type(request).SerializeToString, response_type.FromString)
+    answer = call.future(request, TIMEOUT_S, metadata)
+    while True:
+        try:
+            return answer.result(_POLL_S)
+        except grpc.FutureTimeoutError:
+            if is_cancelled():
+                raise DaemonError("stopped before a stream was open") from None
 
 
 def _metadata(token: Token | None) -> tuple[tuple[str, str], ...]:
