@@ -196,13 +196,13 @@ class Incidents:
     def keyframe(self) -> Iterator[bytes]:
         """Return the pieces of a keyframe of the current state. ``fold`` may be called before all of them are read."""
         absences = self._absences
-        place = IncidentsHeader(
+        header = IncidentsHeader(
             self.change_count, list(self._groups.records.values()), absences.count, list(absences.newest.values()),
             list(absences.handovers), self._measurements.elections, self._shown_summary, self._summaries,
             self._changed_ms,
         )  # fmt: skip
         return keyframe_pieces(
-            Stored(place, [(each, self._histories[each.id].copy()) for each in self._shown.values()])
+            Stored(header, [(each, self._histories[each.id].copy()) for each in self._shown.values()])
         )
 
     def restore(self, pieces: Iterable[bytes]) -> None:
@@ -214,19 +214,19 @@ class Incidents:
         """
         pieces = list(pieces)
         stored = read_keyframe(pieces, self._time.now_ms) if pieces else Stored(IncidentsHeader(0, []), is_old=True)
-        place, absences = stored.place, self._absences
-        self.change_count, self._changed_ms = place.changes, place.changed_ms
-        self._shown_summary, self._summaries = place.summary, place.summaries
+        header, absences = stored.header, self._absences
+        self.change_count, self._changed_ms = header.changes, header.changed_ms
+        self._shown_summary, self._summaries = header.summary, header.summaries
         self._shown = {each.id: each for each, _ in stored.incidents}
         self._ended = {each.id: each for each in self._shown.values() if not each.open}
         self._histories = {each.id: history for each, history in stored.incidents}
-        self._measurements.elections = place.elections
-        absences.count, absences.newest = place.absence_count, {each.node: each for each in place.absences}
-        absences.handovers.extend(place.handovers)
+        self._measurements.elections = header.elections
+        absences.count, absences.newest = header.absence_count, {each.node: each for each in header.absences}
+        absences.handovers.extend(header.handovers)
         listeners, self._listeners = self._listeners, []
         if stored.is_old:
-            self._restore_absences(place.records)
-        self._groups.restore(place.records)
+            self._restore_absences(header.records)
+        self._groups.restore(header.records)
         if not pieces:
             self._restore_closed_findings()
         if self._reconcile() or stored.is_old:

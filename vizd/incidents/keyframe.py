@@ -57,16 +57,16 @@ class Stored:
     :ivar is_old: it has version 1, so its records have no absences.
     """
 
-    place: IncidentsHeader
+    header: IncidentsHeader
     incidents: list[tuple[Incident, History]] = field(default_factory=list)
     is_old: bool = False
 
 
 def keyframe_pieces(stored: Stored) -> Iterator[bytes]:
-    """Return the pieces of a keyframe. The first one is made at once, because ``place`` can change, and the others when
-    they are read.
+    """Return the pieces of a keyframe. The first one is made at once, because ``header`` can change, and the others
+    when they are read.
     """
-    pieces = _codec.encode_contents(chain([stored.place], map(_Incidents, batched(stored.incidents, _ROWS))))
+    pieces = _codec.encode_contents(chain([stored.header], map(_Incidents, batched(stored.incidents, _ROWS))))
     return chain([next(pieces)], pieces)
 
 
@@ -78,10 +78,10 @@ def read_keyframe(pieces: Sequence[bytes], now_ms: int) -> Stored:
     """
     if keyframe_v1.incidents_codec.has_version(pieces):
         return _convert(list(keyframe_v1.incidents_codec.decode_pieces(pieces)), now_ms)
-    place, contents = _codec.decode_with_place(IncidentsHeader, pieces)
-    if unknown := {rule for record in place.records for rule in record.rules} - RULES_BY_NAME.keys():
+    header, contents = _codec.decode_with_header(IncidentsHeader, pieces)
+    if unknown := {rule for record in header.records for rule in record.rules} - RULES_BY_NAME.keys():
         raise ValueError(f"keyframe: this version has no rule {min(unknown)!r}")
-    return Stored(place, [row for each in contents if isinstance(each, _Incidents) for row in each.newest])
+    return Stored(header, [row for each in contents if isinstance(each, _Incidents) for row in each.newest])
 
 
 # Version 1.
@@ -135,10 +135,10 @@ def _convert(contents: Iterable[Any], now_ms: int) -> Stored:
             headline=Headline(clause, incident.from_ms, incident.to_ms, lasted_ms),
         )
         stored.incidents.append((converted, _history_of(converted)))
-        stored.place.changes = max(stored.place.changes, incident.change)
+        stored.header.changes = max(stored.header.changes, incident.change)
         if incident.open and record.problems:
             record.severity, record.quiet_ms = incident.severity, old[incident.id].closed_ms
-            stored.place.records.append(record)
+            stored.header.records.append(record)
     return stored
 
 

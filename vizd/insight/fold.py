@@ -74,8 +74,8 @@ class Insight:
             while index < len(places) and places[index] < events_before:
                 self._process_event(window, places[index], mark)
                 index += 1
-        for place in places[index:]:
-            self._process_event(window, place, None)
+        for header in places[index:]:
+            self._process_event(window, header, None)
         cluster.shards.process_facets(facets)
         cluster.shards.settle(cluster.members.settle())
         self._process_statuses(self.statuses.of_window)
@@ -127,11 +127,11 @@ class Insight:
         for rule in self._mark_rules:
             rule.process_mark(mark)
 
-    def _process_event(self, window: Window, place: int, mark: PublisherMark | None) -> None:
-        facet, members = window.facets[place], self.cluster.members
+    def _process_event(self, window: Window, header: int, mark: PublisherMark | None) -> None:
+        facet, members = window.facets[header], self.cluster.members
         event = read_event(
             facet,
-            window.fragments[place],
+            window.fragments[header],
             restated=mark is not None and mark.restated,
             is_late=mark is not None and members.is_replaced(mark.publisher),
         )

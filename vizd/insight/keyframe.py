@@ -30,7 +30,7 @@ _ROWS = 256
 """The number of rows in a piece, so that making a piece takes about 0.3 ms."""
 
 
-class _Place(msgspec.Struct, array_like=True, tag="place"):
+class _Header(msgspec.Struct, array_like=True, tag="place"):
     """The single values.
 
     :ivar findings: ``FindingStore.change_count``.
@@ -90,7 +90,7 @@ class _Memory(msgspec.Struct, array_like=True, tag="memory"):
 
 _OfRules = _Findings | _Queues | _Cases | _Memory
 """The contents that are the same in version 1."""
-_codec: KeyframeCodec[_Place | _Rows | _OfRules] = KeyframeCodec(VERSION, _Place | _Rows | _OfRules)
+_codec: KeyframeCodec[_Header | _Rows | _OfRules] = KeyframeCodec(VERSION, _Header | _Rows | _OfRules)
 _codec_v1: KeyframeCodec[Any] = KeyframeCodec(1, keyframe_v1.Content | _OfRules)
 
 
@@ -107,7 +107,7 @@ def keyframe_pieces(cluster: Cluster, store: FindingStore, rules: Sequence[Rule]
     tables["reports"], tables["ended_reports"] = members.reports.contents()
     tables["statuses_before"], tables["statuses"] = statuses.stored_statuses()
     contents: list[Iterable[Any]] = [
-        [_Place(replace(cluster.time), store.change_count, statuses.change_count, set(seen))],
+        [_Header(replace(cluster.time), store.change_count, statuses.change_count, set(seen))],
         (_Rows(_Evidence(**{name: some})) for name, rows in tables.items() for some in batched(rows, _ROWS)),
         (_Rows(_Evidence(shards=some)) for some in cluster.shards.evidence.copy_in_parts()),
         map(_Findings, batched(store.newest_versions, _ROWS)),
@@ -145,16 +145,16 @@ def restore_keyframe(
     pieces = list(pieces)
     is_old = _codec_v1.has_version(pieces)
     if is_old:
-        old_place, contents = _codec_v1.decode_with_place(keyframe_v1.InsightHeader, pieces)
+        old_header, contents = _codec_v1.decode_with_header(keyframe_v1.InsightHeader, pieces)
         old_leaders = [each for each in contents if _is_of_old_leaders(each)]
         contents = [each for each in contents if not _is_of_old_leaders(each)]
         entries = chain.from_iterable(each.subjects for each in old_leaders)
-        old = keyframe_v1.read_evidence(old_place, contents, entries, of_incidents)
-        place = _Place(old.time, old_place.changes, old.status_changes, old_place.seen)
+        old = keyframe_v1.read_evidence(old_header, contents, entries, of_incidents)
+        header = _Header(old.time, old_header.changes, old.status_changes, old_header.seen)
         rows = _Evidence(old.members, [], old.reports, old.ended_reports, [], [], old.statuses_before, old.statuses)
         shards = old.shards
     else:
-        place, contents = _codec.decode_with_place(_Place, pieces)
+        header, contents = _codec.decode_with_header(_Header, pieces)
         rows = _Evidence()
         for some in (each.rows for each in contents if isinstance(each, _Rows)):
             for name in _Evidence.__struct_fields__:
@@ -162,8 +162,8 @@ def restore_keyframe(
         shards = cluster.shards.evidence.decode_entries(rows.shards)
     restored = {rule.name: _read_rule(rule, contents) for rule in rules}
 
-    cluster.time.restore(place.time)
-    cluster.statuses.restore(place.statuses, rows.statuses_before, rows.statuses)
+    cluster.time.restore(header.time)
+    cluster.statuses.restore(header.statuses, rows.statuses_before, rows.statuses)
     cluster.members.reports.restore(rows.reports, rows.ended_reports)
     cluster.members.restore(rows.members, rows.former)
     cluster.shards.restore(shards, rows.disks)
@@ -171,13 +171,13 @@ def restore_keyframe(
         cluster.members.reconsider()
         cluster.shards.reconsider()
     findings = chain.from_iterable(each.newest for each in contents if isinstance(each, _Findings))
-    store.restore(place.findings, (each for each in findings if each.rule in restored))
+    store.restore(header.findings, (each for each in findings if each.rule in restored))
     for rule in rules:
         of_rule = restored[rule.name]
         rule.cases.restore(of_rule.cases, of_rule.open_keys, of_rule.waiting_keys)
         for name, subjects in of_rule.memory.items():
             rule.subjects_by_name[name].update(subjects)
-    return place.seen, is_old
+    return header.seen, is_old
 
 
 def _is_of_old_leaders(content: object) -> bool:

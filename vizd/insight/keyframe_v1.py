@@ -139,7 +139,7 @@ class Evidence:
 
 
 def read_evidence(
-    place: InsightHeader,
+    header: InsightHeader,
     contents: Sequence[Any],
     first_leaders: Iterable[Raw],
     of_incidents: Callable[[], Iterable[bytes]],
@@ -150,18 +150,18 @@ def read_evidence(
     :param of_incidents: returns the pieces of the incidents. If they can't be read, replicas and reports are missing.
     :raises ValueError: the content can't be read.
     """
-    evidence = Evidence(LogTime(place.now_ms, place.start_ms, place.position, place.second, place.second_before))
+    evidence = Evidence(LogTime(header.now_ms, header.start_ms, header.position, header.second, header.second_before))
     for each in contents:
         if isinstance(each, _Statuses):
             evidence.status_changes += each.changes
             evidence.statuses_before += map(_converted_status, each.before)
             evidence.statuses += map(_converted_status, each.log)
-    members = _read_members(contents, place.now_ms)
+    members = _read_members(contents, header.now_ms)
     leaders: list[_Leader] = list(rows_of(contents, "leaders", _Leader))
     for entry in first_leaders:
         number, first = msgspec.msgpack.decode(entry, type=tuple[int, _FirstLeader])
-        leaders.append(first.converted(number, place.now_ms))
-    shards = {each.status.shard: Shard(place.second, leadership=_leadership(each, members)) for each in leaders}
+        leaders.append(first.converted(number, header.now_ms))
+    shards = {each.status.shard: Shard(header.second, leadership=_leadership(each, members)) for each in leaders}
     try:
         more = list(incidents_codec.decode_pieces(of_incidents()))
         evidence.reports = list(rows_of(more, "reports", Report))
@@ -171,8 +171,8 @@ def read_evidence(
         copies = []
     for node, numbers, slots in copies:
         for number, slot in zip(numbers, slots, strict=False):
-            group: Group = shards.setdefault(number, Shard(place.second)).group
-            group.add_replica(node, place.second)
+            group: Group = shards.setdefault(number, Shard(header.second)).group
+            group.add_replica(node, header.second)
             if node in group.replicas:
                 group.replicas[node] = ReplicaEvidence(slot * _SLOT_S, slot * _SLOT_S)
     evidence.reports = [each for each in evidence.reports if each.node in members and each.reporter in members]

@@ -72,13 +72,13 @@ class KeyframeCodec(Generic[T]):
         if not has_ended:
             raise ValueError(f"keyframe: the last piece is missing after {index + 1} pieces")
 
-    def decode_with_place(self, place: type[P], pieces: Iterable[bytes]) -> tuple[P, list[T]]:
-        """Return the first content, which has the type ``place``, and all others.
+    def decode_with_header(self, header: type[P], pieces: Iterable[bytes]) -> tuple[P, list[T]]:
+        """Return the first content, which has the type ``header``, and all others.
 
         :raises ValueError: as ``decode_pieces``; or the first content has another type.
         """
         contents = list(self.decode_pieces(pieces))
-        if not contents or not isinstance(contents[0], place):
+        if not contents or not isinstance(contents[0], header):
             raise ValueError("keyframe: the position must be the first piece")
         return contents[0], contents[1:]
 

@@ -261,7 +261,7 @@ _TRIM_EVERY_MS = 10_000
 """Trimming iterates over all nodes, so it is done rarely. Until then, answers leave out what is too old."""
 
 
-class _Place(msgspec.Struct, array_like=True, tag="place"):
+class _Header(msgspec.Struct, array_like=True, tag="place"):
     """The attributes of ``Coverage`` in a keyframe."""
 
     newest_ms: int | None
@@ -276,7 +276,7 @@ class _Nodes(msgspec.Struct, array_like=True, tag="nodes"):
     nodes: Entries
 
 
-_codec: KeyframeCodec[_Place | _Nodes] = KeyframeCodec(1, _Place | _Nodes)
+_codec: KeyframeCodec[_Header | _Nodes] = KeyframeCodec(1, _Header | _Nodes)
 
 
 class Coverage:
@@ -396,22 +396,22 @@ class Coverage:
 
     def keyframe(self) -> Iterator[bytes]:
         """Yield the pieces of a keyframe with the current content. Windows can be folded in between."""
-        place = _Place(self.newest_ms, self.oldest_ms, self._trimmed_ms, self._left_out_ms)
-        return _codec.encode_contents(chain([place], map(_Nodes, self._nodes.copy_in_parts())))
+        header = _Header(self.newest_ms, self.oldest_ms, self._trimmed_ms, self._left_out_ms)
+        return _codec.encode_contents(chain([header], map(_Nodes, self._nodes.copy_in_parts())))
 
     def restore(self, pieces: Iterable[bytes]) -> None:
         """Restore the content from a keyframe, before the first window is folded.
 
         :raises ValueError: the keyframe is invalid; then nothing changes.
         """
-        place, nodes = _Place(None, None, 0, None), list[tuple[int, NodeCoverage]]()
+        header, nodes = _Header(None, None, 0, None), list[tuple[int, NodeCoverage]]()
         for content in list(_codec.decode_pieces(pieces)):
-            if isinstance(content, _Place):
-                place = content
+            if isinstance(content, _Header):
+                header = content
             else:
                 nodes += self._nodes.decode_entries(content.nodes)
-        self.newest_ms, self.oldest_ms = place.newest_ms, place.oldest_ms
-        self._trimmed_ms, self._left_out_ms = place.trimmed_ms, place.left_out_ms
+        self.newest_ms, self.oldest_ms = header.newest_ms, header.oldest_ms
+        self._trimmed_ms, self._left_out_ms = header.trimmed_ms, header.left_out_ms
         self._nodes.update(nodes)
 
     # Answers.

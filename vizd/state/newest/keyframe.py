@@ -27,7 +27,7 @@ PIECE_ROWS = 256
 """Rows per piece. Making a piece takes 0.1 ms, and restoring it 0.5 ms."""
 
 
-class _Place(msgspec.Struct, array_like=True, tag="place"):
+class _Header(msgspec.Struct, array_like=True, tag="place"):
     """The position of a view, and its other attributes that are not lists. See ``View``."""
 
     seq: int
@@ -73,7 +73,7 @@ class _Leads(msgspec.Struct, array_like=True, tag="leads"):
     leads: list[tuple[bytes, ShardTerm]]
 
 
-_Content = _Place | _Nodes | _Entries | _Leads
+_Content = _Header | _Nodes | _Entries | _Leads
 _codec: KeyframeCodec[_Content] = KeyframeCodec(VERSION, _Content)
 
 
@@ -83,11 +83,11 @@ def encode_view(view: View) -> Iterator[bytes]:
 
 
 def _contents(view: View) -> Iterator[_Content]:
-    place = view.position
-    yield _Place(
-        place.seq,
-        place.total_events,
-        place.end_ms,
+    header = view.position
+    yield _Header(
+        header.seq,
+        header.total_events,
+        header.end_ms,
         view.latest_ms,
         view.is_permanently_truncated,
         view.newest_missing_gauge_ms,
@@ -122,10 +122,10 @@ def restore_projection(projection: Projection, pieces: Iterable[bytes]) -> Itera
     facets = Facets()
     has_room = True
     for index, content in enumerate(_codec.decode_pieces(pieces)):
-        if isinstance(content, _Place) != (index == 0):
+        if isinstance(content, _Header) != (index == 0):
             raise ValueError(f"keyframe, piece {index}: the position must be the first piece, and no other")
         match content:
-            case _Place():
+            case _Header():
                 position = Position(content.seq, content.total_events, content.end_ms)
                 projection.restore_position(position, content.latest_ms, content.lost_forever, content.lost_ms)
             case _Nodes():

@@ -227,7 +227,7 @@ class Timeline:
     def keyframe(self, *, whole: bool = False) -> dict[str, Iterator[bytes]]:
         """Return the pieces of a keyframe with the current content, by part: see ``timeline_keyframe.encode_parts``."""
         self.flush()
-        place = TimelineHeader(
+        header = TimelineHeader(
             self._oldest_ms,
             self._newest_ms,
             self._second,
@@ -236,7 +236,7 @@ class Timeline:
             list(self._nodes_to_compact),
             self._counts.extent(),
         )
-        return encode_parts(place, self._counts, list(self._nodes.values()), whole=whole)
+        return encode_parts(header, self._counts, list(self._nodes.values()), whole=whole)
 
     def restore(self, pieces: Iterable[bytes]) -> None:
         """Restore the part ``timeline`` of a keyframe, before the first window is folded.
@@ -245,11 +245,11 @@ class Timeline:
 
         :raises ValueError: the part is invalid; then nothing changes.
         """
-        place, subjects = decode_timeline(pieces)
-        self._oldest_ms, self._newest_ms, self._second = place.oldest_ms, place.newest_ms, place.second
-        self._indexes, self._left_out_s = place.indexes, place.left_out_s
-        self._nodes_to_compact.extend(place.tended)
-        self._counts.restore_extent(place.counts, place.second or 0)
+        header, subjects = decode_timeline(pieces)
+        self._oldest_ms, self._newest_ms, self._second = header.oldest_ms, header.newest_ms, header.second
+        self._indexes, self._left_out_s = header.indexes, header.left_out_s
+        self._nodes_to_compact.extend(header.tended)
+        self._counts.restore_extent(header.counts, header.second or 0)
         self._nodes = {each.node: each for each in subjects}
         self._by_index = {each.index: each for each in subjects}
 

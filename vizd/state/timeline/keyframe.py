@@ -134,7 +134,7 @@ def decode_timeline(pieces: Iterable[bytes]) -> tuple[TimelineHeader, list[Timel
 
     :raises ValueError: the part is invalid.
     """
-    header, contents = _codec.decode_with_place(TimelineHeader, pieces)
+    header, contents = _codec.decode_with_header(TimelineHeader, pieces)
     subjects = []
     for content in contents:
         for row in content.rows if isinstance(content, _Subjects) else ():
