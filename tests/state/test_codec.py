@@ -54,7 +54,7 @@ class CodecTests(SynchronousTestCase):
     def test_a_keyframe_has_to_begin_with_its_position(self) -> None:
         for contents in ([], [Line("one"), Number(2)]):
             with self.assertRaisesRegex(ValueError, "the position must be the first piece"):
-                CODEC.decode_with_place(Number, CODEC.encode_contents(contents))
+                CODEC.decode_with_header(Number, CODEC.encode_contents(contents))
 
     def test_another_version_and_other_contents_are_refused(self) -> None:
         older: KeyframeCodec[Line] = KeyframeCodec(2, Line)
