@@ -73,7 +73,7 @@ class FilesTests(SynchronousTestCase):
         ):  # fmt: skip
             answer = self.browser.get(path)
             self.assertEqual((answer.status, answer.json["error"]["code"]), (404, "not_found"), path)
-            self.assertIn(" see /, ", answer.json["error"]["message"])
+            self.assertRegex(answer.json["error"]["message"], " see /$")
 
     def test_a_file_of_an_unknown_type_is_not_part_of_the_page(self) -> None:
         self.write("main.js~", b"")
