@@ -9,6 +9,8 @@ from twisted.trial.unittest import SynchronousTestCase
 
 from tests.support.events.strategies import Sent, good
 from tests.support.search import given
+from tools.samples import sample
+from vizd.events.catalogue import KINDS
 from vizd.events.decode import Decoder
 from vizd.events.facet import Facets
 from vizd.events.from_json import event_from_json
@@ -64,6 +66,11 @@ class ParseTests(SynchronousTestCase):
         ):
             with self.assertRaisesRegex(ValueError, place):
                 event_from_json(wrong)
+
+    def test_a_number_is_not_a_boolean(self) -> None:
+        [kind] = (each for each in KINDS if each.name == "WritePressureUpdate")
+        with self.assertRaisesRegex(ValueError, "high"):
+            event_from_json(changed(sample(kind), 1, "event", "data", "kind", "high"))
 
     @given(good(), st.data())
     def test_an_invalid_event_raises_only_value_error(self, sent: Sent, data: st.DataObject) -> None:

@@ -5,7 +5,7 @@ from twisted.trial.unittest import SynchronousTestCase
 
 from tests.support.search import given
 from vizd.access.forwarded import parse_network
-from vizd.web.admission import Admission, Refused, parse_host, parse_origin
+from vizd.web.admission import Admission, Refused, is_loopback, parse_host, parse_origin
 
 PEER = "10.9.9.9"
 
@@ -179,3 +179,9 @@ class ParseTests(SynchronousTestCase):
             with self.assertRaises(ValueError) as raised:
                 parse(text)
             self.assertIn(repr(text)[1:-1].rpartition("//")[2], str(raised.exception))
+
+
+class LoopbackTests(SynchronousTestCase):
+    def test_a_missing_or_invalid_host_is_not_loopback(self) -> None:
+        hosts = ("localhost:9090", "vizd.example", None, "[::1")
+        self.assertEqual([is_loopback(each) for each in hosts], [True, False, False, False])

@@ -2,9 +2,13 @@
 
 from collections import Counter
 
+from twisted.internet.task import Clock
 from twisted.trial.unittest import SynchronousTestCase
 
+from tests.support.web.memory_http import LOCAL, Transport
+from vizd.web.admission import Admission
 from vizd.web.http_channel import Connections
+from vizd.web.site import Root, make_site
 
 
 class _Connection:
@@ -56,3 +60,15 @@ class ConnectionsTests(SynchronousTestCase):
         self.connections.mark_waiting(self.all[0])
         self.connections.remove_connection(self.all[0])
         self.assertEqual(len(self.connections), 3)
+
+
+class FullSiteTests(SynchronousTestCase):
+    def test_a_connection_that_can_replace_no_other_gets_503_and_its_request_is_ignored(self) -> None:
+        site = make_site(Root(Admission()), Clock(), max_connections=lambda: 0)
+        channel, transport = site.buildProtocol(LOCAL), Transport(hostAddress=LOCAL)
+        transport.protocol = channel
+        channel.makeConnection(transport)
+        refusal = transport.value()
+        self.assertTrue(refusal.startswith(b"HTTP/1.1 503 Service Unavailable\r\nRetry-After: 5\r\n"), refusal)
+        channel.dataReceived(b"GET / HTTP/1.1\r\nHost: localhost\r\n\r\n")
+        self.assertEqual(transport.value(), refusal)

@@ -13,7 +13,6 @@ They are encoded in base64 with the URL-safe alphabet: 48 or 56 characters, of t
 """
 
 import base64
-import binascii
 import re
 import struct
 import zlib
@@ -91,10 +90,7 @@ def _parse_text(text: str) -> tuple[bytes, bool]:
     """Return the packed fields, and whether the state was still to be sent."""
     if not _TEXT.fullmatch(text):
         raise ValueError("malformed: use one that this daemon has sent")
-    try:
-        packed = base64.b64decode(text, altchars=b"-_", validate=True)
-    except binascii.Error as why:
-        raise ValueError(f"malformed: {why}") from None
+    packed = base64.b64decode(text, altchars=b"-_")
     fields = packed[: -_CHECK.size]
     (check,) = _CHECK.unpack(packed[-_CHECK.size :])
     if check not in (zlib.crc32(fields), zlib.crc32(fields, _BEFORE_STATE)):

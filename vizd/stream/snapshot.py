@@ -227,9 +227,6 @@ class Snapshot:
         self._batches = 0
         self.ended = False
 
-    def __repr__(self) -> str:
-        return f"<Snapshot at {self._position.seq}>"
-
     def next_request(self) -> ViewRequest | ScanStep | None:
         """Return what is needed to continue; ``None``: nothing."""
         if self.ended or self._is_due:
