@@ -171,6 +171,8 @@ class DownTests(SharedCase):
         node = self.publisher(one)
         node.send(numbered(0, 10))
         node.wait_stored()
+        # An ack does not wait until other daemons have read the events.
+        two.wait_for_stats(lambda stats: stats["total_events_received"] == 10)
         mine, others = self.watch(one), self.watch(two)
         self.server.kill()
         node.send(numbered(10, 10))
