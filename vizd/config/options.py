@@ -11,6 +11,7 @@ from collections.abc import Callable, Mapping
 from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import Any
+from urllib.parse import urlsplit
 
 from vizd.access.forwarded import Network, parse_network
 from vizd.access.tokens import TokenFile
@@ -27,6 +28,7 @@ _MAX_THRESHOLDS_BYTES = 65_536
 """Ten times the size of a file with all thresholds of all rules."""
 _WHOLE_NUMBER = re.compile(r"(\d{1,9})(\.0*)?", re.ASCII)
 """With a fraction of zero, because templates write numbers in this form."""
+_PUBLIC_URL = re.compile(r"https?://[\w.:\[\]-]{1,260}(/[\w.~%/-]{0,200})?", re.ASCII)
 
 
 class ConfigError(ValueError):
@@ -87,6 +89,23 @@ def _choice_parser(*words: str, **synonyms: str) -> Callable[[str], str]:
         return word
 
     return parse
+
+
+def _parse_cluster_name(text: str) -> str:
+    if not (0 < len(text) <= 64 and text.isprintable()):
+        raise ValueError("use 1 to 64 printable characters, such as prod-eu")
+    return text
+
+
+def _parse_public_url(text: str) -> str:
+    """Return the URL without a slash at its end."""
+    try:
+        is_valid = _PUBLIC_URL.fullmatch(text) and urlsplit(text).hostname and urlsplit(text).port != 0
+    except ValueError:
+        is_valid = False
+    if not is_valid:
+        raise ValueError("use http(s)://host[:port][/path], without a password or a query")
+    return text.rstrip("/")
 
 
 def _file_parser(check: Callable[[Path], object]) -> Callable[[str], Path]:
@@ -212,6 +231,9 @@ OPTIONS = (
            "hours after which a node that is away is no longer a member of the cluster"),
     Option("incident-end-s", "30", _number_parser(1, 3600),
            "seconds after which an incident ends if none of its findings opens again"),
+    Option("cluster-name", None, _parse_cluster_name, "name of the cluster in notifications and reports"),
+    Option("public-url", None, _parse_public_url,
+           "URL at which people open the page of this daemon, for links in notifications", is_secret=True),
 )  # fmt: skip
 
 
@@ -245,6 +267,8 @@ class Config:
     replication_factor: int | None
     forget_after_hours: int
     incident_end_s: int
+    cluster_name: str | None
+    public_url: str | None
     demo_file: Path | None
     demo: bool = False
 
