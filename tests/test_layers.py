@@ -79,8 +79,8 @@ ALLOWED_DEPENDENCIES = {
 PURE = ("events", "messages", "eventlog", "state", "verdicts", "insight", "incidents", "stream", "schema")
 FORBIDDEN_IN_PURE = {"asyncio", "datetime", "selectors", "socket", "sqlite3", "subprocess", "threading", "time"}
 """Modules of the standard library. Clocks, threads and sockets are passed to pure packages as arguments."""
-EXCEPTIONS = {"vizd.eventlog.zstd": {"threading"}}
-"""The module starts no thread, but several threads use it."""
+EXCEPTIONS = {"vizd.eventlog.zstd": {"threading"}, "vizd.incidents.report": {"datetime"}}
+"""The first module starts no thread, but several threads use it. The second one only formats times."""
 NOT_LOADED_WITH_PURE = ("autobahn", "grpc", "sqlite3", "twisted", "txaio", "vizd.client", "vizd.ingest", "vizd.web")
 
 WITH_OWN_SUPPORT = ("tests.bench", "tests.docs", "tests.recipes", "tests.released")

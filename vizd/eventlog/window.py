@@ -83,6 +83,7 @@ class PublisherMark:
     :ivar given_up: the total number of events that this process dropped before they had a seq.
     :ivar end: if ``connected`` is ``False``: ``CLOSED``, ``SILENT``, ``INTERRUPTED`` or ``FORGOTTEN``. Empty in marks
         that earlier versions stored.
+    :ivar version: ``Hello.node_version``, in the first mark of a stream; else ``None``.
     """
 
     publisher: PublisherId
@@ -98,6 +99,7 @@ class PublisherMark:
     refused: bool = False
     given_up: int = 0
     end: str = ""
+    version: str | None = None
 
     @property
     def is_of_stream(self) -> bool:

@@ -14,6 +14,7 @@ from vizd.incidents.grouping import Groups
 from vizd.incidents.incident import Incident, Summary
 from vizd.incidents.keyframe import IncidentsHeader, Stored, keyframe_pieces, read_keyframe
 from vizd.incidents.measurements import Measurements, larger_changes
+from vizd.incidents.observation import Observer
 from vizd.incidents.record import ABSENCE_RULES, WRITES_RULES, Problem, Record, worst
 from vizd.incidents.summary import early_problems, summarize, summarize_stored
 from vizd.incidents.versions import History
@@ -55,6 +56,7 @@ class Incidents:
         self._absences = Absences(self._cluster)
         self._groups = Groups(self._cluster, self._absences, closes_after_ms)
         self._measurements = Measurements(self._cluster)
+        self._observer = Observer(insight)
         self._shown: dict[str, Incident] = {}
         """The versions that listeners have received, by id, in the order of ``change``."""
         self._ended: dict[str, Incident] = {}
@@ -74,6 +76,9 @@ class Incidents:
     def fold(self, window: Window) -> None:
         """Process the next window of the log."""
         cluster, time = self._cluster, self._time
+        self._observer.fold(window)
+        if time.is_new_second:
+            self._observer.drop_old(min((each.from_ms for each in self._groups.records.values()), default=time.now_ms))
         changes = [(rule, change) for rule in self._insight.rules for change in rule.cases.of_window]
         has_changed = bool(changes or cluster.statuses.of_window or cluster.members.have_changed)
         if not (has_changed or time.is_new_second):
@@ -144,7 +149,10 @@ class Incidents:
     def _end(self, record: Record, now_ms: int) -> None:
         self._groups.remove_record(record)
         self._described.pop(record.id, None)
-        self._show(describe(record, self._cluster, 0, is_open=False), now_ms)
+        self._show(self._with_observation(describe(record, self._cluster, 0, is_open=False)), now_ms)
+
+    def _with_observation(self, incident: Incident) -> Incident:
+        return replace(incident, observation=self._observer.observation(incident.from_ms, incident.to_ms))
 
     def _measure(self, record: Record) -> None:
         now_ms = self._time.now_ms
@@ -199,7 +207,7 @@ class Incidents:
         header = IncidentsHeader(
             self.change_count, list(self._groups.records.values()), absences.count, list(absences.newest.values()),
             list(absences.handovers), self._measurements.elections, self._shown_summary, self._summaries,
-            self._changed_ms,
+            self._changed_ms, self._observer.state,
         )  # fmt: skip
         return keyframe_pieces(
             Stored(header, [(each, self._histories[each.id].copy()) for each in self._shown.values()])
@@ -220,7 +228,7 @@ class Incidents:
         self._shown = {each.id: each for each, _ in stored.incidents}
         self._ended = {each.id: each for each in self._shown.values() if not each.open}
         self._histories = {each.id: history for each, history in stored.incidents}
-        self._measurements.elections = header.elections
+        self._measurements.elections, self._observer.state = header.elections, header.observed
         absences.count, absences.newest = header.absence_count, {each.node: each for each in header.absences}
         absences.handovers.extend(header.handovers)
         listeners, self._listeners = self._listeners, []
@@ -303,7 +311,9 @@ class Incidents:
     def get(self, incident_id: str) -> Incident | None:
         """Return an incident as it is now, also if it has become a part of another one; or ``None``."""
         record = self._groups.records.get(incident_id)
-        return self._describe(record).as_of(self._time.now_ms) if record else self._shown.get(incident_id)
+        if record is None:
+            return self._shown.get(incident_id)
+        return self._with_observation(self._describe(record).as_of(self._time.now_ms))
 
     def open_incidents(self) -> list[Incident]:
         """Return the open incidents: the worst first, and the newest first within a severity."""

@@ -13,7 +13,19 @@ from vizd.messages import incidents as declared
 from vizd.messages.fields import sent_fields
 from vizd.verdicts.phrases import duration_text
 
-__all__ = ["AGE", "Change", "Effect", "Headline", "Impact", "Incident", "Step", "Summary"]
+__all__ = [
+    "AGE",
+    "Change",
+    "Effect",
+    "Headline",
+    "Impact",
+    "Incident",
+    "NodeVersion",
+    "Observation",
+    "Step",
+    "Summary",
+    "Unseen",
+]
 
 AGE = "{age}"
 """Stands for a duration in ``Summary.also``. No label of a node contains a brace."""
@@ -88,12 +100,47 @@ class Headline:
 
 
 @dataclass(frozen=True, slots=True)
+class NodeVersion:
+    """The versions that some nodes ran during an incident, in order. An empty one was not reported."""
+
+    nodes: str
+    versions: tuple[str, ...]
+
+
+@dataclass(frozen=True, slots=True)
+class Unseen:
+    """A time in which events are missing, and why. :ivar to_ms: ``None`` while it lasts."""
+
+    from_ms: int
+    to_ms: int | None
+    text: str
+
+
+@dataclass(frozen=True, slots=True)
+class Observation:
+    """What the report says about the daemon's view of an incident. Clients do not receive it.
+
+    :ivar is_truncated: there were more versions or times than the lists have.
+    :ivar log_began_ms: when the log began, if that was just before the incident.
+    :ivar is_interrupted: the log was lost before the incident ended, and its ``to_ms`` is when it was last saved.
+    """
+
+    versions: tuple[NodeVersion, ...] = ()
+    unseen: tuple[Unseen, ...] = ()
+    is_truncated: bool = False
+    rules_without_data: tuple[str, ...] = ()
+    log_began_ms: int | None = None
+    is_interrupted: bool = False
+
+
+@dataclass(frozen=True, slots=True)
 class Incident:
     """One version of an incident. A later version has the same ``id`` and a higher ``change``.
 
     Its sentences do not depend on when they are read.
 
     :ivar change: the number of the change that made this version. It increases over all incidents.
+    :ivar observation: ``None`` while it is open, except from ``Incidents.get``; and if an earlier version ended it.
     """
 
     id: str
@@ -116,6 +163,7 @@ class Incident:
     change: int = 0
     impact: Impact = Impact()
     headline: Headline = Headline()
+    observation: Observation | None = None
 
     def overlaps(self, from_ms: int | None, to_ms: int | None) -> bool:
         """Return whether the incident overlaps a time range; ``None``: the range is open at this end."""

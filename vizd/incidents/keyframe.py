@@ -10,6 +10,7 @@ import msgspec
 from vizd.eventlog.window import Position
 from vizd.incidents.absences import Absence, Handover
 from vizd.incidents.incident import Headline, Impact, Incident, Summary
+from vizd.incidents.observation import Observed
 from vizd.incidents.record import RULES_BY_NAME, Problem, Record
 from vizd.incidents.versions import History
 from vizd.insight import keyframe_v1
@@ -18,7 +19,7 @@ from vizd.state.codec import KeyframeCodec, batched
 __all__ = ["VERSION", "IncidentsHeader", "Stored", "keyframe_pieces", "read_keyframe"]
 
 VERSION = 2
-"""Must be increased with each change of the format."""
+"""Must be increased with each change of the format, except for a new last field with a default."""
 _ROWS = 16
 """The number of incidents in a piece, so that making a piece takes about 0.3 ms."""
 
@@ -39,6 +40,7 @@ class IncidentsHeader(msgspec.Struct, array_like=True, tag="place"):
     summary: Summary | None = None
     summaries: History = msgspec.field(default_factory=History)
     changed_ms: int | None = None
+    observed: Observed = msgspec.field(default_factory=Observed)
 
 
 class _Incidents(msgspec.Struct, array_like=True, tag="incidents"):

@@ -10,6 +10,7 @@ again repeatedly, and an attacker as often as the network allows.
 import asyncio
 import contextlib
 from collections.abc import Awaitable, Callable, Iterable, Sequence
+from dataclasses import replace
 from typing import Any
 
 import grpc
@@ -63,6 +64,8 @@ class RefusedPublishers:
 
 MAX_MESSAGE_EVENTS = 10_000
 HELLO_TIMEOUT_S = 10.0
+MAX_VERSION = 64
+"""The characters of ``Hello.node_version`` that are stored: enough for a version and the hash of a commit."""
 SILENT_AFTER_S = 5.0
 MAX_LISTENING_STEP_S = 1.0
 """Maximum time that counts between two checks for silent nodes: twice their interval. After a pause, the daemon first
@@ -172,7 +175,7 @@ class PublishCalls:
         call.stream = stream
         self._by_stream[stream] = call
         self._has_streams.set()
-        self._append_marks(marks)
+        self._append_marks([*marks[:-1], replace(marks[-1], version=hello.node_version[:MAX_VERSION])])
         await call.send_welcome(stream.known)
         acknowledging = asyncio.create_task(call.send_acks(stream.known))
         try:

@@ -66,6 +66,7 @@ ENDPOINTS: tuple[type[ApiEndpoint], ...] = (
     incidents.InsightEndpoint,
     incidents.IncidentsEndpoint,
     incident_file.IncidentFileEndpoint,
+    incidents.ReportEndpoint,
     incidents.ReachabilityEndpoint,
     incidents.CopiesEndpoint,
     _OpenApiEndpoint,

@@ -1,19 +1,25 @@
-"""``GET /api/insight``, ``/api/incidents``, ``/api/reachability`` and ``/api/copies``: problems of the cluster."""
+"""``GET /api/insight``, ``/api/incidents``, its reports, ``/api/reachability`` and ``/api/copies``."""
 
 from collections.abc import Iterator
+from urllib.parse import unquote_to_bytes
+
+from twisted.web.server import Request
 
 from vizd.eventlog.interfaces import ILog
 from vizd.incidents.incident import Incident, Summary
+from vizd.incidents.report import report
 from vizd.messages import incidents as declared
 from vizd.messages.fields import Format
 from vizd.schema.messages import FORMATS, schema_of, summary_of
-from vizd.schema.openapi import Operation
-from vizd.schema.schema import TRUNCATED, array, integer, object_with, ref, with_description
+from vizd.schema.openapi import Operation, Parameter
+from vizd.schema.schema import STRING, TRUNCATED, array, integer, object_with, ref, with_description
 from vizd.stream.encoding import JSON
+from vizd.web.admission import Refused
 from vizd.web.query import AT, FROM, Query, flag, instant
-from vizd.web.responses import SlicedEndpoint, json_items
+from vizd.web.responses import ApiEndpoint, SlicedEndpoint, json_items
+from vizd.web.site import send_body
 
-__all__ = ["CopiesEndpoint", "IncidentsEndpoint", "ReachabilityEndpoint", "InsightEndpoint"]
+__all__ = ["CopiesEndpoint", "IncidentsEndpoint", "ReachabilityEndpoint", "InsightEndpoint", "ReportEndpoint"]
 
 _OPEN = flag("open", "true: only open incidents")
 
@@ -51,6 +57,27 @@ class IncidentsEndpoint(SlicedEndpoint):
         yield b'{"summary":' + JSON.message(summary.fields()) + b',"incidents":['
         yield from json_items(each.fields(self.parts.position_text) for each in incidents)
         yield b"]}"
+
+
+class ReportEndpoint(ApiEndpoint):
+    """See ``docs/reference/http.md``, "The report of an incident"."""
+
+    log_source = "incidents"
+    operation = Operation(
+        "/api/incidents/{id}/report",
+        "incidentReport",
+        "The report of an incident, in Markdown",
+        (Parameter("id", FORMATS[Format.INCIDENT_ID], "the `id` of an incident", str),),
+        content={"text/markdown": {"schema": STRING}},
+        refusals=("404",),
+    )
+
+    def get(self, request: Request) -> bytes:
+        name = unquote_to_bytes(request.path.split(b"/")[-2]).decode("utf-8", "replace")
+        incident = self.parts.incidents.get(name)
+        if incident is None:
+            raise Refused(404, "not_found", f"there is no incident {name[:128]!r}: use an id from /api/incidents")
+        return send_body(request, b"text/markdown; charset=utf-8", report(incident).encode())
 
 
 class ReachabilityEndpoint(SlicedEndpoint):
