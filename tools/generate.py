@@ -21,6 +21,7 @@ from grpc_tools import protoc
 ROOT = Path(__file__).resolve().parents[1]
 PROTO_FOLDER = ROOT / "protos"
 PROTO = "norikv/viz/v1/vizd.proto"
+WATCH_PROTO = "norikv/viz/watch/cluster_view.proto"
 TABLE = re.compile(r"(?P<comment><!-- table: (?P<name>.+) -->\n)(?:\|.*\n)*")
 
 
@@ -48,10 +49,10 @@ def generate() -> Iterator[tuple[str, str]]:
 
 def _protobuf_modules() -> list[tuple[str, str]]:
     with tempfile.TemporaryDirectory() as scratch:
-        arguments = ["protoc", f"-I{PROTO_FOLDER}", f"--python_out={scratch}", f"--pyi_out={scratch}", PROTO]
-        if protoc.main(arguments) != 0:
-            raise RuntimeError(f"protoc could not compile {PROTO_FOLDER / PROTO}")
-        modules = sorted(Path(scratch, PROTO).parent.glob("vizd_pb2.py*"))
+        arguments = ["protoc", f"-I{PROTO_FOLDER}", f"--python_out={scratch}", f"--pyi_out={scratch}"]
+        if protoc.main([*arguments, PROTO, WATCH_PROTO]) != 0:
+            raise RuntimeError(f"protoc could not compile the files in {PROTO_FOLDER}")
+        modules = sorted(Path(scratch).rglob("*_pb2.py*"))
         return [(f"vizd/wire/{path.name}", path.read_text(encoding="utf-8")) for path in modules]
 
 

@@ -8,7 +8,8 @@
     ├─ memory release  after a burst of events
     ├─ adoption        only with a shared log: the nodes of a daemon that has died
     ├─ ingest          the gRPC port, in a thread
-    └─ http            the HTTP port: twisted.web and Autobahn
+    ├─ http            the HTTP port: twisted.web and Autobahn
+    └─ watch           only with --watch: asks nodes, and publishes to the gRPC port
 
 They start in this order and stop in the opposite order. Before they stop, all received events are stored, acknowledged
 and sent to the dashboards.
@@ -135,6 +136,7 @@ class Vizd(MultiService):
         self.status = self._create_status()
         self._http = self._create_http()
         self._demo = self._create_demo()
+        self._watch = self._create_watch()
         log, sessions = self._storage.log, self._sessions
         for service in (
             self._storage,
@@ -145,6 +147,7 @@ class Vizd(MultiService):
             *([self._create_adoption(shared)] if shared is not None else []),
             self._ingest,
             self._http,
+            *([self._watch] if self._watch is not None else []),
         ):
             service.setServiceParent(self)
 
@@ -216,12 +219,13 @@ class Vizd(MultiService):
         if stall := as_stalling(self._storage.log).stall:
             raise StreamError("UNAVAILABLE", f"the log stores nothing at the moment: {stall.reason}")
         insight = self._storage.folds.insight
-        members = insight.cluster.members
+        members, now_ms = insight.cluster.members, insight.cluster.time.now_ms
         return [
             ClusterMember(
                 PublisherId(node, status.name or "", members.incarnation(node) or 0),
                 status.label,
                 members.is_talking(node),
+                None if node in members.unpublished else now_ms - max(members[node].heard_ms, members[node].process_ms),
             )
             for node, status in insight.statuses.nodes.items()
         ]
@@ -282,6 +286,18 @@ class Vizd(MultiService):
             return DemoFile(self._reactor, self._credentials.publisher_access(), self._config.demo_file)
         return Demo(self._reactor, self._credentials.publisher_access())
 
+    def _create_watch(self) -> Service | None:
+        if not self._config.watch:
+            return None
+        from vizd.daemon.watch_service import WatchService
+
+        return WatchService(self._config.watch, self._grpc_target, self._credentials.publisher_access(), self._reactor)
+
+    def _grpc_target(self) -> str:
+        """Return the address at which this process reaches its own gRPC port."""
+        interface = self._config.grpc_interface[0]
+        return join_address({_ALL_IPV4: "127.0.0.1", "::": "::1"}.get(interface, interface), self.grpc_port)
+
     @property
     def http_port(self) -> int:
         """The actual port for HTTP, after the start."""
@@ -336,7 +352,7 @@ class Vizd(MultiService):
             f"HTTP on {self.http_port}, gRPC on {self.grpc_port}", lambda: self.status.health()[0] == 200
         )
         if self._demo is not None:
-            self._demo.start(_grpc_target(self._config.grpc_interface[0], self.grpc_port))
+            self._demo.start(self._grpc_target())
 
     def stopService(self) -> Deferred[None]:
         """Drain, and stop all services. After ``DRAIN_TIMEOUT_S``, nothing is waited for any more."""
@@ -365,13 +381,15 @@ class Vizd(MultiService):
     async def _drain(self) -> None:
         log, clients = self._storage.log, self._sessions.clients
         self.status.is_draining = True
-        nodes = len(self.status.registry.streams)
+        nodes = len(self.status.registry.node_streams())
         _logger.info("draining: {clients} dashboards, {nodes} nodes", clients=len(clients), nodes=nodes)
         if not self.is_replaced:
             self._supervisor.report_stopping()
         clients.is_accepting = False
         if self._demo is not None:
             await self._demo.stop()
+        if self._watch is not None:
+            await maybeDeferred(self._watch.stopService)
         await self._ingest.stop_reading()
         self._coalescer.stopService()
         await log.flush()
@@ -382,8 +400,3 @@ class Vizd(MultiService):
         self._coalescer.tick()
         await log.flush()
         await clients.drain()
-
-
-def _grpc_target(interface: str, port: int) -> str:
-    """Return the gRPC target for a port that listens on ``interface``."""
-    return join_address({_ALL_IPV4: "127.0.0.1", "::": "::1"}.get(interface, interface), port)

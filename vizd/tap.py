@@ -110,6 +110,7 @@ def makeService(options: Options, reactor: Any = None) -> IService:
         ("vizd.service", True),
         ("vizd.eventlog.disk.log", config.data_dir),
         ("vizd.daemon.demo", config.demo or config.demo_file),
+        ("vizd.daemon.watch_service", config.watch),
         ("vizd.daemon.node_handover", config.redis_url),
     ):
         if is_used:

@@ -15,6 +15,7 @@ from vizd.config.options import OPTIONS, Config, ConfigError
 from vizd.eventlog.redis.url import RedisAddress
 from vizd.insight.thresholds import Thresholds
 from vizd.tap import Options
+from vizd.watch.address import NodeAddress
 
 FILES = Path(__file__).parents[1]
 TOKENS = FILES / "tokens"
@@ -28,6 +29,10 @@ CASES: dict[str, tuple[Any, list[tuple[str, Any]], list[str]]] = {
                          ("::", ("::",)), ("[::1]", ("::1",)), ("127.0.0.2", ("127.0.0.2",))],
                   ["", "x", "*", "example.com", "127.0.0.1:9090", "256.1.1.1", "10.0.0.0/8"]),
     "grpc-interface": (None, [("10.1.2.3", ("10.1.2.3",))], ["", "x"]),
+    "watch": (None, [("DB-1, 10.0.1.10:1\n[fd00:0::1]:2:3,db-1",
+                      (NodeAddress("db-1", 7447, 8080), NodeAddress("10.0.1.10", 1), NodeAddress("fd00::1", 2, 3)))],
+              ["", ",", "http://a", "a:0", "a:1:65536", "a:1:2:3", "fd00::1", "[a]", "a/b", "a@b", "a..b", "a:1:2,a:1:3",
+               "a" * 64, ",".join(f"db-{number}" for number in range(101))]),
     "buffer-minutes": (60, [("1", 1), ("1440", 1440)], ["0", "1441", "1.5", ""]),
     "buffer-mb": (512, [("16", 16), ("1000000", 1_000_000)], ["15", "1000001", "1G"]),
     "default-data-dir": (None, [(str(FILES), FILES)], ["", __file__]),

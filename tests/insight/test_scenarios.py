@@ -17,6 +17,8 @@ HEALTHY_S = 3_600 if SEARCH > 1 else 1_200
 """How long nothing may be found in a healthy cluster."""
 MAX_SECONDS = 300
 """The longest simulation for a rule without a story."""
+OF_WATCHERS = ["requests-failing"]
+"""The rules whose inputs only a watcher sends."""
 INPUTS_TODAY = EMITTED | {kind.partition(".")[0] for kind in EMITTED} | {"Hello", "sent_ms"}
 """The inputs of rules that real nodes send already."""
 
@@ -108,7 +110,9 @@ class HealthyTests(TestCase):
         self.assertGreater(simulation.log.head.total_events, 49 * HEALTHY_S)
         self.assertEqual(simulation.told, [])
         self.assertEqual(simulation.insight.findings(), [])
-        self.assertEqual(simulation.insight.no_data, [], "`inputs` of a rule need a kind that healthy nodes send")
+        self.assertEqual(
+            simulation.insight.no_data, OF_WATCHERS, "`inputs` of a rule need a kind that healthy nodes send"
+        )
 
     def test_with_the_events_of_real_nodes_there_are_no_findings_and_some_rules_have_no_data(self) -> None:
         simulation = self.healthy(HEALTHY_S // 2, as_of_today=True)

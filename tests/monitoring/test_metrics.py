@@ -29,6 +29,11 @@ from vizd.stream.encoding import MESSAGEPACK
 from vizd.web.admission import Admission
 
 
+def _requests(succeeded: int, not_leader: int, failed: int, total_ms: float) -> WindowEvent:
+    counts = {"succeeded": succeeded, "not_leader": not_leader, "failed": failed, "total_ms": total_ms}
+    return window_event("Requests", node=1, interval_ms=2_000, **counts)
+
+
 class CollectorTests(SynchronousTestCase):
     def setUp(self) -> None:
         self.server = FakeSocketServer(memory_log())
@@ -59,7 +64,7 @@ class CollectorTests(SynchronousTestCase):
     def test_it_has_each_metric_of_the_catalogue_with_its_type_and_labels_and_no_other(self) -> None:
         self.tally.lost_events["one"] = 0
         self.admission.refusals["host"] += 1
-        self.publish(1_000, [window_event("Swim.Confirm", node=2), *fsyncs(1)])
+        self.publish(1_000, [window_event("Swim.Confirm", node=2), *fsyncs(1), _requests(1, 0, 0, 5.0)])
         scrape = self.scrape()
         own = {name: type_ for name, type_ in scrape.types.items() if name.startswith("norikv_vizd_")}
         self.assertEqual(own, {metric.name.removesuffix("_total"): metric.kind for metric in METRICS})
@@ -68,6 +73,15 @@ class CollectorTests(SynchronousTestCase):
             labels = {frozenset(dict(pairs)) for each, pairs in scrape.series if each == name}
             self.assertEqual(labels, {frozenset(metric.labels)}, metric.name)
             self.assertEqual(scrape.help[metric.name.removesuffix("_total")], metric.meaning)
+
+    def test_requests_are_rates_over_the_time_that_was_measured(self) -> None:
+        self.publish(1_000, [_requests(10, 4, 2, 32.0)])
+        self.publish(9_000, [_requests(30, 0, 0, 60.0)])
+        scrape = self.scrape()
+        self.assertEqual(
+            scrape.by("node_requests_per_second", "status"), {"success": 10, "not_leader": 1, "error": 0.5}
+        )
+        self.assertEqual(scrape.by("node_request_mean_seconds", "number"), {"1": 0.002})
 
     def test_names_follow_the_conventions_of_prometheus(self) -> None:
         for metric in METRICS:

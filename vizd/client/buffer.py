@@ -47,8 +47,10 @@ class SendBuffer:
     :ivar acked_through: the highest ``stored_through`` received from the daemon.
     """
 
-    def __init__(self, max_events: int, max_bytes: int) -> None:
+    def __init__(self, max_events: int, max_bytes: int, *, continues: bool = False) -> None:
         """
+        :param continues: an earlier buffer may have sent events of this incarnation. The first ``rewind`` then decides
+            where the sequence numbers begin.
         :param max_events: the maximum number of events, waiting and in flight together; at least 1.
         :param max_bytes: the maximum size of these events; at least 1. The overhead of Python, about 120 bytes an
             event, is not counted.
@@ -63,6 +65,7 @@ class SendBuffer:
         self.waiting = 0
         self.last_seq = 0
         self.acked_through = 0
+        self._continues = continues
         self._max_events = max_events
         self._max_bytes = max_bytes
         self._max_event_bytes = max_bytes
@@ -210,6 +213,8 @@ class SendBuffer:
         :param max_in_flight: ``Welcome.max_in_flight``, in events; 0, from a daemon that sets none: no limit.
         :raises ValueError: see ``acked``.
         """
+        if self._continues:
+            self._continues, self.last_seq, self.acked_through = False, stored_through, stored_through
         self._sent.extend(self._to_resend)
         self._sent, self._to_resend = deque(), self._sent
         self.acked(stored_through)

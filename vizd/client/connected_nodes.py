@@ -1,4 +1,4 @@
-"""Requests about nodes to the gRPC port of a daemon: which are connected, and to forget one that is gone.
+"""Requests about nodes to the gRPC port of a daemon: which are connected, what it has about one, and to forget one.
 
 If a program publishes as a node that is connected, the daemon treats it as a newer process of this node. It ends the
 stream of the running node and refuses it until that node is restarted.
@@ -8,21 +8,25 @@ from collections.abc import Callable, Collection, Mapping
 from typing import TypeVar
 
 import grpc
+import grpc.aio
 from google.protobuf.message import Message
 
 from vizd.client.address import Token
 from vizd.client.errors import DaemonError
 from vizd.wire.vizd_pb2 import (
+    DescribeNodeRequest,
+    DescribeNodeResponse,
     ForgetNodeRequest,
     ForgetNodeResponse,
     ListConnectedNodesRequest,
     ListConnectedNodesResponse,
 )
 
-__all__ = ["FORCE_ADVICE", "NotListed", "conflict_message", "request_connected_nodes", "request_forget"]
+__all__ = ["FORCE_ADVICE", "NotListed", "conflict_message", "request_connected_nodes", "request_forget", "request_node"]
 
 METHOD = "/norikv.viz.v1.VizIngestService/ListConnectedNodes"
 FORGET_METHOD = "/norikv.viz.v1.VizIngestService/ForgetNode"
+DESCRIBE_METHOD = "/norikv.viz.v1.VizIngestService/DescribeNode"
 TIMEOUT_S = 10.0
 """As long as a publisher waits for its Welcome."""
 MAX_NAMES = 5
@@ -82,6 +86,37 @@ def request_forget(
             if error.code() is grpc.StatusCode.UNIMPLEMENTED:
                 why = "it has no ForgetNode: update the daemon, or let its proxy pass on this method"
             raise DaemonError(f"{target}: {error.code().name}: {why}") from None
+
+
+async def request_node(
+    target: str,
+    node: int,
+    name: str,
+    token: Token | None,
+    credentials: grpc.ChannelCredentials | None,
+    tls_name: str | None,
+) -> DescribeNodeResponse:
+    """Return what the log has about the newest process of a node. See ``Publisher`` for the parameters.
+
+    :raises DaemonError: no daemon has answered, or it has refused the call.
+    """
+    options = (*_CHANNEL_OPTIONS, *([("grpc.ssl_target_name_override", tls_name)] if tls_name else []))
+    metadata = _metadata(token)
+    async with (
+        grpc.aio.secure_channel(target, credentials, options)
+        if credentials
+        else grpc.aio.insecure_channel(target, options)
+    ) as channel:
+        call = channel.unary_unary(
+            DESCRIBE_METHOD, DescribeNodeRequest.SerializeToString, DescribeNodeResponse.FromString
+        )
+        try:
+            found: DescribeNodeResponse = await call(
+                DescribeNodeRequest(node=node, node_name=name), timeout=TIMEOUT_S, metadata=metadata
+            )
+        except grpc.aio.AioRpcError as error:
+            raise DaemonError(f"{error.code().name}: {error.details()}") from None
+    return found
 
 
 def _call(

@@ -143,6 +143,7 @@ class Publisher:
         node_name: str,
         *,
         node_version: str = "",
+        incarnation: int | None = None,
         thread: PublisherThread | None = None,
         token: Token | None = None,
         credentials: grpc.ChannelCredentials | None = None,
@@ -160,6 +161,8 @@ class Publisher:
         :param target: the daemon's gRPC port, such as ``127.0.0.1:9091``.
         :param node: the number of the node, as in its own events; an unsigned 32-bit number.
         :param node_name: the name that dashboards show; not empty.
+        :param incarnation: for watchers. The publisher continues the events that the daemon has of this incarnation.
+            ``None``: a new, random one.
         :param thread: the thread that sends the events. Several publishers can share one, and its owner stops it.
             ``None``: the publisher has its own.
         :param token: sent as ``authorization: Bearer``. A function is called for each stream, so a token file can
@@ -172,7 +175,7 @@ class Publisher:
         :param max_buffered_bytes: the maximum size of these events, as encoded.
         :param now_ms: the node's clock, in milliseconds since the Unix epoch.
         :param cleared: awaited on the event loop of the thread before each message, including heartbeats. The node
-            sends nothing until it returns. For simulations of nodes that hang.
+            sends nothing until it returns. For watchers, and for simulations of nodes that hang.
         :param log: receives lines about connections and about rejected events.
         :raises ValueError: ``target`` is a URL, the name is empty, the number is out of range, or a limit is not
             positive.
@@ -184,9 +187,8 @@ class Publisher:
         if not 0 <= node < 2**32:
             raise ValueError(f"node {node}: an unsigned 32-bit number is needed")
         self._target = target
-        self._identity = Hello(
-            node=node, node_name=node_name, incarnation=secrets.randbits(64), node_version=node_version
-        )
+        self._identity = Hello(node=node, node_name=node_name, node_version=node_version)
+        self._identity.incarnation = secrets.randbits(64) if incarnation is None else incarnation
         self._thread = thread or PublisherThread(f"vizd-publisher-{node}")
         self._owns_thread = thread is None
         self._token = token
@@ -198,7 +200,8 @@ class Publisher:
         self._now_ms = now_ms
         self._cleared = cleared
         self._log = log
-        self._outbox = Outbox(SendBuffer(max_buffered_events, max_buffered_bytes), self._thread.call_soon)
+        buffer = SendBuffer(max_buffered_events, max_buffered_bytes, continues=incarnation is not None)
+        self._outbox = Outbox(buffer, self._thread.call_soon)
         self._running: Future[None] | None = None
         self._task: asyncio.Task[None] | None = None
         self._stream: PublishStream | None = None
@@ -256,6 +259,12 @@ class Publisher:
         if self._owns_thread:
             self._thread.stop()
         return flushed and not self._has_lost_events
+
+    def cancel(self) -> None:
+        """Cut the stream, as a lost connection does, and send nothing more. This does not wait."""
+        self._outbox.close()
+        if self._running is not None:
+            self._running.cancel()
 
     def _run_on_thread(self, wait: Callable[[float], Coroutine[Any, Any, bool]], timeout_s: float) -> bool:
         if self._running is not None and self._thread.runs:

@@ -19,7 +19,8 @@ import grpc.aio
 
 from vizd.client.encode import ENVELOPE_BYTES, events_message, hello_message
 from vizd.client.outbox import DEFAULT_MAX_MESSAGE_BYTES, FULL_BATCH_EVENTS, Outbox
-from vizd.wire.vizd_pb2 import Ack, Hello, PublishResponse, Welcome
+from vizd.events.watchers import is_stand_in
+from vizd.wire.vizd_pb2 import Ack, Hello, NodeEnded, PublishRequest, PublishResponse, Welcome
 
 __all__ = ["PublishStream", "StreamEnded", "StreamTiming", "at_once", "WindowClock"]
 
@@ -131,6 +132,7 @@ class PublishStream:
         self._cleared = cleared
         self._node_name = ""
         self._closing = False
+        self._held: asyncio.Timeout | None = None
         self._windows = WindowClock()
         self._rejections_logged_s = float("-inf")
         self._rejected_unlogged = 0
@@ -146,6 +148,8 @@ class PublishStream:
         """Send no more messages and end the stream, so that ``run`` returns."""
         self._closing = True
         self._outbox.wake.set()
+        if self._held is not None and not self._held.expired():
+            self._held.reschedule(0)
 
     async def run(self, hello: Hello, on_welcome: Callable[[Welcome], object]) -> None:
         """Publish until ``close`` is called.
@@ -183,6 +187,8 @@ class PublishStream:
                 task.result()
             if not self._closing:
                 raise StreamEnded(*_ENDED_BY_THE_DAEMON)
+            if is_stand_in(hello.incarnation):
+                await self._call.write(PublishRequest(node_ended=NodeEnded()).SerializeToString())
             await self._call.done_writing()
             await asyncio.wait(tasks)
         finally:
@@ -244,7 +250,8 @@ class PublishStream:
         written_s = loop.time()
         while True:
             await self._wait_until_due(loop, written_s)
-            await self._cleared()
+            if not self._closing and self._cleared is not at_once:
+                await self._wait_until_cleared()
             if self._closing:
                 return
             batch, dropped = self._outbox.take(MAX_BATCH_EVENTS, max_bytes)
@@ -255,6 +262,15 @@ class PublishStream:
                 following, dropped = self._outbox.take(0, 0)
                 await self._call.write(events_message(following.first_seq, self._now_ms(), dropped))
             written_s = loop.time()
+
+    async def _wait_until_cleared(self) -> None:
+        """Wait for ``cleared``, or for ``close``."""
+        try:
+            with contextlib.suppress(TimeoutError):
+                async with asyncio.timeout(None) as self._held:
+                    await self._cleared()
+        finally:
+            self._held = None
 
     async def _wait_until_due(self, loop: asyncio.AbstractEventLoop, written_s: float) -> None:
         wake = self._outbox.wake

@@ -19,6 +19,7 @@ from vizd.config.environment import is_service_link
 from vizd.eventlog.redis.url import RedisAddress, parse_address
 from vizd.insight.thresholds import Thresholds, parse_thresholds
 from vizd.util.text_file import to_utf8
+from vizd.watch.address import NodeAddress, parse_addresses
 from vizd.web.admission import parse_host, parse_origin
 
 __all__ = ["OPTIONS", "Config", "ConfigError", "Option", "has_ipv6_loopback"]
@@ -186,6 +187,9 @@ OPTIONS = (
     Option("grpc-port", "9091", _number_parser(0, 65535), "port for gRPC; 0: any free port, which is logged"),
     Option("interface", None, _parse_interface, "IP address to listen on [default: 127.0.0.1, and ::1 if available]"),
     Option("grpc-interface", None, _parse_interface, "IP address to listen on for gRPC [default: as --interface]"),
+    Option("watch", None, parse_addresses,
+           "NoriKV nodes to watch on their own ports, separated by commas: HOST[:GRPC_PORT[:HTTP_PORT]], by default"
+           " 7447 and 8080"),
     Option("buffer-minutes", "60", _number_parser(1, 1440), "maximum age of events in the log, in minutes"),
     Option("buffer-mb", "512", _number_parser(16, 1_000_000),
            "maximum size of the log in MiB, in memory or on disk; the limit that is reached first applies"),
@@ -245,6 +249,7 @@ class Config:
     grpc_port: int
     interface: tuple[str, ...]
     grpc_interface: tuple[str, ...]
+    watch: tuple[NodeAddress, ...] | None
     buffer_minutes: int
     buffer_mb: int
     data_dir: Path | None
@@ -323,11 +328,12 @@ class Config:
         ]
         if len(demos) > 1:
             raise ConfigError("--demo and --demo-file cannot be combined: use one of them")
-        if demos and values["tls_client_ca"]:
-            raise ConfigError(f"{demos[0]} has no certificate for --tls-client-ca: use only one of these options")
-        if demos and values["tls_cert"] and not _has_host_name(values["tls_cert"]):
+        publisher = demos[0] if demos else "--watch" if values["watch"] else None
+        if publisher and values["tls_client_ca"]:
+            raise ConfigError(f"{publisher} has no certificate for --tls-client-ca: use only one of these options")
+        if publisher and values["tls_cert"] and not _has_host_name(values["tls_cert"]):
             raise ConfigError(
-                f"{demos[0]}: the certificate in {str(values['tls_cert'])!r} has no DNS name, address or"
+                f"{publisher}: the certificate in {str(values['tls_cert'])!r} has no DNS name, address or"
                 " common name to connect to: use a certificate with one of them"
             )
         return cls(**values, demo=bool(options.get("demo")))

@@ -14,7 +14,7 @@ from vizd.eventlog.redis.connection import RedisError
 from vizd.eventlog.redis.log import RedisLog
 from vizd.eventlog.window import PublisherId, WindowDraft
 from vizd.folds import Folds
-from vizd.ingest.registry import IdentityTaken, KnownPublisher, StreamError
+from vizd.ingest.registry import KnownPublisher, StreamError, check_number_is_free
 
 __all__ = ["NodeAdoption", "NodeHandover"]
 
@@ -51,13 +51,8 @@ class NodeHandover:
 
     async def _claim(self, publisher: PublisherId) -> Iterable[KnownPublisher]:
         for other in self.connected_publishers():
-            if other.node == publisher.node and other.name != publisher.name:
-                raise IdentityTaken(
-                    "ALREADY_EXISTS",
-                    f"node {publisher.node} is connected to this log as {other.name!r}, so {publisher.name!r}"
-                    " cannot use this number: give each node its own number",
-                    publisher,
-                )
+            if other.node == publisher.node:
+                check_number_is_free(publisher, other)
         if self._log.nodes.claims.was_claimed(publisher.node):
             self._tick()  # Events that were received under the old claim must not be stored under the new one.
         try:

@@ -12,6 +12,7 @@ from typing import Any, Protocol
 
 from vizd.events.catalogue import TYPES
 from vizd.events.facet import Facet
+from vizd.events.watchers import is_stand_in, is_watcher
 
 __all__ = [
     "CLOSED",
@@ -64,6 +65,15 @@ class PublisherId:
     name: str
     incarnation: int
 
+    @property
+    def is_of_watcher(self) -> bool:
+        """Whether a watcher publishes this, as itself or for a node: see ``vizd.events.watchers``."""
+        return is_watcher(self.incarnation) or is_stand_in(self.incarnation)
+
+    def fences(self, earlier: "PublisherId") -> bool:
+        """Return whether this process replaces an earlier one for good. A watcher never locks out a node."""
+        return self != earlier and (earlier.is_of_watcher or not self.is_of_watcher)
+
 
 @dataclass(frozen=True, slots=True)
 class PublisherMark:
@@ -107,6 +117,11 @@ class PublisherMark:
         need not occur anywhere else in the log.
         """
         return not self.refused and self.end != FORGOTTEN
+
+    @property
+    def is_of_node(self) -> bool:
+        """Whether the publisher is a node of the cluster, and not a watcher's own stream."""
+        return not is_watcher(self.publisher.incarnation)
 
 
 def known_counts(stored: Sequence[int]) -> Sequence[int]:

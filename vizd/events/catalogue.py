@@ -5,7 +5,7 @@ in ``docs/reference/events.md`` all read ``TYPES``. A new kind needs one entry h
 then ``python tools/generate.py`` updates the generated files. ``definitions`` describes the parts of an entry, and
 ``to_json`` how fields are read, checked and written.
 
-The kinds are the same as in NoriKV's crate ``nori-observe``.
+The first eight types are those of NoriKV's crate ``nori-observe``. ``vizd.watch`` publishes the other two.
 """
 
 from vizd.events.definitions import LOG_AGE, OWNER_SHARD, EventClass, EventType, Field, Kind, parse_fields
@@ -122,6 +122,24 @@ TYPES = (
     EventType("SlotHeat", "slot_heat", parse_fields("node u32, level u8, slot u32, heat f32, k u8"),
               subject="node", shard=OWNER_SHARD, count_name="heat", label="Heat", kinds=(
         _kind("", "", GAUGE, "node shard level slot", "heat", text="L{level} slot {slot} heat [{heat}]"),
+    )),
+    EventType("Requests", "requests",
+              parse_fields("node u32, interval_ms u32, succeeded u32, not_leader u32, failed u32, total_ms f64"),
+              subject="node", label="Req", kinds=(
+        _kind("", "", GAUGE, "node", "requests", expires_after_ms=60_000,
+              text="requests: {succeeded} succeeded, {not_leader} not leader, [{failed} failed]"),
+    )),
+    EventType("Watch", "watch", parse_fields("node u32"), subject="node", shard=OWNER_SHARD, kinds=(
+        _kind("Leads", "", TRANSITION, "node shard", "role", text="seen as leader"),
+        _kind("Follows", "", TRANSITION, "node shard", "role", text="seen open, not leader"),
+        _kind("Position", "term u64, commit_index u64", GAUGE, "node shard",
+              text="commit index {commit_index}, [term {term}]"),
+        _kind("Peer", "name string", TRANSITION, "node", expires_after_ms=LOG_AGE,
+              text="listed as a member by {publisher:node}"),
+        _kind("Trouble", "address string, reason string", PHASE, "address", "trouble", expires_after_ms=60_000,
+              text="{address} {reason}"),
+        _kind("TroubleOver", "address string", PHASE, "address", "trouble", expires_after_ms=60_000,
+              text="{address} can be watched"),
     )),
 )  # fmt: skip
 """All types, in the order of the counts in a summary and in stored data. Add a new type at the end."""

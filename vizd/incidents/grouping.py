@@ -69,6 +69,8 @@ class _Index:
 def _kind_key(problem: Problem) -> _Key:
     if problem.rule in ABSENCE_RULES:
         return _ABSENT
+    if problem.node is None and problem.shard is None:  # No sentence could list several of these, such as addresses.
+        return "kind", f"{problem.rule}/{problem.key}"
     return "kind", WRITES_RULES[0] if problem.rule in WRITES_RULES else problem.rule
 
 

@@ -19,14 +19,18 @@ _KEPT_S = 180
 """The minute before an incident, the time until it opens, and its last minute."""
 MAX_CHANGES = 3
 FSYNC, PRESSURE = "fsync_p99_ms", "write_pressure_percent"
+REQUESTS, FAILURES, LATENCY = "successful_requests_per_s", "failed_requests_percent", "request_mean_ms"
 SHARDS_LED, ELECTIONS = "shards_led", "elections_per_minute"
 _TEXTS = {
     FSYNC: "fsync p99 of {node}: {before:g} → {now:g} ms",
     PRESSURE: "write pressure of {node}: {before:g} → {now:g} %",
+    REQUESTS: "successful requests of {node}: {before:g} → {now:g} a second",
+    FAILURES: "failed requests of {node}: {before:g} → {now:g} %",
+    LATENCY: "mean request time of {node}: {before:g} → {now:g} ms",
     SHARDS_LED: "shards led by {node}: {before:g} → {now:g}",
     ELECTIONS: "elections: {now:g} a minute, {before:g} before",
 }
-_NOISE = {FSYNC: 100, PRESSURE: 30, SHARDS_LED: 4, ELECTIONS: 4}
+_NOISE = {FSYNC: 100, PRESSURE: 30, REQUESTS: 10, FAILURES: 10, LATENCY: 100, SHARDS_LED: 4, ELECTIONS: 4}
 """Is added to both values before they are compared, so that small differences of small values do not count."""
 _LEAST_RATIO, _LEAST_RATIO_OF_OTHERS = 1.4, 3
 """The second one is for the storage of nodes that the incident is not about, whose write pressure always changes."""
@@ -58,7 +62,7 @@ class Measurements:
         """Count the elections of the current window."""
         second = self._cluster.time.second
         count = sum(
-            status.leader is not None and before is not None and before.term not in (None, status.term)
+            before is not None and _is_new_election(status, before)
             for status, before in self._cluster.statuses.of_window
             if isinstance(status, ShardStatus)
         )
@@ -162,6 +166,15 @@ def describe_change(measured: Measured, labels: Labels) -> Change:
     return Change(measured.measure, measured.node, measured.before, measured.now, text)
 
 
+def _is_new_election(status: ShardStatus, before: ShardStatus) -> bool:
+    """Without terms, as for most shards of watched nodes, only a change of the leader shows an election."""
+    if status.leader is None:
+        return False
+    if status.term is not None and before.term is not None:
+        return status.term != before.term
+    return status.reason == "elected" and status.leader != before.leader and status.last_leader is not None
+
+
 def _size(change: Measured) -> float:
     noise = _NOISE[change.measure]
     return abs(log2((change.now + noise) / (change.before + noise)))
@@ -175,5 +188,25 @@ def _pressure_percent(reading: StorageReading) -> int | None:
     return None if reading.pressure is None else round(min(max(0, reading.pressure), 10) * 100)
 
 
-_VALUES: Mapping[str, Callable[[StorageReading], int | None]] = {FSYNC: _fsync_p99_ms, PRESSURE: _pressure_percent}
+def _successes_per_s(reading: StorageReading) -> int | None:
+    return round(reading.requests.per_second(reading.requests.succeeded)) if reading.requests else None
+
+
+def _failed_percent(reading: StorageReading) -> int | None:
+    requests = reading.requests
+    return round(100 * requests.failed / requests.answered) if requests and requests.answered else None
+
+
+def _request_mean_ms(reading: StorageReading) -> int | None:
+    mean_ms = reading.requests.mean_ms if reading.requests else None
+    return None if mean_ms is None else round(mean_ms)
+
+
+_VALUES: Mapping[str, Callable[[StorageReading], int | None]] = {
+    FSYNC: _fsync_p99_ms,
+    PRESSURE: _pressure_percent,
+    REQUESTS: _successes_per_s,
+    FAILURES: _failed_percent,
+    LATENCY: _request_mean_ms,
+}
 """How each measure is computed from a reading."""

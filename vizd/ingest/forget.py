@@ -34,13 +34,15 @@ _MAX_SHOWN = 80
 class ClusterMember:
     """A member of the cluster.
 
-    :ivar publisher: its newest process. The name is empty if the node has never published.
+    :ivar publisher: its newest process. The name is empty if it is not known.
     :ivar label: its short name in sentences.
+    :ivar heard_ms_ago: the time since its last mark; ``None`` if it has never published.
     """
 
     publisher: PublisherId
     label: str
     is_talking: bool
+    heard_ms_ago: int | None = None
 
     def __str__(self) -> str:
         return f"{self.label} (number {self.publisher.node})"

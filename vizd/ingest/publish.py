@@ -148,6 +148,10 @@ class PublishCalls:
                 self._all_ended.set()
             if call.stream is not None:
                 del self._by_stream[call.stream]
+                if call.stream.has_node_ended:
+                    why, end = "its process has ended", CLOSED
+                elif end == CLOSED and call.stream.known.publisher.is_of_watcher:
+                    why, end = "the watcher has stopped, or its connection was lost", INTERRUPTED
                 self._append_marks(self._registry.disconnect(call.stream, end))
                 self._log_disconnect(call.stream.known, call.context.peer(), why)
 
@@ -231,6 +235,9 @@ class PublishCalls:
                 return
             call.last_message_s = self._listening_time.seconds
             request = _parse_request(raw)
+            if request.HasField("node_ended"):
+                stream.has_node_ended = True
+                return
             self._append_marks(self._registry.mark_active(stream))
             match request.WhichOneof("message"):
                 case "events":

@@ -11,7 +11,8 @@ from typing import Protocol
 
 from twisted.internet.defer import Deferred
 
-from vizd.eventlog.window import CLOSED, SILENT, PublisherId, PublisherMark
+from vizd.eventlog.window import CLOSED, INTERRUPTED, SILENT, PublisherId, PublisherMark
+from vizd.events.watchers import is_watcher
 
 __all__ = [
     "MAX_KNOWN",
@@ -25,6 +26,7 @@ __all__ = [
     "MAX_SEQ",
     "NODE_MOVED",
     "INodeOwnership",
+    "check_number_is_free",
 ]
 
 MAX_SEQ = 2**53 - 1
@@ -55,6 +57,26 @@ class IdentityTaken(StreamError):
     def __init__(self, code: str, details: str, publisher: PublisherId) -> None:
         super().__init__(code, details)
         self.mark = PublisherMark(publisher, 1, 0, refused=True)
+
+
+def check_number_is_free(publisher: PublisherId, connected: PublisherId) -> None:
+    """Check that a publisher may replace the one that is connected with its node number.
+
+    A node replaces its earlier process, and a stand-in. A watcher replaces only its own earlier stream.
+
+    :raises StreamError: it may not.
+    """
+    if publisher.is_of_watcher and publisher != connected:
+        raise StreamError(
+            "ALREADY_EXISTS", f"{connected.name!r} is connected: a watcher has to wait until it has ended"
+        )
+    if publisher.name != connected.name and not connected.is_of_watcher:
+        raise IdentityTaken(
+            "ALREADY_EXISTS",
+            f"node {publisher.node} is connected as {connected.name!r}, so {publisher.name!r}"
+            " cannot use this number: give each node its own number",
+            publisher,
+        )
 
 
 def check_number(field: str, value: int, expected: str) -> None:
@@ -113,12 +135,14 @@ class Stream:
     :ivar end: ends the stream from outside, with an error.
     :ivar next_seq: the lowest seq at which the next message may begin.
     :ivar silent: nothing was received for so long that the node counts as disconnected.
+    :ivar has_node_ended: a watcher has seen the end of the node's process.
     """
 
     known: KnownPublisher
     end: Callable[[StreamError], None]
     next_seq: int = 1
     silent: bool = False
+    has_node_ended: bool = False
 
 
 @dataclass(frozen=True, slots=True)
@@ -156,6 +180,10 @@ class Registry:
     _known: OrderedDict[PublisherId, KnownPublisher] = field(default_factory=OrderedDict)
     _latest_by_identity: dict[tuple[int, str], KnownPublisher] = field(default_factory=dict)
 
+    def node_streams(self) -> list[Stream]:
+        """Return the open streams, without the own ones of watchers. Can be called in any thread."""
+        return [each for each in list(self.streams.values()) if not is_watcher(each.known.publisher.incarnation)]
+
     def add_stored_publisher(self, known: KnownPublisher) -> None:
         """Add an incarnation from the log. The one that connected last has to be added last."""
         self._add_publisher(known)
@@ -188,15 +216,10 @@ class Registry:
         check_number("Hello.next_seq", next_seq, "the seq of the next event; the first of an incarnation is 1")
         check_number("Hello.acked_through", acked_through, "the highest seq that was acked; 0 if none was")
         before = self.streams.get(publisher.node)
-        if before and before.known.publisher.name != publisher.name and not before.silent:
-            raise IdentityTaken(
-                "ALREADY_EXISTS",
-                f"node {publisher.node} is connected as {before.known.publisher.name!r}, so {publisher.name!r}"
-                " cannot use this number: give each node its own number",
-                publisher,
-            )
+        if before and not before.silent:
+            check_number_is_free(publisher, before.known.publisher)
         known = self._known.get(publisher)
-        if known and known.fenced:
+        if known and known.fenced and not publisher.is_of_watcher:
             raise IdentityTaken(
                 "FAILED_PRECONDITION",
                 f"incarnation {publisher.incarnation:#018x} of {publisher.name!r} was replaced by a newer process:"
@@ -229,11 +252,12 @@ class Registry:
         marks = []
         identity = (publisher.node, publisher.name)
         latest = self._latest_by_identity.get(identity)
-        if latest and latest.publisher != publisher:
+        if latest and publisher.fences(latest.publisher):
             latest.fenced = True
         if previous:
             if previous.known.publisher != publisher and not previous.silent:
-                marks.append(self._mark(previous.known, end=CLOSED))
+                end = INTERRUPTED if previous.known.publisher.is_of_watcher else CLOSED
+                marks.append(self._mark(previous.known, end=end))
             previous.end(
                 StreamError("ABORTED", f"replaced by a newer stream of {publisher.name!r} for node {publisher.node}")
             )
@@ -263,7 +287,7 @@ class Registry:
         if self.streams.get(node) is not stream:
             return []
         del self.streams[node]
-        return [] if stream.silent else [self._mark(stream.known, end=end)]
+        return [] if stream.silent and not stream.has_node_ended else [self._mark(stream.known, end=end)]
 
     def mark_silent(self, stream: Stream) -> list[PublisherMark]:
         """Mark the node as disconnected, since nothing was received for a while. The stream stays open."""

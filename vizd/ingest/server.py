@@ -22,13 +22,14 @@ from grpc_reflection.v1alpha import reflection, reflection_pb2
 
 from vizd.access.forwarded import join_address
 from vizd.eventlog.window import PublisherId, PublisherMark
+from vizd.events.watchers import is_watcher
 from vizd.ingest.access import AccessControl, AccessRules
 from vizd.ingest.forget import ClusterMember, ForgetCalls
 from vizd.ingest.inbox import Inbox
 from vizd.ingest.publish import PublishCalls
 from vizd.ingest.publish_call import WindowTimes
 from vizd.ingest.refusal_log import RefusalCounter
-from vizd.ingest.registry import KnownPublisher, Registry
+from vizd.ingest.registry import KnownPublisher, Registry, StreamError
 from vizd.wire import vizd_pb2
 
 __all__ = ["SERVICE", "GrpcServer", "REFLECTION_SERVICES"]
@@ -130,6 +131,7 @@ class GrpcServer:
         self._owns_node = owns_node
         self._claim_node = claim_node
         self._connected_to_log = connected_to_log
+        self._list_members = list_members
         self._refusal_counter = RefusalCounter(self._loop.call_later, on_refused)
         self._access_control = AccessControl(self._access, self._refusal_counter.count_refusal, self._loop.time)
         self._forget_calls = ForgetCalls(inbox, list_members, self._access_control.check_node_name)
@@ -192,6 +194,11 @@ class GrpcServer:
             access_control.guard_auxiliary(self._forget_calls.forget_node, needs_token=True),
             response_serializer=vizd_pb2.ForgetNodeResponse.SerializeToString,
         )
+        describe = grpc.unary_unary_rpc_method_handler(
+            access_control.guard_auxiliary(self._describe_node, needs_token=True),
+            vizd_pb2.DescribeNodeRequest.FromString,
+            vizd_pb2.DescribeNodeResponse.SerializeToString,
+        )
         ask, answer = health_pb2.HealthCheckRequest.FromString, health_pb2.HealthCheckResponse.SerializeToString
         check = grpc.unary_unary_rpc_method_handler(
             access_control.guard_auxiliary(self._health.Check, needs_token=False), ask, answer
@@ -206,7 +213,12 @@ class GrpcServer:
             Reflection.answer_to_bytes,
         )
         methods = {
-            SERVICE: {"Publish": publish, "ListConnectedNodes": list_nodes, "ForgetNode": forget},
+            SERVICE: {
+                "Publish": publish,
+                "ListConnectedNodes": list_nodes,
+                "ForgetNode": forget,
+                "DescribeNode": describe,
+            },
             health.SERVICE_NAME: {"Check": check, "Watch": watch},
         }
         methods |= {name: {"ServerReflectionInfo": reflect} for name in REFLECTION_SERVICES}
@@ -216,10 +228,28 @@ class GrpcServer:
         """The handler of ``VizIngestService.ListConnectedNodes``."""
         publishers = list(await self._connected_to_log()) if self._connected_to_log else []
         publishers += (stream.known.publisher for stream in self._registry.streams.values() if not stream.silent)
+        nodes = (each for each in publishers if not is_watcher(each.incarnation))
         response = vizd_pb2.ListConnectedNodesResponse()
-        for node, name in sorted({each.node: each.name for each in publishers}.items()):
+        for node, name in sorted({each.node: each.name for each in nodes}.items()):
             response.nodes.add(node=node, node_name=name)
         return response
+
+    async def _describe_node(
+        self, request: vizd_pb2.DescribeNodeRequest, context: Any
+    ) -> vizd_pb2.DescribeNodeResponse:
+        """The handler of ``VizIngestService.DescribeNode``."""
+        try:
+            members = [each for each in await self._list_members() if each.heard_ms_ago is not None]
+        except StreamError as why:
+            await context.abort(grpc.StatusCode[why.code], why.details)
+        found = [each for each in members if each.publisher.node == request.node]
+        found += [each for each in members if each.publisher.name == request.node_name]
+        if not found:
+            return vizd_pb2.DescribeNodeResponse(node=request.node)
+        return vizd_pb2.DescribeNodeResponse(
+            node=found[0].publisher.node, incarnation=found[0].publisher.incarnation, is_sending=found[0].is_talking,
+            heard_ms_ago=found[0].heard_ms_ago,
+        )  # fmt: skip
 
     def acknowledge_marks(self, marks: Sequence[PublisherMark]) -> None:
         """Acknowledge events that the log has stored. Called in the reactor's thread."""

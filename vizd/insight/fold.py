@@ -69,7 +69,8 @@ class Insight:
         places = self._event_indexes(window.facets, facets)
         events_before = index = 0
         for mark in window.marks:
-            self._process_mark(mark)
+            if mark.is_of_node:
+                self._process_mark(mark)
             events_before += mark.events
             while index < len(places) and places[index] < events_before:
                 self._process_event(window, places[index], mark)
@@ -139,6 +140,9 @@ class Insight:
             members.process_swim_event(event)
         elif facet.kind.type.name == "Raft":
             self.cluster.shards.process_raft_event(event)
+        elif facet.kind.type.name == "Watch" and not event.is_from_replaced_process:
+            members.process_watch_event(event)
+            self.cluster.shards.process_watch_event(event)
         for rule in self._rules_by_facet[facet] or ():
             rule.process_event(event)
 
@@ -248,6 +252,6 @@ class _RulesByFacet(dict[Facet, tuple[Rule, ...] | None]):
         kind: Kind = facet.kind
         self.seen |= {str(kind), kind.type.name}
         rules = self._by_kind[kind]
-        is_looked_into = rules or kind.type.name in ("Swim", "Raft")  # For the statuses.
+        is_looked_into = rules or kind.type.name in ("Swim", "Raft", "Watch")  # For the statuses.
         listeners = self[facet] = rules if is_looked_into else None
         return listeners

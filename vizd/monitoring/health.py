@@ -107,7 +107,7 @@ class DaemonStatus:
             ingest=self.ingest,
             inbox=self.inbox,
             totals=self.registry.totals,
-            streams=list(self.registry.streams.values()),
+            streams=self.registry.node_streams(),
             refusals=self.admission.refusals,
         )
         return read_fields(STATS, source)

@@ -105,6 +105,20 @@ FSYNC = _gauge(
     "number",
     "rank",
 )
+REQUESTS = _gauge(
+    "node_requests_per_second",
+    "gRPC requests that a watched node has answered in the last 50 to 60 s. `status` is `success`, `not_leader` or"
+    " `error`.",
+    "node",
+    "number",
+    "status",
+)
+REQUEST_DURATION = _gauge(
+    "node_request_mean_seconds",
+    "Mean duration of these requests. A node without requests has no series.",
+    "node",
+    "number",
+)
 
 FINDINGS = _gauge("findings_open", "Open findings, see docs/reference/insight.md.", "rule", "severity")
 FINDINGS_OPENED = _counter("findings_opened", "Findings opened since the start of the daemon.", "rule", "severity")

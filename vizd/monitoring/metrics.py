@@ -62,16 +62,18 @@ def labelled_nodes(statuses: Statuses) -> Iterator[tuple[int, tuple[str, str]]]:
         yield status.node, (escape_controls(status.name or status.label), str(status.node))
 
 
-def fsync_seconds(timeline: Timeline, node: int, now_ms: int) -> dict[str, float]:
-    """Return the durations of the recent fsyncs of a node, by rank; nothing if it has reported none.
-
-    The timeline has to be flushed first.
-    """
+def recent_reading(timeline: Timeline, node: int, now_ms: int) -> StorageReading:
+    """Return what a node has reported in the last 50 to 60 s. The timeline has to be flushed first."""
     subject, reading = timeline.nodes.get(node), StorageReading()
     if subject is not None:
         to_s = (now_ms // 1_000 // _FSYNC_STEP_S + 1) * _FSYNC_STEP_S
         for _, record in subject.readings.read(to_s - _FSYNC_STEPS * _FSYNC_STEP_S, to_s, _FSYNC_STEP_S):
             reading.add_packed(record)
+    return reading
+
+
+def fsync_seconds(reading: StorageReading) -> dict[str, float]:
+    """Return the durations of the fsyncs of a reading, by rank; nothing if it has none."""
     if not reading.bins:
         return {}
     median_ms, slow_ms = reading.percentiles(50, 99)
@@ -125,8 +127,7 @@ class DaemonCollector(Collector):
         yield _family_without_labels(the.EVENTS_UNKNOWN, totals.unknown)
         yield _family_by_label(the.EVENTS_LOST, self.tally.lost_events)
         yield _family_without_labels(the.WINDOWS, self.status.log.head.seq)
-        # Another thread changes these, so they are copied in one step.
-        silent = [stream.silent for stream in list(self.status.registry.streams.values())]
+        silent = [stream.silent for stream in self.status.registry.node_streams()]
         yield _family_by_label(the.PUBLISHERS, {"connected": silent.count(False), "silent": silent.count(True)})
 
     def _tick_metrics(self) -> Iterator[Family]:
@@ -176,12 +177,18 @@ class DaemonCollector(Collector):
         nodes = dict(labelled_nodes(statuses))
         yield _family(the.LED_SHARDS, {labels: statuses.shards_by_leader[node] for node, labels in nodes.items()})
         self.timeline.flush()
-        fsyncs: dict[tuple[str, ...], float] = {
-            (*labels, rank): seconds
-            for node, labels in nodes.items()
-            for rank, seconds in fsync_seconds(self.timeline, node, now_ms).items()
-        }
+        fsyncs, rates, durations = (dict[tuple[str, ...], float]() for _ in range(3))
+        for node, labels in nodes.items():
+            reading = recent_reading(self.timeline, node, now_ms)
+            fsyncs |= {(*labels, rank): seconds for rank, seconds in fsync_seconds(reading).items()}
+            if requests := reading.requests:
+                counts = {"success": requests.succeeded, "not_leader": requests.not_leader, "error": requests.failed}
+                rates |= {(*labels, status): requests.per_second(count) for status, count in counts.items()}
+                if requests.mean_ms is not None:
+                    durations[labels] = requests.mean_ms / 1_000
         yield _family(the.FSYNC, fsyncs)
+        yield _family(the.REQUESTS, rates)
+        yield _family(the.REQUEST_DURATION, durations)
 
     def _finding_metrics(self) -> Iterator[Family]:
         rules = {(rule.name, rule.severity): rule.name for rule in RULES}

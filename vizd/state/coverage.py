@@ -324,7 +324,7 @@ class Coverage:
             self.oldest_ms = window.start_ms
         self.newest_ms = max(self.newest_ms or 0, window.end_ms)
         for mark in window.marks:
-            if not mark.is_of_stream:
+            if not (mark.is_of_stream and mark.is_of_node):
                 continue
             node = self._nodes.get(mark.publisher.node) or self._add_node(mark, window.start_ms)
             if node is not None:

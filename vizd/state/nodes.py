@@ -57,7 +57,7 @@ class Nodes:
         :param now_ms: the time of the log.
         """
         publisher, known = mark.publisher, self.get(mark.publisher.node)
-        if not mark.is_of_stream:
+        if not (mark.is_of_stream and mark.is_of_node):
             if mark.end == FORGOTTEN and known is not None and not known.connected:
                 self._nodes.delete_key(publisher.node)
             return

@@ -97,7 +97,7 @@ class StoredPublishers:
         """Make this the newest process with its node number and name, and fence the previous one."""
         identity = publisher.node, publisher.name
         before = self._newest.get(identity)
-        if before is not None and before != publisher:
+        if before is not None and publisher.fences(before):
             self._known[before].fenced = True
         self._newest[identity] = publisher
         stored.fenced = False

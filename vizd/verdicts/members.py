@@ -10,6 +10,7 @@ from statistics import median_low
 import msgspec
 
 from vizd.eventlog.window import CLOSED, FORGOTTEN, INTERRUPTED, SILENT, PublisherId, PublisherMark
+from vizd.events.watchers import is_stand_in
 from vizd.verdicts.event import Event, LogTime
 from vizd.verdicts.phrases import Labels
 from vizd.verdicts.reports import CONFIRMED, SUSPECTED, Reachability, Report, Reports, find_isolated, find_sides
@@ -40,6 +41,9 @@ _OLD_SUSPICION_MS = 3_000
 """For this time after a restart, a suspicion comes from a probe of the previous process."""
 _HEALING_MS = 6_000
 """When a confirmed node is back, the reports of Swim contradict each other for up to this time."""
+_CATCHING_UP_MS = 20_000
+"""A watched node that has restarted counts for majorities after this time. In a recording, its shards took writes again
+after up to 15 s."""
 _LATE_MS = 1_000
 """Messages that take longer than this are late."""
 _MAX_EVENT_AGE_MS = 10_000
@@ -52,12 +56,13 @@ class Member(msgspec.Struct, array_like=True):
     """The evidence about one node.
 
     :ivar stream_ms: when ``stream`` last changed.
-    :ivar name: ``None`` if the node has never published, as ``incarnation``.
+    :ivar name: ``None`` if it is not known.
+    :ivar incarnation: ``None`` if the node has never published.
     :ivar stream: one of ``status.STREAMS``.
     :ivar process_ms: when its process first connected.
     :ivar is_restart: this process has replaced another one.
     :ivar is_new: this process had never published before ``process_ms``.
-    :ivar away_ms: since when the node is away; ``None``: it is talking, or only known to be alive from Swim.
+    :ivar away_ms: since when the node is away; ``None``: it is talking, or only known from others and not as away.
     :ivar is_alive: Swim has reported it as alive, and nothing else since.
     :ivar is_dead: Swim has confirmed it after its stream was closed. This outlasts the process of the reporter.
     :ivar left_ms: when it was reported to leave; ``None`` if it has not left.
@@ -68,6 +73,8 @@ class Member(msgspec.Struct, array_like=True):
     :ivar healed_ms: when it came back after Swim had confirmed it; ``None`` after ``_HEALING_MS``.
     :ivar missed_by: the nodes that had confirmed an earlier process of it, until one of the two reports the other as
         alive. A node that restarts in a partition is not reported again.
+    :ivar heard_ms: when its last mark arrived that is not a disconnect.
+    :ivar has_contact: it is watched, and its process has led a shard or learned a commit index from a leader.
     """
 
     stream_ms: int
@@ -87,6 +94,13 @@ class Member(msgspec.Struct, array_like=True):
     lost_ms: int = 0
     healed_ms: int | None = None
     missed_by: frozenset[int] = frozenset()
+    heard_ms: int = 0
+    has_contact: bool = False
+
+    @property
+    def is_watched(self) -> bool:
+        """Whether a watcher publishes for it."""
+        return is_stand_in(self.incarnation)
 
     @property
     def has_left(self) -> bool:
@@ -181,6 +195,9 @@ class Members:
         member = self._members.get(node)
         return member is not None and member.stream == TALKING
 
+    def _is_watched(self, node: int) -> bool:
+        return node in self._members and self._members[node].is_watched
+
     def have_ended(self, processes: Mapping[int, int | None]) -> bool:
         """Return whether all these processes may have ended, so that their terms prove nothing about new ones.
 
@@ -236,7 +253,7 @@ class Members:
             member = self._start_process(mark)
             change = "restarted" if member.is_restart else None
         if mark.connected is False:
-            if member.stream in (TALKING, NEVER_OPENED):
+            if member.stream in (TALKING, NEVER_OPENED) or (member.is_watched and mark.end == CLOSED):
                 self._set_stream(node, member, mark.end or ENDED)
                 change = "disconnected"
         elif member.stream != TALKING:  # ``None`` marks a message, which needs an open stream.
@@ -245,6 +262,11 @@ class Members:
                 member.healed_ms = self._time.now_ms
             self._set_stream(node, member, TALKING)
             member.is_dead, member.left_ms = False, None
+            # The Swim of a watched node does not always withdraw its report. The node's own answer overrules it.
+            overruled = [each for each in self.reports.about(node).values() if self._is_watched(each.reporter)]
+            self.reports.end(overruled, self._time.now_ms)
+        if mark.connected is not False:
+            member.heard_ms = self._time.now_ms
         if mark.skew_ms is not None:
             member.skew_ms = mark.skew_ms
             if member.max_skew_ms is None or mark.skew_ms > member.max_skew_ms:
@@ -257,7 +279,10 @@ class Members:
         node, now_ms = mark.publisher.node, self._time.now_ms
         before = self._members.get(node) or self._add_member(node)
         member = self._members[node] = Member(now_ms, mark.publisher.name, mark.publisher.incarnation)
-        member.process_ms, member.is_restart, member.is_new = now_ms, before.incarnation is not None, not mark.last_seq
+        # A node that begins to publish itself replaces its stand-in without a restart.
+        is_same = before.is_watched and not member.is_watched and before.stream in (TALKING, INTERRUPTED)
+        member.is_restart = before.incarnation is not None and not is_same
+        member.process_ms, member.is_new = now_ms, not mark.last_seq
         member.is_alive = before.is_alive
         if member.is_restart or member.is_new:
             member.is_unproven = not before.is_alive and (before.is_dead or bool(self.reports.about(node)))
@@ -304,6 +329,18 @@ class Members:
         if member.stream == NEVER_OPENED:
             member.away_ms = None if member.is_alive else member.away_ms or at_ms
 
+    def process_watch_event(self, event: Event) -> None:
+        """Process a Watch event of a stand-in."""
+        node = event.data["node"]
+        if event.kind == "Peer" and node not in self.former:
+            member = self._members.get(node) or self._add_member(node)
+            if member.incarnation is None:
+                member.name, member.away_ms = event.data["name"], None if member.has_left else member.away_ms
+                member.left_ms = None
+                self._touched |= {node, *self.labels.set_name(node, member.name)}
+        elif node in self._members and (event.kind == "Leads" or event.data.get("commit_index")):
+            self._members[node].has_contact = True
+
     def _is_outdated(self, event: Event, at_ms: int) -> bool:
         """Return whether a report is about an earlier process of a node, or about a node that is long forgotten."""
         member = self._members.get(event.data["node"])
@@ -311,6 +348,8 @@ class Members:
             return False
         if member is None or member.incarnation is None:
             return at_ms < self._time.now_ms - self.forget_after_ms
+        if event.kind == "Confirm" and member.stream == TALKING and self._is_watched(event.node):
+            return event.node not in self.reports.about(event.data["node"])  # Its suspicion was overruled.
         if member.is_restart and event.node != event.data["node"]:
             return at_ms < member.process_ms + _OLD_SUSPICION_MS * (event.kind == "Suspect")
         return member.is_new and event.restated and at_ms < member.process_ms
@@ -356,6 +395,10 @@ class Members:
         for node, member in list(self._members.items()):
             if member.healed_ms is not None and time.now_ms - member.healed_ms >= _HEALING_MS:
                 member.healed_ms = None
+                self._touched.add(node)
+            is_doubted = member.is_unproven or member.missed_by
+            if is_doubted and member.has_contact and time.now_ms - member.process_ms >= _CATCHING_UP_MS:
+                member.is_unproven, member.missed_by = False, frozenset()  # Swim would never report it as alive.
                 self._touched.add(node)
             if member.stream == TALKING:
                 lags_ms.append(member.lag_ms)
@@ -403,7 +446,9 @@ class Members:
             verdict, state = self._judge(node, member)
             since_ms = before.since_ms if before and before.state == state else self._reported_ms(node, state)
             since_ms = max(member.left_ms or since_ms, before.since_ms if before else 0)
-            status = NodeStatus(node, member.name, state, since_ms, verdict, member.stream, self.labels[node], now_ms)
+            status = NodeStatus(
+                node, member.name, state, since_ms, verdict, member.stream, self.labels[node], now_ms, member.is_watched
+            )
         if status and (before is None or msgspec.structs.replace(before, changed_ms=now_ms) != status):
             self._statuses.append_status(status)
         self._set_standing(node)

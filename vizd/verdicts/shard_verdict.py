@@ -238,6 +238,9 @@ class Judge:
         if quorum.is_majority(quorum.working):
             return "majority", ""
         time = self._time
+        if time.second - shard.leadership.committed_s <= _WRITING_S:
+            shard.due_ms = time.now_ms + 1_000
+            return "majority", ""
         if time.now_ms - shard.leadership.voted_ms > _VOTING_MS:
             replicas = shard.group.replicas.items()
             writing = {node for node, each in replicas if time.second - each.fsync_s <= _WRITING_S}

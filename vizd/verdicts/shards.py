@@ -24,6 +24,8 @@ __all__ = ["Shards"]
 _MOVED_S = 300
 """A node that reports other shards, and this one not for so long, has no replica of it any more."""
 _SWEEP_S = 60
+_REFRESH_S = 10
+"""An engine reports at least this often. The open shards of a watched node count as reported at this interval."""
 _NEVER_MS = 2**63
 _CHANGED_BY_FSYNCS = ("majority-unseen", "stalled", "electing", "no-leader")
 """The reasons that can end because replicas are seen writing."""
@@ -159,6 +161,35 @@ class Shards:
         if leadership.election is election:
             self._elected.add(number)
 
+    def process_watch_event(self, event: Event) -> None:
+        """Process a Watch event of a stand-in. ``process_facets`` makes its node a replica."""
+        number, members = event.shard, self._members
+        shard = None if number is None or event.node not in members else self._get_or_add(number)
+        if number is None or shard is None:
+            return
+        leadership, status = shard.leadership, self._statuses.shards.get(number)
+        if event.kind == "Position":
+            leadership.add_commit_index(event.node, event.data["commit_index"], self._time.second)
+            if status is not None and status.writes_reason == "majority-unseen":
+                self._touched.add(number)
+        elif event.kind in ("Leads", "Follows"):
+            at_ms, incarnation = members.event_time_ms(event), members.incarnation(event.node)
+            claim = Election(None, at_ms, event.node, incarnation, event.node, event.kind == "Follows")
+            leadership.add_claim(claim)
+            self._touched.add(number)
+            if leadership.election is claim:
+                self._elected.add(number)
+
+    def _refresh_watched(self) -> None:
+        """A watcher reports only once that a shard is open. It stays open until the process ends."""
+        members, second = self._members, self._time.second
+        for node in [node for node in self._by_node if members.is_talking(node) and members[node].is_watched]:
+            for number in self._by_node[node]:
+                shard = self.evidence[number]
+                replica = shard.group.replicas.get(node)
+                if replica is not None and members.has_open(node, replica.seen_s):
+                    shard.seen_s = replica.seen_s = second
+
     def set_stalled(self, node: int, shard: int, *, is_stalled: bool) -> None:
         """Record whether the engine of a shard on a node stores no writes. The next window judges the shard."""
         known = self.evidence.get(shard)
@@ -291,6 +322,8 @@ class Shards:
             self._process_nodes(nodes)
         if time.is_new_second:
             self._touched |= self._oversized
+            if time.second // _REFRESH_S != time.previous_second // _REFRESH_S:
+                self._refresh_watched()
             if time.second // _SWEEP_S != time.previous_second // _SWEEP_S:
                 self._sweep()
         if time.now_ms >= self._due_ms:

@@ -73,13 +73,14 @@ class NodeStatus(msgspec.Struct, frozen=True, array_like=True, tag="node"):
     """The status of a node. Clients receive all fields; ``vizd/messages/fields.py`` explains the annotations."""
 
     node: U32
-    name: Annotated[str | None, "null if the node has never published"]
+    name: Annotated[str | None, "null if the node has never published, and no watched node lists it"]
     state: Annotated[str, NODE_STATES, "follows from `verdict` and the reports of Swim"]
     since_ms: Annotated[Ms, "when the state began"]
     verdict: Annotated[str, VERDICTS] = NOT_REPORTING
     stream: Annotated[str, STREAMS] = NEVER_OPENED
     label: Annotated[str, "the short name in sentences; no other member has the same"] = ""
     changed_ms: Annotated[Ms, "when the daemon came to this status"] = 0
+    watched: Annotated[bool, "a watcher publishes for the node, so nothing is known about its storage"] = False
 
     @property
     def key(self) -> tuple[str, int]:
@@ -98,12 +99,12 @@ class ShardStatus(msgspec.Struct, frozen=True, array_like=True, tag="shard"):
     since_ms: Annotated[Ms, "when the state began, with this leader"]
     leader: Annotated[U32 | None, "null unless `state` is `led`"] = None
     last_leader: Annotated[U32 | None, "the previous leader, or the last one if there is none"] = None
-    term: Annotated[int | None, Format.U64, "that of the newest election or StepDown; null if none was reported"] = None
+    term: Annotated[int | None, Format.U64, "that of the newest election or StepDown; null if it is not known"] = None
     candidates: Annotated[int, "nodes that requested or granted votes since the last leader, up to a limit"] = 0
     writes: Annotated[str, WRITES, "whether the shard takes writes"] = "unknown"
     writes_reason: Annotated[str, tuple(WRITES_REASONS)] = "unreported"
     writes_detail: Annotated[str, "the reason as a sentence; empty if the shard takes writes"] = ""
-    replicas: Annotated[tuple[U32, ...], "the nodes that report its storage, in order"] = ()
+    replicas: Annotated[tuple[U32, ...], "the nodes that report its storage or have it open, in order"] = ()
     changed_ms: Annotated[Ms, "when the daemon came to this status"] = 0
 
     @property

@@ -44,6 +44,26 @@ SHARD_KIND_SNAPSHOT_START: ShardKind
 SHARD_KIND_SNAPSHOT_DONE: ShardKind
 SHARD_KIND_CUTOVER: ShardKind
 
+class DescribeNodeRequest(_message.Message):
+    __slots__ = ("node", "node_name")
+    NODE_FIELD_NUMBER: _ClassVar[int]
+    NODE_NAME_FIELD_NUMBER: _ClassVar[int]
+    node: int
+    node_name: str
+    def __init__(self, node: _Optional[int] = ..., node_name: _Optional[str] = ...) -> None: ...
+
+class DescribeNodeResponse(_message.Message):
+    __slots__ = ("node", "incarnation", "is_sending", "heard_ms_ago")
+    NODE_FIELD_NUMBER: _ClassVar[int]
+    INCARNATION_FIELD_NUMBER: _ClassVar[int]
+    IS_SENDING_FIELD_NUMBER: _ClassVar[int]
+    HEARD_MS_AGO_FIELD_NUMBER: _ClassVar[int]
+    node: int
+    incarnation: int
+    is_sending: bool
+    heard_ms_ago: int
+    def __init__(self, node: _Optional[int] = ..., incarnation: _Optional[int] = ..., is_sending: _Optional[bool] = ..., heard_ms_ago: _Optional[int] = ...) -> None: ...
+
 class ForgetNodeRequest(_message.Message):
     __slots__ = ("node",)
     NODE_FIELD_NUMBER: _ClassVar[int]
@@ -78,12 +98,18 @@ class ListConnectedNodesResponse(_message.Message):
     def __init__(self, nodes: _Optional[_Iterable[_Union[ListConnectedNodesResponse.Node, _Mapping]]] = ...) -> None: ...
 
 class PublishRequest(_message.Message):
-    __slots__ = ("hello", "events")
+    __slots__ = ("hello", "events", "node_ended")
     HELLO_FIELD_NUMBER: _ClassVar[int]
     EVENTS_FIELD_NUMBER: _ClassVar[int]
+    NODE_ENDED_FIELD_NUMBER: _ClassVar[int]
     hello: Hello
     events: Events
-    def __init__(self, hello: _Optional[_Union[Hello, _Mapping]] = ..., events: _Optional[_Union[Events, _Mapping]] = ...) -> None: ...
+    node_ended: NodeEnded
+    def __init__(self, hello: _Optional[_Union[Hello, _Mapping]] = ..., events: _Optional[_Union[Events, _Mapping]] = ..., node_ended: _Optional[_Union[NodeEnded, _Mapping]] = ...) -> None: ...
+
+class NodeEnded(_message.Message):
+    __slots__ = ()
+    def __init__(self) -> None: ...
 
 class PublishResponse(_message.Message):
     __slots__ = ("welcome", "ack")
@@ -166,7 +192,7 @@ class Rejected(_message.Message):
     def __init__(self, seq: _Optional[int] = ..., field: _Optional[str] = ..., reason: _Optional[str] = ...) -> None: ...
 
 class VizEvent(_message.Message):
-    __slots__ = ("ts_ms", "owner_shard", "wal", "compaction", "lsm", "raft", "swim", "shard", "cache", "slot_heat")
+    __slots__ = ("ts_ms", "owner_shard", "wal", "compaction", "lsm", "raft", "swim", "shard", "cache", "slot_heat", "requests", "watch")
     TS_MS_FIELD_NUMBER: _ClassVar[int]
     OWNER_SHARD_FIELD_NUMBER: _ClassVar[int]
     WAL_FIELD_NUMBER: _ClassVar[int]
@@ -177,6 +203,8 @@ class VizEvent(_message.Message):
     SHARD_FIELD_NUMBER: _ClassVar[int]
     CACHE_FIELD_NUMBER: _ClassVar[int]
     SLOT_HEAT_FIELD_NUMBER: _ClassVar[int]
+    REQUESTS_FIELD_NUMBER: _ClassVar[int]
+    WATCH_FIELD_NUMBER: _ClassVar[int]
     ts_ms: int
     owner_shard: int
     wal: WalEvt
@@ -187,7 +215,9 @@ class VizEvent(_message.Message):
     shard: ShardEvt
     cache: CacheEvt
     slot_heat: SlotHeatEvt
-    def __init__(self, ts_ms: _Optional[int] = ..., owner_shard: _Optional[int] = ..., wal: _Optional[_Union[WalEvt, _Mapping]] = ..., compaction: _Optional[_Union[CompEvt, _Mapping]] = ..., lsm: _Optional[_Union[LsmEvt, _Mapping]] = ..., raft: _Optional[_Union[RaftEvt, _Mapping]] = ..., swim: _Optional[_Union[SwimEvt, _Mapping]] = ..., shard: _Optional[_Union[ShardEvt, _Mapping]] = ..., cache: _Optional[_Union[CacheEvt, _Mapping]] = ..., slot_heat: _Optional[_Union[SlotHeatEvt, _Mapping]] = ...) -> None: ...
+    requests: RequestsEvt
+    watch: WatchEvt
+    def __init__(self, ts_ms: _Optional[int] = ..., owner_shard: _Optional[int] = ..., wal: _Optional[_Union[WalEvt, _Mapping]] = ..., compaction: _Optional[_Union[CompEvt, _Mapping]] = ..., lsm: _Optional[_Union[LsmEvt, _Mapping]] = ..., raft: _Optional[_Union[RaftEvt, _Mapping]] = ..., swim: _Optional[_Union[SwimEvt, _Mapping]] = ..., shard: _Optional[_Union[ShardEvt, _Mapping]] = ..., cache: _Optional[_Union[CacheEvt, _Mapping]] = ..., slot_heat: _Optional[_Union[SlotHeatEvt, _Mapping]] = ..., requests: _Optional[_Union[RequestsEvt, _Mapping]] = ..., watch: _Optional[_Union[WatchEvt, _Mapping]] = ...) -> None: ...
 
 class WalEvt(_message.Message):
     __slots__ = ("node", "seg", "segment_roll", "fsync", "corruption_truncated", "segment_gc")
@@ -447,3 +477,67 @@ class SlotHeatEvt(_message.Message):
     heat: float
     k: int
     def __init__(self, node: _Optional[int] = ..., level: _Optional[int] = ..., slot: _Optional[int] = ..., heat: _Optional[float] = ..., k: _Optional[int] = ...) -> None: ...
+
+class RequestsEvt(_message.Message):
+    __slots__ = ("node", "interval_ms", "succeeded", "not_leader", "failed", "total_ms")
+    NODE_FIELD_NUMBER: _ClassVar[int]
+    INTERVAL_MS_FIELD_NUMBER: _ClassVar[int]
+    SUCCEEDED_FIELD_NUMBER: _ClassVar[int]
+    NOT_LEADER_FIELD_NUMBER: _ClassVar[int]
+    FAILED_FIELD_NUMBER: _ClassVar[int]
+    TOTAL_MS_FIELD_NUMBER: _ClassVar[int]
+    node: int
+    interval_ms: int
+    succeeded: int
+    not_leader: int
+    failed: int
+    total_ms: float
+    def __init__(self, node: _Optional[int] = ..., interval_ms: _Optional[int] = ..., succeeded: _Optional[int] = ..., not_leader: _Optional[int] = ..., failed: _Optional[int] = ..., total_ms: _Optional[float] = ...) -> None: ...
+
+class WatchEvt(_message.Message):
+    __slots__ = ("node", "leads", "follows", "position", "peer", "trouble", "trouble_over")
+    class Leads(_message.Message):
+        __slots__ = ()
+        def __init__(self) -> None: ...
+    class Follows(_message.Message):
+        __slots__ = ()
+        def __init__(self) -> None: ...
+    class Position(_message.Message):
+        __slots__ = ("term", "commit_index")
+        TERM_FIELD_NUMBER: _ClassVar[int]
+        COMMIT_INDEX_FIELD_NUMBER: _ClassVar[int]
+        term: int
+        commit_index: int
+        def __init__(self, term: _Optional[int] = ..., commit_index: _Optional[int] = ...) -> None: ...
+    class Peer(_message.Message):
+        __slots__ = ("name",)
+        NAME_FIELD_NUMBER: _ClassVar[int]
+        name: str
+        def __init__(self, name: _Optional[str] = ...) -> None: ...
+    class Trouble(_message.Message):
+        __slots__ = ("address", "reason")
+        ADDRESS_FIELD_NUMBER: _ClassVar[int]
+        REASON_FIELD_NUMBER: _ClassVar[int]
+        address: str
+        reason: str
+        def __init__(self, address: _Optional[str] = ..., reason: _Optional[str] = ...) -> None: ...
+    class TroubleOver(_message.Message):
+        __slots__ = ("address",)
+        ADDRESS_FIELD_NUMBER: _ClassVar[int]
+        address: str
+        def __init__(self, address: _Optional[str] = ...) -> None: ...
+    NODE_FIELD_NUMBER: _ClassVar[int]
+    LEADS_FIELD_NUMBER: _ClassVar[int]
+    FOLLOWS_FIELD_NUMBER: _ClassVar[int]
+    POSITION_FIELD_NUMBER: _ClassVar[int]
+    PEER_FIELD_NUMBER: _ClassVar[int]
+    TROUBLE_FIELD_NUMBER: _ClassVar[int]
+    TROUBLE_OVER_FIELD_NUMBER: _ClassVar[int]
+    node: int
+    leads: WatchEvt.Leads
+    follows: WatchEvt.Follows
+    position: WatchEvt.Position
+    peer: WatchEvt.Peer
+    trouble: WatchEvt.Trouble
+    trouble_over: WatchEvt.TroubleOver
+    def __init__(self, node: _Optional[int] = ..., leads: _Optional[_Union[WatchEvt.Leads, _Mapping]] = ..., follows: _Optional[_Union[WatchEvt.Follows, _Mapping]] = ..., position: _Optional[_Union[WatchEvt.Position, _Mapping]] = ..., peer: _Optional[_Union[WatchEvt.Peer, _Mapping]] = ..., trouble: _Optional[_Union[WatchEvt.Trouble, _Mapping]] = ..., trouble_over: _Optional[_Union[WatchEvt.TroubleOver, _Mapping]] = ...) -> None: ...

@@ -12,6 +12,8 @@ pub(crate) enum Key {
     RaftLeadership(u32),
     SwimMembership(u32),
     ShardMove(u32),
+    WatchRole(u32, Option<u32>),
+    WatchPeer(u32),
 }
 
 /// An event without a kind is a log event: the daemon rejects it and reports the reason.
@@ -70,6 +72,16 @@ pub(crate) fn class_of(event: &VizEvent) -> Class {
         },
         Some(Event::Cache(_)) => Class::Gauge,
         Some(Event::SlotHeat(_)) => Class::Gauge,
+        Some(Event::Requests(_)) => Class::Gauge,
+        Some(Event::Watch(watch)) => match &watch.kind {
+            Some(watch_evt::Kind::Leads(_)) => Class::Transition(Key::WatchRole(watch.node, event.owner_shard)),
+            Some(watch_evt::Kind::Follows(_)) => Class::Transition(Key::WatchRole(watch.node, event.owner_shard)),
+            Some(watch_evt::Kind::Position(_)) => Class::Gauge,
+            Some(watch_evt::Kind::Peer(_)) => Class::Transition(Key::WatchPeer(watch.node)),
+            Some(watch_evt::Kind::Trouble(_)) => Class::Phase,
+            Some(watch_evt::Kind::TroubleOver(_)) => Class::Phase,
+            None => Class::Log,
+        },
         None => Class::Log,
     }
 }

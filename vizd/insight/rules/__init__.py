@@ -18,6 +18,8 @@ MODULES = (
     "storage_engine",
     "fsync",
     "compaction",
+    "requests",
+    "watching",
 )
 """The modules that contain rules, in the order of the documentation. The ``__all__`` of each lists
 its rules."""

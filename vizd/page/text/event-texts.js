@@ -55,6 +55,17 @@ export const EVENT_TYPES = {
   SlotHeat: { label: "Heat", subjectShard: "", texts: {
     "": [["L", ["plain", "level"], " slot ", ["plain", "slot"], " heat"], [["ratio", "heat"]]],
   } },
+  Requests: { label: "Req", subjectShard: "", texts: {
+    "": [["requests: ", ["plain", "succeeded"], " succeeded, ", ["plain", "not_leader"], " not leader"], [["plain", "failed"], " failed"]],
+  } },
+  Watch: { label: "Watch", subjectShard: "", texts: {
+    "Leads": [["seen as leader"]],
+    "Follows": [["seen open, not leader"]],
+    "Position": [["commit index ", ["plain", "commit_index"]], ["term ", ["plain", "term"]]],
+    "Peer": [["listed as a member by ", ["node", "publisher"]]],
+    "Trouble": [[["plain", "address"], " ", ["plain", "reason"]]],
+    "TroubleOver": [[["plain", "address"], " can be watched"]],
+  } },
 };
 
 export const REASON_TEXTS = {"MemtableSize": "memtable full", "WalAge": "WAL old", "Manual": "manual"};

@@ -24,4 +24,6 @@ export const SYMBOLS = {
   "fsync-slow": "limit",
   "compaction-unfinished": "limit",
   "compaction-failing": "limit",
+  "requests-failing": "limit",
+  "watch-failing": "nodata",
 };

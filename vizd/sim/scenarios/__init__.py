@@ -6,7 +6,7 @@ that describes it. This module gives them their names.
 
 from collections.abc import Mapping
 
-from vizd.sim.scenarios import engines, healthy, node_faults, publishing, shard_faults
+from vizd.sim.scenarios import engines, healthy, node_faults, publishing, shard_faults, watching
 from vizd.sim.scenarios.real_nodes import TODAYS_SCENARIOS
 from vizd.sim.scenarios.scenario import Scenario
 
@@ -20,6 +20,7 @@ SCENARIOS: Mapping[str, Scenario] = {
     **shard_faults.SCENARIOS,
     **engines.SCENARIOS,
     **publishing.SCENARIOS,
+    **watching.SCENARIOS,
 }
 """The scenarios by name, without those that need ``--as-of-today``."""
 

@@ -6,6 +6,8 @@ Each array has one value per step, and ``null`` where there is no data.
 - ``fsync_p50``, ``fsync_p99``: milliseconds, with a relative error of at most ``histogram.ERROR``.
 - ``fsync_max``: milliseconds, exact below ``readings.EXACT_MS``.
 - ``pressure``: the highest ratio of all WritePressureUpdates in the step.
+- ``requests``, ``requests_not_leader``, ``requests_failed``: per second; ``request_mean_ms``. A node has these
+  four only if it has reported requests in the range.
 - ``liveness``: as reported by Swim at the end of the step: ``alive``, ``suspect``, ``confirm`` or ``leave``. Before
   the first report: ``connected`` or ``unknown``, depending on the stream of the node.
 - ``coverage``: the worst in the step, see ``RangeCoverage.status``.
@@ -25,7 +27,7 @@ from vizd.state.timeline.fold import LIVENESS, Timeline, TimelineNode, unpack_co
 from vizd.state.timeline.readings import StorageReading
 from vizd.state.timeline.series import Steps
 
-__all__ = ["timeline_json"]
+__all__ = ["REQUEST_COLUMNS", "timeline_json"]
 
 _RECORDS_PER_SLICE = 100
 """A slice takes about 1 ms."""
@@ -33,6 +35,7 @@ _RECORDS_PER_PART = 25
 _VALUES_PER_RECORD = 25
 """Formatting this many values as JSON takes as long as reading a record."""
 _EMPTY_LOG_STEP_S = 1
+REQUEST_COLUMNS = ("requests", "requests_not_leader", "requests_failed", "request_mean_ms")
 _NOTHING = (0,) * len(TYPES)
 
 _Part = tuple[int, bytes]
@@ -132,6 +135,12 @@ class _TimelineJson:
                 longest[index] = reading.longest_ms
             if reading.pressure is not None:
                 pressure[index] = float(f32_text(reading.pressure))
+            if requests := reading.requests:
+                rates = map(requests.per_second, (requests.answered, requests.not_leader, requests.failed))
+                for name, value in zip(REQUEST_COLUMNS, (*rates, requests.mean_ms), strict=True):
+                    if name not in columns:
+                        columns[name] = [None] * steps.count
+                    columns[name][index] = value
             if cost >= _RECORDS_PER_PART:
                 yield cost
                 cost = 0

@@ -1,4 +1,4 @@
-"""The timeline: by second, the number of events of each type, and the fsyncs, pressure and liveness of each node.
+"""The timeline: by second, the number of events of each type, and the readings and the liveness of each node.
 
 A fold over the windows of the log, which needs ``Coverage``. ``timeline_json`` formats the answers. All events of a
 window count in the second in which the window starts.
@@ -6,7 +6,7 @@ window count in the second in which the window starts.
 
 import re
 import struct
-from collections import deque
+from collections import defaultdict, deque
 from collections.abc import Container, Iterable, Iterator, Sequence
 
 from vizd.eventlog.window import Window, known_counts
@@ -14,7 +14,7 @@ from vizd.events.catalogue import TYPES
 from vizd.state.coverage import Coverage
 from vizd.state.timeline.keyframe import COUNTS_INDEX, TimelineHeader, decode_timeline, encode_parts, restore_records
 from vizd.state.timeline.node import LIVENESS, TimelineNode
-from vizd.state.timeline.readings import FsyncTally, StorageReading
+from vizd.state.timeline.readings import FsyncTally, Requests, StorageReading
 from vizd.state.timeline.series import Series, Steps, finest_width_s, steps_of
 
 __all__ = ["LIVENESS", "TimelineNode", "Timeline", "unpack_counts"]
@@ -26,7 +26,12 @@ _LEAVE = LIVENESS.index("leave")
 
 _PRESSURE = re.compile(rb'"data":\{"node":(\d+),"kind":\{"kind":"WritePressureUpdate","ratio":([-+.\de]+),')
 _SWIM = re.compile(rb'"type":"Swim","data":\{"node":(\d+),"kind":"(\w+)"\}')
-_COUNTED_BY_NODE_TYPES = sum(1 << each.index for each in TYPES if each.name in ("Wal", "Lsm", "Swim"))
+_REQUESTS = re.compile(
+    rb'"type":"Requests","data":\{"node":(\d+),"interval_ms":([1-9]\d*),"succeeded":(\d+),"not_leader":(\d+),'
+    rb'"failed":(\d+),"total_ms":(\d{1,15}\.\d+|\d[.\d]*e-\d+)\}'
+)
+"""An event without an interval, or with an impossible duration, does not count."""
+_COUNTED_BY_NODE_TYPES = sum(1 << each.index for each in TYPES if each.name in ("Wal", "Lsm", "Swim", "Requests"))
 
 _MAX_WINDOW_S = 10
 """A window of up to this length shows that nothing happened until its end. In a longer one, the daemon was paused."""
@@ -74,7 +79,7 @@ class Timeline:
         self._nodes_to_compact: deque[int] = deque()
         self._second: int | None = None
         self._open_counts = [0] * len(TYPES)
-        self._open_pressures: dict[int, float] = {}
+        self._open_readings: defaultdict[int, StorageReading] = defaultdict(StorageReading)
         self._oldest_ms: int | None = None
         self._newest_ms = 0
         self._left_out_s: int | None = None
@@ -146,12 +151,12 @@ class Timeline:
             return
         self._counts.add_record(second, COUNTS.pack(*self._open_counts))
         self._open_counts = [0] * len(TYPES)
-        pressures, self._open_pressures = self._open_pressures, {}
-        tallied = self._tally.take_counts()
-        for index in tallied.keys() | pressures.keys():
-            bins, longest_ms = tallied.get(index, ({}, 0))
-            record = StorageReading(bins, longest_ms, pressures.get(index)).to_bytes()
-            self._by_index[index].readings.add_record(second, record)
+        readings = self._open_readings
+        for index, counted in self._tally.take_counts().items():
+            readings[index].bins, readings[index].longest_ms = counted
+        for index, reading in readings.items():
+            self._by_index[index].readings.add_record(second, reading.to_bytes())
+        readings.clear()
 
     def _fold_rare_event(self, text: bytes, second: int) -> None:
         if found := _SWIM.search(text):
@@ -161,7 +166,15 @@ class Timeline:
         elif found := _PRESSURE.search(text):
             subject, ratio = self._get_or_add_node(int(found[1])), float(found[2])
             if subject:
-                self._open_pressures[subject.index] = max(ratio, self._open_pressures.get(subject.index, ratio))
+                reading = self._open_readings[subject.index]
+                reading.pressure = ratio if reading.pressure is None else max(ratio, reading.pressure)
+        elif (found := _REQUESTS.search(text)) and (subject := self._get_or_add_node(int(found[1]))):
+            reading, (_, interval_ms, succeeded, not_leader, failed, total_ms) = (
+                self._open_readings[subject.index],
+                found.groups(),
+            )
+            requests = Requests(int(interval_ms), int(succeeded), int(not_leader), int(failed), float(total_ms))
+            reading.requests = requests.plus(reading.requests)
 
     # Nodes.
 

@@ -1,4 +1,4 @@
-"""The fsync durations and the write pressure of a node: counted, and packed into a few bytes for each period.
+"""The fsync durations, write pressure and requests of a node: counted, and packed into a few bytes for each period.
 
 No event is parsed. The facet of an event determines which slice at the end of its fragment contains the duration. A
 dict maps each slice to its number, and the module counts integers that combine the node's index with the duration.
@@ -16,11 +16,13 @@ from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
 from itertools import accumulate
 from operator import add, getitem
+from typing import NamedTuple
 
 from vizd.events.catalogue import KINDS
 from vizd.events.facet import Facet
 
 __all__ = [
+    "Requests",
     "StorageReading",
     "merge_readings",
     "EXACT_MS",
@@ -76,6 +78,38 @@ _HEAD = struct.Struct("<IfBc")
 _WIDTHS = ((2**8, b"B"), (2**16, b"H"), (2**32, b"I"), (2**64, b"Q"))
 
 
+_REQUESTS = struct.Struct("<4Qd")
+"""``Requests``. It follows the counts of the bins, if the node has reported requests."""
+
+
+class Requests(NamedTuple):
+    """The sums of some Requests events. Rates refer to the time that was measured, not to that of the period."""
+
+    interval_ms: int
+    succeeded: int
+    not_leader: int
+    failed: int
+    total_ms: float
+
+    def plus(self, other: "Requests | None") -> "Requests":
+        """Return the sums of both."""
+        return self if other is None else Requests(*map(add, self, other))
+
+    @property
+    def answered(self) -> int:
+        """The number of requests with any outcome."""
+        return self.succeeded + self.not_leader + self.failed
+
+    def per_second(self, count: int) -> float:
+        """Return a number of these requests as a rate."""
+        return round(count * 1_000 / self.interval_ms, 2)
+
+    @property
+    def mean_ms(self) -> float | None:
+        """The mean duration; ``None`` if there was no request."""
+        return round(self.total_ms / self.answered, 2) if self.answered else None
+
+
 @dataclass(slots=True)
 class StorageReading:
     """Describes one second or a longer period.
@@ -83,11 +117,13 @@ class StorageReading:
     :ivar bins: the number of fsyncs in each bin of ``histogram``.
     :ivar longest_ms: 0 if there was no fsync.
     :ivar pressure: the highest ratio of a WritePressureUpdate, an f32; ``None`` if there was none.
+    :ivar requests: ``None`` if none were reported.
     """
 
     bins: dict[int, int] = field(default_factory=dict)
     longest_ms: int = 0
     pressure: float | None = None
+    requests: Requests | None = None
 
     def add_packed(self, packed: bytes) -> None:
         """Add another reading, as returned by ``to_bytes``."""
@@ -98,9 +134,12 @@ class StorageReading:
             self.pressure = pressure
         begin = _HEAD.size
         numbers = packed[begin : begin + size]
-        counts: Sequence[int] = packed[begin + size :]
+        end = begin + size + size * struct.calcsize(width)
+        counts: Sequence[int] = packed[begin + size : end]
         if width != b"B":
-            counts = struct.unpack(f"<{size}{width.decode()}", packed[begin + size :])
+            counts = struct.unpack(f"<{size}{width.decode()}", packed[begin + size : end])
+        if end < len(packed):
+            self.requests = Requests(*_REQUESTS.unpack_from(packed, end)).plus(self.requests)
         bins = self.bins
         if bins:
             for number, count in zip(numbers, counts, strict=True):
@@ -115,7 +154,7 @@ class StorageReading:
         pressure = math.nan if self.pressure is None else self.pressure
         head = _HEAD.pack(self.longest_ms, pressure, len(self.bins), width)
         counts = struct.pack(f"<{len(self.bins)}{width.decode()}", *self.bins.values())
-        return head + bytes(self.bins) + counts
+        return head + bytes(self.bins) + counts + (_REQUESTS.pack(*self.requests) if self.requests else b"")
 
     def percentiles(self, *percents: int) -> list[int]:
         """Return percentiles of the fsyncs in ms, with a relative error of at most ``histogram.ERROR``.
@@ -152,7 +191,7 @@ _NOTHING = slice(0, 0)
 _EVERYTHING = slice(None)
 
 _FSYNC = next(kind for kind in KINDS if str(kind) == "Wal.Fsync")
-_RARE = {kind for kind in KINDS if kind.type.name == "Swim" or str(kind) == "Lsm.WritePressureUpdate"}
+_RARE = {kind for kind in KINDS if kind.type.name in ("Swim", "Requests") or str(kind) == "Lsm.WritePressureUpdate"}
 
 
 class _SliceByFacet(dict[Facet, slice]):
@@ -221,7 +260,7 @@ class FsyncTally:
         self._counts: Counter[int] = Counter()
 
     def count_events(self, facets: Sequence[Facet], fragments: Sequence[bytes]) -> list[bytes]:
-        """Count the fsyncs among these events. Return the Swim events and WritePressureUpdates, in order."""
+        """Count the fsyncs among these events. Return the events of the kinds in ``_RARE``, in order."""
         parts = map(getitem, fragments, map(self._parts.__getitem__, facets))
         codes = map(self._codes.__getitem__, parts)  # type: ignore[arg-type]  # mypy infers integers instead of bytes.
         self._counts.update(map(add, map(self._bases.__getitem__, facets), codes))

@@ -23,7 +23,7 @@ from vizd.schema.schema import (
     with_description,
 )
 from vizd.state.coverage import COMPLETE, DISCONNECTED, LOSSY
-from vizd.state.timeline.answer import timeline_json
+from vizd.state.timeline.answer import REQUEST_COLUMNS, timeline_json
 from vizd.state.timeline.fold import LIVENESS
 from vizd.web.query import FROM, NODES, TO, Query, number
 from vizd.web.responses import SlicedEndpoint, json_items
@@ -46,7 +46,8 @@ def _timeline_schema() -> Schema:
             "pressure": array(nullable(NUMBER)),
             "liveness": array(nullable(string_enum(liveness))),
             "coverage": array(nullable(string_enum((COMPLETE, LOSSY, DISCONNECTED)))),
-        }
+        },
+        dict.fromkeys(REQUEST_COLUMNS, array(nullable(NUMBER))),
     )
     return object_with(
         {

@@ -1,0 +1,51 @@
+"""A rule about addresses that a watcher can't watch."""
+
+import re
+
+from vizd.insight.rule import Rule, Wording, after_s
+from vizd.verdicts.event import Event
+
+__all__ = ["WatchFailing"]
+
+_UNUSUAL = re.compile(r"[^\w ,.:/()\[\]'-]", re.ASCII)
+"""Any publisher can send these events. No text of the watcher has such characters."""
+
+
+class WatchFailing(Rule):
+    """A watcher has one stream for the two ports of a node, and asks the HTTP port only if the gRPC port answers."""
+
+    name = "watch-failing"
+    severity = "warning"
+    symbol = "nodata"
+    wording = Wording(
+        "<the address {address}|several addresses> can't be watched",
+        "<the address {address}|several addresses> could not be watched",
+        rest="<it {trouble}|>",
+        began="the watcher got no correct answer from <{address}|several addresses>",
+        over="the watcher gets answers from <{address}|several addresses>",
+    )
+    opens_when = "An address of `--watch` has not answered as a NoriKV node does, for `after_s`."
+    closes_when = "It answers; or its watcher has not reported it for 45 s."
+    limitations = (
+        "Until a node has answered once, the watcher can't tell a node that is down from a wrong address. Afterwards"
+        " the verdict about the node says that it does not answer."
+    )
+    kinds = ("Watch.Trouble", "Watch.TroubleOver")
+    inputs = ("Hello", "Watch")
+    thresholds = (after_s(2),)
+
+    LAPSES_AFTER_MS = 45_000
+    """A watcher repeats a trouble after at most 10 s and one question, which can take 20 s."""
+
+    def process_event(self, event: Event) -> None:
+        subject, address = {"watcher": event.node}, _UNUSUAL.sub("_", event.data["address"])
+        if event.kind == "Trouble":
+            reason = _UNUSUAL.sub("_", event.data["reason"])
+            self.cases.report_condition(
+                subject,
+                f"The address {address} {reason}.",
+                values={"address": address, "trouble": reason},
+                lapses_after_ms=self.LAPSES_AFTER_MS,
+            )
+        elif any(case.subject == subject and case.values["address"] == address for case in self.cases.by_key.values()):
+            self.cases.end_condition(subject)

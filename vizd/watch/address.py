@@ -1,0 +1,83 @@
+"""The addresses of watched nodes. This module only uses the standard library, because the options import it."""
+
+import ipaddress
+import re
+from dataclasses import dataclass
+
+__all__ = ["MAX_ADDRESSES", "NodeAddress", "parse_addresses"]
+
+GRPC_PORT, HTTP_PORT = 7447, 8080
+"""The defaults of norikv-server."""
+MAX_ADDRESSES = 100
+"""Each one takes four connections. With 1,024 shards on each node, this many need most of a core."""
+
+_LABEL = r"[a-z0-9_][a-z0-9_-]{0,62}"
+_ADDRESS = re.compile(
+    rf"(?:\[(?P<ipv6>[^]]+)\]|(?P<name>{_LABEL}(?:\.{_LABEL})*\.?))(?::(?P<grpc>\d{{1,5}})(?::(?P<http>\d{{1,5}}))?)?",
+    re.ASCII,
+)
+_MAX_HOST = 200
+"""With its port and some words, a host has to fit into the 256 bytes of a string in an event."""
+
+
+@dataclass(frozen=True, slots=True)
+class NodeAddress:
+    """Where a norikv-server listens.
+
+    :ivar host: a name or an IP address, without brackets.
+    """
+
+    host: str
+    grpc_port: int = GRPC_PORT
+    http_port: int = HTTP_PORT
+
+    @property
+    def grpc(self) -> str:
+        """Host and port for gRPC. It also identifies the address in messages."""
+        return self._with_port(self.grpc_port)
+
+    @property
+    def http(self) -> str:
+        """Host and port for HTTP."""
+        return self._with_port(self.http_port)
+
+    def _with_port(self, port: int) -> str:
+        return f"[{self.host}]:{port}" if ":" in self.host else f"{self.host}:{port}"
+
+
+def parse_addresses(text: str) -> tuple[NodeAddress, ...]:
+    """Parse a list of ``HOST[:GRPC_PORT[:HTTP_PORT]]``, separated by commas or spaces. Repetitions count once.
+
+    :raises ValueError: the text is invalid. The message says what would be valid.
+    """
+    addresses = tuple(dict.fromkeys(map(_parse_address, text.replace(",", " ").split())))
+    if not 1 <= len(addresses) <= MAX_ADDRESSES:
+        raise ValueError(f"use 1 to {MAX_ADDRESSES} addresses, such as 10.0.1.10,10.0.1.11")
+    seen: set[str] = set()
+    for each in addresses:
+        if each.grpc in seen:
+            raise ValueError(f"{each.grpc} has two HTTP ports: list each node once")
+        seen.add(each.grpc)
+    return addresses
+
+
+def _parse_address(text: str) -> NodeAddress:
+    found = _ADDRESS.fullmatch(text.lower())
+    host = (found["name"] or _ipv6_address(found["ipv6"])) if found else None
+    if found is None or host is None or len(host) > _MAX_HOST:
+        raise ValueError(
+            f"{text[:_MAX_HOST]!r} is not an address: use HOST[:GRPC_PORT[:HTTP_PORT]], such as db-1,"
+            f" 10.0.1.10:{GRPC_PORT}:{HTTP_PORT} or [fd00::10]"
+        )
+    address = NodeAddress(host, int(found["grpc"] or GRPC_PORT), int(found["http"] or HTTP_PORT))
+    if not all(0 < port < 2**16 for port in (address.grpc_port, address.http_port)):
+        raise ValueError(f"{text!r} has an invalid port: use 1 to 65535")
+    return address
+
+
+def _ipv6_address(text: str) -> str | None:
+    try:
+        address = ipaddress.IPv6Address(text)
+    except ValueError:
+        return None
+    return None if address.scope_id else str(address)
