@@ -115,3 +115,13 @@ class FollowedTests(SynchronousTestCase):
             self.followed.new_lines(incident(id=str(number)))
         self.assertEqual(len(self.followed.open_ids), FollowedIncidents.MAX_FOLLOWED)
         self.assertNotIn("4", self.followed.open_ids)
+
+
+class AdviceTests(SynchronousTestCase):
+    def test_advice_is_last_with_each_command_in_its_own_line(self) -> None:
+        advice = [{"text": "Start node 2."}, {"text": "Or forget it.", "command": "vizctl forget 'node 2'"}]
+        self.assertEqual(detail_lines(incident(advice=advice))[1:], [
+            "  to do         Start node 2.",
+            "  to do         Or forget it.",
+            "                $ vizctl forget 'node 2'",
+        ])  # fmt: skip

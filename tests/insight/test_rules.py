@@ -7,6 +7,7 @@ from pkgutil import iter_modules
 from twisted.trial.unittest import SynchronousTestCase
 
 import vizd.insight.rules
+from tests.support.paths import ROOT
 from vizd.events.catalogue import KINDS
 from vizd.insight.finding import SEVERITIES
 from vizd.insight.rule import Rule
@@ -42,3 +43,19 @@ class RulesTests(SynchronousTestCase):
             for sentence in (rule.opens_when, rule.closes_when, rule.limitations):
                 self.assertRegex(sentence, r"(?s)\A[A-Z].*\.\Z", f"{where}: use a sentence with a full stop")
             self.assertIn(rule.symbol, symbols, f"{where}: use a symbol of vizd/page/index.html")
+
+    def test_every_rule_has_advice(self) -> None:
+        for rule in RULES:
+            self.assertTrue(hasattr(rule, "advice"), f"{rule.__name__}: add `advice = Guidance(...)`")
+            for text in (rule.advice.action, rule.advice.check):
+                self.assertRegex(text, r"\A[A-Z].*\.\Z", f"{rule.__name__}: advice is a sentence with a full stop")
+
+    def test_every_rule_has_a_section_in_the_runbook(self) -> None:
+        runbook = (ROOT / "docs/howto/runbook.md").read_text()
+        sections = dict(re.findall(r"^## (\S+)\n([^\0]*?)(?=^## |\Z)", runbook, re.MULTILINE))
+        for rule in RULES:
+            self.assertTrue(rule.name in sections, f'add a section "## {rule.name}" to docs/howto/runbook.md')
+            points = re.findall(r"^- \*\*(.+):\*\* \S", sections.pop(rule.name), re.MULTILINE)
+            self.assertEqual(points, ["Meaning", "Certainty", "Check", "What helps"], rule.name)
+            self.assertTrue(f"](#{rule.name})" in runbook, f"link {rule.name} in the table of the runbook")
+        self.assertEqual(list(sections), [])

@@ -50,6 +50,19 @@ class WindowSizeTests(DeadNodeCase):
         self.assertEqual(page.run("return getComputedStyle(document.body).fontSize"), "14px")
 
 
+class AdviceTests(PageTestCase):
+    def test_the_story_says_what_to_do_and_a_click_selects_a_command(self) -> None:
+        first, second = self.connect(), self.connect(2, "db-2")
+        self.tell(second, alive(2))
+        second.close(0)
+        self.tell(first, alive(1), event_json("Swim.Confirm", node=2))
+        page = self.open()
+        page.wait_for("there is advice", lambda: "Start db-2." in page.part("incident") and page.find(".advice code"))
+        self.assertIn("What to do", page.part("incident"))
+        page.find(".advice code")[0].click()
+        self.assertEqual(page.run("return getSelection().toString().trim()"), "vizctl forget db-2")
+
+
 class EventTests(DeadNodeCase):
     def test_events_of_the_cluster_are_shown_first_and_those_of_the_storage_on_request(self) -> None:
         page = self.open_incident()

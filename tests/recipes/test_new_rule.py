@@ -8,7 +8,7 @@ from tests.recipes.copied_tree import CopiedTree
 
 RULE = '''"""A rule about nodes that leave."""
 
-from vizd.insight.rule import Rule, Wording
+from vizd.insight.rule import Guidance, Rule, Wording
 from vizd.verdicts.status import NodeStatus
 
 __all__ = ["NodeLeft"]
@@ -33,6 +33,16 @@ class NodeLeft(Rule):
         else:
             self.cases.end_condition(subject)
 '''
+ADVICE = '    advice = Guidance("Start {node} again.", "Ask who stopped {node} at {since}.")\n'
+SECTION = """\
+## node-left
+
+- **Meaning:** The rule [node-left](#node-left) has found a node that left in order.
+- **Certainty:** The node has reported it.
+- **Check:** Whether this was planned.
+- **What helps:** Start the node.
+
+"""
 SCENARIO = """\
 def _leaving(cast: ScenarioCluster) -> None:
     start_healthy_activity(cast)
@@ -51,7 +61,7 @@ SCENARIO_ENTRY = """\
 
 
 class NewRuleTests(SynchronousTestCase):
-    def test_a_rule_is_one_module_and_one_scenario(self) -> None:
+    def test_a_rule_is_one_module_one_scenario_and_one_section_of_the_runbook(self) -> None:
         tree = CopiedTree(Path(self.mktemp()))
         tests = (
             "tests.insight.test_rules",
@@ -63,7 +73,11 @@ class NewRuleTests(SynchronousTestCase):
         output = tree.run_tests(*tests, expected_status=1)
         self.assertIn('add one to vizd/sim/scenarios/, with findings=("node-left",)', output)
         self.assertIn("run: python tools/generate.py", output)
+        self.assertIn("NodeLeft: add `advice = Guidance(...)`", output)
+        self.assertIn('add a section "## node-left" to docs/howto/runbook.md', output)
 
+        tree.insert("vizd/insight/rules/node_left.py", ADVICE, before="    opens_when")
+        tree.insert("docs/howto/runbook.md", SECTION, before="## node-silent")
         tree.insert("vizd/sim/scenarios/node_faults.py", SCENARIO, before="SCENARIOS: Mapping[str, Scenario] = {\n")
         tree.insert("vizd/sim/scenarios/node_faults.py", SCENARIO_ENTRY, before='    "node-crash": Scenario(\n')
         tree.run("python", "tools/generate.py")

@@ -1,12 +1,13 @@
 """What the daemon says about recordings of real clusters is true. ``tests/real/README.md`` describes them."""
 
+import re
 from collections import Counter
 from collections.abc import Callable
 
 from twisted.trial.unittest import SynchronousTestCase
 
 from tests.support.sim.recordings import NAMES, played
-from tests.support.sim.score import known_share
+from tests.support.sim.score import known_share, true_writes
 
 PARTITION = "The cluster was partitioned: nodes 1 and 2 could not reach nodes 3, 4 and 5."
 ISOLATED = "The cluster was partitioned: node 2 could not reach nodes 1, 3, 4 and 5."
@@ -46,6 +47,28 @@ class RecordingTests(SynchronousTestCase):
         self.assertEqual(recording.score.errors, [])
         self.assertTrue(least <= len(titles) <= most, titles)
         self.assertEqual(titles, TITLES.get(name, []))
+        self.assertTrue(all(1 <= len(each.advice) <= 3 for each in recording.incidents.between(None, None)))
+
+    def test_the_advice_starts_only_nodes_that_were_stopped_and_one_is_enough_if_it_says_so(self) -> None:
+        started, enough = set[str](), set[str]()
+        for name in NAMES:
+            truth = played(name).truth
+            numbers = {each.label: str(node) for node, each in played(name).insight.statuses.nodes.items()}
+            for at_ms, text in ((each.at_ms, text) for each in played(name).samples for text in each.advice):
+                if not text.startswith("Start"):
+                    continue
+                started.add(name)
+                starts_ms = []
+                for node in re.findall(r"\d+", text.partition(".")[0]):
+                    spans = truth["running"][numbers[f"node {node}"]]
+                    self.assertFalse(any(begin + 1_000 < at_ms < end for begin, end in spans), (name, at_ms, text))
+                    starts_ms += [begin for begin, _ in spans if begin + 1_000 >= at_ms]
+                if "is enough" in text:
+                    enough.add(name)
+                    writes = {true_writes(each, min(starts_ms) + 14_000) for each in truth["no_writes"].values()}
+                    self.assertEqual(writes, {"yes"}, (name, at_ms, text))
+        self.assertEqual(enough, {name for name in NAMES if "/two-" in name})
+        self.assertEqual([name for name in started if "pause" in name], [])  # ``running`` omits frozen processes.
 
     def test_the_daemon_knows_most_of_the_time_whether_a_shard_takes_writes(self) -> None:
         self.assertEqual(len(NAMES), 29)

@@ -27,13 +27,16 @@ def title_line(incident: Incident, now_ms: int) -> str:
 
 
 def detail_lines(incident: Incident) -> list[str]:
-    """Return one line for each step, effect and changed measurement, and the impact."""
+    """Return one line for each step, effect and changed measurement, the impact, and the advice."""
     day = clock(incident["from_ms"])[:10]
     lines = [(_step_time(each["at_ms"], day), each["text"]) for each in incident["steps"]]
     lines += [("now", each["text"]) for each in incident["effects"]]
     lines += [("changed", each["text"]) for each in incident["changes"]]
     if incident["impact"]:
         lines += [("impact", text) for text in _impact_texts(incident["impact"])]
+    for advice in incident.get("advice", ()):  # Older daemons have none.
+        lines.append(("to do", advice["text"]))
+        lines += [("", f"$ {advice['command']}")] if "command" in advice else []
     if incident["omitted"]:
         lines.append(("left out", ", ".join(f"{count:,} {name}" for name, count in incident["omitted"].items())))
     return [f"  {label:<{_LABEL_WIDTH}}  {text}" for label, text in lines]

@@ -1,6 +1,7 @@
 """The types of the answers about incidents. ``vizd/messages/incidents.py`` describes their fields."""
 
 from vizd.messages.incidents import (
+    Advice,
     Change,
     ClusterSummary,
     Effect,
@@ -15,6 +16,6 @@ from vizd.messages.incidents import (
 )
 
 __all__ = [
-    "Change", "ClusterSummary", "Effect", "Impact", "Incident", "Incidents", "Reachability", "ReachabilityNode",
-    "ShardCopies", "Report", "Step",
+    "Advice", "Change", "ClusterSummary", "Effect", "Impact", "Incident", "Incidents", "Reachability",
+    "ReachabilityNode", "ShardCopies", "Report", "Step",
 ]  # fmt: skip

@@ -5,6 +5,7 @@ from typing import Any, NamedTuple, TypeVar
 
 from vizd.eventlog.window import CLOSED, SILENT
 from vizd.incidents.absences import Absence, Turn
+from vizd.incidents.advice import Outage, past_advice, present_advice
 from vizd.incidents.incident import Effect, Headline, Impact, Incident, Step
 from vizd.incidents.measurements import describe_change
 from vizd.incidents.record import ABSENCE_RULES, RULES_BY_NAME, WRITES_RULES, Problem, Record, cause_of, worst
@@ -80,6 +81,19 @@ class AffectedShards:
                 text = f"{{shards}} [has|have] {left} of {size} replicas."
                 text += " If one more fails, [it stops|they stop] taking writes." if left == size // 2 + 1 else ""
                 yield _effect(shard_count(text, len(shards)), shards, down)
+
+    def outage(self) -> Outage:
+        """Return those without a majority. Only replicas that are up and store writes count for a new one."""
+        cluster, count, choices = self._cluster, 0, list[set[int]]()
+        for (reason, _), shards in self._alike.items():
+            if reason == "no-majority":
+                evidence = cluster.shards.evidence
+                quorum = cluster.shards.judge.quorum_of(evidence[shards[0]])
+                stalled = set(quorum.stalled).union(*(evidence[each].stalled for each in shards))
+                working = set(filter(cluster.members.is_up, quorum.voters)) - stalled
+                choices.append({node for node in quorum.gone if quorum.is_majority(working | {node})})
+                count += len(shards)
+        return Outage(count, set.intersection(*choices) if choices else set())
 
     def _by_replicas(self) -> list[tuple[tuple[str, int, int], tuple[list[int], set[int]]]]:
         """Return the shards and the nodes that they miss, by the reason, the replicas that are left, and all."""
@@ -266,8 +280,11 @@ def describe(record: Record, cluster: Cluster, change: int, *, is_open: bool = T
         text = _present_text(cluster, cause, lasting, absences, affected)
         effects = [*affected.effects(), *other_effects(cluster, lasting, text.sides)]
         severity = "critical" if affected.stopped else severity
+        advice = present_advice(cluster, lasting, absences, text.sides, affected.outage())
     else:
         text = _past_text(cluster, cause, record, main)
+        described = main if _is_about_absences(cause, main, text.sides) else ()
+        advice = (past_advice(labels, cause, record.problems, described),)
     may_have_lost_data = any(RULES_BY_NAME[each].may_lose_data for each in record.rules)
     rest = [*text.rest, "writes may be lost" if may_have_lost_data else ""]
     steps, omitted_steps = steps_of(record, main, labels)
@@ -305,6 +322,7 @@ def describe(record: Record, cluster: Cluster, change: int, *, is_open: bool = T
         change=change,
         impact=Impact(len(record.stopped_shards), record.no_writes_ms, may_have_lost_data, record.stopped_ms),
         headline=text.headline,
+        advice=advice,
     )
 
 

@@ -98,7 +98,8 @@ class Incidents:
         self._groups.adopt_restarts()
         for record, whole in self._groups.merged:
             if before := self._shown.get(record.id):
-                self._show(replace(before.as_of(now_ms), open=False, to_ms=now_ms, effects=(), part_of=whole), now_ms)
+                merged = replace(before.as_of(now_ms), open=False, to_ms=now_ms, effects=(), advice=(), part_of=whole)
+                self._show(merged, now_ms)
         self._groups.merged.clear()
         for record in self._groups.records.values():
             record.changed_ms = now_ms

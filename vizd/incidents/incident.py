@@ -15,6 +15,7 @@ from vizd.verdicts.phrases import duration_text
 
 __all__ = [
     "AGE",
+    "Advice",
     "Change",
     "Effect",
     "Headline",
@@ -54,6 +55,14 @@ class Effect:
     text: str
     shards: tuple[int, ...] = ()
     nodes: tuple[int, ...] = ()
+
+
+@dataclass(frozen=True, slots=True)
+class Advice:
+    """One thing to do."""
+
+    text: str
+    command: str = ""
 
 
 @dataclass(frozen=True, slots=True)
@@ -164,6 +173,7 @@ class Incident:
     impact: Impact = Impact()
     headline: Headline = Headline()
     observation: Observation | None = None
+    advice: tuple[Advice, ...] = ()
 
     def overlaps(self, from_ms: int | None, to_ms: int | None) -> bool:
         """Return whether the incident overlaps a time range; ``None``: the range is open at this end."""

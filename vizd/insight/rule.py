@@ -16,7 +16,7 @@ from vizd.verdicts.cluster import Cluster
 from vizd.verdicts.event import Event
 from vizd.verdicts.status import NodeStatus, ShardStatus
 
-__all__ = ["NodeRule", "Rule", "Threshold", "Wording", "after_s", "Subjects"]
+__all__ = ["Guidance", "NodeRule", "Rule", "Threshold", "Wording", "after_s", "Subjects"]
 
 K = TypeVar("K", bound=Hashable)
 V = TypeVar("V")
@@ -78,6 +78,23 @@ class Wording:
     lapsed: str = ""
 
 
+@dataclass(frozen=True, slots=True)
+class Guidance:
+    """The advice for the incidents of a rule, as whole sentences that begin with a verb.
+
+    They have the placeholders of ``Wording``, and ``{since}`` for the time at which the problem began.
+
+    :ivar action: what to do while the problem lasts.
+    :ivar check: where to look for the cause. It is also shown after the end, so it must be true then.
+    :ivar event_types: ``check`` has a command that lists the events of these types around ``{since}``, such as
+        ``lsm,compaction``.
+    """
+
+    action: str
+    check: str
+    event_types: str = ""
+
+
 def after_s(default: int) -> Threshold:
     """Return the threshold for how long the condition must hold before a finding opens."""
     return Threshold("after_s", default, 0, 3_600, "seconds that the condition must hold before a finding opens")
@@ -90,6 +107,7 @@ class Rule:
     :cvar severity: one of ``finding.SEVERITIES``.
     :cvar symbol: one of the symbols in ``vizd/page/index.html``, such as ``noleader``, ``suspect`` or ``limit``.
     :cvar wording: the sentences of its incidents.
+    :cvar advice: what to do about them. ``docs/howto/runbook.md`` has more, in a section with the name of the rule.
     :cvar opens_when: when a finding opens, for the table in ``docs/reference/insight.md``; ``closes_when``: when it
         closes; ``limitations``: the limits of the rule.
     :cvar kinds: the kinds of events that ``process_event`` receives.
@@ -107,6 +125,7 @@ class Rule:
     severity: ClassVar[str]
     symbol: ClassVar[str]
     wording: ClassVar[Wording]
+    advice: ClassVar[Guidance]
     opens_when: ClassVar[str]
     closes_when: ClassVar[str]
     limitations: ClassVar[str]

@@ -10,6 +10,7 @@ import msgspec
 from vizd.messages.fields import U32, Format, Ms, PositionText
 
 __all__ = [
+    "Advice",
     "Change",
     "ClusterSummary",
     "Copies",
@@ -56,6 +57,13 @@ class Effect(TypedDict):
     nodes: NotRequired[Annotated[list[U32], "the affected nodes, if there are any"]]
 
 
+class Advice(TypedDict):
+    """One thing to do."""
+
+    text: Annotated[str, "one or two sentences; times in them are UTC"]
+    command: NotRequired[Annotated[str, "a command for a POSIX shell that belongs to the text, if there is one"]]
+
+
 class Change(TypedDict):
     """A measurement that differs from the minute before the incident."""
 
@@ -98,6 +106,7 @@ class IncidentUpdate(msgspec.Struct, tag_field="type", tag="incident", frozen=Tr
     omitted: Annotated[dict[str, int], 'how many items the lists leave out, such as `{"steps":12}`'] = {}
     part_of: Annotated[str | None, Format.INCIDENT_ID, "the `id` of the incident into which this one was merged"] = None
     impact: Annotated[Impact | None, Impact, "what users of the database have noticed; it stays after the end"] = None
+    advice: Annotated[list[Advice], "up to three things to do, the most urgent first; afterwards, what to look at"] = []
 
 
 class Incident(TypedDict):
@@ -121,6 +130,7 @@ class Incident(TypedDict):
     omitted: dict[str, int]
     part_of: str | None
     impact: Impact | None
+    advice: list[Advice]
 
 
 class _NodeCounts(TypedDict):

@@ -40,6 +40,7 @@ class Sample:
         self.writes = {shard: status.writes for shard, status in statuses.shards.items()}
         self.dead = {node for node, status in statuses.nodes.items() if status.state == "dead"}
         self.summary = folds.incidents.summary()
+        self.advice = [advice.text for each in folds.incidents.open_incidents() for advice in each.advice]
 
 
 class Score:

@@ -5,7 +5,7 @@ from typing import Any
 import msgspec
 
 from vizd.eventlog.window import Position
-from vizd.insight.rule import NodeRule, Subjects, Threshold, Wording, after_s
+from vizd.insight.rule import Guidance, NodeRule, Subjects, Threshold, Wording, after_s
 from vizd.verdicts.cluster import Cluster
 from vizd.verdicts.event import Event
 
@@ -48,6 +48,11 @@ class CompactionFailing(NodeRule):
         "compactions on {node} failed",
         began="a compaction on {node} started that did not finish",
         over="a compaction on {node} finished",
+    )
+    advice = Guidance(
+        "Check the free space and the errors of the [disk|disks] of {node}.",
+        "Look for the error in the [log|logs] of {node} after {since}.",
+        event_types="compaction",
     )
     opens_when = "Compactions of one level of an engine have failed `times` times in a row."
     closes_when = "A compaction finishes; or none starts for 10 minutes; or the node restarts, leaves or dies."
@@ -105,6 +110,11 @@ class CompactionUnfinished(NodeRule):
         "a compaction on {node} reported no progress",
         began="a compaction on {node} reported its last progress",
         over="compactions on {node} continued",
+    )
+    advice = Guidance(
+        "Check whether {node} still [writes to its disk|write to their disks], and [has|have] free space.",
+        "Look at the [log|logs] of {node} after the last progress at {since}.",
+        event_types="compaction",
     )
     opens_when = "A compaction has started, and neither its progress nor its end was reported for `after_s`."
     closes_when = "Its progress or end is reported; or another one is scheduled; or the node restarts, leaves or dies."

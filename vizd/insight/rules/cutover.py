@@ -3,7 +3,7 @@
 import msgspec
 
 from vizd.eventlog.window import Position
-from vizd.insight.rule import Rule, Subjects, Wording, after_s
+from vizd.insight.rule import Guidance, Rule, Subjects, Wording, after_s
 from vizd.verdicts.event import Event
 
 __all__ = ["CutoverWithoutSnapshot"]
@@ -33,6 +33,11 @@ class CutoverWithoutSnapshot(Rule):
         "{shard} moved before [its snapshot was|their snapshots were] done",
         "{shard} moved before [its snapshot was|their snapshots were] done",
         began="{shard} moved before [its snapshot was|their snapshots were] done",
+    )
+    advice = Guidance(
+        "Keep the data of the former replicas of {shard} until you know that the new ones are complete.",
+        "Check whether the [snapshot|snapshots] of {shard} finished around {since}.",
+        event_types="shard",
     )
     opens_when = (
         "A shard was cut over, and the end of its snapshot was reported neither before the cutover nor within `after_s`"

@@ -3,7 +3,7 @@
 import msgspec
 
 from vizd.eventlog.window import Position
-from vizd.insight.rule import Rule, Subjects, Threshold, Wording
+from vizd.insight.rule import Guidance, Rule, Subjects, Threshold, Wording
 from vizd.verdicts.event import Event
 from vizd.verdicts.phrases import duration_text
 
@@ -38,6 +38,11 @@ class ElectionStorm(Rule):
         rest="<there were {count} elections in {time}|>",
         began="the repeated elections of {shard} began",
         lapsed="the last of the repeated elections of {shard} ended",
+    )
+    advice = Guidance(
+        "Check the network, CPU and disks of the replicas of {shard}: heartbeats may arrive late.",
+        "Look at which nodes started the elections around {since}.",
+        event_types="raft",
     )
     opens_when = "A shard has elected a leader in more than `terms` terms within `within_s`."
     closes_when = "There is no election for `within_s`."

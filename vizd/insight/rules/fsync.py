@@ -1,6 +1,6 @@
 """Rules about fsyncs that are slow, or have stopped."""
 
-from vizd.insight.rule import NodeRule, Threshold, Wording, after_s
+from vizd.insight.rule import Guidance, NodeRule, Threshold, Wording, after_s
 from vizd.state.timeline.readings import StorageReading
 
 __all__ = ["FsyncStopped", "SlowFsync"]
@@ -21,6 +21,10 @@ class FsyncStopped(NodeRule):
         rest="[its disk|their disks] may hang, or [it does|they do] not follow [its|their] leaders",
         began="fsyncs stopped on {node}",
         over="fsyncs continued on {node}",
+    )
+    advice = Guidance(
+        "Check whether the [disk|disks] of {node} [hangs|hang], and whether [it reaches its|they reach their] leaders.",
+        "Look for I/O errors in the kernel [log|logs] of {node} around {since}.",
     )
     opens_when = (
         "A node that is up has reported no fsync for `after_s`, while the leaders of its shards have reported some in"
@@ -58,6 +62,11 @@ class SlowFsync(NodeRule):
         rest="<fsync p99 is {p99}|>",
         began="fsync became slow on {node}",
         over="fsync is fast again on {node}",
+    )
+    advice = Guidance(
+        "Check the disk and CPU load of {node}.",
+        "Look for compactions or other disk load on {node} around {since}.",
+        event_types="compaction",
     )
     opens_when = (
         "The 99th percentile of a node's fsync times is above `objective_ms` in each second with an fsync,"

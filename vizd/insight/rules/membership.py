@@ -4,7 +4,7 @@ from collections.abc import Mapping
 from typing import ClassVar
 
 from vizd.eventlog.window import Position
-from vizd.insight.rule import Rule, Subjects, Threshold, Wording
+from vizd.insight.rule import Guidance, Rule, Subjects, Threshold, Wording
 from vizd.verdicts.event import Event
 from vizd.verdicts.phrases import duration_text
 from vizd.verdicts.status import DEAD, NOT_REPORTING, PARTITIONED, UNREACHABLE, NodeStatus
@@ -48,6 +48,10 @@ class NodeSuspected(_NodeStateRule):
     severity = "warning"
     symbol = "suspect"
     wording = Wording("{node} [does|do] not answer", "{node} did not answer")
+    advice = Guidance(
+        "Check the network between {node} and the other nodes, and whether [it is|they are] frozen or overloaded.",
+        "Look for network errors in the [log|logs] of {node} around {since}.",
+    )
     opens_when = "A node is `partitioned`; or it sends no data, and Swim suspects it."
     closes_when = "The reports about it end; or it is dead or unreachable (`node-dead`), has left, or is forgotten."
     limitations = "A report that the node is alive may be lost."
@@ -62,6 +66,10 @@ class NodeDead(_NodeStateRule):
     severity = "critical"
     symbol = "dead"
     wording = Wording("{node} died", "{node} died")
+    advice = Guidance(
+        "Check the [host|hosts] and the [process|processes] of {node}: [it|they] may be down, frozen or cut off.",
+        "Look at the [log|logs] of {node} around {since}.",
+    )
     opens_when = "A node is `dead` or `unreachable`: it sends no data, and Swim has confirmed that it does not answer."
     closes_when = "It sends data again, has left, or is forgotten; or the nodes that confirmed it withdraw this."
     limitations = "An unreachable node may still run, in a part of the network that reaches neither side."
@@ -85,6 +93,11 @@ class SwimFlapping(Rule):
         "{node} [was|were] flapping",
         rest="<[it was|they were] suspected {count} times in {time}|>",
         began="{node} began to flap",
+    )
+    advice = Guidance(
+        "Check {node} for packet loss and for a lack of CPU time.",
+        "Look at which nodes suspected {node} around {since}.",
+        event_types="swim",
     )
     opens_when = "A node was suspected `times` times within `within_s`, and was alive in between."
     closes_when = "The node is not suspected for `within_s`; or it leaves."

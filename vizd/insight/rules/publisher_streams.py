@@ -3,7 +3,7 @@ that reads them late.
 """
 
 from vizd.eventlog.window import CLOSED, SILENT, PublisherMark
-from vizd.insight.rule import NodeRule, Rule, Subjects, Threshold, Wording, after_s
+from vizd.insight.rule import Guidance, NodeRule, Rule, Subjects, Threshold, Wording, after_s
 from vizd.verdicts.phrases import duration_text
 from vizd.verdicts.status import ENDED, FORGOTTEN, LEFT, TALKING, NodeStatus
 
@@ -17,6 +17,10 @@ class NodeSilent(Rule):
     severity = "warning"
     symbol = "nodata"
     wording = Wording("{node} [sends|send] no data", "{node} sent no data")
+    advice = Guidance(
+        "Check whether {node} [runs|run], and can reach the gRPC port of the daemon.",
+        "Look at the [log|logs] of {node} around {since}.",
+    )
     opens_when = (
         "The stream of a node has ended, or was silent for 5 s, and the node has not reconnected for `after_s`."
     )
@@ -52,6 +56,11 @@ class NodeLossy(Rule):
         ended_rest="findings for this period may be incomplete",
         began="some events of {node} were lost",
     )
+    advice = Guidance(
+        "Check the connection from {node} to the daemon, and the size of [its publisher's buffer|their publishers'"
+        " buffers].",
+        "Look at the [log|logs] of {node} before {since} for what the daemon has missed.",
+    )
     opens_when = "Events of a node were lost."
     closes_when = "No more events are lost for `quiet_s`."
     limitations = "The content of the lost events is not known."
@@ -85,6 +94,11 @@ class ClockSkew(NodeRule):
         "the [clock|clocks] of {node} <[was|were] {skew}|differed from the daemon's>",
         began="the [clock|clocks] of {node} began to differ from the daemon's",
         over="the [clock|clocks] of {node} [agrees|agree] with the daemon's again",
+    )
+    advice = Guidance(
+        "Check the time synchronization on {node} and on the host of the daemon.",
+        "Expect wrong times in the events and the [log|logs] of {node} from {since} on, if the daemon's clock was"
+        " right.",
     )
     opens_when = "A node's clock differs from the daemon's by more than `limit_ms` for `after_s`."
     closes_when = "The difference is below 80% of `limit_ms`; or the node disconnects, restarts, leaves or dies."
@@ -138,6 +152,10 @@ class DaemonLate(Rule):
         rest="what it says about the cluster may be outdated",
         began="the daemon began to read events late",
         over="the daemon reads events in time again",
+    )
+    advice = Guidance(
+        "Give the daemon more CPU time, or check its network.",
+        "Look at the load and the clock of the daemon's host around {since}.",
     )
     opens_when = "For `after_s`, the messages of most nodes arrive more than `limit_ms` later than their fastest ones."
     closes_when = "They arrive earlier again."

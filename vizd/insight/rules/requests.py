@@ -1,6 +1,6 @@
 """A rule about the requests of the database's clients."""
 
-from vizd.insight.rule import NodeRule, Threshold, Wording, after_s
+from vizd.insight.rule import Guidance, NodeRule, Threshold, Wording, after_s
 from vizd.verdicts.event import Event
 
 __all__ = ["RequestsFailing"]
@@ -18,6 +18,11 @@ class RequestsFailing(NodeRule):
         rest="<{percent} of them fail|>",
         began="requests began to fail on {node}",
         over="requests succeed again on {node}",
+    )
+    advice = Guidance(
+        "Check the [log|logs] of {node} for errors, and whether [its|their] shards have leaders.",
+        "Look at how the requests of {node} were answered around {since}.",
+        event_types="requests",
     )
     opens_when = (
         "At least `percent` of the requests of a node fail, in each report with a request, for `after_s`. The answer"

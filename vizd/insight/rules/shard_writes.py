@@ -1,6 +1,6 @@
 """Rules about shards that take no writes. ``shards`` decides which these are."""
 
-from vizd.insight.rule import Rule, Wording, after_s
+from vizd.insight.rule import Guidance, Rule, Wording, after_s
 from vizd.verdicts.status import FORGOTTEN, ShardStatus
 
 __all__ = ["ShardWithoutMajority", "ShardWithoutLeader"]
@@ -54,6 +54,10 @@ class ShardWithoutMajority(_ShardRule):
         began="{shard} lost [its|their] majority",
         over="{shard} [takes|take] writes again",
     )
+    advice = Guidance(
+        "Bring back the missing replicas of {shard}, with their data.",
+        "Check which replicas of {shard} were away at {since}.",
+    )
     opens_when = "Too few replicas of a shard are left for a majority, for `after_s`."
     closes_when = _CLOSES_WHEN
     limitations = "A node that sends no data counts as alive until its stream is closed and Swim suspects it."
@@ -76,6 +80,11 @@ class ShardWithoutLeader(_ShardRule):
         "{shard} had no leader",
         began="{shard} [was|were] without a leader",
         over="{shard} [takes|take] writes again",
+    )
+    advice = Guidance(
+        "Check that the replicas of {shard} can reach each other, and store writes.",
+        "Look at the votes of {shard} around {since}.",
+        event_types="raft",
     )
     opens_when = (
         "No node can be leading a shard, and no election was reported for `after_s`; for 7 s after a restart of its"

@@ -1,6 +1,6 @@
 """Rules about storage engines whose writes stall."""
 
-from vizd.insight.rule import NodeRule, Subjects, Wording, after_s
+from vizd.insight.rule import Guidance, NodeRule, Subjects, Wording, after_s
 from vizd.verdicts.event import Event
 
 __all__ = ["StallWithoutCompaction", "WritePressure"]
@@ -25,6 +25,11 @@ class StallWithoutCompaction(NodeRule):
         began="{engine} stopped taking writes",
         over="a flush or compaction began for {engine}",
         lapsed="the last stall of {engine} was reported",
+    )
+    advice = Guidance(
+        "Check the free space and the errors of the [disk|disks] under {engine}.",
+        "Look for failed flushes and compactions of {engine} around {since}.",
+        event_types="lsm,compaction",
     )
     opens_when = (
         "Writes of an engine stall for `after_s`, and nothing ends the stall: level 0 has too many files and no"
@@ -136,6 +141,11 @@ class WritePressure(NodeRule):
         rest="<write pressure is {pressure}|>",
         began="{engine} got more writes than [it|they] could store",
         over="the write pressure of {engine} fell, or [its|their] stalls ended",
+    )
+    advice = Guidance(
+        "Reduce the writes to {engine}, or give [it|them] more disk bandwidth.",
+        "Look at whether the compactions of {engine} kept up around {since}.",
+        event_types="lsm,compaction",
     )
     opens_when = "An engine reports high write pressure for `after_s`, and its writes stall during this time."
     closes_when = (

@@ -3,7 +3,7 @@
 import msgspec
 
 from vizd.eventlog.window import Position
-from vizd.insight.rule import Rule, Subjects, Threshold, Wording
+from vizd.insight.rule import Guidance, Rule, Subjects, Threshold, Wording
 from vizd.verdicts.event import Event
 
 __all__ = ["TermBack"]
@@ -52,6 +52,11 @@ class TermBack(Rule):
         "{shard} went back to an older term",
         began="{shard} went back to an older term",
         over="{shard} elected a leader in a new term",
+    )
+    advice = Guidance(
+        "Stop writes to {shard}, and copy the data of [its|their] replicas before you restart a node.",
+        "Check whether a replica of {shard} was started with empty or restored data before {since}.",
+        event_types="raft",
     )
     opens_when = (
         "A process reports a lower term of a shard than before; or a leader is elected in a lower term than in an"

@@ -3,7 +3,7 @@
 import msgspec
 
 from vizd.eventlog.window import Position
-from vizd.insight.rule import Rule, Subjects, Wording
+from vizd.insight.rule import Guidance, Rule, Subjects, Wording
 from vizd.verdicts.event import Event
 
 __all__ = ["TwoLeaders"]
@@ -40,6 +40,12 @@ class TwoLeaders(Rule):
         "{shard} had two leaders<: {leaders}|>",
         began="{shard} elected a second leader in the same term<: {leaders}|>",
         over="{shard} elected a leader in a later term",
+    )
+    advice = Guidance(
+        "Stop writes to {shard}, and copy the data of [its|their] replicas before you restart a node.",
+        "Check whether a replica of {shard} lost its data before {since}, or whether two clusters publish to this"
+        " daemon.",
+        event_types="raft",
     )
     opens_when = "Two different leaders were elected in the same term of a shard."
     closes_when = "A leader is elected in a later term, or 10 minutes have passed."

@@ -1,7 +1,7 @@
 """A rule about two processes with the same node number."""
 
 from vizd.eventlog.window import PublisherMark
-from vizd.insight.rule import Rule, Threshold, Wording
+from vizd.insight.rule import Guidance, Rule, Threshold, Wording
 
 __all__ = ["TwoProcesses"]
 
@@ -16,6 +16,10 @@ class TwoProcesses(Rule):
         "two processes publish as {node}",
         "two processes published as {node}",
         began="a second process tried to publish as {node}",
+    )
+    advice = Guidance(
+        "Find the second process that publishes as {node}. Stop it, or give it its own node number.",
+        "Look for the refused process in the daemon's log output around {since}.",
     )
     opens_when = (
         "The daemon has refused a process, because a node with the same number and another name is connected, or"

@@ -2,7 +2,7 @@
 
 import re
 
-from vizd.insight.rule import Rule, Wording, after_s
+from vizd.insight.rule import Guidance, Rule, Wording, after_s
 from vizd.verdicts.event import Event
 
 __all__ = ["WatchFailing"]
@@ -23,6 +23,11 @@ class WatchFailing(Rule):
         rest="<it {trouble}|>",
         began="the watcher got no correct answer from <{address}|several addresses>",
         over="the watcher gets answers from <{address}|several addresses>",
+    )
+    advice = Guidance(
+        "Check <that a NoriKV node runs at {address}|that nodes run at the watched addresses>, or correct --watch.",
+        "Look at what the watcher reported around {since}.",
+        event_types="watch",
     )
     opens_when = "An address of `--watch` has not answered as a NoriKV node does, for `after_s`."
     closes_when = "It answers; or its watcher has not reported it for 45 s."

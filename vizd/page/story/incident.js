@@ -1,6 +1,6 @@
 /**
- * One incident: its steps, what it affects, what has changed, and the incidents before it. All sentences are the
- * daemon's.
+ * One incident: its steps, what it affects, what to do, what has changed, and the incidents before it. All sentences
+ * are the daemon's.
  */
 import { endOf, lasts, lossText } from "../data/incidents.js";
 import { paintSpark } from "../nodes/row-plot.js";
@@ -55,6 +55,7 @@ export class IncidentStory {
     this.others = add(this.steps.body, "ul.incidents");
     this.reachability = part(this.node, "Who can’t reach whom", "✕ no answer");
     this.effects = part(this.node, "");
+    this.advice = part(this.node, "What to do");
     this.changes = part(this.node, "What changed");
     this.earlier = part(this.node, "Earlier", "last 60 min");
     this.earlierList = add(this.earlier.body, "ul.incidents");
@@ -82,6 +83,7 @@ export class IncidentStory {
     setHidden(this.reachability.node, !hasGrid);
     if (hasGrid) drawReachability(this.reachability.body, page.reachability, model);
     this.#drawEffects(then, model);
+    this.#drawAdvice(incident);
     this.#drawChanges(incident, end);
     const earlier = page.store.incidents.hourBefore(incident.from_ms - 1).filter((each) => !lasts(each));
     setHidden(this.earlier.node, !earlier.length);
@@ -140,6 +142,12 @@ export class IncidentStory {
     rebuild(this.effects.body, rows, () => [element("ul.effects", rows.map(effectRow))]);
   }
 
+  /** The newest advice, whatever time is shown: an earlier one may be wrong by now. */
+  #drawAdvice({ advice = [] }) {
+    setHidden(this.advice.node, !advice.length);
+    rebuild(this.advice.body, advice, () => [element("ul.advice", advice.map(adviceRow))]);
+  }
+
   /** The measurements that differ most from the minute before. */
   #drawChanges({ changes, from_ms: from }, end) {
     const { page } = this;
@@ -163,6 +171,10 @@ function effectRow({ text, side, symbol }) {
   const row = element("li", [element("span"), element("span.text", text)]);
   setPieces(row.firstElementChild, ["glyph", symbol]);
   return row;
+}
+
+function adviceRow({ text, command }) {
+  return element("li", [element("span.text", text), ...(command ? [element("code", command)] : [])]);
 }
 
 /** Show `incidents` in `list`: when they began, what they were, and for how long. A click opens one. */

@@ -1,0 +1,103 @@
+"""The advice of incidents. ``tests/verdicts/test_real_clusters.py`` compares it with recordings of real clusters."""
+
+import re
+import shlex
+
+import msgspec
+from twisted.trial.unittest import SynchronousTestCase
+
+from tests.support.folds.scripted_cluster import ScriptedCluster, ScriptedTests
+from vizd.cli.main import vizctl
+from vizd.eventlog.window import START
+from vizd.incidents.advice import Outage, present_advice
+from vizd.incidents.incident import Advice, Incident
+from vizd.incidents.record import Problem
+from vizd.insight.rules import RULES
+
+
+def texts(cluster: ScriptedCluster) -> list[str]:
+    return [each.text for each in cluster.one().advice]
+
+
+class NodeTests(ScriptedTests):
+    def test_two_of_three_nodes_die_and_come_back(self) -> None:
+        cluster = ScriptedCluster(names={1: "db-1", 2: "db-2", 3: "db-3"})
+        cluster.kill(2)
+        cluster.wait(20)
+        cluster.kill(3)
+        cluster.wait(5)
+        logs = "Look at the logs of db-2 and db-3 around 05:46:40 and 05:47:02 UTC."
+        self.assertEqual(cluster.one().fields(str)["advice"], [
+            {"text": "Start db-2 or db-3. One of them is enough for all 12 shards to take writes again."},
+            {"text": f"{logs} They closed their connections, so their hosts were still running then."},
+            {"text": "If db-2 is gone for good, tell the daemon. This does not change the cluster.",
+             "command": "vizctl forget db-2"},
+        ])  # fmt: skip
+        cluster.start(2, 3)
+        cluster.report("Alive", [2, 3], [1])
+        cluster.send(*(cluster.election(1, shard, 5) for shard in cluster.shards))
+        cluster.wait(40)
+        self.assertEqual((cluster.one().open, texts(cluster)), (False, [logs]))
+
+    def test_one_node_is_not_enough_if_a_majority_needs_two(self) -> None:
+        cluster = ScriptedCluster(nodes=5)
+        cluster.kill(2, 3, 4, 5)
+        cluster.wait(5)
+        self.assertEqual(
+            texts(cluster)[0],
+            "Start nodes 2, 3, 4 and 5. 12 shards take no writes until a majority of their replicas is back.",
+        )
+
+    def test_the_node_that_all_shards_miss_is_first(self) -> None:
+        cluster = ScriptedCluster(nodes=4, shards=2, leaders=[1], has_storage=False)
+        cluster.open_shards(1, 2, 3, shards=[0])
+        cluster.open_shards(1, 2, 4, shards=[1])
+        cluster.kill(2, 3, 4)
+        cluster.wait(5)
+        self.assertEqual(texts(cluster)[0], "Start node 2 first. This is enough for all 2 shards to take writes again.")
+
+    def test_only_the_node_that_has_ended_is_started(self) -> None:
+        cluster = self.cluster
+        cluster.kill(2)
+        cluster.fall_silent(3)
+        cluster.report("Confirm", [3], [1])
+        cluster.wait(5)
+        self.assertEqual(texts(cluster)[:2], [
+            "Start node 2. This is enough for all 12 shards to take writes again.",
+            "Check the host and the process of node 3: it may be down, frozen or cut off.",
+        ])  # fmt: skip
+
+    def test_a_name_is_one_argument_of_a_command(self) -> None:
+        for name, label in (("node-2", "node 2"), ("--x; rm $(ls) 'a'\n", "x_rm_ls_a")):
+            cluster = ScriptedCluster(names={2: name})
+            cluster.kill(2)
+            self.assertEqual(shlex.split(cluster.one().advice[-1].command), ["vizctl", "forget", label])
+
+    def test_an_incident_that_was_stored_without_advice_can_be_read(self) -> None:
+        self.cluster.kill(2)
+        stored = msgspec.msgpack.decode(msgspec.msgpack.encode(self.cluster.one()))
+        del stored["advice"]
+        self.assertEqual(msgspec.msgpack.decode(msgspec.msgpack.encode(stored), type=Incident).advice, ())
+
+
+class RuleTests(SynchronousTestCase):
+    def advice(self, rule: str, count: int) -> tuple[Advice, ...]:
+        problems = [Problem(rule, "", 2 + each, 7 + each, 1_765_000_000_000, START) for each in range(count)]
+        return present_advice(ScriptedCluster().folds.insight.cluster, problems, [], (), Outage(0, set()))
+
+    def test_each_rule_gives_sentences_and_commands_that_vizctl_accepts(self) -> None:
+        for rule in RULES:
+            for count in (1, 2):
+                action, check = self.advice(rule.name, count)
+                for each in (action, check):
+                    self.assertRegex(each.text, re.compile(r"\A[A-Z][^{}\[\]<>|]+\.\Z"), rule.name)
+                if check.command:
+                    _, name, *arguments = shlex.split(check.command)
+                    vizctl.commands[name].make_context(name, arguments)
+
+    def test_a_command_shows_the_events_of_the_subjects_around_the_beginning(self) -> None:
+        self.assertEqual(self.advice("write-pressure", 2)[1], Advice(
+            "Look at whether the compactions of shards 7 and 8 on nodes 2 and 3 kept up around 05:46:40 UTC.",
+            "vizctl history --types lsm,compaction --nodes 2,3 --shards 7,8"
+            " --from 1764999970000 --to 1765000030000",
+        ))  # fmt: skip

@@ -1,0 +1,164 @@
+"""What to do about an incident. The advice about nodes follows from their verdicts, and all other from the rules."""
+
+import shlex
+from collections.abc import Collection, Iterator, Sequence
+from typing import NamedTuple
+
+from vizd.eventlog.window import CLOSED, SILENT
+from vizd.incidents.absences import Absence
+from vizd.incidents.incident import Advice
+from vizd.incidents.record import ABSENCE_RULES, CAUSES, RULES_BY_NAME, WRITES_RULES, Problem
+from vizd.incidents.sentences import past_kind, problem_clause
+from vizd.verdicts.cluster import Cluster
+from vizd.verdicts.members import GONE
+from vizd.verdicts.phrases import MAX_LISTED, Labels, inflected, joined
+from vizd.verdicts.reports import Sides
+from vizd.verdicts.status import DEAD, LEFT, PARTITIONED, UNREACHABLE
+
+__all__ = ["MAX_ADVICE", "Outage", "past_advice", "present_advice"]
+
+MAX_ADVICE = 3
+_MAX_TIMES = 3
+"""A sentence lists this many times."""
+_AROUND_MS = 30_000
+"""A command shows the events of this time before and after the beginning of a problem."""
+_RULES_BY_KIND = {
+    UNREACHABLE: "node-dead", "suspected": "node-dead", PARTITIONED: "node-suspected", CLOSED: "node-silent",
+    SILENT: "node-silent",
+}  # fmt: skip
+"""The rule whose advice fits a node that may be running, by the kind of its absence."""
+
+
+class Outage(NamedTuple):
+    """The shards of an incident that have lost their majority.
+
+    :ivar sufficient: the nodes whose processes have ended, and of which any one gives all these shards a majority.
+    """
+
+    shards: int
+    sufficient: set[int]
+
+
+def present_advice(
+    cluster: Cluster, lasting: Sequence[Problem], absences: Sequence[Absence], sides: Sides, outage: Outage
+) -> tuple[Advice, ...]:
+    """Return the advice while problems last: first what to do, then where to look for the cause."""
+    labels, statuses = cluster.members.labels, cluster.statuses.shards
+    absences = [each for each in absences if each.kind != LEFT or outage.shards]
+    actions, checks = list(_node_actions(cluster, absences, sides, outage)), list(_node_checks(cluster, absences))
+    by_rule: dict[str, list[Problem]] = {}
+    for each in lasting:
+        status = statuses.get(each.shard) if each.shard is not None else None
+        is_stuck = each.rule == "shard-without-leader" and status is not None and status.writes_reason == "no-leader"
+        if not actions or is_stuck or each.rule not in (*ABSENCE_RULES, *WRITES_RULES):
+            by_rule.setdefault(each.rule, []).append(each)
+    urgent: list[Advice] = []
+    for name in sorted(by_rule, key=CAUSES.index)[:MAX_ADVICE]:
+        rule = RULES_BY_NAME[name]
+        if problems := [each for each in by_rule[name] if not each.has_ceased]:
+            (urgent if rule.may_lose_data else actions).append(Advice(_text(rule.advice.action, problems, labels)))
+        checks.append(_check(name, by_rule[name], labels))
+    return tuple(dict.fromkeys((*urgent, *actions, *checks)))[:MAX_ADVICE]
+
+
+def past_advice(labels: Labels, cause: str, problems: Sequence[Problem], absences: Sequence[Absence]) -> Advice:
+    """Return where to look for the cause after all problems have ended.
+
+    :param absences: those that the title describes.
+    """
+    if not absences:
+        return _check(cause, [each for each in problems if each.rule == cause], labels)
+    return Advice(_logs_text(labels, absences, is_network=all(past_kind(each) == PARTITIONED for each in absences)))
+
+
+# The advice of rules.
+
+
+def _text(template: str, problems: Sequence[Problem], labels: Labels) -> str:
+    since = _times_text([min(each.from_ms for each in problems)])
+    return problem_clause(template.replace("{since}", since), problems, labels)
+
+
+def _check(rule: str, problems: Sequence[Problem], labels: Labels) -> Advice:
+    advice = RULES_BY_NAME[rule].advice
+    if not advice.event_types:
+        return Advice(_text(advice.check, problems, labels))
+    words = ["vizctl", "history", "--types", advice.event_types]
+    for option, numbers in (
+        ("--nodes", {each.node for each in problems if each.node is not None}),
+        ("--shards", {each.shard for each in problems if each.shard is not None}),
+    ):
+        if 0 < len(numbers) <= MAX_LISTED:
+            words += option, ",".join(map(str, sorted(numbers)))
+    since_ms = min(each.from_ms for each in problems)
+    words += "--from", str(max(0, since_ms - _AROUND_MS)), "--to", str(since_ms + _AROUND_MS)
+    return Advice(_text(advice.check, problems, labels), shlex.join(words))
+
+
+def _times_text(times_ms: Collection[int]) -> str:
+    """Return "14:31:58 and 14:32:23 UTC"; of many times, the first and the last."""
+    seconds = sorted({each // 1_000 for each in times_ms})
+    times = [f"{each // 3_600 % 24:02}:{each // 60 % 60:02}:{each % 60:02}" for each in seconds]
+    return f"{joined(times) if len(times) <= _MAX_TIMES else f'{times[0]} to {times[-1]}'} UTC"
+
+
+# The advice about nodes that are not up.
+
+
+def _node_actions(cluster: Cluster, absences: Sequence[Absence], sides: Sides, outage: Outage) -> Iterator[Advice]:
+    """Yield what brings the nodes back. Only a node whose process is known to have ended has to be started."""
+    labels, shards = cluster.members.labels, cluster.shards
+    ended = {each.node for each in absences if cluster.members.standing(each.node) == GONE}
+    knows_replicas = bool(shards.evidence) and not shards.incomplete and not outage.shards
+    replaced = {node for node in ended if knows_replicas and not shards.of_node(node)}
+    if ended - replaced:
+        yield Advice(_start_text(cluster, ended - replaced, outage))
+    for rule in ABSENCE_RULES:
+        nodes = {each.node for each in absences if _RULES_BY_KIND.get(each.kind) == rule} - ended
+        if nodes and rule == "node-suspected" and sides:
+            first, *others = (labels.text(side) for side in sorted(sides, key=len))
+            yield Advice(
+                f"Check the network from {first} to {joined(others)}, in both directions."
+                " The nodes on each side still send data to the daemon."
+            )
+        elif nodes:
+            yield Advice(labels.clause(RULES_BY_NAME[rule].advice.action, nodes))
+    if replaced:
+        text = "No shard has a replica on {node}. Start [it|them] only if you still need [it|them]."
+        yield Advice(labels.clause(text, replaced))
+
+
+def _start_text(cluster: Cluster, nodes: set[int], outage: Outage) -> str:
+    labels, count, sufficient = cluster.members.labels, outage.shards, outage.sufficient & nodes
+    if not count:
+        return f"Start {labels.text(nodes)}."
+    shards = f"{count:,} shard{'s' if count > 1 else ''}"
+    if not sufficient:
+        needs = inflected("[takes|take] no writes until a majority of [its|their] replicas is back", count)
+        return f"Start {labels.text(nodes)}. {shards} {needs}."
+    shards = f"all {shards}" if count == len(cluster.statuses.shards) > 1 else f"the {shards}"
+    if len(sufficient) == 1:
+        first = " first" if len(nodes) > 1 else ""
+        return f"Start {labels.text(sufficient)}{first}. This is enough for {shards} to take writes again."
+    choice = " or ".join(sorted((labels[node] for node in sufficient), key=lambda each: (len(each), each))[:MAX_LISTED])
+    return f"Start {choice}. One of them is enough for {shards} to take writes again."
+
+
+def _logs_text(labels: Labels, absences: Sequence[Absence], *, is_network: bool) -> str:
+    template = RULES_BY_NAME["node-suspected" if is_network else "node-dead"].advice.check
+    template = template.replace("{since}", _times_text([each.began_ms for each in absences]))
+    return labels.clause(template, {each.node for each in absences})
+
+
+def _node_checks(cluster: Cluster, absences: Sequence[Absence]) -> Iterator[Advice]:
+    labels, failed = cluster.members.labels, [each for each in absences if each.kind != LEFT]
+    if failed:
+        text = _logs_text(labels, failed, is_network=all(each.kind == PARTITIONED for each in failed))
+        if all(each.kind == DEAD and CLOSED in each.turns for each in failed):
+            closed = " [It closed its connection, so its host was|They closed their connections, so their hosts were]"
+            text += inflected(f"{closed} still running then.", len(failed))
+        yield Advice(text)
+    if confirmed := [(each.since_ms, labels[each.node]) for each in absences if each.kind in (DEAD, UNREACHABLE)]:
+        _, label = min(confirmed)
+        text = f"If {label} is gone for good, tell the daemon. This does not change the cluster."
+        yield Advice(text, shlex.join(("vizctl", "forget", label)))
