@@ -32,7 +32,7 @@ def only_report(cluster: LoggedCluster) -> str:
 
 
 class ReportTests(SynchronousTestCase):
-    def test_a_real_outage_has_its_summary_impact_steps_and_changes(self) -> None:
+    def test_a_real_outage_has_its_summary_impact_steps_changes_and_advice(self) -> None:
         [incident] = played("norikv/two-killed").incidents.between(None, None)
         text = report(incident)
         self.assertTrue(text.startswith("# Nodes 1 and 3 died.\n\n6 shards took no writes for up to 35 s.\n"), text)
@@ -42,6 +42,7 @@ class ReportTests(SynchronousTestCase):
             "- Shards involved: 0, 1, 2, 3, 4 and 5.",
             "| 2025-12-06 05:47:12.9 | 7.0 s | Swim confirmed node 1 as dead. |",
             "- elections: 4 a minute, 0 before",
+            "- Look at the logs of nodes 1 and 3 around 05:47:06 UTC.",
             "- nodes 1, 2 and 3: not reported",
             "| 2025-12-06 05:47:06.0 | 2025-12-06 05:47:41.0 | Node 1 had closed its stream. |",
         ):
@@ -59,6 +60,7 @@ class ReportTests(SynchronousTestCase):
         cluster.happen([], mark(1, connected=True, lost=7), mark(3, connected=True))
         cluster.wait(300)
         self.assertRegex(only_report(cluster), r"\| [\d :.-]+ \|  \| Node 2 had closed its stream")
+        self.assertRegex(only_report(cluster), r"\n- .* `vizctl forget [^`]+`\n")
         cluster.happen([window_event("Swim.Alive", node=2)], replace(mark(2, 2, connected=True), version="1.1"))
         cluster.wait(45)
         return cluster

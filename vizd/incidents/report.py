@@ -28,6 +28,10 @@ def report(incident: Incident) -> str:
             ("Impact", _list(_impact(incident))),
             ("Steps", _steps(incident)),
             ("What changed", _list(_text(each.text) for each in incident.changes) or "No measurement changed much."),
+            (
+                "What to do",
+                _list(f"{_text(each.text)} {each.command and _code(each.command)}".strip() for each in incident.advice),
+            ),
             ("Versions", (seen and _list(_versions(seen))) or "Not recorded."),
             ("What the daemon could not see", _unseen(seen) if seen else "Not recorded."),
         ):
