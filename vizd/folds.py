@@ -12,6 +12,7 @@ from twisted.logger import Logger
 from vizd.eventlog.interfaces import ILog
 from vizd.eventlog.keyframe import STATE
 from vizd.eventlog.window import Position, Window
+from vizd.incident_file.stored import Settings
 from vizd.incidents.fold import CLOSES_AFTER_MS, Incidents
 from vizd.insight.fold import Insight
 from vizd.insight.thresholds import Thresholds
@@ -43,6 +44,7 @@ several keyframes are restored together."""
 class Folds:
     """All folds over one log.
 
+    :ivar settings: the arguments, for incident files.
     :ivar projection: the newest event of each key.
     :ivar coverage: when events of a node are missing.
     :ivar timeline: counts and measurements of each second.
@@ -59,18 +61,19 @@ class Folds:
         :param thresholds: ``None``: the defaults of the rules.
         :param incident_end_ms: an incident ends when all its findings have been closed for this time.
         """
-        self._max_age_ms = max_age_ms
+        thresholds = thresholds or Thresholds()
+        self.settings = Settings(max_age_ms, incident_end_ms, thresholds)
         self.projection = self.new_projection()
         self.coverage = Coverage()
         self.timeline = Timeline(self.coverage)
-        self.insight = Insight(self.coverage, self.timeline, thresholds or Thresholds())
+        self.insight = Insight(self.coverage, self.timeline, thresholds)
         self.incidents = Incidents(self.insight, incident_end_ms)
         self.timeline.members = self.insight.cluster.members
         self.positions = StoredPublishers()
 
     def new_projection(self) -> Projection:
         """Return an empty projection, to fold windows into it again."""
-        return Projection(self._max_age_ms)
+        return Projection(self.settings.max_age_ms)
 
     def fold(self, window: Window, oldest_ms: int | None) -> None:
         """Fold the next window. Windows before it may be missing if the log could not read them.

@@ -21,6 +21,7 @@ from collections import Counter
 from collections.abc import Callable, Mapping
 from typing import TYPE_CHECKING, Any
 
+from msgspec.structs import replace
 from twisted.application.service import MultiService, Service
 from twisted.internet.defer import Deferred, ensureDeferred, maybeDeferred
 from twisted.logger import Logger
@@ -32,6 +33,7 @@ from vizd.config.options import Config, has_ipv6_loopback
 from vizd.daemon.log_service import LogService, open_log
 from vizd.daemon.memory_release import MemoryRelease, free_memory_trimmer
 from vizd.daemon.process import SELECT_CLIENTS, SELECT_CONNECTIONS, raise_file_limit, uses_select
+from vizd.daemon.sessions import create_sessions
 from vizd.daemon.systemd import SupervisorNotifier
 from vizd.eventlog.interfaces import ILog, UnusableDirectory, as_stalling
 from vizd.eventlog.window import PublisherId
@@ -49,20 +51,14 @@ from vizd.monitoring.announcements import FindingsLogger, IncidentsLogger, Short
 from vizd.monitoring.health import DaemonStatus
 from vizd.monitoring.metrics import DaemonCollector, Exposition
 from vizd.monitoring.tally import Tally
-from vizd.stream.budget.conflated_stream import ConflatedStreams, ConflationSource
-from vizd.stream.frames import FrameCache
-from vizd.stream.history import ReadSlots
-from vizd.stream.updates import ClusterUpdates
 from vizd.web.admission import Admission
 from vizd.web.http_channel import SPARE_CONNECTIONS
 from vizd.web.parts import DaemonParts
-from vizd.web.past_states import PastStates
 from vizd.web.routes import create_root
-from vizd.web.scheduling import ReadScheduler
 from vizd.web.service import HttpService
 from vizd.web.site import make_site
 from vizd.web.tls import tls_site
-from vizd.web.websocket.clients import BudgetWaker, Clients
+from vizd.web.websocket.clients import BudgetWaker
 from vizd.web.websocket.dashboard import DaemonServices
 
 if TYPE_CHECKING:  # Imported only when they are used, so that a daemon without them starts sooner.
@@ -169,24 +165,9 @@ class Vizd(MultiService):
         return LogService(log, folds, is_shared=shared is not None)
 
     def _create_sessions(self) -> DaemonServices:
-        """Return the clients, and what they share."""
-        log, folds = self._storage.log, self._storage.folds
-        frames = FrameCache(log.epoch)
-        updates = ClusterUpdates(folds.insight, folds.incidents, log, frames)
-        clients = Clients(
-            log,
-            self._config.max_clients,
-            self._reactor,
-            self._monotonic,
-            updates.change_count,
-            lambda: self._left_by_nodes(SELECT_CLIENTS),
-        )
-        read_scheduler = ReadScheduler(self._reactor)
-        past_states = PastStates(log, folds.projection, folds.new_projection, read_scheduler)
-        streams = ConflatedStreams(ConflationSource(log, frames, past_states.current_view, folds.projection.is_newest))
-        return DaemonServices(
-            log, frames, streams, ReadSlots(), read_scheduler, past_states, updates, clients,
-            self._reactor, self._monotonic, self._wall_ms, self._config.coalesce_ms,
+        return create_sessions(
+            self._storage.log, self._storage.folds, self._reactor, self._monotonic, self._wall_ms,
+            self._config.coalesce_ms, self._config.max_clients, lambda: self._left_by_nodes(SELECT_CLIENTS),
         )  # fmt: skip
 
     def _create_coalescer(self) -> Coalescer:
@@ -258,6 +239,7 @@ class Vizd(MultiService):
             coverage=folds.coverage, timeline=folds.timeline, statuses=folds.insight.statuses, insight=folds.insight,
             incidents=folds.incidents, health=status.health, ready=status.ready, stats=status.stats,
             metrics=Exposition(collector).response, sessions=sessions,
+            settings=replace(folds.settings, coalesce_ms=self._config.coalesce_ms),
         )  # fmt: skip
 
     def _create_http(self) -> HttpService:

@@ -116,7 +116,7 @@ class IncidentFileTests(SynchronousTestCase):
     def test_a_removed_chunk_is_reported(self) -> None:
         found, damage = windows_of(FILE[: BORDERS[5]] + FILE[BORDERS[6] :])
         self.assertEqual(len(found), WINDOWS - 4)
-        self.assertEqual(damage, ["1 chunks are missing after 1970-01-01T00:00:00.400Z"])
+        self.assertEqual(damage, ["1 chunk is missing after 1970-01-01T00:00:00.400Z"])
 
     def test_files_of_another_version_or_format_are_rejected(self) -> None:
         newer = MAGIC + struct.pack(">I", FORMAT + 1) + FILE[len(MAGIC) + 4 :]

@@ -9,7 +9,7 @@ import click
 from vizd import __version__
 from vizd.cli.commands.events import history, tail
 from vizd.cli.commands.forget import forget
-from vizd.cli.commands.incident_files import export, replay
+from vizd.cli.commands.incident_files import export, open_command, replay
 from vizd.cli.commands.incidents import incidents
 from vizd.cli.commands.overview import findings, state, stats
 from vizd.cli.commands.simulate import simulate
@@ -33,7 +33,7 @@ def vizctl(context: click.Context, /, **values: Any) -> None:
 
 for _option in reversed(common_options(is_group=True)):
     vizctl = _option(vizctl)
-for _command in (top, stats, state, history, tail, incidents, findings, export, replay, simulate, forget):
+for _command in (top, stats, state, history, tail, incidents, findings, export, open_command, replay, simulate, forget):
     vizctl.add_command(_command)
 
 

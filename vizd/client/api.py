@@ -131,15 +131,27 @@ class Api:
 
         :param incident_id: the ``id`` of the incident.
         """
-        path = f"/api/incidents/{quote(incident_id, safe='')}/file"
+        try:
+            async with aclosing(self._get_pieces(f"/api/incidents/{quote(incident_id, safe='')}/file", {})) as pieces:
+                async for piece in pieces:
+                    yield piece
+        except DaemonError as refusal:
+            if refusal.status == 404:
+                await self.incidents(only_open=True)  # Raises the error that reports an older daemon.
+            raise
+
+    def export_file(self, *, from_ms: int | None = None, to_ms: int | None = None) -> AsyncGenerator[bytes, None]:
+        """Yield the incident file of a time range in pieces, as ``incident_file``. An older daemon answers with 404."""
+        return self._get_pieces("/api/export", {"from": from_ms, "to": to_ms})
+
+    async def _get_pieces(self, path: str, asked: Mapping[str, str | int | None]) -> AsyncGenerator[bytes, None]:
         where = f"{self.address.url}{path}"
         try:
-            async with self._http.stream("GET", path, headers=self.address.headers()) as response:
+            async with self._http.stream(
+                "GET", path, params=_without_none(asked), headers=self.address.headers()
+            ) as response:
                 if response.status_code != 200:
-                    refusal = await _read_refusal(where, response)
-                    if refusal.status == 404:
-                        await self.incidents(only_open=True)  # Raises the error that reports an older daemon.
-                    raise refusal
+                    raise await _read_refusal(where, response)
                 async for piece in response.aiter_bytes():
                     yield piece
         except httpx.HTTPError as error:

@@ -3,8 +3,8 @@
 import os
 import secrets
 import time
-from collections.abc import Callable, Iterator
-from contextlib import aclosing, contextmanager
+from collections.abc import AsyncGenerator, Callable, Iterator
+from contextlib import aclosing, contextmanager, suppress
 from dataclasses import dataclass
 from http import HTTPStatus
 from pathlib import Path
@@ -14,7 +14,7 @@ import msgspec
 
 from vizd.client.api import Api
 from vizd.client.errors import DaemonError
-from vizd.incident_file.chunks import Chunk, NotAnIncident, read_chunks
+from vizd.incident_file.chunks import ChunkFinder, DamagedPart, NotAnIncident, PackedChunk, Writable, find_chunks
 from vizd.incident_file.writer import IncidentWriter
 
 __all__ = ["Exported", "export", "download", "read_content", "new_file"]
@@ -23,6 +23,12 @@ MAX_STATE_ATTEMPTS = 5
 """The log may delete the oldest window before the state in front of it is requested."""
 
 _encode = msgspec.msgpack.Encoder().encode
+
+Progress = Callable[[int, int], None]
+
+
+def _ignore(at_ms: int, from_ms: int) -> None:
+    """Show no progress."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -45,11 +51,11 @@ class Exported:
 
 async def export(
     api: Api,
-    file: BinaryIO,
+    file: Writable,
     *,
     from_ms: int | None = None,
     to_ms: int | None = None,
-    progress: Callable[[int, int], None] = lambda _at_ms, _from_ms: None,
+    progress: Progress = _ignore,
 ) -> Exported:
     """Export the windows that start at or after ``from_ms`` and before ``to_ms``, and the state before them.
 
@@ -61,6 +67,18 @@ async def export(
     :raises DaemonError: a request failed, or the daemon has no events of this time span.
     :raises OSError: the file cannot be written.
     """
+    try:
+        return await _receive(api, api.export_file(from_ms=from_ms, to_ms=to_ms), file, progress)
+    except DaemonError as why:
+        if why.status != HTTPStatus.NOT_FOUND:
+            raise
+    return await _export_events(api, file, from_ms, to_ms, progress)
+
+
+async def _export_events(
+    api: Api, file: Writable, from_ms: int | None, to_ms: int | None, progress: Progress
+) -> Exported:
+    """Make the file from the answers of an older daemon, which cannot write it. Such a file has no folds."""
     first_ms, state = await _read_initial_state(api, from_ms, to_ms)
     coverage = await api.coverage(from_ms=first_ms, to_ms=to_ms)
     writer = IncidentWriter(file)
@@ -111,43 +129,68 @@ async def _first_window_ms(api: Api, from_ms: int | None, to_ms: int | None) -> 
     raise DaemonError(f"{api.address.url}: the daemon has no events of this time span")
 
 
-async def download(api: Api, incident_id: str, file: BinaryIO) -> Exported:
+async def download(api: Api, incident_id: str, file: Writable, progress: Progress = _ignore) -> Exported:
     """Write the file of an incident to ``file``, and check that it is complete.
 
-    :param file: an empty file that is open for reading and writing.
     :raises DaemonError: the request failed, there is no such incident, or the file is not complete.
     :raises OSError: the file cannot be written.
     """
-    async with aclosing(api.incident_file(incident_id)) as pieces:
+    return await _receive(api, api.incident_file(incident_id), file, progress)
+
+
+async def _receive(api: Api, pieces: AsyncGenerator[bytes, None], file: Writable, progress: Progress) -> Exported:
+    finder, content = ChunkFinder(), _Content()
+    async with aclosing(pieces):
         async for piece in pieces:
+            try:
+                for chunk in finder.feed(piece) if piece else ():
+                    content.add(chunk)
+            except NotAnIncident as why:
+                raise DaemonError(f"{api.address.url}: the answer cannot be read: {why}") from None
+            if content.to_ms:
+                progress(content.to_ms, content.from_ms)
             file.write(piece)
-    file.seek(0)
-    content = read_content(file)
-    if content is None:
-        raise DaemonError(f"{api.address.url}: the file of this incident is not complete; try again", may_pass=True)
-    return content
+    if content.exported is None:
+        raise DaemonError(f"{api.address.url}: the file is not complete; try again", may_pass=True)
+    return content.exported
 
 
 def read_content(file: BinaryIO) -> Exported | None:
     """Return what an incident file contains; ``None`` if it is damaged or not complete."""
-    from_ms = to_ms = keys = 0
-    try:
-        for chunk in read_chunks(file):
-            if not isinstance(chunk, Chunk):
-                return None
-            match chunk.head.kind:
-                case "header":
-                    from_ms = to_ms = chunk.items[0]["from_ms"]
-                case "state":
-                    keys += chunk.head.events
-                case "windows":
-                    to_ms = chunk.head.to_ms or to_ms
-                case "end":
-                    end = chunk.items[0]
-                    return Exported(from_ms, to_ms, end["windows"], end["events"], keys, end["gaps"])
-    except NotAnIncident:
-        pass
-    return None
+    content = _Content()
+    with suppress(NotAnIncident):
+        for chunk in find_chunks(file):
+            content.add(chunk)
+    return content.exported
+
+
+class _Content:
+    """Sums up the chunks of a file.
+
+    :ivar exported: the result after the last chunk; ``None`` before it, and if a chunk is damaged.
+    """
+
+    def __init__(self) -> None:
+        self.exported: Exported | None = None
+        self.from_ms = self.to_ms = self._keys = 0
+        self._is_damaged = False
+
+    def add(self, chunk: PackedChunk | DamagedPart) -> None:
+        if isinstance(chunk, DamagedPart) or self._is_damaged:
+            self._is_damaged = True
+            return
+        match chunk.head.kind:
+            case "header":
+                self.from_ms = self.to_ms = chunk.items(dict[str, Any])[0]["from_ms"]
+            case "state":
+                self._keys += chunk.head.events
+            case "index" | "windows":
+                self.to_ms = max(self.to_ms, chunk.head.to_ms or 0)
+            case "end":
+                end = chunk.items(dict[str, int])[0]
+                self.exported = Exported(
+                    self.from_ms, self.to_ms, end["windows"], end["events"], self._keys, end["gaps"]
+                )
 
 
 @contextmanager

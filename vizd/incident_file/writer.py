@@ -11,7 +11,7 @@ import msgspec
 from vizd import __version__
 from vizd.incident_file.chunks import Head, Writable, write_chunk, write_file_header
 
-__all__ = ["IncidentWriter"]
+__all__ = ["CHUNK_BYTES", "IncidentWriter"]
 
 CHUNK_BYTES = 256 * 1024
 """The approximate size of the items in a chunk, before compression. A chunk ends with the item that reaches this size.
@@ -22,6 +22,7 @@ class IncidentWriter:
     """Writes one file. Items are passed as MessagePack, since a caller may have them in this form.
 
     :ivar windows: the number of windows so far, ``events``: of the events in them, ``gaps``: of the gaps.
+    :ivar chunks: the number of chunks so far.
     """
 
     def __init__(self, file: Writable) -> None:
@@ -30,7 +31,7 @@ class IncidentWriter:
         """
         self.windows = self.events = self.gaps = 0
         self._file = file
-        self._number = 0
+        self.chunks = 0
         self._start_chunk("state")
 
     def begin(
@@ -43,6 +44,7 @@ class IncidentWriter:
         state_is_truncated: bool,
         unknown: Iterable[int],
         coverage: Mapping[str, Any],
+        log: object = None,
     ) -> None:
         """Write everything before the state. ``docs/reference/incident-file.md`` describes the values."""
         write_file_header(self._file)
@@ -55,7 +57,7 @@ class IncidentWriter:
             "state_is_truncated": state_is_truncated,
             "unknown": list(unknown),
         }
-        self._write_chunk("header", [header])
+        self._write_chunk("header", [header if log is None else header | {"log": log}])
         self._write_chunk("coverage", [coverage])
 
     def add_state(self, event: bytes) -> None:
@@ -73,9 +75,14 @@ class IncidentWriter:
         self.gaps += 1
         self._add_item("windows", gap, 0)
 
+    def add_chunk(self, kind: str, items: Sequence[Any], **span: Any) -> None:
+        """Write the items that were added so far, and then a chunk of another kind."""
+        self.flush()
+        self._write_chunk(kind, items, **span)
+
     def end(self) -> None:
         """Write the rest of the file."""
-        self._flush()
+        self.flush()
         self._write_chunk("end", [{"windows": self.windows, "events": self.events, "gaps": self.gaps}])
 
     def _start_chunk(self, kind: str) -> None:
@@ -89,7 +96,7 @@ class IncidentWriter:
         self, kind: str, item: bytes, events: int, from_ms: int | None = None, to_ms: int | None = None
     ) -> None:
         if kind != self._kind:
-            self._flush()
+            self.flush()
             self._start_chunk(kind)
         self._items.append(msgspec.Raw(item))
         self._bytes += len(item)
@@ -97,13 +104,14 @@ class IncidentWriter:
         self._from_ms = from_ms if self._from_ms is None else self._from_ms
         self._to_ms = self._to_ms if to_ms is None else to_ms
         if self._bytes >= CHUNK_BYTES:
-            self._flush()
+            self.flush()
 
-    def _flush(self) -> None:
+    def flush(self) -> None:
+        """Write the items that were added so far."""
         if self._items:
             self._write_chunk(self._kind, self._items, from_ms=self._from_ms, to_ms=self._to_ms, events=self._events)
             self._start_chunk(self._kind)
 
     def _write_chunk(self, kind: str, items: Sequence[Any], **span: Any) -> None:
-        write_chunk(self._file, Head(number=self._number, kind=kind, **span), items)
-        self._number += 1
+        write_chunk(self._file, Head(number=self.chunks, kind=kind, **span), items)
+        self.chunks += 1

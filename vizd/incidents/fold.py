@@ -70,6 +70,7 @@ class Incidents:
         """A cache of the open incidents as they are now."""
         self._summary: Summary | None = None
         self._listeners: list[Listener] = []
+        self._rewound_ms: int | None = None
 
     # Folding.
 
@@ -285,6 +286,18 @@ class Incidents:
             self._groups.add_problems(new, self._time.now_ms)
         return known != cases.keys()
 
+    def rewind(self, at_ms: int) -> None:
+        """Make an earlier instant the present, after ``insight``. From then on, only answers may be requested."""
+        self._summary = self.summary(at_ms)
+        for history in self._histories.values():
+            history.rewind(at_ms)
+        found = filter(None, (history.at(at_ms, Incident) for history in self._histories.values()))
+        self._shown = {each.id: each.as_of(at_ms) for each in sorted(found, key=lambda each: each.change)}
+        self._ended = {each.id: each for each in self._shown.values() if not each.open}
+        self._histories = {name: self._histories[name] for name in self._shown}
+        self._groups.records.clear()
+        self._rewound_ms = at_ms
+
     # Answers.
 
     def listen(self, listener: Listener) -> None:
@@ -318,6 +331,8 @@ class Incidents:
 
     def open_incidents(self) -> list[Incident]:
         """Return the open incidents: the worst first, and the newest first within a severity."""
+        if self._rewound_ms is not None:
+            return sorted((each for each in self._shown.values() if each.open), key=_rank)
         found = (self._describe(each).as_of(self._time.now_ms) for each in self._groups.records.values())
         return sorted(found, key=_rank)
 
@@ -332,7 +347,7 @@ class Incidents:
         """Return the incidents that were known at an instant, as they were then; in the order of ``between``."""
         found = []
         for name, history in self._histories.items() if self._has_data(at_ms) else ():
-            is_newest = history.versions[-1][0] <= at_ms
+            is_newest = history.versions[-1][0] <= at_ms and self._rewound_ms is None
             then = self._shown[name] if is_newest else history.at(at_ms, Incident)
             if then is not None and then.part_of is None:
                 found.append(then.as_of(at_ms))
@@ -363,6 +378,7 @@ class Incidents:
 
     def reachability(self, at_ms: int | None = None) -> Reachability:
         """Return who can't reach whom at an instant; ``None``: now."""
+        at_ms = self._rewound_ms if at_ms is None else at_ms
         return self._cluster.members.reachability(at_ms) if at_ms is None or self._has_data(at_ms) else Reachability()
 
     def shard_copies(self) -> dict[int, tuple[int, ...]]:

@@ -53,6 +53,10 @@ class History(msgspec.Struct, array_like=True):
             self.versions[:2] = [(at_ms, first | second)]
             self.size_bytes -= _size(second)
 
+    def rewind(self, at_ms: int) -> None:
+        """Remove the versions after an instant. ``append`` must not be called any more."""
+        del self.versions[bisect_right(self.versions, at_ms, key=lambda each: each[0]) :]
+
     def _merge_shortest(self) -> None:
         """Merge a quarter of the versions, no two of which follow each other, with the next one."""
         versions = self.versions

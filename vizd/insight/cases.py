@@ -421,6 +421,7 @@ class Cases:
                 case.detail,
                 (*case.first, *case.last),
                 0,
+                case.told_ms,
             )
         )
 

@@ -1,7 +1,7 @@
 """Findings: the results of the rules, as clients receive them, and the newest version of each."""
 
 from collections.abc import Callable, Iterable, Iterator
-from dataclasses import dataclass, replace
+from dataclasses import dataclass, field, replace
 from typing import Any
 
 from vizd.eventlog.window import Position
@@ -23,6 +23,7 @@ class Finding:
     :ivar id: identifies the finding within the log. It consists of the rule, the subject, and the seq of the window in
         which the finding opened. It can be part of a URL, and has at most 128 characters.
     :ivar change: the number of the change that made this version. It increases over all findings.
+    :ivar changed_ms: when this version was made; 0 in keyframes of earlier versions.
     """
 
     id: str
@@ -36,6 +37,7 @@ class Finding:
     detail: str
     positions: tuple[Position, ...]
     change: int
+    changed_ms: int = field(default=0, compare=False)
 
     def fields(self, position_text: Callable[[Position], str]) -> dict[str, Any]:
         """Return the fields that clients receive."""
@@ -91,6 +93,16 @@ class FindingStore:
         self.change_count = changes
         self._newest = {each.id: each for each in newest}
         self._closed = {each.id: each for each in self._newest.values() if not each.open}
+
+    def rewind(self, position: Position, at_ms: int) -> None:
+        """Return to an earlier position. A finding that has changed since then keeps its newest ``detail``."""
+        kept = []
+        for each in self._newest.values():
+            if int(each.id.rpartition("/")[2]) <= position.seq:
+                positions = tuple(at for at in each.positions if at.seq <= position.seq)
+                is_open = each.open or max(each.last_ms, each.changed_ms) > at_ms
+                kept.append(replace(each, open=is_open, last_ms=min(each.last_ms, at_ms), positions=positions))
+        self.restore(self.change_count, kept)
 
     def trim(self, before_ms: int) -> None:
         """Remove the findings that closed before ``before_ms``. Fast if there are none."""

@@ -7,7 +7,7 @@ needs are decoded.
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from itertools import compress
 
-from vizd.eventlog.window import PublisherMark, Window
+from vizd.eventlog.window import Position, PublisherMark, Window
 from vizd.events.catalogue import KINDS, Kind
 from vizd.events.facet import Facet
 from vizd.insight.finding import Finding, FindingStore
@@ -192,6 +192,15 @@ class Insight:
             self._process_statuses((each, each) for each in self.statuses.newest())
             self._update_findings()
         self._clear_changes()
+
+    def rewind(self, position: Position, at_ms: int) -> None:
+        """Make an earlier position the present. From then on, only answers may be requested.
+
+        :param at_ms: the latest end of a window before ``position``.
+        """
+        self.cluster.time.now_ms, self.cluster.time.position = at_ms, position
+        self.statuses.rewind(at_ms)
+        self._finding_store.rewind(position, at_ms)
 
     # Answers.
 

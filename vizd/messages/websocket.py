@@ -7,7 +7,7 @@ from typing import Annotated, Any, NotRequired, TypedDict
 
 import msgspec
 
-from vizd.messages.fields import IF_SET, U32, Format, Ms, PositionText
+from vizd.messages.fields import IF_SET, U32, Format, Ms, PositionText, sent_fields
 from vizd.messages.incidents import IncidentUpdate, Summary
 
 __all__ = [
@@ -16,6 +16,7 @@ __all__ = [
     "Connected",
     "Error",
     "Event",
+    "FileInfo",
     "FindingUpdate",
     "FromDaemon",
     "Gap",
@@ -34,6 +35,19 @@ class _Message(msgspec.Struct, tag_field="type", frozen=True):
     pass
 
 
+class FileInfo(msgspec.Struct, frozen=True, kw_only=True):
+    """The log is that of an incident file: it does not grow, and its end is the present."""
+
+    from_ms: Annotated[Ms, "the start of the first window"]
+    to_ms: Annotated[Ms, "the end of the last window"]
+    exact: Annotated[bool, "false: the file has no verdicts of its daemon, so they are inferred from its events"]
+    damage: Annotated[list[str], "what is damaged or missing in the file"]
+
+    def fields(self) -> dict[str, Any]:
+        """Return the fields that clients receive."""
+        return sent_fields(FileInfo, self)
+
+
 class Connected(_Message, tag="connected", frozen=True, kw_only=True):
     """The first message of a connection."""
 
@@ -45,6 +59,7 @@ class Connected(_Message, tag="connected", frozen=True, kw_only=True):
     position: Annotated[
         PositionText | None, IF_SET, "where the stream begins; missing if a gap or the state follows with the position"
     ] = None
+    file: Annotated[FileInfo | None, IF_SET, "only if an incident file is served"] = None
 
 
 class Windows(msgspec.Struct, frozen=True, kw_only=True):

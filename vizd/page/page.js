@@ -11,7 +11,7 @@ import { Fetches } from "./net/fetches.js";
 import { LiveStream } from "./net/live-stream.js";
 import { Scene } from "./scene.js";
 import { Events } from "./story/events.js";
-import { HOUR_MS, zone } from "./text/numbers.js";
+import { HOUR_MS, formatClock, zone } from "./text/numbers.js";
 import { Time } from "./time.js";
 import { copyText } from "./ui/dom.js";
 import { readUrl, writeUrl } from "./url.js";
@@ -108,8 +108,14 @@ export class Page {
 
   /** When the page last received data, by the daemon's clock. */
   get receivedAt() {
+    if (this.time.file) return this.time.now;
     const receivedAt = Math.max(this.connection?.receivedAt ?? 0, this.isBlocked ? answered.at : 0);
     return this.time.now - (performance.now() - receivedAt);
+  }
+
+  /** The label at the right end of an axis. */
+  get endLabel() {
+    return this.isStale || this.time.file ? formatClock(this.receivedAt) : "now";
   }
 
   /** Stalls and limits at the shown time, as far as they are known. */
@@ -118,7 +124,7 @@ export class Page {
   }
 
   get isEmpty() {
-    return this.nodeLabels.nodes.length === 0 && this.stats?.total_events_received === 0;
+    return !this.time.file && this.nodeLabels.nodes.length === 0 && this.stats?.total_events_received === 0;
   }
 
   /** When the buffer begins, if the page shows a time before it. */
@@ -166,12 +172,19 @@ export class Page {
     return this.isStale ? this.receivedAt : this.time.now;
   }
 
-  /** [from, to) of the time line: an hour, or as many as the buffer has. */
+  /** [from, to) of the time line: an hour, or as many as the buffer has; or the time of a file. */
   bufferRange() {
-    const { now } = this.time;
+    const { now, file } = this.time;
+    if (file) return [Math.min(file.from_ms, now - 1_000), now];
     const hours = Math.max(1, Math.ceil((now - (this.oldestAt ?? now)) / HOUR_MS - PART_OF_HOUR));
     const to = Math.ceil(now / 1_000) * 1_000;
     return [to - hours * HOUR_MS, to];
+  }
+
+  /** Show a file instead of the log of a daemon, or the other way round. @param {FileInfo} [file] */
+  setFile(file) {
+    this.time.file = file;
+    if (file) this.oldestAt = file.from_ms;
   }
 
   // User actions.
@@ -291,7 +304,10 @@ export class Page {
 
   togglePlay() {
     const { time } = this;
-    if (time.isLive || time.isPlaying) {
+    if (time.isLive && time.file) {
+      this.goTo(time.file.from_ms);
+      time.play();
+    } else if (time.isLive || time.isPlaying) {
       time.hold();
       this.#moved();
     } else {

@@ -23,6 +23,8 @@ export class Time {
   instant = undefined;
   isPlaying = false;
   hover = undefined;
+  /** @type {FileInfo} the file that the page shows instead of a daemon's log. Its end is the present. */
+  file = undefined;
 
   /** Adjust the clock: the daemon's time was `serverMs` at `receivedMs` by `performance.now()`. */
   synchronize(serverMs, receivedMs) {
@@ -32,11 +34,12 @@ export class Time {
   }
 
   get isKnown() {
-    return this.#offset !== undefined;
+    return this.#offset !== undefined || this.file !== undefined;
   }
 
   /** The daemon's time now. */
   get now() {
+    if (this.file) return this.file.to_ms;
     return this.#offset === undefined ? Date.now() : performance.now() + this.#offset;
   }
 

@@ -23,4 +23,5 @@ type Batch = { window_start: number; window_end: number; events: VizEvent[] };
 type HistoryPage = { batches: Batch[]; gaps: object[]; total_events: number; next_from: number | null };
 type NodeSeries = { node: number; fsync_p99: number[]; pressure: number[] };
 type Timeline = { from: number; step_ms: number; counts: Record<string, number[]>; nodes: NodeSeries[] };
-type Stats = { total_events_received: number; oldest_event_ms: number | null; grpc?: object };
+type FileInfo = { from_ms: number; to_ms: number; exact: boolean; damage: string[] };
+type Stats = { total_events_received: number; oldest_event_ms: number | null; grpc?: object; file?: FileInfo };

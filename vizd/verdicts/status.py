@@ -178,6 +178,13 @@ class Statuses:
         while self._changes and self._changes[0].changed_ms < before_ms:
             self._drop_oldest_change()
 
+    def rewind(self, at_ms: int) -> None:
+        """Remove the statuses after an instant."""
+        before, changes = ([each for each in some if each.changed_ms <= at_ms] for some in self.stored_statuses())
+        for newest in (self.nodes, self.shards, self.shards_by_leader, self.shards_by_reason):
+            newest.clear()
+        self.restore(self.change_count - len(self._changes) + len(changes), before, changes)
+
     def _drop_oldest_change(self) -> None:
         oldest = self._changes.popleft()
         self._statuses_before.pop(oldest.key, None)  # Keeps the order of the last change.

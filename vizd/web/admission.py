@@ -89,7 +89,7 @@ def _host_and_port(text: str) -> tuple[str, int | None]:
     return (found[1] or found[2]).lower().rstrip("."), port
 
 
-@dataclass(slots=True)
+@dataclass(slots=True, eq=False)
 class Admission:
     """The access rules, and how many requests were refused.
 

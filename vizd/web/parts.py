@@ -6,8 +6,10 @@ from typing import Any
 
 from vizd.eventlog.interfaces import ILog
 from vizd.eventlog.window import Position
+from vizd.incident_file.stored import Settings, StoredFolds
 from vizd.incidents.fold import Incidents
 from vizd.insight.fold import Insight
+from vizd.messages.websocket import FileInfo
 from vizd.state.coverage import Coverage
 from vizd.state.timeline.fold import Timeline
 from vizd.stream.history import ReadSlots
@@ -30,6 +32,9 @@ class DaemonParts:
     :ivar ready: the same for ``/ready``.
     :ivar metrics: returns a content type and a body: OpenMetrics if its argument is true, else Prometheus text.
     :ivar sessions: what the WebSocket clients share.
+    :ivar settings: the options that an incident file stores.
+    :ivar file: ``None`` unless the log is that of a file.
+    :ivar stored_folds: the folds as that file stores them. Rewound folds cannot make keyframes.
     """
 
     admission: Admission
@@ -49,3 +54,6 @@ class DaemonParts:
     stats: Callable[[], dict[str, Any]]
     metrics: Callable[[bool], tuple[str, bytes]]
     sessions: DaemonServices
+    settings: Settings
+    file: FileInfo | None = None
+    stored_folds: StoredFolds | None = None

@@ -1,6 +1,6 @@
 """The list of endpoints. The routes and the descriptions of the interfaces follow from their declarations."""
 
-from functools import cached_property
+from functools import cached_property, lru_cache
 from typing import Any
 
 import msgspec
@@ -9,8 +9,9 @@ from twisted.web.server import Request
 from vizd.schema.asyncapi import asyncapi_document
 from vizd.schema.openapi import Operation, openapi_document
 from vizd.schema.schema import STRING
+from vizd.web.admission import Admission
 from vizd.web.endpoints import history, incident_file, incidents, monitoring, state, timeline
-from vizd.web.endpoints.static_files import page_files
+from vizd.web.endpoints.static_files import FileEndpoint, page_files
 from vizd.web.parts import DaemonParts
 from vizd.web.responses import ApiEndpoint
 from vizd.web.site import Root, send_body, with_gzip
@@ -59,6 +60,7 @@ ENDPOINTS: tuple[type[ApiEndpoint], ...] = (
     monitoring.ReadyEndpoint,
     monitoring.StatsEndpoint,
     history.HistoryEndpoint,
+    incident_file.ExportEndpoint,
     state.StateEndpoint,
     state.ClusterEndpoint,
     timeline.TimelineEndpoint,
@@ -76,10 +78,16 @@ ENDPOINTS: tuple[type[ApiEndpoint], ...] = (
 """All but the page and the WebSocket."""
 
 
+@lru_cache(maxsize=1)
+def _page(admission: Admission) -> dict[str, FileEndpoint]:
+    """Return the files of the page. Making them takes long, so the roots of one daemon share them."""
+    return page_files(admission)
+
+
 def create_root(parts: DaemonParts) -> Root:
     """Return the root resource with the page, all endpoints and the WebSocket."""
     root = Root(parts.admission)
-    for path, file in page_files(parts.admission).items():
+    for path, file in _page(parts.admission).items():
         root.add_endpoint(path, file)
     endpoints: list[type[ApiEndpoint]] = [*ENDPOINTS, EventsEndpoint]
     for each in endpoints:

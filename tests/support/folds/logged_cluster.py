@@ -7,6 +7,7 @@ from tests.support.folds.windows import mark
 from vizd.eventlog.memory import MemoryLog
 from vizd.eventlog.window import PublisherMark, WindowDraft
 from vizd.folds import Folds
+from vizd.insight.thresholds import Thresholds
 
 __all__ = ["EPOCH", "START_MS", "LoggedCluster"]
 
@@ -20,8 +21,10 @@ class LoggedCluster:
     :ivar log: the log. :ivar folds: the folds over it.
     """
 
-    def __init__(self, max_age_ms: int = HOUR_MS, incident_end_ms: int = 30_000) -> None:
-        self.folds = Folds(max_age_ms, incident_end_ms=incident_end_ms)
+    def __init__(
+        self, max_age_ms: int = HOUR_MS, incident_end_ms: int = 30_000, thresholds: Thresholds | None = None
+    ) -> None:
+        self.folds = Folds(max_age_ms, thresholds, incident_end_ms)
         self.log = MemoryLog("test", max_age_ms, 1 << 30, EPOCH, keyframe=self.folds.state_pieces)
         self.folds.subscribe_to(self.log)
 

@@ -128,7 +128,8 @@ class HttpTests(SynchronousTestCase):
                 continue
             asked += 1
             self.check(path, daemon, wanted=401)
-            self.check(path, daemon, 404 if "{id}" in path else 200, Authorization=f"Bearer {TOKEN}")
+            status = 404 if "{id}" in path else 410 if path == "/api/export" else 200  # The daemon has no events.
+            self.check(path, daemon, status, Authorization=f"Bearer {TOKEN}")
         self.assertGreater(asked, 5)
 
     def test_the_document_contains_all_paths(self) -> None:

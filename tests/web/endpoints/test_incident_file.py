@@ -4,7 +4,6 @@ import io
 import urllib.request
 from typing import Any
 
-from twisted.internet.task import Clock
 from twisted.trial.unittest import SynchronousTestCase
 
 from tests.support.events.decoded import event_json, fsyncs
@@ -13,14 +12,9 @@ from tests.support.folds.logged_cluster import START_MS, LoggedCluster
 from tests.support.processes.daemon import TIMEOUT_S, Daemon
 from tests.support.processes.incident_files import exported
 from tests.support.web.memory_http import Answer, Browser
-from tests.support.web.parts import some_parts
+from tests.support.web.served_log import serve_log
 from vizd.incident_file.reader import IncidentReader
-from vizd.stream.history import ReadSlots
-from vizd.web.admission import Admission
-from vizd.web.endpoints.incident_file import MARGIN_MS, IncidentFileEndpoint
-from vizd.web.past_states import PastStates
-from vizd.web.scheduling import ReadScheduler
-from vizd.web.site import Root
+from vizd.web.endpoints.incident_file import MARGIN_MS
 
 
 def content_of(file: bytes) -> tuple[dict[str, Any], dict[str, list[Any]]]:
@@ -37,25 +31,8 @@ class IncidentFileTests(SynchronousTestCase):
     """``GET /api/incidents/ID/file``."""
 
     def serve(self, cluster: LoggedCluster) -> None:
-        self.cluster, self.clock, self.slots = cluster, Clock(), ReadSlots()
-        admission, scheduler, folds = Admission(), ReadScheduler(self.clock), cluster.folds
-        past_states = PastStates(cluster.log, folds.projection, folds.new_projection, scheduler)
-        self.root = Root(admission)
-        self.root.add_endpoint(
-            "/api/incidents/{id}/file",
-            IncidentFileEndpoint(
-                some_parts(
-                    admission,
-                    incidents=folds.incidents,
-                    log=cluster.log,
-                    past_states=past_states,
-                    coverage=folds.coverage,
-                    read_slots=self.slots,
-                    read_scheduler=scheduler,
-                    wall_ms=lambda: 7,
-                )
-            ),
-        )
+        served = serve_log(cluster.log, cluster.folds, wall_ms=7)
+        self.cluster, self.clock, self.slots, self.root = cluster, served.clock, served.parts.read_slots, served.root
 
     def setUp(self) -> None:
         """Node 2 dies after five minutes, and returns ten seconds later."""

@@ -10,6 +10,7 @@ from typing import Any, BinaryIO, NoReturn
 
 import click
 
+from vizd.cli.commands.incident_files import count_text, file_text
 from vizd.cli.options import CommonOptions, connected_nodes_over_http
 from vizd.cli.output import INTERRUPTED, Output, exit_with_error, progress_bar
 from vizd.cli.times import duration_text
@@ -17,8 +18,8 @@ from vizd.client.address import Token
 from vizd.client.connected_nodes import NotListed, conflict_message, request_connected_nodes
 from vizd.client.credentials import first_token, tls_credentials
 from vizd.client.errors import DaemonError
-from vizd.incident_file.chunks import NotAnIncident, read_chunks
-from vizd.incident_file.reader import IncidentReader
+from vizd.incident_file.chunks import NotAnIncident
+from vizd.incident_file.reader import IncidentReader, open_source
 from vizd.incident_file.replay import CannotReplay, Replay, ReplayResult
 
 __all__ = ["replay_file"]
@@ -28,13 +29,15 @@ _MAX_WAIT_S = 0.2
 
 
 class _CheckedIncident(IncidentReader):
-    """An incident file whose nodes must not be connected. They are checked before anything is published."""
+    """An incident file whose nodes must not be connected. They are checked before anything is published.
 
-    def __init__(self, file: BinaryIO, target: str, connected: dict[int, str]) -> None:
-        """:param connected: the nodes that are connected to ``target``."""
+    :ivar connected: the nodes that are connected to ``target``.
+    """
+
+    def __init__(self, file: BinaryIO, target: str) -> None:
         super().__init__(file)
         self._target = target
-        self._connected = connected
+        self.connected: dict[int, str] = {}
 
     def items(self) -> Iterator[tuple[str, Any]]:
         """See ``IncidentReader``.
@@ -51,13 +54,13 @@ class _CheckedIncident(IncidentReader):
             yield kind, item
 
     def _check(self, nodes: set[int]) -> None:
-        if conflict := conflict_message(self._target, self._connected, nodes):
+        if conflict := conflict_message(self._target, self.connected, nodes):
             raise CannotReplay(conflict)
 
 
 def replay_file(
     options: CommonOptions,
-    file: Path,
+    file: str,
     target: str,
     speed: float | None,
     keep_times: bool,
@@ -74,11 +77,10 @@ def replay_file(
     try:
         token = partial(first_token, publish_token_file) if publish_token_file else options.token()
         credentials = None if options.ca is None else tls_credentials(options.ca)
-        with file.open("rb") as source:
-            next(read_chunks(source), None)  # A wrong file is reported first, also if there is no daemon.
-            source.seek(0)
-            connected = {} if force else _connected_nodes(options, target, token, credentials)
-            incident = _CheckedIncident(source, target, connected)
+        with open_source(file) as source:
+            incident = _CheckedIncident(source, target)
+            incident.check()  # A wrong file is reported first, also if there is no daemon.
+            incident.connected = {} if force else _connected_nodes(options, target, token, credentials)
             with progress_bar() as tell:
 
                 def progress(at_ms: int) -> None:
@@ -93,14 +95,14 @@ def replay_file(
     except KeyboardInterrupt:
         raise SystemExit(INTERRUPTED) from None
     except OSError as why:
-        exit_with_error(f"{str(file)!r} cannot be read: {why.strerror or why}")
+        exit_with_error(f"{file_text(file)} cannot be read: {why.strerror or why}")
     except NotAnIncident as why:
-        exit_with_error(f"{str(file)!r}: {why}")
+        exit_with_error(f"{file_text(file)}: {why}")
     except (CannotReplay, ValueError) as why:
         exit_with_error(str(why))
     _print_done(Output(options.is_json), player.result, incident, speed)
     for each in incident.damage:
-        click.echo(f"vizctl: {str(file)!r}: {each}", err=True)
+        click.echo(f"vizctl: {file_text(file)}: {each}", err=True)
     raise SystemExit(status or (1 if incident.damage or not player.result.stored else 0))
 
 
@@ -141,10 +143,11 @@ def _print_done(output: Output, result: ReplayResult, incident: IncidentReader, 
     if output.is_json:
         output.print_json(asdict(result) | {"damage": incident.damage})
         return
-    output.print_message(
-        f"{result.events:,} events in {result.windows:,} windows{'' if result.stored else ', not all stored'}"
-    )
+    done = f"{count_text(result.events, 'event')} in {count_text(result.windows, 'window')}"
+    output.print_message(done if result.stored else f"{done}, not all stored")
     if result.behind_s >= 1 and speed:
         output.print_message(f"the speed could not be kept: up to {duration_text(result.behind_s * 1_000)} late")
     if result.skipped:
-        output.print_message(f"{result.skipped:,} events were skipped: this version does not know their type or kind")
+        output.print_message(
+            f"skipped: {count_text(result.skipped, 'event')} of a type or kind that this version does not know"
+        )

@@ -19,6 +19,10 @@ const KEYS = {
   "⇧ click": "open a second node beside it",
   drag: "on a plot: compare this time with the time before it",
 };
+const KEYS_OF_FILE = {
+  "Home End": "the beginning, the end of the file",
+  Esc: "close what is open, then back to the end",
+};
 
 export class Controls {
   constructor(/** @type {Page} */ page) {
@@ -40,7 +44,7 @@ export class Controls {
     WINDOWS_S.forEach((seconds, index) => setAttribute(buttons[index], "aria-pressed", seconds === time.seconds));
     setAttribute(byId("previous"), "disabled", !page.incidentBeside(-1));
     setAttribute(byId("next"), "disabled", time.isLive && !page.incidentBeside(1));
-    setText(byId("play-word"), time.isLive || time.isPlaying ? "Pause" : "Play");
+    setText(byId("play-word"), (time.isLive && !time.file) || time.isPlaying ? "Pause" : "Play");
   }
 
   /** Show what the keys do. */
@@ -48,9 +52,19 @@ export class Controls {
     const dialog = /** @type {HTMLDialogElement} */ (byId("help"));
     if (!dialog.children.length) {
       add(dialog, "h2", "Keys", { id: "help-title" });
-      add(dialog, "dl", definitions(Object.entries(KEYS).map(([keys, does]) => [element("kbd", keys), does])));
+      const { file } = this.page.time;
+      add(
+        dialog,
+        "dl",
+        definitions(
+          Object.entries(file ? { ...KEYS, ...KEYS_OF_FILE } : KEYS).map(([keys, does]) => [
+            element("kbd", keys),
+            does,
+          ]),
+        ),
+      );
       const close = onClick(element("button.button", "Close"), () => dialog.close());
-      add(dialog, "p.dialog-buttons", [notifyButton(), close]);
+      add(dialog, "p.dialog-buttons", file ? [close] : [notifyButton(), close]);
     }
     dialog.showModal();
   }

@@ -1,12 +1,13 @@
 /** The first lines of the page: the daemon's summary of the cluster, the time, and the state of the connection. */
 import { endOf, isFine, worstOf } from "../data/incidents.js";
-import { formatClock, formatCount, formatDuration, longZoneName, zone, zoneName } from "../text/numbers.js";
+import { formatClock, formatCount, formatDate, formatDuration, longZoneName, zone, zoneName } from "../text/numbers.js";
 import { SYMBOLS } from "../text/symbols.js";
 import { byId, onClick, setAttribute, setHidden, setPieces, setText } from "../ui/dom.js";
 
 const NO_DATA = "nodata";
 const BLOCKED =
   "No WebSocket (ws/events) reaches the daemon: check the proxy in front of it. New data arrives every 2 s.";
+const INFERRED = "this file has no verdicts: these are inferred from its events";
 
 export class Header {
   #announced;
@@ -46,6 +47,7 @@ export class Header {
     const without = (first, rest = "", second = []) => ({ symbol: NO_DATA, at: "", first, rest, second });
     if (page.isRefused) return without("This daemon asks for a token.");
     if (page.before !== undefined) return without(`Nothing is stored before ${formatClock(page.before)}.`);
+    if (page.isStale && time.file) return without("This file is no longer served.", "Open it again.");
     if (page.isStale && time.isLive) {
       const first = `This page has had no data for ${formatDuration(time.now - page.receivedAt)}.`;
       const counts = summary && [["", `At ${formatClock(page.receivedAt)}`], ...countsText(summary)];
@@ -56,7 +58,8 @@ export class Header {
     const counts = severity ? countsText(summary) : [];
     // For how long it has lasted, and other problems; or the last incident.
     const others = also ? [[severity ? "" : "button", also.replace(/\.$/, "")]] : [];
-    const degraded = [...page.degraded, ...(page.isBlocked ? [BLOCKED] : [])].map((each) => ["amber", each]);
+    const warnings = time.file ? fileWarnings(time.file) : [...page.degraded, ...(page.isBlocked ? [BLOCKED] : [])];
+    const degraded = warnings.map((each) => ["amber", each]);
     const symbol = symbolOf(summary, worstOf(page.incidentsThen, title) ?? page.incident);
     const at = time.isLive ? "" : `At ${formatClock(time.at)}: `;
     return { symbol, at, first: title, rest, second: [...degraded, ...others, ...counts] };
@@ -65,12 +68,14 @@ export class Header {
   #drawClock() {
     const { page } = this;
     const { time, isStale } = page;
+    const { file } = time;
     const isPast = !time.isLive;
     const isWithout = page.isRefused || !time.isKnown;
     const clock = byId("clock");
     const at = isStale && !isPast ? page.receivedAt : time.at;
-    setHidden(byId("live-dot"), isPast || isWithout);
-    setText(byId("live-word"), isPast || isWithout ? "" : isStale ? "No data since" : "Live");
+    setHidden(byId("live-dot"), isPast || isWithout || Boolean(file));
+    const word = file ? `File of ${formatDate(at)}` : isPast ? "" : isStale ? "No data since" : "Live";
+    setText(byId("live-word"), isWithout ? "" : word);
     setText(clock, isWithout ? "" : formatClock(at));
     setAttribute(clock, "datetime", new Date(time.at).toISOString());
     const zoneButton = byId("zone");
@@ -80,12 +85,21 @@ export class Header {
     setAttribute(zoneButton, "title", `${longZoneName(at)}. Click for ${other}.`);
     const button = byId("header-button");
     setHidden(button, !isPast && !isStale);
-    setPieces(button, isPast ? "Live" : "Try now", isPast && ["kbd", "Esc"]);
+    setPieces(button, isPast ? (file ? "End" : "Live") : "Try now", isPast && ["kbd", "Esc"]);
     const retryMs = Math.max(0, (page.connection?.retryAt ?? 0) - performance.now());
     const retry = isStale && retryMs ? `tries again in ${formatDuration(retryMs + 999)}` : "";
-    setText(byId("live-note"), isPast ? `the past, ${formatDuration(time.now - time.at)} ago` : retry);
+    const note = isPast ? `the past, ${formatDuration(time.now - time.at)} ago` : retry;
+    setText(byId("live-note"), file ? spanText(file) : note);
   }
 }
+
+const spanText = ({ from_ms, to_ms }) =>
+  `${formatClock(from_ms)} to ${formatClock(to_ms)}, ${formatDuration(to_ms - from_ms)}`;
+
+const fileWarnings = ({ exact, damage }) => [
+  ...(damage.length ? ["this file is damaged or incomplete"] : []),
+  ...(exact ? [] : [INFERRED]),
+];
 
 function symbolOf(summary, worst) {
   if (!summary.severity) return isFine(summary) ? "fine" : NO_DATA;

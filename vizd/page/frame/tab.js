@@ -27,11 +27,12 @@ export class Tab {
     const { page } = this;
     const { time, summary } = page;
     const hasData = summary !== undefined && !(page.isStale && time.isLive) && !page.isRefused;
-    const mark = time.isLive ? (MARKS[summary?.severity] ?? "") : `${formatMinute(time.at)} `;
+    const isLive = time.isLive && !time.file;
+    const mark = isLive ? (MARKS[summary?.severity] ?? "") : `${time.file ? "File: " : ""}${formatMinute(time.at)} `;
     const title = `${hasData ? mark + summary.short : "No data"} - NoriKV`;
     if (document.title !== title) document.title = title;
     this.#drawIcon(hasData ? (summary.severity ?? (isFine(summary) ? "fine" : "nodata")) : "nodata");
-    if (hasData && time.isLive) this.#notify(summary);
+    if (hasData && isLive) this.#notify(summary);
   }
 
   #drawIcon(name) {

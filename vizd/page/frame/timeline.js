@@ -119,7 +119,7 @@ export class Timeline {
     const { time } = page;
     const { from, to } = this.shown;
     const free = ticks(from, to, page.isPhone ? 2 : 6).filter(({ at }) => scale(at) > 16 && scale(at) < width - 56);
-    const end = { x: this.left + width, text: page.isStale ? formatClock(page.receivedAt) : "now", className: "end" };
+    const end = { x: this.left + width, text: page.endLabel, className: "end" };
     setLabels(byId("timeline-axis"), [...free.map(({ at, text }) => ({ x: this.left + scale(at), text })), end]);
     const rate = page.isEmpty ? 0 : page.store.rate(time.at);
     if (!Number.isNaN(rate)) this.#lastRate = rate;
@@ -127,7 +127,12 @@ export class Timeline {
     setText(byId("rate"), hasRate ? `${formatCount(Math.round(this.#lastRate))} a second` : "");
     setStyles(byId("rate"), { left: this.left + width + 8 });
     const seconds = (at) => Math.round((at - from) / 1_000);
-    setSlider(this.node, seconds(time.at), seconds(to), `${time.isLive ? "live, " : ""}${formatClock(time.at)}`);
+    setSlider(
+      this.node,
+      seconds(time.at),
+      seconds(to),
+      `${time.isLive && !time.file ? "live, " : ""}${formatClock(time.at)}`,
+    );
   }
 
   #listen() {

@@ -3,7 +3,7 @@
  */
 import { severityOf, worstFirst } from "../data/model.js";
 import { shardState } from "../shards/label.js";
-import { formatClock, formatCount, zoneName } from "../text/numbers.js";
+import { formatClock, formatCount, formatDate, zoneName } from "../text/numbers.js";
 import {
   add,
   byId,
@@ -59,6 +59,11 @@ export class Wall {
       setText(cell, String(shard.id));
       setAttribute(cell, "class", shardState(shard));
     });
-    setTexts(this.footer, summary?.also ?? "", time.isKnown ? `${formatClock(time.at)} ${zoneName(time.at)}` : "");
+    const file = time.file ? `File of ${formatDate(time.at)} ` : "";
+    setTexts(
+      this.footer,
+      summary?.also ?? "",
+      time.isKnown ? `${file}${formatClock(time.at)} ${zoneName(time.at)}` : "",
+    );
   }
 }

@@ -213,7 +213,8 @@ export class Fetches {
     if (!page.time.isKnown) return;
     const { overview } = page.store;
     const [from, to] = page.bufferRange();
-    const step = Math.ceil((to - from) / OVERVIEW_STEPS / 10_000) * 10_000;
+    const unit = to - from > OVERVIEW_STEPS * 1_000 ? 10_000 : 1_000;
+    const step = Math.ceil((to - from) / OVERVIEW_STEPS / unit) * unit;
     const isHeld = overview.stepMs === step && this.#beginsAt(overview, from) && to - overview.range[1] < 20 * step;
     const begin = isHeld ? (overview.behind - 3) * step : from;
     overview.take(await get("api/timeline", { ...whole(begin, to), step_ms: step, nodes: NO_NODE }));
@@ -230,6 +231,7 @@ export class Fetches {
     page.stats = await get("api/stats");
     // The daemon deletes the oldest events all the time.
     if (page.stats.oldest_event_ms !== null) page.oldestAt = page.stats.oldest_event_ms;
+    page.setFile(page.stats.file);
     if (page.isBlocked && !page.hasHistory) this.historyFetch.start();
     const failed = (error) => ({ status: "degraded", reasons: error.status === 503 ? [error.message] : [] });
     const health = await get("health").catch(failed);

@@ -30,6 +30,7 @@ export class LiveStream {
       case "connected":
         time.synchronize(message.server_time_ms, receivedMs);
         page.oldestAt = message.oldest_timestamp_ms ?? undefined;
+        page.setFile(message.file);
         if (!time.isLive) this.connection.send({ type: "pause" });
         if (!page.hasHistory) page.fetches.again();
         if (!time.isLive) page.settle();

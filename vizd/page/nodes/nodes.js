@@ -160,7 +160,7 @@ export class Nodes {
     const mark = (at, className) => edges.push({ x: scale(at), text: formatClock(at), className });
     if (time.hover !== undefined) mark(time.hover, "at");
     else if (!time.isLive) mark(time.instant, "at inv");
-    const text = page.isStale ? formatClock(page.receivedAt) : "now";
+    const text = page.endLabel;
     if (time.isLive && !(edges[0]?.x > right - LABEL_WIDTH)) edges.push({ x: right, text, className: "end" });
     const labels = ticks(from, to, place.isPhone ? 2 : 6).map((tick) => ({ x: scale(tick.at), text: tick.text }));
     const isFree = ({ x }) =>

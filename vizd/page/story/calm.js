@@ -42,9 +42,12 @@ export class CalmStory {
   draw(/** @type {Model} */ model) {
     const { page } = this;
     const { at } = model;
-    const known = page.store.incidents.hourBefore(at).filter((each) => endOf(each) <= at);
+    const { incidents } = page.store;
+    const known = (page.time.file ? incidents.newestFirst() : incidents.hourBefore(at)).filter(
+      (each) => endOf(each) <= at,
+    );
     const [last, ...others] = known.slice(0, MAX_INCIDENTS);
-    setText(this.incidents.note, `last 60 min, ${zoneName(at)}`);
+    setText(this.incidents.note, `${page.time.file ? "in this file" : "last 60 min"}, ${zoneName(at)}`);
     const [newest, steps, earlier, none] = this.incidents.body.children;
     setHidden(none, known.length > 0);
     drawIncidentRows(newest, last ? [last] : [], page);
@@ -94,7 +97,7 @@ export class CalmStory {
     // While a shard moves, it has more replicas than usual.
     if (counts.length) rows.push(["replicas of a shard, fewest", Math.min(...counts), median(counts)]);
     setHidden(this.limits.node, !rows.length);
-    setText(this.limits.note, this.page.time.isLive ? "now" : "");
+    setText(this.limits.note, this.page.time.isLive && !this.page.time.file ? "now" : "");
     rebuild(this.limits.body, rows, () => rows.map(limitRow));
   }
 }

@@ -56,6 +56,12 @@ export function formatTenths(ms) {
 /** `12:07`. @param {?number} ms since the Unix epoch */
 export const formatMinute = (ms) => formatClock(ms).slice(0, 5);
 
+/** `2026-01-31` in the page's time zone. @param {number} ms since the Unix epoch */
+export function formatDate(ms) {
+  const offsetMs = zone.isUtc ? 0 : new Date(ms).getTimezoneOffset() * MINUTE_MS;
+  return new Date(ms - offsetMs).toISOString().slice(0, 10);
+}
+
 const padded = (value) => String(value).padStart(2, "0");
 
 /** `328 ms`, `1,240 ms`, and `12 s` from 10 s on. @param {?number} ms a latency */

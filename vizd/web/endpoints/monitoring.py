@@ -2,10 +2,13 @@
 
 from twisted.web.server import Request
 
+from vizd.messages.websocket import FileInfo
 from vizd.schema.daemon_stats import CLIENT_SCHEMA, PUBLISHER_FIELDS, STATS, fields_schema
+from vizd.schema.messages import schema_of, summary_of
 from vizd.schema.openapi import Operation
 from vizd.schema.schema import (
     STRING,
+    Schema,
     array,
     object_with,
     string_enum,
@@ -56,6 +59,11 @@ class ReadyEndpoint(_Probe):
         return send_json(request, *self.parts.ready())
 
 
+def _stats_schema() -> Schema:
+    schema = fields_schema(STATS)
+    return schema | {"properties": schema["properties"] | {"file": schema_of(FileInfo, summary_of(FileInfo))}}
+
+
 class StatsEndpoint(ApiEndpoint):
     log_source = "status_endpoints"
     is_compressed = False
@@ -64,14 +72,15 @@ class StatsEndpoint(ApiEndpoint):
         "stats",
         "Counters of the daemon, its clients and its publishers",
         schemas={
-            "Stats": fields_schema(STATS),
+            "Stats": _stats_schema(),
             "StatsClient": CLIENT_SCHEMA,
             "StatsPublisher": fields_schema(PUBLISHER_FIELDS),
         },
     )
 
     def get(self, request: Request) -> bytes:
-        return send_json(request, 200, self.parts.stats())
+        file = self.parts.file
+        return send_json(request, 200, self.parts.stats() | ({} if file is None else {"file": file.fields()}))
 
 
 class MetricsEndpoint(ApiEndpoint):

@@ -19,7 +19,7 @@ from twisted.python.failure import Failure
 from vizd import __version__
 from vizd.eventlog.interfaces import ILog
 from vizd.eventlog.window import Page
-from vizd.messages.websocket import Connected
+from vizd.messages.websocket import Connected, FileInfo
 from vizd.state.newest.view import View
 from vizd.stream.budget.conflated_stream import ConflatedStreams
 from vizd.stream.budget.cursor import BudgetCursor
@@ -119,6 +119,7 @@ class DaemonServices:
 
     :ivar monotonic: a monotonic clock, in seconds.
     :ivar wall_ms: the wall clock, in milliseconds since the Unix epoch.
+    :ivar file: ``None`` unless the log is that of a file.
     """
 
     log: ILog
@@ -133,6 +134,7 @@ class DaemonServices:
     monotonic: Callable[[], float]
     wall_ms: Callable[[], int]
     coalesce_ms: int
+    file: FileInfo | None = None
 
 
 @dataclass(frozen=True, slots=True)
@@ -290,6 +292,7 @@ class Dashboard:
             newest_timestamp_ms=services.log.newest_event_ms,
             server_time_ms=services.wall_ms(),
             coalesce_ms=services.coalesce_ms,
+            file=services.file,
         )
         self._session.start_stream(greeting, self._position, services.monotonic() * 1000, is_paused=self._starts_paused)
         self._send_frames()

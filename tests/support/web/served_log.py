@@ -1,0 +1,82 @@
+"""The whole HTTP API in memory, for a log or for an incident file."""
+
+import io
+from typing import Any
+
+from msgspec.structs import replace
+from twisted.internet.defer import ensureDeferred, succeed
+from twisted.internet.task import Clock
+
+from tests.support.web.memory_http import Answer, Browser
+from tests.support.web.parts import some_parts
+from vizd.daemon.opened_file import open_file
+from vizd.daemon.sessions import create_sessions
+from vizd.eventlog.interfaces import ILog
+from vizd.folds import Folds
+from vizd.incident_file.chunks import Chunk, read_chunks, write_chunk, write_file_header
+from vizd.web.admission import Admission
+from vizd.web.parts import DaemonParts
+from vizd.web.routes import create_root
+from vizd.web.site import Root
+
+__all__ = ["Served", "serve_file", "serve_log", "without_folds"]
+
+_ADMISSION = Admission()
+"""Shared, so that the files of the page are made only once."""
+
+
+class Served:
+    """Answers requests without a socket."""
+
+    def __init__(self, parts: DaemonParts, root: Root, clock: Clock) -> None:
+        self.parts, self.root, self.clock = parts, root, clock
+
+    def get(self, target: str) -> Answer:
+        browser = Browser(self.root, self.clock)
+        browser.ask(target)
+        self.clock.advance(0)
+        return browser.heard()
+
+    def json(self, target: str) -> Any:
+        answer = self.get(target)
+        assert answer.status == 200, (target, answer.body)
+        return answer.json
+
+
+def serve_log(log: ILog, folds: Folds, wall_ms: int = 0) -> Served:
+    """Serve a log as a daemon does, without the endpoints about the daemon itself."""
+    clock = Clock()
+    sessions = create_sessions(log, folds, clock, clock.seconds, lambda: wall_ms, 50, 1)
+    parts = some_parts(
+        _ADMISSION, log=log, read_scheduler=sessions.read_scheduler, read_slots=sessions.read_slots,
+        past_states=sessions.past_states, position_text=sessions.frames.position_text, wall_ms=sessions.wall_ms,
+        coverage=folds.coverage, timeline=folds.timeline, statuses=folds.insight.statuses, insight=folds.insight,
+        incidents=folds.incidents, sessions=sessions, settings=folds.settings,
+    )  # fmt: skip
+    return Served(parts, create_root(parts), clock)
+
+
+def serve_file(content: bytes, **limits: int) -> Served:
+    """Open a file. Raises what ``open_file`` raises."""
+    clock, results = Clock(), list[Any]()
+    ensureDeferred(open_file(io.BytesIO(content), _ADMISSION, clock, lambda: succeed(None), **limits)).addBoth(
+        results.append
+    )
+    [opened] = results
+    if hasattr(opened, "raiseException"):
+        opened.raiseException()
+    return Served(opened.parts, opened.root, clock)
+
+
+def without_folds(content: bytes) -> bytes:
+    """Return a file with only the chunks that the released versions write."""
+    file, number = io.BytesIO(), 0
+    write_file_header(file)
+    for chunk in read_chunks(io.BytesIO(content)):
+        assert isinstance(chunk, Chunk)
+        if chunk.head.kind not in ("index", "keyframe"):
+            if chunk.head.kind == "header":
+                del chunk.items[0]["log"]
+            write_chunk(file, replace(chunk.head, number=number), chunk.items)
+            number += 1
+    return file.getvalue()

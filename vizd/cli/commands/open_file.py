@@ -1,0 +1,65 @@
+"""The implementation of ``open``, in its own module because it loads Twisted and the daemon, which is slow."""
+
+import threading
+import webbrowser
+
+import click
+
+from vizd.cli.commands.incident_files import count_text, file_text
+from vizd.cli.event_text import escape_unprintable
+from vizd.cli.output import Output, exit_with_error
+from vizd.client.timestamps import clock
+from vizd.daemon.loaded_file import LoadedFile, load_path
+from vizd.daemon.opened_file import run_server
+from vizd.incident_file.chunks import NotAnIncident
+
+__all__ = ["load_or_exit", "serve_file"]
+
+
+def load_or_exit(name: str) -> LoadedFile:
+    """Load an incident file, and print what is damaged in it. Exit if it cannot be loaded."""
+    try:
+        loaded = load_path(name)
+    except OSError as why:
+        exit_with_error(f"{file_text(name)} cannot be read: {why.strerror or why}")
+    except NotAnIncident as why:
+        exit_with_error(f"{file_text(name)}: {why}")
+    for each in loaded.info.damage:
+        click.echo(escape_unprintable(f"vizctl: warning: {file_text(name)}: {each}"), err=True)
+    if not loaded.info.exact:
+        text = "the file has no verdicts of its daemon; those shown are inferred from its events, and can differ"
+        click.echo(f"vizctl: warning: {text}", err=True)
+    return loaded
+
+
+def serve_file(output: Output, name: str, port: int, *, opens_browser: bool) -> None:
+    """Serve a file until SIGINT or SIGTERM.
+
+    :param port: 0 selects a free one.
+    """
+    loaded = load_or_exit(name)
+    info, log = loaded.info, loaded.log
+    events, incidents = log.head.total_events - log.oldest.total_events, loaded.folds.incidents.between(None, None)
+
+    def announce(url: str) -> None:
+        if output.is_json:
+            output.print_json({"url": url, "events": events, "incidents": len(incidents)} | info.fields())
+        else:
+            click.echo(url)
+        output.print_message(
+            f"{count_text(events, 'event')} and {count_text(len(incidents), 'incident')} "
+            f"from {clock(info.from_ms)} to {clock(info.to_ms)}; Ctrl-C ends"
+        )
+        if opens_browser:
+            # In a thread, because a browser in the terminal returns only when it ends.
+            threading.Thread(target=_open_browser, args=(output, url), daemon=True).start()
+
+    try:
+        run_server(loaded, port, announce)
+    except OSError as why:
+        exit_with_error(f"{why}; use another --port, or none")
+
+
+def _open_browser(output: Output, url: str) -> None:
+    if not webbrowser.open(url):
+        output.print_message("no browser could be started: open the URL yourself")

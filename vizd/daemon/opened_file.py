@@ -1,0 +1,140 @@
+"""Serves a loaded incident file as a daemon serves its log: the page, the HTTP API and the WebSocket.
+
+Its clock stands still at the end of the file.
+"""
+
+import importlib
+import sys
+import time
+from collections.abc import Awaitable, Callable, Iterator
+from types import SimpleNamespace
+from typing import Any, BinaryIO, cast
+
+from prometheus_client.metrics_core import Metric
+from twisted.application.service import MultiService
+from twisted.internet.defer import Deferred, ensureDeferred
+from twisted.logger import (
+    FilteringLogObserver,
+    LogLevel,
+    LogLevelFilterPredicate,
+    globalLogBeginner,
+    textFileLogObserver,
+)
+from twisted.web.resource import EncodingResourceWrapper
+from twisted.web.server import Request
+
+from vizd import __version__
+from vizd.daemon.loaded_file import MAX_BYTES, LoadedFile, load
+from vizd.daemon.sessions import create_sessions
+from vizd.ingest.inbox import Inbox
+from vizd.ingest.registry import Registry
+from vizd.monitoring.health import DaemonStatus
+from vizd.monitoring.metrics import DaemonCollector, Exposition
+from vizd.monitoring.tally import Tally
+from vizd.web.admission import Admission
+from vizd.web.parts import DaemonParts
+from vizd.web.routes import create_root
+from vizd.web.service import HttpService
+from vizd.web.site import make_site
+from vizd.web.websocket.clients import BudgetWaker
+
+__all__ = ["OpenedFile", "open_file", "run_server"]
+
+MAX_CLIENTS = 100
+"""WebSocket clients of one file: the people who look at one incident."""
+_SLICE_S = 0.002
+_LOOPBACK = "127.0.0.1"
+
+
+async def open_file(
+    file: BinaryIO,
+    admission: Admission,
+    reactor: Any,
+    wait: Callable[[], Awaitable[object]],
+    max_bytes: int = MAX_BYTES,
+) -> "OpenedFile":
+    """Load a file in slices of a few milliseconds, and await ``wait`` between them. For the errors see ``load``."""
+    steps = load(file, max_bytes)
+    try:
+        while True:
+            await wait()
+            until_s = time.monotonic() + _SLICE_S
+            while time.monotonic() < until_s:
+                next(steps)
+    except StopIteration as done:
+        return OpenedFile(done.value, admission, reactor)
+
+
+def run_server(loaded: LoadedFile, port: int, announce: Callable[[str], None]) -> None:
+    """Run the reactor, and serve a file to this machine until SIGINT or SIGTERM. Errors go to standard error.
+
+    :param port: 0 selects a free one.
+    :param announce: is called with the URL when requests are answered.
+    :raises OSError: the port cannot be opened.
+    """
+    reactor: Any = importlib.import_module("twisted.internet.reactor")  # The import installs it.
+    errors = FilteringLogObserver(textFileLogObserver(sys.stderr), [LogLevelFilterPredicate(LogLevel.warn)])
+    globalLogBeginner.beginLoggingTo([errors], redirectStandardIO=False)
+    opened = OpenedFile(loaded, Admission([_LOOPBACK]), reactor)
+    http = HttpService(make_site(opened.root, reactor), [_LOOPBACK], port, reactor)
+    http.setServiceParent(opened)
+    opened.startService()
+    reactor.addSystemEventTrigger("before", "shutdown", opened.stopService)
+    reactor.callWhenRunning(announce, f"http://{_LOOPBACK}:{http.port}/")
+    reactor.run()
+
+
+class OpenedFile(MultiService):
+    """One file, while it is served.
+
+    :ivar parts: what the endpoints read.
+    :ivar root: the page and all endpoints.
+    """
+
+    def __init__(self, loaded: LoadedFile, admission: Admission, reactor: Any) -> None:
+        super().__init__()
+        self.loaded = loaded
+        log, folds, info = loaded.log, loaded.folds, loaded.info
+        sessions = create_sessions(
+            log, folds, reactor, time.monotonic, lambda: info.to_ms, loaded.settings.coalesce_ms, MAX_CLIENTS, file=info
+        )
+        # A file has no tick and no gRPC port.
+        absent = cast(Any, SimpleNamespace(late_s=0.0, failures=0, hosts=(), port=0))
+        status = DaemonStatus(
+            log, sessions.clients, absent, absent, Inbox(), Registry(), admission, folds.insight,
+            time.monotonic, time.monotonic(),
+        )  # fmt: skip
+        collector = _ClusterCollector(absent, status, folds.insight, folds.incidents, folds.timeline, Tally())
+        self.parts = DaemonParts(
+            admission=admission, log=log, read_scheduler=sessions.read_scheduler, read_slots=sessions.read_slots,
+            past_states=sessions.past_states, position_text=sessions.frames.position_text, wall_ms=sessions.wall_ms,
+            coverage=folds.coverage, timeline=folds.timeline, statuses=folds.insight.statuses, insight=folds.insight,
+            incidents=folds.incidents, health=lambda: (200, {"status": "ok", "version": __version__}),
+            ready=lambda: (200, {"status": "ready"}), stats=status.stats, metrics=Exposition(collector).response,
+            sessions=sessions, settings=loaded.settings, file=info, stored_folds=loaded.stored_folds,
+        )  # fmt: skip
+        self.root = create_root(self.parts)
+        sessions.clients.setServiceParent(self)
+        BudgetWaker(log, sessions.conflated_streams, sessions.clients.schedule_wake, reactor).setServiceParent(self)
+
+    def serve(self, request: Request, path: bytes) -> None:
+        """Answer a request to another root with the endpoint at ``path``, such as ``/api/incidents``."""
+        request.path = path
+        endpoint = self.root.getChildWithDefault(b"", request)
+        if isinstance(endpoint, EncodingResourceWrapper):  # Twisted does this only for the resource that it has found.
+            request._encoder = endpoint.getEncoder(request)
+        request.render(endpoint)
+
+    def stopService(self) -> Deferred[Any]:
+        """Close the WebSockets, and stop."""
+        closed = ensureDeferred(self.parts.sessions.clients.drain())
+        return closed.addCallback(lambda _: MultiService.stopService(self))
+
+
+class _ClusterCollector(DaemonCollector):
+    """Only the metrics of the cluster, at the end of the file."""
+
+    def collect(self) -> Iterator[Metric]:
+        yield from self._cluster_metrics()
+        yield from self._finding_metrics()
+        yield from self._incident_metrics()

@@ -1,0 +1,111 @@
+"""What an incident file stores of the daemon's log beside the events, so that it can be opened as a log.
+
+Readers that only replay the events skip all of this. See ``docs/reference/incident-file.md``.
+"""
+
+from collections.abc import Iterable, Mapping, Sequence
+from itertools import compress
+from typing import Annotated
+
+import msgspec
+
+from vizd.eventlog.disk.rows import StoredSummary
+from vizd.eventlog.window import Position, Window, WindowDraft
+from vizd.events.catalogue import EventClass
+from vizd.events.facet import Facet
+from vizd.insight.thresholds import Thresholds
+from vizd.state.newest.view import View
+from vizd.state.timeline.fold import Timeline
+
+__all__ = ["FOLD_PARTS", "Index", "LogHeader", "Ms", "Piece", "Settings", "StoredFolds", "begin_timeline"]
+
+Ms = Annotated[int, msgspec.Meta(ge=0, le=253_402_300_799_999)]
+"""A time up to the end of the year 9999."""
+FOLD_PARTS = ("coverage", "insight", "incidents")
+"""The parts of a keyframe that cannot be computed from the windows of a file, because they depend on earlier ones."""
+StoredFolds = tuple[Position, Mapping[str, Iterable[bytes]]]
+"""A position, and the pieces of ``FOLD_PARTS`` there."""
+_LONG_BEFORE_MS = 120_000
+"""More than the widest record of a timeline."""
+
+
+class Settings(msgspec.Struct, frozen=True):
+    """The options of the daemon that its answers depend on; see ``Folds``."""
+
+    max_age_ms: int = 3_600_000
+    incident_end_ms: int = 30_000
+    thresholds: Thresholds = Thresholds()
+    coalesce_ms: int = 50
+
+
+class LogHeader(msgspec.Struct, frozen=True):
+    """The value of ``log`` in the header.
+
+    :ivar before: the position before the first window.
+    :ivar exact: the folds are those of a daemon, and were not computed from a file without them.
+    """
+
+    epoch: Annotated[bytes, msgspec.Meta(min_length=8, max_length=8)]
+    before: Position
+    settings: Settings
+    exact: bool
+
+
+class Piece(msgspec.Struct, array_like=True):
+    """An item of a ``keyframe`` chunk: a piece of a part of the keyframe at ``position``."""
+
+    position: Position
+    part: str
+    piece: bytes
+
+
+class Index(msgspec.Struct):
+    """The item of an ``index`` chunk: consecutive windows without their events, which are in the next chunk.
+
+    :ivar counts: for each window, the number of events of each type.
+    :ivar facets: a list of ``FacetRow``. Like the next two, it is only decoded when a window is read.
+    :ivar indexes: for each window, the index of each event's facet.
+    :ivar marks: for each window, its marks.
+    """
+
+    before: Position
+    starts: Annotated[list[Ms], msgspec.Meta(min_length=1)]
+    ends: list[Ms]
+    counts: list[list[Annotated[int, msgspec.Meta(ge=0, lt=2**32)]]]
+    summary: StoredSummary
+    facets: msgspec.Raw
+    indexes: msgspec.Raw
+    marks: msgspec.Raw
+
+    @classmethod
+    def of(cls, before: Position, windows: Sequence[Window]) -> "Index":
+        """Return the index of the windows after ``before``."""
+        table: dict[Facet, int] = {}
+        indexes = [[table.setdefault(facet, len(table)) for facet in window.facets] for window in windows]
+        summary = StoredSummary(
+            sum({1 << facet.kind.type.index for facet in table}),
+            frozenset(node for facet in table for node in facet.nodes),
+            frozenset(facet.shard for facet in table),
+        )
+        facets, marks = [facet.to_row() for facet in table], [window.marks for window in windows]
+        return cls(
+            before,
+            [window.start_ms for window in windows],
+            [window.end_ms for window in windows],
+            [list(window.counts) for window in windows],
+            summary,
+            *(msgspec.Raw(msgspec.msgpack.encode(each)) for each in (facets, indexes, marks)),
+        )
+
+
+def begin_timeline(timeline: Timeline, state: View, from_ms: int) -> None:
+    """Prepare a new timeline for the windows from ``from_ms`` on, with the liveness of the nodes in the state."""
+    facets, fragments = list[Facet](), list[bytes]()
+    for part in state.slices():
+        if part.facets and part.facets[0].kind.event_class != EventClass.TRANSITION:
+            break
+        is_swim = [facet.kind.type.name == "Swim" for facet in part.facets]
+        facets += compress(part.facets, is_swim)
+        fragments += compress(part.fragments, is_swim)
+    timeline.fold(Window(0, max(0, from_ms - _LONG_BEFORE_MS), "", WindowDraft(0, 1, facets, fragments, ()), 0))
+    timeline.trim(from_ms)
