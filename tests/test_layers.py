@@ -37,14 +37,16 @@ ALLOWED_PACKAGES = {
     "ingest": ("access", "events", "wire", "eventlog.window", "eventlog.window_builder", "util"),
     "web": ("access", "stream", "incidents", "insight", "verdicts", "state", "eventlog", "events",
             "incident_file.chunks", "incident_file.stored", "incident_file.writer", "messages", "schema"),
-    "config": ("access", "eventlog.redis.url", "incident_file", "ingest", "insight.thresholds", "util", "web"),
+    "config": ("access", "eventlog.redis.url", "incident_file", "ingest", "insight.thresholds", "util",
+               "watch.address", "web"),
     "monitoring": ("events", "messages", "eventlog", "state", "verdicts", "insight", "incidents", "stream",
                    "schema", "ingest", "web", "config", "coalescer", "util"),
     "client": ("wire", "messages", "events", "util.text_file"),
     "client/tx": ("client", "util.tcp_client"),
     "sim": ("client", "events", "wire"),
+    "watch": ("client", "events", "wire"),
     "incident_file": ("client", "events", "wire", "eventlog", "state", "insight.thresholds"),
-    "cli": ("client", "events", "incident_file", "sim", "daemon.loaded_file", "daemon.opened_file"),
+    "cli": ("client", "events", "incident_file", "sim", "watch", "daemon.loaded_file", "daemon.opened_file"),
 }  # fmt: skip
 """What each package may import of ``vizd``: packages or single modules. Its own modules and ``vizd`` itself, which has
 the version, are always allowed. ``daemon`` and the modules directly in ``vizd`` may import everything."""
@@ -72,6 +74,7 @@ ALLOWED_DEPENDENCIES = {
     "client/tx": ("OpenSSL", "service_identity", "twisted", "websockets", "zope.interface"),
     "incident_file": ("grpc", "msgspec", "zope.interface", "zstandard"),  # gRPC only for the type of credentials.
     "cli": ("click", "msgspec", "rich"),
+    "watch": ("anyio", "google.protobuf", "grpc", "httpx", "msgspec"),
     "sim": ("grpc",),  # As above.
 }
 """What each package may import besides ``vizd`` and the standard library."""

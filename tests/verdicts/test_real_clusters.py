@@ -13,7 +13,7 @@ PARTITION = "The cluster was partitioned: nodes 1 and 2 could not reach nodes 3,
 ISOLATED = "The cluster was partitioned: node 2 could not reach nodes 1, 3, 4 and 5."
 TITLES = {
     "norikv/killed-twice": ["Node 1 disconnected.", "Node 1 died."],
-    "norikv/never-elects": ["Shards 0, 1, 2 and 3 have no leader."],
+    "norikv/never-elects": ["No shard has a leader."],
     "norikv/pause": ["Node 1 did not answer for 10 s."],
     "norikv/rolling-restart": ["Nodes 1, 2 and 3 restarted in turn."],
     "norikv/two-killed": ["Nodes 1 and 3 died."],

@@ -163,7 +163,7 @@ class WritesTests(ShardTests):
         cluster.wait(14)
         self.assertEqual(cluster.said(), "All 3 nodes are up. It is not known whether 12 of 12 shards take writes.")
         cluster.wait(2)
-        self.assertEqual(cluster.said(), "[critical] 12 shards have no leader. They take no writes.")
+        self.assertEqual(cluster.said(), "[critical] No shard has a leader. 12 shards take no writes.")
 
     def test_shards_that_store_writes_have_a_leader_that_was_not_reported(self) -> None:
         cluster = ScriptedCluster(leaders=[])

@@ -13,6 +13,7 @@ from vizd.cli.commands.incident_files import export, open_command, replay
 from vizd.cli.commands.incidents import incidents
 from vizd.cli.commands.overview import findings, state, stats
 from vizd.cli.commands.simulate import simulate
+from vizd.cli.commands.watch import watch
 from vizd.cli.options import common_options, store_options
 from vizd.cli.output import INTERRUPTED, exit_with_error
 from vizd.cli.top.run import top
@@ -33,7 +34,21 @@ def vizctl(context: click.Context, /, **values: Any) -> None:
 
 for _option in reversed(common_options(is_group=True)):
     vizctl = _option(vizctl)
-for _command in (top, stats, state, history, tail, incidents, findings, export, open_command, replay, simulate, forget):
+for _command in (
+    top,
+    stats,
+    state,
+    history,
+    tail,
+    incidents,
+    findings,
+    export,
+    open_command,
+    replay,
+    simulate,
+    watch,
+    forget,
+):
     vizctl.add_command(_command)
 
 

@@ -11,8 +11,10 @@ from dataclasses import dataclass, replace
 from functools import partial
 from pathlib import Path
 from typing import Any
+from urllib.parse import urlsplit
 
 import click
+from click.core import ParameterSource
 from click.shell_completion import CompletionItem
 
 from vizd.cli.output import Output
@@ -25,6 +27,8 @@ from vizd.client.subscription import Subscription
 from vizd.events.catalogue import TYPES, TYPES_BY_NAME
 
 __all__ = [
+    "check_grpc_host",
+    "with_grpc_target",
     "CommonOptions",
     "with_common_options",
     "common_options",
@@ -195,6 +199,34 @@ def with_publish_token(command: Callable[..., Any]) -> Callable[..., Any]:
         help="file with the token for the gRPC port, if it is not the one in --token-file",
     )
     return token(command)
+
+
+def with_grpc_target(command: Callable[..., Any]) -> Callable[..., Any]:
+    """Add the parameter ``target`` to ``command``, which has to call ``check_grpc_host``."""
+    target = click.option(
+        "--grpc",
+        "target",
+        default="127.0.0.1:9091",
+        show_default=True,
+        metavar="HOST:PORT",
+        help="gRPC port of the daemon",
+    )
+    return target(command)
+
+
+def check_grpc_host(options: CommonOptions) -> None:
+    """Refuse to use the gRPC port of this machine while ``--url`` names another one."""
+    context = click.get_current_context()
+    if not options.has_url or context.get_parameter_source("target") is not ParameterSource.DEFAULT:
+        return
+    try:
+        host = urlsplit(options.url if "//" in options.url else f"//{options.url}").hostname
+    except ValueError:
+        host = None
+    if host not in ("127.0.0.1", "localhost", "::1"):
+        raise click.UsageError(
+            f"{context.info_name} does not use --url: give the gRPC port of that daemon as --grpc HOST:PORT"
+        )
 
 
 def connected_nodes_over_http(options: CommonOptions, target: str) -> dict[int, str] | None:

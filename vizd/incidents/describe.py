@@ -277,6 +277,8 @@ def describe(record: Record, cluster: Cluster, change: int, *, is_open: bool = T
     if lasting:
         absences = [each for each in main if each.end is None]
         affected = AffectedShards(cluster, _shards_of(cluster, lasting, absences))
+        if cause in WRITES_RULES and affected.stopped and not cluster.statuses.shards_by_reason["no-majority"]:
+            cause = WRITES_RULES[1] if WRITES_RULES[1] in record.lasting_rules else cause
         text = _present_text(cluster, cause, lasting, absences, affected)
         effects = [*affected.effects(), *other_effects(cluster, lasting, text.sides)]
         severity = "critical" if affected.stopped else severity
@@ -365,13 +367,23 @@ def _present_text(
         stopped = set(affected.stopped)
         if still := [each for each in problems if each.shard in stopped]:
             problems = still
-            writes = inflected("[it takes|they take] no writes", len(still)) if len(still) == len(stopped) else writes
+            if cause == "shard-without-leader" and _is_no_shard_led(cluster):
+                template = "no shard has a leader"
+            elif len(still) == len(stopped):
+                writes = inflected("[it takes|they take] no writes", len(still))
         else:
             template = wording.ended
     elif not affected.stopped and RULES_BY_NAME[cause].stops_engine:
         writes = ""  # The title says more.
     headline = Headline(problem_clause(template, problems, labels), min(each.from_ms for each in problems))
     return _Text(headline, [writes] if affected.stopped else [rest, writes])
+
+
+def _is_no_shard_led(cluster: Cluster) -> bool:
+    """Return whether there are several shards, and each has no leader or is open on too few nodes to have one."""
+    statuses = cluster.statuses
+    leaderless = sum(statuses.shards_by_reason[each] for each in ("no-leader", "partly-open", "not-open"))
+    return leaderless == len(statuses.shards) > 1
 
 
 def _newest_begin_ms(absences: Sequence[Absence]) -> int:

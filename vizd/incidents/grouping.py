@@ -14,8 +14,9 @@ from vizd.verdicts.status import PARTITIONED, UNREACHABLE
 
 __all__ = ["Groups"]
 
-_EXPLAIN_SHARDS = (*ABSENCE_RULES, "swim-flapping", "two-processes", "fsync-stopped", "fsync-slow")
-"""The rules about nodes that can explain a problem of their shards."""
+_REQUESTS = "requests-failing"
+_EXPLAIN_SHARDS = (*ABSENCE_RULES, "swim-flapping", "two-processes", "fsync-stopped", "fsync-slow", _REQUESTS)
+"""The rules about nodes that can explain a problem of their shards, or show it."""
 _TOGETHER_MS = 30_000
 """Problems of one kind that begin within this time are one incident."""
 _NOTICED_LATE_MS = 5_000
@@ -185,7 +186,7 @@ class Groups:
         if problem.node is not None:
             yield ("node", problem.node), 0, _NEVER_MS
             if problem.rule in _EXPLAIN_SHARDS:
-                yield ("suspect", problem.node), at_ms - _NOTICED_LATE_MS, _NEVER_MS
+                yield ("suspect", problem.node), 0 if problem.rule == _REQUESTS else at_ms - _NOTICED_LATE_MS, _NEVER_MS
         elif problem.shard is not None:
             yield ("shard", problem.shard), 0, _NEVER_MS
             for node in problem.suspects:

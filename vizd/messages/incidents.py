@@ -67,7 +67,11 @@ class Advice(TypedDict):
 class Change(TypedDict):
     """A measurement that differs from the minute before the incident."""
 
-    measure: Annotated[str, "`fsync_p99_ms`, `write_pressure_percent`, `shards_led` or `elections_per_minute`"]
+    measure: Annotated[
+        str,
+        "`fsync_p99_ms`, `write_pressure_percent`, `successful_requests_per_s`, `failed_requests_percent`,"
+        " `request_mean_ms`, `shards_led` or `elections_per_minute`",
+    ]
     node: Annotated[U32 | None, "`null`: the value is that of the whole cluster"]
     before: Annotated[float, "the median of the minute before the incident"]
     now: Annotated[float, "the newest value"]

@@ -18,7 +18,11 @@ from tests.support.sim.node_process import Stream
 from tests.support.sim.score import SAMPLE_MS, Sample, Score
 from vizd.wire.vizd_pb2 import Events, Hello, PublishRequest, VizEvent
 
-NAMES = sorted(f"{each.parent.name}/{each.name.partition('.')[0]}" for each in REAL.glob("*/*.ndjson.gz"))
+NAMES = sorted(
+    f"{each.parent.name}/{each.name.partition('.')[0]}"
+    for kind in ("norikv", "raft")
+    for each in (REAL / kind).glob("*.ndjson.gz")
+)
 
 
 class Recording(SimulatedDaemon):

@@ -26,7 +26,7 @@ class RequestsFailing(NodeRule):
     )
     opens_when = (
         "At least `percent` of the requests of a node fail, in each report with a request, for `after_s`. The answer"
-        ' "not leader" is a failure while a shard of the node takes no writes.'
+        ' "not leader" is a failure while a shard of the node takes no writes, and does not count otherwise.'
     )
     closes_when = (
         "Fewer fail for 10 s; or there is no request for 60 s; or the node disconnects, restarts, leaves or dies."
@@ -46,11 +46,10 @@ class RequestsFailing(NodeRule):
 
     def process_event(self, event: Event) -> None:
         node, data = event.subject_node, event.data
-        answered = data["succeeded"] + data["not_leader"] + data["failed"]
-        if not answered or not self.cluster.members.is_talking(node):
-            return
         failed = data["failed"] + (data["not_leader"] if data["not_leader"] and self._lacks_writes(node) else 0)
-        subject, percent = {"node": node}, 100 * failed // answered
+        if not (failed or data["succeeded"]) or not self.cluster.members.is_talking(node):
+            return
+        subject, percent = {"node": node}, 100 * failed // (failed + data["succeeded"])
         if percent < self.threshold_values["percent"]:
             self.cases.end_condition(subject)
             return

@@ -59,10 +59,16 @@ class ShardWithoutMajority(_ShardRule):
         "Check which replicas of {shard} were away at {since}.",
     )
     opens_when = "Too few replicas of a shard are left for a majority, for `after_s`."
-    closes_when = _CLOSES_WHEN
+    closes_when = f"{_CLOSES_WHEN} Or it has enough replicas and no leader (`shard-without-leader`)."
     limitations = "A node that sends no data counts as alive until its stream is closed and Swim suspects it."
     inputs = ("Swim",)
     thresholds = (after_s(2),)
+
+    def process_shard_status(self, status: ShardStatus) -> None:
+        if status.writes_reason == "no-leader":  # It has enough replicas again, and the other rule has the problem.
+            self.cases.close_case({"shard": status.shard})
+        else:
+            super().process_shard_status(status)
 
     def describe(self, status: ShardStatus) -> str | None:
         is_problem = status.writes_reason == "no-majority"

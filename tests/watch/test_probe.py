@@ -1,0 +1,114 @@
+"""Questions to servers that answer correctly, wrongly, or not at all."""
+
+import asyncio
+import time
+from collections.abc import Awaitable, Callable
+from dataclasses import replace
+from http.server import BaseHTTPRequestHandler
+from typing import Any
+
+from twisted.trial.unittest import SynchronousTestCase
+
+from tests.support.processes.daemon import TIMEOUT_S, Daemon
+from tests.support.watch.server import NodeServer, encode_view, metrics_text
+from vizd.client.thread import PublisherThread
+from vizd.watch.answers import RequestTotals, View, WrongAnswer
+from vizd.watch.probe import NoAnswer, Probe, Refused
+
+
+def _endless(chunk: bytes, pause_s: float) -> Callable[[BaseHTTPRequestHandler], None]:
+    def answer(request: BaseHTTPRequestHandler) -> None:
+        request.send_response(200)
+        request.end_headers()
+        while True:
+            request.wfile.write(chunk)
+            time.sleep(pause_s)
+
+    return answer
+
+
+class ProbeTests(SynchronousTestCase):
+    def setUp(self) -> None:
+        self.node = NodeServer().start()
+        self.addCleanup(self.node.close)
+        self.address, self.thread = self.node.address, PublisherThread()
+        self.thread.start()
+        self.addCleanup(self.thread.stop)
+
+    def ask(self, question: Callable[[Probe], Awaitable[Any]], timeout_s: float = TIMEOUT_S) -> Any:
+        async def ask() -> Any:
+            probe = Probe(self.address, timeout_s)
+            try:
+                return await question(probe)
+            finally:
+                await probe.close()
+
+        return self.thread.submit(ask()).result()
+
+    def fails(self, question: Callable[[Probe], Awaitable[Any]], error: type[Exception], text: str) -> None:
+        self.assertIn(text, str(self.assertRaises(error, self.ask, question)))
+
+    def test_the_call_is_cancelled_after_the_first_view_while_the_connection_stays(self) -> None:
+        async def ask(probe: Probe) -> View:
+            view = await probe.view()
+            await asyncio.to_thread(Daemon.wait_until, lambda: not self.node.open_calls)
+            return view
+
+        self.node.describe({3: True, 4: False}, 17, {"db-2": "suspect"})
+        self.assertEqual(self.ask(ask), View("db-1", 17, {"db-2": "suspect"}, {3: True, 4: False}))
+
+    def test_requests_are_summed_over_operations_and_results(self) -> None:
+        gets = b'kv_request_duration_ms_count{operation="get",status="success",result="found"} 5\n'
+        self.node.bodies["/metrics"] = gets + metrics_text(success=10, not_leader=2, error=1)
+        self.assertEqual(self.ask(Probe.requests), RequestTotals(15, 2, 1, 26.0))
+
+    def test_a_stopped_node_refuses_and_a_frozen_one_does_not_answer(self) -> None:
+        self.node.running.clear()
+        for question in (Probe.view, Probe.health):
+            self.assertIn("does not answer within", str(self.assertRaises(NoAnswer, self.ask, question, 0.05)))
+        self.node.stop()
+        for question in (Probe.view, Probe.health):
+            self.fails(question, Refused, "refuses connections")
+
+    def test_swapped_ports_are_named(self) -> None:
+        self.address = replace(self.address, grpc_port=self.address.http_port, http_port=self.address.grpc_port)
+        self.fails(Probe.view, NoAnswer, "use the gRPC port")
+        self.fails(Probe.health, NoAnswer, "use the HTTP port")
+
+    def test_views_that_are_not_those_of_a_node_are_refused(self) -> None:
+        for view, text in (
+            (b"", "the view of a NoriKV node"),
+            (b"\xff\xff", "the view of a NoriKV node"),
+            (b"\x1a\x00", "the view of a NoriKV node"),
+            (
+                encode_view({"epoch": 1, "nodes": [{"id": "n" * 257, "addr": "", "role": ""}], "shards": []}),
+                "256 bytes",
+            ),
+            (b"\x12\x03\x0a\x01a" * 1_001, "1,000 nodes"),
+            (bytes(5 << 20), "more than 4 MiB"),
+        ):
+            self.node.view = view
+            self.fails(Probe.view, WrongAnswer, text)
+
+    def test_other_bodies_are_refused(self) -> None:
+        for body in (b"<html>", b'{"status":"ok"}', b"\xff", b'{"a":' + b"[" * 100_000, metrics_text(success=-1)):
+            self.node.bodies = dict.fromkeys(("/health", "/metrics"), body)
+            self.fails(Probe.health, WrongAnswer, "/health as a NoriKV node")
+            self.fails(Probe.requests, WrongAnswer, "/metrics as a NoriKV node")
+
+    def test_an_answer_without_an_end_is_cut_by_its_size_or_its_time(self) -> None:
+        self.node.bodies["/health"] = _endless(bytes(65_536), 0)
+        self.fails(Probe.health, WrongAnswer, "more than 1 MiB")
+        self.node.bodies["/health"] = _endless(b" ", 0.01)
+        self.assertIn("within 0.3 s", str(self.assertRaises((WrongAnswer, NoAnswer), self.ask, Probe.health, 0.3)))
+
+    def test_a_redirect_is_not_followed(self) -> None:
+        def redirect(request: BaseHTTPRequestHandler) -> None:
+            request.send_response(307)
+            request.send_header("Location", "/kv/a")
+            request.send_header("Content-Length", "0")
+            request.end_headers()
+
+        self.node.bodies["/health"] = redirect
+        self.fails(Probe.health, WrongAnswer, "with 307")
+        self.assertEqual(self.node.asked, {"/health": 1})
