@@ -24,6 +24,8 @@ SUMMARY_NAMES = {
     "Shard": "shard_count",
     "Cache": "cache_count",
     "SlotHeat": "heat_count",
+    "Requests": "requests_count",
+    "Watch": "watch_count",
 }
 """The key of a batch's summary for each event type."""
 

@@ -28,10 +28,10 @@ class WindowTests(TestCase):
         window = window_of(
             ("Wal.Fsync", (1,), None), ("Swim.Alive", (1,), None), ("Wal.Fsync", (1,), None), ("Wal.SegmentGc", (2,), 1)
         )
-        self.assertEqual(window.counts, (3, 0, 0, 0, 1, 0, 0, 0))
+        self.assertEqual(window.counts, (3, 0, 0, 0, 1, 0, 0, 0, 0, 0))
 
     def test_events_of_one_kind_are_counted_too(self) -> None:
-        self.assertEqual(window_of(*[("SlotHeat", (1,), 2)] * 5).counts, (0, 0, 0, 0, 0, 0, 0, 5))
+        self.assertEqual(window_of(*[("SlotHeat", (1,), 2)] * 5).counts, (0, 0, 0, 0, 0, 0, 0, 5, 0, 0))
 
     def test_equal_facets_are_counted_together(self) -> None:
         column = [Facets().facet_of(BY_NAME["Wal.Fsync"], (1,), None) for _ in range(3)]

@@ -17,7 +17,7 @@ from vizd.events.facet import Facets
 from vizd.stream.encoding import JSON, MESSAGEPACK
 from vizd.stream.interfaces import IEncoder
 
-COUNTS = (1, 2, 3, 4, 5, 6, 7, 8)
+COUNTS = (1, 2, 3, 4, 5, 6, 7, 8, 9, 10)
 
 
 def both(fragments: list[bytes], extras: dict[str, Any], bounds: tuple[int, int] = (1, 2)) -> tuple[bytes, bytes]:
@@ -49,12 +49,14 @@ class JsonTests(SynchronousTestCase):
             '{"ts":1765000000123,"node":1,"event":{"type":"Wal","data":{"node":1,"seg":7,"kind":{"kind":"Fsync","ms":4}}}},'
             '{"ts":1765000000123,"node":1,"event":{"type":"Wal","data":{"node":1,"seg":7,"kind":{"kind":"Fsync","ms":4}}}}'
             '],"summary":{"wal_count":1,"compaction_count":2,"lsm_count":3,"raft_count":4,"swim_count":5,'
-            '"shard_count":6,"cache_count":7,"heat_count":8}}}',
+            '"shard_count":6,"cache_count":7,"heat_count":8,"requests_count":9,"watch_count":10}}}',
         )
 
     def test_extras_come_after_the_data(self) -> None:
         text = both([b"{}"], {"history": True, "sent": 1})[0]
-        self.assertTrue(text.endswith(b'"heat_count":8}},"history":true,"sent":1}'), text)
+        self.assertTrue(
+            text.endswith(b'"heat_count":8,"requests_count":9,"watch_count":10}},"history":true,"sent":1}'), text
+        )
 
     def test_a_message_has_its_keys_in_the_order_given_and_no_spaces(self) -> None:
         gap = {"type": "gap", "from_ms": None, "to_ms": 2**64 - 1, "events": 3, "reason": "paused", "history": True}

@@ -150,7 +150,7 @@ class FilterTests(SynchronousTestCase):
             self.assertEqual((list(part.counts), part.size_bytes), (counts, sum(map(len, right))))
 
 
-_TYPE_NAMES = ("Wal", "Compaction", "Lsm", "Raft", "Swim", "Shard", "Cache", "SlotHeat")
+_TYPE_NAMES = ("Wal", "Compaction", "Lsm", "Raft", "Swim", "Shard", "Cache", "SlotHeat", "Requests", "Watch")
 
 
 class IdsFromTextTests(SynchronousTestCase):

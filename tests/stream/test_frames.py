@@ -50,7 +50,8 @@ class BatchTests(SynchronousTestCase):
         self.assertEqual(
             said["data"]["summary"],
             {"wal_count": 3, "compaction_count": 0, "lsm_count": 0, "raft_count": 0,
-             "swim_count": 1, "shard_count": 0, "cache_count": 0, "heat_count": 1},
+             "swim_count": 1, "shard_count": 0, "cache_count": 0, "heat_count": 1, "requests_count": 0,
+             "watch_count": 0},
         )  # fmt: skip
         self.assertEqual((frame.events, frame.is_binary), (5, False))
 

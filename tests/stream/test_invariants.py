@@ -37,7 +37,7 @@ NEAR_WINDOWS = 2
 MAX_HELD_UP_MS = 100
 BATCH_EVENTS = 3
 """The maximum of a snapshot batch."""
-COUNTS = ("wal", "compaction", "lsm", "raft", "swim", "shard", "cache", "heat")
+COUNTS = ("wal", "compaction", "lsm", "raft", "swim", "shard", "cache", "heat", "requests", "watch")
 LIMITS = st.fixed_dictionaries({
     "nodes": st.lists(st.integers(1, 4), max_size=2),
     "types": st.lists(st.sampled_from(["wal", "Raft", "heat"]), max_size=1),

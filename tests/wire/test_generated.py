@@ -25,7 +25,9 @@ RELEASED_NUMBERS = {
 class GeneratedFiles(TestCase):
     def test_no_other_module_is_committed(self) -> None:
         names = {path.name for path in Path(vizd.wire.__path__[0]).glob("*.py*")}
-        self.assertEqual(names, {"__init__.py", "vizd_pb2.py", "vizd_pb2.pyi"})
+        self.assertEqual(
+            names, {"__init__.py", "vizd_pb2.py", "vizd_pb2.pyi", "cluster_view_pb2.py", "cluster_view_pb2.pyi"}
+        )
 
 
 class Messages(TestCase):

@@ -56,7 +56,7 @@ def parse_addresses(text: str) -> tuple[NodeAddress, ...]:
     seen: set[str] = set()
     for each in addresses:
         if each.grpc in seen:
-            raise ValueError(f"{each.grpc} has two HTTP ports: list each node once")
+            raise ValueError(f"{each.grpc} has two HTTP ports: use one address for each node")
         seen.add(each.grpc)
     return addresses
 

@@ -12,8 +12,8 @@ from vizd.web.endpoints.history import FORMATS, IFormat, select_format
 
 EVENTS = [b'{"ts":1,"node":2}', b'{"ts":18446744073709551615,"node":3}']
 PARTS = [
-    SelectedEvents(1, 100, 150, 0, EVENTS, (2, 0, 0, 0, 0, 0, 0, 0), 40),
-    SelectedEvents(2, 150, 200, 0, EVENTS[:1], (0,) * 7 + (1,), 20),
+    SelectedEvents(1, 100, 150, 0, EVENTS, (2,) + (0,) * 9, 40),
+    SelectedEvents(2, 150, 200, 0, EVENTS[:1], (0,) * 7 + (1, 0, 0), 20),
 ]
 GAP = Gap(None, 100, 3, 7, "trimmed")
 TOTALS = {"total_events": 3, "next_from": None}

@@ -57,7 +57,7 @@ class TimelineEndpointTests(SynchronousTestCase):
         self.assertEqual(
             self.get().body,
             b'{"from":null,"step_ms":1000,"counts":{"wal":[],"compaction":[],"lsm":[],"raft":[],"swim":[],"shard":[],'
-            b'"cache":[],"heat":[]},"nodes":[]}',
+            b'"cache":[],"heat":[],"requests":[],"watch":[]},"nodes":[]}',
         )
 
     def test_the_answer_is_one_json_object_with_arrays(self) -> None:
