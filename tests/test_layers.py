@@ -38,7 +38,8 @@ ALLOWED_PACKAGES = {
     "web": ("access", "stream", "incidents", "insight", "verdicts", "state", "eventlog", "events",
             "incident_file.chunks", "incident_file.stored", "incident_file.writer", "messages", "schema"),
     "config": ("access", "eventlog.redis.url", "incident_file", "ingest", "insight.thresholds", "util",
-               "watch.address", "web"),
+               "notify.receivers", "watch.address", "web"),
+    "notify": ("config.options", "incidents", "insight.finding", "util.text_file", "verdicts.phrases"),
     "monitoring": ("events", "messages", "eventlog", "state", "verdicts", "insight", "incidents", "stream",
                    "schema", "ingest", "web", "config", "coalescer", "util"),
     "client": ("wire", "messages", "events", "util.text_file"),
@@ -46,7 +47,8 @@ ALLOWED_PACKAGES = {
     "sim": ("client", "events", "wire"),
     "watch": ("client", "events", "wire"),
     "incident_file": ("client", "events", "wire", "eventlog", "state", "insight.thresholds"),
-    "cli": ("client", "events", "incident_file", "sim", "watch", "daemon.loaded_file", "daemon.opened_file"),
+    "cli": ("client", "events", "incident_file", "sim", "watch", "notify.notice", "notify.receivers",
+            "daemon.loaded_file", "daemon.opened_file"),
 }  # fmt: skip
 """What each package may import of ``vizd``: packages or single modules. Its own modules and ``vizd`` itself, which has
 the version, are always allowed. ``daemon`` and the modules directly in ``vizd`` may import everything."""
@@ -73,6 +75,7 @@ ALLOWED_DEPENDENCIES = {
     "client": ("grpc", "google.protobuf", "httpx", "msgspec", "websockets"),
     "client/tx": ("OpenSSL", "service_identity", "twisted", "websockets", "zope.interface"),
     "incident_file": ("grpc", "msgspec", "zope.interface", "zstandard"),  # gRPC only for the type of credentials.
+    "notify": ("apprise", "msgspec", "twisted"),
     "cli": ("click", "msgspec", "rich"),
     "watch": ("anyio", "google.protobuf", "grpc", "httpx", "msgspec"),
     "sim": ("grpc",),  # As above.

@@ -2,6 +2,7 @@
 
     vizd
     ├─ log             the windows, and the folds over them
+    ├─ notifier        only with --notify-file: sends messages about incidents
     ├─ sessions        the WebSocket clients
     ├─ budget waker    wakes the clients with a budget
     ├─ coalescer       a LoopingCall: from the inbox to the log
@@ -64,6 +65,7 @@ from vizd.web.websocket.dashboard import DaemonServices
 if TYPE_CHECKING:  # Imported only when they are used, so that a daemon without them starts sooner.
     from vizd.daemon.demo import Demo, DemoFile
     from vizd.daemon.shared_log import SharedLog
+    from vizd.notify.service import Notifier
 
 __all__ = ["CannotStart", "Vizd"]
 
@@ -126,6 +128,7 @@ class Vizd(MultiService):
 
         # The log calls its listeners in the order in which they are created here.
         self._storage = self._create_log(shared)
+        self._notifier = self._create_notifier(shared)
         self._sessions = self._create_sessions()
         self._coalescer = self._create_coalescer()
         self._ingest = self._create_ingest(shared)
@@ -136,6 +139,7 @@ class Vizd(MultiService):
         log, sessions = self._storage.log, self._sessions
         for service in (
             self._storage,
+            *([self._notifier] if self._notifier is not None else []),
             sessions.clients,
             BudgetWaker(log, sessions.conflated_streams, sessions.clients.schedule_wake, reactor),
             self._coalescer,
@@ -163,6 +167,18 @@ class Vizd(MultiService):
         folds.incidents.listen(IncidentsLogger())
         log.listen(ShortHistoryWarning(log, config.buffer_minutes))
         return LogService(log, folds, is_shared=shared is not None)
+
+    def _create_notifier(self, shared: "SharedLog | None") -> "Notifier | None":
+        config, receivers = self._config, self._credentials.receivers
+        if not receivers:
+            return None
+        from vizd.notify.service import Notifier
+        from vizd.notify.stores import FileStore, RedisStore, Store
+
+        store = Store() if config.data_dir is None else FileStore(config.data_dir, self._reactor)
+        if shared is not None:
+            store = RedisStore(shared.log.command_connection)
+        return Notifier(config, receivers, self._storage.folds.incidents, store, self._reactor, self._monotonic)
 
     def _create_sessions(self) -> DaemonServices:
         return create_sessions(
@@ -232,7 +248,8 @@ class Vizd(MultiService):
         tally = Tally()
         log.listen(tally.count_window)
         folds.insight.listen(tally.count_finding)
-        collector = DaemonCollector(self._config, status, folds.insight, folds.incidents, folds.timeline, tally)
+        sent = self._notifier.counts if self._notifier is not None else {}
+        collector = DaemonCollector(self._config, status, folds.insight, folds.incidents, folds.timeline, tally, sent)
         return DaemonParts(
             admission=status.admission, log=log, read_scheduler=sessions.read_scheduler, read_slots=sessions.read_slots,
             past_states=sessions.past_states, position_text=sessions.frames.position_text, wall_ms=self._wall_ms,

@@ -111,6 +111,7 @@ def makeService(options: Options, reactor: Any = None) -> IService:
         ("vizd.eventlog.disk.log", config.data_dir),
         ("vizd.daemon.demo", config.demo or config.demo_file),
         ("vizd.daemon.watch_service", config.watch),
+        ("vizd.notify.service", config.notify_file),
         ("vizd.daemon.node_handover", config.redis_url),
     ):
         if is_used:

@@ -71,6 +71,8 @@ CASES: dict[str, tuple[Any, list[tuple[str, Any]], list[str]]] = {
     "replication-factor": (None, [("1", 1), ("5", 5)], ["0", "16", "three"]),
     "forget-after-hours": (24, [("1", 1), ("8760", 8760)], ["", "0", "8761", "1d"]),
     "incident-end-s": (30, [("1", 1), ("3600", 3600)], ["", "0", "3601", "1.5", "30s"]),
+    "notify-file": (None, [], ["", "no-such-file", "/", "a\0b", __file__]),  # See tests/notify/.
+    "notify-severity": ("critical", [("Warning", "warning"), ("warn", "warning"), ("info", "info")], ["", "all"]),
     "cluster-name": (None, [("prod-eu", "prod-eu"), ("Köln 2", "Köln 2")], ["", "a\nb", "a\u202eb", "x" * 65]),
     "public-url": (None, [("https://a.example/viz/", "https://a.example/viz"), ("http://[::1]:1", "http://[::1]:1")],
                    ["", "a.example", "ftp://a", "http://", "http://u:p@a", "http://a/?b", "http://a:x", "http://a b"]),

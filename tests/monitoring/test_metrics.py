@@ -51,7 +51,8 @@ class CollectorTests(SynchronousTestCase):
         )  # fmt: skip
         config = Config.read({"buffer-mb": "64", "buffer-minutes": "5", "max-clients": "7"}, {})
         self.incidents = folds.incidents
-        collector = DaemonCollector(config, status, folds.insight, folds.incidents, folds.timeline, self.tally)
+        sent = {("1", "Slack", "sent"): 1}
+        collector = DaemonCollector(config, status, folds.insight, folds.incidents, folds.timeline, self.tally, sent)
         self.exposition = Exposition(collector)
 
     def scrape(self) -> Scrape:

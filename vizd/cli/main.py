@@ -11,6 +11,7 @@ from vizd.cli.commands.events import history, tail
 from vizd.cli.commands.forget import forget
 from vizd.cli.commands.incident_files import export, open_command, replay
 from vizd.cli.commands.incidents import incidents
+from vizd.cli.commands.notify import notify_test
 from vizd.cli.commands.overview import findings, state, stats
 from vizd.cli.commands.simulate import simulate
 from vizd.cli.commands.watch import watch
@@ -48,6 +49,7 @@ for _command in (
     simulate,
     watch,
     forget,
+    notify_test,
 ):
     vizctl.add_command(_command)
 

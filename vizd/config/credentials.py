@@ -4,7 +4,7 @@ from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
 from dataclasses import dataclass
 from pathlib import Path
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
 from cryptography import x509
 from OpenSSL.crypto import X509
@@ -14,6 +14,9 @@ from vizd.access.tokens import TokenFile
 from vizd.config.options import Config
 from vizd.ingest.tls import ServerTls
 from vizd.web.tls import TlsConnectionCreator
+
+if TYPE_CHECKING:  # Only a daemon with --notify-file loads Apprise.
+    from vizd.notify.receivers import Receiver
 
 __all__ = ["Credentials", "PublisherAccess"]
 
@@ -53,6 +56,7 @@ class Credentials:
     :ivar redis_ca: CA certificates for Redis; ``None``: those that the machine trusts.
     :ivar warnings: see ``Config.warnings``.
     :ivar grpc_problem: see ``Config.grpc_problem``.
+    :ivar receivers: those of notifications.
     """
 
     viewers: TokenFile | None
@@ -62,6 +66,7 @@ class Credentials:
     redis_ca: Sequence[X509] | None
     warnings: Sequence[str]
     grpc_problem: str | None
+    receivers: Sequence["Receiver"] = ()
 
     @classmethod
     def read(cls, config: Config) -> "Credentials":
@@ -82,7 +87,13 @@ class Credentials:
         if config.redis_ca:
             with _naming(config.redis_ca):
                 redis_ca = [X509.from_cryptography(each) for each in read_certificates(config.redis_ca)]
-        return cls(viewers, publishers, grpc, http, redis_ca, config.warnings(), config.grpc_problem())
+        receivers = []
+        if config.notify_file:
+            from vizd.notify.receivers import read_receivers
+
+            with _naming(config.notify_file):
+                receivers = read_receivers(config.notify_file, config.cluster_name or "")
+        return cls(viewers, publishers, grpc, http, redis_ca, config.warnings(), config.grpc_problem(), receivers)
 
     def publisher_access(self) -> PublisherAccess:
         """Return the credentials for a publisher in this process."""

@@ -131,6 +131,12 @@ def _check_incident(path: Path) -> None:
     check_incident(path)
 
 
+def _check_receivers(path: Path) -> None:
+    from vizd.notify.receivers import read_receivers
+
+    read_receivers(path)
+
+
 def _check_certificates(path: Path) -> None:
     from vizd.access.certificates import read_certificates
 
@@ -235,6 +241,10 @@ OPTIONS = (
            "hours after which a node that is away is no longer a member of the cluster"),
     Option("incident-end-s", "30", _number_parser(1, 3600),
            "seconds after which an incident ends if none of its findings opens again"),
+    Option("notify-file", None, _file_parser(_check_receivers),
+           "file with one Apprise URL per line; each gets a message when an incident begins and ends", is_secret=True),
+    Option("notify-severity", "critical", _choice_parser("critical", "warning", "info", warn="warning"),
+           "lowest severity of an incident that is sent: critical, warning or info"),
     Option("cluster-name", None, _parse_cluster_name, "name of the cluster in notifications and reports"),
     Option("public-url", None, _parse_public_url,
            "URL at which people open the page of this daemon, for links in notifications", is_secret=True),
@@ -272,6 +282,8 @@ class Config:
     replication_factor: int | None
     forget_after_hours: int
     incident_end_s: int
+    notify_file: Path | None
+    notify_severity: str
     cluster_name: str | None
     public_url: str | None
     demo_file: Path | None

@@ -130,6 +130,14 @@ INCIDENT_INFO = _gauge(
     "severity",
     "title",
 )
+NOTIFICATIONS = _counter(
+    "notifications",
+    "Messages to the receiver in a line of --notify-file. `result` is `sent`, `failed` for each attempt, or `dropped`"
+    " after the last one.",
+    "line",
+    "service",
+    "result",
+)
 RULE_HAS_DATA = _gauge("rule_has_data", "1 if the rule has received input. With 0 it cannot detect anything.", "rule")
 
 REFUSALS = _counter("refusals", "Refused requests, connections and streams, by error code.", "reason")

@@ -7,7 +7,7 @@ else.
 import platform
 from collections import Counter
 from collections.abc import Iterator, Mapping
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from heapq import nsmallest
 
 from prometheus_client import exposition
@@ -106,6 +106,7 @@ class DaemonCollector(Collector):
     incidents: Incidents
     timeline: Timeline
     tally: Tally
+    notifications: Mapping[tuple[str, ...], float] = field(default_factory=dict)
 
     def collect(self) -> Iterator[Family]:
         yield _family(the.BUILD_INFO, {(__version__, platform.python_version()): 1})
@@ -117,6 +118,7 @@ class DaemonCollector(Collector):
         yield from self._cluster_metrics()
         yield from self._finding_metrics()
         yield from self._incident_metrics()
+        yield _family(the.NOTIFICATIONS, self.notifications)
         yield _family_by_label(the.REFUSALS, _limit_reasons(self.status.admission.refusals))
 
     def _publisher_metrics(self) -> Iterator[Family]:

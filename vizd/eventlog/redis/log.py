@@ -96,7 +96,7 @@ class RedisLog(MemoryLog):
         self._entry_decoder = EntryDecoder()
         self._connection = ReconnectingConnection(connector, reactor, monotonic, self._handle_error, self._end)
         self._sentinel = SentinelWatch(connector, reactor)
-        self.nodes = NodeTakeover(self.epoch, origin, monotonic(), self._command_connection, self._wait_for_seq)
+        self.nodes = NodeTakeover(self.epoch, origin, monotonic(), self.command_connection, self._wait_for_seq)
         self._clock = RedisClock()
         self._stream_writer = StreamWriter(
             self.epoch,
@@ -357,7 +357,11 @@ class RedisLog(MemoryLog):
             return []
         return await self.nodes.adopt_orphans()
 
-    def _command_connection(self) -> RedisConnection:
+    def command_connection(self) -> RedisConnection:
+        """Return the connection for other commands.
+
+        :raises RedisError: there is none.
+        """
         if self._stream_writer.connection is None:
             raise RedisError(self._connection.error or "there is no connection to Redis yet")
         return self._stream_writer.connection

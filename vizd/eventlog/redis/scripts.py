@@ -7,6 +7,7 @@ none.
     {norikv-vizd}:keyframes        epoch seq events end -> the state at this position
     {norikv-vizd}:folds            the same -> the other parts of the newest keyframes
     {norikv-vizd}:daemon:<origin>  the number of the last window that this daemon has appended; it expires
+    {norikv-vizd}:notifications    the daemon that sends them, and what was sent, see ``vizd/notify/stores.py``
 
 The braces keep the keys on one node of a Redis Cluster. An origin is one run of a daemon.
 """

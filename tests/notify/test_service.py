@@ -1,0 +1,92 @@
+"""Notifications of real daemons, to receivers on this machine."""
+
+import signal
+import subprocess
+import sys
+from pathlib import Path
+from urllib.request import urlopen
+
+from tests.support.processes.daemon import TIMEOUT_S, Daemon, run_to_end
+from tests.support.processes.shared_case import SharedCase
+from tests.support.web.scrape import Scrape
+from tests.support.web.webhook import SECRET, Webhook
+from vizd.wire.vizd_pb2 import SWIM_KIND_CONFIRM, SwimEvt, VizEvent
+
+DIED, ENDED = "prod-eu: CRITICAL: db-2 died.", "prod-eu: ENDED: db-2 died."
+
+
+class NotifierTests(SharedCase):
+    def webhook(self, status: int | None = 200) -> Webhook:
+        webhook = Webhook(status)
+        self.addCleanup(webhook.close)
+        return webhook
+
+    def options(self, *webhooks: Webhook) -> list[str]:
+        path = Path(self.mktemp()).absolute()
+        path.write_text("\n".join(each.url for each in webhooks))
+        return [
+            f"--notify-file={path}",
+            "--cluster-name=prod-eu",
+            "--public-url=https://v.example",
+            "--incident-end-s=1",
+        ]
+
+    def alone(self, *options: str) -> Daemon:
+        daemon = Daemon(*options)
+        self.addCleanup(daemon.kill)
+        return daemon
+
+    def kill_node(self, daemon: Daemon) -> None:
+        self.publisher(daemon, 2, "db-2").close()
+        daemon.wait_for_stats(lambda stats: not stats["publishers"])
+        witness = self.publisher(daemon, 1, "db-1")
+        witness.heartbeat_s = 0.5
+        witness.send([VizEvent(ts_ms=1, swim=SwimEvt(node=2, kind=SWIM_KIND_CONFIRM))])
+
+    def revive_node(self, daemon: Daemon) -> None:
+        self.client(daemon, 1, "db-1")
+        self.client(daemon, 2, "db-2")
+
+    def test_bad_receivers_delay_nothing_and_a_restart_repeats_nothing(self) -> None:
+        hanging, failing, good = self.webhook(None), self.webhook(500), self.webhook()
+        options = [*self.options(hanging, failing, good), f"--data-dir={Path(self.mktemp()).absolute()}"]
+        first = self.alone(*options, "--log-level=debug")
+        self.kill_node(first)
+        self.assertEqual((good.titles(1), hanging.titles(1), failing.titles(2)[:2]), ([DIED], [DIED], [DIED, DIED]))
+        [incident] = first.get("/api/incidents")[1]["incidents"]
+        self.assertIn(f"Start db-2.\n\nhttps://v.example/?incident={incident['id']}", good.posts[0]["message"])
+        first.wait_for(r"could not send to line 2 \(JSON\): it answered with HTTP status 500")
+        with urlopen(f"http://127.0.0.1:{first.http_port}/metrics", timeout=TIMEOUT_S) as answer:
+            metrics = answer.read().decode()
+        self.assertEqual(Scrape(metrics).value("notifications_total", line="3", service="JSON", result="sent"), 1)
+        self.assertGreater(Scrape(metrics).value("notifications_total", line="2", service="JSON", result="failed"), 0)
+        self.assertEqual(first.end(), 0)
+        self.assertFalse(first.has_said("Traceback"), first.lines)
+        self.assertNotIn(SECRET, "\n".join([*first.lines, metrics]))
+
+        hanging.status = 200
+        second = self.alone(*options)
+        self.assertEqual(hanging.titles(2), [DIED, DIED])
+        self.revive_node(second)
+        self.assertEqual(good.titles(2), [DIED, ENDED])
+
+    def test_one_of_two_daemons_sends_and_the_other_takes_over(self) -> None:
+        self.redis()
+        webhook = self.webhook()
+        first = self.daemon(*self.options(webhook))
+        first.wait_for("sending notifications to line 1")
+        second = self.daemon(*self.options(webhook))
+        self.kill_node(second)
+        first.wait_for("sent to line 1")
+        self.assertFalse(second.has_said("sending notifications"))
+        first.end(signal.SIGTERM)
+        self.revive_node(second)
+        self.assertEqual(webhook.titles(2), [DIED, ENDED])
+
+    def test_a_url_in_place_of_the_file_is_not_repeated(self) -> None:
+        done = run_to_end("--check", f"--notify-file=json://127.0.0.1/{SECRET}")
+        self.assertRegex(done.stderr, r"\Avizd: --notify-file: its value is wrong: it can't be read [^/]*\Z")
+
+    def test_apprise_is_only_loaded_with_a_file(self) -> None:
+        code = "import sys, vizd.tap, vizd.service, vizd.cli.main; sys.exit('apprise' in sys.modules)"
+        subprocess.run([sys.executable, "-c", code], check=True, timeout=TIMEOUT_S)

@@ -1,0 +1,116 @@
+"""Where it is stored what the receivers have got, and which of several daemons sends."""
+
+import os
+import secrets
+from collections.abc import Callable
+from pathlib import Path
+from threading import Thread
+from typing import Any, TypeVar
+
+from twisted.internet.defer import Deferred
+from twisted.python.failure import Failure
+
+__all__ = ["FileStore", "RedisStore", "Store", "in_thread"]
+
+T = TypeVar("T")
+
+LEASE_MS = 5_000
+"""Another daemon takes over if the sender has not reached Redis for this time, as for its nodes."""
+_KEY = "{norikv-vizd}:notifications"
+_ACQUIRE = """
+-- KEYS notifications; ARGV origin, lease in ms. Return the term in which this daemon sends, or 0 if another one does.
+local time = redis.call('TIME')
+local now = tonumber(time[1]) * 1000 + math.floor(tonumber(time[2]) / 1000)
+local held = redis.call('HMGET', KEYS[1], 'sender', 'until')
+if held[1] ~= ARGV[1] then
+  local left = tonumber(held[2] or '0') - now
+  if left > 0 and left <= tonumber(ARGV[2]) then return 0 end
+  redis.call('HINCRBY', KEYS[1], 'term', 1)
+end
+redis.call('HSET', KEYS[1], 'sender', ARGV[1], 'until', string.format('%.0f', now + tonumber(ARGV[2])))
+return tonumber(redis.call('HGET', KEYS[1], 'term'))
+"""
+_SET = """
+-- KEYS notifications; ARGV origin, field, value. Set the field if this daemon is the sender.
+if redis.call('HGET', KEYS[1], 'sender') == ARGV[1] then redis.call('HSET', KEYS[1], ARGV[2], ARGV[3]) end
+return 'ok'
+"""
+
+
+def in_thread(reactor: Any, job: Callable[[], T]) -> tuple[Thread, Deferred[T]]:
+    """Run a job in a new thread. Unlike the reactor's pool, it does not keep the process from ending."""
+    done: Deferred[T] = Deferred()
+
+    def run() -> None:
+        try:
+            reactor.callFromThread(done.callback, job())
+        except Exception:
+            reactor.callFromThread(done.errback, Failure())
+
+    thread = Thread(target=run, name="notify", daemon=True)
+    thread.start()
+    return thread, done
+
+
+class Store:
+    """The store of a daemon whose log is in memory: it keeps nothing. The methods of the others can raise errors."""
+
+    async def acquire(self) -> int:
+        """Return 0 if another daemon sends. Otherwise return a number that changes when the sender does."""
+        return 1
+
+    async def load(self) -> bytes:
+        """Return what was saved last; empty if there is nothing."""
+        return b""
+
+    async def save(self, state: bytes) -> None:
+        """Replace the state."""
+
+    async def release(self) -> None:
+        """Let another daemon send at once."""
+
+
+class FileStore(Store):
+    """A file in ``--data-dir``."""
+
+    def __init__(self, directory: Path, reactor: Any) -> None:
+        self._path = directory / "notifications.json"
+        self._reactor = reactor
+
+    async def load(self) -> bytes:
+        try:
+            return await in_thread(self._reactor, self._path.read_bytes)[1]
+        except FileNotFoundError:
+            return b""
+
+    async def save(self, state: bytes) -> None:
+        await in_thread(self._reactor, lambda: self._write(state))[1]
+
+    def _write(self, state: bytes) -> None:
+        new = self._path.with_suffix(".new")
+        with open(new, "wb", opener=lambda name, flags: os.open(name, flags, 0o600)) as file:
+            file.write(state)
+            file.flush()
+            os.fsync(file.fileno())
+        new.replace(self._path)
+
+
+class RedisStore(Store):
+    """A hash beside the shared log. The daemon that has its lease sends."""
+
+    def __init__(self, connection: Callable[[], Any]) -> None:
+        """:param connection: returns the ``RedisConnection`` of the log."""
+        self._connection = connection
+        self._origin = secrets.token_hex(8)
+
+    async def acquire(self) -> int:
+        return int(await self._connection().run_script(_ACQUIRE, [_KEY], [self._origin, LEASE_MS]))
+
+    async def load(self) -> bytes:
+        return await self._connection().call("HGET", _KEY, "state") or b""
+
+    async def save(self, state: bytes) -> None:
+        await self._connection().run_script(_SET, [_KEY], [self._origin, "state", state])
+
+    async def release(self) -> None:
+        await self._connection().run_script(_SET, [_KEY], [self._origin, "until", 0])
