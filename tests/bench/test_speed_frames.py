@@ -26,7 +26,7 @@ def framed(payload: bytes, opcode: int = 1) -> bytes:
 def batch(encoder: object, events: int) -> bytes:
     """Return a batch as the daemon encodes it."""
     texts = encoder.events([b'{"ts":1,"node":1}'] * events)  # type: ignore[attr-defined]
-    data = encoder.data(START_MS, END_MS, texts, [events] + [0] * 7)  # type: ignore[attr-defined]
+    data = encoder.data(START_MS, END_MS, texts, [events] + [0] * 9)  # type: ignore[attr-defined]
     return framed(encoder.batch(data, {"position": "P"}), 2 if encoder is MESSAGEPACK else 1)  # type: ignore[attr-defined]
 
 
