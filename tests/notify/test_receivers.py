@@ -1,6 +1,8 @@
 """Files of URLs, what Apprise posts, and ``vizctl notify-test``."""
 
 import json
+import logging
+from logging.handlers import BufferingHandler
 from pathlib import Path
 from typing import Any
 
@@ -40,6 +42,21 @@ class ReceiverTests(SynchronousTestCase):
             text = str(self.assertRaises(ValueError, read_receivers, self.file(*lines)))
             self.assertIn(error, text)
             self.assertNotIn(SECRET, text)
+
+    def test_no_log_line_of_a_library_gets_out_at_any_level(self) -> None:
+        root, handler = logging.getLogger(), BufferingHandler(1_000)
+        self.addCleanup(root.setLevel, root.level)
+        self.addCleanup(root.removeHandler, handler)
+        root.setLevel(1)
+        root.addHandler(handler)
+        closed = self.webhook()
+        closed.close()
+        receivers = read_receivers(self.file(self.webhook(500).url, closed.url))
+        self.assertEqual(
+            [each.send(Message("Title", "Body", "failure")) for each in receivers],
+            ["it answered with HTTP status 500", "the connection failed or timed out"],
+        )
+        self.assertEqual(handler.buffer, [])
 
     def test_ntfy_and_html(self) -> None:
         webhook = self.webhook()

@@ -18,6 +18,7 @@ from twisted.trial.unittest import SynchronousTestCase
 from tests.support.certificates import Authority
 from tests.support.paths import ROOT
 from tests.support.processes.daemon import TIMEOUT_S, Daemon
+from tests.support.web.webhook import Webhook
 
 NOBODY = 65_534
 TOKEN = "a-token"
@@ -47,6 +48,9 @@ class PrivilegesTests(SynchronousTestCase):
         self.authority = Authority(secrets)
         self.cert, self.key = self.authority.signed("localhost")
         (secrets / "tokens").write_text(TOKEN)
+        webhook = Webhook()
+        self.addCleanup(webhook.close)
+        (secrets / "receivers").write_text(webhook.url)
 
     def test_it_uses_files_that_root_has_read_and_owns_its_data_directory(self) -> None:
         def relative(path: Path) -> str:
@@ -56,11 +60,13 @@ class PrivilegesTests(SynchronousTestCase):
         daemon = Daemon(
             "--data-dir", str(self.place / "data"), "--demo", "--tls-cert", relative(self.cert), "--tls-key",
             relative(self.key), "--token-file", relative(self.place / "secrets" / "tokens"),
+            "--notify-file", relative(self.place / "secrets" / "receivers"),
             twistd=[*python, "--uid", str(NOBODY), "--gid", str(NOBODY), "--rundir", str(self.place / "run")],
             PYTHONPATH=f"{ROOT}:{sysconfig.get_path('purelib')}",
         )  # fmt: skip
         self.addCleanup(daemon.kill)
         daemon.wait_until(lambda: self.stats(daemon)["total_events_received"] > 0)
+        daemon.wait_until((self.place / "data" / "notifications.json").exists)
         files = list((self.place / "data").iterdir())
         self.assertGreaterEqual(len(files), 2)
         self.assertEqual({path.stat().st_uid for path in files}, {NOBODY})

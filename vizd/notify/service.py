@@ -103,12 +103,12 @@ class Notifier(Service):
     async def _tick(self) -> None:
         try:
             term = await self._store.acquire()
-        except Exception as why:
-            self._report_trouble(f"no notifications are sent until Redis answers: {why}")
+            if term != self._term:
+                self._schedule = None
+                self._schedule, self._term = await self._load() if term else None, term
+        except Exception as why:  # The errors of Redis. Only a daemon that uses it imports their class.
+            self._report_trouble(f"no notifications are sent at the moment: {why}")
             return
-        if term != self._term:
-            self._schedule = None
-            self._schedule, self._term = await self._load() if term else None, term
         schedule, now_s = self._schedule, self._monotonic()
         if schedule is None or not self.running:
             return
@@ -134,7 +134,7 @@ class Notifier(Service):
         self._caught_up_s = self._monotonic() + _CATCH_UP_S
         try:
             return Schedule(severity, keys, await self._store.load(), self._incidents.changed_since(0))
-        except Exception as why:
+        except (OSError, ValueError) as why:
             self._report_trouble(f"the record of sent notifications can't be read, so some may be repeated: {why}")
             return Schedule(severity, keys, b"", self._incidents.changed_since(0))
 

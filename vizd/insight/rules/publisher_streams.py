@@ -18,7 +18,7 @@ class NodeSilent(Rule):
     symbol = "nodata"
     wording = Wording("{node} [sends|send] no data", "{node} sent no data")
     advice = Guidance(
-        "Check whether {node} [runs|run], and can reach the gRPC port of the daemon.",
+        "Check whether {node} [runs|run], and the network between [it|them] and the daemon.",
         "Look at the [log|logs] of {node} around {since}.",
     )
     opens_when = (
