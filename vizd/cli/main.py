@@ -10,7 +10,7 @@ from vizd import __version__
 from vizd.cli.commands.events import history, tail
 from vizd.cli.commands.forget import forget
 from vizd.cli.commands.incident_files import export, open_command, replay
-from vizd.cli.commands.incidents import incidents
+from vizd.cli.commands.incidents import incidents, report
 from vizd.cli.commands.notify import notify_test
 from vizd.cli.commands.overview import findings, state, stats
 from vizd.cli.commands.simulate import simulate
@@ -42,6 +42,7 @@ for _command in (
     history,
     tail,
     incidents,
+    report,
     findings,
     export,
     open_command,

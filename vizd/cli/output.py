@@ -1,6 +1,7 @@
 """Runs a command: its text or JSON on standard output; progress and errors on standard error; its exit status."""
 
 import asyncio
+import codecs
 import json
 import os
 import shutil
@@ -19,6 +20,7 @@ from rich.table import Table
 from rich.text import Text
 
 from vizd.cli.event_text import SHORT_TYPES, escape_unprintable, event_text, kind_of, subject_text, with_known_nodes
+from vizd.cli.spreadsheet import csv_line, event_row, gap_row
 from vizd.client.errors import DaemonError
 from vizd.client.messages import Disconnected
 from vizd.client.timestamps import clock
@@ -35,10 +37,15 @@ class Output:
     """Prints the results of a command.
 
     :ivar node_names: by the number of the node.
+    :ivar columns: those of the CSV that is printed; empty if the output is not CSV.
     """
 
-    def __init__(self, is_json: bool) -> None:
+    def __init__(self, is_json: bool, columns: Sequence[str] = ()) -> None:
+        """:raises click.UsageError: both JSON and CSV are requested."""
+        if is_json and columns:
+            raise click.UsageError("--csv cannot be used with --json")
         self.is_json = is_json
+        self.columns = columns
         self.node_names: dict[int, str] = {}
         self._is_narrow = shutil.get_terminal_size((120, 24)).columns < _NARROW_COLUMNS
 
@@ -60,8 +67,20 @@ class Output:
             text = json.dumps(json.loads(text), separators=(",", ":"))
         click.echo(text)
 
+    def print_columns(self) -> None:
+        """Print the first line of CSV, if the output is CSV. Without the byte-order mark, Excel misreads UTF-8."""
+        if self.columns:
+            click.echo((b"" if sys.stdout.isatty() else codecs.BOM_UTF8) + csv_line(self.columns).encode(), nl=False)
+
+    def print_row(self, row: Mapping[str, Any]) -> None:
+        """Print a line of CSV, from the values by column."""
+        click.echo(csv_line(map(row.get, self.columns)).encode(), nl=False)
+
     def print_event(self, event: Mapping[str, Any]) -> None:
         """Print an event."""
+        if self.columns:
+            self.print_row(event_row(event, self.node_names, self.node_name))
+            return
         if self.is_json:
             self.print_json(event)
             return
@@ -86,7 +105,10 @@ class Output:
         events, windows = gap.get("events"), gap.get("windows")
         lost = "unknown number of events" if events is None else f"{events:,} events in {windows:,} windows"
         since = "" if gap.get("from_ms") is None else f" from {clock(gap['from_ms'])} to {clock(gap.get('to_ms'))}"
-        click.echo(_coloured(f"-- missing{since}: {lost} ({escape_unprintable(gap['reason'])})", "red"))
+        if self.columns:
+            self.print_row(gap_row(gap, f"missing{since}: {lost}"))
+        else:
+            click.echo(_coloured(f"-- missing{since}: {lost} ({escape_unprintable(gap['reason'])})", "red"))
 
     def print_finding(self, text: str, severity: str, is_open: bool) -> None:
         """Print a finding."""
@@ -98,6 +120,15 @@ class Output:
         self.print_finding(title, severity, is_open)
         for line in details:
             click.echo(escape_unprintable(line))
+
+    def print_report(self, markdown: str) -> None:
+        """Print a report: in UTF-8, unless the output is a terminal."""
+        if self.is_json:
+            self.print_json({"report": markdown})
+        elif sys.stdout.isatty():
+            click.echo("\n".join(map(escape_unprintable, markdown.split("\n"))), nl=False)
+        else:
+            click.echo(markdown.encode(), nl=False)
 
     def print_message(self, text: str) -> None:
         """Print a message to standard error, but not with ``--json``."""

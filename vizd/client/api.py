@@ -157,6 +157,20 @@ class Api:
         except httpx.HTTPError as error:
             raise self._request_error(where, error) from None
 
+    async def incident_report(self, incident_id: str) -> str:
+        """Return the report of an incident, in Markdown.
+
+        :param incident_id: the ``id`` of the incident.
+        """
+        path = f"/api/incidents/{quote(incident_id, safe='')}/report"
+        try:
+            return (await self._get_body(path, {})).decode(errors="replace")
+        except DaemonError as error:
+            # For an unknown path, the daemon lists those that it has.
+            if error.status == 404 and "/api/stats" in str(error) and "{id}/report" not in str(error):
+                raise self._older_daemon("reports", error) from None
+            raise
+
     async def reachability(self, *, at_ms: int | None = None) -> Reachability:
         """Return ``/api/reachability``: which nodes can't reach which others.
 
@@ -221,6 +235,9 @@ class Api:
     async def _get_map(
         self, path: str, asked: Mapping[str, str | int | None], also: tuple[int, ...] = ()
     ) -> dict[str, Any]:
+        return _decode_map(f"{self.address.url}{path}", await self._get_body(path, asked, also))
+
+    async def _get_body(self, path: str, asked: Mapping[str, str | int | None], also: tuple[int, ...] = ()) -> bytes:
         where = f"{self.address.url}{path}"
         try:
             async with self._http.stream(
@@ -228,7 +245,7 @@ class Api:
             ) as response:
                 if response.status_code not in (200, *also):
                     raise await _read_refusal(where, response)
-                return _decode_map(where, await _read_body(where, response, MAX_ANSWER_BYTES))
+                return await _read_body(where, response, MAX_ANSWER_BYTES)
         except httpx.HTTPError as error:
             raise self._request_error(where, error) from None
 
@@ -239,8 +256,11 @@ class Api:
         except DaemonError as error:
             if error.status != 404 or error.code is None:  # Only norikv-vizd sends a code.
                 raise
-            text = f"{self.address.url}: this norikv-vizd is an older version without {path}; update it"
-            raise DaemonError(text, status=error.status, code=error.code) from None
+            raise self._older_daemon(path, error) from None
+
+    def _older_daemon(self, missing: str, error: DaemonError) -> DaemonError:
+        text = f"{self.address.url}: this norikv-vizd is an older version without {missing}; update it"
+        return DaemonError(text, status=error.status, code=error.code)
 
     def _request_error(self, where: str, error: httpx.HTTPError) -> DaemonError:
         if isinstance(error, httpx.ConnectError | httpx.ConnectTimeout):

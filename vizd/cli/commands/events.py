@@ -10,6 +10,7 @@ import click
 
 from vizd.cli.options import CommonOptions, load_node_names, with_common_options, with_filter_options
 from vizd.cli.output import Output, progress_bar, run_to_end
+from vizd.cli.spreadsheet import EVENT_COLUMNS
 from vizd.cli.times import INSTANT, now_ms
 from vizd.client.api import Api
 from vizd.client.errors import DaemonError
@@ -37,6 +38,7 @@ def tail(options: CommonOptions, nodes: tuple[int, ...], types: tuple[str, ...],
 @click.option("--to", "to_ms", type=INSTANT, metavar="TIME", help="end, in the same form  [now]")
 @click.option("--limit", type=click.IntRange(1), metavar="N", help="stop after the window with the Nth event")
 @click.option("--follow", is_flag=True, help="continue with new events, until Ctrl-C")
+@click.option("--csv", "is_csv", is_flag=True, help="print CSV for a spreadsheet")
 @with_filter_options
 @with_common_options
 def history(
@@ -45,6 +47,7 @@ def history(
     to_ms: int | None,
     limit: int | None,
     follow: bool,
+    is_csv: bool,
     nodes: tuple[int, ...],
     types: tuple[str, ...],
     shards: tuple[int, ...],
@@ -52,12 +55,15 @@ def history(
     """Show past events."""
     if follow and (to_ms is not None or limit is not None):
         raise click.UsageError("--follow cannot be used with --to or --limit")
+    if follow and is_csv:
+        raise click.UsageError("--follow cannot be used with --csv")
+    output = Output(options.is_json, EVENT_COLUMNS if is_csv else ())
 
     async def print_past() -> None:
-        output = Output(options.is_json)
         async with options.api() as api:
             if not options.is_json:
                 await load_node_names(output, api)
+            output.print_columns()
             whole = api.history(from_ms=from_ms, to_ms=to_ms, nodes=nodes, types=types, shards=shards, limit=limit)
             begin_ms = from_ms
             async with aclosing(whole) as items:

@@ -1,4 +1,4 @@
-"""The command ``incidents``, which prints what happened in the cluster."""
+"""The commands ``incidents`` and ``report``, which print what happened in the cluster."""
 
 from typing import cast
 
@@ -8,6 +8,7 @@ import msgspec
 from vizd.cli.incident_text import FollowedIncidents, detail_lines, join_sentences, title_line
 from vizd.cli.options import CommonOptions, with_common_options
 from vizd.cli.output import Output, run_to_end
+from vizd.cli.spreadsheet import INCIDENT_COLUMNS, incident_row
 from vizd.cli.times import INSTANT, now_ms
 from vizd.client.api import Api
 from vizd.client.errors import DaemonError
@@ -15,7 +16,7 @@ from vizd.client.incidents import Incident
 from vizd.client.messages import Connected, Disconnected, IncidentUpdate
 from vizd.client.subscription import Subscription
 
-__all__ = ["incidents"]
+__all__ = ["incidents", "report"]
 
 
 @click.command()
@@ -23,15 +24,20 @@ __all__ = ["incidents"]
 @click.option("--from", "from_ms", type=INSTANT, metavar="TIME", help="only incidents that lasted until then or longer")
 @click.option("--to", "to_ms", type=INSTANT, metavar="TIME", help="only incidents that had begun by then")
 @click.option("--follow", is_flag=True, help="show open incidents, then each change, until Ctrl-C")
+@click.option("--csv", "is_csv", is_flag=True, help="print CSV for a spreadsheet")
 @with_common_options
-def incidents(options: CommonOptions, at_ms: int | None, from_ms: int | None, to_ms: int | None, follow: bool) -> None:
+def incidents(
+    options: CommonOptions, at_ms: int | None, from_ms: int | None, to_ms: int | None, follow: bool, is_csv: bool
+) -> None:
     """Show what happened in the cluster.
 
     Open incidents are first, the most severe one before the others. Ended ones follow, the newest first.
     """
     if follow and (at_ms is not None or from_ms is not None or to_ms is not None):
         raise click.UsageError("--follow cannot be used with --at, --from or --to")
-    output = Output(options.is_json)
+    if follow and is_csv:
+        raise click.UsageError("--follow cannot be used with --csv")
+    output = Output(options.is_json, INCIDENT_COLUMNS if is_csv else ())
     if follow:
         run_to_end(_follow_incidents(options, output), is_endless=True)
     else:
@@ -43,6 +49,7 @@ async def _print_incidents(
 ) -> None:
     async with options.api() as api:
         answer = await api.incidents(from_ms=from_ms, to_ms=to_ms, at_ms=at_ms)
+    output.print_columns()
     for incident in answer["incidents"]:
         _print_incident(output, incident, detail_lines(incident), at_ms)
     if not answer["incidents"]:
@@ -55,6 +62,8 @@ async def _print_incidents(
 def _print_incident(output: Output, incident: Incident, details: list[str], at_ms: int | None = None) -> None:
     if output.is_json:
         output.print_json(incident)
+    elif output.columns:
+        output.print_row(incident_row(incident))
     else:
         title = title_line(incident, now_ms() if at_ms is None else at_ms)
         output.print_incident(title, details, incident["severity"], incident["open"])
@@ -90,3 +99,16 @@ async def _ended_incidents(api: Api, ids: set[str]) -> list[Incident]:
     except DaemonError:  # If the daemon is not available, the stream reports it.
         return []
     return [each for each in answer["incidents"] if each["id"] in ids and not each["open"]]
+
+
+@click.command()
+@click.argument("source", metavar="ID")
+@with_common_options
+def report(options: CommonOptions, source: str) -> None:
+    """Print the report of an incident, in Markdown."""
+
+    async def print_report() -> None:
+        async with options.api() as api:
+            Output(options.is_json).print_report(await api.incident_report(source))
+
+    run_to_end(print_report())

@@ -1,0 +1,53 @@
+"""Tests of ``vizctl report``, and of ``--csv``."""
+
+import csv
+import io
+
+from twisted.trial.unittest import SynchronousTestCase
+
+from tests.support.events.decoded import event_json
+from tests.support.events.protobuf import event_of
+from tests.support.processes.vizctl import VizctlCase
+from vizd.cli.spreadsheet import csv_line
+from vizd.client.publisher import Publisher
+
+
+class CellTests(SynchronousTestCase):
+    def test_values_that_a_spreadsheet_would_run_or_change_get_an_apostrophe(self) -> None:
+        for value in ("=1+1", "+a", "-a", "@a", " =a", "\uff1da", "007", "1e5", "1-2", 10**15, 2**64 - 1):
+            self.assertEqual(csv_line([value]), f"'{value}\r\n")
+        self.assertEqual(csv_line(["a;=b", "\t=a", "a\r\n=b"]), "a;'=b,\\t=a,a\\r\\n=b\r\n")
+
+    def test_other_values_stay_as_they_are(self) -> None:
+        values = [-1.5, 10**15 - 1, None, True, "db-1", 'a,"b', "2026-01-31T12:00:00.000Z"]
+        self.assertEqual(csv_line(values), '-1.5,999999999999999,,true,db-1,"a,""b",2026-01-31T12:00:00.000Z\r\n')
+
+
+class CommandTests(VizctlCase):
+    def rows(self, *arguments: str) -> list[dict[str, str]]:
+        text = self.ask(*arguments, "--csv", PYTHONIOENCODING="ascii")
+        self.assertEqual(text[0], "\ufeff")
+        return list(csv.DictReader(io.StringIO(text[1:])))
+
+    def test_an_incident_and_its_events_as_a_report_and_as_csv(self) -> None:
+        self.assertEqual(self.rows("incidents"), [])
+        node = Publisher(f"127.0.0.1:{self.daemon.grpc_port}", 1, "=größe()", node_version="1.2" + "3" * 99)
+        node.start()
+        self.addCleanup(node.close, 0)
+        elections = [event_json("Raft.LeaderElected", shard=7, term=2**60, node=each) for each in (1, 2)]
+        node.emit_all(map(event_of, elections))
+        self.daemon.wait_until(lambda: self.daemon.get("/api/incidents")[1]["incidents"])
+        [incident], [event, _] = self.rows("incidents"), self.rows("history")
+        self.assertEqual([incident[each] for each in ("cause", "open", "to")], ["two-leaders", "true", ""])
+        self.assertEqual(
+            [event[each] for each in ("publisher_name", "kind", "shard", "term", "node", "ms")],
+            ["'=größe()", "LeaderElected", "7", f"'{2**60}", "1", ""],
+        )
+        report = self.ask("report", incident["id"], PYTHONIOENCODING="ascii")
+        self.assertIn(f"- größe: `1.2{'3' * 61}`\n", report)
+        self.assertIn("- Acknowledged writes may be lost.\n", self.items("report", incident["id"])[0]["report"])
+
+    def test_wrong_arguments_are_explained(self) -> None:
+        self.assertIn("there is no incident 'x'", self.trouble("--url", self.url, "report", "x"))
+        self.assertIn("--csv cannot be used with --json", self.trouble("history", "--csv", "--json", status=2))
+        self.assertIn("--follow cannot be used with --csv", self.trouble("incidents", "--csv", "--follow", status=2))
