@@ -35,12 +35,13 @@ ALLOWED_PACKAGES = {
     "schema": ("events", "messages", "state", "verdicts", "insight", "stream"),
     "access": ("util",),
     "ingest": ("access", "events", "wire", "eventlog.window", "eventlog.window_builder", "util"),
-    "web": ("access", "stream", "incidents", "insight", "verdicts", "state", "eventlog", "events",
+    "archive": ("eventlog", "incidents"),
+    "web": ("access", "archive", "stream", "incidents", "insight", "verdicts", "state", "eventlog", "events",
             "incident_file.chunks", "incident_file.stored", "incident_file.writer", "messages", "schema"),
     "config": ("access", "eventlog.redis.url", "incident_file", "ingest", "insight.thresholds", "util",
                "notify.receivers", "watch.address", "web"),
     "notify": ("config.options", "incidents", "insight.finding", "util.text_file", "verdicts.phrases"),
-    "monitoring": ("events", "messages", "eventlog", "state", "verdicts", "insight", "incidents", "stream",
+    "monitoring": ("archive", "events", "messages", "eventlog", "state", "verdicts", "insight", "incidents", "stream",
                    "schema", "ingest", "web", "config", "coalescer", "util"),
     "client": ("wire", "messages", "events", "util.text_file"),
     "client/tx": ("client", "util.tcp_client"),
@@ -48,7 +49,7 @@ ALLOWED_PACKAGES = {
     "watch": ("client", "events", "wire"),
     "incident_file": ("client", "events", "wire", "eventlog", "state", "insight.thresholds"),
     "cli": ("client", "events", "incident_file", "sim", "watch", "notify.notice", "notify.receivers",
-            "daemon.loaded_file", "daemon.opened_file"),
+            "daemon.loaded_file", "daemon.opened_file", "incidents.report"),
 }  # fmt: skip
 """What each package may import of ``vizd``: packages or single modules. Its own modules and ``vizd`` itself, which has
 the version, are always allowed. ``daemon`` and the modules directly in ``vizd`` may import everything."""
@@ -69,6 +70,7 @@ ALLOWED_DEPENDENCIES = {
     "schema": ("msgspec",),
     "access": ("cryptography", "twisted"),
     "ingest": ("google.protobuf", "grpc", "grpc_health", "grpc_reflection", "twisted"),
+    "archive": ("msgspec", "twisted"),
     "web": ("zope.interface", "twisted", "autobahn", "OpenSSL", "msgspec"),
     "config": ("cryptography", "OpenSSL", "twisted"),
     "monitoring": ("prometheus_client", "twisted", "zope.interface"),

@@ -3,12 +3,14 @@
     vizd
     ├─ log             the windows, and the folds over them
     ├─ notifier        only with --notify-file: sends messages about incidents
+    ├─ archive         only with a directory for it: saves the incidents
     ├─ sessions        the WebSocket clients
     ├─ budget waker    wakes the clients with a budget
     ├─ coalescer       a LoopingCall: from the inbox to the log
     ├─ memory release  after a burst of events
     ├─ adoption        only with a shared log: the nodes of a daemon that has died
     ├─ ingest          the gRPC port, in a thread
+    ├─ opened files    the files of the archive that are being looked at
     ├─ http            the HTTP port: twisted.web and Autobahn
     └─ watch           only with --watch: asks nodes, and publishes to the gRPC port
 
@@ -16,6 +18,7 @@ They start in this order and stop in the opposite order. Before they stop, all r
 and sent to the dashboards.
 """
 
+import dataclasses
 import math
 import time
 from collections import Counter
@@ -31,6 +34,7 @@ from vizd.access.forwarded import join_address
 from vizd.coalescer import Coalescer
 from vizd.config.credentials import Credentials
 from vizd.config.options import Config, has_ipv6_loopback
+from vizd.daemon.archive import create_archive
 from vizd.daemon.log_service import LogService, open_log
 from vizd.daemon.memory_release import MemoryRelease, free_memory_trimmer
 from vizd.daemon.process import SELECT_CLIENTS, SELECT_CONNECTIONS, raise_file_limit, uses_select
@@ -53,6 +57,7 @@ from vizd.monitoring.health import DaemonStatus
 from vizd.monitoring.metrics import DaemonCollector, Exposition
 from vizd.monitoring.tally import Tally
 from vizd.web.admission import Admission
+from vizd.web.endpoints.archive import OpenedFiles
 from vizd.web.http_channel import SPARE_CONNECTIONS
 from vizd.web.parts import DaemonParts
 from vizd.web.routes import create_root
@@ -111,7 +116,7 @@ class Vizd(MultiService):
         :param shared: a log that other daemons also write to; ``None``: this daemon opens its own.
         :param supervisor: the notifier of the process; ``None``: a new one.
         :param credentials: ``None``: the files that ``config`` names are read now.
-        :raises CannotStart: ``--data-dir`` can't be used.
+        :raises CannotStart: ``--data-dir`` or ``--incident-dir`` can't be used.
         """
         super().__init__()
         self._config = config
@@ -133,19 +138,23 @@ class Vizd(MultiService):
         self._coalescer = self._create_coalescer()
         self._ingest = self._create_ingest(shared)
         self.status = self._create_status()
-        self._http = self._create_http()
+        parts = self._create_parts()
+        archived = self._create_archive(parts)
+        self._http = self._create_http(dataclasses.replace(parts, archive=self.status.archive), archived)
         self._demo = self._create_demo()
         self._watch = self._create_watch()
         log, sessions = self._storage.log, self._sessions
         for service in (
             self._storage,
             *([self._notifier] if self._notifier is not None else []),
+            *([archived.archive] if archived is not None else []),
             sessions.clients,
             BudgetWaker(log, sessions.conflated_streams, sessions.clients.schedule_wake, reactor),
             self._coalescer,
             MemoryRelease(log, reactor, free_memory_trimmer()),
             *([self._create_adoption(shared)] if shared is not None else []),
             self._ingest,
+            *([archived] if archived is not None else []),
             self._http,
             *([self._watch] if self._watch is not None else []),
         ):
@@ -259,7 +268,18 @@ class Vizd(MultiService):
             settings=replace(folds.settings, coalesce_ms=self._config.coalesce_ms),
         )  # fmt: skip
 
-    def _create_http(self) -> HttpService:
+    def _create_archive(self, parts: DaemonParts) -> OpenedFiles | None:
+        try:
+            archived = create_archive(self._config, parts, self._reactor)
+        except OSError as why:
+            raise CannotStart(
+                f"--incident-dir: {self._config.incident_dir} can't be written: {why.strerror};"
+                " use a directory of the daemon's user"
+            ) from None
+        self.status.archive = None if archived is None else archived.archive
+        return archived
+
+    def _create_http(self, parts: DaemonParts, archived: OpenedFiles | None) -> HttpService:
         config, clients = self._config, self._sessions.clients
 
         def max_connections() -> int:
@@ -267,7 +287,7 @@ class Vizd(MultiService):
             total = min(SPARE_CONNECTIONS + config.max_clients, self._left_by_nodes(SELECT_CONNECTIONS))
             return max(1, int(total) - len(clients))
 
-        site = make_site(create_root(self._create_parts()), self._reactor, self._refusals, max_connections)
+        site = make_site(create_root(parts, archived), self._reactor, self._refusals, max_connections)
         tls = self._credentials.http
         factory = site if tls is None else tls_site(site, tls, self._refusals, self._reactor)
         return HttpService(factory, config.interface, config.port, self._reactor)

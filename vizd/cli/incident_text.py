@@ -22,6 +22,7 @@ def title_line(incident: Incident, now_ms: int) -> str:
         state = f"open for {duration_text(now_ms - incident['from_ms'])}"
     else:
         state = f"ended after {duration_text(incident['to_ms'] - incident['from_ms'])}"
+    state += ", archived" if incident.get("archived") else ""
     text = join_sentences(incident["title"], incident["rest"])
     return f"{incident['severity']:<9}{clock(incident['from_ms'])}  {text} [{state}, {incident['id']}]"
 

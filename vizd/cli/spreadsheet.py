@@ -51,7 +51,7 @@ def gap_row(gap: Mapping[str, Any], text: str) -> dict[str, Any]:
 
 def incident_row(incident: Incident) -> dict[str, Any]:
     """Return the values of an incident by column."""
-    row: dict[str, Any] = {"archived": False, **incident, "from": clock(incident["from_ms"])}
+    row: dict[str, Any] = {**incident, "from": clock(incident["from_ms"])}
     if (to_ms := incident["to_ms"]) is not None:
         row |= {"to": clock(to_ms), "duration_s": (to_ms - incident["from_ms"]) / 1_000}
     if impact := incident["impact"]:

@@ -121,7 +121,8 @@ class Api:
         asked = {"from": from_ms, "to": to_ms, "at": at_ms, "open": "true" if only_open else None}
         answer = await self._get_newer_map("/api/incidents", asked)
         for incident in answer.get("incidents", ()):
-            incident.setdefault("impact", None)  # Older daemons do not report it.
+            incident.setdefault("impact", None)  # Older daemons do not report these.
+            incident.setdefault("archived", False)
         return cast(Incidents, answer)
 
     async def incident_file(self, incident_id: str) -> AsyncGenerator[bytes, None]:

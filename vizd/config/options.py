@@ -203,6 +203,12 @@ OPTIONS = (
            "directory for the log, which then survives restarts; created if necessary [default: in memory]"),
     Option("default-data-dir", None, _parse_directory,
            "for service files: the --data-dir, unless --data-dir or --redis-url is given or VIZD_DATA_DIR is empty"),
+    Option("incident-dir", None, _parse_directory,
+           "directory for the archive of incidents; created if necessary [default: incidents/ in --data-dir]"),
+    Option("keep-incidents-days", "30", _number_parser(0, 3650),
+           "days for which the archive keeps an incident; 0: no archive"),
+    Option("keep-incidents-mb", "1024", _number_parser(1, 1_000_000),
+           "maximum size of the archive in MiB; beyond it the oldest incidents are deleted"),
     Option("redis-url", None, parse_address,
            "Redis server, 6.2 or newer, for a log that several daemons share:"
            " redis://[[user]:password@]host[:port][/database], or rediss:// for TLS;"
@@ -264,6 +270,9 @@ class Config:
     buffer_mb: int
     data_dir: Path | None
     default_data_dir: Path | None
+    incident_dir: Path | None
+    keep_incidents_days: int
+    keep_incidents_mb: int
     redis_url: RedisAddress | None
     redis_ca: Path | None
     coalesce_ms: int

@@ -174,6 +174,7 @@ class Incident:
     headline: Headline = Headline()
     observation: Observation | None = None
     advice: tuple[Advice, ...] = ()
+    archived: bool = False
 
     def overlaps(self, from_ms: int | None, to_ms: int | None) -> bool:
         """Return whether the incident overlaps a time range; ``None``: the range is open at this end."""

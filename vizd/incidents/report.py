@@ -60,7 +60,7 @@ def _impact(incident: Incident) -> Iterator[str]:
         shards = (
             "1 shard took no writes for" if impact.shards == 1 else f"{impact.shards:,} shards took no writes for up to"
         )
-        yield f"{shards} {impact.no_writes_ms / 1_000:,.1f} s."
+        yield f"{shards} {_seconds(impact.no_writes_ms)}."
     else:
         yield "No shard is known to have stopped taking writes."
     if impact.may_have_lost_data:
@@ -72,10 +72,7 @@ def _impact(incident: Incident) -> Iterator[str]:
 
 
 def _steps(incident: Incident) -> str:
-    rows = [
-        (_time(each.at_ms), f"{(each.at_ms - incident.from_ms) / 1_000:,.1f} s", _text(each.text))
-        for each in incident.steps
-    ]
+    rows = [(_time(each.at_ms), _seconds(each.at_ms - incident.from_ms), _text(each.text)) for each in incident.steps]
     left_out = incident.omitted.get("steps")
     return _table(("time (UTC)", "after", "step"), rows) + (f"\n\nSteps left out: {left_out:,}." if left_out else "")
 
@@ -107,6 +104,11 @@ def _list(items: Iterable[str]) -> str:
 
 def _table(columns: Sequence[str], rows: Iterable[Sequence[str]]) -> str:
     return "\n".join(f"| {' | '.join(row)} |" for row in (columns, ["---"] * len(columns), *rows))
+
+
+def _seconds(duration_ms: int) -> str:
+    """Rounded down, as the durations in sentences."""
+    return f"{duration_ms // 100 / 10:,.1f} s"
 
 
 def _time(at_ms: int) -> str:

@@ -111,6 +111,7 @@ class IncidentUpdate(msgspec.Struct, tag_field="type", tag="incident", frozen=Tr
     part_of: Annotated[str | None, Format.INCIDENT_ID, "the `id` of the incident into which this one was merged"] = None
     impact: Annotated[Impact | None, Impact, "what users of the database have noticed; it stays after the end"] = None
     advice: Annotated[list[Advice], "up to three things to do, the most urgent first; afterwards, what to look at"] = []
+    archived: Annotated[bool, "`true` if only the archive still has it"] = False
 
 
 class Incident(TypedDict):
@@ -135,6 +136,7 @@ class Incident(TypedDict):
     part_of: str | None
     impact: Impact | None
     advice: list[Advice]
+    archived: bool
 
 
 class _NodeCounts(TypedDict):

@@ -5,6 +5,7 @@ from dataclasses import dataclass
 from typing import Any
 
 from vizd import __version__
+from vizd.archive.service import Archive
 from vizd.coalescer import Coalescer
 from vizd.eventlog.interfaces import ILog, as_stalling
 from vizd.ingest.inbox import Inbox
@@ -41,6 +42,7 @@ class StatsSource:
     totals: Totals
     streams: Sequence[Stream]
     refusals: Mapping[str, int]
+    archive: Archive | None
 
 
 @dataclass(slots=True)
@@ -63,6 +65,7 @@ class DaemonStatus:
     started_s: float
     is_http_listening: bool = False
     is_draining: bool = False
+    archive: Archive | None = None
 
     def health(self) -> tuple[int, dict[str, Any]]:
         """Return the HTTP status and the body of ``/health``."""
@@ -109,5 +112,6 @@ class DaemonStatus:
             totals=self.registry.totals,
             streams=self.registry.node_streams(),
             refusals=self.admission.refusals,
+            archive=self.archive,
         )
         return read_fields(STATS, source)

@@ -138,6 +138,7 @@ NOTIFICATIONS = _counter(
     "service",
     "result",
 )
+ARCHIVE_ERRORS = _counter("archive_errors", "Failures to write, read or delete a file of the archive of incidents.")
 RULE_HAS_DATA = _gauge("rule_has_data", "1 if the rule has received input. With 0 it cannot detect anything.", "rule")
 
 REFUSALS = _counter("refusals", "Refused requests, connections and streams, by error code.", "reason")

@@ -119,6 +119,7 @@ class DaemonCollector(Collector):
         yield from self._finding_metrics()
         yield from self._incident_metrics()
         yield _family(the.NOTIFICATIONS, self.notifications)
+        yield _family_without_labels(the.ARCHIVE_ERRORS, self.status.archive.error_count if self.status.archive else 0)
         yield _family_by_label(the.REFUSALS, _limit_reasons(self.status.admission.refusals))
 
     def _publisher_metrics(self) -> Iterator[Family]:

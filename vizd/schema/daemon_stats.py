@@ -71,6 +71,14 @@ _INGEST_FIELDS = (
 )
 """The fields of ``ingest``. Their source is the same as of ``STATS``."""
 
+_ARCHIVE_FIELDS = (
+    Statistic("incidents", COUNT, "number of incidents", lambda archive: len(archive.catalog.entries)),
+    Statistic("bytes", COUNT, "size of their files", lambda archive: archive.catalog.size_bytes),
+    Statistic("errors", COUNT, "failures to write, read or delete a file", lambda archive: archive.error_count),
+    Statistic("last_error", nullable(STRING), "the last of them", lambda archive: archive.last_error),
+)
+"""The fields of ``archive``. Their source is the ``Archive``."""
+
 PUBLISHER_FIELDS = (
     Statistic("node", U32, "number of the node", lambda stream: stream.known.publisher.node),
     Statistic("name", STRING, "name of the node", lambda stream: stream.known.publisher.name),
@@ -158,6 +166,12 @@ STATS = (
         array(ref("StatsPublisher")),
         "the open streams of nodes",
         lambda daemon: [read_fields(PUBLISHER_FIELDS, stream) for stream in daemon.streams],
+    ),
+    Statistic(
+        "archive",
+        nullable(fields_schema(_ARCHIVE_FIELDS)),
+        "the [archive](archive.md); `null` if there is none",
+        lambda daemon: daemon.archive and read_fields(_ARCHIVE_FIELDS, daemon.archive),
     ),
     Statistic(
         "tick_late_ms", COUNT, "how late the tick is", lambda daemon: max(0, int(daemon.coalescer.late_s * 1000))

@@ -4,6 +4,7 @@ from collections.abc import Callable
 from dataclasses import dataclass
 from typing import Any
 
+from vizd.archive.service import Archive
 from vizd.eventlog.interfaces import ILog
 from vizd.eventlog.window import Position
 from vizd.incident_file.stored import Settings, StoredFolds
@@ -57,3 +58,4 @@ class DaemonParts:
     settings: Settings
     file: FileInfo | None = None
     stored_folds: StoredFolds | None = None
+    archive: Archive | None = None

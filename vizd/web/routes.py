@@ -10,7 +10,7 @@ from vizd.schema.asyncapi import asyncapi_document
 from vizd.schema.openapi import Operation, openapi_document
 from vizd.schema.schema import STRING
 from vizd.web.admission import Admission
-from vizd.web.endpoints import history, incident_file, incidents, monitoring, state, timeline
+from vizd.web.endpoints import archive, history, incident_file, incidents, monitoring, state, timeline
 from vizd.web.endpoints.static_files import FileEndpoint, page_files
 from vizd.web.parts import DaemonParts
 from vizd.web.responses import ApiEndpoint
@@ -67,6 +67,7 @@ ENDPOINTS: tuple[type[ApiEndpoint], ...] = (
     timeline.CoverageEndpoint,
     incidents.InsightEndpoint,
     incidents.IncidentsEndpoint,
+    incidents.IncidentEndpoint,
     incident_file.IncidentFileEndpoint,
     incidents.ReportEndpoint,
     incidents.ReachabilityEndpoint,
@@ -84,9 +85,11 @@ def _page(admission: Admission) -> dict[str, FileEndpoint]:
     return page_files(admission)
 
 
-def create_root(parts: DaemonParts) -> Root:
-    """Return the root resource with the page, all endpoints and the WebSocket."""
+def create_root(parts: DaemonParts, archived: archive.OpenedFiles | None = None) -> Root:
+    """Return the root resource with the page, all endpoints, the WebSocket, and the files of the archive."""
     root = Root(parts.admission)
+    if archived is not None:
+        root.add_folder(archive.PREFIX, archive.ArchiveEndpoint(parts.admission, archived, _page(parts.admission)))
     for path, file in _page(parts.admission).items():
         root.add_endpoint(path, file)
     endpoints: list[type[ApiEndpoint]] = [*ENDPOINTS, EventsEndpoint]

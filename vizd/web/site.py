@@ -280,6 +280,10 @@ class Root(Resource):
         else:
             self._endpoints[path.encode()] = endpoint
 
+    def add_folder(self, prefix: str, endpoint: IResource) -> None:
+        """Serve ``endpoint`` at all paths that begin with ``prefix``."""
+        self._patterns.append((re.compile(re.escape(prefix.encode()) + b".*", re.DOTALL), endpoint))
+
     def getChildWithDefault(self, path: bytes, request: Request) -> IResource:
         """Return the endpoint at the whole path of the request."""
         request.postpath = []

@@ -26,6 +26,10 @@ include-path-regex = "^/api/(history|cluster|timeline|coverage|incidents)$"
 checks.positive_data_acceptance.expected-statuses = ["200", "400", "503"]
 
 [[operations]]
+include-path = "/api/export"
+checks.positive_data_acceptance.expected-statuses = ["200", "400", "410", "503"]
+
+[[operations]]
 include-path = "/api/state"
 checks.positive_data_acceptance.expected-statuses = ["200", "410", "503"]
 

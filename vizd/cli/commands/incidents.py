@@ -1,13 +1,16 @@
 """The commands ``incidents`` and ``report``, which print what happened in the cluster."""
 
+import re
+from pathlib import Path
 from typing import cast
 
 import click
 import msgspec
 
+from vizd.cli.commands.incident_files import file_text
 from vizd.cli.incident_text import FollowedIncidents, detail_lines, join_sentences, title_line
 from vizd.cli.options import CommonOptions, with_common_options
-from vizd.cli.output import Output, run_to_end
+from vizd.cli.output import Output, exit_with_error, run_to_end
 from vizd.cli.spreadsheet import INCIDENT_COLUMNS, incident_row
 from vizd.cli.times import INSTANT, now_ms
 from vizd.client.api import Api
@@ -17,6 +20,8 @@ from vizd.client.messages import Connected, Disconnected, IncidentUpdate
 from vizd.client.subscription import Subscription
 
 __all__ = ["incidents", "report"]
+
+_ID = re.compile(r"\w[\w.-]{0,127}", re.ASCII)
 
 
 @click.command()
@@ -31,7 +36,8 @@ def incidents(
 ) -> None:
     """Show what happened in the cluster.
 
-    Open incidents are first, the most severe one before the others. Ended ones follow, the newest first.
+    Open incidents are first, the most severe one before the others. Ended ones follow, the newest first. With
+    --from, those in the daemon's archive are included.
     """
     if follow and (at_ms is not None or from_ms is not None or to_ms is not None):
         raise click.UsageError("--follow cannot be used with --at, --from or --to")
@@ -102,13 +108,43 @@ async def _ended_incidents(api: Api, ids: set[str]) -> list[Incident]:
 
 
 @click.command()
-@click.argument("source", metavar="ID")
+@click.argument("source", metavar="ID|FILE")
+@click.option("--incident", "incident_id", metavar="ID", help="only this incident of FILE")
 @with_common_options
-def report(options: CommonOptions, source: str) -> None:
-    """Print the report of an incident, in Markdown."""
+def report(options: CommonOptions, source: str, incident_id: str | None) -> None:
+    """Print the report of an incident in Markdown, or those of all incidents in FILE; - is standard input."""
+    output = Output(options.is_json)
+    is_file = bool(incident_id) or not _ID.fullmatch(source) or source.endswith(".vizd") or Path(source).exists()
+    reports = _reports_of_file(output, source, incident_id) if is_file else []
 
-    async def print_report() -> None:
-        async with options.api() as api:
-            Output(options.is_json).print_report(await api.incident_report(source))
+    async def print_reports() -> None:
+        if not is_file:
+            async with options.api() as api:
+                reports.append(await api.incident_report(source))
+        for index, each in enumerate(reports):
+            output.print_report(f"\n{each}" if index and not options.is_json else each)
 
-    run_to_end(print_report())
+    run_to_end(print_reports())
+
+
+def _reports_of_file(output: Output, name: str, incident_id: str | None) -> list[str]:
+    """Return the reports of the incidents in a file, the oldest first."""
+    # Imported here because they load the code of the daemon, which is slow.
+    from vizd.daemon.loaded_file import load_path
+    from vizd.incidents.report import report as report_of
+
+    try:
+        loaded = load_path(name)
+    except (OSError, ValueError) as why:
+        exit_with_error(f"{file_text(name)} cannot be read: {getattr(why, 'strerror', None) or why}")
+    for each in loaded.info.damage:
+        output.print_message(f"{file_text(name)} is damaged: {each}")
+    if not loaded.info.exact:
+        output.print_message(f"{file_text(name)} has no verdicts of its daemon, so they were inferred from its events")
+    found = loaded.folds.incidents
+    ids = [each.id for each in sorted(found.between(None, None), key=lambda each: each.from_ms)]
+    reports = [report_of(each) for each in map(found.get, [incident_id] if incident_id else ids) if each]
+    if not reports:
+        others = f" {incident_id!r}; it has {', '.join(ids[:5])}" if ids else ""
+        exit_with_error(f"{file_text(name)} has no incident{others}")
+    return reports

@@ -3,16 +3,20 @@
 The file is written page by page, as fast as the client reads, so memory does not grow with the time span.
 """
 
-from urllib.parse import unquote_to_bytes
+from collections.abc import Callable, Coroutine
+from functools import partial
+from typing import Any
 
 from twisted.web.server import NOT_DONE_YET, Request
 
-from vizd.messages.fields import Format
-from vizd.schema.messages import FORMATS
+from vizd.archive.catalog import BEGIN, END, Entry
+from vizd.archive.service import Archive
 from vizd.schema.openapi import Operation, Parameter
-from vizd.schema.schema import STRING
+from vizd.schema.schema import STRING, string_enum
 from vizd.web.admission import Refused
+from vizd.web.endpoints.archive import part_of, unreadable
 from vizd.web.endpoints.history import take_slot
+from vizd.web.endpoints.incidents import ID, find_incident
 from vizd.web.file_export import NoWindows, write_file
 from vizd.web.query import FROM, TO
 from vizd.web.responses import PacedEndpoint, PacedResponse
@@ -24,6 +28,16 @@ MARGIN_MS = 60_000
 """The time before and after the incident that the file contains, too. Its measurements are compared with the minute
 before it."""
 _CONTENT = {"application/octet-stream": {"schema": STRING}}
+_PIECE_BYTES = 256 * 1024
+
+
+def _parse_part(text: str | None) -> str | None:
+    if text not in (None, BEGIN, END):
+        raise ValueError(f"part: {str(text)[:40]!r} is wrong: use {BEGIN} or {END}")
+    return text
+
+
+_PART = Parameter("part", string_enum((BEGIN, END)), "this file, if the incident is in the archive", _parse_part)
 
 
 class ExportEndpoint(PacedEndpoint):
@@ -42,13 +56,14 @@ class ExportEndpoint(PacedEndpoint):
 
     def get(self, request: Request) -> int:
         from_ms, to_ms = self.query(request).range_ms()
-        return self._answer(request, "export", from_ms, to_ms, "the daemon has no events of this time span")
+        if_empty = "the daemon has no events of this time span"
+        return self._send(request, "export", lambda: self._write_file(request, from_ms, to_ms, if_empty))
 
-    def _answer(self, request: Request, name: str, from_ms: int | None, to_ms: int | None, if_empty: str) -> int:
+    def _send(self, request: Request, name: str, write: Callable[[], Coroutine[Any, Any, None]]) -> int:
         request.setHeader(b"Content-Disposition", b'attachment; filename="%s.vizd"' % name.encode())
         if self.start_response(request, b"application/octet-stream"):
             take_slot(self.parts.read_slots)
-            running = self.run_response(request, self._write_file(request, from_ms, to_ms, if_empty))
+            running = self.run_response(request, write())
             running.addBoth(lambda _: self.parts.read_slots.release_slot())
         return NOT_DONE_YET
 
@@ -78,18 +93,34 @@ class IncidentFileEndpoint(ExportEndpoint):
         "/api/incidents/{id}/file",
         "incidentFile",
         "The time around an incident, as a file that `vizctl open` and `vizctl replay` can read",
-        (Parameter("id", FORMATS[Format.INCIDENT_ID], "the `id` of an incident", str),),
+        (ID, _PART),
         content=_CONTENT,
         refusals=("404", "410", "503"),
     )
 
     def get(self, request: Request) -> int:
-        name = unquote_to_bytes(request.path.split(b"/")[-2]).decode("utf-8", "replace")
-        incident = self.parts.incidents.get(name)
-        if incident is None:
-            text = f"there is no incident {name[:128]!r} in the log: use an id from /api/incidents"
-            raise Refused(404, "not_found", text)
+        incident, entry = find_incident(self.parts, request)
+        wanted, archive = self.query(request)[_PART], self.parts.archive
+        name, is_trimmed = incident.id, (self.parts.log.oldest_start_ms or 0) > incident.from_ms
+        if archive and entry and (wanted or incident.archived or (is_trimmed and entry.is_final and entry.parts)):
+            part = part_of(entry, wanted)
+            return self._send(request, name, lambda: self._copy_file(request, archive, entry, part))
         from_ms = max(0, incident.from_ms - MARGIN_MS)
         to_ms = None if incident.to_ms is None else incident.to_ms + MARGIN_MS
         if_empty = f"the log no longer contains the events of the incident {name}"
-        return self._answer(request, name, from_ms, to_ms, if_empty)
+        return self._send(request, name, lambda: self._write_file(request, from_ms, to_ms, if_empty))
+
+    async def _copy_file(self, request: Request, archive: Archive, entry: Entry, part: str) -> None:
+        paced = PacedResponse(request, self.parts.read_scheduler)
+        try:
+            file = await archive.on_disk(lambda: archive.directory.part_path(entry.name, part).open("rb"))
+        except OSError as why:
+            paced.finish(self._send_refusal(request, unreadable(archive, entry, part, why)))
+            return
+        try:
+            while piece := await archive.on_disk(partial(file.read, _PIECE_BYTES)):
+                paced.write(piece)
+                await paced.wait_until_ready()
+        finally:
+            archive.on_disk(file.close)
+        paced.finish()

@@ -1,10 +1,14 @@
 """``GET /api/insight``, ``/api/incidents``, its reports, ``/api/reachability`` and ``/api/copies``."""
 
 from collections.abc import Iterator
+from functools import partial
+from itertools import chain
+from typing import Any
 from urllib.parse import unquote_to_bytes
 
 from twisted.web.server import Request
 
+from vizd.archive.catalog import Entry
 from vizd.eventlog.interfaces import ILog
 from vizd.incidents.incident import Incident, Summary
 from vizd.incidents.report import report
@@ -12,16 +16,47 @@ from vizd.messages import incidents as declared
 from vizd.messages.fields import Format
 from vizd.schema.messages import FORMATS, schema_of, summary_of
 from vizd.schema.openapi import Operation, Parameter
-from vizd.schema.schema import STRING, TRUNCATED, array, integer, object_with, ref, with_description
+from vizd.schema.schema import MS, STRING, TRUNCATED, array, integer, object_with, ref, string_enum, with_description
 from vizd.stream.encoding import JSON
+from vizd.stream.position import position_to_text
 from vizd.web.admission import Refused
+from vizd.web.endpoints.archive import page_path
+from vizd.web.parts import DaemonParts
 from vizd.web.query import AT, FROM, Query, flag, instant
 from vizd.web.responses import ApiEndpoint, SlicedEndpoint, json_items
-from vizd.web.site import send_body
+from vizd.web.site import send_body, send_json
 
-__all__ = ["CopiesEndpoint", "IncidentsEndpoint", "ReachabilityEndpoint", "InsightEndpoint", "ReportEndpoint"]
+__all__ = [
+    "CopiesEndpoint",
+    "IncidentsEndpoint",
+    "ReachabilityEndpoint",
+    "InsightEndpoint",
+    "ReportEndpoint",
+    "IncidentEndpoint",
+    "ID",
+    "find_incident",
+]
 
 _OPEN = flag("open", "true: only open incidents")
+ID = Parameter("id", FORMATS[Format.INCIDENT_ID], "the `id` of an incident", str)
+
+
+def find_incident(parts: DaemonParts, request: Request) -> tuple[Incident, Entry | None]:
+    """Return the incident in the path of a request, from the log or else from the archive; and its entry there.
+
+    :raises Refused: 404: there is none.
+    """
+    name = unquote_to_bytes(request.path.lstrip(b"/").split(b"/")[2]).decode("utf-8", "replace")
+    live, entry = (parts.incidents.get(name), None) if parts.archive is None else parts.archive.catalog.find(name)
+    if incident := live or (entry and entry.archived_incident()):
+        return incident, entry
+    where = "the log" if parts.archive is None else "the log or in the archive"
+    raise Refused(404, "not_found", f"there is no incident {name[:128]!r} in {where}: use an id from /api/incidents")
+
+
+def _fields(incident: Incident, entry: Entry) -> dict[str, Any]:
+    """Return the fields of an archived incident. Its positions belong to the log in which it happened."""
+    return incident.fields(partial(position_to_text, entry.epoch))
 
 
 class IncidentsEndpoint(SlicedEndpoint):
@@ -51,12 +86,50 @@ class IncidentsEndpoint(SlicedEndpoint):
                 for each in self.parts.incidents.at(at_ms)
                 if (each.open or not only_open) and each.overlaps(from_ms, to_ms)
             ]
-        return self._answer_slices(self.parts.incidents.summary(at_ms), found)
+        fields: Iterator[dict[str, Any]] = (each.fields(self.parts.position_text) for each in found)
+        if self.parts.archive is not None and from_ms is not None and at_ms is None and not only_open:
+            fields = chain(fields, (_fields(*each) for each in self.parts.archive.catalog.between(from_ms, to_ms)))
+        return self._answer_slices(self.parts.incidents.summary(at_ms), fields)
 
-    def _answer_slices(self, summary: Summary, incidents: list[Incident]) -> Iterator[bytes]:
+    def _answer_slices(self, summary: Summary, incidents: Iterator[dict[str, Any]]) -> Iterator[bytes]:
         yield b'{"summary":' + JSON.message(summary.fields()) + b',"incidents":['
-        yield from json_items(each.fields(self.parts.position_text) for each in incidents)
+        yield from json_items(incidents)
         yield b"]}"
+
+
+class IncidentEndpoint(ApiEndpoint):
+    """See ``docs/reference/http.md``, "One incident"."""
+
+    log_source = "incidents"
+    operation = Operation(
+        "/api/incidents/{id}",
+        "incident",
+        "One incident, and the parts of it that the archive has",
+        (ID,),
+        {
+            "OneIncident": object_with({"incident": ref("Incident"), "parts": array(ref("ArchivedPart"))}),
+            "ArchivedPart": object_with(
+                {
+                    "part": string_enum(("begin", "end")),
+                    "from_ms": MS,
+                    "to_ms": MS,
+                    "page": with_description(STRING, "the address of its page, relative to the live page"),
+                }
+            ),
+        },
+        refusals=("404",),
+    )
+
+    def get(self, request: Request) -> bytes:
+        incident, entry = find_incident(self.parts, request)
+        if entry is None:
+            return send_json(request, 200, {"incident": incident.fields(self.parts.position_text), "parts": []})
+        parts = [
+            {"part": part, "from_ms": span.from_ms, "to_ms": span.to_ms, "page": page_path(entry, part)}
+            for part, span in sorted(entry.parts.items())
+        ]
+        fields = _fields(incident, entry) if incident.archived else incident.fields(self.parts.position_text)
+        return send_json(request, 200, {"incident": fields, "parts": parts})
 
 
 class ReportEndpoint(ApiEndpoint):
@@ -67,16 +140,13 @@ class ReportEndpoint(ApiEndpoint):
         "/api/incidents/{id}/report",
         "incidentReport",
         "The report of an incident, in Markdown",
-        (Parameter("id", FORMATS[Format.INCIDENT_ID], "the `id` of an incident", str),),
+        (ID,),
         content={"text/markdown": {"schema": STRING}},
         refusals=("404",),
     )
 
     def get(self, request: Request) -> bytes:
-        name = unquote_to_bytes(request.path.split(b"/")[-2]).decode("utf-8", "replace")
-        incident = self.parts.incidents.get(name)
-        if incident is None:
-            raise Refused(404, "not_found", f"there is no incident {name[:128]!r}: use an id from /api/incidents")
+        incident, _ = find_incident(self.parts, request)
         return send_body(request, b"text/markdown; charset=utf-8", report(incident).encode())
 
 

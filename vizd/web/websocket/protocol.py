@@ -46,7 +46,7 @@ from vizd.web.site import header, headers, list_header
 from vizd.web.tcp_progress import acknowledged_bytes, socket_of
 from vizd.web.websocket.dashboard import ConnectionOptions, DaemonServices, Dashboard
 
-__all__ = ["EventsEndpoint", "frame_writer"]
+__all__ = ["EventsEndpoint", "frame_writer", "subprotocol_tokens"]
 
 _logger = Logger("vizd.websocket")
 
@@ -375,6 +375,12 @@ _FINDINGS = flag("findings", "also send findings")
 _INCIDENTS = flag("incidents", "also send incidents and the summary")
 
 
+def subprotocol_tokens(request: Request) -> list[str]:
+    """Return the tokens among the subprotocols of a request, each as the value of an ``Authorization`` header."""
+    protocols = [each.strip() for line in headers(request, "sec-websocket-protocol") for each in line.split(",")]
+    return [f"Bearer {each.removeprefix(TOKEN_PREFIX)}" for each in protocols if each.startswith(TOKEN_PREFIX)]
+
+
 class EventsEndpoint(ApiEndpoint):
     """Checks the whole request while an HTTP error can still be sent, then passes the connection to Autobahn."""
 
@@ -400,9 +406,7 @@ class EventsEndpoint(ApiEndpoint):
         )
 
     def authorization_values(self, request: Request) -> list[str]:
-        protocols = [each.strip() for line in headers(request, "sec-websocket-protocol") for each in line.split(",")]
-        brought = [f"Bearer {each.removeprefix(TOKEN_PREFIX)}" for each in protocols if each.startswith(TOKEN_PREFIX)]
-        return super().authorization_values(request) or brought
+        return super().authorization_values(request) or subprotocol_tokens(request)
 
     def get(self, request: Request) -> int:
         query = self.query(request)

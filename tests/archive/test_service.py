@@ -1,0 +1,181 @@
+"""Tests of ``vizd.archive.service`` and of the endpoints that read the archive, in simulated time."""
+
+import io
+import os
+from dataclasses import replace
+
+from twisted.logger import capturedLogs
+
+from tests.support.eventlog.disk import HeldWorker
+from tests.support.folds.logged_cluster import START_MS
+from tests.support.web.archive_case import ALL, DAY_MS, MINUTE_MS, ArchiveCase
+from vizd.archive.directory import Directory
+from vizd.incident_file.reader import IncidentReader
+
+
+class KeepingTests(ArchiveCase):
+    def test_an_incident_outlives_the_history_and_the_daemon(self) -> None:
+        path = self.outage(5)
+        report, [live] = self.report(path), self.served.json(ALL)["incidents"]
+        self.assertFalse(live["archived"])
+        for move_on in (lambda: self.pass_time(130), lambda: self.start(DAY_MS)):
+            move_on()
+            self.assertEqual(self.served.json(ALL)["incidents"], [live | {"archived": True}])
+            self.assertEqual(self.report(path), report)
+            self.assertEqual(self.file_of(path).get(f"{path}/report").body.decode(), report)
+        [part] = self.served.json(path)["parts"]
+        self.assertLess(part["from_ms"], self.died_ms - 14_000)
+        self.assertEqual(self.report("/" + part["page"].partition("/?")[0] + path), report)
+        for query in ("", "?to=9999999999999", "?from=0&open=true", f"?from=0&at={self.died_ms}", "?from=0&to=1"):
+            self.assertEqual(self.listed(f"/api/incidents{query}"), [], query)
+        self.assertEqual(self.archive.error_count, 0)
+
+    def test_with_a_long_history_a_minute_before_and_after_it_is_kept(self) -> None:
+        self.start(history_ms=60 * MINUTE_MS)
+        path = self.outage(20)
+        self.pass_time(30)
+        [part], incident = (self.served.json(path)[each] for each in ("parts", "incident"))
+        self.assertEqual(part["from_ms"], incident["from_ms"] - MINUTE_MS)
+        self.assertGreaterEqual(part["to_ms"], incident["to_ms"] + MINUTE_MS)
+
+    def test_of_a_long_incident_the_begin_and_the_end_are_kept_and_the_middle_has_no_data(self) -> None:
+        path = self.outage(400)
+        report = self.report(path)
+        self.pass_time(130)
+        begin, end = self.served.json(path)["parts"]
+        self.assertLess(begin["from_ms"], self.died_ms - 14_000)
+        self.assertLess(end["from_ms"], self.died_ms + 390_000)
+        self.assertEqual(self.file_of(path).get(f"{path}/report").body.decode(), report)
+        self.assertTrue(self.file_of(path, "?part=begin").json(path)["incident"]["open"])
+        middle_ms = self.died_ms + 200_000
+        for part in (begin, end):
+            prefix = "/" + part["page"].partition("/?")[0]
+            self.assertEqual(
+                self.served.json(f"{prefix}/api/history?from={middle_ms}&to={middle_ms + 9_000}")["batches"], []
+            )
+        self.assertEqual(self.served.json(f"{prefix}/api/incidents?at={middle_ms}")["incidents"], [])
+        self.assertEqual(self.served.get(f"{prefix}/api/state?at={middle_ms}").status, 410)
+
+    def test_an_incident_that_is_open_during_a_crash_is_kept_without_an_invented_end(self) -> None:
+        path = self.outage(None)
+        self.start(DAY_MS)
+        incident = self.served.json(path)["incident"]
+        self.assertEqual((incident["open"], incident["archived"]), (False, True))
+        self.assertIn("Its end is not known", incident["rest"])
+        self.assertIn("- Ended: not known; it was still open at", self.report(path))
+        self.assertEqual(self.file_of(path).json(path)["incident"]["title"], "Node 2 died.")
+
+    def test_a_daemon_that_stops_saves_the_present_of_a_long_incident(self) -> None:
+        path = self.outage(None)
+        self.pass_time(200)
+        stopped = self.archive.stopService()
+        self.served.clock.advance(0)
+        self.successResultOf(stopped)
+        self.assertEqual(self.served.json(path)["parts"][1]["to_ms"], self.cluster.now_ms)
+
+    def test_incidents_of_two_logs_with_one_id_are_both_kept(self) -> None:
+        path = self.outage(5)
+        first = self.report(path)
+        self.start(DAY_MS)
+        self.assertEqual(self.outage(9), path)
+        second = self.report(path)
+        for move_on in (lambda: None, lambda: self.start(2 * DAY_MS)):
+            move_on()
+            ids = [each["id"] for each in self.served.json(ALL)["incidents"]]
+            self.assertEqual([self.report(f"/api/incidents/{each}") for each in ids], [second, first])
+
+    def test_the_id_of_a_merged_incident_leads_to_the_other_one(self) -> None:
+        path = self.outage(None)
+        whole = self.cluster.folds.incidents.get(path.rpartition("/")[2])
+        self.archive._follow(replace(whole, id="merged.1", open=False, to_ms=whole.from_ms, part_of=whole.id))
+        self.pass_time(2)
+        self.start(DAY_MS)
+        self.assertIn(f"Merged into `{whole.id}`", self.report("/api/incidents/merged.1"))
+        self.assertEqual(self.served.get("/api/incidents/merged.1/file").status, 410)
+        self.assertEqual(len(self.listed()), 1)
+
+    def test_old_incidents_are_deleted_and_other_files_are_not(self) -> None:
+        self.outage(5)
+        (self.path / "notes.vizd").write_text("mine")
+        self.start(29 * DAY_MS)
+        self.assertEqual(self.listed(), [("Node 2 died.", True)])
+        self.start(31 * DAY_MS)
+        self.assertEqual((self.listed(), [each.name for each in self.path.iterdir()]), ([], ["notes.vizd"]))
+
+    def test_beyond_the_size_the_oldest_incident_is_deleted(self) -> None:
+        old = self.outage(5)
+        self.archive._retention = replace(self.archive._retention, max_bytes=self.archive.catalog.size_bytes * 5 // 2)
+        newer = [self.outage(5) for _ in range(2)]
+        self.start(DAY_MS)
+        self.assertEqual([self.served.get(f"{each}/file").status for each in (old, *newer)], [404, 200, 200])
+
+    def test_opened_files_are_closed_when_they_are_not_used(self) -> None:
+        name = self.outage(5).rpartition("/")[2]
+        self.served.json(f"/archive/{name}/api/cluster")
+        self.assertEqual(len(self.files._opened), 1)
+        self.served.clock.pump([120, 120])
+        self.assertEqual(len(self.files._opened), 0)
+
+    def test_wrong_names_are_refused(self) -> None:
+        path = self.outage(5)
+        targets = ("/archive/x/api/stats", "/archive/../api/stats", "/archive//api", "/api/incidents/%2e%2e%2fx/file")
+        self.assertEqual({self.served.get(each).status for each in targets}, {404})
+        self.assertEqual([self.served.get(f"{path}/file?part={each}").status for each in ("end", "..")], [410, 400])
+
+
+class FailureTests(ArchiveCase):
+    def test_a_crash_at_any_step_of_saving_leaves_a_readable_archive(self) -> None:
+        path, worker = self.outage(5), HeldWorker()
+        report = self.report(path)
+        self.start(DAY_MS, worker=worker)
+        self.pass_time(3)
+        self.cluster.kill(2)
+        steps = 0
+        for _ in range(20):
+            self.pass_time(1)
+            while worker.jobs:  # What the disk has between two jobs is what a crash leaves.
+                worker.jobs.pop(0)()
+                self.served.clock.advance(0)
+                entries, _, problems = Directory(self.path).read()
+                self.assertEqual(problems, [])
+                for each in (self.archive.directory.part_path(n, part) for n, e in entries.items() for part in e.parts):
+                    reader = IncidentReader(io.BytesIO(each.read_bytes()))
+                    self.assertEqual((bool(list(reader.items())), reader.damage), (True, []))
+                steps += 1
+        self.assertGreater(steps, 10)
+        (self.path / ".saving").write_bytes(b"half")
+        self.start(2 * DAY_MS)
+        self.assertEqual((self.report(path), len(self.listed())), (report, 2))
+        self.assertFalse((self.path / ".saving").exists())
+
+    def test_a_full_disk_is_reported_and_the_events_are_saved_when_it_has_space_again(self) -> None:
+        self.archive.directory._min_free_bytes = 1 << 62
+        with capturedLogs() as lines:
+            path = self.outage(None)
+        self.assertRegex(
+            self.archive.last_error, "can't be saved in .*: the last .* MiB of the disk are left to the log"
+        )
+        self.assertIn(self.archive.last_error, [each.get("text") for each in lines])
+        self.assertEqual([each.name.split(".")[-3:] for each in self.path.iterdir()], [["entry", "json", "gz"]])
+        self.archive.directory._min_free_bytes = 0
+        self.pass_time(25)
+        self.assertLess(self.served.json(path)["parts"][0]["from_ms"], self.died_ms)
+
+    def test_a_damaged_file_is_reported_and_costs_nothing_else(self) -> None:
+        paths = [self.outage(5) for _ in range(4)]
+        entries, files = sorted(self.path.glob("*.gz")), sorted(self.path.glob("*.vizd"))
+        entries[0].write_bytes(entries[0].read_bytes()[:-3])
+        files[1].write_bytes(b"nonsense")
+        files[2].write_bytes(files[2].read_bytes()[:-100])
+        self.start(DAY_MS)
+        self.assertIn(f"{entries[0].name} can't be read", self.archive.last_error)
+        self.assertEqual([self.served.get(f"{each}/report").status for each in paths], [404, 200, 200, 200])
+        pages = [f"/archive/{each.rpartition('/')[2]}/api/cluster" for each in paths]
+        self.assertEqual([self.served.get(each).status for each in pages], [404, 410, 200, 200])
+        self.assertEqual(self.archive.error_count, 3)
+        files[3].unlink()
+        self.assertEqual(self.served.get(f"{paths[3]}/file").status, 410)
+        for each in self.path.iterdir():  # Without an entry, the time of the files counts.
+            os.utime(each, (START_MS // 1_000,) * 2)
+        self.start(40 * DAY_MS)
+        self.assertEqual(list(self.path.iterdir()), [])

@@ -1,0 +1,68 @@
+"""A daemon with an archive, in memory and in simulated time."""
+
+from dataclasses import replace
+from pathlib import Path
+from typing import Any
+
+from twisted.trial.unittest import SynchronousTestCase
+
+from tests.support.eventlog.disk import InlineWorker
+from tests.support.events.decoded import fsyncs
+from tests.support.folds.logged_cluster import START_MS, LoggedCluster
+from tests.support.web.served_log import Served, serve_file, serve_log
+from vizd.config.options import Config
+from vizd.daemon.archive import create_archive
+from vizd.eventlog.window import WindowDraft
+from vizd.web.routes import create_root
+
+MINUTE_MS, DAY_MS = 60_000, 86_400_000
+ALL = "/api/incidents?from=0"
+
+
+class ArchiveCase(SynchronousTestCase):
+    """A daemon with a log of one minute in memory, and two nodes."""
+
+    def setUp(self) -> None:
+        self.path = Path(self.mktemp())
+        self.start()
+
+    def start(self, later_ms: int = 0, history_ms: int = MINUTE_MS, worker: Any = None) -> None:
+        """Start a daemon with a new log. The previous one does nothing any more, as if it was killed."""
+        self.cluster = LoggedCluster(history_ms)
+        self.cluster.log.append(WindowDraft(START_MS + later_ms, 1_000, [], [], []))
+        options = {"incident-dir": str(self.path), "buffer-minutes": history_ms // MINUTE_MS}
+        served = serve_log(self.cluster.log, self.cluster.folds)
+        files = create_archive(Config.read(options, {}), served.parts, served.clock, lambda: worker or InlineWorker())
+        self.archive, parts = files.archive, replace(served.parts, archive=files.archive)
+        self.served, self.files = Served(parts, create_root(parts, files), served.clock), files
+        self.archive.startService()
+        files.startService()
+        self.cluster.connect(1, 2)
+        self.pass_time(70)
+
+    def pass_time(self, seconds: int) -> None:
+        for _ in range(seconds):
+            self.cluster.happen(fsyncs(1), length_ms=1_000)
+            self.served.clock.advance(0)
+
+    def outage(self, seconds: int | None) -> str:
+        """Let node 2 be dead, by default until further notice. Return the path of the incident."""
+        self.died_ms = self.cluster.now_ms
+        self.cluster.kill(2)
+        self.pass_time(seconds or 20)
+        [incident] = self.served.json("/api/incidents?open=true")["incidents"]
+        if seconds:
+            self.cluster.restart(2)
+            self.pass_time(40)
+        return f"/api/incidents/{incident['id']}"
+
+    def listed(self, target: str = ALL) -> list[tuple[str, bool]]:
+        return [(each["title"], each["archived"]) for each in self.served.json(target)["incidents"]]
+
+    def report(self, path: str) -> str:
+        answer = self.served.get(f"{path}/report")
+        self.assertEqual(answer.status, 200, answer.body)
+        return answer.body.decode()
+
+    def file_of(self, path: str, query: str = "") -> Served:
+        return serve_file(self.served.get(f"{path}/file{query}").body)

@@ -1,0 +1,1 @@
+"""Keeps each incident with its events, for longer than the log does."""

@@ -1,0 +1,129 @@
+"""The files of the archive. All methods block, and raise ``OSError``.
+
+    NAME.entry.json.gz   the ``Entry``; gzip has a checksum
+    NAME.begin.vizd      the incident file of the begin, or of a whole short incident
+    NAME.end.vizd        that of the end
+
+A file is written under a temporary name, and renamed when it is on disk. Files with other names are left alone.
+"""
+
+import errno
+import gzip
+import os
+import re
+import shutil
+import zlib
+from contextlib import suppress
+from pathlib import Path
+from typing import BinaryIO
+
+import msgspec
+
+from vizd.archive.catalog import BEGIN, END, NAME, Entry
+
+__all__ = ["Directory"]
+
+_ENTRY = "entry.json.gz"
+_SUFFIXES = (_ENTRY, f"{BEGIN}.vizd", f"{END}.vizd")
+_FILE = re.compile(rf"({NAME})\.(?:{'|'.join(map(re.escape, _SUFFIXES))})")
+_TEMPORARY = ".saving"
+"""One is enough: only one file is written at a time."""
+_MAX_ENTRY_BYTES = 4 << 20
+"""Far more than an incident with the longest lists."""
+
+
+class Directory:
+    """One directory, which only one daemon uses."""
+
+    def __init__(self, path: Path, min_free_bytes: int = 0) -> None:
+        """:param min_free_bytes: events are written only while the filesystem has more free space."""
+        self.path = path
+        self._min_free_bytes = min_free_bytes
+        self._writing: BinaryIO | None = None
+
+    def create(self) -> None:
+        """Create the directory if necessary, and check that files can be written to it."""
+        self._begin()
+        self.discard()
+
+    def read(self) -> tuple[dict[str, Entry], dict[str, tuple[int, int]], list[str]]:
+        """Return ``entries`` and ``usage`` of a ``Catalog``, and a sentence about each entry that can't be read."""
+        entries, usage, problems = {}, {}, []
+        for name in sorted({found[1] for each in self.path.iterdir() if (found := _FILE.fullmatch(each.name))}):
+            path = self.path / f"{name}.{_ENTRY}"
+            try:
+                with gzip.open(path) as file:
+                    entry = msgspec.json.decode(file.read(_MAX_ENTRY_BYTES), type=Entry)
+            except (OSError, EOFError, zlib.error, ValueError, msgspec.DecodeError) as why:
+                problems.append(f"{path} can't be read, so this incident is not listed: {why}")
+                usage[name] = (
+                    max((int(each.st_mtime * 1_000) for each in self._stats(name)), default=0),
+                    self.size(name),
+                )
+            else:
+                entries[name], usage[name] = (
+                    msgspec.structs.replace(entry, name=name),
+                    (entry.saved_ms, self.size(name)),
+                )
+        return entries, usage, problems
+
+    def size(self, name: str) -> int:
+        """Return the size of the files of an entry, in bytes."""
+        return sum(each.st_size for each in self._stats(name))
+
+    def _stats(self, name: str) -> list[os.stat_result]:
+        found = []
+        for suffix in _SUFFIXES:
+            with suppress(OSError):
+                found.append((self.path / f"{name}.{suffix}").stat())
+        return found
+
+    def part_path(self, name: str, part: str) -> Path:
+        """Return the path of an incident file."""
+        return self.path / f"{name}.{part}.vizd"
+
+    def write_entry(self, entry: Entry) -> None:
+        """Write an entry, and delete the files of parts that it does not have."""
+        try:
+            self._begin().write(gzip.compress(msgspec.json.encode(entry)))
+            self.commit(self.path / f"{entry.name}.{_ENTRY}")
+        finally:
+            self.discard()
+        for part in {BEGIN, END} - entry.parts.keys():
+            self.part_path(entry.name, part).unlink(missing_ok=True)
+
+    def delete(self, name: str) -> None:
+        """Delete the files of an entry."""
+        for suffix in reversed(_SUFFIXES):
+            (self.path / f"{name}.{suffix}").unlink(missing_ok=True)
+
+    # Writing a file: ``append``, then ``commit``, and ``discard`` in any case.
+
+    def _begin(self) -> BinaryIO:
+        self.path.mkdir(0o700, parents=True, exist_ok=True)
+        self.discard()
+        self._writing = os.fdopen(os.open(self.path / _TEMPORARY, os.O_WRONLY | os.O_CREAT | os.O_EXCL, 0o600), "wb")
+        return self._writing
+
+    def append(self, data: bytes) -> None:
+        """Append to the new file."""
+        file = self._writing or self._begin()
+        if self._min_free_bytes and shutil.disk_usage(self.path).free - len(data) < self._min_free_bytes:
+            raise OSError(errno.ENOSPC, f"the last {self._min_free_bytes >> 20} MiB of the disk are left to the log")
+        file.write(data)
+
+    def commit(self, path: Path) -> None:
+        """Give the new file its name, when it is on disk."""
+        file = self._writing or self._begin()
+        file.flush()
+        os.fsync(file.fileno())
+        (self.path / _TEMPORARY).replace(path)
+
+    def discard(self) -> None:
+        """Close the new file, and delete it unless it was committed."""
+        file, self._writing = self._writing, None
+        with suppress(OSError):
+            if file is not None:
+                file.close()
+        with suppress(OSError):
+            (self.path / _TEMPORARY).unlink()

@@ -1,0 +1,63 @@
+"""Connects the archive to a daemon: the files are written and served by the code of the HTTP API."""
+
+from collections.abc import Awaitable, Callable
+from functools import partial
+from io import BytesIO
+from typing import Any, BinaryIO
+
+from vizd.archive.directory import Directory
+from vizd.archive.service import Archive, Retention
+from vizd.config.options import Config
+from vizd.eventlog.disk.worker_thread import IWorkerThread, WorkerThread
+from vizd.web.endpoints.archive import OpenedFiles
+from vizd.web.file_export import write_file
+from vizd.web.parts import DaemonParts
+
+__all__ = ["create_archive"]
+
+_DAY_MS = 86_400_000
+
+
+def create_archive(
+    config: Config, parts: DaemonParts, reactor: Any, start_thread: Callable[[], IWorkerThread] | None = None
+) -> OpenedFiles | None:
+    """Return the service that serves the archive, which has the service that saves; ``None`` if there is no archive.
+
+    :raises OSError: ``--incident-dir`` can't be used. The default directory never keeps the daemon from starting.
+    """
+    path = config.incident_dir or (config.data_dir and config.data_dir / "incidents")
+    if path is None or not config.keep_incidents_days:
+        return None
+    directory = Directory(path, _space_of_log() if config.data_dir and path.is_relative_to(config.data_dir) else 0)
+    if config.incident_dir is not None:
+        directory.create()
+    next_slice = parts.read_scheduler.schedule_read
+
+    async def write(file: BytesIO, from_ms: int, to_ms: int | None, flush: Callable[[], Awaitable[None]]) -> None:
+        async def wait() -> None:
+            await flush()
+            await next_slice()
+
+        await write_file(parts, file, from_ms, to_ms, wait, config.public_url or "")
+
+    async def open_archived(file: BinaryIO) -> Any:
+        from vizd.daemon.opened_file import open_file  # Most daemons never need it.
+
+        return await open_file(file, parts.admission, reactor, next_slice)
+
+    retention = Retention(
+        config.keep_incidents_days * _DAY_MS,
+        config.keep_incidents_mb << 20,
+        config.buffer_minutes * 60_000,
+        config.incident_end_s * 1_000,
+    )
+    start_thread = start_thread or partial(WorkerThread, "archive", reactor)
+    archive = Archive(directory, retention, parts.log, parts.incidents, write, reactor, start_thread)
+    return OpenedFiles(archive, open_archived, reactor)
+
+
+def _space_of_log() -> int:
+    """Return the free space that the archive leaves on the disk of the log. With half of it, the log deletes events."""
+    from vizd.eventlog.disk.store import MIN_FREE_BYTES
+
+    return 2 * MIN_FREE_BYTES
