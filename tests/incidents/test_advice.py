@@ -56,6 +56,22 @@ class NodeTests(ScriptedTests):
         cluster.wait(5)
         self.assertEqual(texts(cluster)[0], "Start node 2 first. This is enough for all 2 shards to take writes again.")
 
+    def test_no_writes_are_promised_for_shards_that_have_never_had_a_leader(self) -> None:
+        cluster = ScriptedCluster(leaders=[])
+        cluster.kill(2, 3)
+        cluster.wait(5)
+        self.assertEqual(
+            texts(cluster)[0],
+            "Start node 2 or node 3. One of them is enough for all 12 shards to have a majority again.",
+        )
+
+    def test_no_replicas_are_missing_while_a_shard_only_waits_for_its_election(self) -> None:
+        cluster = self.cluster
+        cluster.kill(2, 3)
+        cluster.wait(5)
+        cluster.start(2, 3)
+        self.assertEqual([each for each in texts(cluster) if each.startswith(("Start", "Bring back"))], [])
+
     def test_only_the_node_that_has_ended_is_started(self) -> None:
         cluster = self.cluster
         cluster.kill(2)
@@ -83,7 +99,7 @@ class NodeTests(ScriptedTests):
 class RuleTests(SynchronousTestCase):
     def advice(self, rule: str, count: int) -> tuple[Advice, ...]:
         problems = [Problem(rule, "", 2 + each, 7 + each, 1_765_000_000_000, START) for each in range(count)]
-        return present_advice(ScriptedCluster().folds.insight.cluster, problems, [], (), Outage(0, set()))
+        return present_advice(ScriptedCluster(shards=0).folds.insight.cluster, problems, [], (), Outage(0, set()))
 
     def test_each_rule_gives_sentences_and_commands_that_vizctl_accepts(self) -> None:
         for rule in RULES:

@@ -27,35 +27,37 @@ _RULES_BY_KIND = {
     SILENT: "node-silent",
 }  # fmt: skip
 """The rule whose advice fits a node that may be running, by the kind of its absence."""
+_REASONS = {"shard-without-majority": "no-majority", "shard-without-leader": "no-leader"}
 
 
 class Outage(NamedTuple):
     """The shards of an incident that have lost their majority.
 
     :ivar sufficient: the nodes whose processes have ended, and of which any one gives all these shards a majority.
+    :ivar were_led: each is known to have had a leader. Otherwise a majority may not be all that it lacks.
     """
 
     shards: int
     sufficient: set[int]
+    were_led: bool = True
 
 
 def present_advice(
     cluster: Cluster, lasting: Sequence[Problem], absences: Sequence[Absence], sides: Sides, outage: Outage
 ) -> tuple[Advice, ...]:
     """Return the advice while problems last: first what to do, then where to look for the cause."""
-    labels, statuses = cluster.members.labels, cluster.statuses.shards
+    labels = cluster.members.labels
     absences = [each for each in absences if each.kind != LEFT or outage.shards]
     actions, checks = list(_node_actions(cluster, absences, sides, outage)), list(_node_checks(cluster, absences))
     by_rule: dict[str, list[Problem]] = {}
     for each in lasting:
-        status = statuses.get(each.shard) if each.shard is not None else None
-        is_stuck = each.rule == "shard-without-leader" and status is not None and status.writes_reason == "no-leader"
+        is_stuck = each.rule == "shard-without-leader" and _is_current(cluster, each)
         if not actions or is_stuck or each.rule not in (*ABSENCE_RULES, *WRITES_RULES):
             by_rule.setdefault(each.rule, []).append(each)
     urgent: list[Advice] = []
     for name in sorted(by_rule, key=CAUSES.index)[:MAX_ADVICE]:
         rule = RULES_BY_NAME[name]
-        if problems := [each for each in by_rule[name] if not each.has_ceased]:
+        if problems := [each for each in by_rule[name] if _is_current(cluster, each)]:
             (urgent if rule.may_lose_data else actions).append(Advice(_text(rule.advice.action, problems, labels)))
         checks.append(_check(name, by_rule[name], labels))
     return tuple(dict.fromkeys((*urgent, *actions, *checks)))[:MAX_ADVICE]
@@ -72,6 +74,14 @@ def past_advice(labels: Labels, cause: str, problems: Sequence[Problem], absence
 
 
 # The advice of rules.
+
+
+def _is_current(cluster: Cluster, problem: Problem) -> bool:
+    """Return whether the condition of a problem holds now. That of a shard lasts until it is known to take writes."""
+    status = cluster.statuses.shards.get(problem.shard) if problem.shard is not None else None
+    if status is not None and problem.rule in _REASONS:
+        return status.writes_reason == _REASONS[problem.rule]
+    return not problem.has_ceased
 
 
 def _text(template: str, problems: Sequence[Problem], labels: Labels) -> str:
@@ -137,11 +147,12 @@ def _start_text(cluster: Cluster, nodes: set[int], outage: Outage) -> str:
         needs = inflected("[takes|take] no writes until a majority of [its|their] replicas is back", count)
         return f"Start {labels.text(nodes)}. {shards} {needs}."
     shards = f"all {shards}" if count == len(cluster.statuses.shards) > 1 else f"the {shards}"
+    goal = f"{shards} to {'take writes' if outage.were_led else 'have a majority'} again"
     if len(sufficient) == 1:
         first = " first" if len(nodes) > 1 else ""
-        return f"Start {labels.text(sufficient)}{first}. This is enough for {shards} to take writes again."
+        return f"Start {labels.text(sufficient)}{first}. This is enough for {goal}."
     choice = " or ".join(sorted((labels[node] for node in sufficient), key=lambda each: (len(each), each))[:MAX_LISTED])
-    return f"Start {choice}. One of them is enough for {shards} to take writes again."
+    return f"Start {choice}. One of them is enough for {goal}."
 
 
 def _logs_text(labels: Labels, absences: Sequence[Absence], *, is_network: bool) -> str:

@@ -84,7 +84,7 @@ class AffectedShards:
 
     def outage(self) -> Outage:
         """Return those without a majority. Only replicas that are up and store writes count for a new one."""
-        cluster, count, choices = self._cluster, 0, list[set[int]]()
+        cluster, stopped, choices = self._cluster, self._with_reason("no-majority"), list[set[int]]()
         for (reason, _), shards in self._alike.items():
             if reason == "no-majority":
                 evidence = cluster.shards.evidence
@@ -92,8 +92,8 @@ class AffectedShards:
                 stalled = set(quorum.stalled).union(*(evidence[each].stalled for each in shards))
                 working = set(filter(cluster.members.is_up, quorum.voters)) - stalled
                 choices.append({node for node in quorum.gone if quorum.is_majority(working | {node})})
-                count += len(shards)
-        return Outage(count, set.intersection(*choices) if choices else set())
+        were_led = all(cluster.statuses.shards[each].term is not None for each in stopped)
+        return Outage(len(stopped), set.intersection(*choices) if choices else set(), were_led)
 
     def _by_replicas(self) -> list[tuple[tuple[str, int, int], tuple[list[int], set[int]]]]:
         """Return the shards and the nodes that they miss, by the reason, the replicas that are left, and all."""
