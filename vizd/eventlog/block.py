@@ -122,6 +122,8 @@ _FACET_BYTES = 400
 _BITS = bytes.maketrans(b"01", bytes([0, 1]))
 _encode_marks = msgspec.msgpack.Encoder().encode
 _decode_marks = msgspec.msgpack.Decoder(list[list[PublisherMark]]).decode
+_split_marks = msgspec.msgpack.Decoder(list[msgspec.Raw]).decode
+_decode_window_marks = msgspec.msgpack.Decoder(list[PublisherMark]).decode
 
 
 class FacetTable(dict[Facet, int]):
@@ -304,6 +306,10 @@ class Block(BlockHead):
     def marks(self) -> list[list[PublisherMark]]:
         """Return the marks of each window."""
         return _decode_marks(decompress(self.packed_marks))
+
+    def marks_of(self, window: int) -> list[PublisherMark]:
+        """Return the marks of the window with this index. Those of the others are not decoded."""
+        return _decode_window_marks(_split_marks(decompress(self.packed_marks))[window])
 
     @classmethod
     def from_parts(cls, head: BlockHead, table: FacetTable, events: "PackedEvents", packed_marks: bytes) -> "Block":

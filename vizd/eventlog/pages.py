@@ -83,7 +83,7 @@ class SealedWindow(Window):
             case "shards":
                 self.shards = frozenset(facet.shard for facet in set(self.facets))
             case "marks":
-                self.marks = tuple(self._block.marks()[self._index])
+                self.marks = tuple(self._block.marks_of(self._index))
             case _:
                 raise AttributeError(name)
         return getattr(self, name)
