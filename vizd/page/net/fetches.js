@@ -197,7 +197,7 @@ export class Fetches {
     const { page } = this;
     const { time } = page;
     if (time.isLive || !time.isKnown) return;
-    const at = time.instant;
+    const at = time.asked;
     const answer = await this.#past.ask("api/incidents", { at });
     if (!answer || page.time.isLive) return;
     page.past = { at, ...answer, reachability: page.past?.reachability };
