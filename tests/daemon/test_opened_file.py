@@ -6,7 +6,6 @@ from functools import cache
 from typing import Any
 
 from hypothesis import strategies as st
-from msgspec.structs import replace
 from twisted.internet.task import Clock
 from twisted.trial.unittest import SynchronousTestCase
 from twisted.web.resource import Resource
@@ -22,6 +21,7 @@ from tests.support.web.served_log import Served, serve_file, serve_log, without_
 from vizd.daemon.loaded_file import load_path
 from vizd.daemon.opened_file import OpenedFile
 from vizd.eventlog.interfaces import ILog
+from vizd.events.watchers import WATCHER
 from vizd.incident_file.chunks import (
     Chunk,
     NotAnIncident,
@@ -78,9 +78,9 @@ class Night:
         self._pass_time(40, is_recorded=True)
 
     def _pass_time(self, seconds: int, is_recorded: bool = False) -> None:
-        for _ in range(seconds):
-            self.cluster.happen(fsyncs(150), length_ms=500)
-            self.cluster.happen(length_ms=500)
+        windows = 10 if seconds <= 20 else 1  # Enough for three chunks.
+        for number in range(seconds * windows):
+            self.cluster.happen(fsyncs(0 if number % windows else 5), length_ms=1_000 // windows)
         if is_recorded:
             self.then[self.cluster.now_ms] = answers(self.served), self.export()
 
@@ -137,6 +137,18 @@ class ExactFileTests(SynchronousTestCase):
         self.assertIn(b'norikv_vizd_nodes{verdict="dead"} 2.0', served.get("/metrics").body)
         self.assertEqual([served.get(each).status for each in ("/health", "/ready", "/")], [200] * 3)
 
+    def test_incidents_of_other_times_are_not_in_the_file(self) -> None:
+        cluster = LoggedCluster()
+        cluster.connect(1, 2)
+        cluster.kill(2)
+        cluster.restart(2)
+        cluster.wait(100)
+        cluster.happen(fsyncs(1))
+        daemon = serve_log(cluster.log, cluster.folds)
+        [incident] = daemon.json("/api/incidents")["incidents"]
+        chunks = read_chunks(io.BytesIO(daemon.get(f"/api/export?from={cluster.now_ms - 5_000}").body))
+        self.assertNotIn(incident["id"], repr(list(chunks)))
+
     def test_the_log_is_read_only(self) -> None:
         log = serve_file(night().export()).parts.log
         self.assertTrue(ILog.providedBy(log))
@@ -144,7 +156,7 @@ class ExactFileTests(SynchronousTestCase):
 
     def test_filters_and_limits_select_the_same_events(self) -> None:
         served = serve_file(night().export())
-        for query in ("types=swim,raft", "nodes=2", "shards=3", "types=wal&limit=400"):
+        for query in ("types=swim,raft", "nodes=2", "shards=3", "types=wal&limit=12"):
             target = f"/api/history?from={FROM_MS}&{query}"
             self.assertEqual(served.json(target), night().served.json(target))
 
@@ -170,7 +182,7 @@ class DamagedFileTests(SynchronousTestCase):
         self.file = night().export()
 
     def test_an_incomplete_file_opens_as_far_as_it_goes(self) -> None:
-        served = serve_file(self.file[: offsets(self.file, "windows")[2] + 200])
+        served = serve_file(self.file[: offsets(self.file, "windows")[1] + 130])
         info = served.json("/api/stats")["file"]
         self.assertEqual((info["exact"], len(info["damage"])), (True, 2))
         self.assertIn("the end is missing", info["damage"][-1])
@@ -223,7 +235,7 @@ class DamagedFileTests(SynchronousTestCase):
         file = io.BytesIO()
         write_file_header(file)
         for chunk in chunks:
-            write_chunk(file, replace(chunk.head), chunk.items)
+            write_chunk(file, chunk.head, chunk.items)
         try:
             served = serve_file(file.getvalue())
         except NotAnIncident:
@@ -254,11 +266,24 @@ class FileWithoutFoldsTests(SynchronousTestCase):
             return {tuple(map(each.get, names)) for each in cluster["statuses"]}
 
         self.assertEqual(verdicts(served.json("/api/cluster")), verdicts(expected["/api/cluster"]))
-        self.assertEqual([each["open"] for each in served.json("/api/incidents")["incidents"]], [True])
+        titles = [
+            [(each["title"], each["open"]) for each in answer["incidents"]]
+            for answer in (served.json("/api/incidents"), expected["/api/incidents"])
+        ]
+        self.assertEqual(*titles)
         history = f"/api/history?from={FROM_MS}"
         self.assertEqual(served.json(history)["batches"], expected[history]["batches"])
         info = served.json("/api/stats")["file"]
         self.assertEqual((info["exact"], info["to_ms"], info["damage"]), (False, end_ms, []))
+
+    def test_a_watcher_is_no_node(self) -> None:
+        cluster = LoggedCluster()
+        cluster.connect(1)
+        events = [window_event("Requests", 9, node=1), window_event("Watch.Trouble", 9)]
+        cluster.happen(events, mark(9, WATCHER, events=2, connected=True))
+        served = serve_file(without_folds(serve_log(cluster.log, cluster.folds).get("/api/export").body))
+        self.assertEqual([each["node"] for each in served.json("/api/cluster")["statuses"]], [1])
+        self.assertEqual(served.json("/api/history")["total_events"], 2)
 
     def test_the_recorded_files_have_their_incidents(self) -> None:
         found = load_path(str(REAL / "three-nodes.viz")).folds.incidents.between(None, None)

@@ -25,6 +25,7 @@ from tests.released.record import (
 )
 from tests.support.processes.daemon import TIMEOUT_S, Daemon, hear_events
 from tests.support.processes.redis_server import RedisServer
+from tests.support.web.served_log import serve_file
 from vizd.events.from_json import event_from_json
 from vizd.incident_file.reader import IncidentReader
 
@@ -159,6 +160,15 @@ class FilesTests(SynchronousTestCase):
             self.check_recording(folder, expected(folder)["redis_log"], keyframes_in_redis(server))
             refuse_windows(server)
             self.check(self.daemon(f"--redis-url={server.url}"), expected(folder)["redis_log"])
+
+    def test_an_incident_file_opens_with_its_events_and_incidents(self) -> None:
+        for folder in VERSIONS:
+            opened = serve_file((folder / "incident.viz").read_bytes())
+            events = [event for batch in opened.json("/api/history")["batches"] for event in batch["events"]]
+            self.assertEqual(events, events_of(expected(folder)["data_directory"]["answers"]))
+            file = opened.json("/api/stats")["file"]
+            self.assertEqual((file["exact"], file["damage"]), (False, []))
+            self.assertIn("two-leaders", [each["cause"] for each in opened.json("/api/incidents")["incidents"]])
 
     def test_an_incident_file_can_be_replayed_completely(self) -> None:
         for folder in VERSIONS:

@@ -8,6 +8,7 @@ from twisted.trial.unittest import SynchronousTestCase
 
 from tests.support.sim.recordings import NAMES, played
 from tests.support.sim.score import known_share, true_writes
+from tests.support.web.served_log import serve_file, serve_log
 
 PARTITION = "The cluster was partitioned: nodes 1 and 2 could not reach nodes 3, 4 and 5."
 ISOLATED = "The cluster was partitioned: node 2 could not reach nodes 1, 3, 4 and 5."
@@ -48,6 +49,10 @@ class RecordingTests(SynchronousTestCase):
         self.assertTrue(least <= len(titles) <= most, titles)
         self.assertEqual(titles, TITLES.get(name, []))
         self.assertTrue(all(1 <= len(each.advice) <= 3 for each in recording.incidents.between(None, None)))
+        daemon = serve_log(recording.log, recording.folds)
+        opened = serve_file(daemon.get("/api/export").body)
+        for target in ("/api/incidents", "/api/insight", "/api/cluster?from=0"):
+            self.assertEqual(opened.json(target), daemon.json(target), f"{target} of the opened export")
 
     def test_the_advice_starts_only_nodes_that_were_stopped_and_one_is_enough_if_it_says_so(self) -> None:
         started, enough = set[str](), set[str]()

@@ -92,7 +92,7 @@ def load(file: BinaryIO, max_bytes: int = MAX_BYTES) -> Steps[LoadedFile]:
     if content.header is not None and content.log.head.seq > content.log.oldest.seq:
         try:
             return (yield from _restore(content, content.header))
-        except (ValueError, LookupError, TypeError, OverflowError) as why:
+        except (ValueError, LookupError, TypeError, OverflowError) as why:  # Also of values that no daemon writes.
             content.reader.report(f"the verdicts of the daemon cannot be read ({why})")
     return (yield from _fold_events(content))
 
@@ -143,15 +143,19 @@ class _Content:
                 self._block = None
                 self.chunks.append(None)
             number = chunk.head.number
-            self._add_chunk(chunk)
+            try:
+                self._add_chunk(chunk)
+            except NotAnIncident:
+                raise
+            except ValueError as why:
+                self.reader.report(DamagedPart(chunk.offset, str(why), chunk.head))
             yield
 
     def _add_chunk(self, chunk: PackedChunk) -> None:
         match chunk.head.kind:
             case "header" if self.header is None:
-                self.header = next((each.log for each in self.items(chunk, _Header)), None)
-                if self.header is not None:
-                    self.log = FileLog(self.header.epoch, self.header.before)
+                if header := next((each.log for each in self.items(chunk, _Header)), None):
+                    self.header, self.log = header, FileLog(header.epoch, header.before)
             case "keyframe":
                 for each in self.items(chunk, Piece):
                     self.use_memory(len(each.piece) + _CHUNK_BYTES)
@@ -166,13 +170,9 @@ class _Content:
                     self._block.chunks.append(chunk)
         if self._block is not None and self._block.is_complete:
             block, self._block = self._block, None
-            try:
-                head = block.make_head(self.log.latest_ms)
-                self.log.add_block(head, partial(block.unpack, head))
-            except ValueError as why:
-                self.reader.report(DamagedPart(chunk.offset, str(why), chunk.head))
-            else:
-                self.use_memory(head.memory_bytes - block.packed_bytes)
+            head = block.make_head(self.log.latest_ms)
+            self.log.add_block(head, partial(block.unpack, head))
+            self.use_memory(head.memory_bytes - block.packed_bytes)
 
 
 def _new_folds(settings: Settings) -> Folds:

@@ -17,6 +17,8 @@ from vizd.eventlog.window_builder import WindowBuilder
 from vizd.events.decode import Decoder
 from vizd.events.facet import Facet, Facets
 from vizd.events.from_json import event_from_json
+from vizd.events.watchers import WATCHER
+from vizd.incident_file.reader import is_of_watcher
 from vizd.incident_file.stored import Ms
 from vizd.state.coverage import Coverage
 
@@ -72,6 +74,7 @@ class InferredWindows:
         self._facets = Facets()
         self._decoders: dict[int, Decoder] = {}
         self._known: set[int] = set()
+        self._watchers: set[int] = set()
         self._start_ms = self._end_ms = 0
         self._empty_windows = 0
         changes: list[tuple[int, int, dict[str, Any]]] = []
@@ -86,7 +89,7 @@ class InferredWindows:
 
     def begin(self, from_ms: int, state: Sequence[FileEvent]) -> WindowDraft:
         """Return a window before ``from_ms`` in which the nodes restate the state, which has the newest event first."""
-        nodes = [*self._quiet_nodes, *(each["node"] for each in state if self._decoder(each.get("node")))]
+        nodes = [*self._quiet_nodes, *(each["node"] for each in state if self._decoder(each))]
         marks = [mark for node in nodes for mark in self._introduction(node)]
         draft = self._window(from_ms - 1, from_ms, state[::-1], restated=True)
         return replace(draft, marks=[*marks, *draft.marks])
@@ -130,7 +133,7 @@ class InferredWindows:
         for publisher, run in groupby(events, lambda event: event.get("node")):
             some = list(run)
             self.skipped += len(some)
-            if (decoder := self._decoder(publisher)) is not None:
+            if (decoder := self._decoder(some[0])) is not None:
                 decoded = decoder.decode(filter(None, map(_parse, some)), self._end_ms)
                 self.skipped -= len(decoded.facets)
                 facets += decoded.facets
@@ -139,12 +142,15 @@ class InferredWindows:
                 marks.append(self._mark(publisher, events=len(decoded.facets), restated=restated))
         return WindowDraft(start_ms, self._end_ms - start_ms, facets, fragments, [*marks, *ends.values()])
 
-    def _decoder(self, node: Any) -> Decoder | None:
-        """Return the decoder for the events of a publisher; ``None`` if this is no node, or there are too many."""
+    def _decoder(self, event: FileEvent) -> Decoder | None:
+        """Return the decoder for the publisher of an event; ``None`` if it has none, or there are too many."""
+        node = event.get("node")
         if type(node) is not int or not 0 <= node < 2**32:
             return None
         if node not in self._decoders and len(self._decoders) < Coverage.MAX_NODES:
             self._decoders[node] = Decoder(node, self._facets)
+            if _parse(event) and is_of_watcher(event):
+                self._watchers.add(node)
         return self._decoders.get(node)
 
     def _introduction(self, node: Any) -> list[PublisherMark]:
@@ -155,7 +161,8 @@ class InferredWindows:
 
     def _mark(self, node: Any, **values: Any) -> PublisherMark:
         # With the seq 0, the process would count as one that has just started.
-        return PublisherMark(PublisherId(node, self._names.get(node, f"node-{node}"), 1), 2, 1, **values)
+        publisher = PublisherId(node, self._names.get(node, f"node-{node}"), WATCHER if node in self._watchers else 1)
+        return PublisherMark(publisher, 2, 1, **values)
 
 
 def _parse(event: FileEvent) -> Any:

@@ -136,7 +136,11 @@ class FileLog(BaseLog):
     can_append = False
 
     def __init__(self, epoch: bytes, before: Position) -> None:
-        """:param before: the position before the first window."""
+        """
+        :param before: the position before the first window.
+        :raises ValueError: it is invalid.
+        """
+        _check_position(before)
         super().__init__("", 0, 0, epoch, lambda size: SegmentBoundaries(tuple, size))
         self._restore([Segment()], [], before, before.end_ms or 0)
         self._unpack: list[Unpack] = []
@@ -155,6 +159,7 @@ class FileLog(BaseLog):
 
         :raises ValueError: they are not after those of the log.
         """
+        _check_position(head.before)
         if head.before.seq < self.head.seq or head.starts[0] <= (self._newest_start_ms() or -1):
             raise ValueError("its windows are not in order")
         self._add_block(head)
@@ -244,6 +249,11 @@ class FileLog(BaseLog):
                 to_ms = head.starts[0] if after == head.before else after.end_ms
                 return Page(Gap.between(position, after, to_ms, "corrupt"), [], after)
         return Page(gap, windows, position)
+
+
+def _check_position(position: Position) -> None:
+    if not all(0 <= each < 2**62 for each in (position.seq, position.total_events, position.end_ms or 0)):
+        raise ValueError("a position is invalid")
 
 
 def _seq_of(keyframe: Keyframe) -> int:

@@ -2,7 +2,7 @@
 
 import math
 import sys
-from collections.abc import Iterator
+from collections.abc import Iterator, Mapping
 from contextlib import contextmanager, nullcontext
 from itertools import chain, islice
 from pathlib import Path
@@ -11,7 +11,7 @@ from typing import Any, BinaryIO
 from vizd.client.timestamps import clock
 from vizd.incident_file.chunks import Chunk, DamagedPart, Head, PackedChunk, find_chunks
 
-__all__ = ["IncidentReader", "check_incident", "open_source"]
+__all__ = ["IncidentReader", "check_incident", "is_of_watcher", "open_source"]
 
 MAX_DAMAGES = 100
 """The number of problems that are described. A file that is not much else has one for every few bytes."""
@@ -41,6 +41,14 @@ def check_incident(path: Path) -> None:
             IncidentReader(file).check()
     except (OSError, ValueError) as why:  # A path with a zero byte raises ValueError.
         raise ValueError(f"{getattr(why, 'strerror', None) or why}; use a file of vizctl export") from None
+
+
+def is_of_watcher(event: Mapping[str, Any]) -> bool:
+    """Return whether a valid event is from the own stream of a watcher, whose ``node`` is no node of the cluster."""
+    name, data = event["event"]["type"], event["event"]["data"]
+    if name == "Requests":
+        return bool(data["node"] != event["node"])
+    return name == "Watch" and data["kind"]["kind"] in ("Trouble", "TroubleOver")
 
 
 class IncidentReader:

@@ -203,17 +203,19 @@ class Incidents:
 
     # Keyframes.
 
-    def keyframe(self) -> Iterator[bytes]:
-        """Return the pieces of a keyframe of the current state. ``fold`` may be called before all of them are read."""
+    def keyframe(self, from_ms: int | None = None, to_ms: int | None = None) -> Iterator[bytes]:
+        """Return the pieces of a keyframe of the current state. ``fold`` may be called before all of them are read.
+
+        Ended incidents outside the time range are left out.
+        """
+        kept = [each for each in self._shown.values() if each.open or each.overlaps(from_ms, to_ms)]
         absences = self._absences
         header = IncidentsHeader(
             self.change_count, list(self._groups.records.values()), absences.count, list(absences.newest.values()),
             list(absences.handovers), self._measurements.elections, self._shown_summary, self._summaries,
             self._changed_ms, self._observer.state,
         )  # fmt: skip
-        return keyframe_pieces(
-            Stored(header, [(each, self._histories[each.id].copy()) for each in self._shown.values()])
-        )
+        return keyframe_pieces(Stored(header, [(each, self._histories[each.id].copy()) for each in kept]))
 
     def restore(self, pieces: Iterable[bytes]) -> None:
         """Restore the state from a keyframe, after ``insight`` was restored. Listeners are not called.

@@ -12,7 +12,7 @@ import { LiveStream } from "./net/live-stream.js";
 import { Scene } from "./scene.js";
 import { Events } from "./story/events.js";
 import { HOUR_MS, formatClock, zone } from "./text/numbers.js";
-import { Time } from "./time.js";
+import { Time, WINDOWS_S } from "./time.js";
 import { copyText } from "./ui/dom.js";
 import { readUrl, writeUrl } from "./url.js";
 
@@ -52,6 +52,8 @@ export class Page {
   #rememberTimer;
   #settleTimer;
   #linkedIncident;
+  /** Whether the URL has selected a window or a time. Otherwise the window is that which holds a whole file. */
+  #hasWindow;
   #wasLive = true;
 
   constructor() {
@@ -183,8 +185,12 @@ export class Page {
 
   /** Show a file instead of the log of a daemon, or the other way round. @param {FileInfo} [file] */
   setFile(file) {
+    const isNew = file && !this.time.file;
     this.time.file = file;
     if (file) this.oldestAt = file.from_ms;
+    if (!isNew || this.#hasWindow) return;
+    const seconds = WINDOWS_S.find((each) => each * 1_000 >= file.to_ms - file.from_ms);
+    this.setWindow(seconds ?? WINDOWS_S.at(-1));
   }
 
   // User actions.
@@ -378,6 +384,7 @@ export class Page {
   #restore() {
     const { at, seconds, types, text, isUtc, isWall, ...selection } = readUrl(location.search);
     this.isWall = isWall ?? false;
+    this.#hasWindow = seconds !== undefined || at !== undefined;
     if (seconds) this.time.setWindow(seconds);
     if (at !== undefined) this.time.instant = at;
     zone.isUtc = isUtc ?? false;

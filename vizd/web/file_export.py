@@ -29,8 +29,8 @@ STATE_EVERY_EVENTS = 100_000
 _MAX_ATTEMPTS = 5
 """The log may delete the oldest window while the state before it is computed."""
 _NODES_PER_SLICE = 50
-_PAGE_LIMITS = PageLimits(memory_bytes=128 * 1024)
-"""Converted in one slice: about 2 ms."""
+_PAGE_LIMITS = PageLimits(windows=16, memory_bytes=48 * 1024)
+"""Converted in one slice: about 3 ms."""
 _INDEX_WINDOWS = 200
 _MARK_BYTES = 100
 
@@ -94,7 +94,7 @@ class _Export:
         parts, log, state = self._parts, self._parts.log, self._state
         end = log.head if to_ms is None else log.position_before_ms(to_ms)
         last_state = parts.past_states.current_view() if end == log.head else None
-        folds = self._current_folds()
+        folds = self._current_folds(to_ms)
         self._writer.begin(
             url=url,
             from_ms=self._first_ms,
@@ -122,11 +122,11 @@ class _Export:
         await self._add_keyframe(end, self._timeline.keyframe(whole=True))  # So the reader need not compute it.
         self._writer.end()
 
-    def _current_folds(self) -> StoredFolds:
+    def _current_folds(self, to_ms: int | None) -> StoredFolds:
         parts = self._parts
         if parts.stored_folds is not None:
             return parts.stored_folds
-        made = parts.coverage.keyframe(), parts.insight.keyframe(), parts.incidents.keyframe()
+        made = parts.coverage.keyframe(), parts.insight.keyframe(), parts.incidents.keyframe(self._first_ms, to_ms)
         return parts.log.head, dict(zip(FOLD_PARTS, made, strict=True))
 
     async def _describe_coverage(self, from_ms: int, to_ms: int | None) -> dict[str, Any]:

@@ -1,6 +1,7 @@
 """The whole HTTP API in memory, for a log or for an incident file."""
 
 import io
+import time
 from typing import Any
 
 from msgspec.structs import replace
@@ -9,6 +10,7 @@ from twisted.internet.task import Clock
 
 from tests.support.web.memory_http import Answer, Browser
 from tests.support.web.parts import some_parts
+from vizd.access.rate_limits import RateLimits
 from vizd.daemon.opened_file import open_file
 from vizd.daemon.sessions import create_sessions
 from vizd.eventlog.interfaces import ILog
@@ -21,8 +23,9 @@ from vizd.web.site import Root
 
 __all__ = ["Served", "serve_file", "serve_log", "without_folds"]
 
-_ADMISSION = Admission()
-"""Shared, so that the files of the page are made only once."""
+_NO_LIMIT = RateLimits(10**9, 10**9, time.monotonic)
+_ADMISSION = Admission(request_rates=_NO_LIMIT, loopback_request_rates=_NO_LIMIT)
+"""Shared, so that the files of the page are made only once. So it must not limit the rate of requests."""
 
 
 class Served:

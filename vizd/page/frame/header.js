@@ -89,12 +89,14 @@ export class Header {
     const retryMs = Math.max(0, (page.connection?.retryAt ?? 0) - performance.now());
     const retry = isStale && retryMs ? `tries again in ${formatDuration(retryMs + 999)}` : "";
     const note = isPast ? `the past, ${formatDuration(time.now - time.at)} ago` : retry;
-    setText(byId("live-note"), file ? spanText(file) : note);
+    setText(byId("live-note"), file ? spanText(file, page.isPhone) : note);
   }
 }
 
-const spanText = ({ from_ms, to_ms }) =>
-  `${formatClock(from_ms)} to ${formatClock(to_ms)}, ${formatDuration(to_ms - from_ms)}`;
+function spanText({ from_ms, to_ms }, isShort) {
+  const duration = formatDuration(to_ms - from_ms);
+  return isShort ? duration : `${formatClock(from_ms)} to ${formatClock(to_ms)}, ${duration}`;
+}
 
 const fileWarnings = ({ exact, damage }) => [
   ...(damage.length ? ["this file is damaged or incomplete"] : []),

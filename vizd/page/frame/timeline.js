@@ -118,7 +118,8 @@ export class Timeline {
     const { page } = this;
     const { time } = page;
     const { from, to } = this.shown;
-    const free = ticks(from, to, page.isPhone ? 2 : 6).filter(({ at }) => scale(at) > 16 && scale(at) < width - 56);
+    const right = width - (time.file ? 90 : 56);
+    const free = ticks(from, to, page.isPhone ? 2 : 6).filter(({ at }) => scale(at) > 16 && scale(at) < right);
     const end = { x: this.left + width, text: page.endLabel, className: "end" };
     setLabels(byId("timeline-axis"), [...free.map(({ at, text }) => ({ x: this.left + scale(at), text })), end]);
     const rate = page.isEmpty ? 0 : page.store.rate(time.at);

@@ -132,7 +132,7 @@ export class IncidentStory {
     const isNow = time.isLive && !isStale;
     setHidden(this.effects.node, !effects.length);
     const at = formatClock(isStale && time.isLive ? this.page.receivedAt : time.at);
-    setText(this.effects.heading, isNow ? "What it affects now" : `What it affected at ${at}`);
+    setText(this.effects.heading, isNow && !time.file ? "What it affects now" : `What it affected at ${at}`);
     const missing = new Set(model.shards.filter((each) => each.writes === "no").map((each) => each.id));
     const rows = effects.map(({ text, shards = [], nodes = [] }) => {
       const isSide = then.sides.some((side) => side.join() === nodes.join());
@@ -144,7 +144,9 @@ export class IncidentStory {
 
   /** The newest advice, whatever time is shown: an earlier one may be wrong by now. */
   #drawAdvice({ advice = [] }) {
+    const { time, endLabel } = this.page;
     setHidden(this.advice.node, !advice.length);
+    setText(this.advice.note, time.file ? `as of ${endLabel}` : "");
     rebuild(this.advice.body, advice, () => [element("ul.advice", advice.map(adviceRow))]);
   }
 
@@ -152,7 +154,7 @@ export class IncidentStory {
   #drawChanges({ changes, from_ms: from }, end) {
     const { page } = this;
     setHidden(this.changes.node, !changes.length);
-    setText(this.changes.note, end === undefined ? "before → now" : "before → highest");
+    setText(this.changes.note, end === undefined ? `before → ${page.endLabel}` : "before → highest");
     showEach(this.changes.body, changes, "p.change span canvas", (row, { measure, node, now, text }) => {
       const [name, canvas] = row.children;
       const isOver = measure === "fsync_p99_ms" && now > page.store.fsyncLimitMs;

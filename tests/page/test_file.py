@@ -1,0 +1,58 @@
+"""The page of an incident file that ``vizctl open`` serves."""
+
+import json
+import signal
+from pathlib import Path
+from typing import Any
+
+from tests.support.events.decoded import fsyncs
+from tests.support.folds.logged_cluster import LoggedCluster
+from tests.support.page.case import PageTestCase
+from tests.support.processes.vizctl import RunningCommand
+from tests.support.web.served_log import serve_log, without_folds
+
+
+class FileTests(PageTestCase):
+    forgiven = "ERR_CONNECTION_REFUSED"
+
+    def setUp(self) -> None:
+        """Node 2 dies at 05:46:50 UTC. The file ends 30 s later."""
+        self._pages = []
+        cluster = LoggedCluster()
+        cluster.connect(1, 2)
+        for second in range(40):
+            cluster.happen(fsyncs(3), length_ms=1_000)
+            if second == 9:
+                cluster.kill(2)
+        self.content = serve_log(cluster.log, cluster.folds).get("/api/export").body
+
+    def open_file(self, content: bytes) -> Any:
+        file = Path(self.mktemp())
+        file.write_bytes(content)
+        self.command = RunningCommand("--json", "open", "--no-browser", str(file))
+        self.addCleanup(self.command.kill)
+        page = self.open("/?zone=utc", int(json.loads(self.command.stdout.readline())["url"].split(":")[2][:-1]))
+        page.wait_for("the incident is shown", lambda: page.find(".step"))
+        return page
+
+    def test_it_shows_the_end_of_the_file_and_plays_from_its_beginning(self) -> None:
+        page = self.open_file(self.content)
+        self.assertIn("Node 2 died.", page.part("headline"))
+        shown = [page.text(each) for each in ("#live-word", "#clock", "#live-note")]
+        self.assertEqual(shown, ["File of 2025-12-06", "05:47:20", "05:46:40 to 05:47:20, 40 s"])
+        self.assertEqual(page.text('#windows [aria-pressed="true"]'), "1 min")
+        self.assertNotRegex(page.run("return document.body.innerText"), r"\b(Live|now|Pause)\b")
+        page.press(" ")
+        page.wait_for("the beginning is shown", lambda: page.text("#clock").startswith("05:46:4"))
+        self.assertIn("End", page.text("#header-button"))
+        page.press("\ue00c")
+        page.wait_for("the end is shown", lambda: page.text("#clock") == "05:47:20")
+        page.press("?")
+        self.assertNotRegex(page.wait_for("the keys are shown", lambda: page.text("#help")), "(?i)notif|present")
+
+    def test_it_says_what_the_file_lacks_and_when_it_is_no_longer_served(self) -> None:
+        page = self.open_file(without_folds(self.content)[:-10])
+        self.assertRegex(page.part("second"), "(?s)damaged or incomplete.*inferred from its events")
+        self.assertEqual(self.command.end(signal.SIGTERM)[0], 0)
+        page.wait_for("the end is noticed", lambda: "no longer served" in page.part("headline"))
+        self.assertEqual(page.text("#clock"), "05:47:20")
