@@ -16,14 +16,14 @@ OPEN = Incident("node-dead.node-2.7", "critical", "Node 2 died.", "", "node-dead
 
 
 def log_at(now_ms: int, reach_ms: int = 60 * MINUTE) -> Available:
-    return Available(now_ms - reach_ms, now_ms, reach_ms, 90_000)
+    return Available(now_ms - reach_ms, now_ms, reach_ms)
 
 
 class PlanTests(SynchronousTestCase):
     def test_an_old_long_incident_gets_its_begin_and_its_end(self) -> None:
         ended = replace(OPEN, open=False, to_ms=T + 30 * MINUTE)
         spans = spans_to_write(ended, new_entry(ended, b"", T), log_at(T + 50 * MINUTE))
-        self.assertEqual(spans, {BEGIN: Span(T - MINUTE, T + 9 * MINUTE), END: Span(T + 25 * MINUTE, T + 1_950_000)})
+        self.assertEqual(spans, {BEGIN: Span(T - MINUTE, T + 9 * MINUTE), END: Span(T + 25 * MINUTE, T + 31 * MINUTE)})
 
     def test_a_begin_is_not_replaced_by_one_that_lacks_its_first_seconds(self) -> None:
         entry = with_fields(new_entry(OPEN, b"", T), parts={BEGIN: Span(T - 15_000, T + 30_000)})

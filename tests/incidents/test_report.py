@@ -9,6 +9,7 @@ from tests.support.events.decoded import window_event
 from tests.support.folds.logged_cluster import LoggedCluster
 from tests.support.folds.windows import mark
 from tests.support.sim.recordings import played
+from tests.support.web.served_log import serve_file, serve_log
 from vizd.eventlog.window import INTERRUPTED
 from vizd.incidents.report import report
 
@@ -78,6 +79,17 @@ class ReportTests(SynchronousTestCase):
         cluster.happen([], replace(mark(1, 2, connected=True, name="other"), version="2.0"))
         cluster.wait(5)
         self.assertEqual(only_report(cluster), text)
+
+    def test_the_file_of_an_incident_has_the_same_report_even_if_it_closes_minutes_after_its_end(self) -> None:
+        cluster = LoggedCluster(incident_end_ms=120_000)
+        cluster.connect(1, 2)
+        cluster.kill(2)
+        cluster.wait(5)
+        cluster.restart(2)
+        cluster.wait(140)
+        [incident], served = cluster.folds.incidents.between(None, None), serve_log(cluster.log, cluster.folds)
+        opened = serve_file(served.get(f"/api/incidents/{incident.id}/file").body)
+        self.assertEqual(opened.get(f"/api/incidents/{incident.id}/report").body.decode(), report(incident))
 
     def test_names_and_versions_stay_text(self) -> None:
         def parsed(name: str) -> list[tuple[str, str]]:

@@ -28,13 +28,11 @@ class Available:
     """What the log has.
 
     :ivar reach_ms: for how long it keeps a window, at least.
-    :ivar closing_ms: the time between the end of an incident's problems and its last version, at most.
     """
 
     oldest_ms: int
     now_ms: int
     reach_ms: int
-    closing_ms: int
 
     @property
     def margin_ms(self) -> int:
@@ -74,7 +72,7 @@ def spans_to_write(incident: Incident, entry: Entry, log: Available, is_stopping
     if incident.part_of:  # The incident that it was merged into has these events.
         return {}
     from_ms, ended_ms = incident.from_ms - log.margin_ms, _ended_ms(incident)
-    to_ms = min(log.now_ms, (ended_ms or log.now_ms) + log.closing_ms + log.margin_ms)
+    to_ms = min(log.now_ms, incident.last_ms(log.margin_ms) or log.now_ms)
     length_ms, begin, spans = min(_MAX_LENGTH_MS, 2 * log.reach_ms), entry.parts.get(BEGIN), {}
     wanted = Span(max(from_ms, log.oldest_ms), min(to_ms, from_ms + length_ms))
     loses_nothing = begin is None or (log.oldest_ms <= max(from_ms, begin.from_ms) and begin.to_ms < wanted.to_ms)

@@ -42,13 +42,11 @@ class Retention:
     """The options that the archive depends on.
 
     :ivar history_ms: the maximum age of the log.
-    :ivar incident_end_ms: an incident ends this long after its findings have closed.
     """
 
     max_age_ms: int
     max_bytes: int
     history_ms: int
-    incident_end_ms: int
 
 
 @dataclass(slots=True)
@@ -156,8 +154,7 @@ class Archive(Service):
         reach_ms = min(self._retention.history_ms, _MINUTE_MS * max(1, MAX_EVENTS // max(1, recent_events)))
         if log.is_trimmed_by_size:
             reach_ms = min(reach_ms, log.retention_ms)
-        # Findings close up to a minute after their problems have ended.
-        return Available(log.oldest_start_ms or now_ms, now_ms, reach_ms, self._retention.incident_end_ms + _MINUTE_MS)
+        return Available(log.oldest_start_ms or now_ms, now_ms, reach_ms)
 
     def _check(self, window: Window) -> None:
         """Once a second, begin the work that is due."""

@@ -46,10 +46,7 @@ def create_archive(
         return await open_file(file, parts.admission, reactor, next_slice)
 
     retention = Retention(
-        config.keep_incidents_days * _DAY_MS,
-        config.keep_incidents_mb << 20,
-        config.buffer_minutes * 60_000,
-        config.incident_end_s * 1_000,
+        config.keep_incidents_days * _DAY_MS, config.keep_incidents_mb << 20, config.buffer_minutes * 60_000
     )
     start_thread = start_thread or partial(WorkerThread, "archive", reactor)
     archive = Archive(directory, retention, parts.log, parts.incidents, write, reactor, start_thread)

@@ -132,6 +132,7 @@ class Observation:
     :ivar is_truncated: there were more versions or times than the lists have.
     :ivar log_began_ms: when the log began, if that was just before the incident.
     :ivar is_interrupted: the log was lost before the incident ended, and its ``to_ms`` is when it was last saved.
+    :ivar at_ms: when it was made; for an ended incident, the time of its last version.
     """
 
     versions: tuple[NodeVersion, ...] = ()
@@ -140,6 +141,7 @@ class Observation:
     rules_without_data: tuple[str, ...] = ()
     log_began_ms: int | None = None
     is_interrupted: bool = False
+    at_ms: int = 0
 
 
 @dataclass(frozen=True, slots=True)
@@ -180,6 +182,11 @@ class Incident:
         """Return whether the incident overlaps a time range; ``None``: the range is open at this end."""
         has_begun = to_ms is None or self.from_ms <= to_ms
         return has_begun and (from_ms is None or self.to_ms is None or self.to_ms >= from_ms)
+
+    def last_ms(self, margin_ms: int) -> int | None:
+        """Return the end of a file with a margin and the last version of the incident; ``None`` while it is open."""
+        closed_ms = self.observation.at_ms if self.observation else 0
+        return None if self.to_ms is None else max(self.to_ms + margin_ms, closed_ms + 1)
 
     def as_of(self, at_ms: int) -> "Incident":
         """Return this version at a later instant: the time without writes continues while shards take none."""

@@ -129,6 +129,7 @@ class Observer:
             is_truncated=max(len(versions), len(unseen)) > _MAX_ROWS or self.state.dropped_ms > from_ms,
             rules_without_data=tuple(self._insight.no_data),
             log_began_ms=first_ms if from_ms - first_ms < 5 * _TOGETHER_MS else None,
+            at_ms=self._cluster.time.now_ms,
         )
 
     def _versions(self, from_ms: int, to_ms: int | None) -> Iterator[NodeVersion]:

@@ -106,7 +106,7 @@ class IncidentFileEndpoint(ExportEndpoint):
             part = part_of(entry, wanted)
             return self._send(request, name, lambda: self._copy_file(request, archive, entry, part))
         from_ms = max(0, incident.from_ms - MARGIN_MS)
-        to_ms = None if incident.to_ms is None else incident.to_ms + MARGIN_MS
+        to_ms = incident.last_ms(MARGIN_MS)
         if_empty = f"the log no longer contains the events of the incident {name}"
         return self._send(request, name, lambda: self._write_file(request, from_ms, to_ms, if_empty))
 
