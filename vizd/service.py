@@ -250,6 +250,7 @@ class Vizd(MultiService):
         return DaemonStatus(
             self._storage.log, self._sessions.clients, self._coalescer, self._ingest, self._inbox, self._registry,
             admission, self._storage.folds.insight, self._monotonic, self._monotonic(),
+            cluster_name=self._config.cluster_name,
         )  # fmt: skip
 
     def _create_parts(self) -> DaemonParts:

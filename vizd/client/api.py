@@ -100,6 +100,13 @@ class Api:
         """
         return await self._get_map("/api/cluster", {"from": from_ms, "to": to_ms, "after": after})
 
+    async def shards(self, *, at_ms: int | None = None, shards: Iterable[int] = ()) -> dict[str, Any]:
+        """Return ``/api/shards``: each shard with its elections and the measurements of its replicas.
+
+        :param at_ms: the time of the answer; ``None``: now.
+        """
+        return await self._get_newer_map("/api/shards", {"at": at_ms, **_filter_parameters((), (), shards)})
+
     async def insight(self) -> dict[str, Any]:
         """Return ``/api/insight``: the findings."""
         return await self._get_map("/api/insight", {})

@@ -11,7 +11,7 @@ from vizd.incidents.record import Measured, Record
 from vizd.state.timeline.readings import StorageReading
 from vizd.verdicts.cluster import Cluster
 from vizd.verdicts.phrases import Labels
-from vizd.verdicts.status import ShardStatus
+from vizd.verdicts.status import ShardStatus, is_new_election
 
 __all__ = ["MAX_CHANGES", "Measurements", "describe_change", "larger_changes"]
 
@@ -62,7 +62,7 @@ class Measurements:
         """Count the elections of the current window."""
         second = self._cluster.time.second
         count = sum(
-            before is not None and _is_new_election(status, before)
+            before is not None and is_new_election(status, before)
             for status, before in self._cluster.statuses.of_window
             if isinstance(status, ShardStatus)
         )
@@ -164,15 +164,6 @@ def describe_change(measured: Measured, labels: Labels) -> Change:
     node = "" if measured.node is None else labels[measured.node]
     text = _TEXTS[measured.measure].format(node=node, before=measured.before, now=measured.now)
     return Change(measured.measure, measured.node, measured.before, measured.now, text)
-
-
-def _is_new_election(status: ShardStatus, before: ShardStatus) -> bool:
-    """Without terms, as for most shards of watched nodes, only a change of the leader shows an election."""
-    if status.leader is None:
-        return False
-    if status.term is not None and before.term is not None:
-        return status.term != before.term
-    return status.reason == "elected" and status.leader != before.leader and status.last_leader is not None
 
 
 def _size(change: Measured) -> float:

@@ -43,6 +43,7 @@ class StatsSource:
     streams: Sequence[Stream]
     refusals: Mapping[str, int]
     archive: Archive | None
+    cluster_name: str | None
 
 
 @dataclass(slots=True)
@@ -66,6 +67,7 @@ class DaemonStatus:
     is_http_listening: bool = False
     is_draining: bool = False
     archive: Archive | None = None
+    cluster_name: str | None = None
 
     def health(self) -> tuple[int, dict[str, Any]]:
         """Return the HTTP status and the body of ``/health``."""
@@ -113,5 +115,6 @@ class DaemonStatus:
             streams=self.registry.node_streams(),
             refusals=self.admission.refusals,
             archive=self.archive,
+            cluster_name=self.cluster_name,
         )
         return read_fields(STATS, source)

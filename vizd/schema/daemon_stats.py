@@ -113,6 +113,7 @@ CLIENT_SCHEMA = object_with(
 
 STATS = (
     Statistic("version", STRING, "version of the daemon", lambda daemon: __version__),
+    Statistic("cluster_name", nullable(STRING), "`--cluster-name`, if it is set", lambda daemon: daemon.cluster_name),
     Statistic("uptime_ms", COUNT, "time since the start of the daemon", lambda daemon: daemon.uptime_ms),
     Statistic(
         "total_events_received",

@@ -36,6 +36,7 @@ __all__ = [
     "ShardStatus",
     "SubjectStatus",
     "Statuses",
+    "is_new_election",
     "status_fields",
 ]
 
@@ -119,6 +120,15 @@ SubjectStatus = NodeStatus | ShardStatus
 def status_fields(status: SubjectStatus) -> dict[str, Any]:
     """Return the status as clients receive it."""
     return msgspec.structs.asdict(status)
+
+
+def is_new_election(status: ShardStatus, before: ShardStatus) -> bool:
+    """Without terms, as for most shards of watched nodes, only a change of the leader shows an election."""
+    if status.leader is None:
+        return False
+    if status.term is not None and before.term is not None:
+        return status.term != before.term
+    return status.reason == "elected" and status.leader != before.leader and status.last_leader is not None
 
 
 class Statuses:

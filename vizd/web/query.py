@@ -18,7 +18,20 @@ from vizd.schema.schema import (
 )
 from vizd.stream.filter import Filter, ids_from_text
 
-__all__ = ["AT", "FILTER", "FROM", "NODES", "TO", "Query", "accepts_gzip", "flag", "instant", "number", "parse_weights"]
+__all__ = [
+    "AT",
+    "FILTER",
+    "FROM",
+    "NODES",
+    "SHARDS",
+    "TO",
+    "Query",
+    "accepts_gzip",
+    "flag",
+    "instant",
+    "number",
+    "parse_weights",
+]
 
 T = TypeVar("T")
 
@@ -77,8 +90,8 @@ _TYPES = Parameter(
     "types", array(string_enum(_ACCEPTED_TYPES)), "only events of these types, in upper or lower case", _names
 )
 NODES = _ids("nodes", "only events about these nodes")
-_SHARDS = _ids("shards", "only events of these shards, and events without a shard")
-FILTER = (_TYPES, NODES, _SHARDS)
+SHARDS = _ids("shards", "only events of these shards, and events without a shard")
+FILTER = (_TYPES, NODES, SHARDS)
 
 
 class Query:
@@ -103,7 +116,7 @@ class Query:
 
     def filter(self) -> Filter:
         """Return the filter from the parameters ``FILTER``."""
-        return Filter.of(self[_TYPES], self[NODES], self[_SHARDS])
+        return Filter.of(self[_TYPES], self[NODES], self[SHARDS])
 
 
 MAX_READ_BYTES = 2_048

@@ -10,7 +10,7 @@ from vizd.schema.asyncapi import asyncapi_document
 from vizd.schema.openapi import Operation, openapi_document
 from vizd.schema.schema import STRING
 from vizd.web.admission import Admission
-from vizd.web.endpoints import archive, history, incident_file, incidents, monitoring, state, timeline
+from vizd.web.endpoints import archive, history, incident_file, incidents, monitoring, shards, state, timeline
 from vizd.web.endpoints.static_files import FileEndpoint, page_files
 from vizd.web.parts import DaemonParts
 from vizd.web.responses import ApiEndpoint
@@ -63,6 +63,7 @@ ENDPOINTS: tuple[type[ApiEndpoint], ...] = (
     incident_file.ExportEndpoint,
     state.StateEndpoint,
     state.ClusterEndpoint,
+    shards.ShardsEndpoint,
     timeline.TimelineEndpoint,
     timeline.CoverageEndpoint,
     incidents.InsightEndpoint,

@@ -47,7 +47,7 @@ class ClusterTests(SynchronousTestCase):
             node,
             {
                 "node": 1, "name": "node-1", "state": "connected", "since_ms": START_MS + 50, "verdict": "up",
-                "stream": "talking", "label": "node 1", "changed_ms": START_MS + 50,
+                "stream": "talking", "label": "node 1", "changed_ms": START_MS + 50, "watched": False,
             },
         )  # fmt: skip
         self.assertEqual(

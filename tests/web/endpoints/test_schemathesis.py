@@ -30,7 +30,7 @@ include-path = "/api/export"
 checks.positive_data_acceptance.expected-statuses = ["200", "400", "410", "503"]
 
 [[operations]]
-include-path = "/api/state"
+include-path = ["/api/state", "/api/shards"]
 checks.positive_data_acceptance.expected-statuses = ["200", "410", "503"]
 
 [[operations]]

@@ -30,6 +30,7 @@ __all__ = [
     "BINS",
     "ERROR",
     "bin_of",
+    "duration_slice",
     "middle_of",
     "percentiles",
 ]
@@ -194,6 +195,12 @@ _FSYNC = next(kind for kind in KINDS if str(kind) == "Wal.Fsync")
 _RARE = {kind for kind in KINDS if kind.type.name in ("Swim", "Requests") or str(kind) == "Lsm.WritePressureUpdate"}
 
 
+def duration_slice(facet: Facet) -> slice:
+    """Return the part of an fsync's fragment that ends with its duration. A colon precedes a short duration."""
+    end = -len("}}}}") if facet.shard is None else -len(f'}}}}}},"shard":{facet.shard}}}')
+    return slice(end - _DIGITS, end)
+
+
 class _SliceByFacet(dict[Facet, slice]):
     """Returns which part of a fragment is needed: the duration of an fsync, all of a rare event, or nothing."""
 
@@ -202,8 +209,7 @@ class _SliceByFacet(dict[Facet, slice]):
             self.clear()
         part = _NOTHING
         if facet.kind is _FSYNC:
-            end = -len("}}}}") if facet.shard is None else -len(f'}}}}}},"shard":{facet.shard}}}')
-            part = slice(end - _DIGITS, end)
+            part = duration_slice(facet)
         elif facet.kind in _RARE:
             part = _EVERYTHING
         self[facet] = part

@@ -1,0 +1,98 @@
+"""Tests of ``vizd.web.endpoints.shards`` and ``vizd.verdicts.shard_table``."""
+
+from typing import Any
+
+from twisted.internet.task import Clock
+from twisted.trial.unittest import SynchronousTestCase
+
+from tests.support.eventlog.slow_logs import FoldedLog
+from tests.support.events.decoded import WindowEvent, draft, elected, window_event
+from tests.support.folds.windows import mark
+from tests.support.web.memory_http import Browser
+from tests.support.web.parts import some_parts
+from vizd.web.admission import Admission
+from vizd.web.endpoints import shards
+from vizd.web.scheduling import ReadScheduler
+from vizd.web.site import Root
+
+
+def fsync(node: int, ms: int) -> WindowEvent:
+    return window_event("Wal.Fsync", node, owner=7, node=node, ms=ms)
+
+
+class ShardsTests(SynchronousTestCase):
+    def setUp(self) -> None:
+        self.log, self.clock, self.root, self.now_ms = FoldedLog(), Clock(), Root(Admission()), 1_000_000
+        parts = some_parts(
+            Admission(), log=self.log, statuses=self.log.folds.insight.statuses,
+            read_scheduler=ReadScheduler(self.clock), wall_ms=lambda: self.now_ms,
+        )  # fmt: skip
+        self.root.add_endpoint("/api/shards", shards.ShardsEndpoint(parts))
+        self.add([], [mark(node, connected=True) for node in (1, 2)])
+
+    def add(self, events: list[WindowEvent], marks: Any = ()) -> None:
+        self.log.append(draft(self.now_ms, events, marks=marks))
+        self.now_ms += 1_000
+
+    def get(self, query: str = "", status: int = 200) -> Any:
+        browser = Browser(self.root, self.clock)
+        browser.ask(f"/api/shards?{query}")
+        self.clock.advance(0)
+        answer = browser.heard()
+        self.assertEqual(answer.status, status, answer.body)
+        return answer.json
+
+    def test_a_shard_has_the_worst_values_of_its_replicas(self) -> None:
+        self.add([elected(1, 5), elected(1, 5, shard=8), *(fsync(1, ms) for ms in range(1, 201)), fsync(2, 2**32 - 1)])
+        self.add(
+            [
+                elected(2, 6),
+                window_event("Lsm.L0Stall", 2, owner=7, node=2),
+                window_event("Lsm.WritePressureUpdate", 2, owner=7, node=2, ratio=0.5),
+                *(window_event("SlotHeat", 1, owner=7, node=1, heat=heat) for heat in (0.75, 0.25)),
+            ]
+        )
+        busy, quiet = self.get()["shards"]
+        columns = "shard", "leader", "elections", "fsync_p99_ms", "stalls", "heat"
+        self.assertEqual([busy[name] for name in columns], [7, 2, 1, 2**32 - 1, 1, 0.75])
+        self.assertEqual(
+            busy["replicas"],
+            [
+                {"node": 1, "fsync_p99_ms": 198, "stalls": 0, "pressure": None, "heat": 0.75},
+                {"node": 2, "fsync_p99_ms": 2**32 - 1, "stalls": 1, "pressure": 0.5, "heat": None},
+            ],
+        )
+        self.assertEqual([quiet[name] for name in columns], [8, 1, 0, None, None, None])
+        self.assertEqual(self.get("shards=8,9")["shards"], [quiet])
+
+    def test_nothing_is_known_about_a_replica_that_has_been_away_for_the_whole_span(self) -> None:
+        self.add([elected(1, 5), fsync(1, 3), fsync(2, 4)])
+        self.add([], [mark(2, connected=False)])
+        self.now_ms += 60_000
+        self.assertEqual([each["stalls"] for each in self.get()["shards"][0]["replicas"]], [0, None])
+
+    def test_an_earlier_time_has_its_own_leader_and_measurements(self) -> None:
+        self.add([elected(1, 5), fsync(1, 3)])
+        at_ms = self.now_ms
+        self.add([elected(2, 6), fsync(1, 900)])
+        answer = self.get(f"at={at_ms}")
+        self.assertEqual((answer["from_ms"], answer["to_ms"]), (1_000_000, at_ms))
+        self.assertEqual([answer["shards"][0][name] for name in ("leader", "elections", "fsync_p99_ms")], [1, 0, 3])
+        self.get("at=999999", 410)
+
+    def test_of_too_many_events_the_newest_are_read(self) -> None:
+        self.patch(shards, "MAX_EVENTS", 3)
+        self.add([elected(1, 5), fsync(1, 900)])
+        self.add([fsync(1, 3), fsync(1, 4)])
+        answer = self.get()
+        self.assertEqual((answer["from_ms"], answer["shards"][0]["fsync_p99_ms"]), (1_001_001, 4))
+
+    def test_requests_at_about_the_same_time_share_measurements_but_not_statuses(self) -> None:
+        self.add([elected(1, 5), fsync(1, 3)])
+        self.get()
+        reads = self.log.reads
+        self.add([elected(2, 6), fsync(1, 900)])
+        (shard,) = self.get()["shards"]
+        self.assertEqual((shard["leader"], shard["fsync_p99_ms"], self.log.reads), (2, 3, reads))
+        self.now_ms += shards.SHARED_MS
+        self.assertEqual(self.get()["shards"][0]["fsync_p99_ms"], 900)
