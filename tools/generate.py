@@ -33,7 +33,7 @@ def generate() -> Iterator[tuple[str, str]]:
     yield from _protobuf_modules()
 
     # These import the protobuf module, which may have been out of date until now.
-    from tools import page_modules, rust_module, samples, tables
+    from tools import manual_pages, page_modules, rust_module, samples, tables
 
     yield "publishers/rust/proto/vizd.proto", _read(f"protos/{PROTO}")
     yield "publishers/rust/src/event_classes.rs", rust_module.rust()
@@ -45,6 +45,8 @@ def generate() -> Iterator[tuple[str, str]]:
         text, count = TABLE.subn(lambda found: found["comment"] + tables.markdown(found["name"]), _read(path))
         if count:
             yield path, text
+    for name in manual_pages.PAGES:
+        yield f"vizd/page/manual/{name}.html", manual_pages.html(ROOT, name)
 
 
 def _protobuf_modules() -> list[tuple[str, str]]:

@@ -77,7 +77,7 @@ class RecordedTests(PageTestCase):
         page = self.open("/health")
         for after_ms, fsync in ((900, "400 ms"), (3_500, "5 ms")):
             page.visit(f"http://127.0.0.1:{self.daemon.http_port}/?window=1&at={self.spike_ms + after_ms}")
-            page.wait_for(f"fsync p99 is {fsync}", lambda is_=fsync: f"fsync p99 {is_}" in page.part("nodes"))
+            page.wait_for(f"fsync p99 is {fsync}", lambda is_=fsync: page.text("[data-node='1'] .value") == is_)
 
     def test_p_and_n_go_to_the_previous_and_the_next_incident(self) -> None:
         page = self.open()

@@ -19,7 +19,7 @@ VISITS = 5
 
 _NAMELESS = """
 return [...document.querySelectorAll("a, button, input, [tabindex='0']")]
-    .filter(each => each.checkVisibility() && !(each.ariaLabel || each.title || each.textContent.trim()))
+    .filter(each => each.checkVisibility() && !(each.ariaLabel || each.title || each.textContent.trim() || each.labels?.length))
     .map(each => each.outerHTML)
 """
 """Returns the focusable elements that have no name for a screen reader."""
@@ -129,7 +129,8 @@ class VerdictTests(PageTestCase):
         self.assertRegex(page.text("[data-node='3'] .status"), "^dead")
         self.assertRegex(page.text("[data-node='4'] .status"), "^unreachable")
         page.find("[data-shard='7']")[0].click()
-        page.wait_for("the reason is shown", lambda: "Replicas: node 1, node 2, node 3." in page.part("shard"))
+        page.wait_for("the reason is shown", lambda: len(page.find(".of-replica")) == 3)
+        self.assertRegex(page.part("shard"), "node 1, leaderup.*node 2dead.*node 3dead")
         [shard] = (each for each in self.daemon.get("/api/cluster")[1]["statuses"] if each.get("shard") == 7)
         self.assertIn(f"It takes no writes. {shard['writes_detail']}", page.part("shard"))
 
@@ -150,7 +151,7 @@ class VerdictTests(PageTestCase):
         self.tell(self.connect(), event_json("Wal.Fsync", node=1, ms=50))
         page = self.open()
         page.wait_for("the limit is shown", lambda: " of 20 ms" in page.part("calm"))
-        self.assertTrue(page.find("[data-node='1'] .fsync .amber"))
+        self.assertTrue(page.find("[data-node='1'] .value .amber"))
 
 
 class CalmTests(PageTestCase):
@@ -175,16 +176,16 @@ class ClusterKindTests(PageTestCase):
         page.wait_for("the summary", lambda: page.part("headline").startswith("All 3 nodes are up"))
         page.wait_for("the nodes", lambda: page.find("[data-node] .glyph.alive"))
 
-    def test_many_nodes_and_many_shards_are_shown_as_rasters_that_take_the_focus(self) -> None:
+    def test_many_nodes_and_many_shards_are_shown_as_a_raster_and_a_table_that_take_the_focus(self) -> None:
         self.start_cluster("--nodes=40", "--shards=200", "--rate=400", "--scenario=healthy")
         page = self.open()
         page.wait_for(
             "the summary", lambda: "40 nodes" in page.part("headline") and "200 shards" in page.part("headline")
         )
-        rasters = page.find("[data-part=nodes] [role=slider], [data-part=shards] [role=slider]")
-        self.assertEqual(len(rasters), 2)
-        page.wait_for("both are shown", lambda: all(each.is_displayed() for each in rasters))
-        self.assertTrue(all(each.get_attribute("aria-label") for each in rasters))
+        [raster] = page.find("[data-part=nodes] [role=slider]")
+        page.wait_for("both are shown", lambda: raster.is_displayed() and len(page.find(".shard-table tbody tr")) == 40)
+        self.assertTrue(raster.get_attribute("aria-label"))
+        self.assertEqual(sum(int(each.text) for each in page.find(".bars .count")), 200)
         self.assertEqual(page.run(_NAMELESS), [])
 
     def test_the_wall_names_the_worst_nodes_in_full_and_counts_the_others(self) -> None:

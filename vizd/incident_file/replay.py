@@ -180,6 +180,8 @@ class Replay:
         except ValueError:
             self.result.skipped += 1
             return None
+        if event.watch.WhichOneof("kind") in ("trouble", "trouble_over"):
+            return None  # Its publisher is a watcher, which would appear as a node.
         event.ts_ms = max(1, event.ts_ms + self._shift_ms)
         return event
 

@@ -21,6 +21,7 @@ from vizd.eventlog.window import CLOSED, INTERRUPTED, PublisherId, PublisherMark
 from vizd.eventlog.window_builder import ReceivedMessage
 from vizd.events.decode import Decoder
 from vizd.events.facet import Facets
+from vizd.events.watchers import is_watcher
 from vizd.ingest.inbox import Inbox
 from vizd.ingest.publish_call import PublishCall, WindowTimes
 from vizd.ingest.registry import NODE_MOVED, IdentityTaken, KnownPublisher, Registry, Stream, StreamError
@@ -255,6 +256,9 @@ class PublishCalls:
         intake = self._registry.account_message(stream, message.first_seq, count, message.dropped)
         first_seq = message.first_seq + intake.duplicates
         now_ms = self._now_ms()
+        if is_watcher(known.publisher.incarnation):  # Clients take the publisher of an event for a node.
+            nodes = (each.requests.node for each in message.events if each.HasField("requests"))
+            decoder = Decoder(next(nodes, known.publisher.node), self._facets)
         decoded = decoder.decode(message.events[intake.duplicates :], now_ms)
         for rejection in decoded.rejections:
             call.add_rejection(first_seq + rejection.index, rejection.field, rejection.reason)

@@ -136,7 +136,7 @@ class _FindingSubject(TypedDict):
     shard: NotRequired[U32]
     term: NotRequired[Annotated[int, Format.U64]]
     level: NotRequired[Annotated[int, Format.U8]]
-    watcher: NotRequired[Annotated[U32, "the number of the stream that a watcher has for an address"]]
+    address: NotRequired[Annotated[U32, "the CRC-32 of an address that can't be watched"]]
 
 
 class FindingUpdate(_Message, tag="finding", frozen=True, kw_only=True):

@@ -40,6 +40,8 @@ export class Page {
   readouts;
   /** @type {number} the beginning of the daemon's buffer */
   oldestAt;
+  /** @type {string} the measure that the user has chosen for the plots */
+  measure;
   /** @type {Stats} */
   stats;
   /** Why the daemon is not healthy. */
@@ -211,9 +213,9 @@ export class Page {
     this.#open(isOpen ? { hasEvents: true } : {});
   }
 
-  /** Compare [from, to] with the time before it. */
-  compare(from, to) {
-    this.#open({ span: [from, to] });
+  /** Compare [from, to] with the time before it, or with an hour earlier. */
+  compare(from, to, isHourly = false) {
+    this.#open({ span: [from, to], isHourly });
   }
 
   #open(what) {
@@ -329,6 +331,12 @@ export class Page {
     this.invalidate();
   }
 
+  setMeasure(field) {
+    this.measure = field;
+    this.remember();
+    this.invalidate();
+  }
+
   setUtc(isUtc) {
     zone.isUtc = isUtc;
     this.remember();
@@ -372,7 +380,7 @@ export class Page {
   /** Save the current view in the URL. */
   remember(isNow = false) {
     const [{ instant: at, seconds }, { types, text }] = [this.time, this.events];
-    const search = writeUrl({ ...this.selection, at, seconds, types, text, isUtc: zone.isUtc });
+    const search = writeUrl({ ...this.selection, at, seconds, measure: this.measure, types, text, isUtc: zone.isUtc });
     if (search === this.#url && !isNow) return;
     this.#url = search;
     clearTimeout(this.#rememberTimer);
@@ -382,8 +390,9 @@ export class Page {
   }
 
   #restore() {
-    const { at, seconds, types, text, isUtc, isWall, ...selection } = readUrl(location.search);
+    const { at, seconds, measure, types, text, isUtc, isWall, ...selection } = readUrl(location.search);
     this.isWall = isWall ?? false;
+    this.measure = measure;
     this.#hasWindow = seconds !== undefined || at !== undefined;
     if (seconds) this.time.setWindow(seconds);
     if (at !== undefined) this.time.instant = at;

@@ -82,8 +82,9 @@ export class Scene {
       this.invalidate();
     }
     this.#drawnAt = now;
+    time.oldest = page.oldestAt;
     if (nodeLabels.update(store.clusterHistory.names)) page.events.named();
-    const modelOf = (at) => modelAt(store, nodeLabels, page.writePressure, at, page.oldestAt);
+    const modelOf = (at) => modelAt(store, nodeLabels, page.writePressure, at, page.oldestAt, page.incidentsThen);
     const model = modelOf(time.isLive ? page.knownUntil() : time.at);
     page.readouts = time.hover === undefined ? undefined : modelOf(time.hover);
     this.#drawMode();
@@ -92,6 +93,7 @@ export class Scene {
     this.header.draw();
     this.empty.draw(page.isEmpty, page.stats);
     page.place = measure(page.isPhone, model.nodes);
+    document.documentElement.style.setProperty("--gutter", `${page.place.x}px`);
     if (!page.isEmpty) for (const each of [this.nodes, this.shards, this.story]) each.draw(model);
     this.timeline.draw();
     this.controls.draw();

@@ -23,6 +23,8 @@ export class Time {
   instant = undefined;
   isPlaying = false;
   hover = undefined;
+  /** @type {number} the beginning of the daemon's buffer */
+  oldest = undefined;
   /** @type {FileInfo} the file that the page shows instead of a daemon's log. Its end is the present. */
   file = undefined;
 
@@ -66,7 +68,8 @@ export class Time {
     const perPixel = this.widthMs / Math.max(1, pixels);
     const to = this.isLive ? this.now : this.#windowEnd();
     const end = Math.ceil(to / perPixel) * perPixel;
-    return [end - this.widthMs, end];
+    // A young daemon shows the time that it has.
+    return [Math.max(end - this.widthMs, Math.min(this.oldest ?? -Infinity, end - WINDOWS_S[0] * 1_000)), end];
   }
 
   /** Go to an instant and stay there; a time in the future means now. The window moves only if it has to. */

@@ -14,6 +14,7 @@ type Selected = {
   secondNode?: number;
   shard?: number;
   span?: number[];
+  isHourly?: boolean;
   hasEvents?: boolean;
 };
 

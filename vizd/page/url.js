@@ -1,4 +1,5 @@
 /** What the page shows as a query, so that a link shows the same to others. Pure. */
+import { MEASURES } from "./data/measures.js";
 import { DEFAULT_TYPES } from "./story/events.js";
 import { WINDOWS_S } from "./time.js";
 
@@ -14,11 +15,13 @@ export function readUrl(search) {
   return {
     at: number("at"),
     seconds: WINDOWS_S.find((each) => windowText(each) === query.get("window")),
+    measure: Object.keys(MEASURES).find((each) => each === query.get("measure")),
     incident: /^[\w.-]+$/.test(incident) && incident.length <= MAX_ID ? incident : undefined,
     node: number("node"),
     secondNode: number("node2"),
     shard: number("shard"),
     span: span && Number(span[1]) < Number(span[2]) ? [Number(span[1]), Number(span[2])] : undefined,
+    isHourly: query.get("with") === "hour" || undefined,
     hasEvents: query.has("events") || undefined,
     types: query.has("types") ? query.get("types").split(",").filter(Boolean) : undefined,
     text: query.get("filter") ?? undefined,
@@ -29,16 +32,19 @@ export function readUrl(search) {
 
 /** The inverse of `readUrl`. Default values are left out. */
 export function writeUrl(view) {
-  const { at, seconds, incident, node, secondNode, shard, span, hasEvents, types, text, isUtc } = view;
+  const { at, seconds, measure, incident, node, secondNode, shard, span, isHourly, hasEvents, types, text, isUtc } =
+    view;
   const query = new URLSearchParams();
   const set = (name, value) => value !== undefined && query.set(name, String(value));
   set("at", at === undefined ? undefined : Math.round(at));
   if (windowText(seconds) !== USUAL_WINDOW) set("window", windowText(seconds));
+  set("measure", measure);
   set("incident", incident);
   set("node", node);
   set("node2", secondNode);
   set("shard", shard);
   set("compare", span?.map(Math.round).join("-"));
+  if (isHourly) set("with", "hour");
   if (hasEvents) set("events", true);
   if ([...types].sort().join() !== [...DEFAULT_TYPES].sort().join()) set("types", [...types].join());
   if (text) set("filter", text);

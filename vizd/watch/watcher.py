@@ -140,9 +140,8 @@ class _Trouble:
         """Report a correct answer."""
         if self._reason:
             _trouble_log.info("%s answers now", self._address)
-        if self._reason or not self._published_s:  # An earlier watcher may have reported a trouble.
             self._stream.emit(VizEvent(watch=WatchEvt(trouble_over=WatchEvt.TroubleOver(address=self._address))))
-        self._since_s, self._reason, self._published_s = None, "", time.monotonic()
+        self._since_s, self._reason = None, ""
 
 
 class _AddressWatcher:

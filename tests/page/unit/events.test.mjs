@@ -108,6 +108,8 @@ test("a URL restores the same page", () => {
     types: ["raft", "wal"],
     text: "N3 s7",
     isUtc: true,
+    measure: "latency",
+    isHourly: true,
     isWall: undefined,
   };
   assert.deepEqual(readUrl(writeUrl(state)), state);

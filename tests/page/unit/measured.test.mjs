@@ -31,11 +31,13 @@ test("a spike of a second is in the measurements that are computed from events",
 });
 
 test("the largest difference from the time before is first, and small ones are left out", () => {
-  const answer = timeline(BASE, 1_000, Array(8).fill(100), {
-    1: { p99: [7, 7, 7, 7, 200, 210, 190, 200] },
-    2: { p99: [7, 7, 7, 7, 60, 60, 60, 60], pressure: Array(8).fill(0.2) },
+  const [counts, pressure] = [Array(4).fill(100), Array(4).fill(0.2)];
+  const earlier = timeline(BASE, 1_000, counts, { 1: { p99: [7, 7, 7, 7] }, 2: { p99: [7, 7, 7, 7], pressure } });
+  const later = timeline(BASE, 1_000, counts, {
+    1: { p99: [200, 210, 190, 200] },
+    2: { p99: [60, 60, 60, 60], pressure },
   });
-  const found = differences(answer, (node) => `node ${node}`);
+  const found = differences(earlier, later, (node) => `node ${node}`);
   assert.deepEqual(
     found.map((each) => [each.text, each.before, each.now]),
     [

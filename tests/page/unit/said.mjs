@@ -37,7 +37,7 @@ export const cache = (node, name, ratio) => ({
 /** Returns an answer of `/api/timeline`: `nodes` as `{id: {p99: [..], pressure: [..]}}`. */
 export function timeline(from, stepMs, counts, nodes = {}) {
   const none = counts.map(() => null);
-  const types = ["wal", "compaction", "lsm", "raft", "swim", "shard", "cache", "heat"];
+  const types = ["wal", "compaction", "lsm", "raft", "swim", "shard", "cache", "heat", "requests", "watch"];
   return {
     from,
     step_ms: stepMs,

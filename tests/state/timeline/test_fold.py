@@ -18,7 +18,7 @@ from vizd.state.timeline.answer import timeline_json
 from vizd.state.timeline.fold import Timeline
 from vizd.state.timeline.readings import ERROR
 
-NAMES = ["wal", "compaction", "lsm", "raft", "swim", "shard", "cache", "heat"]
+NAMES = ["wal", "compaction", "lsm", "raft", "swim", "shard", "cache", "heat", "requests", "watch"]
 OF_A_NODE = ["node", "name", "fsync_p50", "fsync_p99", "fsync_max", "pressure", "liveness", "coverage"]
 SWIM = ("Alive", "Suspect", "Confirm", "Leave")
 
@@ -174,10 +174,10 @@ class ModelTests(Case):
     def check_counts(self, answer: dict[str, Any], step: int, from_ms: int, to_ms: int) -> None:
         found = [answer["counts"][name][step] for name in NAMES]
         if not self.model.has_windows(from_ms, to_ms):
-            self.assertEqual(found, [None] * 8)
+            self.assertEqual(found, [None] * len(NAMES))
             return
         types = [event["event"]["type"] for _, event in self.model.told(from_ms, to_ms)]
-        names = ["Wal", "Compaction", "Lsm", "Raft", "Swim", "Shard", "Cache", "SlotHeat"]
+        names = ["Wal", "Compaction", "Lsm", "Raft", "Swim", "Shard", "Cache", "SlotHeat", "Requests", "Watch"]
         self.assertEqual(found, [types.count(name) for name in names])
 
     def check_node(self, node: int, found: list[dict[str, Any]], step: int, from_ms: int, to_ms: int) -> None:

@@ -25,7 +25,7 @@ class _NodeStateRule(Rule):
     :cvar finding_texts: the text of the finding after the name of the node, by verdict.
     """
 
-    inputs = ("Swim",)
+    inputs = ("Swim", "Watch.Peer")
     state: ClassVar[str]
     finding_texts: ClassVar[Mapping[str, str]]
 
@@ -103,7 +103,7 @@ class SwimFlapping(Rule):
     closes_when = "The node is not suspected for `within_s`; or it leaves."
     limitations = "Lost suspicions are not counted."
     kinds = _KINDS
-    inputs = ("Swim",)
+    inputs = ("Swim", "Watch.Peer")
     thresholds = (
         Threshold("times", 4, 2, 1_000, "number of suspicions that opens a finding"),
         Threshold("within_s", 300, 1, 86_400, "seconds in which the suspicions are counted"),

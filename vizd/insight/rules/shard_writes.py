@@ -61,7 +61,7 @@ class ShardWithoutMajority(_ShardRule):
     opens_when = "Too few replicas of a shard are left for a majority, for `after_s`."
     closes_when = f"{_CLOSES_WHEN} Or it has enough replicas and no leader (`shard-without-leader`)."
     limitations = "A node that sends no data counts as alive until its stream is closed and Swim suspects it."
-    inputs = ("Swim",)
+    inputs = ("Swim", "Watch.Peer")
     thresholds = (after_s(2),)
 
     def process_shard_status(self, status: ShardStatus) -> None:
@@ -100,7 +100,7 @@ class ShardWithoutLeader(_ShardRule):
     limitations = (
         "No finding opens while a replica that sends no data may lead the shard, or while too few nodes have it open."
     )
-    inputs = ("Raft", "Lsm.WritePressureUpdate")
+    inputs = ("Raft", "Lsm.WritePressureUpdate", "Watch.Leads", "Watch.Follows")
     thresholds = (after_s(3),)
 
     def describe(self, status: ShardStatus) -> str | None:

@@ -1,6 +1,7 @@
 """A rule about addresses that a watcher can't watch."""
 
 import re
+from zlib import crc32
 
 from vizd.insight.rule import Guidance, Rule, Wording, after_s
 from vizd.verdicts.event import Event
@@ -12,7 +13,7 @@ _UNUSUAL = re.compile(r"[^\w ,.:/()\[\]'-]", re.ASCII)
 
 
 class WatchFailing(Rule):
-    """A watcher has one stream for the two ports of a node, and asks the HTTP port only if the gRPC port answers."""
+    """The subject is a hash of the address, because it is part of ids, and these are parts of URLs and file names."""
 
     name = "watch-failing"
     severity = "warning"
@@ -43,7 +44,8 @@ class WatchFailing(Rule):
     """A watcher repeats a trouble after at most 10 s and one question, which can take 20 s."""
 
     def process_event(self, event: Event) -> None:
-        subject, address = {"watcher": event.node}, _UNUSUAL.sub("_", event.data["address"])
+        address = _UNUSUAL.sub("_", event.data["address"])
+        subject = {"address": crc32(address.encode())}
         if event.kind == "Trouble":
             reason = _UNUSUAL.sub("_", event.data["reason"])
             self.cases.report_condition(
@@ -52,5 +54,5 @@ class WatchFailing(Rule):
                 values={"address": address, "trouble": reason},
                 lapses_after_ms=self.LAPSES_AFTER_MS,
             )
-        elif any(case.subject == subject and case.values["address"] == address for case in self.cases.by_key.values()):
+        else:
             self.cases.end_condition(subject)

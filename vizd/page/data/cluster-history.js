@@ -16,7 +16,7 @@ const PHASES = ["Plan", "SnapshotStart", "SnapshotDone", "Cutover"];
 
 export class ClusterHistory {
   nodes = new Map();
-  /** `{name, label}` by node. */
+  /** `{name, label, watched}` by node. */
   names = new Map();
   shards = new Map();
   changes = [];
@@ -51,7 +51,7 @@ export class ClusterHistory {
     return this.shards.get(shard)?.leaders.at(at);
   }
 
-  /** `{at, value: {writes, detail, replicas}}`: the verdict about a shard. */
+  /** `{at, value: {writes, detail, replicas, reason}}`: the verdict about a shard. */
   writes(shard, at) {
     return this.shards.get(shard)?.writes.at(at);
   }
@@ -89,12 +89,12 @@ export class ClusterHistory {
     return change;
   }
 
-  #addNodeStatus({ node, name, label, state, verdict, changed_ms: at }) {
+  #addNodeStatus({ node, name, label, state, verdict, watched, changed_ms: at }) {
     if (!this.nodes.has(node)) this.nodes.set(node, new Changes());
     const verdicts = this.nodes.get(node);
     const now = state === FORGOTTEN ? FORGOTTEN : verdict;
     if (verdicts.last !== now) verdicts.push(at, now);
-    this.names.set(node, { name, label });
+    this.names.set(node, { name, label, watched });
     if (now === FORGOTTEN) this.#former.add(node);
     else this.#former.delete(node);
     if (this.#former.size <= MAX_FORMER) return;
@@ -111,7 +111,8 @@ export class ClusterHistory {
       return;
     }
     this.#addLeader(shard, status);
-    const now = { writes: status.writes, detail: status.writes_detail, replicas: status.replicas };
+    const { writes, writes_reason: reason, writes_detail: detail, replicas } = status;
+    const now = { writes, reason, detail, replicas };
     if (JSON.stringify(shard.writes.last) === JSON.stringify(now)) return;
     this.#setGap(shard, now.writes === "yes" ? undefined : now.writes, shard.writes.push(status.changed_ms, now));
   }

@@ -2,6 +2,7 @@
  * The cluster at one instant, from the daemon's verdicts in the store. Rows, cells and plots are drawn from it. Pure.
  */
 import { FORGOTTEN } from "./cluster-history.js";
+import { lasts } from "./incidents.js";
 import { sortedBy } from "./lists.js";
 
 /** How each verdict about a node is shown. Measurements have the severities 1 and 2. */
@@ -20,10 +21,12 @@ export const lookOf = (verdict) => VERDICTS[verdict] ?? VERDICTS["not-reporting"
 /**
  * @param {Store} store @param {NodeLabels} nodeLabels @param {WritePressure} writePressure current or earlier
  * @param {number} at ms @param {number} oldest the beginning of the stored history
+ * @param {any[]} incidents as they were at that time
  */
-export function modelAt(store, nodeLabels, writePressure, at, oldest = -Infinity) {
+export function modelAt(store, nodeLabels, writePressure, at, oldest = -Infinity, incidents = []) {
   const { clusterHistory } = store;
-  const shards = clusterHistory.shardIds().flatMap((id) => shardAt(clusterHistory, id, at) ?? []);
+  const problems = problemsOf(incidents);
+  const shards = clusterHistory.shardIds().flatMap((id) => shardAt(clusterHistory, id, at, problems.get(id)) ?? []);
   const leads = new Map();
   for (const { leader } of shards) leads.set(leader, (leads.get(leader) ?? 0) + 1);
   const known = nodeLabels.nodes.map((each) => nodeAt(store, writePressure, each, at, leads.get(each.id) ?? 0, oldest));
@@ -32,15 +35,24 @@ export function modelAt(store, nodeLabels, writePressure, at, oldest = -Infinity
   return { at, nodes: known.filter((each) => each.verdict !== FORGOTTEN), byNode, shards, name };
 }
 
-function shardAt(clusterHistory, id, at) {
+/** By shard, the title of an incident that is about the shard itself, and not about its nodes. */
+function problemsOf(incidents) {
+  const ofShards = incidents.filter((each) => lasts(each) && !each.nodes.length);
+  const open = (incident) => incident.steps.filter((each) => !each.over).map((each) => each.subject);
+  const shardsOf = (incident) => open(incident).flatMap(({ shard, shards }) => shards ?? [shard]);
+  return new Map(ofShards.flatMap((each) => shardsOf(each).map((shard) => [shard, each.title])));
+}
+
+function shardAt(clusterHistory, id, at, problem) {
   const leadership = clusterHistory.leadership(id, at)?.value;
   const phase = clusterHistory.moving(id, at);
   if (!leadership && phase === undefined) return undefined;
   const { leader, term, before, candidates, since } = leadership ?? {};
-  const { writes = "unknown", detail = "", replicas = [] } = clusterHistory.writes(id, at)?.value ?? {};
+  const verdict = clusterHistory.writes(id, at)?.value ?? {};
+  const { writes = "unknown", reason = "unreported", detail = "", replicas = [] } = verdict;
   const isChange = typeof leader === "number" && before !== undefined && before !== leader;
   const changedAt = isChange ? since : undefined;
-  return { id, writes, detail, replicas, leader, term, since, changedAt, candidates, phase };
+  return { id, writes, reason, detail, replicas, leader, term, since, changedAt, candidates, phase, problem };
 }
 
 function nodeAt(store, writePressure, label, at, leads, oldest) {
@@ -48,13 +60,15 @@ function nodeAt(store, writePressure, label, at, leads, oldest) {
   const { series, clusterHistory, fsyncLimitMs } = store;
   const { value: verdict, at: since } = (at >= oldest && clusterHistory.verdict(id, at)) || {};
   const look = lookOf(verdict);
-  const pressure = look.sendsData ? series.lastValue(id, "pressure", at, 30_000) : NaN;
-  const p99 = look.sendsData ? series.lastValue(id, "p99", at) : NaN;
+  const last = (field, backMs) => (look.sendsData ? series.lastValue(id, field, at, backMs) : NaN);
+  const [pressure, p99, latency] = [last("pressure", 30_000), last("p99"), last("latency", 5_000)];
+  const [requests, failed] = [last("requests"), last("failed")];
   const stall = look.sendsData ? writePressure.stall(id, at) : undefined;
   const limit = writePressure.limit(id);
   // Real nodes report high pressure all the time. It is a problem only while writes stall.
   const [isSlow, isPressed] = [p99 > fsyncLimitMs, stall !== undefined && pressure > limit];
-  return { ...label, verdict, look, since, leads, pressure, limit, stall, p99, isSlow, isPressed };
+  const measures = { pressure, p99, requests, failed, latency };
+  return { ...label, verdict, look, since, leads, limit, stall, isSlow, isPressed, ...measures };
 }
 
 /** The severity of a node's state; 0: no problem. */

@@ -15,8 +15,9 @@ export class NodeLabels {
     named.sort((one, other) => compareNatural(one.label, other.label) || one.id - other.id);
     this.nodes = named.map((each, index) => {
       const { index: colour, notch } = nodeColour(index, named.length) ?? {};
+      const isWatched = each.watched ?? false;
       const name = visible(each.name ?? "") || each.label;
-      return { id: each.id, name, label: each.label, title: atBeginning(each.label), colour, notch };
+      return { id: each.id, name, label: each.label, title: atBeginning(each.label), colour, notch, isWatched };
     });
     this.byId = new Map(this.nodes.map((each) => [each.id, each]));
     return true;

@@ -1,13 +1,20 @@
 /**
- * The data of the curves: fsyncs, pressure and counts per step, from `/api/timeline`.
+ * The data of the curves: fsyncs, pressure, requests and counts per step, from `/api/timeline`.
  *
  * It is a ring buffer: each step has a fixed index, so the newest steps can be overwritten without moving data.
  */
 
 /** The 360 steps of the longest window, plus space for later steps. */
 const STEPS = 512;
-const FIELDS = { p50: "fsync_p50", p99: "fsync_p99", max: "fsync_max", pressure: "pressure" };
-export const TYPES = ["wal", "compaction", "lsm", "raft", "swim", "shard", "cache", "heat"];
+const STORAGE_FIELDS = { p50: "fsync_p50", p99: "fsync_p99", max: "fsync_max", pressure: "pressure" };
+const REQUEST_FIELDS = {
+  requests: "requests",
+  failed: "requests_failed",
+  notLeader: "requests_not_leader",
+  latency: "request_mean_ms",
+};
+const FIELDS = { ...STORAGE_FIELDS, ...REQUEST_FIELDS };
+export const TYPES = ["wal", "compaction", "lsm", "raft", "swim", "shard", "cache", "heat", "requests", "watch"];
 
 export class Series {
   constructor() {
@@ -21,6 +28,8 @@ export class Series {
     this.behind = 0;
     this.nodes = new Map();
     this.counts = emptyColumns(TYPES);
+    /** The fields that have had a value. */
+    this.reported = new Set();
   }
 
   /** The stored range [from, to), in ms. */
@@ -53,7 +62,11 @@ export class Series {
     for (const node of answer.nodes) {
       if (!this.nodes.has(node.node)) this.nodes.set(node.node, emptyColumns(Object.keys(FIELDS)));
       const columns = this.nodes.get(node.node);
-      for (const [field, name] of Object.entries(FIELDS)) write(columns[field], from, node[name]);
+      for (const [field, name] of Object.entries(FIELDS)) {
+        if (!node[name]) continue; // Only nodes with requests have these arrays.
+        write(columns[field], from, node[name]);
+        if (node[name].some((value) => value !== null)) this.reported.add(field);
+      }
     }
   }
 
@@ -82,6 +95,11 @@ export class Series {
   values(node, field, from, to) {
     const values = this.steps(Math.ceil(from / this.stepMs), to).map((step) => this.value(node, field, step));
     return values.filter((value) => !Number.isNaN(value));
+  }
+
+  /** The highest value of all nodes in [from, to); 0: none. */
+  highest(field, from, to) {
+    return Math.max(0, ...[...this.nodes.keys()].map((node) => Math.max(...this.values(node, field, from, to))));
   }
 
   /** The stored steps from the step `first` to the time `to`. */
@@ -130,12 +148,17 @@ export function fineTimeline(batches, coarse, stepMs) {
   }
   const every = coarse.step_ms / stepMs;
   const share = (count) => (count === null ? null : count / every);
-  const spread = (counts) => Array.from({ length }, (_, step) => share(counts[Math.floor(step / every)]));
+  const spread = (values) => Array.from({ length }, (_, step) => values[Math.floor(step / every)]);
+  const requestsOf = (node) => Object.values(REQUEST_FIELDS).map((name) => [name, node[name] && spread(node[name])]);
+  const fine = (node) => {
+    const { samples, pressure } = nodes.get(node.node);
+    return { node: node.node, ...percentiles(samples, length), pressure, ...Object.fromEntries(requestsOf(node)) };
+  };
   return {
     from,
     step_ms: stepMs,
-    counts: Object.fromEntries(TYPES.map((type) => [type, spread(coarse.counts[type])])),
-    nodes: [...nodes].map(([node, { samples, pressure }]) => ({ node, ...percentiles(samples, length), pressure })),
+    counts: Object.fromEntries(TYPES.map((type) => [type, spread(coarse.counts[type]).map(share)])),
+    nodes: coarse.nodes.map(fine),
   };
 }
 

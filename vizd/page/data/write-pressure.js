@@ -13,18 +13,18 @@ export class WritePressure {
   open = new Map();
 
   /** Apply an Lsm event; `at` is in ms. Other events are ignored. */
-  fold({ event: { type, data } }, at) {
+  fold({ event: { type, data }, shard }, at) {
     if (type !== "Lsm") return;
     if (data.kind.kind === "WritePressureUpdate") this.limits.set(data.node, data.kind.threshold);
-    else if (data.kind.kind === "L0Stall") this.#stall(data.node, data.kind, at);
+    else if (data.kind.kind === "L0Stall") this.#stall(data.node, { ...data.kind, shard }, at);
   }
 
   /** Add the stalls of `other` that end after the last known stall of their node. */
   addNewerStalls(other) {
-    for (const { node, from, to, files, threshold } of other.runs) {
+    for (const { node, from, to, files, threshold, shard } of other.runs) {
       const knownTo = this.open.get(node)?.to ?? -Infinity;
       if (to <= knownTo) continue;
-      this.#stall(node, { file_count: files, threshold }, Math.max(from, knownTo));
+      this.#stall(node, { file_count: files, threshold, shard }, Math.max(from, knownTo));
       this.open.get(node).to = to;
     }
   }
@@ -34,7 +34,7 @@ export class WritePressure {
     return this.limits.get(node);
   }
 
-  /** `{from, to, files, threshold}` of the stall that is active at `at`, or undefined. */
+  /** `{from, to, files, threshold, shard}` of the stall that is active at `at`, or undefined. */
   stall(node, at) {
     let found;
     for (let index = this.runs.length - 1; index >= 0; index--) {
@@ -47,13 +47,13 @@ export class WritePressure {
     return found;
   }
 
-  #stall(node, { file_count: files, threshold }, at) {
+  #stall(node, { file_count: files, threshold, shard }, at) {
     const run = this.open.get(node);
     if (run && at < run.from) {
       if (at >= run.from - RUN_MS) run.from = at;
-    } else if (run && at <= run.to + RUN_MS) Object.assign(run, { to: Math.max(run.to, at), files, threshold });
+    } else if (run && at <= run.to + RUN_MS) Object.assign(run, { to: Math.max(run.to, at), files, threshold, shard });
     else {
-      this.runs.push({ node, from: at, to: at, files, threshold });
+      this.runs.push({ node, from: at, to: at, files, threshold, shard });
       this.open.set(node, this.runs.at(-1));
       if (this.runs.length > MAX_RUNS) this.runs.splice(0, MAX_RUNS / 10);
     }

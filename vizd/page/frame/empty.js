@@ -2,6 +2,7 @@
 import { sum } from "../data/lists.js";
 import { formatCount } from "../text/numbers.js";
 import { add, byId, copyText, definitions, element, rebuild, setText } from "../ui/dom.js";
+import { manualLink } from "../ui/manual.js";
 
 export class Empty {
   node = byId("empty");
@@ -12,14 +13,17 @@ export class Empty {
     if (!isEmpty) return;
     if (!this.node.children.length) this.#make();
     const [address, isHere] = grpcAddress(stats?.grpc);
-    setText(this.address, address);
-    setText(this.simulate, `python -m vizd.sim --grpc ${address} --nodes 5 --shards 24`);
+    setText(this.watch, `vizctl watch --grpc ${address} 10.0.1.10,10.0.1.11,10.0.1.12`);
+    setText(this.address, `${location.protocol}//${address}`);
+    setText(this.simulate, `vizctl simulate --grpc ${address} --nodes 5 --shards 24`);
     if (stats) this.#drawStats(stats, isHere ? `${address}, for this machine only` : address);
   }
 
   #make() {
-    add(this.node, "h2", "Connect a node");
-    this.address = this.#command("Give every NoriKV node this address to publish to:");
+    add(this.node, "h2", "Connect the nodes");
+    this.watch = this.#command("Watch unmodified NoriKV nodes. Replace the addresses by theirs:");
+    const publisher = manualLink("add the Rust publisher", "connecting-a-node");
+    this.address = this.#command(["Or ", publisher, " to each node, and give it this address:"]);
     this.simulate = this.#command("Without a cluster, simulate one with 5 nodes and 24 shards:");
     const tail = this.#command("Show in a terminal what arrives:");
     setText(tail, `curl "${new URL("api/history?limit=20", document.baseURI)}"`);

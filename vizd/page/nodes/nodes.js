@@ -3,10 +3,23 @@
  * axis.
  */
 import { cutLine, endOf, sidesOf, unknownShards } from "../data/incidents.js";
-import { formatClock, formatCount, formatShards } from "../text/numbers.js";
-import { byId, setHidden, setLabels, setPieces, setStyles, setText } from "../ui/dom.js";
+import { MEASURES, shownMeasure } from "../data/measures.js";
+import { formatClock, formatCount, formatShards, plural } from "../text/numbers.js";
+import {
+  add,
+  byId,
+  element,
+  onClick,
+  setAttribute,
+  setHidden,
+  setLabels,
+  setPieces,
+  setStyles,
+  setText,
+} from "../ui/dom.js";
 import { faintly, fill, hatch, paintPartition, paintRowGround, prepareOutset, scaleOf, ticks } from "../ui/draw.js";
 import { MAX_ROWS } from "../ui/layout.js";
+import { notAvailable } from "../ui/manual.js";
 import { theme } from "../ui/theme.js";
 import { PlotPointer } from "./plot-pointer.js";
 import { Raster } from "./raster.js";
@@ -29,6 +42,27 @@ export class Nodes {
     this.marks = new StepMarks(page);
     this.pointer = new PlotPointer(page, byId("plot"), (x) => this.#instantAt(x));
     this.rows = new Rows(page, this.pointer);
+    this.measures = element("div.choices", undefined, { id: "measures", role: "group", "aria-label": "Measure" });
+    byId("plots-note").after(this.measures);
+    for (const [field, { title }] of Object.entries(MEASURES)) {
+      onClick(add(this.measures, "button", title, { "data-measure": field }), () => page.setMeasure(field));
+    }
+    this.blind = add(byId("nodes"), "p.not-available", notAvailable("Fsyncs, write pressure and compactions"));
+  }
+
+  /** The measure of the plots, with its scale. Those without data are not offered. */
+  #measure({ nodes }, from, to) {
+    const { store, measure: chosen, incident } = this.page;
+    const offered = Object.keys(MEASURES).filter((each) => store.series.reported.has(each));
+    const watched = nodes.filter((each) => each.isWatched);
+    const field = shownMeasure(offered, chosen, incident, watched.length > 0);
+    Object.keys(MEASURES).forEach((each, index) => {
+      setHidden(this.measures.children[index], !offered.includes(each));
+      setAttribute(this.measures.children[index], "aria-pressed", each === field);
+    });
+    setHidden(this.blind, !watched.length);
+    const highest = field === "requests" ? store.series.highest(field, from, to) : NaN;
+    return { field, ...MEASURES[field].scale(highest, store.fsyncLimitMs) };
   }
 
   /** Which rows are drawn, and how high. */
@@ -56,21 +90,21 @@ export class Nodes {
     const context = prepareOutset(this.canvas, place.total, bottom + 1);
     this.#paintSpans(context, scale, bottom);
     this.#paintLane(context, from, until, to);
-    const sides = sidesOf(page);
+    const [sides, measure] = [sidesOf(page), this.#measure(model, from, to)];
     const plot = { ...place, from, to, until, scale };
     layout.rows.forEach((node, index) => {
       const y = LANE + index * layout.height;
       paintRowGround(context, page, node.id, y, layout.height);
-      paintRow(context, { ...plot, y, height: layout.height }, node, page);
+      paintRow(context, { ...plot, y, height: layout.height }, node, page, measure);
     });
-    if (layout.hasRaster) this.raster.paint(context, { ...plot, y: rasterTop, height: rasterHeight }, model);
+    if (layout.hasRaster) this.raster.paint(context, { ...plot, y: rasterTop, height: rasterHeight }, model, measure);
     this.#paintBefore(context, scale, bottom);
     const cutAfter = cutLine(sides, layout.rows);
     const cutX = Math.max(place.x, scale(page.incident?.from_ms ?? 0));
     if (cutAfter !== undefined) paintPartition(context, cutX, place.total, LANE + cutAfter * layout.height);
     fill(context, theme.line2, 0, bottom, place.total, 1);
     this.#paintTimes(context, scale, bottom);
-    this.#drawText(model, layout, sides);
+    this.#drawText(model, layout, sides, measure.field);
     this.#drawAxis(scale, from, to);
     this.marks.draw({ scale, layout, lane: LANE, cutAfter, from, to });
   }
@@ -94,16 +128,20 @@ export class Nodes {
     const columns = Math.max(1, Math.floor(place.width / LANE_COLUMN));
     const { clusterHistory } = page.store;
     const [stopped, unknown] = ["no", "unknown"].map((writes) => clusterHistory.gapColumns(writes, from, to, columns));
-    const both = stopped.map((count, column) => count + unknown[column]);
+    // A column in which a verdict changes counts the shard twice.
+    const total = clusterHistory.shards.size;
+    const both = stopped.map((count, column) => Math.min(total, count + unknown[column]));
     const most = Math.max(4, ...both);
-    const paint = (colour) => (count, column) => {
+    const step = place.width / columns;
+    both.forEach((count, column) => {
       if (!count || from + ((to - from) * column) / columns >= until) return;
-      const x = place.x + (column * place.width) / columns;
-      const height = Math.max(3, Math.round((count / most) * LANE_PLOT));
-      fill(context, colour, x, LANE - 1 - height, place.width / columns + 0.3, height);
-    };
-    both.forEach(paint(theme.base));
-    stopped.forEach(paint(theme.red));
+      const x = place.x + column * step;
+      const [all, red] = [count, Math.min(count, stopped[column])].map(
+        (each) => each && Math.max(3, Math.round((each / most) * LANE_PLOT)),
+      );
+      if (all > red) hatch(context, x, LANE - 1 - all, step + 0.3, all - red, theme.mark, 4, 1.2);
+      fill(context, theme.red, x, LANE - 1 - red, step + 0.3, red);
+    });
   }
 
   /** There is no data before the buffer and after the last message. */
@@ -138,18 +176,21 @@ export class Nodes {
     if (time.hover !== undefined) line(time.hover, 1);
   }
 
-  #drawText(model, layout, sides) {
+  #drawText(model, layout, sides, field) {
     const { page } = this;
     const { place, time } = page;
     const { total, without_writes: stopped = 0 } = page.summary?.shards ?? {};
     const unknown = total ? unknownShards(page.summary) : 0;
     const missing = [stopped ? "red" : "text", formatCount(stopped)];
-    const rest = unknown ? `, ${formatCount(unknown)} not known` : ` of ${formatShards(total)}`;
-    setPieces(byId("stopped"), total && missing, total && place.hasReadouts && rest);
-    const note = place.hasReadouts ? "" : "fsync p99, below it write pressure";
-    const compared = this.pointer.span ? "Release to compare this time with the time before it." : "";
-    setText(byId("plots-note"), compared || (time.hover === undefined ? note : `at ${formatClock(time.hover)}`));
-    this.rows.draw(layout, model.at, sides);
+    const rest = unknown
+      ? `, ${formatCount(unknown)} not known`
+      : stopped === total
+        ? ` ${plural(total, "shard")}`
+        : ` of ${formatShards(total)}`;
+    setPieces(byId("stopped"), total && missing, total && place.hasReadouts && !place.isPhone && rest);
+    const compared = this.pointer.span ? "Release to compare." : "";
+    setText(byId("plots-note"), compared || (time.hover === undefined ? "" : `at ${formatClock(time.hover)}`));
+    this.rows.draw(layout, model.at, sides, field);
   }
 
   #drawAxis(scale, from, to) {

@@ -63,14 +63,14 @@ export class Raster {
     return bands * this.bandPx;
   }
 
-  paint(context, place, model) {
+  paint(context, place, model, measure) {
     const { x, y, width, height, until, scale } = place;
     const { store } = this.page;
     const { series } = store;
     this.model = model;
     fill(context, theme.heat[0], x, y, width, height);
     const bands = this.#bands(model.nodes);
-    this.#drawHeat(bands, series, model);
+    this.#drawHeat(bands, series, model, measure);
     clipped(context, x, y, Math.min(width, scale(until) - x), height, () => {
       context.imageSmoothingEnabled = false;
       const [begin, end] = series.range;
@@ -88,10 +88,10 @@ export class Raster {
   }
 
   /** One pixel per step and band. The image is redrawn when there are new steps; otherwise it is only moved. */
-  #drawHeat(bands, series, model) {
+  #drawHeat(bands, series, model, measure) {
     const [begin, end] = [series.first, series.behind];
     const { fsyncLimitMs } = this.page.store;
-    const key = `${series.version}/${theme.version}/${model.nodes.length}/${this.perBand}/${fsyncLimitMs}`;
+    const key = `${series.version}/${theme.version}/${model.nodes.length}/${this.perBand}/${fsyncLimitMs}/${measure.field}/${measure.ticks}`;
     if (key === this.heatKey || end <= begin) return;
     this.heatKey = key;
     const count = end - begin;
@@ -99,19 +99,19 @@ export class Raster {
     this.heat.height = bands.length;
     const context = this.heat.getContext("2d");
     bands.forEach((nodes, row) => {
-      const slowest = new Float32Array(count);
+      const highest = new Float32Array(count);
       const isOver = new Uint8Array(count);
       for (const node of nodes) {
         for (let index = 0; index < count; index++) {
-          const p99 = series.value(node.id, "p99", begin + index);
-          if (p99 > slowest[index]) slowest[index] = p99;
-          if (p99 > fsyncLimitMs || series.value(node.id, "pressure", begin + index) > node.limit) isOver[index] = 1;
+          const value = series.value(node.id, measure.field, begin + index);
+          if (value > highest[index]) highest[index] = value;
+          if (value > { p99: fsyncLimitMs, pressure: node.limit }[measure.field]) isOver[index] = 1;
         }
       }
       let from = 0;
       let before;
       for (let index = 0; index <= count; index++) {
-        const colour = index === count ? null : isOver[index] ? theme.amber : heatOf(slowest[index]);
+        const colour = index === count ? null : isOver[index] ? theme.amber : heatOf(measure.shareOf(highest[index]));
         if (index && colour === before) continue;
         if (before) fill(context, before, from, row, index - from, 1);
         from = index;
@@ -186,8 +186,8 @@ export class Raster {
   }
 }
 
-/** The colour for 1 to 100 ms on a logarithmic scale, in steps; undefined: the background. */
-function heatOf(ms) {
-  const level = Math.min(5, Math.floor((Math.log10(Math.max(1, ms)) / 2) * 6));
+/** The colour for a share of the scale, in steps; undefined: the background. */
+function heatOf(share) {
+  const level = Math.min(5, Math.floor(share * 6));
   return level ? theme.heat[level] : undefined;
 }

@@ -1,36 +1,42 @@
-/**
- * One node over time: fsync p99 above, write pressure below, its verdict at the upper edge, and hatches where there is
- * no data.
- */
-import { formatMs } from "../text/numbers.js";
+/** One node over time: one measure with its axis, its verdict at the upper edge, and hatches where there is no data. */
+import { MEASURES } from "../data/measures.js";
 import { setHidden } from "../ui/dom.js";
 import { clipped, dotted, faintly, fill, hatch, prepare, stroke } from "../ui/draw.js";
 import { theme } from "../ui/theme.js";
 
-/** The position of the curves, as shares of the row's height. */
-const [FSYNC_TOP, FSYNC_SHARE, PRESSURE_SHARE] = [0.14, 0.5, 0.3];
-const BOTTOM = 5;
+/** The space above and below the curve. */
+const [TOP, BOTTOM] = [12, 7];
+const AXIS_GAP = 6;
 const SPARK_HEIGHT = 16;
-/** In lower rows the limit has no label. */
-const LABELLED_ROW = 60;
-/** Curves continue over a short time without a measurement. Nodes report their write pressure less often. */
-const JOIN_MS = { p99: 6_000, pressure: 20_000 };
 /** Readings come every few seconds. */
 const STALL_NEAR_MS = 10_000;
 
-/** @param {CanvasRenderingContext2D} context @param {Plot} place @param {any} node of the model @param {Page} page */
-export function paintRow(context, place, node, page) {
+/**
+ * @param {CanvasRenderingContext2D} context @param {Plot} place @param {any} node of the model @param {Page} page
+ * @param {{field: string, shareOf: (value: number) => number, ticks: any[]}} measure
+ */
+export function paintRow(context, place, node, page, { field, shareOf, ticks }) {
   const { from, until, scale } = place;
   const { series, coverage, clusterHistory } = page.store;
   const spans = [];
   clusterHistory.nodes.get(node.id)?.between(from, until, (from, to, status) => spans.push({ from, to, status }));
   const silent = spans.filter((each) => ["dead", "unreachable", "left"].includes(each.status));
   const isSilent = (at) => silent.some((each) => at >= each.from && at < each.to);
-  const curve = (field, toY) => runs(series, node.id, field, place, toY, isSilent);
+  const toY = (value) => place.y + TOP + (place.height - TOP - BOTTOM) * (1 - Math.min(1, Math.max(0, shareOf(value))));
+  const curve = (of) => runs(series, node.id, of, MEASURES[field].joinMs, place, toY, isSilent);
   const stepPx = (series.stepMs / (place.to - from)) * place.width;
+  const hasAxis = !(node.isWatched && MEASURES[field].isOfStorage);
+  if (hasAxis) paintAxis(context, place, ticks, toY);
   clipped(context, place.x, place.y, place.width, place.height, () => {
-    if (!place.isPhone) paintPressure(context, place, curve, stepPx, node, page.writePressure);
-    paintFsync(context, place, curve, stepPx, page);
+    context.lineJoin = "round";
+    if (field === "requests") for (const points of curve("failed")) paintArea(context, points, stepPx, toY(0));
+    for (const points of curve(field)) {
+      trace(context, points, stepPx);
+      stroke(context, theme.mark, 1.2);
+      for (const [x, width, limit] of overLimit(field, place, node, page)) {
+        clipped(context, x, place.y, width, Math.round(toY(limit)) - place.y, () => paintOver(context, points, stepPx));
+      }
+    }
     for (const [from, to] of coverage.holes(node.id, place.from, until)) {
       for (const [begin, end] of without(from, to, silent)) paintHole(context, place, scale(begin), scale(end), true);
     }
@@ -40,6 +46,33 @@ export function paintRow(context, place, node, page) {
       for (let x = Math.floor(scale(from)); x < end; x += 4) fill(context, theme.mark, x, place.y + 1, 2, 3);
     }
   });
+}
+
+/** The ticks at the left of the plot, and a dotted line at the upper one. */
+function paintAxis(context, { x, width }, ticks, toY) {
+  Object.assign(context, { font: `11px ${theme.font}`, textAlign: "right", textBaseline: "middle" });
+  for (const [value, text] of ticks) {
+    context.fillStyle = theme.faint;
+    context.fillText(text, x - AXIS_GAP, toY(value));
+  }
+  dotted(context, x, x + width, Math.round(toY(ticks.at(-1)[0])), theme.line2);
+}
+
+/**
+ * `[x, width, limit]` of the parts of a curve that are amber above their limit. Pressure counts only while writes stall:
+ * real nodes report much of it as high.
+ */
+function overLimit(field, { x, width, from, to, scale }, node, { store, writePressure }) {
+  if (field === "p99") return store.fsyncLimitMs < Infinity ? [[x, width, store.fsyncLimitMs]] : [];
+  if (field !== "pressure" || node.limit === undefined) return [];
+  const spans = [];
+  for (const stall of writePressure.runs) {
+    const [begin, end] = [stall.from - STALL_NEAR_MS, stall.to + STALL_NEAR_MS];
+    if (stall.node !== node.id || end < from || begin > to) continue;
+    if (spans.at(-1)?.[1] >= begin) spans.at(-1)[1] = end;
+    else spans.push([begin, end]);
+  }
+  return spans.map(([begin, end]) => [scale(begin), scale(end) - scale(begin), node.limit]);
 }
 
 /** The parts of [from, to) outside of `spans`, which are in the order of time. */
@@ -69,7 +102,7 @@ function paintStatus(context, place, status, from, to) {
 }
 
 /** Points of a curve, in runs without holes. */
-function runs(series, id, field, place, toY, isSilent) {
+function runs(series, id, field, joinMs, place, toY, isSilent) {
   const found = [];
   const step = series.stepMs;
   let run;
@@ -79,8 +112,8 @@ function runs(series, id, field, place, toY, isSilent) {
     const at = index * step;
     if (isSilent(at)) run = undefined;
     if (Number.isNaN(value) || isSilent(at)) continue;
-    if (!run || at - before > Math.max(JOIN_MS[field], step)) found.push((run = []));
-    run.push([place.scale(at + step / 2), toY(value), value]);
+    if (!run || at - before > Math.max(joinMs, step)) found.push((run = []));
+    run.push([place.scale(at + step / 2), toY(value)]);
     before = at;
   }
   return found;
@@ -93,54 +126,17 @@ function trace(context, points, stepPx) {
   context.lineTo(points.at(-1)[0] + stepPx / 2, points.at(-1)[1]);
 }
 
-function paintFsync(context, place, curve, stepPx, { store, oldestAt }) {
-  const { fsyncLimitMs } = store;
-  const top = place.y + place.height * FSYNC_TOP;
-  const height = place.height * (place.isPhone ? FSYNC_SHARE + PRESSURE_SHARE : FSYNC_SHARE);
-  const toY = (ms) => top + height * (1 - Math.min(3, Math.log10(Math.max(1, ms))) / 3);
-  const limit = Math.round(toY(fsyncLimitMs)) + 0.5;
-  const found = curve("p99", toY);
-  const isOver = (points) => points.some(([, , ms]) => ms > fsyncLimitMs);
-  if (fsyncLimitMs < Infinity) dotted(context, place.x, place.x + place.width, Math.floor(limit), theme.line2);
-  context.lineJoin = "round";
-  for (const points of found) {
-    trace(context, points, stepPx);
-    stroke(context, theme.mark, 1.2);
-    if (!isOver(points)) continue;
-    clipped(context, place.x, place.y, place.width, limit - place.y + 0.5, () => {
-      trace(context, points, stepPx);
-      stroke(context, theme.amber, 2.4);
-    });
-  }
-  if (place.height >= LABELLED_ROW && found.some(isOver)) {
-    context.font = `12px ${theme.font}`;
-    context.fillStyle = theme.faint;
-    context.fillText(`limit ${formatMs(fsyncLimitMs)}`, Math.max(place.x, place.scale(oldestAt ?? 0)) + 2, limit - 4);
-  }
+function paintOver(context, points, stepPx) {
+  trace(context, points, stepPx);
+  stroke(context, theme.amber, 2.4);
 }
 
-/** Pressure above the limit of the node is amber only while its writes stall: real nodes report much of it as high. */
-function paintPressure(context, place, curve, stepPx, node, writePressure) {
-  const bottom = place.y + place.height - BOTTOM;
-  const toY = (ratio) => bottom - Math.min(1, Math.max(0.02, ratio)) * place.height * PRESSURE_SHARE;
-  const isShown = (each) => each.node === node.id && each.to + STALL_NEAR_MS >= place.from && each.from <= place.to;
-  const stalls = writePressure.runs.filter(isShown);
-  const isNearStall = (at) => stalls.some((each) => at >= each.from - STALL_NEAR_MS && at <= each.to + STALL_NEAR_MS);
-  for (const points of curve("pressure", toY)) {
-    trace(context, points, stepPx);
-    context.lineTo(points.at(-1)[0] + stepPx / 2, bottom);
-    context.lineTo(points[0][0] - stepPx / 2, bottom);
-    context.fillStyle = theme.fill;
-    context.fill();
-    if (node.limit === undefined || !stalls.length) continue;
-    context.fillStyle = theme.amber;
-    for (const [index, [x, y, ratio]] of points.entries()) {
-      const at = place.from + ((x - place.x) / place.width) * (place.to - place.from);
-      if (ratio <= node.limit || !isNearStall(at)) continue;
-      const end = Math.min((points[index + 1]?.[0] ?? x + stepPx) - stepPx / 2, x + stepPx * 6);
-      context.fillRect(x - stepPx / 2, y - 1, Math.max(3, end - (x - stepPx / 2)), 2.4);
-    }
-  }
+function paintArea(context, points, stepPx, bottom) {
+  trace(context, points, stepPx);
+  context.lineTo(points.at(-1)[0] + stepPx / 2, bottom);
+  context.lineTo(points[0][0] - stepPx / 2, bottom);
+  context.fillStyle = theme.amber;
+  context.fill();
 }
 
 /** How a measurement has changed: a curve without axes. It is hidden if there are fewer than two `values`. */

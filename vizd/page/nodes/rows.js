@@ -1,7 +1,8 @@
 /**
- * The words beside the plots of the nodes: name, status and newest values. Each row is a button that opens its node.
+ * The words beside the plots of the nodes: name, status and newest value. Each row is a button that opens its node.
  */
-import { formatMs, formatPercent, formatShortDuration } from "../text/numbers.js";
+import { MEASURES } from "../data/measures.js";
+import { formatRate, formatShortDuration } from "../text/numbers.js";
 import {
   byId,
   nested,
@@ -26,13 +27,13 @@ export class Rows {
   }
 
   /** @param {{rows: any[], height: number}} layout @param {number} at ms @param {Map} sides of a partition */
-  draw({ rows, height }, at, sides) {
-    const show = (row, node) => this.#fill(row, node, height, at, sides.get(node.id));
+  draw({ rows, height }, at, sides, field) {
+    const show = (row, node) => this.#fill(row, node, height, at, sides.get(node.id), field);
     showEach(byId("rows"), rows, (node) => this.#make(node), show);
   }
 
   #make(node) {
-    const row = nested("button.row span.symbol b.name span.status span.fsync span.pressure");
+    const row = nested("button.row span.symbol b.name span.status span.value span.detail");
     row.addEventListener("pointerenter", () => this.page.pointAtNode(node()?.id));
     row.addEventListener("pointerleave", () => this.page.pointAtNode(undefined));
     return onClick(row, (event) => {
@@ -41,30 +42,27 @@ export class Rows {
     });
   }
 
-  #fill(row, node, height, at, side) {
+  #fill(row, node, height, at, side, field) {
     const { page } = this;
     const { place, isLoading } = page;
-    const [symbol, name, status, fsync, pressure] = row.children;
+    const [symbol, name, status, value, detail] = row.children;
     const read = page.readouts?.byNode.get(node.id) ?? node;
     const { word, colour, glyph } = isLoading ? { colour: "", word: "loading", glyph: "connected" } : read.look;
     const age = colour && at - read.since >= 1_000 && [colour, `, ${formatShortDuration(at - read.since)}`];
     const sideOf = side && ["side", `, side ${side}`];
-    const p99 = [read.isSlow ? "amber" : "text", formatMs(read.p99)];
+    const isOver = { p99: read.isSlow, pressure: read.isPressed }[field];
+    const isBlind = read.isWatched && MEASURES[field].isOfStorage;
+    const measured = isBlind ? "not available" : [isOver ? "amber" : "text", MEASURES[field].format(read[field])];
     setStyles(row, { height });
     setAttribute(row, "data-low", height < LOW_ROW && !place.isPhone);
     setAttributes(row, { "aria-pressed": page.isOpen(node.id), "data-node": node.id });
     setPieces(symbol, ["glyph", glyph]);
     setText(name, fittedNames(page).get(node.id));
     setAttribute(name, "title", node.name);
-    if (read.verdict === "up" && !place.hasReadouts && !isLoading) setPieces(status, p99, sideOf);
+    if (read.verdict === "up" && !place.hasReadouts && !isLoading) setPieces(status, measured, sideOf);
     else setPieces(status, [colour || "word", word], age, sideOf);
-    for (const each of [fsync, pressure]) setHidden(each, !place.hasReadouts);
-    if (read.look.sendsData) {
-      setPieces(fsync, place.isPhone ? "fsync " : "fsync p99 ", p99);
-      setPieces(pressure, "write pressure ", [read.isPressed ? "amber" : "text", formatPercent(read.pressure * 100)]);
-    } else {
-      setPieces(fsync, place.isPhone ? word : "no data");
-      setPieces(pressure);
-    }
+    for (const each of [value, detail]) setHidden(each, !place.hasReadouts);
+    setPieces(value, read.look.sendsData ? measured : place.isPhone ? [colour, word] : "no data");
+    setPieces(detail, field === "requests" && read.failed > 0 && ["amber", `${formatRate(read.failed)} fail`]);
   }
 }

@@ -44,7 +44,7 @@ export class ShardGrid {
       setAttribute(row.children[0], "title", node.name);
     });
     const sides = sidesOf(page);
-    const marks = shards.map(({ id, leader, writes, replicas }) => [id, leader, writes, replicas]);
+    const marks = shards.map(({ id, leader, writes, replicas, problem }) => [id, leader, writes, replicas, problem]);
     const rows = nodes.map(({ id, verdict }) => [id, verdict, page.isOpen(id)]);
     const key = JSON.stringify([marks, rows, [...changes.before], place, theme.version, page.pointedNode, [...sides]]);
     if (key === this.#painted) return;
@@ -72,7 +72,7 @@ export class ShardGrid {
       else if (shard.writes !== "yes") {
         hatch(context, ...box, theme.line2);
         roundFrame(context, box, theme.mark, 1, DASHES);
-      }
+      } else if (shard.problem) roundFrame(context, box, theme.amber, 2.5);
       nodes.forEach((node, row) => {
         const y = NUMBERS + (row + 0.5) * cell + 0.5;
         const square = (side) => /** @type {const} */ ([x - side / 2, y - side / 2, side, side]);
@@ -105,6 +105,7 @@ function roundFrame(context, box, colour, lineWidth, dashes = [], ground = "tran
 function legendOf(shards, { before, moved }) {
   const keys = [["leads", "leads"]];
   if (shards.some((each) => each.replicas.length)) keys.push(["replica", "replica"]);
+  if (shards.some((each) => each.problem && each.writes === "yes")) keys.push(["problem", "in an incident"]);
   if (moved.size) keys.push(["new", "new leader"]);
   if (before.size) keys.push(["before", "led by it before"]);
   return keys;

@@ -43,7 +43,8 @@ export class ShardHistory {
       setAttribute(row, "data-changed", hasChanged);
       setTexts(row, `Shard ${shard.id}`);
       const age = hasChanged && ` for ${formatDuration(at - shard.since)}`;
-      if (shard.writes === "yes") setPieces(row.children[1], ["text", byNode.get(shard.leader)?.label ?? ""], age);
+      if (shard.writes === "yes" && shard.problem) setPieces(row.children[1], ["amber", "in an incident"]);
+      else if (shard.writes === "yes") setPieces(row.children[1], ["text", byNode.get(shard.leader)?.label ?? ""], age);
       else setPieces(row.children[1], shard.writes === "no" ? ["red", "no writes"] : "writes not known");
       this.#paint(context, shard.id, { y: index * height, height, from, until, scale, byNode, hasChanged });
     });

@@ -9,8 +9,9 @@ const KEYS = { no: ["none", "no writes"], unknown: ["unknown", "not known"] };
 /** Why a shard takes no writes, or why this is not known; an empty string if it takes writes. */
 export const writesText = ({ writes, detail }) => (writes === "yes" ? "" : `${WRITES[writes]} ${detail}`.trim());
 
-/** The name of its style: `none` if it takes no writes, `unknown`, `moved` or `calm`. */
-export const shardState = ({ writes }, hasMoved = false) => KEYS[writes]?.[0] ?? (hasMoved ? "moved" : "calm");
+/** The name of its style: `none` if it takes no writes, `unknown`, `problem`, `moved` or `calm`. */
+export const shardState = ({ writes, problem }, hasMoved = false) =>
+  KEYS[writes]?.[0] ?? (problem ? "problem" : hasMoved ? "moved" : "calm");
 
 /** The keys of the legend for the verdicts that are in use. */
 export const writesKeys = (shards) =>
@@ -22,7 +23,7 @@ export function shardLabel(shard, { byNode }) {
   const name = byNode.get(leader)?.label ?? `node ${leader}`;
   const led = leader === null ? "no leader" : leader === undefined ? "leader not known" : `led by ${name}`;
   const moving = phase === undefined ? "" : `, moving: ${PHASES[phase]}`;
-  return [`Shard ${id}, ${led}${moving}`, writesText(shard)].filter(Boolean).join(". ");
+  return [`Shard ${id}, ${led}${moving}`, writesText(shard), shard.problem].filter(Boolean).join(". ");
 }
 
 /** The shards that a step of an incident is about. */

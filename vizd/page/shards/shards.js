@@ -1,34 +1,40 @@
 /**
- * The verdict and the leader of each shard. The available space decides the view: a grid, a history, cells, or a raster.
+ * The verdict and the leader of each shard. The available space decides the view: a grid, a history or a table.
+ * The user can always choose the table.
  */
 import { unknownShards } from "../data/incidents.js";
 import { formatCount } from "../text/numbers.js";
-import { byId, element, rebuild, setAttribute, setHidden, setPieces } from "../ui/dom.js";
+import { byId, element, onClick, rebuild, setAttribute, setHidden, setPieces } from "../ui/dom.js";
 import { MAX_ROWS, SHARD_COLUMN } from "../ui/layout.js";
-import { ShardCells } from "./cells.js";
 import { ShardGrid } from "./grid.js";
 import { ShardHistory } from "./history.js";
 import { shardsOf, writesKeys } from "./label.js";
-import { ShardRaster } from "./raster.js";
-
-/** More shards have no room for their numbers. */
-const MAX_CELLS = 96;
+import { ShardTable } from "./table.js";
 
 export class Shards {
+  #wantsTable = false;
+
   constructor(/** @type {Page} */ page) {
     this.page = page;
     const box = byId("shards-body");
     this.views = {
       grid: new ShardGrid(page, box),
       history: new ShardHistory(page, box),
-      cells: new ShardCells(page, box),
-      raster: new ShardRaster(page, box),
+      table: new ShardTable(page, box),
     };
+    this.toggle = onClick(element("button.button", "Table", { id: "shards-table" }), () => {
+      this.#wantsTable = !this.#wantsTable;
+      page.invalidate();
+    });
+    byId("shards-legend").after(this.toggle);
   }
 
   draw(/** @type {Model} */ model) {
     const changes = changesOf(this.page, model);
-    const kind = this.#kind(model);
+    const fitting = this.#kind(model);
+    const kind = this.#wantsTable ? "table" : fitting;
+    setHidden(this.toggle, fitting === "table");
+    setAttribute(this.toggle, "aria-pressed", this.#wantsTable);
     setAttribute(byId("shards"), "data-view", kind);
     for (const [name, view] of Object.entries(this.views)) setHidden(view.node, name !== kind);
     this.views[kind].draw(model, changes);
@@ -37,11 +43,10 @@ export class Shards {
 
   #kind({ shards, nodes }) {
     const { place } = this.page;
-    if (shards.length > MAX_CELLS) return "raster";
-    if (place.isPhone || nodes.length > MAX_ROWS) return "cells";
+    if (place.isPhone || nodes.length > MAX_ROWS) return "table";
     const rowsHeight = 70 + nodes.length * place.row;
     if (place.isLarge && place.height - rowsHeight - 60 >= shards.length * ShardHistory.LEAST_ROW) return "history";
-    return shards.length * SHARD_COLUMN <= place.width ? "grid" : "cells";
+    return shards.length * SHARD_COLUMN <= place.width ? "grid" : "table";
   }
 
   /** The counts of the summary, each with the number of the step that reports it. */
@@ -69,7 +74,7 @@ export class Shards {
     if (unknown) note(idsOf("unknown"), `${formatCount(unknown)} not known`, "count");
     if (moved.size) note(new Set(moved.keys()), "new leaders", "count");
     setPieces(byId("shards-note"), ...pieces);
-    const keys = [...(this.views[kind].legend ?? []), ...writesKeys(shards)].reverse();
+    const keys = kind === "table" ? [] : [...this.views[kind].legend, ...writesKeys(shards)].reverse();
     const key = ([className, text]) => element("span.key", [element(`i.${className}`), text]);
     rebuild(byId("shards-legend"), keys, () => keys.map(key));
   }

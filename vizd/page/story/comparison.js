@@ -1,27 +1,31 @@
-/** A span of time that was selected in the plots, compared with the time before it. */
+/** A span of time that was selected in the plots, compared with the time before it, or with an hour earlier. */
 import { endOf } from "../data/incidents.js";
 import { mean, median, sortedBy } from "../data/lists.js";
 import { TYPES } from "../data/series.js";
 import { Latest, whole } from "../net/api.js";
-import { formatClock, formatCount, formatDuration } from "../text/numbers.js";
-import { add, element, panelHeading, part, rebuild, setText } from "../ui/dom.js";
+import { HOUR_MS, formatClock, formatCount, formatDuration } from "../text/numbers.js";
+import { add, element, onClick, panelHeading, part, rebuild, setAttribute, setText } from "../ui/dom.js";
 import { drawIncidentRows } from "./incident.js";
 
 const MAX_ROWS = 15;
 /** A shorter span has too few measurements. */
 const LEAST_MS = 4_000;
-const STEPS = 60;
+const STEPS = 30;
 
 export class Comparison {
-  #latest = new Latest();
+  #latest = [new Latest(), new Latest()];
   #asked;
-  #timeline;
+  #timelines;
 
   constructor(/** @type {Page} */ page) {
     this.page = page;
     this.node = element("div");
     this.heading = panelHeading(this.node, page);
     this.heading.title.textContent = "Comparison";
+    this.choices = add(this.node, "div.choices", undefined, { role: "group", "aria-label": "Compare with" });
+    ["the time before it", "an hour earlier"].forEach((text, index) => {
+      onClick(add(this.choices, "button", text), () => page.compare(...page.selection.span, index > 0));
+    });
     this.changes = part(this.node, "What was different", "before → then");
     this.incidents = part(this.node, "Incidents");
     this.list = add(this.incidents.body, "ul.incidents");
@@ -30,11 +34,19 @@ export class Comparison {
   draw(/** @type {Model} */ { name }) {
     const { page } = this;
     const [from, to] = page.selection.span;
-    const span = `${formatClock(from)} to ${formatClock(to)} (${formatDuration(to - from)})`;
-    setText(this.heading.second, `${span}, and the time before it`);
-    this.#request(from, to);
-    const rows = this.#timeline && differences(this.#timeline, name).slice(0, MAX_ROWS);
-    const none = rows ? "Nothing differs much." : "Loading.";
+    const { isHourly = false } = page.selection;
+    const spans = comparedSpans(from, to, isHourly, page.oldestAt ?? 0);
+    const [before, then] = spans.map(([begin, end]) => `${formatClock(begin)} to ${formatClock(end)}`);
+    const isCut = isHourly && spans[1][0] - spans[0][0] < HOUR_MS ? " The history does not reach back further." : "";
+    setText(
+      this.heading.second,
+      `${then} (${formatDuration(spans[1][1] - spans[1][0])}), compared with ${before}.${isCut}`,
+    );
+    [...this.choices.children].forEach((each, index) => setAttribute(each, "aria-pressed", isHourly === index > 0));
+    this.#request(`${from}-${to}-${isHourly}`, spans);
+    const rows = this.#timelines && differences(this.#timelines[0], this.#timelines[1], name).slice(0, MAX_ROWS);
+    const hasData = this.#timelines?.every((each) => each.counts.wal.some((count) => count !== null));
+    const none = !rows ? "Loading." : hasData ? "Nothing differs much." : "There is no data for one of these times.";
     rebuild(this.changes.body, rows ?? none, () => (rows?.length ? rows.map(differenceRow) : [element("p", none)]));
     const overlaps = (each) => each.from_ms < to && (endOf(each) ?? Infinity) > from;
     const incidents = page.store.incidents.newestFirst().filter(overlaps);
@@ -42,19 +54,32 @@ export class Comparison {
     drawIncidentRows(this.list, incidents, page);
   }
 
-  async #request(from, to) {
-    const key = `${from}-${to}`;
+  async #request(key, spans) {
     if (key === this.#asked) return;
     this.#asked = key;
-    this.#timeline = undefined;
-    const length = Math.max(LEAST_MS, to - from);
-    const step = Math.max(1_000, Math.ceil(length / STEPS / 1_000) * 1_000);
-    const query = { ...whole(Math.max(0, to - 2 * length), to), step_ms: step };
-    const answer = await this.#latest.ask("api/timeline", query);
-    if (!answer || key !== this.#asked) return;
-    this.#timeline = answer;
+    this.#timelines = undefined;
+    const ask = ([from, to], index) => {
+      const step = Math.max(1_000, Math.ceil((to - from) / STEPS / 1_000) * 1_000);
+      return this.#latest[index].ask("api/timeline", { ...whole(Math.max(0, from), to), step_ms: step });
+    };
+    const answers = await Promise.all(spans.map(ask));
+    if (!answers.every(Boolean) || key !== this.#asked) return;
+    this.#timelines = answers;
     this.page.changed();
   }
+}
+
+/**
+ * The earlier and the later span, of equal length. If the history begins less than an hour before, the earlier one is at
+ * its beginning.
+ */
+export function comparedSpans(from, to, isHourly, oldest) {
+  const length = Math.max(LEAST_MS, Math.min(to - from, isHourly ? Math.min(HOUR_MS, (to - oldest) / 2) : Infinity));
+  const begin = isHourly ? Math.max(oldest, to - length - HOUR_MS) : to - 2 * length;
+  return [
+    [begin, begin + length],
+    [to - length, to],
+  ];
 }
 
 function differenceRow({ text, before, now, unit }) {
@@ -65,33 +90,36 @@ function differenceRow({ text, before, now, unit }) {
 }
 
 /** Is added to both values before they are compared, so that small differences of small values do not count. */
-const NOISE = { p99: 20, pressure: 10, rate: 5 };
+const NOISE = { p99: 20, pressure: 10, rate: 5, latency: 10 };
 const LEAST_RATIO = 1.3;
 const TYPE_NAMES = { wal: "WAL", lsm: "LSM", raft: "Raft", swim: "Swim" };
 
 /**
- * @param {Timeline} timeline for twice the span: the time before, and the span itself
+ * @param {Timeline} earlier @param {Timeline} later
  * @param {(node: number) => string} name
  * @returns {{text: string, before: number, now: number, unit: string}[]} the largest difference first
  */
-export function differences(timeline, name) {
-  const middle = Math.floor(timeline.counts.wal.length / 2);
+export function differences(earlier, later, name) {
   const found = [];
-  const compare = (text, values, typical, noise, unit, factor = 1) => {
-    const of = (half) => typical(half.filter((each) => each !== null)) * factor;
-    const [before, now] = [of(values.slice(0, middle)), of(values.slice(middle))];
+  const compare = (text, valuesOf, typical, noise, unit, factorOf = (_) => 1) => {
+    const of = (timeline) => typical((valuesOf(timeline) ?? []).filter((each) => each !== null)) * factorOf(timeline);
+    const [before, now] = [of(earlier), of(later)];
     if (!Number.isFinite(before) || !Number.isFinite(now)) return;
     const ratio = (now + noise) / (before + noise);
     const size = Math.max(ratio, 1 / ratio);
     if (size >= LEAST_RATIO) found.push({ size, difference: { text, before, now, unit } });
   };
-  for (const node of timeline.nodes) {
-    compare(`fsync p99, ${name(node.node)}`, node.fsync_p99, median, NOISE.p99, "ms");
-    compare(`write pressure, ${name(node.node)}`, node.pressure, median, NOISE.pressure, "%", 100);
+  for (const { node } of later.nodes) {
+    const column = (field) => (timeline) => timeline.nodes.find((each) => each.node === node)?.[field];
+    compare(`fsync p99, ${name(node)}`, column("fsync_p99"), median, NOISE.p99, "ms");
+    compare(`write pressure, ${name(node)}`, column("pressure"), median, NOISE.pressure, "%", () => 100);
+    compare(`requests, ${name(node)}`, column("requests"), mean, NOISE.rate, "a second");
+    compare(`failed requests, ${name(node)}`, column("requests_failed"), mean, 1, "a second");
+    compare(`mean latency, ${name(node)}`, column("request_mean_ms"), median, NOISE.latency, "ms");
   }
-  const { counts, step_ms: stepMs } = timeline;
   for (const type of TYPES) {
-    compare(`${TYPE_NAMES[type] ?? type} events`, counts[type], mean, NOISE.rate, "a second", 1_000 / stepMs);
+    const [counts, perSecond] = [(timeline) => timeline.counts[type], (timeline) => 1_000 / timeline.step_ms];
+    compare(`${TYPE_NAMES[type] ?? type} events`, counts, mean, NOISE.rate, "a second", perSecond);
   }
   return sortedBy(found, (each) => -each.size).map((each) => each.difference);
 }

@@ -294,6 +294,7 @@ function grantedBy(from, event, short) {
 const EVENT_GROUPS = [
   { label: "Cluster", types: ["raft", "swim", "shard"] },
   { label: "Storage", types: ["lsm", "compaction", "wal", "cache", "heat"] },
+  { label: "Watched", types: ["watch", "requests"] },
 ];
 export const DEFAULT_TYPES = EVENT_GROUPS[0].types;
 

@@ -1,14 +1,23 @@
-/** One node in the story, or two side by side: its disk, its storage engines and caches, and its incidents. */
-import { clamp, median } from "../data/lists.js";
+/** One node in the story, or two side by side: its requests, its disk, its storage engines and caches, and its incidents. */
+import { clamp, mean, median } from "../data/lists.js";
 import { readEngines, writeAmplification } from "../data/storage.js";
 import { Latest, Refresh } from "../net/api.js";
 import { newestPage } from "../net/newest-page.js";
 import { paintSpark } from "../nodes/row-plot.js";
-import { UNKNOWN, formatBytes, formatDuration, formatMs, formatPercent, formatShards } from "../text/numbers.js";
+import {
+  UNKNOWN,
+  formatBytes,
+  formatDuration,
+  formatMs,
+  formatPercent,
+  formatRate,
+  formatShards,
+} from "../text/numbers.js";
 import {
   add,
   element,
   nested,
+  onClick,
   panelHeading,
   part,
   setAttribute,
@@ -19,10 +28,10 @@ import {
   showEach,
 } from "../ui/dom.js";
 import { fill, prepare } from "../ui/draw.js";
+import { notAvailable } from "../ui/manual.js";
 import { theme } from "../ui/theme.js";
 import { drawIncidentRows } from "./incident.js";
 
-const DISK_MS = 5 * 60_000;
 const MAX_LEVELS = 7;
 const MAX_ENGINES = 8;
 const MAX_INCIDENTS = 5;
@@ -57,7 +66,15 @@ class OneNode {
     this.page = page;
     this.node = add(parent, "div");
     this.heading = panelHeading(this.node, page);
+    const compare = () => page.compare(page.time.range(page.plotWidth)[0], page.time.at, true);
+    this.compare = onClick(
+      add(this.heading.second.parentNode, "button.button.compare", "Compare with an hour earlier"),
+      compare,
+    );
+    this.requests = part(this.node, "Requests over gRPC");
     this.disk = part(this.node, "Disk");
+    this.diskRows = add(this.disk.body, "div");
+    this.blind = add(this.disk.body, "p", notAvailable("Fsyncs, flushes and compactions"));
     this.levels = part(this.node, "Storage levels");
     this.levelRows = add(this.levels.body, "ul.levels");
     const ramp = nested("span.ramp i.heat0 i.heat1 i.heat2 i.heat3 i.heat4 i.heat5");
@@ -74,13 +91,16 @@ class OneNode {
     const storage = page.store.storages.get(id);
     setText(this.heading.title, node?.title ?? `Node ${id}`);
     this.#request(id);
-    for (const each of [this.disk, this.levels, this.caches, this.engines, this.incidents]) setHidden(each.node, !node);
+    for (const each of [this.requests, this.disk, this.levels, this.caches, this.engines, this.incidents]) {
+      setHidden(each.node, !node);
+    }
     if (!node) return setText(this.heading.second, "The log has nothing about this node.");
     const replicas = model.shards.filter((each) => each.leader !== id && each.replicas.includes(id)).length;
     const since = node.since === undefined ? "" : ` for ${formatDuration(model.at - node.since)}`;
     const more = replicas ? `, has replicas of ${replicas} more` : "";
     setText(this.heading.second, `${node.look.word}${since}, leads ${formatShards(node.leads)}${more}`);
-    this.#drawDisk(node, model.at);
+    this.#drawMeasures(node, model.at);
+    setHidden(this.levels.node, node.isWatched);
     this.#drawLevels(node, storage, model.at);
     this.#drawCaches(storage);
     this.#drawEngines(storage, model.at);
@@ -89,22 +109,29 @@ class OneNode {
     drawIncidentRows(this.incidentList, incidents.slice(0, MAX_INCIDENTS), page);
   }
 
-  #drawDisk(node, at) {
-    const { series, fsyncLimitMs } = this.page.store;
-    const of = (field) => series.values(node.id, field, at - DISK_MS, at).sort((one, other) => one - other);
-    const limit = node.limit === undefined ? "" : ` of ${formatPercent(node.limit * 100)}`;
+  /** The measures of the part of the window that is before `at`. */
+  #drawMeasures(node, at) {
+    const { store, time, plotWidth } = this.page;
+    const [from] = time.range(plotWidth);
+    const of = (field) => store.series.values(node.id, field, from, at);
     const p99 = median(of("p99"));
-    const rows = [
-      ["fsync p50", formatMs(median(of("p50"))), ""],
-      ["fsync p99", formatMs(p99), p99 > fsyncLimitMs ? "amber" : ""],
-      ["slowest fsync", formatMs(of("max").at(-1)), ""],
-      ["write pressure", formatPercent(node.pressure * 100) + limit, node.isPressed ? "amber" : ""],
-    ];
-    setText(this.disk.note, `last ${formatDuration(Math.min(DISK_MS, this.page.time.widthMs))}`);
-    showEach(this.disk.body, rows, "p.change span b.value", (row, [name, value, className]) => {
-      setTexts(row, name);
-      setPieces(row.children[1], [className, value]);
-    });
+    const limit = node.limit === undefined ? "" : `, limit ${formatPercent(node.limit * 100)}`;
+    drawRows(this.diskRows, [
+      ["fsync p50", formatMs(median(of("p50")))],
+      ["fsync p99", formatMs(p99), p99 > store.fsyncLimitMs],
+      ["slowest fsync", formatMs(Math.max(...of("max")))],
+      ["write pressure", formatPercent(node.pressure * 100) + limit, node.isPressed],
+    ]);
+    drawRows(this.requests.body, [
+      ["answered", formatRate(mean(of("requests")))],
+      ["refused as not leader", formatRate(mean(of("notLeader")))],
+      ["failed", formatRate(mean(of("failed"))), mean(of("failed")) > 0],
+      ["mean latency, median over time", formatMs(median(of("latency")))],
+    ]);
+    for (const { note } of [this.requests, this.disk]) setText(note, `last ${formatDuration(at - from + 500)}`);
+    setHidden(this.requests.node, !of("requests").length);
+    for (const each of [this.diskRows, this.disk.note]) setHidden(each, node.isWatched);
+    setHidden(this.blind, !node.isWatched);
   }
 
   #drawLevels(node, storage, at) {
@@ -119,7 +146,8 @@ class OneNode {
       if (heats.length) paintHeat(canvas, heats);
       const stall = level === 0 && node.stall;
       const [doing] = storage.compactionsOf(level, at);
-      if (stall) setPieces(text, ["amber", `writes wait: ${stall.files} files, limit ${stall.threshold}`]);
+      const where = stall?.shard === undefined ? "" : ` to shard ${stall.shard}`;
+      if (stall) setPieces(text, ["amber", `writes${where} wait: ${stall.files} files, limit ${stall.threshold}`]);
       else if (doing?.phase === "queued") setPieces(text, "compaction queued");
       else if (doing) setPieces(text, "compacting", doing.pct !== undefined && `, ${formatPercent(doing.pct)}`);
       else setPieces(text, level === 0 && !heats.length && "no stall");
@@ -133,7 +161,7 @@ class OneNode {
       const [label, canvas, value] = row.children;
       setText(label, name);
       paintSpark(canvas, SPARK_WIDTH, this.#history.caches.get(name) ?? []);
-      setPieces(value, ["b", formatPercent(storage.caches.get(name) * 100)], " found");
+      setPieces(value, ["b", formatPercent(storage.caches.get(name) * 100)], " hit rate");
     });
   }
 
@@ -171,6 +199,14 @@ class OneNode {
     this.#history = readEngines(answer.batches, id);
     page.changed();
   }
+}
+
+/** @param {any[][]} rows a name, a value, and whether this is over its limit */
+function drawRows(parent, rows) {
+  showEach(parent, rows, "p.change span b.value", (row, [name, value, isOver]) => {
+    setTexts(row, name);
+    setPieces(row.children[1], [isOver ? "amber" : "", value]);
+  });
 }
 
 function paintHeat(canvas, heats) {

@@ -1,6 +1,5 @@
 /**
- * One shard in the story: who has led it over the whole buffer, its replicas, moves, hottest keys, and what delays its
- * writes.
+ * One shard in the story: who has led it over the whole buffer, its moves, and the storage of each replica.
  */
 import { sortedBy } from "../data/lists.js";
 import { Storage } from "../data/storage.js";
@@ -12,7 +11,9 @@ import {
   MINUTE_MS,
   formatDuration,
   formatExactDuration,
+  formatCount,
   formatMinute,
+  formatMs,
   formatPercent,
   formatTenths,
   plural,
@@ -23,6 +24,7 @@ import {
   elements,
   panelHeading,
   part,
+  rebuild,
   setHidden,
   setStyles,
   setText,
@@ -30,12 +32,13 @@ import {
   showEach,
 } from "../ui/dom.js";
 import { fill, hatch, prepare, scaleOf } from "../ui/draw.js";
+import { notAvailable } from "../ui/manual.js";
 import { theme } from "../ui/theme.js";
 import { EventList } from "./events.js";
 
 const BAR = 20;
 const MAX_LINES = 14;
-const MAX_SLOTS = 3;
+const MAX_SLOTS = 1;
 const MAX_EVENTS = 2_000;
 /** Below it, keys are not hot. */
 const HOT = 0.5;
@@ -46,19 +49,21 @@ const REFRESH_MS = 3_000;
 export class ShardStory {
   #history = new Latest();
   #state = new Latest();
+  #measures = new Latest();
   #refresh = new Refresh(REFRESH_MS);
   #events = [];
-  #storage;
+  /** The events of its storage in the state, and its replicas in `/api/shards`. */
+  #storage = { events: [], replicas: [], spanMs: NaN };
 
   constructor(/** @type {Page} */ page) {
     this.page = page;
     this.node = element("div");
     this.heading = panelHeading(this.node, page);
+    this.replicas = part(this.node, "Replicas");
     this.leaders = part(this.node, "Leaders");
     this.bar = add(this.leaders.body, "div.bar", elements("canvas p.bar-names"));
     this.ends = add(this.leaders.body, "p.ends", elements("span span"));
     this.lines = add(this.leaders.body, "ol.rows");
-    this.storage = part(this.node, "Storage of its leader");
   }
 
   draw(/** @type {Model} */ model) {
@@ -67,13 +72,12 @@ export class ShardStory {
     const shard = model.shards.find((each) => each.id === id);
     const { name } = model;
     setText(this.heading.title, `Shard ${id}`);
-    const replicas = shard?.replicas.length ? `Replicas: ${shard.replicas.map(name).join(", ")}.` : "";
-    const text = shard && `${writesText(shard)} ${leaderText(shard, model.at, name)} ${replicas}`.trim();
+    const text = shard && `${writesText(shard)} ${shard.problem ?? ""} ${leaderText(shard, model.at, name)}`.trim();
     setText(this.heading.second, text ?? "The log has nothing about this shard.");
-    this.#request(id, shard?.leader);
+    this.#request(id);
     this.#drawBar(model, id);
     this.#drawLines(model.at, id, name);
-    this.#drawStorage(model);
+    this.#drawReplicas(model, shard);
   }
 
   #drawBar(model, id) {
@@ -111,50 +115,75 @@ export class ShardStory {
     });
   }
 
-  #drawStorage(model) {
-    const storage = this.#storage;
-    setHidden(this.storage.node, !storage);
-    if (!storage) return;
-    const node = model.byNode.get(storage.node);
-    setText(this.storage.note, node?.label ?? "");
-    const rows = storage.runningCompactions(model.at).map(({ level, since, pct }) => {
-      const progress = pct === undefined ? "" : `${formatPercent(pct)}, `;
-      return [`compaction of level ${level}, writes may wait`, progress + formatDuration(model.at - since)];
+  #drawReplicas({ at, byNode, name }, shard) {
+    const { events, replicas, spanMs } = this.#storage;
+    const nodes = shard?.replicas.length ? shard.replicas : [shard?.leader].filter((each) => typeof each === "number");
+    const rows = nodes.map((id) => {
+      const { look, isWatched } = byNode.get(id) ?? {};
+      const storage = new Storage(id);
+      for (const event of events) if (event.shard === shard.id) storage.fold(event, event.ts);
+      const measured = replicas.find((each) => each.node === id) ?? {};
+      const lines =
+        look?.sendsData && !isWatched ? storageLines(measured, storage, at, this.page.store.fsyncLimitMs) : [];
+      return { title: `${name(id)}${id === shard.leader ? ", leader" : ""}`, look, lines };
     });
-    for (const { level, slot, heat } of storage.hottest(MAX_SLOTS)) {
-      if (heat >= HOT) rows.push([`hot keys: level ${level}, slot ${slot}`, formatPercent(heat * 100)]);
-    }
-    if (!rows.length) rows.push(["no compaction runs, and no keys are hot", ""]);
-    showEach(this.storage.body, rows, "p.change span b.value", (row, texts) => setTexts(row, ...texts));
+    const isBlind = nodes.some((id) => byNode.get(id)?.isWatched);
+    setHidden(this.replicas.node, !rows.length);
+    setText(this.replicas.note, spanMs && !isBlind ? `last ${formatDuration(spanMs)}` : "");
+    const blind = () => (isBlind ? [element("p", notAvailable("Fsyncs, stalls and heat"))] : []);
+    rebuild(this.replicas.body, [rows, isBlind], () => [...rows.map(replicaRow), ...blind()]);
   }
 
-  async #request(id, leader) {
+  async #request(id) {
     const { page } = this;
     const { time } = page;
-    if (!this.#refresh.key.startsWith(`${id}/`)) [this.#events, this.#storage] = [[], undefined];
-    const key = this.#refresh.due(`${id}/${leader}`, time);
+    if (!this.#refresh.key.startsWith(`${id}/`))
+      [this.#events, this.#storage] = [[], { events: [], replicas: [], spanMs: NaN }];
+    const key = this.#refresh.due(id, time);
     if (!key) return;
     const [from, to] = page.bufferRange();
-    const hasLeader = typeof leader === "number";
-    const [history, state] = await Promise.all([
+    const [history, state, measures] = await Promise.all([
       this.#history.ask("api/history", { types: "raft,shard", shards: id, ...whole(from, to), limit: MAX_EVENTS }),
-      hasLeader && this.#state.ask("api/state", { at: time.asked, nodes: leader, types: "compaction,heat" }),
+      this.#state.ask("api/state", { at: time.asked, shards: id, types: "compaction,heat" }),
+      this.#measures.ask("api/shards", { at: time.asked, shards: id }),
     ]);
     if (key !== this.#refresh.key) return;
     if (history) this.#events = placedEvents(history.batches);
-    if (state) {
-      this.#storage = new Storage(leader, time.instant);
-      for (const event of state.events) if (event.shard === id) this.#storage.fold(event, event.ts);
-    } else if (!hasLeader) this.#storage = undefined;
+    const replicas = measures?.shards[0]?.replicas ?? [];
+    this.#storage = { events: state?.events ?? [], replicas, spanMs: measures?.to_ms - measures?.from_ms };
     page.changed();
   }
+}
+
+/** `[name, value, isOver]` of what can delay the writes of one replica. */
+function storageLines({ fsync_p99_ms: p99, stalls, pressure }, storage, at, fsyncLimitMs) {
+  const lines = [["fsync p99", formatMs(p99), p99 > fsyncLimitMs]];
+  if (stalls) lines.push(["stalls, in which writes wait", formatCount(stalls), true]);
+  if (typeof pressure === "number") lines.push(["write pressure", formatPercent(pressure * 100), false]);
+  for (const { level, since, pct } of storage.runningCompactions(at)) {
+    const progress = pct === undefined ? "" : `${formatPercent(pct)}, `;
+    lines.push([`compaction of level ${level}`, progress + formatDuration(at - since), false]);
+  }
+  for (const { level, slot, heat } of storage.hottest(MAX_SLOTS)) {
+    if (heat >= HOT) lines.push([`hot keys: level ${level}, slot ${slot}`, formatPercent(heat * 100), false]);
+  }
+  return lines;
+}
+
+function replicaRow({ title, look, lines }) {
+  const line = ([name, value, isOver]) =>
+    element("p.change", [element("span", name), element(`b.value.${isOver ? "amber" : ""}`, value)]);
+  const heading = element("p.change", [element("b", title), element(`span.value.${look?.colour ?? ""}`, look?.word)]);
+  return element("div.of-replica", [heading, ...lines.map(line)]);
 }
 
 function leaderText({ leader, term, since, candidates }, at, name) {
   const age = formatDuration(at - since);
   const running = candidates ? `, ${candidates} ${plural(candidates, "candidate")}` : "";
   if (leader === null) return `No leader for ${age}${running}.${term === null ? "" : ` Term ${term}.`}`;
-  return leader === undefined ? "Its leader is not known." : `Led by ${name(leader)} for ${age}, term ${term}.`;
+  return leader === undefined
+    ? "Its leader is not known."
+    : `Led by ${name(leader)} for ${age}${term === null ? "" : `, term ${term}`}.`;
 }
 
 /** Votes and moves. Votes for one candidate are one row. */

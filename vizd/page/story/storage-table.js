@@ -23,6 +23,7 @@ export class StorageTable {
     this.#request(nodes);
     const rows = nodes.map((node) => {
       const storage = this.#storages.get(node.id);
+      if (node.isWatched) return [node.title, "not available: it is watched"];
       if (!storage || Number.isNaN(node.p99)) return [node.title, "no data"];
       const running = storage.runningCompactions(at).length;
       const found = [...storage.caches.values()];

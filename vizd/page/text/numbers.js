@@ -58,6 +58,7 @@ export const formatMinute = (ms) => formatClock(ms).slice(0, 5);
 
 /** `2026-01-31` in the page's time zone. @param {number} ms since the Unix epoch */
 export function formatDate(ms) {
+  if (!isKnown(ms)) return UNKNOWN;
   const offsetMs = zone.isUtc ? 0 : new Date(ms).getTimezoneOffset() * MINUTE_MS;
   return new Date(ms - offsetMs).toISOString().slice(0, 10);
 }
@@ -68,6 +69,12 @@ const padded = (value) => String(value).padStart(2, "0");
 export function formatMs(ms) {
   if (!isKnown(ms)) return UNKNOWN;
   return ms < 10 * SECOND_MS ? `${grouped.format(ms)} ms` : formatDuration(ms);
+}
+
+/** `0.4/s`, `1,240/s`. @param {?number} perSecond */
+export function formatRate(perSecond) {
+  if (!isKnown(perSecond)) return UNKNOWN;
+  return `${perSecond < 10 ? Number(perSecond.toFixed(1)) : formatCount(perSecond)}/s`;
 }
 
 /** `0.83`. @param {?number} ratio */

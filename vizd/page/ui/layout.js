@@ -13,12 +13,12 @@ export const SHARD_COLUMN = 23;
 /** Headings, the lane of shards without writes, the axis, the numbers of the shards, and margins. */
 const FIXED_HEIGHT = 12 + 24 + 4 + 28 + 26 + 12 + 24 + 6 + 20 + 14;
 const PADDING = 44;
-const LARGE = { gutter: 146, readouts: 176, row: 88, cell: 27 };
-const USUAL = { gutter: 100, readouts: 128, row: 74, cell: 33 };
-const SMALL = { gutter: 96, readouts: 0, row: 54, cell: 30 };
-const PHONE = { gutter: 96, readouts: 104, row: 40, cell: 44 };
-/** The symbol of a node, and the space between its name and the plot. */
-const NAME_INSET = 24;
+const LARGE = { gutter: 180, readouts: 176, row: 88, cell: 27 };
+const USUAL = { gutter: 144, readouts: 128, row: 74, cell: 33 };
+const SMALL = { gutter: 132, readouts: 0, row: 54, cell: 30 };
+const PHONE = { gutter: 124, readouts: 80, row: 40, cell: 44 };
+/** The symbol of a node, and the axis between its name and the plot. */
+const NAME_INSET = 18 + 44;
 const [LEAST_ROW, LEAST_CELL] = [44, 24];
 
 /** The plot begins at `x` and is `width` wide. `hasReadouts`: there is room for values at its right. */

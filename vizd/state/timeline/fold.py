@@ -9,7 +9,7 @@ import struct
 from collections import defaultdict, deque
 from collections.abc import Container, Iterable, Iterator, Sequence
 
-from vizd.eventlog.window import Window, known_counts
+from vizd.eventlog.window import Window
 from vizd.events.catalogue import TYPES
 from vizd.state.coverage import Coverage
 from vizd.state.timeline.keyframe import COUNTS_INDEX, TimelineHeader, decode_timeline, encode_parts, restore_records
@@ -21,6 +21,8 @@ __all__ = ["LIVENESS", "TimelineNode", "Timeline", "unpack_counts"]
 
 COUNTS = struct.Struct(f"<{len(TYPES)}Q")
 """The format of a record with the number of events of each type, in the order of the catalogue."""
+_FIRST_TYPES = 8
+"""The types that all versions have."""
 
 _LEAVE = LIVENESS.index("leave")
 
@@ -42,14 +44,17 @@ _NODE_BYTES = 2_000
 
 
 def unpack_counts(record: bytes) -> Sequence[int]:
-    """Return the counts of a record. One from a keyframe has the types of the version that wrote it."""
-    if len(record) == COUNTS.size:
-        return COUNTS.unpack(record)
-    return known_counts([count for (count,) in struct.iter_unpack("<Q", record)])
+    """Return the counts of a record. It may lack the last types, or have those of a newer version."""
+    return COUNTS.unpack_from(record.ljust(COUNTS.size, b"\0"))
+
+
+def _pack_counts(counts: Sequence[int]) -> bytes:
+    """Leave out the types of watchers if there are no such events, so that older daemons of a shared log can read it."""
+    return COUNTS.pack(*counts)[: None if any(counts[_FIRST_TYPES:]) else 8 * _FIRST_TYPES]
 
 
 def _sum_counts(records: Iterable[bytes]) -> bytes:
-    return COUNTS.pack(*map(sum, zip(*map(unpack_counts, records), strict=True)))
+    return _pack_counts(list(map(sum, zip(*map(unpack_counts, records), strict=True))))
 
 
 class Timeline:
@@ -125,7 +130,7 @@ class Timeline:
             silent = self.seconds_without_events
             self.flush()
             for each in range(silent.start, min(silent.stop, second)):
-                self._counts.add_record(each, COUNTS.pack(*self._open_counts))
+                self._counts.add_record(each, _pack_counts(self._open_counts))
         self._second = second
         self._newest_ms = max(self._newest_ms, window.end_ms)
         if window.types:
@@ -149,7 +154,7 @@ class Timeline:
         second = self._second
         if second is None:
             return
-        self._counts.add_record(second, COUNTS.pack(*self._open_counts))
+        self._counts.add_record(second, _pack_counts(self._open_counts))
         self._open_counts = [0] * len(TYPES)
         readings = self._open_readings
         for index, counted in self._tally.take_counts().items():

@@ -1,0 +1,27 @@
+"""The page for nodes that are watched from outside."""
+
+from tests.support.page.case import PageTestCase
+from tests.support.processes.daemon import Daemon
+from tests.support.watch.server import NodeServer
+
+
+class WatchedTests(PageTestCase):
+    def start_daemon(self, *options: str) -> Daemon:
+        self.node = NodeServer()
+        self.addCleanup(self.node.close)
+        return super().start_daemon(f"--watch={self.node}")
+
+    def test_a_closed_port_is_one_line_and_storage_is_not_available_with_a_link(self) -> None:
+        page = self.open()
+        line = f"The address {self.node.address.grpc} can't be watched. It refuses connections"
+        page.wait_for("the line is shown", lambda: page.part("headline").startswith(line))
+        self.node.start()
+        page.wait_for("its requests are shown", lambda: page.text("[data-node] .value") == "0/s")
+        self.assertEqual([each.text for each in page.find("#measures button") if each.is_displayed()], ["requests"])
+        page.find("[data-node] .name")[0].click()
+        page.wait_for("the node is open", lambda: page.find("[data-part=node]:not([hidden]) a"))
+        shown = page.find("[data-part=node]")[0].text
+        self.assertIn("Fsyncs, flushes and compactions are not available for watched nodes.", shown)
+        self.assertNotRegex(shown, "fsync p|stall|pressure")
+        page.visit(page.find(".not-available a")[0].get_attribute("href"))
+        self.assertIn("Publisher::start", page.text("main"))

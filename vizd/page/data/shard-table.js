@@ -1,0 +1,64 @@
+/** The rows of the table of shards, their order, and the bars above them. Pure. */
+import { sortedBy } from "./lists.js";
+
+/** NoriKV opens a shard at its first request, so these are no problem. */
+const UNUSED = ["not-open", "partly-open", "left"];
+
+/** 0 for the worst. */
+function rankOf({ writes, reason, problem, stalls }) {
+  if (UNUSED.includes(reason)) return 5;
+  return writes === "no" ? 0 : problem ? 1 : writes !== "yes" ? 2 : stalls ? 3 : 4;
+}
+
+const highestFirst = (field) => (row) => -(row[field] ?? -1);
+
+/** By column, the key that its rows are sorted by, the lowest first. */
+const KEYS = {
+  shard: (row) => row.id,
+  writes: rankOf,
+  leader: (row) => row.leaderIndex,
+  replicas: (row) => row.replicasUp,
+  elections: highestFirst("elections"),
+  fsync: highestFirst("fsync"),
+  stalls: highestFirst("stalls"),
+  heat: highestFirst("heat"),
+};
+export const COLUMNS = Object.keys(KEYS);
+
+/** The bar that counts a shard: `no`, `unknown`, or the number of its leader if it takes writes. */
+export const barOf = ({ writes, leader }) => (writes === "yes" ? leader : writes);
+
+/**
+ * @param {Model} model @param {Map} measured the items of `/api/shards`, by shard
+ * @param {{column: string, isReversed: boolean, bar?: string | number, text: string}} view `text` begins the number
+ */
+export function tableRows({ shards, nodes, byNode }, measured, { column, isReversed, bar, text }) {
+  const indexes = new Map(nodes.map(({ id }, index) => [id, index]));
+  const isWanted = (each) => (bar === undefined || barOf(each) === bar) && String(each.id).startsWith(text);
+  const rows = shards.filter(isWanted).map((shard) => {
+    const { elections, fsync_p99_ms: fsync, stalls, heat, replicas = [] } = measured.get(shard.id) ?? {};
+    const stalled = replicas.filter((each) => each.stalls).map((each) => each.node);
+    const replicasUp = shard.replicas.filter((each) => byNode.get(each)?.verdict === "up").length;
+    const leaderIndex = indexes.get(shard.leader) ?? -1;
+    return { ...shard, elections, fsync, stalls, heat, stalled, replicasUp, leaderIndex };
+  });
+  const sign = isReversed ? -1 : 1;
+  // Sorting is stable, so equal rows are the slowest first, and then by number.
+  const ties = column === "writes" && !text ? sortedBy(rows, KEYS.fsync) : rows;
+  return sortedBy(ties, (row) => sign * KEYS[column](row));
+}
+
+/**
+ * `{key, count, node}` of each bar. Each shard counts in one of them. Of more than `most` nodes, those with a problem
+ * and those that lead most have a bar, and `others` counts the shards of the rest.
+ */
+export function barsOf({ shards, nodes }, most) {
+  const counts = new Map();
+  for (const shard of shards) counts.set(barOf(shard), (counts.get(barOf(shard)) ?? 0) + 1);
+  const all = nodes.map((node) => ({ key: node.id, count: counts.get(node.id) ?? 0, node }));
+  const byWeight = sortedBy(all, ({ node, count }) => -(node.look.severity * shards.length + count));
+  const rest = new Set(all.length > most ? byWeight.slice(most - 1) : []);
+  const others = { key: "others", count: [...rest].reduce((total, each) => total + each.count, 0), nodes: rest.size };
+  const verdicts = ["no", "unknown"].filter((key) => counts.has(key)).map((key) => ({ key, count: counts.get(key) }));
+  return [...verdicts, ...all.filter((each) => !rest.has(each)), ...(rest.size ? [others] : [])];
+}

@@ -1,0 +1,159 @@
+/** The shards as a bar for each leader, and a table with the worst first. It sorts by any column, and a bar filters it. */
+import { COLUMNS, barsOf, tableRows } from "../data/shard-table.js";
+import { Latest, Refresh } from "../net/api.js";
+import { UNKNOWN, formatCount, formatDuration, formatMs, formatPercent, formatShortDuration } from "../text/numbers.js";
+import {
+  add,
+  element,
+  nested,
+  onClick,
+  setAttribute,
+  setAttributes,
+  setPieces,
+  setStyles,
+  setText,
+  showEach,
+} from "../ui/dom.js";
+import { fittedNames } from "../ui/layout.js";
+import { shardLabel, shardState, shardsOf } from "./label.js";
+
+const MAX_BARS = 6;
+/** Further rows are reached by the order, a bar or the number. */
+const [MAX_ROWS, PHONE_ROWS] = [40, 10];
+/** The measurements are those of a minute. */
+const REFRESH_MS = 5_000;
+const BAR_NAMES = { no: "No writes", unknown: "Not known" };
+const TITLES = { fsync: "fsync p99" };
+
+export class ShardTable {
+  #latest = new Latest();
+  #refresh = new Refresh(REFRESH_MS);
+  #answer;
+  #measured = new Map();
+  #view = { column: "writes", isReversed: false, bar: undefined, text: "" };
+
+  constructor(/** @type {Page} */ page, box) {
+    this.page = page;
+    this.node = add(box, "div.shard-table");
+    this.bars = add(this.node, "div.bars", undefined, { role: "group", "aria-label": "Shards by leader" });
+    this.scroller = add(this.node, "div.scroller");
+    const table = add(this.scroller, "table");
+    this.headings = add(add(table, "thead"), "tr");
+    for (const column of COLUMNS) {
+      const button = element("button", TITLES[column] ?? column, { "data-sort": column });
+      add(this.headings, "th", [onClick(button, () => this.#sortBy(column))], { scope: "col" });
+    }
+    this.body = add(table, "tbody");
+    const input = element("input", undefined, { inputmode: "numeric", size: 5, id: "find-shard" });
+    input.addEventListener("input", () => this.#change({ text: input.value.replace(/\D/g, "") }));
+    this.note = element("span");
+    add(this.node, "p.table-note", [this.note, element("label", ["Find shard ", input])]);
+  }
+
+  #sortBy(column) {
+    this.#change({ column, isReversed: column === this.#view.column && !this.#view.isReversed });
+  }
+
+  #change(view) {
+    Object.assign(this.#view, view);
+    this.scroller.scrollTop = 0;
+    this.page.invalidate();
+  }
+
+  draw(/** @type {Model} */ model, changes) {
+    const { page } = this;
+    this.#request();
+    const bars = barsOf(model, MAX_BARS);
+    if (!bars.some((each) => each.key === this.#view.bar)) this.#view.bar = undefined;
+    this.#drawBars(model, bars);
+    const { column, isReversed } = this.#view;
+    COLUMNS.forEach((each, index) => {
+      const isRising = ["shard", "leader", "replicas"].includes(each) !== isReversed;
+      setAttribute(this.headings.children[index], "aria-sort", each === column ? sortOf(isRising) : undefined);
+    });
+    const rows = tableRows(model, this.#measured, this.#view);
+    const shown = rows.slice(0, page.isPhone ? PHONE_ROWS : MAX_ROWS);
+    const pointed = new Set(shardsOf(page.pointedStep));
+    const make = (row) => {
+      const cells = COLUMNS.slice(1).map(() => element("td"));
+      const made = element("tr", [element("th", [element("button")], { scope: "row" }), ...cells]);
+      return onClick(made, () => page.openShard(row().id));
+    };
+    showEach(this.body, shown, make, (made, row) => {
+      setAttribute(made, "data-pointed", pointed.has(row.id));
+      this.#fill(made, row, model, changes);
+    });
+    const more = rows.length > shown.length ? `${formatCount(rows.length - shown.length)} more. ` : "";
+    const { from_ms: from, to_ms: to, elections_from_ms: since } = this.#answer ?? {};
+    const spans = `Elections of ${formatShortDuration(to - since)}, storage of ${formatDuration(to - from)}.`;
+    setText(this.note, rows.length ? more + (this.#answer ? spans : "") : "No shard matches.");
+  }
+
+  #drawBars({ shards, at }, bars) {
+    const make = (bar) => {
+      const made = nested("button span.name span.track span.count");
+      add(made.children[1], "i");
+      return onClick(made, () => this.#change({ bar: this.#view.bar === bar().key ? undefined : bar().key }));
+    };
+    const { incident, store, place } = this.page;
+    const before = new Map();
+    for (const { id } of incident?.from_ms <= at && place.hasReadouts && !place.isPhone ? shards : []) {
+      const leader = store.clusterHistory.leadership(id, incident.from_ms - 1)?.value.leader;
+      before.set(leader, (before.get(leader) ?? 0) + 1);
+    }
+    showEach(this.bars, bars, make, (button, { key, count, node, nodes }) => {
+      const [name, track, number] = button.children;
+      setText(name, node ? fittedNames(this.page).get(node.id) : (BAR_NAMES[key] ?? `${nodes} more nodes`));
+      setStyles(track.firstChild, { width: `${(count / shards.length) * 100}%`, minWidth: count && 3 });
+      const hasChanged = node && before.has(key) && before.get(key) !== count;
+      setPieces(number, ["text", formatCount(count)], hasChanged && `, before ${formatCount(before.get(key))}`);
+      setAttributes(button, { "data-bar": key, "aria-pressed": key === this.#view.bar, disabled: key === "others" });
+    });
+  }
+
+  #fill(made, row, model, { moved }) {
+    const { id, leader, fsync, stalls, stalled } = row;
+    const { name, nodes } = model;
+    const [number, writes, led, replicas, elections, slowest, stalling, heat] = made.children;
+    const label = shardLabel(row, model);
+    setText(number.firstChild, String(id));
+    setAttributes(number.firstChild, { "data-shard": id, "data-state": shardState(row, moved.has(id)), title: label });
+    setAttributes(number.firstChild, { "aria-label": label, "aria-pressed": this.page.selection.shard === id });
+    setPieces(writes, ...writesPieces(row));
+    setPieces(led, [moved.has(id) ? "b" : "", leader === null ? "none" : leader === undefined ? "?" : name(leader)]);
+    const replica = (node) => [node.look.sendsData ? "" : "away", node.label];
+    setPieces(
+      replicas,
+      ...nodes
+        .filter((node) => row.replicas.includes(node.id))
+        .flatMap((node, index) => [index ? ", " : "", replica(node)]),
+    );
+    setText(elections, formatCount(row.elections));
+    setPieces(slowest, [fsync > this.page.store.fsyncLimitMs ? "amber" : "", formatMs(fsync)]);
+    const where = stalled.length > 1 ? `${stalled.length} nodes` : name(stalled[0]);
+    setPieces(stalling, [stalls ? "amber" : "", formatCount(stalls)], stalls ? ` on ${where}` : "");
+    setText(heat, typeof row.heat === "number" ? formatPercent(row.heat * 100) : UNKNOWN);
+  }
+
+  async #request() {
+    const { page } = this;
+    const key = !page.time.isPlaying && this.#refresh.due("shards", page.time);
+    const answer = key && (await this.#latest.ask("api/shards", { at: page.time.asked }, () => this.#take(undefined)));
+    if (answer) this.#take(answer);
+  }
+
+  #take(answer) {
+    this.#answer = answer;
+    this.#measured = new Map(answer?.shards.map((each) => [each.shard, each]));
+    this.page.changed();
+  }
+}
+
+const sortOf = (isRising) => (isRising ? "ascending" : "descending");
+
+function writesPieces({ writes, reason, problem }) {
+  const why = `, ${reason.replaceAll("-", " ")}`;
+  if (writes === "no") return [["red", "none"], why];
+  if (writes !== "yes") return [["text", "not known"], why];
+  return problem ? [["amber", problem]] : ["yes"];
+}
