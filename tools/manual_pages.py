@@ -1,6 +1,7 @@
 """The pages of the manual that the built-in page links to, as HTML. The daemon may have no way to the internet."""
 
 from html import escape
+from itertools import pairwise
 from pathlib import Path
 
 from markdown_it import MarkdownIt
@@ -32,7 +33,7 @@ def html(root: Path, name: str) -> str:
     """Return one of ``PAGES``. Links to files that the daemon does not serve become plain text."""
     source, markdown = f"docs/howto/{name}.md", MarkdownIt("commonmark", {"html": False}).enable("table")
     tokens = markdown.parse((root / source).read_text(encoding="utf-8"))
-    for token, following in zip(tokens, tokens[1:], strict=False):
+    for token, following in pairwise(tokens):
         if token.type == "heading_open":
             words = "".join(each for each in following.content.lower() if each.isalnum() or each in " -_")
             token.attrSet("id", words.replace(" ", "-"))

@@ -19,7 +19,8 @@ VISITS = 5
 
 _NAMELESS = """
 return [...document.querySelectorAll("a, button, input, [tabindex='0']")]
-    .filter(each => each.checkVisibility() && !(each.ariaLabel || each.title || each.textContent.trim() || each.labels?.length))
+    .filter(each => each.checkVisibility())
+    .filter(each => !(each.ariaLabel || each.title || each.textContent.trim() || each.labels?.length))
     .map(each => each.outerHTML)
 """
 """Returns the focusable elements that have no name for a screen reader."""

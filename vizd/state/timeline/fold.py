@@ -49,7 +49,7 @@ def unpack_counts(record: bytes) -> Sequence[int]:
 
 
 def _pack_counts(counts: Sequence[int]) -> bytes:
-    """Leave out the types of watchers if there are no such events, so that older daemons of a shared log can read it."""
+    """Leave out the types of watchers without such events, so that older daemons of a shared log can read it."""
     return COUNTS.pack(*counts)[: None if any(counts[_FIRST_TYPES:]) else 8 * _FIRST_TYPES]
 
 
