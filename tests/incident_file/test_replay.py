@@ -6,8 +6,13 @@ import threading
 from pathlib import Path
 from typing import Any
 
+from tests.support.events.decoded import window_event
+from tests.support.folds.logged_cluster import LoggedCluster
+from tests.support.folds.windows import mark
 from tests.support.processes.daemon import TIMEOUT_S
 from tests.support.processes.incident_files import ReplayCase, events_in, exported
+from tests.support.web.served_log import serve_log
+from vizd.events.watchers import WATCHER
 from vizd.incident_file.chunks import Head, write_chunk, write_file_header
 from vizd.incident_file.reader import IncidentReader
 from vizd.incident_file.replay import CannotReplay, Replay
@@ -163,3 +168,14 @@ class ReplayErrorTests(ReplayCase):
         file = file_of({"window_start": 1, "window_end": 2, "events": [alive(5, 5), newer, alive(5, 5)]})
         player = self.replay(file, self.daemon())
         self.assertEqual((player.result.events, player.result.skipped), (2, 1))
+
+
+class WatcherTests(ReplayCase):
+    def test_the_own_stream_of_a_watcher_does_not_become_a_node(self) -> None:
+        cluster, daemon = LoggedCluster(), self.daemon()
+        cluster.connect(1)
+        events = [window_event("Requests", 9, node=1), window_event("Watch.Trouble", 9)]
+        cluster.happen(events, mark(9, WATCHER, events=2, connected=True))
+        player = self.replay(io.BytesIO(serve_log(cluster.log, cluster.folds).get("/api/export").body), daemon)
+        self.assertEqual((player.result.events, player.result.skipped), (1, 0))
+        self.assertEqual([each["node"] for each in daemon.get("/api/coverage")[1]["nodes"]], [1])

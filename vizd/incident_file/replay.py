@@ -12,6 +12,7 @@ from collections.abc import Callable
 from concurrent.futures import Future
 from dataclasses import dataclass
 from itertools import groupby
+from operator import itemgetter
 from typing import Any
 
 import grpc
@@ -21,7 +22,7 @@ from vizd.client.publisher import Publisher
 from vizd.client.stream import StreamTiming
 from vizd.client.thread import PublisherThread
 from vizd.events.from_json import event_from_json
-from vizd.incident_file.reader import IncidentReader
+from vizd.incident_file.reader import IncidentReader, is_of_watcher
 from vizd.wire.vizd_pb2 import VizEvent
 
 __all__ = ["MAX_NODES", "CannotReplay", "Replay", "ReplayResult"]
@@ -164,8 +165,8 @@ class Replay:
                 await self._publishers.pop(node).wait_closed(FLUSH_TIMEOUT_S)
 
     async def _publish(self, events: list[dict[str, Any]]) -> None:
-        for node, run in groupby(events, lambda event: int(event["node"])):
-            parsed = list(filter(None, map(self._parse_event, run)))
+        for node, run in groupby(filter(None, map(self._parse_event, events)), itemgetter(0)):
+            parsed = [event for _, event in run]
             for begin in range(0, len(parsed), MAX_RUN_EVENTS):
                 publisher = await self._get_publisher(node)
                 some = parsed[begin : begin + MAX_RUN_EVENTS]
@@ -174,16 +175,17 @@ class Replay:
                     raise CannotReplay(f"another process publishes as {self._node_name(node)}")
                 self.result.events += len(some)
 
-    def _parse_event(self, item: dict[str, Any]) -> VizEvent | None:
+    def _parse_event(self, item: dict[str, Any]) -> tuple[int, VizEvent] | None:
+        """Return the node that publishes an event, and the event; ``None`` if it is not published."""
         try:
             event = event_from_json(item)
         except ValueError:
             self.result.skipped += 1
             return None
-        if event.watch.WhichOneof("kind") in ("trouble", "trouble_over"):
-            return None  # Its publisher is a watcher, which would appear as a node.
         event.ts_ms = max(1, event.ts_ms + self._shift_ms)
-        return event
+        if is_of_watcher(item):  # As a node, the watcher would become a member of the cluster.
+            return (event.requests.node, event) if event.HasField("requests") else None
+        return int(item["node"]), event
 
     def _node_name(self, node: int) -> str:
         return self._node_names.get(node, f"node-{node}")
