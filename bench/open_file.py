@@ -7,6 +7,7 @@ time in which this process decodes all events of the file. The exit status is 1 
 """
 
 import argparse
+import gc
 import io
 import json
 import subprocess
@@ -42,6 +43,7 @@ FIRST_REQUESTS = ("", "api/incidents", "api/cluster", "api/state", "api/coverage
 
 def longest_slice_ms(work: Callable[[Callable[[], Any]], Coroutine[Any, Any, Any]]) -> float:
     """Run work that awaits its argument between slices. Return the CPU time of the longest slice."""
+    gc.freeze()  # Otherwise a collection would include the objects of the simulation.
     times_s = [time.process_time()]
 
     async def wait() -> None:

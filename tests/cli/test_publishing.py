@@ -41,7 +41,7 @@ class ReplayMessageTests(VizctlCase):
     def test_events_of_a_newer_version_are_counted(self) -> None:
         with ScriptedPeer(store_all) as peer:
             done = self.vizctl("replay", self.file, "--grpc", peer.target, "--speed", "max", "--force")
-        self.assertIn("were skipped: this version does not know their type or kind", done.stderr)
+        self.assertIn("skipped: 1 event of a type or kind that this version does not know", done.stderr)
 
 
 class ConnectedNodesTests(VizctlCase):

@@ -6,6 +6,7 @@ from functools import cache
 from typing import Any
 
 from hypothesis import strategies as st
+from twisted.internet.defer import ensureDeferred
 from twisted.internet.task import Clock
 from twisted.trial.unittest import SynchronousTestCase
 from twisted.web.resource import Resource
@@ -33,6 +34,7 @@ from vizd.incident_file.chunks import (
 )
 from vizd.insight.thresholds import Thresholds
 from vizd.web.admission import Admission
+from vizd.web.file_export import write_file
 from vizd.web.site import Root
 
 FROM_MS = START_MS + 70_150
@@ -148,6 +150,25 @@ class ExactFileTests(SynchronousTestCase):
         [incident] = daemon.json("/api/incidents")["incidents"]
         chunks = read_chunks(io.BytesIO(daemon.get(f"/api/export?from={cluster.now_ms - 5_000}").body))
         self.assertNotIn(incident["id"], repr(list(chunks)))
+
+    def test_windows_that_are_trimmed_during_the_export_are_a_gap_with_the_state_after_it(self) -> None:
+        cluster, file = LoggedCluster(max_age_ms=200_000), io.BytesIO()
+        cluster.connect(1)
+        for number in range(190):
+            cluster.happen([window_event("Cache", name=str(number))], length_ms=1_000)
+        daemon, end_ms = serve_log(cluster.log, cluster.folds), cluster.now_ms
+
+        async def wait() -> None:
+            if file.tell() and cluster.now_ms == end_ms:
+                cluster.wait(100)
+
+        self.successResultOf(ensureDeferred(write_file(daemon.parts, file, None, None, wait)))
+        served = serve_file(file.getvalue())
+        history = served.json("/api/history")
+        self.assertEqual(history["batches"], daemon.json("/api/history")["batches"])
+        self.assertEqual(history["total_events"] + history["gaps"][0]["events"], 190)
+        target = f"/api/state?at={end_ms - 100_000}"
+        self.assertEqual(served.json(target), daemon.json(target))
 
     def test_the_log_is_read_only(self) -> None:
         log = serve_file(night().export()).parts.log

@@ -35,7 +35,7 @@ from vizd.web.file_export import STATE_EVERY_EVENTS
 __all__ = ["MAX_BYTES", "LoadedFile", "load", "load_path"]
 
 MAX_BYTES = 1 << 30
-"""Of a file in memory: about 80 million events."""
+"""Of a file in memory: about 50 million events."""
 _CHUNK_BYTES = 500
 """The objects of a chunk."""
 _BLOCK_WINDOWS, _BLOCK_EVENTS = 200, 2_000

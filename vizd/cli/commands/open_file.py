@@ -1,5 +1,6 @@
 """The implementation of ``open``, in its own module because it loads Twisted and the daemon, which is slow."""
 
+import sys
 import threading
 import webbrowser
 
@@ -15,15 +16,23 @@ from vizd.incident_file.chunks import NotAnIncident
 
 __all__ = ["load_or_exit", "serve_file"]
 
+_NOTICE_AFTER_S = 5
+_NOTICE = "still loading; a file that is incomplete, or of an earlier version, takes about a minute per million events"
+
 
 def load_or_exit(name: str) -> LoadedFile:
     """Load an incident file, and print what is damaged in it. Exit if it cannot be loaded."""
+    notice = threading.Timer(_NOTICE_AFTER_S, click.echo, [_NOTICE], {"err": True})
+    if sys.stderr.isatty():
+        notice.start()
     try:
         loaded = load_path(name)
     except OSError as why:
         exit_with_error(f"{file_text(name)} cannot be read: {why.strerror or why}")
     except NotAnIncident as why:
         exit_with_error(f"{file_text(name)}: {why}")
+    finally:
+        notice.cancel()
     for each in loaded.info.damage:
         click.echo(escape_unprintable(f"vizctl: warning: {file_text(name)}: {each}"), err=True)
     if not loaded.info.exact:
