@@ -6,6 +6,7 @@ import { endOf, lasts, neighbour, worstOf } from "./data/incidents.js";
 import { sortedBy } from "./data/lists.js";
 import { NodeLabels } from "./data/node-labels.js";
 import { Store } from "./data/store.js";
+import { LIVE_PAGE, followLink } from "./frame/archive.js";
 import { ApiError, answered, download } from "./net/api.js";
 import { Fetches } from "./net/fetches.js";
 import { LiveStream } from "./net/live-stream.js";
@@ -241,8 +242,12 @@ export class Page {
 
   /** A link to an incident shows the same window as the page that it was copied from. */
   restoreWindow() {
-    const linked = this.#linkedIncident && this.store.incidents.get(this.#linkedIncident);
+    const id = this.#linkedIncident;
+    const linked = id && this.store.incidents.get(id);
     this.#linkedIncident = undefined;
+    const hasBegin = linked && !(linked.from_ms < this.oldestAt);
+    if (id && !this.time.file && !LIVE_PAGE && !hasBegin && !linked?.open) followLink(id, Boolean(linked));
+    if (hasBegin && this.time.isLive && !lasts(linked)) return this.openIncident(linked);
     if (!linked || this.time.isLive) return;
     this.time.showBegin(linked.from_ms);
     this.settle();

@@ -5,6 +5,7 @@
 import { sum } from "../data/lists.js";
 import { fineTimeline } from "../data/series.js";
 import { Storage } from "../data/storage.js";
+import { LIVE_PAGE, describeArchive } from "../frame/archive.js";
 import { ApiError, Latest, get, whole } from "./api.js";
 import { HistoryFetch } from "./history-fetch.js";
 
@@ -107,6 +108,7 @@ export class Fetches {
     this.#every("coverage", unlessCalm(COVERAGE_EVERY_MS), () => this.#coverage());
     this.#every("cluster", unlessCalm(CLUSTER_EVERY_MS), () => this.#cluster());
     this.#every("incidents", page.isBlocked ? INCIDENTS_BLOCKED_MS : INCIDENTS_EVERY_MS, () => this.#incidents());
+    if (LIVE_PAGE) this.#every("archive", INCIDENTS_EVERY_MS, describeArchive);
     this.#every("overview", unlessCalm(OVERVIEW_EVERY_MS), () => this.#overview());
     this.#every("thresholds", THRESHOLDS_EVERY_MS, () => this.#thresholds());
     this.#every("stats", unlessCalm(STATS_EVERY_MS), () => this.#stats());
