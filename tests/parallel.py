@@ -32,6 +32,7 @@ from tests.support.programs import MissingProgramError
 PROCESSES_PER_CORE = 3
 """More than one, because tests also wait for processes, sockets and browsers."""
 FIRST_GROUPS = (
+    ("tests.system.test_night",),
     ("tests.page.test_live", "tests.page.test_past", "tests.page.test_history", "tests.page.test_token"),
     ("tests.page.test_incident", "tests.page.test_accessibility", "tests.web.test_proxies",
      "tests.insight.test_everywhere"),
