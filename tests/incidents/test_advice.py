@@ -54,7 +54,7 @@ class NodeTests(ScriptedTests):
         cluster.open_shards(1, 2, 4, shards=[1])
         cluster.kill(2, 3, 4)
         cluster.wait(5)
-        self.assertEqual(texts(cluster)[0], "Start node 2 first. This is enough for all 2 shards to take writes again.")
+        self.assertEqual(texts(cluster)[0], "Start node 2 first. This is enough for both shards to take writes again.")
 
     def test_no_writes_are_promised_for_shards_that_have_never_had_a_leader(self) -> None:
         cluster = ScriptedCluster(leaders=[])

@@ -62,7 +62,7 @@ class SummaryTests(ScriptedTests):
         cluster = ScriptedCluster(leaders=[1])
         cluster.leave(3)
         cluster.wait(20)
-        self.assertEqual(cluster.said(), "All 2 nodes are up, all 12 shards take writes. Node 3 has left.")
+        self.assertEqual(cluster.said(), "Both nodes are up, all 12 shards take writes. Node 3 has left.")
 
     def test_the_worst_problem_comes_first_and_then_the_newest(self) -> None:
         cluster = ScriptedCluster(5, 0)

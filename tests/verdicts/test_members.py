@@ -194,7 +194,7 @@ class MembershipTests(ScriptedTests):
         cluster.forget(2)
         cluster.report("Confirm", [2], [1], restated=True)
         cluster.report("Alive", [2], [3])
-        self.assertEqual(cluster.said(), "All 2 nodes are up, all 12 shards take writes.")
+        self.assertEqual(cluster.said(), "Both nodes are up, all 12 shards take writes.")
         self.assertEqual(cluster.steps()[-1], "An operator removed node 2 from the members.")
         cluster.start(2)
         self.assertEqual(cluster.said(), ALL_UP)

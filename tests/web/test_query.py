@@ -97,9 +97,18 @@ class QueryTests(SynchronousTestCase):
         for text, name in (("types=raft,waal", "types"), ("nodes=1,x", "nodes"), ("shards=4294967296", "shards")):
             self.assert_wrong(text, name)
 
+    def test_a_time_with_ten_digits_is_in_seconds(self) -> None:
+        self.assertEqual(query("from=1765000000&to=1765000000001").range_ms(), (1_765_000_000_000, 1_765_000_000_001))
+        self.assertEqual(query("from=999999999&to=10000000000").range_ms(), (999_999_999, 10_000_000_000))
+        self.assertEqual(query("from=1765000001&to=1765000000000").range_ms(), (1_765_000_001_000,) * 2)
+        self.assertRaises(ValueError, query("from=1765000001&to=1765000000").range_ms)
+
+    def test_repeated_lists_are_joined(self) -> None:
+        joined = query("nodes=1&nodes=2,3&types=swim&types=raft&shards=&shards=4").filter()
+        self.assertIs(joined, Filter.of(["swim", "raft"], [1, 2, 3], [4]))
+
     def test_the_last_value_is_used_and_unknown_parameters_are_ignored(self) -> None:
         self.assertEqual(read(query("from=1&from=2&position=x&max_kbps=y"), "from"), 2)
-        self.assertIs(query("nodes=1&nodes=2").filter(), Filter.of(nodes=[2]))
 
     def test_a_parameter_that_is_not_declared_can_not_be_read(self) -> None:
         self.assertRaises(KeyError, lambda: query("at=1")[AT])

@@ -11,7 +11,7 @@ from vizd.incidents.record import ABSENCE_RULES, CAUSES, RULES_BY_NAME, WRITES_R
 from vizd.incidents.sentences import past_kind, problem_clause
 from vizd.verdicts.cluster import Cluster
 from vizd.verdicts.members import GONE
-from vizd.verdicts.phrases import MAX_LISTED, Labels, inflected, joined
+from vizd.verdicts.phrases import MAX_LISTED, Labels, all_of, inflected, joined
 from vizd.verdicts.reports import Sides
 from vizd.verdicts.status import DEAD, LEFT, PARTITIONED, UNREACHABLE
 
@@ -146,7 +146,7 @@ def _start_text(cluster: Cluster, nodes: set[int], outage: Outage) -> str:
     if not sufficient:
         needs = inflected("[takes|take] no writes until a majority of [its|their] replicas is back", count)
         return f"Start {labels.text(nodes)}. {shards} {needs}."
-    shards = f"all {shards}" if count == len(cluster.statuses.shards) > 1 else f"the {shards}"
+    shards = all_of(count, "shards") if count == len(cluster.statuses.shards) > 1 else f"the {shards}"
     goal = f"{shards} to {'take writes' if outage.were_led else 'have a majority'} again"
     if len(sufficient) == 1:
         first = " first" if len(nodes) > 1 else ""

@@ -11,7 +11,7 @@ from vizd.insight.finding import SEVERITIES
 from vizd.insight.rule import Rule
 from vizd.verdicts.cluster import Cluster
 from vizd.verdicts.members import SEEN, VOUCHED
-from vizd.verdicts.phrases import duration_text, inflected
+from vizd.verdicts.phrases import all_of, duration_text, inflected
 from vizd.verdicts.status import LEFT, TALKING, UP, NodeStatus, ShardStatus, SubjectStatus
 
 __all__ = ["early_problems", "summarize", "summarize_stored"]
@@ -80,15 +80,15 @@ def summarize(cluster: Cluster, lasting: Sequence[Incident], last: Incident | No
     severity, rest = "critical" if is_stopped and talking else None, list(_shard_clauses(cluster))
     if left and not nodes["total"]:
         severity, rest = "warning", []
-        short = f"all {len(left):,} nodes have left" if len(left) > 1 else f"{labels[left[0].node]} has left"
+        short = f"{all_of(len(left), 'nodes')} have left" if len(left) > 1 else f"{labels[left[0].node]} has left"
     elif not statuses.nodes and not cluster.members.former:
         return Summary(None, "No node has sent data yet.", "", "", "No data", nodes, shards)
     else:
         short = _up_clause(cluster, nodes["total"], nodes["up"])
         rest += _node_clauses(cluster)
     title = short
-    if nodes["up"] == nodes["total"] and shards["with_writes"] == shards["total"] > 0:
-        title += f", all {shards['total']:,} shards take writes" if shards["total"] > 1 else ", the shard takes writes"
+    if nodes["up"] == nodes["total"] and shards["with_writes"] == (total := shards["total"]) > 0:
+        title += f", {all_of(total, 'shards')} take writes" if total > 1 else ", the shard takes writes"
     also, since_ms = ("", 0) if last is None else (_last_text(last), last.headline.ended_ms or 0)
     sentences = " ".join(map(labels.sentence, rest))
     return Summary(
@@ -120,7 +120,7 @@ def _up_clause(cluster: Cluster, total: int, up: int) -> str:
     if up < total:
         return inflected(f"{up:,} of {total:,} nodes [is|are] up", up)
     if total > 1:
-        return f"all {total:,} nodes are up"
+        return f"{all_of(total, 'nodes')} are up"
     [node] = (each.node for each in cluster.statuses.nodes.values() if each.verdict != LEFT)
     return f"{cluster.members.labels[node]} is up"
 

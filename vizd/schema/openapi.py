@@ -23,8 +23,8 @@ _DESCRIPTION = """\
 Events and state of a running NoriKV cluster. `/api/asyncapi.json` describes the WebSocket at `/ws/events`.
 
 Every endpoint also answers HEAD and OPTIONS. The answer to other methods is 405, and to other paths 404, both with an
-`Error`. Unknown parameters are ignored. If a parameter is given more than once, the last value is used. The answer to a
-request whose Origin or Host is not allowed is 403. Later versions may add properties to objects."""
+`Error`. Unknown parameters are ignored. Repeated lists are joined; of other parameters, the last value is used. The
+answer to a request whose Origin or Host is not allowed is 403. Later versions may add properties to objects."""
 
 _ERRORS = {
     "400": ("BadRequest", "A parameter is invalid; the message names it and describes valid values."),

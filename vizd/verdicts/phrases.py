@@ -9,7 +9,17 @@ import unicodedata
 from collections import Counter
 from collections.abc import Collection, Sequence
 
-__all__ = ["MAX_LISTED", "MAX_NAME", "Labels", "duration_text", "inflected", "joined", "shards_text", "short_name"]
+__all__ = [
+    "MAX_LISTED",
+    "MAX_NAME",
+    "Labels",
+    "all_of",
+    "duration_text",
+    "inflected",
+    "joined",
+    "shards_text",
+    "short_name",
+]
 
 MAX_NAME = 24
 """The number of characters. Longer names are shortened in the middle, because they often differ at the end."""
@@ -69,6 +79,11 @@ def _as_word(name: str) -> str:
 def inflected(text: str, count: int) -> str:
     """Return ``text`` with the first form of each ``[is|are]`` for one subject, and the second one for others."""
     return _FORMS.sub(lambda found: found[1] if count == 1 else found[2], text)
+
+
+def all_of(count: int, noun: str) -> str:
+    """Return "both nodes" or "all 3 nodes", for a count of at least 2 and a noun in the plural."""
+    return f"both {noun}" if count == 2 else f"all {count:,} {noun}"
 
 
 def joined(words: Sequence[str]) -> str:

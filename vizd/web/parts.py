@@ -59,3 +59,18 @@ class DaemonParts:
     file: FileInfo | None = None
     stored_folds: StoredFolds | None = None
     archive: Archive | None = None
+    cluster_name: str | None = None
+
+    def now_ms(self) -> int:
+        """Return the current time. That of the log can be ahead of the clock, after the clock was set back."""
+        return max(self.wall_ms(), self.log.head.end_ms or 0)
+
+    def outside_field(self, from_ms: int | None, to_ms: int | None) -> dict[str, Any]:
+        """Return the field ``outside`` of an answer if a time range lies wholly outside the log, or else no field."""
+        if from_ms is None and to_ms is None:
+            return {}
+        now_ms = self.now_ms()
+        oldest_ms = now_ms if self.log.oldest_start_ms is None else self.log.oldest_start_ms
+        if (from_ms or 0) <= now_ms and (to_ms is None or to_ms >= oldest_ms):
+            return {}
+        return {"outside": {"from_ms": from_ms, "to_ms": to_ms, "stored_from_ms": oldest_ms, "stored_to_ms": now_ms}}

@@ -4,6 +4,7 @@ Unknown parameters are ignored, like unknown keys of messages, so that a newer c
 """
 
 from collections.abc import Mapping, Sequence
+from dataclasses import replace
 from typing import Any, TypeVar
 
 from vizd.events.catalogue import TYPES
@@ -11,9 +12,12 @@ from vizd.schema.openapi import Parameter
 from vizd.schema.schema import (
     BOOLEAN,
     MAX_U64,
+    MS,
     U32,
     array,
     integer,
+    nullable,
+    object_with,
     string_enum,
 )
 from vizd.stream.filter import Filter, ids_from_text
@@ -23,6 +27,7 @@ __all__ = [
     "FILTER",
     "FROM",
     "NODES",
+    "OUTSIDE",
     "SHARDS",
     "TO",
     "Query",
@@ -55,9 +60,16 @@ def number(
 
 
 def instant(name: str, remark: str = "") -> Parameter[int | None]:
-    """Declare a time in milliseconds since the Unix epoch; ``None`` if it is not given."""
+    """Declare a time in milliseconds since the Unix epoch, or in seconds if it has ten digits."""
     unit = "milliseconds since the Unix epoch"
-    return number(name, f"{unit}; {remark}" if remark else unit, f"{unit}, such as 1765000000000")
+    description = f"{unit}, or seconds with ten digits"
+    plain = number(name, f"{description}; {remark}" if remark else description, f"{unit}, such as 1765000000000")
+
+    def parse(text: str | None) -> int | None:
+        value = plain.parse(text)
+        return value * 1_000 if value is not None and 10**9 <= value < 10**10 else value
+
+    return replace(plain, parse=parse)
 
 
 def flag(name: str, description: str) -> Parameter[bool]:
@@ -81,6 +93,14 @@ def _names(text: str | None) -> list[str]:
 
 
 FROM, TO = instant("from", "not after `to`"), instant("to", "not part of the range")
+_FROM_AS_GIVEN, _TO_AS_GIVEN = number("from", ""), number("to", "")
+OUTSIDE = {
+    "outside": object_with(
+        {"from_ms": nullable(MS), "to_ms": nullable(MS), "stored_from_ms": MS, "stored_to_ms": MS},
+        description="only if the range lies wholly outside the log: the range as it was read, and that of the log",
+    )
+}
+"""An optional field of each answer about a time range."""
 AT = instant("at", "a time in the future means now")
 _TYPE_NAMES = [each.name for each in TYPES]
 _ACCEPTED_TYPES = list(
@@ -95,7 +115,7 @@ FILTER = (_TYPES, NODES, SHARDS)
 
 
 class Query:
-    """The parameters of one request. If a parameter is given more than once, the last value is used.
+    """The parameters of one request. Repeated lists are joined; of other parameters, the last value is used.
 
     Reading an invalid one raises ``ValueError``. Reading one that the endpoint has not declared raises ``KeyError``.
     """
@@ -105,12 +125,18 @@ class Query:
 
     def __getitem__(self, parameter: Parameter[T]) -> T:
         values = self._values[parameter.name]
-        return parameter.parse(values[-1].decode("utf-8", "replace").strip() if values else None)
+        if not values:
+            return parameter.parse(None)
+        text = b",".join(values) if "items" in parameter.schema else values[-1]
+        return parameter.parse(text.decode("utf-8", "replace").strip())
 
     def range_ms(self) -> tuple[int | None, int | None]:
         """Return ``FROM`` and ``TO``."""
         from_ms, to_ms = self[FROM], self[TO]
         if from_ms is not None and to_ms is not None and from_ms > to_ms:
+            # Older versions accept seconds with a later `to` in milliseconds, because they read them as in 1970.
+            if self[_FROM_AS_GIVEN] != from_ms and self[_TO_AS_GIVEN] == to_ms >= from_ms // 1_000:
+                return from_ms, from_ms
             raise ValueError(f"from: {from_ms} is after to, {to_ms}: use a from that is not after to")
         return from_ms, to_ms
 

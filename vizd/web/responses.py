@@ -15,7 +15,7 @@ from zope.interface import implementer
 from vizd.schema.openapi import Operation
 from vizd.web.http_channel import HttpConnection
 from vizd.web.parts import DaemonParts
-from vizd.web.query import Query
+from vizd.web.query import FROM, Query
 from vizd.web.scheduling import ReadScheduler
 from vizd.web.site import Endpoint
 from vizd.web.tcp_progress import INACTIVITY_TIMEOUT_S, acknowledged_bytes, socket_of
@@ -156,8 +156,14 @@ def json_items(items: Iterable[Any], per_slice: int = 1) -> Iterator[bytes]:
         separator = b","
 
 
+def _with_fields(fields: dict[str, Any], slices: Iterator[bytes]) -> Iterator[bytes]:
+    """Yield the slices of a JSON object that is not empty, with further fields at its beginning."""
+    yield msgspec.json.encode(fields)[:-1] + b"," + next(filter(None, slices))[1:]
+    yield from slices
+
+
 class SlicedEndpoint(PacedEndpoint):
-    """An endpoint whose answer depends only on the query."""
+    """An endpoint whose answer depends only on the query. If it has a time range, ``OUTSIDE`` is added to it."""
 
     def slices(self, query: Query) -> Iterator[bytes]:
         """Return the slices of the body, see ``write_slices``.
@@ -167,7 +173,10 @@ class SlicedEndpoint(PacedEndpoint):
         raise NotImplementedError
 
     def get(self, request: Request) -> int:
-        slices = self.slices(self.query(request))
+        query = self.query(request)
+        slices = self.slices(query)
+        if FROM in self.operation.parameters and (outside := self.parts.outside_field(*query.range_ms())):
+            slices = _with_fields(outside, slices)
         if self.start_response(request):
             self.run_response(request, write_slices(PacedResponse(request, self.parts.read_scheduler), slices))
         return NOT_DONE_YET

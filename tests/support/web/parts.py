@@ -3,6 +3,7 @@
 from dataclasses import fields
 from typing import Any
 
+from tests.support.events.decoded import draft, memory_log
 from vizd.web.admission import Admission
 from vizd.web.parts import DaemonParts
 
@@ -10,5 +11,11 @@ __all__ = ["some_parts"]
 
 
 def some_parts(admission: Admission, **parts: Any) -> DaemonParts:
-    """Return these parts. All others are ``None``, so an endpoint that reads one of them fails."""
+    """Return these parts. By default, the log and the clock cover all times.
+
+    All others are ``None``, so an endpoint that reads one of them fails.
+    """
+    log = memory_log()
+    log.append(draft(0))
+    parts = {"log": log, "wall_ms": lambda: 2**64} | parts
     return DaemonParts(**{each.name: None for each in fields(DaemonParts)} | {"admission": admission} | parts)

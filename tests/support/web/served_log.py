@@ -46,7 +46,7 @@ class Served:
         return answer.json
 
 
-def serve_log(log: ILog, folds: Folds, wall_ms: int = 0) -> Served:
+def serve_log(log: ILog, folds: Folds, wall_ms: int = 0, cluster_name: str | None = None) -> Served:
     """Serve a log as a daemon does, without the endpoints about the daemon itself."""
     clock = Clock()
     sessions = create_sessions(log, folds, clock, clock.seconds, lambda: wall_ms, 50, 1)
@@ -54,7 +54,7 @@ def serve_log(log: ILog, folds: Folds, wall_ms: int = 0) -> Served:
         _ADMISSION, log=log, read_scheduler=sessions.read_scheduler, read_slots=sessions.read_slots,
         past_states=sessions.past_states, position_text=sessions.frames.position_text, wall_ms=sessions.wall_ms,
         coverage=folds.coverage, timeline=folds.timeline, statuses=folds.insight.statuses, insight=folds.insight,
-        incidents=folds.incidents, sessions=sessions, settings=folds.settings,
+        incidents=folds.incidents, sessions=sessions, settings=folds.settings, cluster_name=cluster_name,
     )  # fmt: skip
     return Served(parts, create_root(parts), clock)
 

@@ -31,7 +31,7 @@ class IncidentFileTests(SynchronousTestCase):
     """``GET /api/incidents/ID/file``."""
 
     def serve(self, cluster: LoggedCluster) -> None:
-        served = serve_log(cluster.log, cluster.folds, wall_ms=7)
+        served = serve_log(cluster.log, cluster.folds, wall_ms=7, cluster_name='"prod/eu"')
         self.cluster, self.clock, self.slots, self.root = cluster, served.clock, served.parts.read_slots, served.root
 
     def setUp(self) -> None:
@@ -67,11 +67,21 @@ class IncidentFileTests(SynchronousTestCase):
         self.clock.advance(0)
         return browser.heard()
 
+    def test_each_answer_about_a_range_outside_the_log_says_so(self) -> None:
+        first_ms, last_ms = self.cluster.log.oldest_start_ms or 0, self.cluster.log.head.end_ms or 0
+        stored = {"stored_from_ms": first_ms, "stored_to_ms": last_ms}
+        for name in ("history", "incidents", "cluster", "timeline", "coverage"):
+            early, late = (self.get(f"/api/{name}?{each}").json for each in ("to=1700000000", f"from={last_ms + 1}"))
+            self.assertEqual(early["outside"], {"from_ms": None, "to_ms": 1_700_000_000_000, **stored})
+            self.assertEqual(late["outside"], {"from_ms": last_ms + 1, "to_ms": None, **stored})
+            self.assertNotIn("outside", self.get(f"/api/{name}?from={first_ms - 9_000}&to={first_ms + 1}").json)
+
     def test_it_contains_the_incident_with_a_margin_and_the_state_before(self) -> None:
         self.node_returns()
         answer = self.get(self.path)
         self.assertEqual((answer.status, answer.headers["content-type"]), (200, "application/octet-stream"))
-        self.assertRegex(answer.headers["content-disposition"], r'^attachment; filename="node-dead\.[\w.-]+\.vizd"$')
+        name = "prod-eu_2025-12-06_055140Z_node-dead.vizd"
+        self.assertEqual(answer.headers["content-disposition"], f'attachment; filename="{name}"')
         header, items = content_of(answer.body)
         windows = items["window"]
         self.assertEqual(windows[0]["window_start"], header["from_ms"])

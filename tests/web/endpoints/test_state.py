@@ -110,7 +110,7 @@ class CurrentStateTests(Case):
             '{"ts":1,"node":1,"event":{"type":"Swim","data":{"node":3,"kind":"Alive"}}},'
             '{"ts":1,"node":1,"event":{"type":"Cache","data":{"name":"sü\\"ß","hit_ratio":0.5}}}'
             '],"nodes":[{"node":3,"name":null,"state":"alive","since_ms":1050,"verdict":"not-reporting",'
-            '"stream":"none","label":"node 3","changed_ms":1050}],"shards":[]'
+            '"stream":"none","label":"node 3","changed_ms":1050,"watched":false}],"shards":[]'
             ',"unknown":[],"truncated":false}',
         )
 

@@ -32,7 +32,7 @@ from vizd.stream.filter import Filter
 from vizd.stream.frames import SelectedEvents, gap_fields, select_events, trimmed_gap
 from vizd.stream.history import PAGE_LIMITS, ReadSlots
 from vizd.web.admission import Refused
-from vizd.web.query import FILTER, FROM, TO, number, parse_weights
+from vizd.web.query import FILTER, FROM, OUTSIDE, TO, number, parse_weights
 from vizd.web.responses import PacedEndpoint, PacedResponse
 
 __all__ = ["HistoryAnswer", "HistoryEndpoint", "take_slot", "write_answer", "FORMATS", "select_format", "IFormat"]
@@ -156,13 +156,14 @@ class HistoryEndpoint(PacedEndpoint):
                     "gaps": array(ref("Gap")),
                     "total_events": COUNT,
                     "next_from": ref("NextFrom"),
-                }
+                },
+                OUTSIDE,
             ),
             "HistoryItem": {
                 "oneOf": [
                     ref("Batch"),
                     object_with({"gap": schema_of(messages.Gap, with_optional=False)}),
-                    object_with({"total_events": COUNT, "next_from": ref("NextFrom")}),
+                    object_with({"total_events": COUNT, "next_from": ref("NextFrom")}, OUTSIDE),
                 ],
                 "description": "a batch, a gap, or the totals at the end",
             },
@@ -186,6 +187,7 @@ class HistoryEndpoint(PacedEndpoint):
         if self.start_response(request, form.content_type, b"Accept, Accept-Encoding"):
             take_slot(self.parts.read_slots)
             answer = HistoryAnswer(self.parts.log, by, from_ms, to_ms, limit, form)
+            answer.further_totals = self.parts.outside_field(from_ms, to_ms)
             running = self.run_response(
                 request, write_answer(answer, PacedResponse(request, self.parts.read_scheduler))
             )
@@ -203,7 +205,10 @@ def take_slot(slots: ReadSlots) -> None:
 
 
 class HistoryAnswer:
-    """The content of an answer, page by page."""
+    """The content of an answer, page by page.
+
+    :ivar further_totals: further fields of the totals.
+    """
 
     def __init__(
         self, log: ILog, event_filter: Filter, from_ms: int | None, to_ms: int | None, limit: int | None, form: IFormat
@@ -214,6 +219,7 @@ class HistoryAnswer:
         self.position = log.position_before_ms(from_ms or 0)
         self.end_position = log.head if to_ms is None else log.position_before_ms(to_ms)
         self._gap_before_range = None if from_ms is None else trimmed_gap(log, from_ms, to_ms)
+        self.further_totals: dict[str, Any] = {}
         self._limit = limit
         self._events = 0
         self._batches = 0
@@ -248,7 +254,7 @@ class HistoryAnswer:
 
     def format_end(self) -> bytes:
         """Return the end of the answer."""
-        return self.form.format_end({"total_events": self._events, "next_from": self._next_from})
+        return self.form.format_end({"total_events": self._events, "next_from": self._next_from, **self.further_totals})
 
 
 async def write_answer(answer: HistoryAnswer, paced: PacedResponse) -> None:

@@ -3,6 +3,8 @@
 The file is written page by page, as fast as the client reads, so memory does not grow with the time span.
 """
 
+import re
+import time
 from collections.abc import Callable, Coroutine
 from functools import partial
 from typing import Any
@@ -11,6 +13,7 @@ from twisted.web.server import NOT_DONE_YET, Request
 
 from vizd.archive.catalog import BEGIN, END, Entry
 from vizd.archive.service import Archive
+from vizd.incidents.incident import Incident
 from vizd.schema.openapi import Operation, Parameter
 from vizd.schema.schema import STRING, string_enum
 from vizd.web.admission import Refused
@@ -38,6 +41,13 @@ def _parse_part(text: str | None) -> str | None:
 
 
 _PART = Parameter("part", string_enum((BEGIN, END)), "this file, if the incident is in the archive", _parse_part)
+
+
+def _file_name(cluster_name: str | None, incident: Incident, part: str | None) -> str:
+    """Return a name such as ``prod-eu_2026-01-31_143158Z_node-dead``, of characters that all file systems allow."""
+    began = time.strftime("%Y-%m-%d_%H%M%SZ", time.gmtime(incident.from_ms // 1_000))
+    words = (cluster_name, began, incident.cause, part)
+    return "_".join(filter(None, (re.sub(r"[^\w.-]+", "-", each or "", flags=re.ASCII).strip("-.") for each in words)))
 
 
 class ExportEndpoint(PacedEndpoint):
@@ -99,15 +109,16 @@ class IncidentFileEndpoint(ExportEndpoint):
     )
 
     def get(self, request: Request) -> int:
-        incident, entry = find_incident(self.parts, request)
         wanted, archive = self.query(request)[_PART], self.parts.archive
-        name, is_trimmed = incident.id, (self.parts.log.oldest_start_ms or 0) > incident.from_ms
+        incident, entry = find_incident(self.parts, request)
+        name = _file_name(self.parts.cluster_name, incident, wanted)
+        is_trimmed = (self.parts.log.oldest_start_ms or 0) > incident.from_ms
         if archive and entry and (wanted or incident.archived or (is_trimmed and entry.is_final and entry.parts)):
             part = part_of(entry, wanted)
             return self._send(request, name, lambda: self._copy_file(request, archive, entry, part))
         from_ms = max(0, incident.from_ms - MARGIN_MS)
         to_ms = incident.last_ms(MARGIN_MS)
-        if_empty = f"the log no longer contains the events of the incident {name}"
+        if_empty = f"the log no longer contains the events of the incident {incident.id}"
         return self._send(request, name, lambda: self._write_file(request, from_ms, to_ms, if_empty))
 
     async def _copy_file(self, request: Request, archive: Archive, entry: Entry, part: str) -> None:

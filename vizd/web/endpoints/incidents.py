@@ -22,7 +22,7 @@ from vizd.stream.position import position_to_text
 from vizd.web.admission import Refused
 from vizd.web.endpoints.archive import page_path
 from vizd.web.parts import DaemonParts
-from vizd.web.query import AT, FROM, Query, flag, instant
+from vizd.web.query import AT, FROM, OUTSIDE, Query, flag, instant
 from vizd.web.responses import ApiEndpoint, SlicedEndpoint, json_items
 from vizd.web.site import send_body, send_json
 
@@ -69,7 +69,7 @@ class IncidentsEndpoint(SlicedEndpoint):
         "What has happened in the cluster: findings that belong together, and a summary",
         (FROM, instant("to"), AT, _OPEN),
         {
-            "Incidents": object_with({"summary": ref("ClusterSummary"), "incidents": array(ref("Incident"))}),
+            "Incidents": object_with({"summary": ref("ClusterSummary"), "incidents": array(ref("Incident"))}, OUTSIDE),
             "Incident": schema_of(declared.IncidentUpdate, "findings that belong together"),
             "ClusterSummary": schema_of(declared.Summary, "the cluster in one or two sentences"),
         },

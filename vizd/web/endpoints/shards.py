@@ -66,7 +66,7 @@ class ShardsEndpoint(PacedEndpoint):
     def get(self, request: Request) -> int:
         query, log = self.query(request), self.parts.log
         asked_ms, only = query[AT], frozenset(query[_SHARDS])
-        now_ms = max(self.parts.wall_ms(), log.head.end_ms or 0)
+        now_ms = self.parts.now_ms()
         at_ms = now_ms if asked_ms is None else min(asked_ms, now_ms)
         oldest_ms, is_present = min(log.oldest_start_ms or at_ms, now_ms), at_ms == now_ms
         if at_ms < oldest_ms:

@@ -15,7 +15,7 @@ from vizd.stream.filter import Filter
 from vizd.stream.position import position_to_text
 from vizd.verdicts.status import NodeStatus, ShardStatus, SubjectStatus, status_fields
 from vizd.web.admission import Refused
-from vizd.web.query import AT, FILTER, FROM, TO, Query, number
+from vizd.web.query import AT, FILTER, FROM, OUTSIDE, TO, Query, number
 from vizd.web.responses import PacedEndpoint, PacedResponse, SlicedEndpoint, json_items, write_slices
 
 __all__ = ["StateEndpoint", "ClusterEndpoint"]
@@ -40,7 +40,8 @@ class ClusterEndpoint(SlicedEndpoint):
                         array({"oneOf": [ref("NodeStatus"), ref("ShardStatus")]}),
                         "in order: a later item replaces earlier items of the same node or shard",
                     ),
-                }
+                },
+                OUTSIDE,
             ),
             "NodeStatus": schema_of(NodeStatus),
             "ShardStatus": schema_of(ShardStatus),
@@ -107,8 +108,7 @@ class StateEndpoint(PacedEndpoint):
     def get(self, request: Request) -> int:
         query = self.query(request)
         asked_ms, by = query[AT], query.filter()
-        # The time of the log can be ahead of the clock, after the clock was set back.
-        now_ms = max(self.parts.wall_ms(), self.parts.log.head.end_ms or 0)
+        now_ms = self.parts.now_ms()
         at_ms = now_ms if asked_ms is None else min(asked_ms, now_ms)
         position = self.parts.log.head if at_ms == now_ms else self._position_at(at_ms)
         if position != self.parts.log.head and self.parts.past_states.pending_count >= MAX_PENDING_STATES:
