@@ -18,12 +18,13 @@ from hypothesis import strategies as st
 from twisted.trial.unittest import SynchronousTestCase
 
 from tests.support.durations import timed
+from tests.support.incident_maps import incident, step
 from tests.support.processes.daemon import TIMEOUT_S, Daemon
 from tests.support.processes.vizctl import NAME, VIZCTL, VizctlCase, environment
 from tests.support.search import given
 from vizd.cli.top.model import MAX_FINDINGS, RATES_KEPT_S, Model
 from vizd.cli.top.screen import KEYS, draw
-from vizd.client.messages import Batch, Connected, Disconnected, FindingUpdate, Gap, Summary, Windows
+from vizd.client.messages import Batch, Connected, Disconnected, FindingUpdate, Gap, IncidentUpdate, Summary, Windows
 from vizd.wire.vizd_pb2 import SWIM_KIND_ALIVE, SWIM_KIND_CONFIRM, RaftEvt, SwimEvt, VizEvent
 
 NOW_MS = 1_700_000_000_000
@@ -148,11 +149,12 @@ class ModelTests(SynchronousTestCase):
         self.model.update_statuses(cluster(shard_is(2, 2)))
         self.assertEqual(self.model.nodes[5].state, "", "the new daemon knows nothing about it")
 
-    def test_a_reading_older_than_a_minute_is_not_current(self) -> None:
-        reading = {"node": 2, "kind": {"kind": "WritePressureUpdate", "ratio": 0.5, "high": False, "threshold": 0.5}}
-        self.model.process_message(batch(event("Lsm", reading, 2)), NOW_MS)
-        pressures = [self.model.nodes[2].pressure_at(NOW_MS + later_ms) for later_ms in (60_000, 60_001)]
-        self.assertEqual(pressures, [0.5, None])
+    def test_measurements_are_the_newest_of_the_timeline_unless_they_are_old_or_their_node_is_gone(self) -> None:
+        self.model.update_statuses(cluster(node_is(1) | {"verdict": "up"}, node_is(2) | {"verdict": "dead"}))
+        arrays = {"fsync_p99": [5, 7, None], "pressure": [0.5, *[None] * 9], "requests": [8, *[None] * 9]}
+        self.model.update_measures({"nodes": [{"node": node, **arrays} for node in (1, 2)]})
+        found = [[self.model.nodes[node].measure(name) for name in arrays] for node in (1, 2)]
+        self.assertEqual(found, [[7, 0.5, None], [None] * 3])
 
     def test_an_event_about_node_0_belongs_to_its_publisher(self) -> None:
         self.model.process_message(
@@ -194,6 +196,7 @@ class ScreenTests(SynchronousTestCase):
         model.update_statuses(cluster(*map(node_is, range(nodes)), *(shard_is(each, each) for each in range(shards))))
         model.process_message(Gap(reason="slow"), NOW_MS)
         model.update_coverage({"nodes": [{"node": 0, "name": NAME * 9, "connected": True, "lost": []}]})
+        model.process_message(IncidentUpdate(**incident(steps=[step(f"{NAME} → " * 30)] * findings)), NOW_MS)
         for number in range(findings):
             model.process_message(finding(number), NOW_MS)
         lines = draw(model, NOW_MS, width, height, url="http://x", scroll=scroll, has_unicode=has_unicode)
@@ -229,8 +232,71 @@ class ScreenTests(SynchronousTestCase):
         text = self.text_of(
             node_is(2, "dead") | {"name": "db-2"}, shard_is(1, None, "none"), shard_is(3, None, "unknown")
         )
-        self.assertRegex(text, r"(?m)^db-2 +dead .*\ngone +- ")
+        self.assertRegex(text, r"(?m)^db-2 +dead .*\ngone +no data ")
         self.assertIn("!! no leader: s1\n?  leader not known: s3", text)
+
+    def outage(self) -> Model:
+        """Return a cluster with a dead node, a watched one, and 40 shards. Shard 30 has two leaders."""
+        model = Model()
+        verdicts = {"writes": "yes", "writes_reason": "majority", "writes_detail": "", "replicas": [1, 2]}
+        model.update_statuses(
+            cluster(
+                node_is(1) | {"verdict": "up"},
+                node_is(2) | {"verdict": "dead", "since_ms": NOW_MS - 43_000},
+                node_is(3) | {"verdict": "up", "watched": True},
+                *(shard_is(each, 1) | verdicts for each in range(40)),
+            )
+        )
+        measured = {"fsync_p99": [1_240], "pressure": [0.26]}
+        requests = {"node": 3, "requests": [120], "requests_failed": [0.5], "request_mean_ms": [2.2]}
+        model.update_measures({"nodes": [{"node": 1, **measured}, {"node": 2, **measured}, requests]})
+        slow = {"shard": 9, "fsync_p99_ms": 328, "stalls": 3, "heat": 0.97, "elections": 1}
+        slow_replicas = [{"node": 1, "stalls": 3}, {"node": 2, "stalls": None}]
+        spans = {"from_ms": 0, "to_ms": 60_000, "elections_from_ms": 0}
+        model.measured = {**spans, "shards": [slow | {"replicas": slow_replicas}]}
+        dead = incident(
+            advice=[{"text": "If node 2 is gone for good:", "command": "vizctl forget 'node 2'"}],
+            effects=[{"text": "40 shards have 1 of 2 replicas."}],
+            impact={"shards": 7, "no_writes_ms": 2_000, "may_have_lost_data": False},
+        )
+        split = [{**step("Shard 30 has two leaders."), "subject": {"shard": 30}}]
+        for each in (dead, incident(id="other", cause="two-leaders", nodes=[], steps=split, from_ms=0)):
+            model.process_message(IncidentUpdate(**each), NOW_MS)
+        return model
+
+    def test_each_common_size_has_the_advice_impact_and_steps_of_the_incident(self) -> None:
+        for size in ((80, 24), (200, 60)):
+            text = "\n".join(line.plain for line in draw(self.outage(), NOW_MS, *size))
+            for expected in (
+                "$ vizctl forget 'node 2'", "40 shards have 1 of 2 replicas.", "7 shards took no writes for up to 2 s.",
+                "22:13:20.1 Node 2 stopped.", "!  two leaders: s30",
+            ):  # fmt: skip
+                self.assertIn(expected, text)
+            self.assertEqual("elections" in text, size == (200, 60))
+
+    def test_a_large_screen_has_the_words_and_units_of_the_page_and_the_worst_shards_first(self) -> None:
+        lines = draw(self.outage(), NOW_MS, 200, 30, url="http://x")
+        text = "\n".join(" ".join(line.plain[83:].split()) for line in lines)
+        self.assertIn(
+            "node state leads fsync p99 write pressure requests failed mean latency compacts lost\n"
+            "node 2 dead, 43 s 0 - - - - - - 0\n"
+            "node 1 up 40 1,240 ms 26 % - - - 0 0\n"
+            "node 3 up 0 not available - 120/s 0.5/s 2 ms - 0\n",
+            text,
+        )
+        self.assertRegex(text, r"Rust publisher:\shttp://x/static/manual/connecting-a-node.html")
+        self.assertIn(
+            "30 two leaders node 1 node 1, node 2 (dead) - - - -\n"
+            "9 yes node 1 node 1, node 2 (dead) 1 328 ms 3 on node 1 97 %\n",
+            text,
+        )
+        self.assertEqual({line.style for line in lines[2:-1]}, {""}, "the style of one column would cover the other")
+        self.assertRegex(text, r"\d+ more: vizctl shards; elections of 1 min, storage of 1 min")
+
+    def test_nodes_with_the_same_name_or_the_same_beginning_differ(self) -> None:
+        names = ("db-b", "db-b", "x" * 50 + "1", "x" * 50 + "2")
+        text = self.text_of(*(node_is(node) | {"name": name} for node, name in enumerate(names)))
+        self.assertRegex(text, r"db-b#0 .*\ndb-b#1 .*\nx+#2 .*\nx+#3 ")
 
     def test_missing_events_and_moving_shards_are_shown(self) -> None:
         model = Model()

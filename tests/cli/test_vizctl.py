@@ -22,6 +22,7 @@ from tests.support.programs import program
 from tests.support.tcp_proxy import Proxy
 from tests.support.web.scripted_daemon import ScriptedDaemon, closing
 from vizd.cli.commands import events as event_commands
+from vizd.cli.lookup import Filter
 from vizd.cli.options import CommonOptions
 from vizd.client.errors import DaemonError
 from vizd.client.subscription import Subscription
@@ -258,7 +259,7 @@ class RareAnswerTests(VizctlCase):
         coverage: list[Any] = [{"nodes": []}, 503, {"nodes": [{"node": 1, "name": "db-1"}]}]
         daemon = ScriptedDaemon(self, [BATCH, BATCH, BATCH, ERROR], coverage=coverage)
         with redirect_stdout(io.StringIO()) as output, self.assertRaisesRegex(DaemonError, "the end"):
-            asyncio.run(event_commands._print_stream(CommonOptions(daemon.url), Subscription()))
+            asyncio.run(event_commands._print_stream(CommonOptions(daemon.url), Subscription(), Filter((), (), ())))
         self.assertEqual(re.findall("node 1|db-1", output.getvalue()), ["node 1", "db-1", "db-1"])
         self.assertEqual(daemon.targets.count("/api/coverage"), 3)
 
@@ -323,7 +324,8 @@ class ErrorTests(VizctlCase):
         for arguments, said in (
             (("history", "--from", "yesterday"), "2026-01-31T12:00:00Z, now, or -5m"),
             (("state", "--types", "walrus"), "Compaction"),
-            (("tail", "--nodes", "one"), "numbers with commas"),
+            (("tail", "--shards", "one"), "numbers such as 2 or s2"),
+            (("history", "--last", "1", "--limit", "1"), "--last"),
             (("history", "--follow", "--limit", "3"), "--follow"),
             (("incidents", "--follow", "--at", "now"), "--follow"),
             (("export", "x", "--incident", "y", "--to", "now"), "--incident"),
@@ -419,11 +421,16 @@ class TokenTests(VizctlCase):
 class TerminalTests(VizctlCase):
     """The output in a terminal."""
 
-    def in_terminal(self, columns: int, *arguments: str, **extra: str) -> str:
-        """Return everything that a command prints to a terminal of this width."""
+    def in_terminal(self, columns: int, *arguments: str, stdout: tuple[int, ...] = (), **extra: str) -> str:
+        """Return everything that a command prints to a terminal of this width.
+
+        :param stdout: the two ends of a pipe for standard output.
+        """
+        for each in stdout:
+            self.addCleanup(os.close, each)
         far, near = pty.openpty()
         process = preloaded.PreloadedProcess(
-            "vizctl", "--url", self.url, *arguments, cwd=str(Path.cwd()), stdout=near, stderr=near,
+            "vizctl", "--url", self.url, *arguments, cwd=str(Path.cwd()), stdout=(near, *stdout)[-1], stderr=near,
             environment=environment(TERM="xterm-256color", COLUMNS=str(columns), **extra),
         )  # fmt: skip
         os.close(near)
@@ -444,6 +451,18 @@ class TerminalTests(VizctlCase):
         for options, extra in ((("--no-color",), {}), ((), {"NO_COLOR": "1"})):
             self.assertNotIn("\x1b[3", self.in_terminal(120, "history", *options, **extra))
             self.assertNotIn("\x1b[3", self.in_terminal(120, "stats", *options, **extra))
+
+    def test_incidents_and_findings_are_wrapped_between_words(self) -> None:
+        self.publish().send([VizEvent(swim=SwimEvt(node=2, kind=SWIM_KIND_CONFIRM))])
+        self.daemon.wait_until(lambda: bool(self.daemon.get("/api/incidents")[1]["incidents"]))
+        for command in ("incidents", "findings"):
+            lines = self.in_terminal(50, command, NO_COLOR="1").splitlines()
+            self.assertLessEqual(max(len(line) for line in lines if "$ " not in line), 50)
+            self.assertIn("node-dead", " ".join(lines))
+
+    def test_history_has_no_progress_bar_if_its_output_is_a_pipe(self) -> None:
+        self.publish()
+        self.assertEqual(self.in_terminal(120, "history", stdout=os.pipe(), NO_COLOR="1"), "3 events\r\n")
 
     def test_an_export_shows_its_progress(self) -> None:
         self.publish()
@@ -471,7 +490,7 @@ class CompletionTests(SynchronousTestCase):
         return [line.partition(",")[2] for line in done.stdout.splitlines()]
 
     def test_commands_and_types(self) -> None:
-        self.assertEqual(self.complete("st"), ["state", "stats"])
+        self.assertEqual(self.complete("st"), ["state", "stats", "status"])
         self.assertEqual(self.complete("tail", "--types", "raft,s"), ["raft,swim", "raft,shard", "raft,slotheat"])
 
 

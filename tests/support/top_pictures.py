@@ -14,7 +14,7 @@ from vizd.cli.options import CommonOptions
 from vizd.cli.top.run import Top
 from vizd.client.subscription import Subscription
 
-SIZES = {"top": (124, 22), "top-narrow": (60, 26)}
+SIZES = {"top": (150, 36), "top-narrow": (60, 30)}
 
 
 async def draw(daemon: Daemon, folder: Path) -> None:
@@ -33,8 +33,8 @@ async def draw(daemon: Daemon, folder: Path) -> None:
         while not any(each.rule == "node-dead" for each in first.model.open_findings):  # noqa: ASYNC110
             await asyncio.sleep(0.1)
         await asyncio.sleep(2.0)
-        first.model.update_coverage(await api.coverage())
-        first.model.update_statuses(await api.cluster())
+        for read in (first.read_statuses, first.read_nodes, first.read_shards):
+            await read(api)
         listening.cancel()
     for name, console in consoles.items():
         console.print(tops[name].render(), end="")

@@ -1,5 +1,6 @@
 """Short texts for events, from the catalogue of events. The functions are pure."""
 
+import textwrap
 from collections.abc import Callable, Container, Mapping
 from typing import Any
 
@@ -14,6 +15,7 @@ __all__ = [
     "shard_text",
     "subject_text",
     "with_known_nodes",
+    "wrap",
     "WRITES_TEXTS",
 ]
 
@@ -32,6 +34,13 @@ NameOf = Callable[[int], str]
 def escape_unprintable(text: str) -> str:
     """Return ``text`` with unprintable characters escaped, because the names of nodes could control the terminal."""
     return "".join(each if each.isprintable() else each.encode("unicode_escape").decode() for each in text)
+
+
+def wrap(text: str, width: int, indent: int = 0) -> list[str]:
+    """Return printable lines, broken only at spaces, so a long word exceeds the width. Further lines are indented."""
+    margin = " " * (indent if width >= 2 * indent else 2)
+    options: dict[str, Any] = {"subsequent_indent": margin, "break_long_words": False, "break_on_hyphens": False}
+    return textwrap.wrap(escape_unprintable(text), max(1, width), **options)
 
 
 def kind_of(event: Mapping[str, Any]) -> str:

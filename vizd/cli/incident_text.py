@@ -6,10 +6,12 @@ from vizd.cli.times import duration_text
 from vizd.client.incidents import Impact, Incident
 from vizd.client.timestamps import clock
 
-__all__ = ["detail_lines", "title_line", "join_sentences", "FollowedIncidents"]
+__all__ = ["DETAIL_INDENT", "detail_lines", "impact_texts", "title_line", "join_sentences", "FollowedIncidents"]
 
 
 _LABEL_WIDTH = len("12:34:56.789")
+DETAIL_INDENT = _LABEL_WIDTH + 4
+"""Where the text begins in each of ``detail_lines``."""
 
 
 def title_line(incident: Incident, now_ms: int) -> str:
@@ -34,7 +36,7 @@ def detail_lines(incident: Incident) -> list[str]:
     lines += [("now", each["text"]) for each in incident["effects"]]
     lines += [("changed", each["text"]) for each in incident["changes"]]
     if incident["impact"]:
-        lines += [("impact", text) for text in _impact_texts(incident["impact"])]
+        lines += [("impact", text) for text in impact_texts(incident["impact"])]
     for advice in incident.get("advice", ()):  # Older daemons have none.
         lines.append(("to do", advice["text"]))
         lines += [("", f"$ {advice['command']}")] if "command" in advice else []
@@ -43,7 +45,8 @@ def detail_lines(incident: Incident) -> list[str]:
     return [f"  {label:<{_LABEL_WIDTH}}  {text}" for label, text in lines]
 
 
-def _impact_texts(impact: Impact) -> Iterator[str]:
+def impact_texts(impact: Impact) -> Iterator[str]:
+    """Yield the sentences about what users have noticed."""
     if count := impact["shards"]:
         shards = "1 shard took no writes for" if count == 1 else f"{count:,} shards took no writes for up to"
         yield f"{shards} {duration_text(impact['no_writes_ms'])}."

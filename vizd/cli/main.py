@@ -7,6 +7,7 @@ from typing import Any, NoReturn
 import click
 
 from vizd import __version__
+from vizd.cli.commands.cluster import CANNOT_TELL, shards, status
 from vizd.cli.commands.events import history, tail
 from vizd.cli.commands.forget import forget
 from vizd.cli.commands.incident_files import export, open_command, replay
@@ -37,6 +38,8 @@ for _option in reversed(common_options(is_group=True)):
     vizctl = _option(vizctl)
 for _command in (
     top,
+    status,
+    shards,
     stats,
     state,
     history,
@@ -67,6 +70,8 @@ def main() -> NoReturn:
         sys.exit(help_wanted.exit_code)
     except click.ClickException as why:
         hint = f" (see {why.ctx.command_path} --help)" if isinstance(why, click.UsageError) and why.ctx else ""
-        exit_with_error(f"{why.format_message()}{hint}", why.exit_code)
+        # For monitoring scripts, 2 means a critical problem. An option before the command can be the invalid one.
+        is_status = next((each for each in sys.argv[1:] if each in vizctl.commands), None) == status.name
+        exit_with_error(f"{why.format_message()}{hint}", CANNOT_TELL if is_status else why.exit_code)
     except click.Abort:
         sys.exit(INTERRUPTED)

@@ -6,9 +6,11 @@ They can be before or after the command. If an option is in both places, the one
 import asyncio
 import functools
 import os
+import re
 from collections.abc import Callable
 from dataclasses import dataclass, replace
 from functools import partial
+from itertools import chain
 from pathlib import Path
 from typing import Any
 from urllib.parse import urlsplit
@@ -17,7 +19,7 @@ import click
 from click.core import ParameterSource
 from click.shell_completion import CompletionItem
 
-from vizd.cli.output import Output
+from vizd.cli.lookup import Filter
 from vizd.client.address import Token
 from vizd.client.api import Api
 from vizd.client.credentials import first_token
@@ -37,7 +39,6 @@ __all__ = [
     "connected_nodes_over_http",
     "with_publish_token",
     "with_publishing_options",
-    "load_node_names",
 ]
 
 DEFAULT_URL = "http://127.0.0.1:9090"
@@ -139,30 +140,37 @@ def with_common_options(command: Callable[..., Any]) -> Callable[..., Any]:
     return with_options
 
 
-class _Numbers(click.ParamType):  # type: ignore[type-arg] # Only generic since click 8.2.
-    name = "numbers"
+class _List(click.ParamType):  # type: ignore[type-arg] # Only generic since click 8.2.
+    """Items with commas between them."""
 
-    def convert(self, value: Any, param: click.Parameter | None, ctx: click.Context | None) -> tuple[int, ...]:
-        if isinstance(value, tuple):
-            return value
-        parts = [part.strip() for part in str(value).split(",")]
-        if not all(part.isascii() and part.isdigit() and int(part) < 2**32 for part in parts):
-            self.fail(f"{value!r}: use numbers with commas between them, such as 1,2", param, ctx)
-        return tuple(map(int, parts))
+    name = "list"
+
+    def convert(self, value: Any, param: click.Parameter | None, ctx: click.Context | None) -> list[Any]:
+        try:
+            return [self.convert_item(part.strip()) for part in str(value).split(",")]
+        except ValueError as why:
+            self.fail(f"{why}, with commas between them", param, ctx)
+
+    def convert_item(self, text: str) -> Any:
+        if not text:
+            raise ValueError("a node is empty: use names or numbers")
+        return text
 
 
-class _Types(click.ParamType):  # type: ignore[type-arg] # Only generic since click 8.2.
-    name = "types"
+class _Shards(_List):
+    def convert_item(self, text: str) -> int:
+        found = re.fullmatch(r"(?:s|shard[ -]?)?0*([0-9]{1,10})", text.lower())
+        if not found or int(found[1]) >= 2**32:
+            raise ValueError(f"{text!r} is not a shard: use numbers such as 2 or s2")
+        return int(found[1])
 
-    def convert(self, value: Any, param: click.Parameter | None, ctx: click.Context | None) -> tuple[str, ...]:
-        if isinstance(value, tuple):
-            return value
-        parts = [part.strip() for part in str(value).split(",")]
-        for part in parts:
-            if part.lower() not in TYPES_BY_NAME:
-                known = ", ".join(each.name for each in TYPES)
-                self.fail(f"{part!r} is not an event type: use {known}, with commas between them", param, ctx)
-        return tuple(parts)
+
+class _Types(_List):
+    def convert_item(self, text: str) -> str:
+        found = (TYPES_BY_NAME | {each.label.lower(): each for each in TYPES}).get(text.lower())
+        if found is None:
+            raise ValueError(f"{text!r} is not an event type: use {', '.join(each.name for each in TYPES)}")
+        return found.name
 
     def shell_complete(self, ctx: click.Context, param: click.Parameter, incomplete: str) -> list[CompletionItem]:
         before, comma, begun = incomplete.rpartition(",")
@@ -171,14 +179,20 @@ class _Types(click.ParamType):  # type: ignore[type-arg] # Only generic since cl
 
 
 def with_filter_options(command: Callable[..., Any]) -> Callable[..., Any]:
-    """Add the options to ``command``, as ``nodes``, ``types`` and ``shards``. An empty list matches all events."""
-    for option in (
-        click.option("--shards", type=_Numbers(), default=(), metavar="N,..", help="only events of these shards"),
-        click.option("--types", type=_Types(), default=(), metavar="TYPE,..", help="event types, such as raft,swim"),
-        click.option("--nodes", type=_Numbers(), default=(), metavar="N,..", help="only events about these nodes"),
+    """Add the options to ``command``, as the parameter ``typed``, a ``Filter``. Repeated options are joined."""
+
+    @functools.wraps(command)
+    def with_options(*arguments: Any, **values: Any) -> Any:
+        typed = Filter(*([*chain.from_iterable(values.pop(name))] for name in Filter._fields))
+        return command(*arguments, typed=typed, **values)
+
+    for name, kind, metavar, text in (
+        ("--shards", _Shards(), "N,..", "only events of these shards"),
+        ("--types", _Types(), "TYPE,..", "event types, such as raft,swim"),
+        ("--nodes", _List(), "NODE,..", "only events about these nodes, by name or number"),
     ):
-        command = option(command)
-    return command
+        with_options = click.option(name, type=kind, multiple=True, metavar=metavar, help=text)(with_options)
+    return with_options
 
 
 HTTP_PORT = 9090
@@ -249,8 +263,3 @@ def connected_nodes_over_http(options: CommonOptions, target: str) -> dict[int, 
         return asyncio.run(request())
     except (DaemonError, ValueError, LookupError, TypeError):  # The last two: it is another program.
         return None
-
-
-async def load_node_names(output: Output, api: Api) -> None:
-    """Request the names of all nodes, and store them in ``output``."""
-    output.node_names.update({each["node"]: each["name"] for each in (await api.coverage())["nodes"]})

@@ -4,13 +4,14 @@ import asyncio
 import codecs
 import json
 import os
+import select
 import shutil
 import signal
 import sys
 import textwrap
 from collections.abc import Callable, Coroutine, Iterable, Iterator, Mapping, Sequence
 from contextlib import contextmanager
-from typing import Any, NoReturn, cast
+from typing import Any, NoReturn, TextIO, cast
 
 import click
 import msgspec
@@ -19,8 +20,18 @@ from rich.progress import BarColumn, Progress, TextColumn, TimeRemainingColumn
 from rich.table import Table
 from rich.text import Text
 
-from vizd.cli.event_text import SHORT_TYPES, escape_unprintable, event_text, kind_of, subject_text, with_known_nodes
+from vizd.cli.event_text import (
+    SHORT_TYPES,
+    escape_unprintable,
+    event_text,
+    kind_of,
+    subject_text,
+    with_known_nodes,
+    wrap,
+)
+from vizd.cli.incident_text import DETAIL_INDENT
 from vizd.cli.spreadsheet import csv_line, event_row, gap_row
+from vizd.cli.times import DaemonClock, span_text
 from vizd.client.errors import DaemonError
 from vizd.client.messages import Disconnected
 from vizd.client.timestamps import clock
@@ -37,6 +48,7 @@ class Output:
     """Prints the results of a command.
 
     :ivar node_names: by the number of the node.
+    :ivar node_labels: printed instead of some names.
     :ivar columns: those of the CSV that is printed; empty if the output is not CSV.
     """
 
@@ -47,11 +59,13 @@ class Output:
         self.is_json = is_json
         self.columns = columns
         self.node_names: dict[int, str] = {}
+        self.node_labels: dict[int, str] = {}
+        self.clock = DaemonClock()
         self._is_narrow = shutil.get_terminal_size((120, 24)).columns < _NARROW_COLUMNS
 
     def node_name(self, node: int) -> str:
         """Return the name of a node, in a form that can be printed."""
-        return escape_unprintable(self.node_names.get(node, f"node {node}"))
+        return escape_unprintable(self.node_labels.get(node) or self.node_names.get(node) or f"node {node}")
 
     def print_json(self, item: Any) -> None:
         """Print a line of JSON, in ASCII if the encoding of standard output does not have all characters.
@@ -113,13 +127,14 @@ class Output:
     def print_finding(self, text: str, severity: str, is_open: bool) -> None:
         """Print a finding."""
         colour = {"critical": "red", "warning": "yellow"}.get(severity) if is_open else "bright_black"
-        click.echo(_coloured(escape_unprintable(text), colour))
+        click.echo(_coloured(_wrapped(text, sys.stdout, len("critical ")), colour))
 
     def print_incident(self, title: str, details: Iterable[str], severity: str, is_open: bool) -> None:
         """Print the title of an incident, and the lines with its details."""
         self.print_finding(title, severity, is_open)
         for line in details:
-            click.echo(escape_unprintable(line))
+            is_command = line[DETAIL_INDENT:].startswith("$ ")  # It stays one line, so that it can be copied.
+            click.echo(escape_unprintable(line) if is_command else _wrapped(line, sys.stdout, DETAIL_INDENT))
 
     def print_report(self, markdown: str) -> None:
         """Print a report: in UTF-8, unless the output is a terminal."""
@@ -133,7 +148,17 @@ class Output:
     def print_message(self, text: str) -> None:
         """Print a message to standard error, but not with ``--json``."""
         if not self.is_json:
-            click.echo(_coloured(escape_unprintable(text), "bright_black"), err=True)
+            click.echo(_coloured(_wrapped(text, sys.stderr), "bright_black"), err=True)
+
+    def print_warning(self, text: str) -> None:
+        """Print to standard error why the output may not be what the user expects, also with ``--json``."""
+        click.echo(_wrapped(f"vizctl: warning: {text}", sys.stderr), err=True)
+
+    def print_outside(self, answer: Mapping[str, Any]) -> None:
+        """Warn if an answer is about a time range of which the daemon knows nothing."""
+        if outside := answer.get("outside"):
+            asked, stored = (span_text(outside[f"{of}from_ms"], outside[f"{of}to_ms"]) for of in ("", "stored_"))
+            self.print_warning(f"the time{asked} is outside the daemon's history, which is{stored}")
 
     def print_disconnected(self, message: Disconnected) -> None:
         """Report a lost connection."""
@@ -170,6 +195,13 @@ def _class_of(event: Mapping[str, Any]) -> EventClass | None:
     return next((kind.event_class for kind in kinds if kind.name in ("", name)), None)
 
 
+def _wrapped(text: str, stream: TextIO, indent: int = 0) -> str:
+    """Return printable text. For a terminal, it has line breaks between words."""
+    if not stream.isatty():
+        return escape_unprintable(text)
+    return "\n".join(wrap(text, shutil.get_terminal_size().columns, indent))
+
+
 def _coloured(text: str, colour: str | None) -> str:
     return click.style(text, fg=colour) if colour else text
 
@@ -186,7 +218,7 @@ def progress_bar(is_enabled: bool = True) -> Iterator[UpdateProgress]:
         yield lambda at_ms, from_ms, to_ms: None  # A disabled ``Progress`` of some versions prints an empty line.
         return
     columns = (BarColumn(), TextColumn("{task.percentage:>3.0f}%"), TimeRemainingColumn())
-    with Progress(*columns, console=console, transient=True) as progress:
+    with Progress(*columns, console=console, transient=True, redirect_stdout=False) as progress:
         task = progress.add_task("", total=None)
 
         def tell(at_ms: int, from_ms: int, to_ms: int) -> None:
@@ -199,6 +231,7 @@ INTERRUPTED = 130
 PIPE_CLOSED = 141
 TERMINATED = 143
 """The exit status that a shell reports for a process that was ended by SIGINT, SIGPIPE or SIGTERM."""
+READER_CHECK_S = 0.25
 CANCEL_TIMEOUT_S = 2
 """After SIGTERM, a command has this long to end. It cannot be cancelled while it writes to a full pipe."""
 
@@ -215,7 +248,7 @@ def run_to_end(work: Coroutine[Any, Any, None], is_endless: bool = False) -> Non
     :param is_endless: whether the command runs until Ctrl-C, so that Ctrl-C is not an error.
     """
     try:
-        asyncio.run(_cancel_on_sigterm(work))
+        asyncio.run(_cancel_on_sigterm(_until_reader_is_gone(work) if is_endless else work))
         sys.stdout.flush()
     except (DaemonError, ValueError) as why:
         exit_with_error(str(why))
@@ -229,6 +262,28 @@ def run_to_end(work: Coroutine[Any, Any, None], is_endless: bool = False) -> Non
     except OSError as why:
         _discard_output()
         exit_with_error(f"standard output: {why.strerror or why}")
+
+
+async def _until_reader_is_gone(work: Coroutine[Any, Any, None]) -> None:
+    """Run ``work``, and raise ``BrokenPipeError`` when nobody reads standard output, even if nothing is written."""
+    task = cast(asyncio.Task[None], asyncio.current_task())
+    output = select.poll()
+    output.register(1, 0)
+
+    async def cancel_when_closed() -> None:
+        while not any(events & (select.POLLERR | select.POLLHUP) for _, events in output.poll(0)):  # noqa: ASYNC110
+            await asyncio.sleep(READER_CHECK_S)
+        task.cancel()
+
+    watching = asyncio.create_task(cancel_when_closed())
+    try:
+        await work
+    except asyncio.CancelledError:
+        if watching.done():
+            raise BrokenPipeError from None
+        raise
+    finally:
+        watching.cancel()
 
 
 async def _cancel_on_sigterm(work: Coroutine[Any, Any, None]) -> None:

@@ -3,47 +3,90 @@
 import re
 import time
 from datetime import UTC, datetime
-from typing import Any
+from typing import Any, Literal, NamedTuple
 
 import click
 
-from vizd.client.timestamps import MAX_MS
+from vizd.client.messages import Connected
+from vizd.client.timestamps import MAX_MS, clock
 
-__all__ = ["INSTANT", "duration_text", "now_ms"]
+__all__ = ["INSTANT", "DaemonClock", "Time", "duration_text", "span_text"]
+
+_DAY_MS = 86_400_000
+_UNITS_MS = {"ms": 1, "s": 1_000, "m": 60_000, "h": 3_600_000, "d": _DAY_MS}
+_TIME_AGO = re.compile(r"-?(\d{1,20}(?:\.\d+)?)(ms|s|m|h|d)")
+_TIME_OF_DAY = re.compile(r"([01]?\d|2[0-3]):([0-5]\d)(?::([0-5]\d(?:\.\d+)?))?Z?")
+_SECONDS = range(10**9, 10**10)
+"""The years 2001 to 2286. As milliseconds, these numbers would be in 1970."""
 
 
-_UNITS_MS = {"ms": 1, "s": 1_000, "m": 60_000, "h": 3_600_000, "d": 86_400_000}
+class DaemonClock:
+    """The clock of the daemon, continued from one reading."""
+
+    def __init__(self) -> None:
+        self.set(time.time_ns() // 1_000_000)
+
+    def set(self, now_ms: int, is_running: bool = True) -> None:
+        """Store a reading, in milliseconds since the Unix epoch."""
+        self._read_ms, self._read_s, self._is_running = now_ms, time.monotonic(), is_running
+
+    def follow(self, connected: Connected) -> None:
+        """Store the reading in the first message of a connection. The clock of a file stands still."""
+        if connected.server_time_ms:
+            self.set(connected.server_time_ms, connected.file is None)
+
+    def now_ms(self) -> int:
+        """Return the current time in milliseconds since the Unix epoch."""
+        return self._read_ms + self._is_running * round((time.monotonic() - self._read_s) * 1_000)
 
 
-_TIME_AGO = re.compile(r"-?(\d+(?:\.\d+)?)(ms|s|m|h|d)")
+class Time(NamedTuple):
+    """A time as it was typed.
 
+    :ivar ms: since the Unix epoch, before now, or since midnight in UTC.
+    """
 
-def now_ms() -> int:
-    """Return the current time in milliseconds since the Unix epoch."""
-    return time.time_ns() // 1_000_000
+    kind: Literal["fixed", "ago", "of-day"]
+    ms: int
+
+    def resolve(self, now_ms: int, after_ms: int | None = None) -> int:
+        """Return milliseconds since the Unix epoch. A time of day is the last one, or the next after ``after_ms``."""
+        if self.kind == "of-day":
+            if after_ms is not None:
+                return after_ms + (self.ms - after_ms) % _DAY_MS
+            return now_ms - (now_ms - self.ms) % _DAY_MS
+        return self.ms if self.kind == "fixed" else max(0, now_ms - self.ms)
 
 
 class Instant(click.ParamType):  # type: ignore[type-arg] # Only generic since click 8.2.
-    """Milliseconds since the Unix epoch, ISO 8601 (UTC if it has no time zone), ``now``, or ``-5m``."""
+    """Milliseconds or seconds since the Unix epoch, ISO 8601, ``18:51``, ``now``, or ``-5m``. The default is UTC."""
 
     name = "time"
 
-    def convert(self, value: Any, param: click.Parameter | None, ctx: click.Context | None) -> int:
+    def convert(self, value: Any, param: click.Parameter | None, ctx: click.Context | None) -> Time:
         text = str(value).strip()
         if text == "now":
-            return now_ms()
-        if text.isascii() and text.isdigit() and int(text) <= MAX_MS:
-            return int(text)
+            return Time("ago", 0)
+        if text.isascii() and text.isdigit() and len(text) <= 100 and (number := int(text)) <= MAX_MS:
+            return Time("fixed", number * 1_000 if number in _SECONDS else number)
         if ago := _TIME_AGO.fullmatch(text):
-            return max(0, now_ms() - round(float(ago[1]) * _UNITS_MS[ago[2]]))
+            return Time("ago", round(float(ago[1]) * _UNITS_MS[ago[2]]))
+        if day := _TIME_OF_DAY.fullmatch(text):
+            return Time("of-day", (int(day[1]) * 60 + int(day[2])) * 60_000 + round(float(day[3] or 0) * 1_000))
         try:
             moment = datetime.fromisoformat(text)
-            return round((moment if moment.tzinfo else moment.replace(tzinfo=UTC)).timestamp() * 1_000)
+            return Time("fixed", round((moment if moment.tzinfo else moment.replace(tzinfo=UTC)).timestamp() * 1_000))
         except (ValueError, OverflowError):
-            self.fail(f"{text!r}: use milliseconds, 2026-01-31T12:00:00Z, now, or -5m (ms, s, m, h, d)", param, ctx)
+            forms = "Unix time, 18:51 (UTC), 2026-01-31T12:00:00Z, now, or -5m (ms, s, m, h, d)"
+            self.fail(f"{text[:60]!r}: use {forms}", param, ctx)
 
 
 INSTANT = Instant()
+
+
+def span_text(from_ms: int | None, to_ms: int | None) -> str:
+    """Return `` from A to B``, or the part of it that is given."""
+    return "".join(f" {word} {clock(ms)}" for word, ms in (("from", from_ms), ("to", to_ms)) if ms is not None)
 
 
 def duration_text(ms: float) -> str:

@@ -40,8 +40,9 @@ class Cluster:
         self.shards = Shards(self.time, self.statuses, self.members, replication_factor, election_ms)
 
     def node_text(self, node: int) -> str:
-        """Return the name of a node, or a text with its number if it has no name."""
-        return self.node_name(node) or f"node {node}"
+        """Return the name of a node; a text with its number if it has no name, or another member has the same."""
+        label = self.members.labels[node]
+        return label if "#" in label else self.node_name(node) or f"node {node}"
 
     def engine_text(self, event: Event) -> str:
         """Return the text for the storage engine of an event, such as "shard 7 on node-1"."""

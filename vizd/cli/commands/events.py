@@ -1,24 +1,41 @@
 """The commands ``history`` and ``tail``, which print one event per line."""
 
+import os
+import stat
 import sys
 import time
+from collections import deque
+from collections.abc import AsyncGenerator
 from contextlib import aclosing
+from dataclasses import replace
 from http import HTTPStatus
 from typing import Any
 
 import click
 
-from vizd.cli.options import CommonOptions, load_node_names, with_common_options, with_filter_options
+from vizd.cli.lookup import (
+    Filter,
+    daemon_now_ms,
+    load_node_names,
+    read_state_without_events,
+    resolve_filter,
+    resolve_span,
+    resolve_time,
+)
+from vizd.cli.options import CommonOptions, with_common_options, with_filter_options
 from vizd.cli.output import Output, progress_bar, run_to_end
 from vizd.cli.spreadsheet import EVENT_COLUMNS
-from vizd.cli.times import INSTANT, now_ms
+from vizd.cli.times import INSTANT, Time, span_text
 from vizd.client.api import Api
 from vizd.client.errors import DaemonError
 from vizd.client.messages import Batch, Disconnected, Error, Gap
 from vizd.client.subscription import Subscription
+from vizd.client.timestamps import MAX_MS
 
 __all__ = ["history", "tail"]
 
+MAX_LAST = 100_000
+"""These events are kept in memory, about 100 MB."""
 MAX_POSITION_ATTEMPTS = 3
 """The log may delete its oldest window while the position of this window is requested."""
 NAMES_INTERVAL_S = 5.0
@@ -28,58 +45,90 @@ NAMES_INTERVAL_S = 5.0
 @click.command()
 @with_filter_options
 @with_common_options
-def tail(options: CommonOptions, nodes: tuple[int, ...], types: tuple[str, ...], shards: tuple[int, ...]) -> None:
+def tail(options: CommonOptions, typed: Filter) -> None:
     """Show new events, until Ctrl-C."""
-    run_to_end(_print_stream(options, Subscription(nodes, types, shards, state="none")), is_endless=True)
+    run_to_end(_print_stream(options, Subscription(state="none"), typed), is_endless=True)
 
 
 @click.command()
-@click.option("--from", "from_ms", type=INSTANT, metavar="TIME", help="start: milliseconds, ISO 8601 or -5m  [oldest]")
-@click.option("--to", "to_ms", type=INSTANT, metavar="TIME", help="end, in the same form  [now]")
+@click.option(
+    "--from", "begin", type=INSTANT, metavar="TIME", help="start: 18:51, -5m, ISO 8601 or Unix time  [oldest]"
+)
+@click.option("--to", "end", type=INSTANT, metavar="TIME", help="end, in the same form  [now]")
 @click.option("--limit", type=click.IntRange(1), metavar="N", help="stop after the window with the Nth event")
+@click.option("--last", type=click.IntRange(1, MAX_LAST), metavar="N", help="only the newest N events")
 @click.option("--follow", is_flag=True, help="continue with new events, until Ctrl-C")
 @click.option("--csv", "is_csv", is_flag=True, help="print CSV for a spreadsheet")
 @with_filter_options
 @with_common_options
 def history(
     options: CommonOptions,
-    from_ms: int | None,
-    to_ms: int | None,
+    begin: Time | None,
+    end: Time | None,
     limit: int | None,
+    last: int | None,
     follow: bool,
     is_csv: bool,
-    nodes: tuple[int, ...],
-    types: tuple[str, ...],
-    shards: tuple[int, ...],
+    typed: Filter,
 ) -> None:
     """Show past events."""
-    if follow and (to_ms is not None or limit is not None):
-        raise click.UsageError("--follow cannot be used with --to or --limit")
+    if follow and (end or limit or last):
+        raise click.UsageError("--follow cannot be used with --to, --limit or --last")
     if follow and is_csv:
         raise click.UsageError("--follow cannot be used with --csv")
+    if limit and last:
+        raise click.UsageError("--last cannot be used with --limit")
     output = Output(options.is_json, EVENT_COLUMNS if is_csv else ())
 
     async def print_past() -> None:
         async with options.api() as api:
             if not options.is_json:
                 await load_node_names(output, api)
+            from_ms, to_ms = await resolve_span(api, begin, end)
+            asked = {"from_ms": from_ms, "to_ms": to_ms, **await resolve_filter(output, api, typed)}
+            # In a terminal, the events show the progress. The reader of a pipe may write to the terminal, too.
+            has_bar = sys.stderr.isatty() and stat.S_ISREG(os.fstat(1).st_mode)
+            bar_from_ms, bar_to_ms = from_ms, to_ms or (await daemon_now_ms(api) if has_bar else 0)
             output.print_columns()
-            whole = api.history(from_ms=from_ms, to_ms=to_ms, nodes=nodes, types=types, shards=shards, limit=limit)
-            begin_ms = from_ms
-            async with aclosing(whole) as items:
-                # If the events are printed to the terminal, they show the progress.
-                with progress_bar(is_enabled=not sys.stdout.isatty()) as tell:
+            async with aclosing(_newest(api, asked, last) if last else api.history(**asked, limit=limit)) as items:
+                with progress_bar(has_bar) as tell:
                     async for item in items:
                         if start_ms := item.get("window_start"):
-                            begin_ms = begin_ms or start_ms
-                            tell(start_ms, begin_ms, to_ms or now_ms())
+                            bar_from_ms = bar_from_ms or start_ms
+                            tell(start_ms, bar_from_ms, bar_to_ms)
                         _print_item(output, item)
+        _print_totals(output, item, span_text(from_ms, to_ms))
 
     if follow:
-        subscription = Subscription(nodes, types, shards, state="none", max_lag_ms=0)
-        run_to_end(_print_stream(options, subscription, from_ms or 0), is_endless=True)
+        subscription = Subscription(state="none", max_lag_ms=0)
+        run_to_end(_print_stream(options, subscription, typed, begin or Time("fixed", 0)), is_endless=True)
     else:
         run_to_end(print_past())
+
+
+async def _newest(api: Api, asked: dict[str, Any], count: int) -> AsyncGenerator[dict[str, Any], None]:
+    """Yield the items of a history with only its newest events. The span that is read grows until it has enough."""
+    stats = await api.stats()
+    oldest_ms = max(asked["from_ms"] or 0, stats["oldest_event_ms"] or 0)
+    end_ms, span_ms = min(asked["to_ms"] or MAX_MS, stats["newest_event_ms"] or 0), 1_000
+    while True:
+        is_whole = end_ms - span_ms <= oldest_ms
+        kept = deque[dict[str, Any]]()
+        total = 0
+        async with aclosing(api.history(**(asked if is_whole else asked | {"from_ms": end_ms - span_ms}))) as items:
+            async for item in items:
+                kept.append(item)
+                total += len(item.get("events", ()))
+                while total - len(kept[0].get("events", ())) >= count:
+                    total -= len(kept.popleft().get("events", ()))
+        if is_whole or total >= count:
+            break
+        span_ms *= 4
+    if total > count:
+        del kept[0]["events"][: total - count]
+    kept[-1]["total_events"] = min(total, count)
+    for item in kept:
+        yield item
 
 
 def _print_item(output: Output, item: dict[str, Any]) -> None:
@@ -88,22 +137,27 @@ def _print_item(output: Output, item: dict[str, Any]) -> None:
     elif "events" in item:
         for event in item["events"]:
             output.print_event(event)
-    elif output.is_json:
-        output.print_json(item)
-    else:
-        rest = "" if item["next_from"] is None else f"; continue with --from {item['next_from']}"
-        output.print_message(f"{item['total_events']:,} events{rest}")
 
 
-async def _print_stream(options: CommonOptions, subscription: Subscription, from_ms: int | None = None) -> None:
+def _print_totals(output: Output, totals: dict[str, Any], span: str) -> None:
+    if output.is_json:
+        output.print_json(totals)
+    rest = "" if totals["next_from"] is None else f"; continue with --from {totals['next_from']}"
+    output.print_message(f"{totals['total_events']:,} event{'s' * (totals['total_events'] != 1)}{span}{rest}")
+    output.print_outside(totals)
+
+
+async def _print_stream(
+    options: CommonOptions, subscription: Subscription, typed: Filter, begin: Time | None = None
+) -> None:
     output = Output(options.is_json)
     async with options.api() as api:
         known_s = float("-inf")
         if not options.is_json:
             await load_node_names(output, api)
             known_s = time.monotonic()
-        stream = options.subscriber(subscription)
-        if from_ms is not None:
+        stream = options.subscriber(replace(subscription, **await resolve_filter(output, api, typed)))
+        if (from_ms := await resolve_time(api, begin)) is not None:
             stream.course.position = await _position_at(api, from_ms)
         is_stalled = False
         async with stream:
@@ -150,8 +204,7 @@ async def _position_at(api: Api, from_ms: int) -> str:
         oldest_ms = (await api.stats())["oldest_event_ms"]
         at_ms = None if oldest_ms is None else max(from_ms, oldest_ms)
         try:
-            # Only the position is needed. No event has this shard, so the answer is small.
-            found = await api.state(at_ms=at_ms, types=("shard",), shards=(2**32 - 1,))
+            found = await read_state_without_events(api, at_ms)
         except DaemonError as why:
             if why.status != HTTPStatus.GONE or not tries_left:
                 raise

@@ -1,6 +1,7 @@
 """The commands ``export``, ``open`` and ``replay``, for incident files."""
 
 import os
+import sys
 from collections.abc import Iterator
 from contextlib import contextmanager
 from dataclasses import asdict
@@ -9,9 +10,10 @@ from typing import Any, BinaryIO
 
 import click
 
+from vizd.cli.lookup import daemon_now_ms, resolve_span
 from vizd.cli.options import CommonOptions, with_common_options, with_publishing_options
 from vizd.cli.output import Output, exit_with_error, progress_bar, run_to_end
-from vizd.cli.times import INSTANT, now_ms
+from vizd.cli.times import INSTANT, Time
 from vizd.client.timestamps import clock
 from vizd.incident_file.export import Exported, download, new_file
 from vizd.incident_file.export import export as write_incident
@@ -24,16 +26,18 @@ _FILE = click.Path(dir_okay=False, allow_dash=True, readable=False)
 
 @click.command()
 @click.argument("file", type=_FILE)
-@click.option("--from", "from_ms", type=INSTANT, metavar="TIME", help="start: milliseconds, ISO 8601 or -5m  [oldest]")
-@click.option("--to", "to_ms", type=INSTANT, metavar="TIME", help="end, in the same form  [now]")
+@click.option(
+    "--from", "begin", type=INSTANT, metavar="TIME", help="start: 18:51, -5m, ISO 8601 or Unix time  [oldest]"
+)
+@click.option("--to", "end", type=INSTANT, metavar="TIME", help="end, in the same form  [now]")
 @click.option("--incident", "incident_id", metavar="ID", help="the time span of this incident; see vizctl incidents")
 @click.option("--force", is_flag=True, help="replace an existing file")
 @with_common_options
 def export(
-    options: CommonOptions, file: str, from_ms: int | None, to_ms: int | None, incident_id: str | None, force: bool
+    options: CommonOptions, file: str, begin: Time | None, end: Time | None, incident_id: str | None, force: bool
 ) -> None:
     """Write a time span with its events and verdicts to FILE; - is standard output."""
-    if incident_id is not None and (from_ms is not None or to_ms is not None):
+    if incident_id is not None and (begin or end):
         raise click.UsageError("--incident cannot be used with --from or --to")
 
     is_stream = _is_stream(file)
@@ -41,7 +45,7 @@ def export(
         raise click.UsageError("--json cannot be used if the file goes to standard output")
 
     async def work() -> None:
-        at_ms = 0
+        at_ms = end_ms = 0
         try:
             with progress_bar() as tell, _open_stream(file) if is_stream else new_file(Path(file), force) as out:
                 counted = _CountedFile(out)
@@ -49,9 +53,11 @@ def export(
                 def progress(now_at_ms: int, began_ms: int) -> None:
                     nonlocal at_ms
                     at_ms = now_at_ms
-                    tell(at_ms, began_ms, to_ms or now_ms())
+                    tell(at_ms, began_ms, end_ms)
 
                 async with options.api() as api:
+                    from_ms, to_ms = await resolve_span(api, begin, end)
+                    end_ms = to_ms or (await daemon_now_ms(api) if sys.stderr.isatty() else 0)
                     if incident_id is None:
                         done = await write_incident(api, counted, from_ms=from_ms, to_ms=to_ms, progress=progress)
                     else:

@@ -9,10 +9,11 @@ import msgspec
 
 from vizd.cli.commands.incident_files import file_text
 from vizd.cli.incident_text import FollowedIncidents, detail_lines, join_sentences, title_line
+from vizd.cli.lookup import daemon_now_ms, resolve_span, resolve_time
 from vizd.cli.options import CommonOptions, with_common_options
 from vizd.cli.output import Output, exit_with_error, run_to_end
 from vizd.cli.spreadsheet import INCIDENT_COLUMNS, incident_row
-from vizd.cli.times import INSTANT, now_ms
+from vizd.cli.times import INSTANT, Time, span_text
 from vizd.client.api import Api
 from vizd.client.errors import DaemonError
 from vizd.client.incidents import Incident
@@ -25,21 +26,21 @@ _ID = re.compile(r"\w[\w.-]{0,127}", re.ASCII)
 
 
 @click.command()
-@click.option("--at", "at_ms", type=INSTANT, metavar="TIME", help="as they were then: milliseconds, ISO 8601 or -5m")
-@click.option("--from", "from_ms", type=INSTANT, metavar="TIME", help="only incidents that lasted until then or longer")
-@click.option("--to", "to_ms", type=INSTANT, metavar="TIME", help="only incidents that had begun by then")
+@click.option("--at", "at", type=INSTANT, metavar="TIME", help="as they were then: 18:51, -5m, ISO 8601 or Unix time")
+@click.option("--from", "begin", type=INSTANT, metavar="TIME", help="only incidents that lasted until then or longer")
+@click.option("--to", "end", type=INSTANT, metavar="TIME", help="only incidents that had begun by then")
 @click.option("--follow", is_flag=True, help="show open incidents, then each change, until Ctrl-C")
 @click.option("--csv", "is_csv", is_flag=True, help="print CSV for a spreadsheet")
 @with_common_options
 def incidents(
-    options: CommonOptions, at_ms: int | None, from_ms: int | None, to_ms: int | None, follow: bool, is_csv: bool
+    options: CommonOptions, at: Time | None, begin: Time | None, end: Time | None, follow: bool, is_csv: bool
 ) -> None:
     """Show what happened in the cluster.
 
     Open incidents are first, the most severe one before the others. Ended ones follow, the newest first. With
     --from, those in the daemon's archive are included.
     """
-    if follow and (at_ms is not None or from_ms is not None or to_ms is not None):
+    if follow and (at or begin or end):
         raise click.UsageError("--follow cannot be used with --at, --from or --to")
     if follow and is_csv:
         raise click.UsageError("--follow cannot be used with --csv")
@@ -47,31 +48,37 @@ def incidents(
     if follow:
         run_to_end(_follow_incidents(options, output), is_endless=True)
     else:
-        run_to_end(_print_incidents(options, output, from_ms, to_ms, at_ms))
+        run_to_end(_print_incidents(options, output, begin, end, at))
 
 
 async def _print_incidents(
-    options: CommonOptions, output: Output, from_ms: int | None, to_ms: int | None, at_ms: int | None
+    options: CommonOptions, output: Output, begin: Time | None, end: Time | None, at: Time | None
 ) -> None:
     async with options.api() as api:
+        (from_ms, to_ms), at_ms = await resolve_span(api, begin, end), await resolve_time(api, at)
         answer = await api.incidents(from_ms=from_ms, to_ms=to_ms, at_ms=at_ms)
+        now_ms = await daemon_now_ms(api)
+    output.clock.set(now_ms if at_ms is None else min(at_ms, now_ms), is_running=False)
     output.print_columns()
     for incident in answer["incidents"]:
-        _print_incident(output, incident, detail_lines(incident), at_ms)
-    if not answer["incidents"]:
-        output.print_message("no incidents")
+        _print_incident(output, incident, detail_lines(incident))
+    count, span = len(answer["incidents"]), span_text(from_ms, to_ms)
+    if span or not count:
+        output.print_message(f"{count or 'no'} incident{'s' * (count != 1)}{span}")
+    if not any(each["archived"] for each in answer["incidents"]):
+        output.print_outside(answer)
     if from_ms is None and to_ms is None:
         summary = answer["summary"]
         output.print_message(join_sentences(summary["title"], summary["rest"], summary["also"]))
 
 
-def _print_incident(output: Output, incident: Incident, details: list[str], at_ms: int | None = None) -> None:
+def _print_incident(output: Output, incident: Incident, details: list[str]) -> None:
     if output.is_json:
         output.print_json(incident)
     elif output.columns:
         output.print_row(incident_row(incident))
     else:
-        title = title_line(incident, now_ms() if at_ms is None else at_ms)
+        title = title_line(incident, output.clock.now_ms())
         output.print_incident(title, details, incident["severity"], incident["open"])
 
 
@@ -89,7 +96,8 @@ async def _follow_incidents(options: CommonOptions, output: Output) -> None:
             await stream.pause()
             async for message in stream:
                 match message:
-                    case Connected() if followed.open_ids:
+                    case Connected():
+                        output.clock.follow(message)
                         for incident in await _ended_incidents(api, followed.open_ids):
                             print_changes(incident)
                     case IncidentUpdate():
@@ -101,10 +109,10 @@ async def _follow_incidents(options: CommonOptions, output: Output) -> None:
 async def _ended_incidents(api: Api, ids: set[str]) -> list[Incident]:
     """Return those of these incidents that have ended. The stream does not send them after a lost connection."""
     try:
-        answer = await api.incidents()
+        found = (await api.incidents())["incidents"] if ids else []
     except DaemonError:  # If the daemon is not available, the stream reports it.
         return []
-    return [each for each in answer["incidents"] if each["id"] in ids and not each["open"]]
+    return [each for each in found if each["id"] in ids and not each["open"]]
 
 
 @click.command()

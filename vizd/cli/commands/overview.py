@@ -6,11 +6,12 @@ import click
 import msgspec
 
 from vizd.cli.event_text import SHORT_TYPES, event_text, shard_text, subject_text, with_known_nodes
-from vizd.cli.options import CommonOptions, load_node_names, with_common_options, with_filter_options
+from vizd.cli.lookup import Filter, daemon_now_ms, load_node_names, resolve_filter, resolve_time
+from vizd.cli.options import CommonOptions, with_common_options, with_filter_options
 from vizd.cli.output import Output, run_to_end
-from vizd.cli.times import INSTANT, duration_text, now_ms
+from vizd.cli.times import INSTANT, Time, duration_text
 from vizd.client.api import Api
-from vizd.client.messages import Disconnected, FindingUpdate
+from vizd.client.messages import Connected, Disconnected, FindingUpdate
 from vizd.client.subscription import Subscription
 from vizd.client.timestamps import clock
 
@@ -68,18 +69,16 @@ def _print_stats(output: Output, found: dict[str, Any]) -> None:
 
 
 @click.command()
-@click.option("--at", type=INSTANT, metavar="TIME", help="time of the state: milliseconds, ISO 8601 or -5m  [now]")
+@click.option("--at", type=INSTANT, metavar="TIME", help="time of the state: 18:51, -5m, ISO 8601 or Unix time  [now]")
 @with_filter_options
 @with_common_options
-def state(
-    options: CommonOptions, at: int | None, nodes: tuple[int, ...], types: tuple[str, ...], shards: tuple[int, ...]
-) -> None:
+def state(options: CommonOptions, at: Time | None, typed: Filter) -> None:
     """Show the verdicts about nodes and shards, and the newest event of each key."""
 
     async def work() -> None:
         output = Output(options.is_json)
         async with options.api() as api:
-            found = await api.state(at_ms=at, nodes=nodes, types=types, shards=shards)
+            found = await api.state(at_ms=await resolve_time(api, at), **await resolve_filter(output, api, typed))
             if not options.is_json:
                 await load_node_names(output, api)
         if options.is_json:
@@ -87,7 +86,7 @@ def state(
                 output.print_json(event)
             output.print_json(found)
             return
-        rows = _state_rows(output, found, is_filtered=bool(nodes or types or shards))
+        rows = _state_rows(output, found, is_filtered=any(typed))
         output.print_table(("type", "subject", "", "since"), rows)
         output.print_message(f"{len(found['events']):,} keys as of {clock(found['at'])}")
         if found["unknown"]:
@@ -146,6 +145,8 @@ def findings(options: CommonOptions, follow: bool) -> None:
             async for message in stream:
                 if isinstance(message, FindingUpdate):
                     _print_finding(output, msgspec.structs.asdict(message))
+                elif isinstance(message, Connected):
+                    output.clock.follow(message)
                 elif isinstance(message, Disconnected):
                     output.print_disconnected(message)
 
@@ -154,6 +155,7 @@ def findings(options: CommonOptions, follow: bool) -> None:
 
 async def _print_findings(output: Output, api: Api) -> None:
     found = await api.insight()
+    output.clock.set(await daemon_now_ms(api))
     for finding in found["findings"]:
         _print_finding(output, finding)
     if not found["findings"]:
@@ -168,7 +170,7 @@ def _print_finding(output: Output, finding: dict[str, Any]) -> None:
         return
     doubt = "" if finding["conclusive"] else " (some events are missing)"
     if finding["open"]:
-        since = f"for {duration_text(now_ms() - finding['first_ms'])}, since {clock(finding['first_ms'])}"
+        since = f"for {duration_text(output.clock.now_ms() - finding['first_ms'])}, since {clock(finding['first_ms'])}"
     else:
         since = f"closed, from {clock(finding['first_ms'])} to {clock(finding['last_ms'])}"
     output.print_finding(

@@ -7,14 +7,19 @@ and leaders.
 from collections import Counter, deque
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
-from typing import Any
+from typing import Any, cast
+
+import msgspec
 
 from vizd.cli.event_text import kind_of
 from vizd.cli.incident_text import join_sentences
-from vizd.client.messages import Batch, Connected, Disconnected, FindingUpdate, Gap, Message, Summary
+from vizd.cli.lookup import distinct_labels
+from vizd.cli.table_text import state_word
+from vizd.client.incidents import Incident
+from vizd.client.messages import Batch, Connected, Disconnected, FindingUpdate, Gap, IncidentUpdate, Message, Summary
 from vizd.events.catalogue import TYPES
 
-__all__ = ["RATES_KEPT_S", "Model", "NodeRow"]
+__all__ = ["RATES_KEPT_S", "STEP_MS", "TIMELINE_MS", "WATCHED_NOTE", "Model", "NodeRow"]
 
 RATES_KEPT_S = 60
 """How long event rates are kept."""
@@ -22,8 +27,14 @@ MAX_NODES = 10_000
 MAX_SHARDS = 100_000
 MAX_FINDINGS = 1_000
 """Anything above these limits is not shown. The limits of the daemon are lower."""
-MAX_PRESSURE_AGE_MS = 60_000
-"""Older values are not current."""
+TIMELINE_MS, STEP_MS = 60_000, 5_000
+"""The part of the timeline that is read. An older write pressure is not current."""
+_MEASURES = {"fsync_p99": 3, "requests": 3, "requests_failed": 3, "request_mean_ms": 3, "pressure": 13}
+"""The arrays of the timeline, each with the number of its last steps that are current."""
+WATCHED_NOTE = (
+    "Storage measurements are not available for watched nodes."
+    " Add the Rust publisher: {url}/static/manual/connecting-a-node.html"
+)
 
 _COUNTS = {f"{each.count_name}_count": each.name for each in TYPES}
 
@@ -36,7 +47,8 @@ class NodeRow:
     :ivar verdict: such as ``unreachable``, and ``short_name``: its label; empty if the daemon has sent none.
     :ivar is_connected: whether the node publishes; ``None`` if it never did.
     :ivar fsync_ms: the newest value.
-    :ivar pressure: the newest value, 0 to 1, and when it arrived.
+    :ivar measures: the current values, by the name of their array in ``/api/timeline``.
+    :ivar since_ms: when its state began.
     :ivar compactions: the running ones, by shard and level.
     :ivar lost: number of lost events.
     """
@@ -48,14 +60,11 @@ class NodeRow:
     short_name: str = ""
     is_connected: bool | None = None
     fsync_ms: int | None = None
-    pressure: tuple[float | None, int] = (None, 0)
+    measures: dict[str, float] = field(default_factory=dict)
+    since_ms: int | None = None
+    is_watched: bool = False
     compactions: set[tuple[int | None, int]] = field(default_factory=set)
     lost: int = 0
-
-    @property
-    def label(self) -> str:
-        """The label from the daemon; without one, the name or the number of the node."""
-        return self.short_name or self.name or f"node {self.number}"
 
     @property
     def is_healthy(self) -> bool:
@@ -64,10 +73,20 @@ class NodeRow:
             return self.verdict == "up"
         return self.state in ("", "alive", "connected") and self.is_connected is not False
 
-    def pressure_at(self, now_ms: int) -> float | None:
-        """Return the newest write pressure, if it is current."""
-        ratio, at_ms = self.pressure
-        return ratio if now_ms - at_ms <= MAX_PRESSURE_AGE_MS else None
+    @property
+    def sends_data(self) -> bool:
+        """Whether its measurements are current."""
+        return self.verdict in ("up", "partitioned") if self.verdict else self.is_connected is not False
+
+    @property
+    def state_word(self) -> str:
+        """Its verdict as the page names it."""
+        connection = {True: "connected", False: "disconnected", None: ""}[self.is_connected]
+        return state_word(self.verdict or self.state or connection)
+
+    def measure(self, name: str) -> float | None:
+        """Return one of ``measures``; ``None`` if it is not known, or the node sends no data."""
+        return self.measures.get(name) if self.sends_data else None
 
 
 class Model:
@@ -77,7 +96,9 @@ class Model:
     :ivar moves: the last step of each shard that is moving.
     :ivar change: the newest known change of ``/api/cluster``; ``None`` if none is known.
     :ivar summary: the newest summary of the daemon; ``None``: it has sent none on this connection.
-    :ivar findings: the open ones, by id.
+    :ivar findings: the open ones, by id, as ``incidents``.
+    :ivar measured: the newest answer of ``/api/shards``; ``None`` if there is none.
+    :ivar has_statuses: false for a daemon without ``/api/cluster``.
     :ivar connection_error: why there is no connection; ``None`` if there is one.
     :ivar gaps: number of gaps in the stream.
     :ivar is_truncated: whether the state is not complete.
@@ -90,6 +111,9 @@ class Model:
         self.moves: dict[int, str] = {}
         self.summary: Summary | None = None
         self.findings: dict[str, FindingUpdate] = {}
+        self.incidents: dict[str, Incident] = {}
+        self.measured: Mapping[str, Any] | None = None
+        self.has_statuses = True
         self.connection_error: str | None = "connecting"
         self.gaps = 0
         self._has_verdicts = False
@@ -105,7 +129,9 @@ class Model:
                 self.change = None
             case Disconnected(reason=reason):
                 self.connection_error = reason
-                self.summary = None
+                self.summary = self.measured = None
+                self.incidents.clear()
+                self.update_measures({"nodes": []})
             case Gap():
                 self.gaps += 1
             case Summary():
@@ -115,6 +141,11 @@ class Model:
             case FindingUpdate():
                 if message.id in self.findings or len(self.findings) < MAX_FINDINGS:
                     self.findings[message.id] = message
+            case IncidentUpdate(open=False):
+                self.incidents.pop(message.id, None)
+            case IncidentUpdate():
+                if message.id in self.incidents or len(self.incidents) < MAX_FINDINGS:
+                    self.incidents[message.id] = cast(Incident, msgspec.structs.asdict(message))
             case Batch():
                 self._process_batch(message, now_ms)
 
@@ -133,7 +164,7 @@ class Model:
             while self._rates[0][0] < second - RATES_KEPT_S:
                 self._rates.popleft()
         for event in batch.data.events:
-            self._process_event(event, now_ms)
+            self._process_event(event)
 
     def update_coverage(self, coverage: Mapping[str, Any]) -> None:
         """Process an answer of ``/api/coverage``: the names and connections of the nodes, and their lost events."""
@@ -142,6 +173,18 @@ class Model:
             if node is not None:
                 node.name, node.is_connected = each["name"], each["connected"]
                 node.lost = sum(lost["events"] or 0 for lost in each["lost"])
+
+    def update_measures(self, timeline: Mapping[str, Any]) -> None:
+        """Process an answer of ``/api/timeline`` for the last ``TIMELINE_MS``."""
+        by_node = {each["node"]: each for each in timeline["nodes"]}
+        for node in self.nodes.values():
+            arrays = by_node.get(node.number, {})
+            node.measures = {  # Later values replace earlier ones.
+                name: value
+                for name, steps in _MEASURES.items()
+                for value in arrays.get(name, ())[-steps:]
+                if value is not None
+            }
 
     def update_statuses(self, cluster: Mapping[str, Any]) -> None:
         """Process an answer of ``/api/cluster``: the verdict about each node and shard."""
@@ -163,6 +206,7 @@ class Model:
                 if node is not None:
                     node.name, node.state = status["name"] or node.name, status["state"]
                     node.verdict, node.short_name = status.get("verdict", ""), status.get("label", "")
+                    node.since_ms, node.is_watched = status["since_ms"], status.get("watched", False)
                     self._has_verdicts = bool(node.verdict)
 
     def _get_node(self, number: int) -> NodeRow | None:
@@ -170,7 +214,7 @@ class Model:
             self.nodes[number] = NodeRow(number)
         return self.nodes.get(number)
 
-    def _process_event(self, event: Mapping[str, Any], now_ms: int) -> None:
+    def _process_event(self, event: Mapping[str, Any]) -> None:
         data = event["event"]["data"]
         name = kind_of(event)
         if event["event"]["type"] in ("Raft", "Swim"):
@@ -182,15 +226,13 @@ class Model:
             return
         node = self._get_node(data.get("node") or event["node"])
         if node is not None:
-            self._process_node_event(node, name, event, now_ms)
+            self._process_node_event(node, name, event)
 
-    def _process_node_event(self, node: NodeRow, kind: str, event: Mapping[str, Any], now_ms: int) -> None:
+    def _process_node_event(self, node: NodeRow, kind: str, event: Mapping[str, Any]) -> None:
         data, shard = event["event"]["data"], event.get("shard")
         match event["event"]["type"], kind:
             case "Wal", "Fsync":
                 node.fsync_ms = data["kind"]["ms"]
-            case "Lsm", "WritePressureUpdate":
-                node.pressure = data["kind"]["ratio"], now_ms
             case "Compaction", "Start" | "Progress":
                 node.compactions.add((shard, data["level"]))
             case "Compaction", "Finish":
@@ -202,6 +244,21 @@ class Model:
     def members(self) -> list[NodeRow]:
         """The nodes that are shown. Events and coverage also name nodes that the daemon has forgotten."""
         return [node for node in self.nodes.values() if node.verdict or not self._has_verdicts]
+
+    @property
+    def labels(self) -> dict[int, str]:
+        """A different text for each node."""
+        names = {number: node.name or f"node {number}" for number, node in self.nodes.items()}
+        return distinct_labels(names, {number: node.short_name for number, node in self.nodes.items()})
+
+    @property
+    def worst_incident(self) -> Incident | None:
+        """The open incident that the summary is about: one that lasts, the most severe, the newest."""
+
+        def order(each: Incident) -> tuple[bool, bool, int]:
+            return all(step["over"] for step in each["steps"]), each["severity"] != "critical", -each["from_ms"]
+
+        return min(self.incidents.values(), key=order, default=None)
 
     @property
     def open_findings(self) -> list[FindingUpdate]:
@@ -233,7 +290,7 @@ class Model:
         """Return the event count of each complete second, oldest first, by type. Types without events are left out."""
         second = now_ms // 1_000
         by_second = dict(self._rates)
-        names = {name for counts in by_second.values() for name in counts}
+        names = {name for counts in by_second.values() for name in +counts}
         whole = range(second - RATES_KEPT_S, second)
         empty: Counter[str] = Counter()
         return {
@@ -257,10 +314,11 @@ class Model:
             return "unknown", f"No data: {self.connection_error}"
         if not self.nodes:
             return "unknown", "No node has published anything yet."
-        away = [node.label for node in self.nodes.values() if node.is_connected is False and node.state != "left"]
+        labels = self.labels
+        away = [labels[n] for n, node in self.nodes.items() if node.is_connected is False and node.state != "left"]
         if away:
             return "unknown", f"No findings, but there is no data from {_join_names(away)}."
-        if not any(shard["state"] == "led" for shard in self.shards.values()):
+        if self.has_statuses and not any(shard["state"] == "led" for shard in self.shards.values()):
             return "unknown", "No findings, but no shard has reported a leader."
         if unknown := self.unknown_leaders:
             shards = _join_names([f"s{each}" for each in unknown])

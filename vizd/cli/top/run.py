@@ -9,7 +9,8 @@ import signal
 import sys
 import termios
 import tty
-from collections.abc import Coroutine, Iterator
+from collections.abc import Awaitable, Callable, Coroutine, Iterator
+from http import HTTPStatus
 from typing import Any
 
 import click
@@ -18,11 +19,12 @@ from rich.live import Live
 
 from vizd.cli.options import CommonOptions, with_common_options
 from vizd.cli.output import Output, run_to_end
-from vizd.cli.times import now_ms
-from vizd.cli.top.model import Model
-from vizd.cli.top.screen import draw
+from vizd.cli.times import DaemonClock
+from vizd.cli.top.model import STEP_MS, TIMELINE_MS, Model
+from vizd.cli.top.screen import draw, is_large
 from vizd.client.api import Api
 from vizd.client.errors import DaemonError
+from vizd.client.messages import Connected
 from vizd.client.subscriber import Subscriber
 from vizd.client.subscription import Subscription
 
@@ -31,7 +33,8 @@ __all__ = ["top"]
 REFRESH_S = 0.25
 PLAIN_REFRESH_S = 5.0
 """For a terminal that cannot move its cursor."""
-COVERAGE_S = 2.0
+NODES_S = 2.0
+SHARDS_S = 5.0
 CLUSTER_S = 0.5
 """The interval of requests for changes of nodes and leaders. Most answers are empty."""
 FIRST_DATA_S = 1.5
@@ -55,6 +58,8 @@ class Top:
         self._is_live = is_live
         self._has_unicode = (console.encoding or "").lower().startswith("utf")
         self.model = Model()
+        self.clock = DaemonClock()
+        self._connected = asyncio.Event()
         self._paused_model: tuple[Model, int] | None = None
         self._scroll = 0
         self._released_by: signal.Signals | None = None
@@ -63,11 +68,10 @@ class Top:
 
     def render(self) -> Group:
         """Return the current screen."""
-        width, height = self._console.size
-        model, at_ms = self._paused_model or (self.model, now_ms())
+        model, at_ms = self._paused_model or (self.model, self.clock.now_ms())
         return Group(
             *draw(
-                model, at_ms, width, height if self._is_live else 10_000, url=self._options.url,
+                model, at_ms, *self._size, url=self._options.url,
                 scroll=self._scroll, is_paused=self._paused_model is not None, has_unicode=self._has_unicode,
                 with_keys=self._is_live,
             )
@@ -76,17 +80,51 @@ class Top:
     async def read_stream(self, stream: Subscriber) -> None:
         """Process the messages of the live stream until it is closed."""
         async for message in stream:
-            self.model.process_message(message, now_ms())
+            if isinstance(message, Connected):
+                self.clock.follow(message)
+                self._connected.set()
+            self.model.process_message(message, self.clock.now_ms())
 
     async def poll_api(self, api: Api) -> None:
         """Request the data that the live stream does not have, until the task is cancelled."""
+        await asyncio.gather(
+            self._repeat(api, self.read_statuses, CLUSTER_S),
+            self._repeat(api, self.read_nodes, NODES_S),
+            self._repeat(api, self.read_shards, SHARDS_S),
+        )
+
+    async def _repeat(self, api: Api, read: Callable[[Api], Awaitable[None]], interval_s: float) -> None:
+        await self._connected.wait()  # The clock is known from then on.
         while True:
             with contextlib.suppress(DaemonError):  # The live stream reports a lost connection.
-                self.model.update_coverage(await api.coverage())
-            for _ in range(round(COVERAGE_S / CLUSTER_S)):
-                with contextlib.suppress(DaemonError):
-                    self.model.update_statuses(await api.cluster(after=self.model.change))
-                await asyncio.sleep(CLUSTER_S)
+                await read(api)
+            await asyncio.sleep(interval_s)
+
+    async def read_statuses(self, api: Api) -> None:
+        """Request the changes of nodes and shards."""
+        try:
+            self.model.update_statuses(await api.cluster(after=self.model.change))
+            self.model.has_statuses = True
+        except DaemonError as why:
+            if why.status != HTTPStatus.NOT_FOUND:
+                raise
+            self.model.has_statuses = False
+
+    async def read_nodes(self, api: Api) -> None:
+        """Request the names, lost events and measurements of the nodes."""
+        self.model.update_coverage(await api.coverage())
+        now_ms = self.clock.now_ms()
+        self.model.update_measures(await api.timeline(from_ms=now_ms - TIMELINE_MS, to_ms=now_ms, step_ms=STEP_MS))
+
+    async def read_shards(self, api: Api) -> None:
+        """Request the measurements of the shards, if they are shown."""
+        is_shown = is_large(*self._size) and not self._options.is_json
+        self.model.measured = await api.shards() if is_shown else None
+
+    @property
+    def _size(self) -> tuple[int, int]:
+        width, height = self._console.size
+        return width, height if self._is_live else 10_000
 
     def process_input(self, typed: bytes) -> None:
         """Process input of the keyboard."""
@@ -98,7 +136,7 @@ class Top:
         if key in (b"q", b"Q", b"\x03"):
             self._ended.set()
         elif key == b"p":
-            self._paused_model = None if self._paused_model else (copy.deepcopy(self.model), now_ms())
+            self._paused_model = None if self._paused_model else (copy.deepcopy(self.model), self.clock.now_ms())
         elif key in _DOWN:
             self._scroll = min(self._scroll + 1, max(0, len(self.model.members) - 1))
         elif key in _UP:
@@ -165,7 +203,7 @@ def _read_single_keys() -> Iterator[int | None]:
 @click.option("--once", is_flag=True, help="print one screen and exit; the default if the output is not a terminal")
 @with_common_options
 def top(options: CommonOptions, once: bool) -> None:
-    """Show a summary, findings, nodes, shards and event rates on one screen."""
+    """Show the summary, the open incident, nodes, shards and event rates on one screen."""
     context = click.get_current_context()
     console = Console(no_color=context.color is False or None, highlight=False)
     is_live = console.is_terminal and not console.is_dumb_terminal and not once and not options.is_json
@@ -206,7 +244,7 @@ async def _print_screens(screen: Top, options: CommonOptions, console: Console, 
     await asyncio.sleep(FIRST_DATA_S)
     while True:
         if options.is_json:
-            output.print_json(_to_json_map(screen.model))
+            output.print_json(_to_json_map(screen.model, screen.clock.now_ms()))
         else:
             console.print(screen.render())
         if once or not (options.is_json or console.is_terminal):
@@ -214,11 +252,11 @@ async def _print_screens(screen: Top, options: CommonOptions, console: Console, 
         await asyncio.sleep(1.0 if options.is_json else PLAIN_REFRESH_S)
 
 
-def _to_json_map(model: Model) -> dict[str, object]:
+def _to_json_map(model: Model, now_ms: int) -> dict[str, object]:
     severity, sentence = model.verdict
-    led = model.led_shards()
+    led, labels = model.led_shards(), model.labels
     return {
-        "at_ms": now_ms(),
+        "at_ms": now_ms,
         "severity": severity,
         "verdict": sentence,
         "nodes": [
@@ -228,11 +266,13 @@ def _to_json_map(model: Model) -> dict[str, object]:
                 "membership": node.state if node.state in _MEMBERSHIPS else "",
                 "state": node.state,
                 "verdict": node.verdict or None,
-                "label": node.label,
+                "label": labels[node.number],
                 "connected": node.is_connected,
                 "leads": led[node.number],
-                "fsync_ms": node.fsync_ms,
-                "pressure": node.pressure_at(now_ms()),
+                "fsync_ms": node.fsync_ms if node.sends_data else None,
+                "fsync_p99_ms": node.measure("fsync_p99"),
+                "pressure": node.measure("pressure"),
+                "requests_per_s": node.measure("requests"),
                 "lost": node.lost,
             }
             for node in model.members
@@ -242,5 +282,5 @@ def _to_json_map(model: Model) -> dict[str, object]:
         "without_writes": model.with_writes("no"),
         "writes_unknown": model.with_writes("unknown"),
         "findings": [each.id for each in model.open_findings],
-        "events_per_s": {name: counts[-1] for name, counts in model.rates(now_ms()).items()},
+        "events_per_s": {name: counts[-1] for name, counts in model.rates(now_ms).items()},
     }

@@ -1,17 +1,28 @@
 """Draws the screen of ``top`` as lines that fit into the terminal. The functions are pure."""
 
-import textwrap
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterable, Iterator, Sequence
+from typing import NamedTuple
 
 from rich.text import Text
 
-from vizd.cli.event_text import SHORT_TYPES, WRITES_TEXTS, escape_unprintable
+from vizd.cli.event_text import SHORT_TYPES, WRITES_TEXTS, escape_unprintable, wrap
+from vizd.cli.incident_text import impact_texts
+from vizd.cli.table_text import (
+    ShardTable,
+    count_text,
+    ms_text,
+    name_order,
+    percent_text,
+    rate_text,
+    shard_problems,
+    spans_text,
+    table_lines,
+)
 from vizd.cli.times import duration_text
-from vizd.cli.top.model import Model, NodeRow
-from vizd.client.messages import FindingUpdate
+from vizd.cli.top.model import WATCHED_NOTE, Model, NodeRow
 from vizd.client.timestamps import clock
 
-__all__ = ["draw"]
+__all__ = ["draw", "is_large"]
 
 _STYLES = {"critical": "bold red", "warning": "yellow", "unknown": "magenta", "well": "green"}
 _MARKS = {"critical": "!!", "warning": "! ", "unknown": "? ", "well": "ok"}
@@ -19,16 +30,45 @@ _MARKS = {"critical": "!!", "warning": "! ", "unknown": "? ", "well": "ok"}
 _BARS = "▁▂▃▄▅▆▇█"
 _BARS_ASCII = "_.-=+*%#"
 _WIDE = 120
+"""From this width on, the incident is beside the cluster."""
+_LARGE = 30
+"""From this height on, a wide screen has the table of shards."""
+_MAX_TABLE_ROWS = 20
+"""For a screen that is printed, and has no height."""
+_FINDINGS_BESIDE_INCIDENT = 5
+_LESSER_RANK = 5
+"""Such a section gets further lines only if all others are complete."""
+_STATE_RANKS = {"dead": 0, "unreachable": 1, "partitioned": 2, "left": 4}
 _FEW_SHARDS = 64
 _MAX_REASONS = 3
 """The number of reasons that are shown for each value of ``writes``."""
 _MAX_LISTED = 100
 """More shards do not fit into a line."""
-_STATE_WIDTH = len("unreachable")
-_READINGS_WIDTH, _ALL_WIDTH = 28, 54
-"""The width of the columns after the name: up to ``fsync``, and all."""
-_STATE_WORDS = {"not-reporting": "no data", "connected": "up", "disconnected": "no data", "": "-"}
+_NODE_COLUMNS = (
+    "node", "state", "leads", "fsync", "write pressure", "requests", "failed", "mean latency", "compacts", "lost",
+)  # fmt: skip
+_OF_REQUESTS = ("requests", "failed", "mean latency")
+_DROPPED_FIRST = ("compacts", "lost", "mean latency", "write pressure", "failed", "leads", "fsync", "requests")
 KEYS = "q quit   p pause   up/down scroll"
+
+
+class _Section(NamedTuple):
+    """A part of the screen.
+
+    :ivar wanted: it gets up to this many lines before any section gets more.
+    :ivar rank: sections with a lower one get their lines first.
+    :ivar hint: its last line, if others are left out.
+    """
+
+    lines: list[Text]
+    wanted: int
+    rank: int
+    hint: str = ""
+
+
+def is_large(width: int, height: int) -> bool:
+    """Return whether a screen has the table of shards."""
+    return width >= _WIDE and height >= _LARGE
 
 
 def draw(
@@ -50,28 +90,89 @@ def draw(
     """
     width, height = max(1, width), max(1, height)
     lines = [*_verdict(model, width, height), _status(model, now_ms, url, is_paused)]
-    if width >= _WIDE:
-        half = (width - 3) // 2
-        left = _nodes(model, half, scroll, now_ms)
-        right = [*_findings(model, now_ms), *_shards(model, half), *_rates(model, now_ms, half, has_unicode)]
-        lines += _join_columns(left, right, half)
-    else:
-        room = max(0, height - len(lines) - 2)
-        nodes = _nodes(model, width, scroll, now_ms)
-        findings = _findings(model, now_ms)[: 1 + max(1, room // 3)]
-        rest = [*_shards(model, width), *_rates(model, now_ms, width, has_unicode)]
-        lines += findings + nodes[: max(3, room - len(findings) - min(len(rest), room // 3))] + rest
+    room = height - len(lines) - (with_keys and height > 4)
+    has_two_columns = width >= _WIDE and bool(model.incidents or model.findings)
+    left_width = min(80, width * 2 // 5) if has_two_columns else width
+    right_width = width - left_width - 3 if has_two_columns else width
+    advice, impact, steps = _story(model, left_width)
+    findings = _Section(
+        _findings(model, now_ms, left_width), 2 if model.incidents else 4, _LESSER_RANK, "vizctl findings"
+    )
+    nodes = _Section(_nodes(model, right_width, scroll, now_ms, room), 7, 2)
+    note = _Section(_watched_note(model, right_width, url), 3, 4)
+    shards = _Section(_shards(model, right_width, not is_large(width, height)), 3, 3)
+    rates = _Section(_rates(model, now_ms, left_width, has_unicode), 3, _LESSER_RANK)
+    left = [advice, impact, steps, findings, rates]
+    right = [nodes, note, shards] if has_two_columns else [advice, impact, nodes, note, shards, steps, findings, rates]
+    if is_large(width, height):
+        free = room - sum(min(len(each.lines), room // 3) for each in right) if with_keys else _MAX_TABLE_ROWS + 2
+        table = _shard_table(model, right_width, free)
+        right.insert([each is shards for each in right].index(True) + 1, _Section(table, len(table), 4))
+    lines += _join_columns(_fit(left, room), _fit(right, room), left_width) if has_two_columns else _fit(right, room)
     lines = lines[: height - 1] if with_keys and height > 4 else lines[:height]
     if with_keys and height > 4:
         lines += [Text()] * (height - 1 - len(lines)) + [Text(KEYS, "dim")]
     for line in lines:
+        if not has_unicode:
+            line.plain = line.plain.replace("→", "->").replace("…", "...")
         line.truncate(width)
     return lines
 
 
+def _fit(sections: Sequence[_Section], room: int) -> list[Text]:
+    """Return at most ``room`` lines of the sections, in their order."""
+    counts = [0] * len(sections)
+    by_rank = sorted(enumerate(sections), key=lambda each: each[1].rank)
+    shortest_first = sorted(by_rank, key=lambda each: (each[1].rank >= _LESSER_RANK, len(each[1].lines)))
+    for order in (by_rank, shortest_first):
+        for index, (lines, wanted, _, _) in order:
+            more = min(room, min(len(lines), wanted if order is by_rank else len(lines)) - counts[index])
+            if counts[index] + more >= min(2, len(lines)):  # A heading alone says nothing.
+                counts[index] += more
+                room -= more
+    shown: list[Text] = []
+    for (lines, _, _, hint), count in zip(sections, counts, strict=True):
+        shown += lines[:count]
+        if hint and 2 < count < len(lines):
+            shown[-1] = Text(f"   more: {hint}", "dim")
+    return shown
+
+
+def _story(model: Model, width: int) -> tuple[_Section, _Section, _Section]:
+    """Return what to do, what the incident affects, and what happened."""
+    advice: list[Text] = []
+    impact: list[Text] = []
+    steps: list[Text] = []
+    if incident := model.worst_incident:
+        for each in incident["advice"]:
+            advice += _item("-", each["text"], width)
+            advice += _item("  $", each["command"], width, "bold") if "command" in each else []
+        texts = [each["text"] for each in incident["effects"]]
+        if noticed := incident["impact"]:
+            # While shards take no writes, the effects name them, and the duration in the impact is out of date.
+            texts += impact_texts({**noticed, "shards": 0} if model.with_writes("no") else noticed)
+        impact = [line for text in texts for line in _item("-", text, width)]
+        for step in incident["steps"]:
+            steps += _item(clock(step["at_ms"])[11:21], step["text"], width, "dim" if step["over"] else "")
+        steps += [line for each in incident["changes"] for line in _item("changed   ", each["text"], width)]
+
+    def section(title: str, lines: list[Text], wanted: int, rank: int) -> _Section:
+        return _Section([_heading(title), *lines] if lines else [], wanted, rank, "vizctl incidents")
+
+    return (
+        section("what to do", advice, 7, 0),
+        section("what it affects", impact, 4, 1),
+        section("what happened", steps, 4, 3),
+    )
+
+
+def _item(mark: str, text: str, width: int, style: str = "") -> list[Text]:
+    return [Text(line, style) for line in wrap(f"{mark} {text}", width, len(mark) + 1)]
+
+
 def _verdict(model: Model, width: int, height: int) -> list[Text]:
     severity, sentence = model.verdict
-    wrapped = textwrap.wrap(f"{_MARKS.get(severity, '! ')} {escape_unprintable(sentence)}", width) or [""]
+    wrapped = wrap(f"{_MARKS.get(severity, '! ')} {sentence}", width, 3)
     return [Text(line, _STYLES.get(severity, "yellow")) for line in wrapped[: max(1, height // 3)]]
 
 
@@ -89,83 +190,141 @@ def _status(model: Model, now_ms: int, url: str, is_paused: bool) -> Text:
     return Text("  ".join([*parts, escape_unprintable(url)]), "dim")
 
 
-def _findings(model: Model, now_ms: int) -> list[Text]:
+def _findings(model: Model, now_ms: int, width: int) -> list[Text]:
     found = model.open_findings
-    return [_heading(f"findings ({len(found)})"), *(_finding(each, now_ms) for each in found)] if found else []
+    lines = [_heading(f"findings ({len(found)})")] if found else []
+    shown = found[: _FINDINGS_BESIDE_INCIDENT if model.incidents else _MAX_LISTED]
+    for each in shown:
+        mark = f"{_MARKS.get(each.severity, '! ')} {duration_text(now_ms - each.first_ms):>6} "
+        doubt = "" if each.conclusive else " (some events are missing)"
+        lines += _item(mark, each.detail + doubt, width, _STYLES.get(each.severity, ""))
+    return [*lines, Text("   more: vizctl findings", "dim")] if len(shown) < len(found) else lines
 
 
-def _finding(finding: FindingUpdate, now_ms: int) -> Text:
-    mark = _MARKS.get(finding.severity, "! ")
-    text = f"{mark} {duration_text(now_ms - finding.first_ms):>9}  {escape_unprintable(finding.detail)}"
-    return Text(text + ("" if finding.conclusive else " (some events are missing)"), _STYLES.get(finding.severity, ""))
+def _nodes(model: Model, width: int, scroll: int, now_ms: int, room: int) -> list[Text]:
+    led, labels = model.led_shards(), model.labels
+    # Nodes with a problem come first, the worst before the others.
+    ordered = sorted(
+        model.members,
+        key=lambda node: (node.is_healthy, _STATE_RANKS.get(node.state_word, 3), name_order(labels[node.number])),
+    )
+    shown = ordered[min(scroll, max(0, len(ordered) - 1)) :][: max(0, room)]
+    rows = [
+        {
+            "node": _fit_label(labels[node.number], node.number, max(12, width // 3)),
+            "leads": count_text(led[node.number] if model.has_statuses else None),
+            **_node_cells(node, now_ms),
+        }
+        for node in shown
+    ]
+    unused = set() if any(node.is_watched or "requests" in node.measures for node in shown) else {*_OF_REQUESTS}
+    if shown and all(node.is_watched for node in shown):
+        unused |= {"write pressure", "compacts"}
+    lines = table_lines([each for each in _NODE_COLUMNS if each not in unused], rows, width, _DROPPED_FIRST)
+    styles = ["bold", *("" if node.is_healthy else "red" for node in shown)]
+    return [_heading(f"nodes ({len(ordered)})"), *map(Text, lines, styles)]
 
 
-def _nodes(model: Model, width: int, scroll: int, now_ms: int) -> list[Text]:
-    led = model.led_shards()
-    # Nodes with a problem come first. The others keep their places.
-    ordered = sorted(model.members, key=lambda node: (node.is_healthy, node.number))
-    shown = ordered[min(scroll, max(0, len(ordered) - 1)) :]
-    name_width = min(max([len(escape_unprintable(node.label)) for node in shown[:200]] + [4]), max(6, width // 3))
-    head = f"{'node':<{name_width}} {'state':<{_STATE_WIDTH}}"
-    if width >= name_width + _READINGS_WIDTH:
-        head += f" {'leads':>6} {'fsync':>8}"
-    if width >= name_width + _ALL_WIDTH:
-        head += f" {'pressure':>8} {'compacts':>8} {'lost':>7}"
-    rows = [_node(node, led[node.number], name_width, width, now_ms) for node in shown]
-    return [_heading(f"nodes ({len(ordered)})"), Text(head, "bold"), *rows]
+def _fit_label(label: str, number: int, width: int) -> str:
+    """Return a label that is too long with the number of its node, so that it still differs from the others."""
+    return label if len(label) <= width else f"{label[: max(1, width - len(str(number)) - 1)]}#{number}"
 
 
-def _node(node: NodeRow, led_count: int, name_width: int, width: int, now_ms: int) -> Text:
-    state = node.verdict or node.state
-    state = _STATE_WORDS.get(state, state)
-    text = f"{escape_unprintable(node.label)[:name_width]:<{name_width}} {escape_unprintable(state):<{_STATE_WIDTH}}"
-    if width >= name_width + _READINGS_WIDTH:
-        fsync = "-" if node.fsync_ms is None else f"{node.fsync_ms:,} ms"
-        text += f" {led_count:>6} {fsync:>8}"
-    if width >= name_width + _ALL_WIDTH:
-        ratio = node.pressure_at(now_ms)
-        pressure = "-" if ratio is None else f"{ratio:.2f}"
-        text += f" {pressure:>8} {len(node.compactions):>8} {node.lost:>7,}"
-    return Text(text, "" if node.is_healthy else "red")
+def _node_cells(node: NodeRow, now_ms: int) -> dict[str, str]:
+    age_ms = 0 if node.is_healthy or node.since_ms is None else now_ms - node.since_ms
+    age = f", {' '.join(duration_text(age_ms).split()[:2])}" if age_ms >= 1_000 else ""
+    return {
+        "state": node.state_word + age,
+        "fsync": "not available" if node.is_watched else ms_text(node.measure("fsync_p99")),
+        "write pressure": percent_text(node.measure("pressure")),
+        "requests": rate_text(node.measure("requests")),
+        "failed": rate_text(node.measure("requests_failed")),
+        "mean latency": ms_text(node.measure("request_mean_ms")),
+        "compacts": count_text(len(node.compactions) if node.sends_data and not node.is_watched else None),
+        "lost": count_text(node.lost),
+    }
 
 
-def _shards(model: Model, width: int) -> list[Text]:
+def _watched_note(model: Model, width: int, url: str) -> list[Text]:
+    is_watched = any(node.is_watched for node in model.members)
+    return [Text(line, "dim") for line in wrap(WATCHED_NOTE.format(url=url.rstrip("/")), width) if is_watched]
+
+
+def _shard_table(model: Model, width: int, room: int) -> list[Text]:
+    """Return the worst shards. Their statuses are newer than their measurements, and replace the fields in these."""
+    if not model.shards:
+        return []
+    measured = {each["shard"]: each for each in model.measured["shards"]} if model.measured else {}
+    states = {node.number: node.state_word for node in model.members}
+    table = ShardTable(model.labels, states, shard_problems(model.incidents.values()))
+    rows = table.sort(
+        {**measured[number], **status, "replicas": measured[number]["replicas"]} if number in measured else status
+        for number, status in model.shards.items()
+    )
+    shown = rows[: max(3, room - 2)]
+    notes = [f"{len(rows) - len(shown):,} more: vizctl shards"] if len(rows) > len(shown) else []
+    notes += [spans_text(model.measured)] if model.measured else []
+    return [*table.lines(shown, width), Text("; ".join(notes), "dim")]
+
+
+def _shards(model: Model, width: int, with_leaders: bool) -> list[Text]:
     if not model.shards and not model.moves:
         return []
-    lines = [_heading(f"shards ({len(model.shards)})")]
-    lines += _shard_problems(model)
+    lines = [_heading(f"shards ({len(model.shards):,})")]
+    lines += _shard_problems(model, width)
     if model.moves:
         moving = "  ".join(f"s{shard} {escape_unprintable(kind)}" for shard, kind in sorted(model.moves.items()))
         lines.append(Text(f"moving: {moving}", "cyan"))
-    names = {node.number: escape_unprintable(node.label) for node in model.nodes.values()}
-    if len(model.shards) <= _FEW_SHARDS:
+    if with_leaders and len(model.shards) <= _FEW_SHARDS:
+        names = model.labels
         leaders = {number: shard["leader"] for number, shard in sorted(model.shards.items())}
         cells = [f"s{number}:{names.get(leader, leader)}" for number, leader in leaders.items() if leader is not None]
-        lines += [Text(line) for line in textwrap.wrap("  ".join(cells), width)]
+        lines += map(Text, _pack(map(escape_unprintable, cells), width))
     return lines
 
 
-def _shard_problems(model: Model) -> Iterator[Text]:
+def _pack(cells: Iterable[str], width: int) -> list[str]:
+    """Return lines of cells. A cell can have spaces, and is not divided."""
+    lines: list[str] = []
+    for cell in cells:
+        if lines and len(lines[-1]) + 2 + len(cell) <= width:
+            lines[-1] += f"  {cell}"
+        else:
+            lines.append(cell)
+    return lines
+
+
+def _shard_problems(model: Model, width: int) -> Iterator[Text]:
     """Yield the shards that take no writes, then those of which this is not known, each with the main reasons."""
     if not any("writes" in shard for shard in model.shards.values()):  # An older daemon.
         if model.leaderless:
-            yield _shard_list("critical", "no leader", model.leaderless)
+            yield _shard_list("critical", "no leader", model.leaderless, width)
         if model.unknown_leaders:
-            yield _shard_list("unknown", "leader not known", model.unknown_leaders)
+            yield _shard_list("unknown", "leader not known", model.unknown_leaders, width)
     for writes, severity in (("no", "critical"), ("unknown", "unknown")):
         if shards := model.with_writes(writes):
-            yield _shard_list(severity, WRITES_TEXTS[writes], shards)
+            yield _shard_list(severity, WRITES_TEXTS[writes], shards, width)
             by_reason: dict[str, list[int]] = {}
             for number in shards:
                 by_reason.setdefault(model.shards[number]["writes_detail"], []).append(number)
             for reason, (first, *others) in sorted(by_reason.items(), key=lambda each: -len(each[1]))[:_MAX_REASONS]:
                 more = f" +{len(others):,}" if others else ""
-                yield Text(f"   s{first}{more}: {escape_unprintable(reason)}")
+                yield from map(Text, wrap(f"   s{first}{more}: {reason}", width, 3))
+    problems = {
+        shard: cause
+        for shard, cause in shard_problems(model.incidents.values()).items()
+        if model.shards.get(shard, {}).get("writes") == "yes"
+    }
+    for cause in sorted({*problems.values()}):
+        yield _shard_list("warning", cause, sorted(shard for shard, its in problems.items() if its == cause), width)
 
 
-def _shard_list(severity: str, words: str, shards: Sequence[int]) -> Text:
-    numbers = " ".join(f"s{shard}" for shard in shards[:_MAX_LISTED])
-    return Text(f"{_MARKS[severity]} {words}: {numbers}", _STYLES[severity])
+def _shard_list(severity: str, words: str, shards: Sequence[int], width: int) -> Text:
+    text = f"{_MARKS[severity]} {words}: " + " ".join(f"s{shard}" for shard in shards[:_MAX_LISTED])
+    if len(text) > width or len(shards) > _MAX_LISTED:
+        total = f" ... ({len(shards):,})"
+        text = wrap(text, width - len(total))[0] + total
+    return Text(escape_unprintable(text), _STYLES[severity])
 
 
 def _rates(model: Model, now_ms: int, width: int, has_unicode: bool) -> list[Text]:
@@ -194,7 +353,7 @@ def _heading(text: str) -> Text:
 def _join_columns(left: list[Text], right: list[Text], left_width: int) -> list[Text]:
     lines = []
     for index in range(max(len(left), len(right))):
-        line = left[index].copy() if index < len(left) else Text()
+        line = Text().append_text(left[index]) if index < len(left) else Text()  # Its style must not cover the right.
         line.truncate(left_width, pad=True)
         line.append("   ")
         if index < len(right):

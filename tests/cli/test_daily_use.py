@@ -1,0 +1,186 @@
+"""Tests of ``vizctl status`` and ``vizctl shards``, and of the names and times that all commands accept."""
+
+import json
+import os
+from pathlib import Path
+from typing import Any
+
+from twisted.trial.unittest import SynchronousTestCase
+
+from tests.support.incident_maps import START_MS, incident
+from tests.support.processes import preloaded
+from tests.support.processes.daemon import TIMEOUT_S
+from tests.support.processes.vizctl import VizctlCase, environment
+from tests.support.web.scripted_daemon import ScriptedDaemon
+from vizd.cli.table_text import SHARD_COLUMNS, ShardTable
+from vizd.cli.times import INSTANT
+from vizd.client.timestamps import clock
+from vizd.wire.vizd_pb2 import SWIM_KIND_CONFIRM, SwimEvt, VizEvent, WalEvt
+
+
+class TimeTests(SynchronousTestCase):
+    def test_each_form_is_resolved_with_the_time_of_the_daemon(self) -> None:
+        for typed, expected in (
+            ("now", "2023-11-14T22:13:20.123Z"),
+            ("-5m", "2023-11-14T22:08:20.123Z"),
+            ("18:51", "2023-11-14T18:51:00.000Z"),
+            ("22:13:20.124Z", "2023-11-13T22:13:20.124Z"),
+            ("1600000000", "2020-09-13T12:26:40.000Z"),
+            ("1600000000001", "2020-09-13T12:26:40.001Z"),
+            ("1000", "1970-01-01T00:00:01.000Z"),
+        ):
+            self.assertEqual(clock(INSTANT.convert(typed, None, None).resolve(START_MS)), expected, typed)
+
+    def test_a_time_of_day_as_the_end_follows_the_beginning(self) -> None:
+        end = INSTANT.convert("22:20", None, None).resolve(START_MS, after_ms=START_MS - 60_000)
+        self.assertEqual(clock(end), "2023-11-14T22:20:00.000Z")
+
+
+class ShardOrderTests(SynchronousTestCase):
+    def test_each_column_has_the_worst_first_and_unknown_values_last(self) -> None:
+        def row(shard: int, leader: int | None, writes: str, reason: str, nodes: list[int], **more: Any) -> Any:
+            status = {"shard": shard, "state": "led" if leader else "none", "leader": leader, "replicas": nodes}
+            return status | {"writes": writes, "writes_reason": reason} | more
+
+        rows = [
+            row(1, 2, "unknown", "not-open", [1, 2]),
+            row(2, 1, "yes", "majority", [1, 2], elections=0, fsync_p99_ms=9, stalls=0, heat=0.0),
+            row(3, 1, "yes", "majority", [1], elections=2, fsync_p99_ms=3, stalls=4, heat=0.5),
+            row(4, None, "no", "no-leader", [1, 3], elections=1, fsync_p99_ms=5, stalls=1, heat=0.9),
+        ]
+        table = ShardTable({}, {1: "up", 2: "up", 3: "dead"}, {})
+        orders = ["".join(str(each["shard"]) for each in table.sort(rows, column)) for column in SHARD_COLUMNS]
+        self.assertEqual(orders, ["1234", "4321", "4231", "4312", "3421", "2431", "3421", "4321"])
+        narrow = [line.plain for line in table.lines(rows, 50, kept="heat")]
+        self.assertLessEqual(max(map(len, narrow)), 50)
+        self.assertTrue(narrow[0].endswith("heat"))
+
+
+class DaemonTests(VizctlCase):
+    def send(self, node: int, name: str, *durations_ms: int) -> Any:
+        """Publish an fsync of shard 2 for each duration."""
+        publisher = self.daemon.publisher(node, name)
+        publisher.heartbeat_s = 0.5
+        self.addCleanup(publisher.close)
+        publisher.send(
+            [VizEvent(owner_shard=2, wal=WalEvt(node=node, fsync=WalEvt.Fsync(ms=ms))) for ms in durations_ms]
+        )
+        publisher.wait_stored()
+        return publisher
+
+    def test_status_and_shards_follow_the_cluster(self) -> None:
+        self.assertEqual(
+            self.vizctl("status", "--url", self.url, status=3).stdout, "UNKNOWN: No node has sent data yet.\n"
+        )
+        publisher = self.publish()
+        heading, first, second = (" ".join(line.split()) for line in self.ask("shards").splitlines())
+        self.assertEqual(heading, "shard writes leader replicas elections fsync p99 stalls heat")
+        self.assertRegex(first, r"^2 not known, [\w ]+ \? no_31mde 0 1,240 ms 0 -$")
+        self.assertEqual(second, "7 yes no_31mde - 0 - - -")
+        self.assertEqual([each["fsync_p99_ms"] for each in self.items("shards", "--sort", "FSYNC")], [1_240, None])
+        publisher.send([VizEvent(swim=SwimEvt(node=2, kind=SWIM_KIND_CONFIRM))])
+        self.daemon.wait_until(lambda: self.daemon.get("/api/incidents")[1]["summary"]["severity"] == "critical")
+        self.assertRegex(self.vizctl("status", "--url", self.url, status=2).stdout, r"^CRITICAL: Node 2 does not.*\n$")
+
+    def test_each_printed_name_is_one_node_and_works_in_a_filter(self) -> None:
+        long_names = [f"norikv-prod-{each}.norikv.default.svc.cluster.local" for each in (0, 1)]
+        for node, name in enumerate(("node-2", "db-b", "db-b", *long_names), 900):
+            self.send(node, name, node)
+        printed = [line.split()[2] for line in self.ask("history").splitlines()]
+        self.assertEqual(printed, ["node-2", "db-b#901", "db-b#902", "norikv-prod-0", "norikv-prod-1"])
+        for options, expected in (
+            (("--nodes", "2", "--nodes", "db-b#902,norikv-prod-1"), [900, 902, 904]),
+            (("--nodes", f"node 2,db-b,{long_names[0]}", "--shards", "s2"), [900, 901, 902, 903]),
+            (("--nodes", "901", "--types", "wal", "--types", "Comp"), [901]),
+        ):
+            self.assertEqual([each["node"] for each in self.items("history", *options)[:-1]], expected)
+        self.assertIn(
+            "no node 'db-c'; it has db-b#901", self.trouble("--url", self.url, "tail", "--nodes", "db-c", status=2)
+        )
+        unknown = self.vizctl("--url", self.url, "--json", "state", "--nodes", "7", "--shards", "2,8").stderr
+        self.assertRegex(unknown, r"no node '7'.*\n.*no shard 8\n$")
+
+    def test_a_finding_tells_nodes_with_the_same_name_apart(self) -> None:
+        gone, other = self.send(1, "db-b", 1), self.send(2, "db-b", 1)
+        gone.close()
+        other.send([VizEvent(swim=SwimEvt(node=1, kind=SWIM_KIND_CONFIRM))])
+        self.daemon.wait_until(lambda: "node-dead" in str(self.daemon.get("/api/insight")[1]["findings"]))
+        self.assertRegex(self.ask("findings"), r"db-b#1 .*\[node-dead")
+
+    def test_the_newest_events_and_a_time_outside_the_history(self) -> None:
+        self.send(1, "db-1", 1, 2, 3)
+        self.send(2, "db-2", 4, 5)
+        for count, expected in (("3", [3, 4, 5]), ("9", [1, 2, 3, 4, 5])):
+            *events, totals = self.items("history", "--last", count)
+            self.assertEqual([each["event"]["data"]["kind"]["ms"] for each in events], expected)
+            self.assertEqual(totals["total_events"], len(expected))
+        for command in ("history", "incidents"):
+            messages = self.vizctl("--url", self.url, command, "--to", "1600000000").stderr
+            self.assertIn(
+                "the time to 2020-09-13T12:26:40.000Z is outside the daemon's history, which is from", messages
+            )
+
+    def test_a_quiet_follower_ends_when_its_reader_has_gone(self) -> None:
+        for command in ("tail", "incidents --follow", "findings --follow"):
+            reading, writing = os.pipe()
+            process = preloaded.PreloadedProcess(
+                "vizctl", "--url", self.url, *command.split(), cwd=str(Path.cwd()), environment=environment(),
+                stdout=writing, stderr=writing,
+            )  # fmt: skip
+            self.addCleanup(process.kill)
+            os.close(writing)
+            os.close(reading)
+            self.assertEqual(process.wait(TIMEOUT_S), 141)
+
+
+def summary(severity: str | None, up: int = 2) -> dict[str, Any]:
+    counts = {"nodes": {"total": 2, "up": up}, "shards": {"total": 1, "led": 1}}
+    return {"summary": {"severity": severity, "title": "It.", "rest": "", "also": "", "short": "", **counts}}
+
+
+class OtherDaemonTests(VizctlCase):
+    """Daemons with another clock, of older versions, or with problems of their own."""
+
+    def setUp(self) -> None:
+        """Do not start the daemon of ``VizctlCase``."""
+
+    def test_relative_times_and_ages_use_the_clock_of_the_daemon(self) -> None:
+        daemon = ScriptedDaemon(self, state=[{"at": START_MS + 11_000}], incidents=[{"incidents": [dict(incident())]}])
+        self.assertIn("[open for 11 s,", self.vizctl("--url", daemon.url, "incidents", "--from", "-11s").stdout)
+        self.assertIn(f"/api/incidents?from={START_MS}", daemon.targets)
+        daemon = ScriptedDaemon(self, [{"type": "connected", "version": "", "server_time_ms": START_MS}])
+        at_ms = json.loads(self.vizctl("--url", daemon.url, "top", "--json", "--once").stdout)["at_ms"]
+        self.assertEqual(clock(at_ms)[:10], "2023-11-14")
+
+    def test_the_exit_status_of_status(self) -> None:
+        well, degraded = [{"status": "ok"}], [{"status": "degraded", "reasons": ["the disk is full"]}]
+        first_version = {"coverage": [{"nodes": [{"node": 1, "name": "a", "connected": True, "lost": []}]}]}
+        cases: list[tuple[dict[str, Any], int]] = [
+            ({"incidents": [summary(None)], "health": well}, 0),
+            ({"incidents": [summary("warning")]}, 1),
+            ({"incidents": [summary(None, up=1)]}, 3),
+            ({"incidents": [summary(None)], "health": degraded}, 3),
+            ({"incidents": [{"another": "program"}]}, 3),
+            ({"incidents": [401]}, 3),
+            ({**first_version, "insight": [{"findings": []}], "health": well}, 0),
+        ]
+        for answers, status in cases:
+            self.vizctl("status", "--url", ScriptedDaemon(self, **answers).url, status=status)
+        self.assertIn(
+            "UNKNOWN: no daemon", self.vizctl("status", "--url", f"http://{self.closed_port()}", status=3).stdout
+        )
+        for arguments in (("status", "--all"), ("--all", "status")):
+            self.trouble(*arguments, status=3)
+
+    def test_of_an_older_daemon_shards_prints_the_leaders(self) -> None:
+        statuses = [{"shard": 1, "state": "led", "leader": 5}, {"shard": 2, "state": "none", "leader": None}]
+        daemon = ScriptedDaemon(
+            self,
+            cluster=[{"statuses": statuses}],
+            state=[{"nodes": [{"node": 5, "name": "db-5", "state": "alive"}]}],
+            incidents=[{"incidents": []}],
+        )
+        done = self.vizctl("--url", daemon.url, "shards")
+        rows = [" ".join(line.split()) for line in done.stdout.splitlines()[1:]]
+        self.assertEqual(rows, ["2 no leader none - - - - -", "1 - db-5 - - - - -"])
+        self.assertIn("older version", done.stderr)
