@@ -9,13 +9,13 @@ from hypothesis import strategies as st
 from twisted.trial.unittest import TestCase
 
 from tests.support.events.protobuf import event_of, kind_named
-from tests.support.events.strategies import REJECTED, UNKNOWN, Sent, bad, good, with_unknown
+from tests.support.events.strategies import NEWER, REJECTED, UNKNOWN, Sent, bad, field, good, varint, with_unknown
 from tests.support.search import examples, given
 from tools.samples import sample
 from vizd.events.catalogue import KINDS, OWNER_SHARD
-from vizd.events.decode import Decoded, Decoder, Rejection, kind_of
+from vizd.events.decode import Decoded, Decoder, FsyncTemplates, Rejection, kind_of
 from vizd.events.facet import Facet, Facets
-from vizd.wire.vizd_pb2 import VizEvent
+from vizd.wire.vizd_pb2 import Events, VizEvent
 
 NOW_MS = 1_764_547_999_999
 REASON = "lsm.flush_triggered.reason"
@@ -310,3 +310,71 @@ def as_f32(sent: Sent, said: dict[str, Any]) -> dict[str, Any]:
 def exactly(said: Any) -> str:
     """Return a text that differs for 1 and 1.0, for 0.0 and -0.0, and for another order of keys."""
     return repr(said)
+
+
+def number(tag: int, values: list[int]) -> st.SearchStrategy[bytes]:
+    """Return a strategy for a serialized field with one of these numbers."""
+    return st.sampled_from([varint(tag << 3) + varint(value) for value in values])
+
+
+def shuffled(*fields: st.SearchStrategy[bytes]) -> st.SearchStrategy[bytes]:
+    """Return a strategy for a message with these fields in any order; some are repeated, and unknown ones are added."""
+    extra = st.just([]) | st.lists(st.one_of(*fields, number(NEWER, [0, 1, 2])), max_size=2)
+    return (
+        st.builds(lambda each, more: [*each, *more], st.tuples(*fields), extra).flatmap(st.permutations).map(b"".join)
+    )
+
+
+FSYNCS = shuffled(
+    number(1, [NOW_MS, NOW_MS + 1, 0, 5, 2**35, 2**42 - 1, 2**42]),
+    number(2, [0, 1]) | st.just(b""),
+    shuffled(number(1, [0, 7]), shuffled(number(1, [0, 1, 2, 127, 128])).map(lambda it: field(4, it))).map(
+        lambda it: field(3, it)
+    ),
+)
+"""Serialized fsyncs with few different values."""
+
+
+def values_of(decoded: Decoded) -> tuple[object, ...]:
+    return [facet.to_row() for facet in decoded.facets], decoded.fragments, decoded.rejections, decoded.unknown
+
+
+class TemplateTests(TestCase):
+    """``decode_message`` returns the same as ``decode``."""
+
+    def check(self, templates: FsyncTemplates, node: int, events: list[bytes], first: int = 0) -> None:
+        serialized = b"".join(field(3, each) for each in events)
+        expected = decode(*Events.FromString(serialized).events[first:], node=node)
+        found = Decoder(node, Facets(), templates).decode_message(Events.FromString(serialized), first, NOW_MS)
+        self.assertEqual(values_of(found), values_of(expected))
+
+    @examples(40)
+    @given(st.lists(FSYNCS | (good() | bad).map(lambda sent: sent.event.SerializeToString()), max_size=8))
+    def test_any_order_of_fields_and_repeated_and_unknown_ones(self, events: list[bytes]) -> None:
+        templates = FsyncTemplates()
+        for node in (7, 8):
+            for first in range(len(events)):  # Each message adds the template of one more event.
+                self.check(templates, node, events, first)
+            self.check(templates, node, events)
+
+    def test_all_events_that_differ_from_a_template_only_in_their_first_bytes_or_last_byte(self) -> None:
+        unknown = [b"", *(varint(NEWER << 3) + varint(value) for value in (0, 1)), field(NEWER, b"\x22\x02\x08\x01")]
+        events = [
+            ts + field(3, b"\x08\x07" + field(4, b"\x08" + varint(ms) + in_fsync) + in_wal) + in_event
+            for ts in (b"\x08" + varint(NOW_MS), b"\x08" + varint(2**35), b"\x08\x05\x10" + varint(2**21), b"")
+            for ms in (0, 1, 12, 127, 128, 256)
+            for each in unknown
+            for in_fsync, in_wal, in_event in ((each, b"", b""), (b"", each, b""), (b"", b"", each))
+        ]
+        templates = FsyncTemplates()
+        for each in events:
+            self.check(templates, 7, [each])
+        self.assertEqual(len(templates.by_node[7]), 2, "one for 0 ms, and one for 1 to 127 ms")
+        self.check(templates, 7, events)
+
+    def test_the_number_of_templates_is_limited(self) -> None:
+        templates = FsyncTemplates()
+        templates.MAX_KEPT = 3
+        for seg in range(10):
+            self.check(templates, 7, [VizEvent(ts_ms=NOW_MS, wal={"seg": seg, "fsync": {}}).SerializeToString()] * 2)
+            self.assertIn(len(templates.by_node[7]), (1, 2, 3))

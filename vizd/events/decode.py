@@ -1,21 +1,23 @@
 """Decodes the events of a protobuf message to facets and JSON fragments, and describes invalid events.
 
 Each event is converted to JSON once, here. Windows, histories and frames join these fragments and do not parse
-them. ``to_json`` defines how each kind is read and written.
+them. ``to_json`` defines how each kind is read and written. ``Decoder.decode_message`` has a shortcut for fsyncs.
 """
 
 from collections.abc import Iterable
 from dataclasses import dataclass, field
 from typing import Any
 
+from google.protobuf import descriptor_pb2, message_factory
+from google.protobuf.descriptor_pool import DescriptorPool
 from google.protobuf.unknown_fields import UnknownFieldSet
 
 from vizd.events.catalogue import KINDS, TYPES, EventType, Kind
 from vizd.events.facet import Facet, Facets
 from vizd.events.to_json import InvalidEvent, UnknownEvent, compile_writer
-from vizd.wire.vizd_pb2 import VizEvent
+from vizd.wire.vizd_pb2 import Events, VizEvent, WalEvt
 
-__all__ = ["Decoded", "Decoder", "Rejection", "kind_of", "enum_kinds"]
+__all__ = ["Decoded", "Decoder", "FsyncTemplates", "Rejection", "kind_of", "enum_kinds"]
 
 
 def enum_kinds(event_type: EventType) -> dict[int, Kind]:
@@ -104,41 +106,132 @@ def kind_of(event: VizEvent) -> Kind | None:
     return None if name is None else _KIND_FINDERS[name].kind_of(getattr(event, name))
 
 
-class Decoder:
-    """Decodes the messages of one publishing node."""
+def _serialized_events_class() -> Any:
+    """Return a message class that reads ``Events.events`` as a list of bytes."""
+    file = descriptor_pb2.FileDescriptorProto(name="serialized_events.proto")
+    events = file.message_type.add(name="SerializedEvents").field.add(name="events")
+    events.number, events.type, events.label = Events.EVENTS_FIELD_NUMBER, events.TYPE_BYTES, events.LABEL_REPEATED
+    return message_factory.GetMessageClass(
+        DescriptorPool().AddSerializedFile(file.SerializeToString()).message_types_by_name["SerializedEvents"]
+    )
 
-    def __init__(self, node: int, facets: Facets) -> None:
+
+_SerializedEvents = _serialized_events_class()
+_TS_BYTES = 7
+"""The size of a serialized ``ts_ms`` from 1971 to 2109, with its tag."""
+_FSYNC = next(kind for kind in KINDS if str(kind) == "Wal.Fsync")
+_FSYNC_ENDS = [WalEvt(fsync={"ms": ms}).SerializeToString() for ms in range(128)]
+"""How a serialized fsync of up to 127 ms ends. The last byte is the duration, also that of 0, which is left out."""
+_FSYNC_TEXTS = [b'"ms":%d' % ms for ms in range(128)]
+
+
+class _TsTexts(dict[bytes, bytes]):
+    """The beginning of an event's JSON, by its first ``_TS_BYTES``; empty if these are not exactly a ``ts_ms``."""
+
+    MAX_KEPT = 4_096
+
+    def __missing__(self, head: bytes) -> bytes:
+        if len(self) >= self.MAX_KEPT:
+            self.clear()
+        is_ts = len(head) == _TS_BYTES and head[0] == 8 and min(head[1:-1]) >= 128 > head[-1] > 0
+        text = self[head] = b'{"ts":%d' % VizEvent.FromString(head).ts_ms if is_ts else b""
+        return text
+
+
+class FsyncTemplates:
+    """The JSON of recent fsyncs without their time and duration. All decoders of one thread share it.
+
+    Nine events of ten are fsyncs, and those of one WAL segment differ only in these two numbers. Serialized by the
+    protobuf library, the time is at the beginning and the duration at the end. The bytes between them are the key.
+
+    :ivar by_node: for each publishing node and key, the facet and the text before and after the duration.
+    :cvar MAX_KEPT: about 15 MB, and enough for 5,000 shards with three replicas. Beyond it, all are removed.
+    """
+
+    MAX_KEPT = 32_768
+
+    def __init__(self) -> None:
+        self.by_node: dict[int, dict[bytes, tuple[Facet, bytes, bytes]]] = {}
+        self.ts_texts = _TsTexts()
+        self._count = 0
+
+    def add(self, node: int, event: VizEvent, serialized: bytes, facet: Facet, fragment: bytes) -> None:
+        """Add a decoded fsync, if it has the usual form. This removes the unknown fields of ``event``."""
+        ms, ts_text = event.wal.fsync.ms, self.ts_texts[serialized[:_TS_BYTES]]
+        event.DiscardUnknownFields()
+        if ts_text and ms < 128 and serialized.endswith(_FSYNC_ENDS[ms]) and event.ByteSize() == len(serialized):
+            if self._count >= self.MAX_KEPT:
+                self.by_node, self._count = {}, 0
+            before, _, after = fragment[len(ts_text) :].partition(_FSYNC_TEXTS[ms])
+            self.by_node.setdefault(node, {})[serialized[_TS_BYTES:-1]] = facet, before, after
+            self._count += 1
+
+
+class Decoder:
+    """Decodes the messages of one publishing node. Each event is either valid, rejected or counted as unknown.
+
+    :cvar EVENTS_PER_TEMPLATE: a message adds one template, and another for this many events. So fsyncs that never
+        repeat cost little more than other events.
+    """
+
+    EVENTS_PER_TEMPLATE = 16
+
+    def __init__(self, node: int, facets: Facets, templates: FsyncTemplates | None = None) -> None:
         """
         :param node: the publishing node, ``Hello.node``.
         :param facets: shared by all decoders of one thread.
         """
+        self._node = node
+        self._templates = templates or FsyncTemplates()
         self._writes = {kind: bind(node, facets) for kind, bind in _WRITERS.items()}
 
     def decode(self, events: Iterable[VizEvent], now_ms: int) -> Decoded:
-        """Decode the events of one message. Each event is either valid, rejected or counted as unknown.
+        """Decode events field by field.
 
         :param now_ms: the time of the daemon in milliseconds since the Unix epoch; used for events without ``ts_ms``.
         """
         decoded = Decoded()
-        facets, texts, writes = decoded.facets, [], self._writes
         for index, event in enumerate(events):
-            try:
-                name = event.WhichOneof("event")
-                if name is None:
-                    raise _missing_event_error(event)
-                message = getattr(event, name)
-                kind = _KIND_FINDERS[name].kind_of(message)
-                if kind is None:
-                    raise _KIND_FINDERS[name].missing_kind_error(message)
-                texts.append(writes[kind](event, message, now_ms, facets))
-            except UnknownEvent:
-                decoded.unknown += 1
-            except InvalidEvent as why:
-                path, reason = why.args
-                decoded.rejections.append(Rejection(index, path, reason))
-        if texts:  # No text contains a line break: JSON strings escape them.
-            decoded.fragments = "\n".join(texts).encode().split(b"\n")
+            self._add_event(decoded, index, event, now_ms)
         return decoded
+
+    def decode_message(self, message: Events, first: int, now_ms: int) -> Decoded:
+        """Return ``decode(message.events[first:], now_ms)``. Fsyncs with a template take a fifth of the time."""
+        decoded, events, templates = Decoded(), message.events, self._templates
+        facets, fragments, ts_texts = decoded.facets, decoded.fragments, templates.ts_texts
+        find_template = templates.by_node.get(self._node, {}).get
+        room = 1 + len(events) // self.EVENTS_PER_TEMPLATE
+        # Serializing again gives the fields one order, and merges those that a node has repeated.
+        for index, serialized in enumerate(_SerializedEvents.FromString(message.SerializeToString()).events[first:]):
+            template = find_template(serialized[_TS_BYTES:-1])
+            if template is not None and (ts_text := ts_texts[serialized[:_TS_BYTES]]):
+                facet, before, after = template
+                facets.append(facet)
+                fragments.append(b"".join((ts_text, before, _FSYNC_TEXTS[serialized[-1]], after)))
+            elif self._add_event(decoded, index, events[first + index], now_ms) is _FSYNC and room:
+                room -= 1
+                templates.add(self._node, events[first + index], serialized, facets[-1], fragments[-1])
+        return decoded
+
+    def _add_event(self, decoded: Decoded, index: int, event: VizEvent, now_ms: int) -> Kind | None:
+        """Decode one event. Return its kind if it is valid."""
+        try:
+            name = event.WhichOneof("event")
+            if name is None:
+                raise _missing_event_error(event)
+            message = getattr(event, name)
+            kind = _KIND_FINDERS[name].kind_of(message)
+            if kind is None:
+                raise _KIND_FINDERS[name].missing_kind_error(message)
+            decoded.fragments.append(self._writes[kind](event, message, now_ms, decoded.facets).encode())
+        except UnknownEvent:
+            decoded.unknown += 1
+        except InvalidEvent as why:
+            path, reason = why.args
+            decoded.rejections.append(Rejection(index, path, reason))
+        else:
+            return kind
+        return None
 
 
 def _missing_event_error(event: VizEvent) -> Exception:

@@ -19,7 +19,7 @@ from twisted.logger import Logger
 
 from vizd.eventlog.window import CLOSED, INTERRUPTED, PublisherId, PublisherMark
 from vizd.eventlog.window_builder import ReceivedMessage
-from vizd.events.decode import Decoder
+from vizd.events.decode import Decoder, FsyncTemplates
 from vizd.events.facet import Facets
 from vizd.events.watchers import is_watcher
 from vizd.ingest.inbox import Inbox
@@ -111,6 +111,7 @@ class PublishCalls:
         self._inbox = inbox
         self._now_ms = now_ms
         self._facets = Facets()
+        self._templates = FsyncTemplates()
         self._refused_publishers = RefusedPublishers()
         self._calls: set[PublishCall] = set()
         self._all_ended = asyncio.Event()
@@ -184,7 +185,7 @@ class PublishCalls:
         await call.send_welcome(stream.known)
         acknowledging = asyncio.create_task(call.send_acks(stream.known))
         try:
-            await self._read_messages(call, stream, Decoder(hello.node, self._facets))
+            await self._read_messages(call, stream, Decoder(hello.node, self._facets, self._templates))
         finally:
             acknowledging.cancel()
             with contextlib.suppress(asyncio.CancelledError, grpc.aio.UsageError, grpc.aio.InternalError):
@@ -259,7 +260,7 @@ class PublishCalls:
         if is_watcher(known.publisher.incarnation):  # Clients take the publisher of an event for a node.
             nodes = (each.requests.node for each in message.events if each.HasField("requests"))
             decoder = Decoder(next(nodes, known.publisher.node), self._facets)
-        decoded = decoder.decode(message.events[intake.duplicates :], now_ms)
+        decoded = decoder.decode_message(message, intake.duplicates, now_ms)
         for rejection in decoded.rejections:
             call.add_rejection(first_seq + rejection.index, rejection.field, rejection.reason)
         received, invalid = len(decoded.fragments), len(decoded.rejections)
