@@ -10,7 +10,9 @@ from tests.support.search import given
 from vizd.eventlog.block import Block, FacetTable
 from vizd.eventlog.disk.rows import Damaged, Row, add_checksum, block_of, check_and_decode, head_of, row_of, window_of
 from vizd.eventlog.window import Position, Window, WindowDraft
-from vizd.events.facet import Facets
+from vizd.events.catalogue import KINDS
+from vizd.events.facet import Facet, Facets
+from vizd.stream.filter import Filter
 
 BEFORE = Position(41, 1_000, 7_000)
 DRAFTS = st.lists(EVENTS, min_size=1, max_size=8)
@@ -37,6 +39,13 @@ def decoded(row: Row, column: str = "whole") -> Block:
 
 
 class RowTests(SynchronousTestCase):
+    def test_a_header_in_memory_does_not_list_many_shards_and_passes_all_filters_for_them(self) -> None:
+        row = row_of(block([[Facet(KINDS[0], (1,), shard) for shard in range(1_000)]]))
+        summary = head_of(row.seq, row.head, {}).everything
+        self.assertLess(len(summary.shards), 10)
+        self.assertTrue(Filter.of(shards=[999]).may_match(summary))
+        self.assertFalse(Filter.of(nodes=[2], shards=[999]).may_match(summary))
+
     @given(DRAFTS)
     def test_a_decoded_block_is_equal_to_the_original_one(self, drafts: list) -> None:
         before = block(drafts)

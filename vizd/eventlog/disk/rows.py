@@ -12,7 +12,7 @@ another place, is detected.
 from array import array
 from collections.abc import Callable
 from dataclasses import dataclass
-from typing import TypeVar
+from typing import Generic, TypeVar
 from zlib import crc32
 
 import msgspec
@@ -43,6 +43,12 @@ _HEAD_BYTES = 1_000
 _WINDOW_BYTES = 24 + 4 * len(TYPES)
 """The content of these arrays for one window."""
 
+_MAX_SHARDS_BYTES = 256
+"""A header in memory lists about a hundred shards at most. With 1,024 shards, each block has other ones: the sets of a
+day would take 8 GB, and few blocks could be skipped with them."""
+_ANY_SHARD = frozenset([None])
+"""Every filter for shards passes events without one, so no reader skips a block with this set because of its shards."""
+
 T = TypeVar("T")
 
 
@@ -63,7 +69,21 @@ class StoredSummary(msgspec.Struct, frozen=True, array_like=True):
         return cls(summary.types, summary.nodes, summary.shards)
 
 
-class _Head(msgspec.Struct, array_like=True):
+class _UnreadSummary(msgspec.Struct, array_like=True):
+    """A ``StoredSummary`` whose shards are not decoded yet."""
+
+    types: int
+    nodes: frozenset[int]
+    shards: msgspec.Raw
+
+    def read(self, shared: dict[StoredSummary, StoredSummary]) -> StoredSummary:
+        """Return the summary for a header in memory."""
+        shards = _ANY_SHARD if len(self.shards) > _MAX_SHARDS_BYTES else _decode_shards(self.shards)
+        summary = StoredSummary(self.types, self.nodes, shards)
+        return shared.setdefault(summary, summary)
+
+
+class _Head(msgspec.Struct, Generic[T], array_like=True):
     """See ``BlockHead``. ``origins`` has one item if all windows have the same origin."""
 
     before: Position
@@ -72,8 +92,8 @@ class _Head(msgspec.Struct, array_like=True):
     starts: bytes
     ends: bytes
     counts_by_type: bytes
-    everything: StoredSummary
-    common: StoredSummary
+    everything: T
+    common: T
     memory_bytes: int
 
 
@@ -105,7 +125,8 @@ class Row:
 
 
 _encode = msgspec.msgpack.Encoder().encode
-_decode_head = msgspec.msgpack.Decoder(_Head).decode
+_decode_head = msgspec.msgpack.Decoder(_Head[_UnreadSummary]).decode
+_decode_shards = msgspec.msgpack.Decoder(frozenset[int | None]).decode
 _decode_rest = msgspec.msgpack.Decoder(_Rest).decode
 _decode_events = msgspec.msgpack.Decoder(_Events).decode
 
@@ -172,8 +193,8 @@ def head_of(seq: int, sealed: bytes | None, shared: dict[StoredSummary, StoredSu
         starts,
         _array("Q", head.ends),
         _array("I", head.counts_by_type),
-        shared.setdefault(head.everything, head.everything),
-        shared.setdefault(head.common, head.common),
+        head.everything.read(shared),
+        head.common.read(shared),
         head.memory_bytes,
     )
 
