@@ -10,7 +10,7 @@ from tests.support.eventlog.drafts import draft
 from vizd.eventlog.window import START, Gap, Position, PublisherId, PublisherMark, Window, WindowDraft
 from vizd.events.catalogue import KINDS, TYPES
 from vizd.events.decode import Decoder
-from vizd.events.facet import Facets
+from vizd.events.facet import Facets, kind_table
 from vizd.wire.vizd_pb2 import VizEvent
 
 BY_NAME = {str(kind): kind for kind in KINDS}
@@ -67,15 +67,14 @@ class WindowTests(TestCase):
             joined.join_events()
             self.assertEqual(b",".join(joined.chunks), b",".join(window.chunks))
             self.assertLessEqual(len(joined.chunks), 1)
+            self.assertEqual(joined.fragments_at(range(events)), list(window.fragments))
             everything = dict.fromkeys(window.facets, True)
             self.assertEqual(joined.select_events(everything), window.select_events(everything))
             self.assertEqual(joined.fragments, window.fragments)
 
-    def test_it_finds_the_events_of_each_facet(self) -> None:
-        window = window_of(("Wal.Fsync", (1,), None), ("Swim.Alive", (1,), None), ("Wal.Fsync", (1,), None))
-        fsync, alive = window.facets[0], window.facets[1]
-        self.assertEqual(dict(window.indexes_by_facet()), {fsync: [0, 2], alive: [1]})
-        self.assertIs(window.indexes_by_facet(), window.indexes_by_facet(), "found once")
+    def test_it_finds_the_events_of_some_kinds(self) -> None:
+        window = window_of(("Wal.Fsync", (1,), None), ("Swim.Alive", (1,), None), ("Wal.Fsync", (2,), None))
+        self.assertEqual(window.indexes_of(kind_table(lambda kind: kind.name == "Fsync")), [0, 2])
 
     def test_events_that_pass_are_returned_in_order_and_counted_by_type(self) -> None:
         column = [

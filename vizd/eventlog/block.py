@@ -14,16 +14,15 @@ Headers are small and stay in memory, wherever their blocks are stored.
 from array import array
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
-from functools import cached_property
-from itertools import accumulate
+from functools import cache, cached_property
+from itertools import accumulate, chain
 from itertools import compress as compress_by
 
 import msgspec
 
 from vizd.eventlog.window import Position, PublisherMark, Window, WindowContents, known_counts
 from vizd.eventlog.zstd import compress, decompress
-from vizd.events.catalogue import TYPES
-from vizd.events.facet import Facet
+from vizd.events.facet import Facet, kind_table
 
 __all__ = ["Block", "FacetTable", "PackedEvents", "UnpackedEvents", "BlockHead"]
 
@@ -119,6 +118,7 @@ _BLOCK_OVERHEAD_BYTES = 2_500
 _FACET_BYTES = 400
 """A facet and its entries in a table."""
 
+_ONE = ord("1")
 _BITS = bytes.maketrans(b"01", bytes([0, 1]))
 _encode_marks = msgspec.msgpack.Encoder().encode
 _decode_marks = msgspec.msgpack.Decoder(list[list[PublisherMark]]).decode
@@ -155,13 +155,20 @@ class FacetSummary:
 
     __slots__ = ("_mask", "_table", "types")
 
-    def __init__(self, indexes: set[int], table: FacetTable) -> None:
+    def __init__(self, indexes: Iterable[int], types: int, table: FacetTable) -> None:
+        """:param indexes: of the facets in ``table``; they may repeat."""
         self._table = table
-        self._mask = 0
-        self.types = 0
+        self.types = types
+        digits = bytearray(b"0" * (len(table.facets) + 1))  # Setting each bit of a number would copy all others.
         for index in indexes:
-            self._mask |= 1 << index
-            self.types |= 1 << table.facets[index].kind.type.index
+            digits[index] = _ONE
+        self._mask = int(digits[::-1], 2)
+
+    def without(self, other: "FacetSummary") -> "FacetSummary":
+        """Return the summary without some types. :param other: the summary of all events of these types."""
+        rest = FacetSummary((), self.types & ~other.types, self._table)
+        rest._mask = self._mask & ~other._mask
+        return rest
 
     def _facets(self) -> Iterable[Facet]:
         bits = f"{self._mask:b}"[::-1].encode().translate(_BITS)  # Each shift would copy the whole mask.
@@ -240,7 +247,7 @@ class PackedEvents:
         :param facets: the indexes of their facets.
         """
         texts = [b",".join(window) + b"," if window else b"" for window in events]
-        indexes = array("I", [index for window in facets for index in window])
+        indexes = array("I", chain.from_iterable(facets))
         return cls(
             compress(b"".join(texts)),
             compress(indexes.tobytes()),
@@ -276,13 +283,16 @@ class Block(BlockHead):
         self.table = table
         self.packed_marks = compress(_encode_marks([window.marks for window in windows]))
         indexes = [list(map(table.__getitem__, window.facets)) for window in windows]
-        different = {index for window in indexes for index in window}
-        everything = FacetSummary(different, table)
+        counts = list(map(sum, zip(*(window.counts for window in windows), strict=True)))
+        types = sum(1 << index for index, count in enumerate(counts) if count)
+        everything = common = FacetSummary(chain.from_iterable(indexes), types, table)
         self.all = PackedEvents.pack([window.chunks for window in windows], indexes)
-        rare = _rare_types([sum(window.counts[index] for window in windows) for index in range(len(TYPES))])
-        rare_indexes = {index for index in different if rare >> table.facets[index].kind.type.index & 1}
-        common = FacetSummary(different - rare_indexes, table)
-        self.rare = _pack_some(windows, indexes, rare_indexes) if rare_indexes else None
+        self.rare = None
+        if rare_types := _rare_types(counts):
+            places = [window.indexes_of(_kinds_of(rare_types)) for window in windows]
+            rare = [[window[at] for at in each] for window, each in zip(indexes, places, strict=True)]
+            self.rare = PackedEvents.pack(list(map(Window.fragments_at, windows, places)), rare)
+            common = everything.without(FacetSummary(chain.from_iterable(rare), rare_types, table))
         counts_by_type = array("I", [count for window in windows for count in window.counts])
         super().__init__(
             before,
@@ -326,13 +336,10 @@ class Block(BlockHead):
         return block
 
 
-def _pack_some(windows: Sequence[Window], indexes: Sequence[Sequence[int]], wanted: set[int]) -> PackedEvents:
-    """Compress only the events whose facet index is in ``wanted``."""
-    kept = [[at for at, index in enumerate(window) if index in wanted] for window in indexes]
-    return PackedEvents.pack(
-        [[window.fragments[at] for at in places] for window, places in zip(windows, kept, strict=True)],
-        [[window[at] for at in places] for window, places in zip(indexes, kept, strict=True)],
-    )
+@cache
+def _kinds_of(types: int) -> bytes:
+    """Return the ``kind_table`` for a bit mask of types."""
+    return kind_table(lambda kind: types >> kind.type.index & 1)
 
 
 def _rare_types(counts: Sequence[int]) -> int:

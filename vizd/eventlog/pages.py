@@ -55,6 +55,7 @@ class SealedWindow(Window):
         :param packed: ``block.all`` or ``block.rare``.
         """
         self._block = block
+        self._joined = None
         self._index = index
         self._packed = packed
         self._unpacker = unpacker
@@ -76,16 +77,11 @@ class SealedWindow(Window):
             case "fragments":
                 self.fragments = split_events(self._unpacked.events_text(self._index))
             case "facets":
-                facets = self._block.table.facets
-                self.facets = [facets[index] for index in self._unpacked.facet_indexes(self._index)]
-            case "nodes":
-                self.nodes = frozenset(node for facet in set(self.facets) for node in facet.nodes)
-            case "shards":
-                self.shards = frozenset(facet.shard for facet in set(self.facets))
+                self.facets = list(map(self._block.table.facets.__getitem__, self._unpacked.facet_indexes(self._index)))
             case "marks":
                 self.marks = tuple(self._block.marks_of(self._index))
             case _:
-                raise AttributeError(name)
+                return super().__getattr__(name)
         return getattr(self, name)
 
     def _passing_indexes(self, indexes: "array[int]", matches: Mapping[Facet, bool]) -> set[int]:

@@ -4,14 +4,14 @@ A fold computes something from all windows, such as the state or the timeline. I
 window contains everything that folds need.
 """
 
-from collections import Counter
+from array import array
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, replace
-from itertools import chain
+from itertools import accumulate, compress
 from typing import Any, Protocol
 
 from vizd.events.catalogue import TYPES
-from vizd.events.facet import Facet
+from vizd.events.facet import Facet, kind_table
 from vizd.events.watchers import is_stand_in, is_watcher
 
 __all__ = [
@@ -37,13 +37,12 @@ __all__ = [
 ]
 
 _FRAGMENT_OVERHEAD_BYTES = 33 + 8 + 8 + 8
-"""A ``bytes`` object, its pointer and that of its facet in the two columns, and its index in the list of its facet."""
+"""A ``bytes`` object, its pointer and that of its facet in two columns, its kind, and its place in the text."""
 _WINDOW_OVERHEAD_BYTES = 1_000
 """The window with its sets and lists: measured as about 900."""
 _FACET_BYTES = 150
 """A facet that no other window shares."""
-_PLACES: list[int] = []
-"""The indexes of events in a window, as many as the largest window has needed so far."""
+_TYPE_OF_KIND = kind_table(lambda kind: kind.type.index)
 _MARK_BYTES = 200
 """A mark and its numbers. With a hundred quiet nodes, windows contain little else."""
 
@@ -143,6 +142,10 @@ def count_by_type(numbers: Iterable[tuple[Facet, int]]) -> list[int]:
     return counts
 
 
+def _count_kinds_by_type(kinds: bytes) -> list[int]:
+    return list(map(kinds.translate(_TYPE_OF_KIND).count, range(len(TYPES))))
+
+
 def split_events(text: bytes) -> list[bytes]:
     """Split the JSON of events that are separated by commas.
 
@@ -214,6 +217,8 @@ class Window:
     :ivar origin: the daemon that made the window.
     :ivar facets: the properties of each event that filters use.
     :ivar fragments: each event as JSON, in the same order.
+    :ivar kinds: ``Facet.kind_index`` of each event. With many shards, few events of a window share a facet, so
+        readers select events by this column, without a loop in Python.
     :ivar marks: in order of arrival. The first ``events`` events of the window belong to the first mark, and so on.
     :ivar counts: the number of events of each type, in the order of the catalogue.
     :ivar types: see ``WindowContents``, as ``nodes`` and ``shards``.
@@ -223,11 +228,12 @@ class Window:
 
     __slots__ = (
         "_joined",
-        "_places",
+        "_joined_sizes",
         "counts",
         "end_ms",
         "facets",
         "fragments",
+        "kinds",
         "marks",
         "memory_bytes",
         "nodes",
@@ -247,18 +253,15 @@ class Window:
         self.facets = draft.facets
         self.fragments = draft.fragments
         self.marks = tuple(draft.marks)
-        self._places: dict[Facet, list[int]] | None = None
         self._joined: bytes | None = None
         self.position = Position(seq, events_before + len(draft.fragments), self.end_ms)
-        different = Counter(draft.facets)
-        self.counts = tuple(count_by_type(different.items()))
+        self.kinds = bytes([facet.kind_index for facet in draft.facets])
+        self.counts = tuple(_count_kinds_by_type(self.kinds))
         self.types = sum(1 << index for index, count in enumerate(self.counts) if count)
-        self.nodes = frozenset(node for facet in different for node in facet.nodes)
-        self.shards = frozenset(facet.shard for facet in different)
         self.memory_bytes = (
             sum(map(len, draft.fragments))
             + len(draft.fragments) * _FRAGMENT_OVERHEAD_BYTES
-            + len(different) * _FACET_BYTES
+            + len(set(draft.facets)) * _FACET_BYTES
             + len(self.marks) * _MARK_BYTES
             + _WINDOW_OVERHEAD_BYTES
         )
@@ -271,38 +274,53 @@ class Window:
         """
         if self._joined is None and self.fragments:
             self._joined = b",".join(self.fragments)
+            self._joined_sizes = array("I", accumulate(map(len, self.fragments), initial=0))
             del self.fragments
 
     def __getattr__(self, name: str) -> Any:
-        if name != "fragments" or self._joined is None:
-            raise AttributeError(name)
-        self.fragments = split_events(self._joined)
-        return self.fragments
+        """Compute a slot when it is first read."""
+        match name:
+            case "fragments" if self._joined is not None:
+                self.fragments = split_events(self._joined)
+            case "kinds":
+                self.kinds = bytes([facet.kind_index for facet in self.facets])
+            case "nodes":
+                self.nodes: frozenset[int] = frozenset().union(*{facet.nodes for facet in self.facets})
+            case "shards":
+                self.shards: frozenset[int | None] = frozenset([facet.shard for facet in self.facets])
+            case _:
+                raise AttributeError(name)
+        return getattr(self, name)
 
-    def indexes_by_facet(self) -> Mapping[Facet, Sequence[int]]:
-        """Return the indexes of the events of each facet. They are computed once for all readers."""
-        if self._places is None:
-            self._places = {}
-            # All windows share these integers: new ones would take as much memory as the text of the events.
-            _PLACES.extend(range(len(_PLACES), len(self.facets)))
-            for facet, place in zip(self.facets, _PLACES, strict=False):
-                self._places.setdefault(facet, []).append(place)
-        return self._places
+    def indexes_of(self, kinds: bytes) -> list[int]:
+        """Return the indexes of the events of some kinds, in order.
+
+        :param kinds: a ``kind_table`` with 1 for these kinds.
+        """
+        is_wanted, indexes, at = self.kinds.translate(kinds), [], -1
+        while (at := is_wanted.find(1, at + 1)) >= 0:
+            indexes.append(at)
+        return indexes
+
+    def fragments_at(self, indexes: Iterable[int]) -> list[bytes]:
+        """Return some events as JSON. A joined text is not split for this."""
+        if self._joined is None:
+            return list(map(self.fragments.__getitem__, indexes))
+        before = self._joined_sizes  # Without the commas, of which there is one after each event.
+        return [self._joined[before[at] + at : before[at + 1] + at] for at in indexes]
 
     def select_events(self, matches: Mapping[Facet, bool]) -> tuple[Sequence[bytes], Sequence[int]]:
-        """Return the events whose facets pass, in order and as JSON, and their number by type.
-
-        The cost depends on the number of events that pass, not on the size of the window.
-        """
-        found = {facet: places for facet, places in self.indexes_by_facet().items() if matches[facet]}
-        in_order = sorted(chain.from_iterable(found.values()))
-        counts = count_by_type((facet, len(places)) for facet, places in found.items())
-        return list(map(self.fragments.__getitem__, in_order)), counts
+        """Return the events whose facets pass, in order and as JSON, and their number by type."""
+        passes = bytes(map(matches.__getitem__, self.facets))
+        return list(compress(self.fragments, passes)), self.count_passing(passes)
 
     def count_events(self, matches: Mapping[Facet, bool]) -> Sequence[int]:
         """Return only the number of events that pass, by type."""
-        found = self.indexes_by_facet().items()
-        return count_by_type((facet, len(places)) for facet, places in found if matches[facet])
+        return self.count_passing(map(matches.__getitem__, self.facets))
+
+    def count_passing(self, passes: Iterable[int]) -> Sequence[int]:
+        """Return the number of events by type. :param passes: for each event, whether it counts."""
+        return _count_kinds_by_type(bytes(compress(self.kinds, passes)))
 
     @property
     def chunks(self) -> Sequence[bytes]:

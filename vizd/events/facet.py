@@ -4,17 +4,24 @@ Events with the same properties share one facet, and a window has one reference 
 facet once and then selects events by a dict lookup, which is its only cost per event.
 """
 
-from dataclasses import dataclass
+from collections.abc import Callable
+from dataclasses import dataclass, field
 
 from vizd.events.catalogue import KINDS, Kind
 
-__all__ = ["Facet", "FacetRow", "Facets"]
+__all__ = ["Facet", "FacetRow", "Facets", "kind_table"]
 
 FacetRow = tuple[str, tuple[int, ...], int | None]
 """The stored form of a facet: the name of its kind, its nodes, its shard."""
 
 _NAMES = {kind: str(kind) for kind in KINDS}
 _KINDS = {name: kind for kind, name in _NAMES.items()}
+_INDEXES = {kind: index for index, kind in enumerate(KINDS)}
+
+
+def kind_table(value_of: Callable[[Kind], int]) -> bytes:
+    """Return a table for ``bytes.translate`` that replaces the index of each kind by its value, 0 to 255."""
+    return bytes(map(value_of, KINDS)).ljust(256, b"\0")
 
 
 @dataclass(frozen=True, slots=True, eq=False)
@@ -28,11 +35,16 @@ class Facet:
         publisher if the event names no node or an engine reports node 0. A ``LeaderElected`` has two nodes, the leader
         and the publisher, if these differ.
     :ivar shard: the shard of the event, or the shard whose engine produced it; ``None`` if it has none.
+    :ivar kind_index: the index of ``kind`` in ``KINDS``. It is never stored.
     """
 
     kind: Kind
     nodes: tuple[int, ...]
     shard: int | None
+    kind_index: int = field(init=False, repr=False)
+
+    def __post_init__(self) -> None:
+        object.__setattr__(self, "kind_index", _INDEXES[self.kind])
 
     def to_row(self) -> FacetRow:
         """Return the stored form."""

@@ -1,15 +1,13 @@
 """The fold that applies the rules to the log. It also makes the verdict about each node and shard.
 
-The cost of a flood of events is one check for each different facet of a window. Only events that a rule or a status
+The cost of a flood of events is one check for each different facet of a second. Only events that a rule or a status
 needs are decoded.
 """
 
 from collections.abc import Callable, Iterable, Iterator, Sequence
-from itertools import compress
 
 from vizd.eventlog.window import Position, PublisherMark, Window
-from vizd.events.catalogue import KINDS, Kind
-from vizd.events.facet import Facet
+from vizd.events.catalogue import KINDS
 from vizd.insight.finding import Finding, FindingStore
 from vizd.insight.keyframe import keyframe_pieces, restore_keyframe
 from vizd.insight.rule import Rule
@@ -26,8 +24,9 @@ __all__ = ["Insight"]
 
 _NEWEST_ONLY_KINDS = frozenset(kind for kind in KINDS if str(kind) in ("Lsm.L0Stall", "Lsm.WritePressureUpdate"))
 """A node may report thousands of these a second. Only the newest of each node and shard in a window is processed."""
-_MAX_FACETS = 65_536
-"""The number of facets that are cached: as many as ``Facets`` shares."""
+_STATUS_TYPES = ("Swim", "Raft", "Watch")
+"""The statuses need all events of these types."""
+_NAMES = tuple(map(str, KINDS))
 _DEFAULTS = Thresholds()
 
 
@@ -53,7 +52,9 @@ class Insight:
         ]
         self._mark_rules = self._rules_with(Rule.process_mark)
         self._shard_rules = self._rules_with(Rule.process_shard_status)
-        self._rules_by_facet = _RulesByFacet(self._rules)
+        self._rules_by_kind = {kind: [rule for rule in self._rules if str(kind) in rule.kinds] for kind in KINDS}
+        self._seen: set[str] = set()
+        """The kinds and types that have occurred, and ``Hello`` and ``sent_ms``."""
 
     def _rules_with(self, method: Callable[..., None]) -> list[Rule]:
         """Return the rules that override a method."""
@@ -63,10 +64,10 @@ class Insight:
 
     def fold(self, window: Window) -> None:
         """Process the next window of the log: first its evidence, then the verdicts, then the findings."""
-        cluster, facets = self.cluster, set(window.facets)
+        cluster = self.cluster
         self._clear_changes()
         cluster.time.advance(window)
-        places = self._event_indexes(window.facets, facets)
+        places = self._event_indexes(window)
         events_before = index = 0
         for mark in window.marks:
             if mark.is_of_node:
@@ -77,7 +78,7 @@ class Insight:
                 index += 1
         for header in places[index:]:
             self._process_event(window, header, None)
-        cluster.shards.process_facets(facets)
+        cluster.shards.process_facets(window.facets)
         cluster.shards.settle(cluster.members.settle())
         self._process_statuses(self.statuses.of_window)
         if cluster.time.is_new_second:
@@ -101,27 +102,23 @@ class Insight:
         self.statuses.trim(before_ms)
         self.cluster.members.reports.trim(before_ms)
 
-    def _event_indexes(self, facets: Sequence[Facet], different: set[Facet]) -> Sequence[int]:
+    def _event_indexes(self, window: Window) -> Sequence[int]:
         """Return the indexes of the events that have to be decoded, in order."""
-        interests = self._rules_by_facet
-        wanted = {facet for facet in different if interests[facet] is not None}
-        if not wanted:
-            return ()
-        places: list[int] = []
-        rare = {facet for facet in wanted if facet.kind not in _NEWEST_ONLY_KINDS}
-        if rare:
-            places += compress(range(len(facets)), map(rare.__contains__, facets))
-        if len(rare) < len(wanted):
-            newest = dict(zip(facets, range(len(facets)), strict=True))
-            places += [newest[facet] for facet in wanted - rare]
-            places.sort()
-        return places
+        kinds = {_NAMES[index]: index for index in set(window.kinds)}
+        self._seen.update(kinds)
+        every, newest_only = bytearray(256), bytearray(256)
+        for index in kinds.values():
+            kind = KINDS[index]
+            self._seen.add(kind.type.name)
+            if kind.type.name in _STATUS_TYPES or not all(rule.is_idle(kinds) for rule in self._rules_by_kind[kind]):
+                (newest_only if kind in _NEWEST_ONLY_KINDS else every)[index] = 1
+        newest = {window.facets[at]: at for at in window.indexes_of(bytes(newest_only))}
+        return sorted([*window.indexes_of(bytes(every)), *newest.values()])
 
     def _process_mark(self, mark: PublisherMark) -> None:
-        seen = self._rules_by_facet.seen
-        seen.add("Hello")
+        self._seen.add("Hello")
         if mark.skew_ms is not None:
-            seen.add("sent_ms")
+            self._seen.add("sent_ms")
         if change := self.cluster.members.process_mark(mark):
             for rule in self._rules:
                 rule.process_node_end(mark.publisher.node, change)
@@ -143,7 +140,7 @@ class Insight:
         elif facet.kind.type.name == "Watch" and not event.is_from_replaced_process:
             members.process_watch_event(event)
             self.cluster.shards.process_watch_event(event)
-        for rule in self._rules_by_facet[facet] or ():
+        for rule in self._rules_by_kind[facet.kind]:
             rule.process_event(event)
 
     def _process_statuses(self, changes: Iterable[tuple[SubjectStatus, SubjectStatus | None]]) -> None:
@@ -172,7 +169,7 @@ class Insight:
 
     def keyframe(self) -> Iterator[bytes]:
         """Return the pieces of a keyframe of the current state. ``fold`` may be called before all of them are read."""
-        return keyframe_pieces(self.cluster, self._finding_store, self._rules, self._rules_by_facet.seen)
+        return keyframe_pieces(self.cluster, self._finding_store, self._rules, self._seen)
 
     def restore(self, pieces: Iterable[bytes], of_incidents: Callable[[], Iterable[bytes]] = tuple) -> None:
         """Restore the state from a keyframe.
@@ -183,7 +180,7 @@ class Insight:
         :raises ValueError: the keyframe cannot be read. The state has not changed then.
         """
         seen, is_old = restore_keyframe(pieces, of_incidents, self.cluster, self._finding_store, self._rules)
-        self._rules_by_facet.seen |= seen
+        self._seen |= seen
         if is_old:  # Its verdicts and findings were made in another way.
             self.cluster.shards.settle(self.cluster.members.settle())
             for number in [n for n, each in self.statuses.shards.items() if each.writes_reason == "leader-unseen"]:
@@ -235,32 +232,9 @@ class Insight:
     @property
     def no_data(self) -> list[str]:
         """The rules that have not received any input yet, and so cannot find anything; in the order of ``RULES``."""
-        return [rule.name for rule in self._rules if not self._rules_by_facet.seen.intersection(rule.inputs)]
+        return [rule.name for rule in self._rules if not self._seen.intersection(rule.inputs)]
 
     @property
     def truncated(self) -> bool:
         """Whether findings wait because a rule has too many open ones, or shards are ignored because of a limit."""
         return self.cluster.shards.is_full or any(rule.cases.is_truncated for rule in self._rules)
-
-
-class _RulesByFacet(dict[Facet, tuple[Rule, ...] | None]):
-    """The rules that process the events of each facet; ``None``: these events are not decoded.
-
-    It is read once for each facet of a window, so it is a plain dict.
-
-    :ivar seen: the kinds and types that have occurred, and ``Hello`` and ``sent_ms``.
-    """
-
-    def __init__(self, rules: Sequence[Rule]) -> None:
-        self.seen: set[str] = set()
-        self._by_kind = {kind: tuple(rule for rule in rules if str(kind) in rule.kinds) for kind in KINDS}
-
-    def __missing__(self, facet: Facet) -> tuple[Rule, ...] | None:
-        if len(self) >= _MAX_FACETS:
-            self.clear()
-        kind: Kind = facet.kind
-        self.seen |= {str(kind), kind.type.name}
-        rules = self._by_kind[kind]
-        is_looked_into = rules or kind.type.name in ("Swim", "Raft", "Watch")  # For the statuses.
-        listeners = self[facet] = rules if is_looked_into else None
-        return listeners

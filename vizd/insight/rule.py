@@ -4,7 +4,7 @@ A rule receives the events of its ``kinds``, the marks, the changes of nodes and
 reports to its ``cases`` for which subjects its condition holds. It has no clock, and does not open findings itself.
 """
 
-from collections.abc import Hashable, Mapping
+from collections.abc import Container, Hashable, Mapping
 from dataclasses import dataclass
 from typing import Any, ClassVar, TypeVar
 
@@ -159,6 +159,10 @@ class Rule:
         """
         subjects = self.subjects_by_name[name] = Subjects(entry)
         return subjects
+
+    def is_idle(self, kinds: Container[str]) -> bool:
+        """Return whether the events of a window with these kinds would change nothing. They may then be skipped."""
+        return False
 
     def process_event(self, event: Event) -> None:
         """Process an event of one of ``kinds``; of some kinds, only the newest of each node and shard in a window."""

@@ -6,6 +6,7 @@ has passed.
 
 from collections import Counter
 from collections.abc import Collection, Iterable
+from itertools import filterfalse
 
 from vizd.eventlog.window import INTERRUPTED, Position
 from vizd.events.catalogue import KINDS, OWNER_SHARD
@@ -92,12 +93,12 @@ class Shards:
 
     # Evidence.
 
-    def process_facets(self, facets: set[Facet]) -> None:
-        """Process the different facets of a window. Each one costs time only once in a second."""
+    def process_facets(self, facets: Iterable[Facet]) -> None:
+        """Process the facets of a window. Each one costs time only once in a second."""
         time = self._time
         if time.is_new_second:
             self._facets_of_second.clear()
-        new = facets - self._facets_of_second
+        new = set(filterfalse(self._facets_of_second.__contains__, facets))
         self._facets_of_second |= new
         for number, node, is_storage, is_fsync in sorted(
             (each.shard, each.nodes[0], each.kind.type.shard == OWNER_SHARD, each.kind is _FSYNC)

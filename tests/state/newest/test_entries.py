@@ -30,7 +30,7 @@ class AnyHistory(TestCase):
                 if is_put:
                     model.pop(key, None)
                     model[key] = b"%d.%d" % (seq, number)
-                    chain.append_entries(seq, seq, [key], [FACET], [model[key]])
+                    chain.append_entries(seq, [key], [FACET], [model[key]], [seq])
                 elif model:
                     oldest = next(iter(model))
                     self.assertEqual(chain.oldest()[0], oldest)
@@ -47,10 +47,10 @@ class AnyHistory(TestCase):
     def test_entries_can_be_inserted_before_the_oldest(self, keys: list[bytes], at: int, chunk_rows: int) -> None:
         chain, expected = EntryChain(chunk_rows), EntryChain(chunk_rows)
         for key in keys:
-            expected.append_entries(1, 1, [key], [FACET], [key])
+            expected.append_entries(1, [key], [FACET], [key], [1])
         newer, older = keys[at:], keys[:at]
         for key in newer:
-            chain.append_entries(1, 1, [key], [FACET], [key])
+            chain.append_entries(1, [key], [FACET], [key], [1])
         older.reverse()
         for part in (older[:2], older[2:]):
             chain.prepend_entries(part, [FACET] * len(part), part, [1] * len(part))
@@ -62,7 +62,7 @@ class AnyHistory(TestCase):
 class Chunks(TestCase):
     def test_a_key_can_not_occur_twice(self) -> None:
         chain = EntryChain(4)
-        chain.append_entries(1, 1, [b"a"], [FACET], [b""])
+        chain.append_entries(1, [b"a"], [FACET], [b""], [1])
         with self.assertRaisesRegex(ValueError, "a key occurs twice"):
             chain.prepend_entries([b"a"], [FACET], [b""], [1])
 
@@ -70,7 +70,7 @@ class Chunks(TestCase):
         chain = EntryChain(64)
         for seq in range(2_000):
             keys = [b"rare %d" % seq, *(b"flood %d" % flood for flood in range(50))]
-            chain.append_entries(seq, seq, keys, [FACET] * 51, [b""] * 51)
+            chain.append_entries(seq, keys, [FACET] * 51, [b""] * 51, [seq] * 51)
         chunks, _ = chain.chunks()
         self.assertLess(sum(map(len, chunks)), 2 * len(chain) + 64)
         self.assertLess(len(chunks), 4 * len(chain) / 64)

@@ -82,6 +82,21 @@ class ComparisonWithTheModel(TestCase):
     def test_a_bounded_number_of_keys(self, given_steps: list[Step], max_keys: int) -> None:
         self.check(list(WindowWriter().windows(given_steps)), max_keys)
 
+    @given(steps(max_size=20) | steps_of_one_subject(), st.sets(st.integers(1, 20), max_size=3), st.integers(0, 40))
+    def test_the_state_does_not_depend_on_when_it_is_read(
+        self, given_steps: list[Step], read_after: set[int], max_keys: int
+    ) -> None:
+        projection, model = SmallProjection(MAX_AGE_MS, max_keys), Model(MAX_AGE_MS, max_keys)
+        views = []
+        for window in WindowWriter().windows(given_steps):
+            projection.fold(window)
+            model.fold(window)
+            self.assertEqual(projection.truncated, model.truncated)
+            if window.seq in read_after:
+                views.append((projection.view(), model.fragments()))
+        for view, fragments in [*views, (projection.view(), model.fragments())]:
+            self.assertEqual(holds(view), fragments)
+
     @given(steps())
     def test_windows_that_are_read_from_a_log(self, given_steps: list[Step]) -> None:
         self.check(sealed(list(WindowWriter().windows(given_steps))))

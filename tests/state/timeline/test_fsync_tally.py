@@ -11,8 +11,8 @@ DURATIONS = st.integers(0, 40) | st.integers(0, 2**32 - 1) | st.sampled_from((9_
 OWNERS = st.none() | st.integers(0, 12) | st.just(2**32 - 1)
 
 
-def tallied(tally: FsyncTally, *events: WindowEvent) -> list[bytes]:
-    return tally.count_events([facet for facet, _ in events], [text for _, text in events])
+def tallied(tally: FsyncTally, *events: WindowEvent) -> None:
+    tally.count_fsyncs([facet for facet, _ in events], [text for _, text in events])
 
 
 class FsyncTallyTests(SynchronousTestCase):
@@ -33,20 +33,6 @@ class FsyncTallyTests(SynchronousTestCase):
             self.assertLessEqual(abs(longest_ms - right), right * ERROR if right >= EXACT_MS else 0)
         self.assertEqual(tally.take_counts(), {})
 
-    def test_only_swim_and_pressure_events_are_returned_in_order(self) -> None:
-        events = [
-            window_event("Swim.Alive", node=3),
-            window_event("Wal.Fsync", node=2, ms=7),
-            window_event("Wal.SegmentRoll", node=2, bytes=7),
-            window_event("Lsm.WritePressureUpdate", node=2, ratio=0.5, owner=9),
-            window_event("Lsm.L0Stall", node=2),
-            window_event("Cache", name='"ms":5}}}}'),
-            window_event("Swim.Leave", node=4),
-        ]
-        tally = FsyncTally(lambda node: node)
-        self.assertEqual(tallied(tally, *events), [events[0][1], events[3][1], events[6][1]])
-        self.assertEqual(tally.take_counts(), {2: ({7: 1}, 7)})
-
     def test_a_node_without_an_index_is_not_counted_until_it_has_one(self) -> None:
         indexes: dict[int, int] = {}
         tally = FsyncTally(indexes.get)
@@ -55,12 +41,11 @@ class FsyncTallyTests(SynchronousTestCase):
         tallied(tally, window_event("Wal.Fsync", node=5, ms=2))
         self.assertEqual(tally.take_counts(), {77: ({2: 1}, 2)})
         indexes[5] = 78
-        tally.clear_indexes()
         tallied(tally, window_event("Wal.Fsync", node=5, ms=3))
         self.assertEqual(tally.take_counts(), {78: ({3: 1}, 3)})
 
     def test_a_fragment_without_a_duration_is_not_counted(self) -> None:
         facet, text = window_event("Wal.Fsync", node=1, ms=5)
         tally = FsyncTally(lambda node: node)
-        tally.count_events([facet] * 4, [b"", b"}}}}", text.replace(b'"ms":5', b'"ms":null'), text])
+        tally.count_fsyncs([facet] * 4, [b"", b"}}}}", text.replace(b'"ms":5', b'"ms":null'), text])
         self.assertEqual(tally.take_counts(), {1: ({5: 1}, 5)})

@@ -12,13 +12,13 @@ from tests.support.stream.reference_filter import EVENTS, LIMITS, passes
 from vizd.eventlog.window import Window
 from vizd.events.catalogue import TYPES, EventClass
 from vizd.state.newest.keys import Keys
-from vizd.stream.budget.conflation import WindowDigest, make_digest
+from vizd.stream.budget.conflation import WindowClasses, WindowDigest
 from vizd.stream.filter import Filter
 
 
 def found(events: list[WindowEvent], **limits: Any) -> WindowDigest:
     """Return the digest of a window with these events."""
-    return make_digest(window(events), Filter.of(**limits).matches, Keys())
+    return WindowClasses(window(events), Keys()).digest(Filter.of(**limits).matches)
 
 
 def texts(placed: Any) -> list[bytes]:
@@ -66,7 +66,8 @@ class DigestTests(SynchronousTestCase):
     def test_the_place_of_an_event_is_the_number_of_events_before_it(self) -> None:
         votes = [window_event("Raft.VoteReq", ts=1), window_event("Raft.VoteReq", ts=2)]
         later = Window(7, 2_000, "test", draft(2_000, votes), 1_000)
-        self.assertEqual([place for place, _ in make_digest(later, Filter.of().matches, Keys()).logs], [1_000, 1_001])
+        logs = WindowClasses(later, Keys()).digest(Filter.of().matches).logs
+        self.assertEqual([place for place, _ in logs], [1_000, 1_001])
 
     def test_its_memory_depends_on_the_events_that_it_has(self) -> None:
         self.assertEqual(found(fsyncs(1)).memory_bytes, found(fsyncs(1_000)).memory_bytes)

@@ -1,5 +1,7 @@
 """Rules about storage engines whose writes stall."""
 
+from collections.abc import Container
+
 from vizd.insight.rule import Guidance, NodeRule, Subjects, Wording, after_s
 from vizd.verdicts.event import Event
 
@@ -161,6 +163,12 @@ class WritePressure(NodeRule):
 
     def prepare_subjects(self) -> None:
         self._stalled_ms: Subjects[_Engine, int] = self.create_subjects("stalled_ms", tuple[_Engine, int])
+
+    def is_idle(self, kinds: Container[str]) -> bool:
+        """A pressure matters only after a stall, and a tenth of the events of a cluster are pressures."""
+        stalled_ms = next(reversed(self._stalled_ms.values()), -self.READING_LASTS_MS)
+        has_stalled = self.cluster.time.now_ms - stalled_ms < self.READING_LASTS_MS
+        return not (has_stalled or self.cases or "Lsm.L0Stall" in kinds)
 
     def process_event(self, event: Event) -> None:
         engine, now_ms = (event.subject_node, event.shard), self.cluster.time.now_ms

@@ -12,6 +12,7 @@ and columns are filtered without executing Python code for each row.
 """
 
 from bisect import bisect_left
+from collections import defaultdict
 from collections.abc import Sequence
 from itertools import compress, count
 from operator import attrgetter
@@ -115,12 +116,15 @@ class EntryChain:
         return tuple(self._chunks), len(self._chunks[-1])
 
     def append_entries(
-        self, seq: int, end_ms: int, keys: Sequence[bytes], facets: Sequence[Facet], fragments: Sequence[bytes]
+        self,
+        seq: int,
+        keys: Sequence[bytes],
+        facets: Sequence[Facet],
+        fragments: Sequence[bytes],
+        ends_ms: Sequence[int],
     ) -> None:
-        """Append entries of the window ``seq``, in order. They replace older entries. Each key occurs only once."""
-        for place in map(self._places.get, keys):  # One at a time: ``_mark_replaced`` can move other entries.
-            if place is not None:
-                self._mark_replaced(place, seq)
+        """Append entries, in order. They replace older entries from the window ``seq`` on. Each key occurs once."""
+        self._mark_replaced([place for place in map(self._places.get, keys) if place is not None], seq)
         at = 0
         while at < len(keys):
             chunk = self._chunks[-1] if len(self._chunks[-1]) < self._chunk_rows else self._open_chunk()
@@ -130,12 +134,12 @@ class EntryChain:
             chunk.facets += facets[rows]
             chunk.fragments += fragments[rows]
             count_put = len(chunk) - row
-            chunk.ends_ms += [end_ms] * count_put
+            chunk.ends_ms += ends_ms[rows]
             chunk.replaced_by_seq += [_NOT_REPLACED] * count_put
             chunk.live_count += count_put
             self._places.update(zip(keys[rows], count(chunk.number * self._chunk_rows + row)))
             at += count_put
-        self.memory_bytes += sum(map(entry_bytes, keys, fragments))
+        self.memory_bytes += sum(map(len, keys)) + sum(map(len, fragments)) + len(keys) * _ENTRY_OVERHEAD_BYTES
 
     def _open_chunk(self) -> EntryChunk:
         """Append a new open chunk after the last one, which is full."""
@@ -177,16 +181,24 @@ class EntryChain:
 
     def delete_key(self, seq: int, key: bytes) -> None:
         """Delete a key from the window ``seq`` on."""
-        self._mark_replaced(self._places.pop(key), seq)
+        self._mark_replaced([self._places.pop(key)], seq)
 
-    def _mark_replaced(self, place: int, seq: int) -> None:
-        number, row = divmod(place, self._chunk_rows)
-        chunk = self._by_number[number]
-        chunk.replaced_by_seq[row] = seq
-        chunk.live_count -= 1
-        self.memory_bytes -= len(chunk.keys[row]) + len(chunk.fragments[row]) + _ENTRY_OVERHEAD_BYTES
-        if chunk.live_count * 2 <= len(chunk.keys) and chunk is not self._chunks[-1]:
-            self._compact_chunk(chunk)
+    def _mark_replaced(self, places: Sequence[int], seq: int) -> None:
+        """Mark entries, and then compact their chunks, which moves other entries."""
+        rows_by_number: defaultdict[int, list[int]] = defaultdict(list)
+        for place in places:
+            rows_by_number[place // self._chunk_rows].append(place % self._chunk_rows)
+        for number, rows in rows_by_number.items():
+            chunk = self._by_number[number]
+            for row in rows:
+                chunk.replaced_by_seq[row] = seq
+            chunk.live_count -= len(rows)
+            self.memory_bytes -= len(rows) * _ENTRY_OVERHEAD_BYTES + sum(
+                [len(chunk.keys[row]) + len(chunk.fragments[row]) for row in rows]
+            )
+        for number in sorted(rows_by_number, key=lambda number: self._by_number[number].live_count):
+            if number in self._by_number and number != self._chunks[-1].number:  # It may have been merged.
+                self._compact_chunk(self._by_number[number])
 
     def _compact_chunk(self, chunk: EntryChunk) -> None:
         """Replace a full chunk if half of its entries are not live. Merge it with a neighbour if both fit into one."""

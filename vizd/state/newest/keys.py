@@ -11,9 +11,9 @@ from dataclasses import dataclass
 from typing import NamedTuple
 
 from vizd.events.catalogue import KINDS, EventClass, Kind
-from vizd.events.facet import Facet
+from vizd.events.facet import Facet, kind_table
 
-__all__ = ["KEYED_CLASSES", "Key", "Keys", "term_of", "ts_of"]
+__all__ = ["KEYED_CLASSES", "KEYS_IN_JSON", "LEADERSHIPS", "Key", "Keys", "term_of", "ts_of"]
 
 KEYED_CLASSES = (EventClass.TRANSITION, EventClass.PHASE, EventClass.GAUGE)
 """The classes whose events have keys, the most important first."""
@@ -133,3 +133,7 @@ def ts_of(fragment: bytes) -> int:
 
 
 _PLANS = {kind: _Plan.of(kind) for kind in KINDS if kind.key}
+KEYS_IN_JSON = kind_table(lambda kind: kind in _PLANS and _PLANS[kind].cut is not None)
+"""The kinds with ``Key.extract_rest``."""
+LEADERSHIPS = kind_table(lambda kind: kind in _PLANS and _PLANS[kind].leads)
+"""The kinds with ``Key.is_leadership``."""

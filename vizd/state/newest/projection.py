@@ -2,18 +2,22 @@
 
 The catalogue defines the keys. For the leadership of a shard, ``Leadership`` decides which event is the newest. For all
 other keys it is the last one in the log, independent of its ts.
+
+In a busy cluster, most events are replaced within a second, before anybody has read them. So the entries are written
+for many windows at once: when they are read, or when a limit is reached. Readers cannot tell the difference.
 """
 
 from bisect import bisect_right
+from collections import defaultdict
 from collections.abc import Iterable, Iterator, Sequence
-from itertools import accumulate, compress
+from itertools import accumulate, count, repeat
 from operator import itemgetter
 
 from vizd.eventlog.window import FORGOTTEN, START, Position, PublisherMark, Window
 from vizd.events.catalogue import KINDS
 from vizd.events.facet import Facet
 from vizd.state.newest.entries import EntryChain, entry_bytes
-from vizd.state.newest.keys import KEYED_CLASSES, Key, Keys, term_of, ts_of
+from vizd.state.newest.keys import KEYED_CLASSES, KEYS_IN_JSON, LEADERSHIPS, Keys, term_of, ts_of
 from vizd.state.newest.leadership import Leadership, ShardTerm
 from vizd.state.newest.view import ChainView, Slice, View
 from vizd.state.nodes import Node, Nodes
@@ -29,35 +33,30 @@ class Expiry:
         :param log_age_ms: how long the log keeps events: the value for ``LOG_AGE``, and the maximum.
         """
         self._log_age_ms = log_age_ms
-        self._ends_ms: dict[int, dict[bytes, int]] = {}
-        """By duration, then by key; in each dict the oldest first, if ``_is_sorted``."""
-        self._is_sorted = True
+        self._ends_ms: defaultdict[int, dict[bytes, int]] = defaultdict(dict)
+        """By duration, then by key; the oldest first, unless the duration is in ``_unsorted``."""
+        self._newest_ms: defaultdict[int, int] = defaultdict(int)
+        self._unsorted: set[int] = set()
 
-    def duration_ms(self, facet: Facet) -> int | None:
-        """Return how long an event is part of the state; ``None``: until another event of its key replaces it."""
-        lasts_ms = facet.kind.expires_after_ms
-        return None if lasts_ms is None else min(lasts_ms or self._log_age_ms, self._log_age_ms)
-
-    def record_event(self, duration_ms: int, key: bytes, end_ms: int) -> None:
-        """Record the newest event of a key. It expires ``duration_ms`` after ``end_ms``."""
-        ends_ms = self._ends_ms.setdefault(duration_ms, {})
-        ends_ms.pop(key, None)
-        ends_ms[key] = end_ms
-
-    def restore_events(self, keys: Iterable[bytes], facets: Iterable[Facet], ends_ms: Iterable[int]) -> None:
-        """Record events of a keyframe, in any order: events of different classes can have the same duration."""
-        self._is_sorted = False
+    def record_events(self, keys: Iterable[bytes], facets: Iterable[Facet], ends_ms: Iterable[int]) -> None:
+        """Record the newest events of some keys, in any order: events of several classes can have the same duration."""
         for key, facet, end_ms in zip(keys, facets, ends_ms, strict=True):
-            lasts_ms = self.duration_ms(facet)
+            lasts_ms = facet.kind.expires_after_ms
             if lasts_ms is not None:
-                self.record_event(lasts_ms, key, end_ms)
+                lasts_ms = min(lasts_ms or self._log_age_ms, self._log_age_ms)
+                of_duration = self._ends_ms[lasts_ms]
+                if end_ms < self._newest_ms[lasts_ms]:
+                    self._unsorted.add(lasts_ms)
+                else:
+                    self._newest_ms[lasts_ms] = end_ms
+                of_duration.pop(key, None)
+                of_duration[key] = end_ms
 
     def pop_expired(self, now_ms: int) -> Iterator[tuple[bytes, int]]:
         """Remove and yield the expired keys with their ``end_ms``. They can have newer events of other kinds."""
-        if not self._is_sorted:
-            self._is_sorted = True
-            for lasts_ms, ends_ms in self._ends_ms.items():
-                self._ends_ms[lasts_ms] = dict(sorted(ends_ms.items(), key=itemgetter(1)))
+        while self._unsorted:
+            lasts_ms = self._unsorted.pop()
+            self._ends_ms[lasts_ms] = dict(sorted(self._ends_ms[lasts_ms].items(), key=itemgetter(1)))
         for lasts_ms, ends_ms in self._ends_ms.items():
             while ends_ms:
                 key = next(iter(ends_ms))
@@ -69,6 +68,34 @@ class Expiry:
 _TRANSITIONS, _PHASES, _GAUGES = range(len(KEYED_CLASSES))
 _MEMBERSHIP = next(kind for kind in KINDS if kind.lifecycle == "membership")
 """All kinds of Swim have the same key."""
+
+
+def _max_entry_bytes(window: Window) -> int:
+    """Return a size that the entries of a window cannot exceed. A key is shorter than its event."""
+    return 2 * window.memory_bytes + len(window.facets) * entry_bytes(b"", b"")
+
+
+class _Unwritten:
+    """The events of the windows that are folded, but not in the chains yet.
+
+    :ivar ends_ms: for each event, the latest end of all windows up to its own.
+    :ivar by_facet: the index of the newest event of each facet.
+    :ivar by_key: for each class, the index of the newest event of each key that the facet does not determine.
+    :ivar max_bytes: the entries cannot take more memory than this.
+    """
+
+    def __init__(self) -> None:
+        self.facets: list[Facet] = []
+        self.fragments: list[bytes] = []
+        self.ends_ms: list[int] = []
+        self.by_facet: dict[Facet, int] = {}
+        self.by_key: tuple[dict[bytes, int], ...] = tuple({} for _ in KEYED_CLASSES)
+        self.max_bytes = 0
+
+    @property
+    def max_keys(self) -> int:
+        """The events cannot have more keys than this."""
+        return len(self.by_facet) + sum(map(len, self.by_key))
 
 
 class Projection:
@@ -86,6 +113,8 @@ class Projection:
     :cvar CHUNK_ROWS: see ``EntryChain``. Replacing a chunk takes about 0.1 ms.
     :cvar EXPIRED_PER_FOLD: a fold deletes at most as many expired gauges as it adds, plus this number. This limits the
         time to about 1 ms if the clock jumps and all gauges expire at once.
+    :cvar UNWRITTEN_EVENTS: with ``UNWRITTEN_KEYS`` and ``UNWRITTEN_MS``, when the entries are written at the latest.
+        These events take 15 MB, and writing these keys takes about 15 ms.
     :cvar TRIM_NODES_EVERY_MS: trimming iterates over all nodes.
     """
 
@@ -93,6 +122,9 @@ class Projection:
     MAX_BYTES = 128 << 20
     CHUNK_ROWS = 512
     EXPIRED_PER_FOLD = 1_000
+    UNWRITTEN_EVENTS = 100_000
+    UNWRITTEN_KEYS = 10_000
+    UNWRITTEN_MS = 5_000
     TRIM_NODES_EVERY_MS = 30_000
 
     def __init__(self, max_age_ms: int, max_keys: int = MAX_KEYS, max_bytes: int = MAX_BYTES) -> None:
@@ -112,14 +144,17 @@ class Projection:
         self._chains = tuple(EntryChain(self.CHUNK_ROWS) for _ in KEYED_CLASSES)
         self._expiry = Expiry(max_age_ms)
         self._view: View | None = None
+        self._unwritten: _Unwritten | None = None
 
     def __len__(self) -> int:
         """Return the number of keys, including expired gauges that are not deleted yet."""
+        self._write_entries()
         return sum(map(len, self._chains))
 
     @property
     def memory_bytes(self) -> int:
         """The approximate memory size of the keys and their events."""
+        self._write_entries()
         return sum(chain.memory_bytes for chain in self._chains)
 
     @property
@@ -140,8 +175,9 @@ class Projection:
         return self._latest_ms - self._max_age_ms
 
     def view(self) -> View:
-        """Return the current state. This takes a few microseconds; the object is the same until the next fold."""
+        """Return the current state. No entry is copied; the object is the same until the next fold."""
         if self._view is None:
+            self._write_entries()
             fresh_ms = (None, None, self._fresh_ms)
             self._view = View(
                 self.position,
@@ -157,6 +193,7 @@ class Projection:
 
     def is_newest(self, key: bytes, fragment: bytes) -> bool:
         """Return whether this event, as JSON, is the newest one of its key."""
+        self._write_entries()
         return any(chain.newest_event(key) == fragment for chain in self._chains)
 
     def fold(self, window: Window) -> None:
@@ -167,21 +204,38 @@ class Projection:
         before = self.position
         if before.seq and window.seq != before.seq + 1:
             raise ValueError(f"window {window.seq} does not follow window {before.seq}")
+        is_restated = any(mark.restated for mark in window.marks)
+        if is_restated or self._may_exceed_bounds(len(window.facets), _max_entry_bytes(window)):
+            self._write_entries()  # Both depend on the exact entries before this window.
         self._view = None
         self.position = window.position
         before_ms, self._latest_ms = self._latest_ms, max(self._latest_ms, window.end_ms)
-        newest = self._find_newest(window)
+        unwritten = self._unwritten = self._unwritten or _Unwritten()
+        self._add_events(window, unwritten)
         if self._latest_ms // self.TRIM_NODES_EVERY_MS != before_ms // self.TRIM_NODES_EVERY_MS:
             self._nodes.trim(self._fresh_ms)
-        for chain, places in zip(self._chains, newest, strict=True):
-            keys, order = sorted(places, key=places.__getitem__), sorted(places.values())
-            facets, fragments = list(map(window.facets.__getitem__, order)), map(window.fragments.__getitem__, order)
-            self._record_expiry(keys, facets)
-            chain.append_entries(window.seq, self._latest_ms, keys, facets, list(fragments))
-        self._delete_forgotten(window.marks)
-        self._delete_expired_kinds()
-        self._delete_expired_gauges(len(newest[_GAUGES]) + self.EXPIRED_PER_FOLD)
-        self._enforce_bounds()
+        if (
+            is_restated
+            or any(mark.end == FORGOTTEN for mark in window.marks)
+            or len(unwritten.facets) >= self.UNWRITTEN_EVENTS
+            or unwritten.max_keys >= self.UNWRITTEN_KEYS
+            or self._latest_ms // self.UNWRITTEN_MS != before_ms // self.UNWRITTEN_MS
+            or self._has_expired_gauges()
+            or self._may_exceed_bounds()
+        ):
+            self._write_entries(window)
+
+    def _may_exceed_bounds(self, more_keys: int = 0, more_bytes: int = 0) -> bool:
+        """Return whether the unwritten events, and this many more, may not fit."""
+        keys = more_keys + sum(map(len, self._chains))
+        memory_bytes = more_bytes + sum(chain.memory_bytes for chain in self._chains)
+        if self._unwritten is not None:
+            keys, memory_bytes = keys + self._unwritten.max_keys, memory_bytes + self._unwritten.max_bytes
+        return keys > self._max_keys or memory_bytes > self._max_bytes
+
+    def _has_expired_gauges(self) -> bool:
+        gauges = self._chains[_GAUGES]
+        return bool(len(gauges)) and gauges.oldest()[1] < self._fresh_ms
 
     def skip_unreadable(self, position: Position) -> None:
         """Skip the windows up to ``position``, because they can't be read. The state is truncated from now on."""
@@ -189,35 +243,54 @@ class Projection:
         self.position = position
         self._lost_forever = True
 
-    def _find_newest(self, window: Window) -> Sequence[dict[bytes, int]]:
-        """Return for each class the index of the newest event of each key in the window."""
-        facets, fragments = window.facets, window.fragments
-        newest: tuple[dict[bytes, int], ...] = tuple({} for _ in KEYED_CLASSES)
-        looked_into: dict[Facet, Key] = {}
-        # ``dict`` and ``zip`` process each event in C. The loop runs once per facet, and most events share few facets.
-        for facet, at in dict(zip(facets, range(len(facets)), strict=True)).items():
-            key = self._keys[facet]
-            if key is None:
-                continue
-            if key.extract_rest or key.is_leadership:
-                looked_into[facet] = key
-            elif newest[key.rank].get(key.prefix, -1) < at:  # Equal facets, or two kinds, can share a key.
-                newest[key.rank][key.prefix] = at
+    def _add_events(self, window: Window, unwritten: _Unwritten) -> None:
+        """Add the events of a window, and process its marks. Only rare events are processed in a loop."""
+        facets, fragments, before = window.facets, window.fragments, len(unwritten.facets)
+        unwritten.facets += facets
+        unwritten.fragments += fragments
+        unwritten.ends_ms += repeat(self._latest_ms, len(facets))
+        unwritten.by_facet.update(zip(facets, count(before)))
+        unwritten.max_bytes += _max_entry_bytes(window)
+        for at in window.indexes_of(KEYS_IN_JSON):
+            if (key := self._keys[facets[at]]) and key.extract_rest:
+                unwritten.by_key[key.rank][key.prefix + key.extract_rest(fragments[at])] = before + at
         marks = _Marks(window.marks, self._nodes, self._latest_ms)
-        if looked_into:
-            for at in compress(range(len(facets)), map(looked_into.__contains__, facets)):
-                facet = facets[at]
-                rank, prefix, cut, _ = looked_into[facet]
-                if cut:
-                    newest[rank][prefix + cut(fragments[at])] = at
-                    continue
-                marks.fold_marks_until(at)
-                if self._leadership.fold_event(prefix, facet, term_of(fragments[at]), ts_of(fragments[at])):
-                    newest[rank][prefix] = at
+        for at in window.indexes_of(LEADERSHIPS):
+            marks.fold_marks_until(at)
+            whole = self._keys.key_of(facets[at], fragments[at])
+            if self._leadership.fold_event(whole, facets[at], term_of(fragments[at]), ts_of(fragments[at])):
+                unwritten.by_key[_TRANSITIONS][whole] = before + at
         marks.fold_remaining_marks()
-        if any(mark.restated for mark in window.marks):
+
+    def _write_entries(self, window: Window | None = None) -> None:
+        """Write the unwritten events to the chains, and delete what does not belong to the state any more.
+
+        :param window: the newest one, if its marks may change the entries. If it restates events, it is the only one.
+        """
+        unwritten, self._unwritten = self._unwritten, None
+        if unwritten is None:
+            return
+        newest, marks = unwritten.by_key, window.marks if window else ()
+        for key, at in zip(map(self._keys.__getitem__, unwritten.by_facet), unwritten.by_facet.values(), strict=True):
+            if key is not None:
+                rank, prefix, extract_rest, is_leadership = key
+                # Equal facets, or two kinds, can share a key.
+                if not (extract_rest or is_leadership) and newest[rank].get(prefix, -1) < at:
+                    newest[rank][prefix] = at
+        if window and any(mark.restated for mark in marks):
             self._order_restated(window, newest[_TRANSITIONS])
-        return newest
+        for chain, places in zip(self._chains, newest, strict=True):
+            if places:
+                keys, order = sorted(places, key=places.__getitem__), sorted(places.values())
+                facets = list(map(unwritten.facets.__getitem__, order))
+                ends_ms = list(map(unwritten.ends_ms.__getitem__, order))
+                self._expiry.record_events(keys, facets, ends_ms)
+                fragments = list(map(unwritten.fragments.__getitem__, order))
+                chain.append_entries(self.position.seq, keys, facets, fragments, ends_ms)
+        self._delete_forgotten(marks)
+        self._delete_expired_kinds()
+        self._delete_expired_gauges(len(newest[_GAUGES]) + self.EXPIRED_PER_FOLD)
+        self._enforce_bounds()
 
     def _order_restated(self, window: Window, newest: dict[bytes, int]) -> None:
         """Determine the newest transitions again, for a window with restated events.
@@ -245,13 +318,6 @@ class Projection:
             if at not in restated or before is None or ts_of(before) <= ts_of(fragment):
                 found[whole] = at
         newest |= found
-
-    def _record_expiry(self, keys: Sequence[bytes], facets: Sequence[Facet]) -> None:
-        """Record when the new entries expire, for kinds with ``Kind.expires_after_ms``."""
-        for key, facet in zip(keys, facets, strict=True):
-            lasts_ms = self._expiry.duration_ms(facet)
-            if lasts_ms is not None:
-                self._expiry.record_event(lasts_ms, key, self._latest_ms)
 
     def _delete_forgotten(self, marks: Iterable[PublisherMark]) -> None:
         """Delete the Swim events about the nodes that an operator has removed."""
@@ -328,7 +394,7 @@ class Projection:
         index = KEYED_CLASSES.index(part.facets[0].kind.event_class)
         keys = list(map(self._keys.key_of, part.facets, part.fragments))
         fitting = self._count_fitting(keys, part.fragments)
-        self._expiry.restore_events(keys[:fitting], part.facets[:fitting], part.ends_ms[:fitting])
+        self._expiry.record_events(keys[:fitting], part.facets[:fitting], part.ends_ms[:fitting])
         self._chains[index].prepend_entries(
             keys[:fitting], part.facets[:fitting], part.fragments[:fitting], part.ends_ms[:fitting]
         )

@@ -8,9 +8,11 @@ import re
 import struct
 from collections import defaultdict, deque
 from collections.abc import Container, Iterable, Iterator, Sequence
+from itertools import compress
 
 from vizd.eventlog.window import Window
 from vizd.events.catalogue import TYPES
+from vizd.events.facet import kind_table
 from vizd.state.coverage import Coverage
 from vizd.state.timeline.keyframe import COUNTS_INDEX, TimelineHeader, decode_timeline, encode_parts, restore_records
 from vizd.state.timeline.node import LIVENESS, TimelineNode
@@ -33,7 +35,8 @@ _REQUESTS = re.compile(
     rb'"failed":(\d+),"total_ms":(\d{1,15}\.\d+|\d[.\d]*e-\d+)\}'
 )
 """An event without an interval, or with an impossible duration, does not count."""
-_COUNTED_BY_NODE_TYPES = sum(1 << each.index for each in TYPES if each.name in ("Wal", "Lsm", "Swim", "Requests"))
+_FSYNCS = kind_table(lambda kind: str(kind) == "Wal.Fsync")
+_RARE = kind_table(lambda kind: kind.type.name in ("Swim", "Requests") or str(kind) == "Lsm.WritePressureUpdate")
 
 _MAX_WINDOW_S = 10
 """A window of up to this length shows that nothing happened until its end. In a longer one, the daemon was paused."""
@@ -135,12 +138,11 @@ class Timeline:
         self._newest_ms = max(self._newest_ms, window.end_ms)
         if window.types:
             self._open_counts = [before + more for before, more in zip(self._open_counts, window.counts, strict=True)]
-        if window.types & _COUNTED_BY_NODE_TYPES:
-            for text in self._tally.count_events(window.facets, window.fragments):
+            is_fsync = window.kinds.translate(_FSYNCS)
+            self._tally.count_fsyncs(compress(window.facets, is_fsync), list(compress(window.fragments, is_fsync)))
+            for text in window.fragments_at(window.indexes_of(_RARE)):
                 self._fold_rare_event(text, second)
-        if (
-            self._has_left_out_publisher
-        ):  # Only here, because a node can't be removed during ``FsyncTally.count_events``.
+        if self._has_left_out_publisher:
             self._remove_non_publisher()
         self._compact_next_nodes(second)
 
@@ -164,15 +166,15 @@ class Timeline:
         readings.clear()
 
     def _fold_rare_event(self, text: bytes, second: int) -> None:
-        if found := _SWIM.search(text):
-            subject = self._get_or_add_node(int(found[1]))
-            if subject:
-                subject.liveness.record_state(second, LIVENESS.index(found[2].decode().lower()))
-        elif found := _PRESSURE.search(text):
+        if found := _PRESSURE.search(text):
             subject, ratio = self._get_or_add_node(int(found[1])), float(found[2])
             if subject:
                 reading = self._open_readings[subject.index]
                 reading.pressure = ratio if reading.pressure is None else max(ratio, reading.pressure)
+        elif found := _SWIM.search(text):
+            subject = self._get_or_add_node(int(found[1]))
+            if subject:
+                subject.liveness.record_state(second, LIVENESS.index(found[2].decode().lower()))
         elif (found := _REQUESTS.search(text)) and (subject := self._get_or_add_node(int(found[1]))):
             reading, (_, interval_ms, succeeded, not_leader, failed, total_ms) = (
                 self._open_readings[subject.index],
@@ -208,7 +210,6 @@ class Timeline:
 
     def _remove_node(self, subject: TimelineNode) -> None:
         self.flush()
-        self._tally.clear_indexes()
         del self._nodes[subject.node], self._by_index[subject.index]
 
     def _compact_next_nodes(self, second: int) -> None:

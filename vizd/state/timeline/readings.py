@@ -1,24 +1,23 @@
 """The fsync durations, write pressure and requests of a node: counted, and packed into a few bytes for each period.
 
-No event is parsed. The facet of an event determines which slice at the end of its fragment contains the duration. A
-dict maps each slice to its number, and the module counts integers that combine the node's index with the duration.
-This uses ``map`` and dicts only, without a loop in Python.
+No event is parsed. The fsyncs of a node follow each other in a window, so one search in their joined text finds the
+durations. These are counted as text, and converted once a second.
 
 Below 16 ms, each millisecond has its own bin. Above, each doubling is divided into eight bins, so the relative error of
 a percentile is at most ``ERROR``. All u32 values need 240 bins, so the number of a bin fits into a byte.
 """
 
 import math
+import re
 import struct
 from bisect import bisect_left
 from collections import Counter, defaultdict
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
-from itertools import accumulate
-from operator import add, getitem
+from itertools import accumulate, groupby
+from operator import add
 from typing import NamedTuple
 
-from vizd.events.catalogue import KINDS
 from vizd.events.facet import Facet
 
 __all__ = [
@@ -176,23 +175,9 @@ def merge_readings(records: Iterable[bytes]) -> bytes:
 EXACT_MS = 32_768
 """Below this, the longest duration is exact; above, it is the middle of its bin in the histogram."""
 
-_MAX_KEPT = 65_536
-_MAX_VALUES = 8_192
-
-_BINS = bytes(map(bin_of, range(EXACT_MS))) + bytes(range(BINS))
-"""The bin of each code. A code is a duration below ``EXACT_MS``, or ``EXACT_MS`` plus the number of a bin."""
 _DIGITS = 10
 """The number of digits of the largest u32. A slice with a shorter number includes the colon before it."""
-_CODE_BITS = 16
-_UNREADABLE = (1 << _CODE_BITS) - 1
-_NOT_COUNTED = 0
-"""The index of events that are not counted."""
-
-_NOTHING = slice(0, 0)
-_EVERYTHING = slice(None)
-
-_FSYNC = next(kind for kind in KINDS if str(kind) == "Wal.Fsync")
-_RARE = {kind for kind in KINDS if kind.type.name in ("Swim", "Requests") or str(kind) == "Lsm.WritePressureUpdate"}
+_find_durations = re.compile(rb'Fsync","ms":(\d+)').findall
 
 
 def duration_slice(facet: Facet) -> slice:
@@ -201,95 +186,32 @@ def duration_slice(facet: Facet) -> slice:
     return slice(end - _DIGITS, end)
 
 
-class _SliceByFacet(dict[Facet, slice]):
-    """Returns which part of a fragment is needed: the duration of an fsync, all of a rare event, or nothing."""
-
-    def __missing__(self, facet: Facet) -> slice:
-        if len(self) >= _MAX_KEPT:
-            self.clear()
-        part = _NOTHING
-        if facet.kind is _FSYNC:
-            part = duration_slice(facet)
-        elif facet.kind in _RARE:
-            part = _EVERYTHING
-        self[facet] = part
-        return part
-
-
-class _BaseByFacet(dict[Facet, int]):
-    """Returns the index of an fsync's node, shifted by ``_CODE_BITS``; ``_NOT_COUNTED`` for other kinds."""
-
-    def __init__(self, index_of: Callable[[int], int | None]) -> None:
-        self._index_of = index_of
-
-    def __missing__(self, facet: Facet) -> int:
-        if len(self) >= _MAX_KEPT:
-            self.clear()
-        index = self._index_of(facet.nodes[0]) if facet.kind is _FSYNC else _NOT_COUNTED
-        if index is None:  # Not stored, because the node can get an index later.
-            return _NOT_COUNTED
-        base = self[facet] = index << _CODE_BITS
-        return base
-
-
-class _CodeBySlice(dict[bytes, int]):
-    """Returns the code for a part of a fragment. Whole fragments are collected in ``rare``."""
-
-    def __init__(self) -> None:
-        self.rare: list[bytes] = []
-
-    def __missing__(self, part: bytes) -> int:
-        if len(part) > _DIGITS:
-            self.rare.append(part)
-            return 0
-        digits = part.rpartition(b":")[2]
-        if not digits.isdigit():
-            return _UNREADABLE
-        ms = int(digits)
-        code = ms if ms < EXACT_MS else EXACT_MS + bin_of(ms)
-        if len(self) < _MAX_VALUES:
-            self[part] = code
-        return code
-
-
 class FsyncTally:
     """Counts the fsyncs of one second."""
 
     def __init__(self, index_of: Callable[[int], int | None]) -> None:
-        """
-        :param index_of: returns the index of a node, at least 1; ``None``: its fsyncs are not counted. Indexes are
-            cached until ``clear_indexes``.
-        """
-        self._parts = _SliceByFacet()
-        self._bases = _BaseByFacet(index_of)
-        self._codes = _CodeBySlice()
-        self._counts: Counter[int] = Counter()
+        """:param index_of: returns the index of a node; ``None``: its fsyncs are not counted."""
+        self._index_of = index_of
+        self._counts: defaultdict[int, Counter[bytes]] = defaultdict(Counter)
 
-    def count_events(self, facets: Sequence[Facet], fragments: Sequence[bytes]) -> list[bytes]:
-        """Count the fsyncs among these events. Return the events of the kinds in ``_RARE``, in order."""
-        parts = map(getitem, fragments, map(self._parts.__getitem__, facets))
-        codes = map(self._codes.__getitem__, parts)  # type: ignore[arg-type]  # mypy infers integers instead of bytes.
-        self._counts.update(map(add, map(self._bases.__getitem__, facets), codes))
-        rare, self._codes.rare = self._codes.rare, []
-        return rare
+    def count_fsyncs(self, facets: Iterable[Facet], fragments: Sequence[bytes]) -> None:
+        """Count these events, which are fsyncs."""
+        end = 0
+        for nodes, run in groupby([facet.nodes for facet in facets]):
+            begin, end = end, end + len(list(run))
+            index = self._index_of(nodes[0])
+            if index is not None and (durations := _find_durations(b"".join(fragments[begin:end]))):
+                self._counts[index].update(durations)
 
     def take_counts(self) -> dict[int, tuple[dict[int, int], int]]:
         """Return the number of fsyncs in each bin and the longest in ms, by index, and reset them."""
-        bins_of: defaultdict[int, dict[int, int]] = defaultdict(lambda: defaultdict(int))
-        longest: dict[int, int] = {}
-        counts, self._counts = self._counts, Counter()
-        for key in sorted(counts):
-            code = key & _UNREADABLE
-            if code != _UNREADABLE:
-                index = key >> _CODE_BITS
-                bins_of[index][_BINS[code]] += counts[key]
-                longest[index] = code  # Codes have the same order as durations.
-        bins_of.pop(_NOT_COUNTED, None)
-        return {
-            index: (bins, code if (code := longest[index]) < EXACT_MS else middle_of(code - EXACT_MS))
-            for index, bins in bins_of.items()
-        }
-
-    def clear_indexes(self) -> None:
-        """Clear the cached indexes after a change. Call ``take_counts`` first: the counts have the old indexes."""
-        self._bases.clear()
+        found: dict[int, tuple[dict[int, int], int]] = {}
+        for index, counts in sorted(self._counts.items()):
+            bins: dict[int, int] = defaultdict(int)
+            durations = sorted(zip(map(int, counts), counts.values(), strict=True))
+            for ms, count in durations:
+                bins[bin_of(ms)] += count
+            longest_ms = durations[-1][0]
+            found[index] = bins, longest_ms if longest_ms < EXACT_MS else middle_of(bin_of(longest_ms))
+        self._counts.clear()
+        return found

@@ -22,7 +22,7 @@ from vizd.events.facet import Facet
 from vizd.state.newest.keys import Keys
 from vizd.state.newest.view import View
 from vizd.stream.budget.byte_budget import ByteBudget, max_credit_bytes
-from vizd.stream.budget.conflation import Conflation, PlacedEvent, WindowDigest, make_digest
+from vizd.stream.budget.conflation import Conflation, PlacedEvent, WindowClasses, WindowDigest
 from vizd.stream.filter import Filter
 from vizd.stream.frames import MAX_BYTES, MAX_EVENTS, Frame, FrameCache
 from vizd.stream.interfaces import IEncoder, TooFarBehind
@@ -125,10 +125,13 @@ class ConflationSource:
     :ivar view: returns the state at the head.
     :ivar frames: shared with clients without a budget.
     :cvar MAX_DIGESTS: how many are cached, with ``MAX_DIGEST_BYTES``; 200 different filters fit for two ticks.
+    :cvar MAX_WINDOWS: how many are cached by class, with ``MAX_WINDOW_BYTES``: those of a tick with a full inbox.
     """
 
     MAX_DIGESTS = 512
     MAX_DIGEST_BYTES = 16 << 20
+    MAX_WINDOWS = 16
+    MAX_WINDOW_BYTES = 48 << 20
 
     def __init__(
         self, log: ILog, frames: FrameCache, view: Callable[[], View], is_newest: Callable[[bytes, bytes], bool]
@@ -142,6 +145,7 @@ class ConflationSource:
         self.stalling = as_stalling(log)
         self._is_newest = is_newest
         self._keys = Keys()
+        self._classes = BoundedCache[int, WindowClasses](self.MAX_WINDOWS, self.MAX_WINDOW_BYTES)
         self._digests = BoundedCache[tuple[Filter, int], WindowDigest | None](self.MAX_DIGESTS, self.MAX_DIGEST_BYTES)
 
     def get_digest(self, window: Window, event_filter: Filter) -> WindowDigest | None:
@@ -151,7 +155,10 @@ class ConflationSource:
             return self._digests[key]
         found = None
         if event_filter.matches_types(window.types):
-            found = make_digest(window, event_filter.matches, self._keys)
+            classes = self._classes.get(window.seq) or self._classes.store(
+                window.seq, WindowClasses(window, self._keys), window.memory_bytes
+            )
+            found = classes.digest(event_filter.matches)
             found = found if found.events else None
         return self._digests.store(key, found, found.memory_bytes if found else 0)
 

@@ -15,16 +15,16 @@ place in the log, so that waiting events can be sorted again.
 
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass
-from itertools import chain, islice
+from itertools import chain, compress, count, islice
 from operator import itemgetter
 from typing import Any
 
-from vizd.eventlog.window import Window, count_by_type
+from vizd.eventlog.window import Window
 from vizd.events.catalogue import TYPES, EventClass
-from vizd.events.facet import Facet
-from vizd.state.newest.keys import Keys
+from vizd.events.facet import Facet, kind_table
+from vizd.state.newest.keys import KEYS_IN_JSON, Keys
 
-__all__ = ["Conflation", "WindowDigest", "PlacedEvent", "make_digest"]
+__all__ = ["Conflation", "WindowDigest", "PlacedEvent", "WindowClasses"]
 
 _EMPTY_BYTES = 1_000
 _ENTRY_BYTES = 250
@@ -59,41 +59,58 @@ class WindowDigest:
         )
 
 
-def make_digest(window: Window, matches: Mapping[Facet, bool], keys: Keys) -> WindowDigest:
-    """Return the events of ``window`` whose facets pass."""
-    by_class: dict[EventClass, list[int]] = {each: [] for each in EventClass}
-    newest: dict[EventClass, dict[bytes, int]] = {EventClass.PHASE: {}, EventClass.GAUGE: {}}
-    found = {facet: places for facet, places in window.indexes_by_facet().items() if matches[facet]}
-    for facet, places in found.items():
-        event_class = facet.kind.event_class
-        if event_class not in newest:
-            by_class[event_class] += places
-            continue
-        of_class, key = newest[event_class], keys[facet]
-        if key is None:
-            raise ValueError(f"{facet.kind} has no key, but its class needs one")
-        # Without ``extract_rest``, all events of a facet have one key, and the last is the newest.
-        for place in places if key.extract_rest else places[-1:]:
-            whole = key.prefix + key.extract_rest(window.fragments[place]) if key.extract_rest else key.prefix
-            if of_class.get(whole, -1) < place:
-                of_class[whole] = place
-    before = window.position.total_events - len(window.fragments)
+def _kinds_of(event_class: EventClass) -> bytes:
+    return kind_table(lambda kind: kind.event_class is event_class)
 
-    def placed(place: int) -> PlacedEvent:
-        return before + place, window.fragments[place]
 
-    def in_order(of_class: dict[bytes, int]) -> dict[bytes, PlacedEvent]:
-        return {key: placed(of_class[key]) for key in sorted(of_class, key=of_class.__getitem__)}
+_TRANSITIONS, _PHASES, _GAUGES, _LOGS = map(_kinds_of, EventClass)
 
-    counts = count_by_type((facet, len(places)) for facet, places in found.items())
-    return WindowDigest(
-        sum(counts),
-        counts,
-        [window.fragments[place] for place in sorted(by_class[EventClass.TRANSITION])],
-        [placed(place) for place in sorted(by_class[EventClass.LOG])],
-        in_order(newest[EventClass.PHASE]),
-        in_order(newest[EventClass.GAUGE]),
-    )
+
+class _NewestEvents:
+    """The events of one class in a window that are the newest of their facet and key, in order."""
+
+    def __init__(self, window: Window, kinds: bytes, keys: Keys) -> None:
+        facets, fragments, is_of_class = window.facets, window.fragments, window.kinds.translate(kinds)
+        by_facet = dict(zip(compress(facets, is_of_class), compress(count(), is_of_class), strict=False))
+        key_by_index = {at: key.prefix for facet, at in by_facet.items() if (key := keys[facet])}
+        for at in window.indexes_of(KEYS_IN_JSON):
+            if is_of_class[at]:
+                key_by_index[at] = keys.key_of(facets[at], fragments[at])
+        before = window.position.total_events - len(facets)
+        self._indexes = sorted(key_by_index)
+        self._keys = list(map(key_by_index.__getitem__, self._indexes))
+        self._events = [(before + at, fragments[at]) for at in self._indexes]
+
+    def select(self, passes: bytes) -> dict[bytes, PlacedEvent]:
+        """Return the newest event of each key that passes, in order. :param passes: for each event of the window."""
+        is_selected = bytes(map(passes.__getitem__, self._indexes))
+        newest = dict(zip(compress(self._keys, is_selected), compress(self._events, is_selected), strict=True))
+        if len(newest) < is_selected.count(1):  # A key that is set again keeps the place of its first event.
+            return dict(sorted(newest.items(), key=itemgetter(1)))
+        return newest
+
+
+class WindowClasses:
+    """The events of a window by class. It is made once, so that a further filter needs no loop over all events."""
+
+    def __init__(self, window: Window, keys: Keys) -> None:
+        self._window = window
+        self._transitions, self._logs = window.indexes_of(_TRANSITIONS), window.indexes_of(_LOGS)
+        self._phases, self._gauges = _NewestEvents(window, _PHASES, keys), _NewestEvents(window, _GAUGES, keys)
+
+    def digest(self, matches: Mapping[Facet, bool]) -> WindowDigest:
+        """Return the events whose facets pass."""
+        window = self._window
+        passes = bytes(map(matches.__getitem__, window.facets))
+        counts, before = window.count_passing(passes), window.position.total_events - len(passes)
+        return WindowDigest(
+            sum(counts),
+            counts,
+            [window.fragments[at] for at in self._transitions if passes[at]],
+            [(before + at, window.fragments[at]) for at in self._logs if passes[at]],
+            self._phases.select(passes),
+            self._gauges.select(passes),
+        )
 
 
 MAX_LOGS = 500
