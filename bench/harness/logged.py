@@ -4,6 +4,7 @@ import time
 from collections.abc import Iterator
 from dataclasses import replace
 
+from bench.harness.busy import BusyCluster
 from bench.harness.simulated import NODES, SHARDS, START_MS, TICK_MS, SimulatedMessages
 from vizd.eventlog.memory import MemoryLog
 from vizd.eventlog.window_builder import ReceivedMessage, WindowBuilder
@@ -25,14 +26,21 @@ class Filler:
     :ivar appended_ms: duration of each append.
     """
 
-    def __init__(self, log: MemoryLog, rate: int, start_ms: int = START_MS, minute_s: float = 60.0) -> None:
+    def __init__(
+        self, log: MemoryLog, rate: int, start_ms: int = START_MS, minute_s: float = 60.0, *, is_real_mix: bool = False
+    ) -> None:
         """
         :param rate: events per second of simulated time.
         :param start_ms: start of the log, in ms since the Unix epoch.
         :param minute_s: length of the repeated part.
+        :param is_real_mix: the events are those of ``BusyCluster``, and not of the simulator.
         """
         self._log = log
-        cluster = SimulatedCluster(NODES, SHARDS, rate, _SEED, START_MS)
+        cluster = (
+            BusyCluster(NODES, rate, _SEED, START_MS)
+            if is_real_mix
+            else SimulatedCluster(NODES, SHARDS, rate, _SEED, START_MS)
+        )
         simulated = SimulatedMessages(cluster.names)
         ends_ms = range(START_MS + TICK_MS, START_MS + int(minute_s * 1000) + 1, TICK_MS)
         self._minute = [simulated.of(cluster.advance(end_ms), end_ms) for end_ms in ends_ms]

@@ -27,7 +27,7 @@ SETTLE_S = 8.0
 BEYOND_MS = 20
 LEAST_RATE_SHARE = 0.99
 FILTERS = (
-    "", "types=raft,swim,shard", "types=wal", "types=heat", "types=lsm,compaction", "types=cache",
+    "", "types=raft,swim,shard", "types=wal", "types=lsm", "types=lsm,compaction", "types=compaction",
     *(f"nodes={node}" for node in range(1, 9)), "nodes=9,10", "shards=1,2,3", "shards=4,5,6,7", "shards=8&types=wal",
     "nodes=1,2&types=lsm,raft", "nodes=3&shards=1,2,9",
 )  # fmt: skip
@@ -58,7 +58,7 @@ def measure(tell: Callable[[str], None]) -> Served:
     with (
         TemporaryDirectory(prefix="vizd-dashboards-") as directory,
         daemon(Path(directory), "--buffer-mb=2000", "--max-clients=2000") as running,
-        Publisher(running.grpc_port, nodes=NODES) as publisher,
+        Publisher(running.grpc_port, nodes=NODES, is_real_mix=True) as publisher,
         Crowd() as crowd,
         Crowd() as watching,
     ):

@@ -1,4 +1,5 @@
-"""Measures the CPU time per ingested event, and how many events one core can process.
+"""Measures the CPU time per ingested event, and how many events one core can process, with the events of
+``BusyCluster``.
 
 The reference is a handler that decodes the same messages, counts their events and drops them. It has the same
 publishers, the same gRPC options and the same core. The two are measured in turn, so that changes of the machine affect
@@ -25,7 +26,7 @@ __all__ = ["EventCost", "Saturated", "cost_row", "events_cost", "saturate", "sat
 SETTLE_S = 1.0
 THIN_CLIENTS = 200
 THIN_QUERY = "json=true&max_kbps=150"
-WATCHING_QUERY = "json=true&state=false&types=cache&max_lag_ms=0"
+WATCHING_QUERY = "json=true&state=false&types=compaction&max_lag_ms=0"
 """A filter that passes a small part of nearly every window, so that the client sees each tick."""
 FINISH_TIMEOUT_S = 30.0
 LEAST_WINDOWS_PER_S = 19.0
@@ -103,8 +104,8 @@ def _both() -> Iterator[_Both]:
         TemporaryDirectory(prefix="vizd-ingest-") as directory,
         daemon(Path(directory), *DAEMON_OPTIONS) as running,
         reference("grpc_drop", "gRPC handler") as handler,
-        Publisher(running.grpc_port) as to_daemon,
-        Publisher(handler.port) as to_handler,
+        Publisher(running.grpc_port, is_real_mix=True) as to_daemon,
+        Publisher(handler.port, is_real_mix=True) as to_handler,
     ):
         yield _Both(running, Server("the daemon", running.pid, running.grpc_port), handler, to_daemon, to_handler)
 

@@ -1,6 +1,6 @@
 """Prepares the messages of a publisher, so that only the time and a seq have to be inserted when they are sent.
 
-The events are those of a simulated cluster. A message consists of its serialized events, preceded by the fields that
+A message consists of its serialized events, preceded by the fields that
 are set when it is sent; protobuf merges such parts. The ``ts_ms`` of the events is replaced in place. Its encoding has
 the same length from 2004 to 2109.
 """
@@ -8,6 +8,7 @@ the same length from 2004 to 2109.
 from collections.abc import Sequence
 from dataclasses import dataclass
 
+from bench.harness.busy import BusyCluster
 from bench.harness.simulated import SHARDS, START_MS
 from vizd.client.encode import events_message, framed_event
 from vizd.sim.cluster import SimulatedCluster
@@ -33,12 +34,17 @@ class Message:
     body: bytes
 
 
-def prepared(nodes: int, per_node: int, per_message: int) -> list[list[Message]]:
+def prepared(nodes: int, per_node: int, per_message: int, *, is_real_mix: bool = False) -> list[list[Message]]:
     """Return the messages of each node, which a publisher sends repeatedly.
 
     :param per_node: approximate number of events per node.
+    :param is_real_mix: the events are those of ``BusyCluster``, and not of the simulator.
     """
-    cluster = SimulatedCluster(nodes, SHARDS, _SIMULATED_PER_S, _SEED, START_MS)
+    cluster = (
+        BusyCluster(nodes, _SIMULATED_PER_S, _SEED, START_MS)
+        if is_real_mix
+        else SimulatedCluster(nodes, SHARDS, _SIMULATED_PER_S, _SEED, START_MS)
+    )
     by_node: dict[int, list[bytes]] = {node: [] for node in cluster.names}
     now_ms = START_MS
     while min(map(len, by_node.values())) < per_node:

@@ -35,14 +35,17 @@ class Sent:
 class Publisher(Driven):
     """Controls the publishing process."""
 
-    def __init__(self, port: int, *, nodes: int = 5, per_message: int = 100, first_node: int = 1) -> None:
+    def __init__(
+        self, port: int, *, nodes: int = 5, per_message: int = 100, first_node: int = 1, is_real_mix: bool = False
+    ) -> None:
         """Start the process and wait until the server has welcomed all nodes. They do not publish yet.
 
         :param port: port of the gRPC server.
         :param per_message: events per message.
         :param first_node: number of the first node.
+        :param is_real_mix: see ``prepared``.
         """
-        super().__init__(_main, port, nodes, per_message, first_node)
+        super().__init__(_main, port, nodes, per_message, first_node, is_real_mix)
         self._answer("begin")
 
     def publish(self, rate: float = UNLIMITED) -> None:
@@ -74,9 +77,11 @@ class Publisher(Driven):
 # The code of the process.
 
 
-def _main(pipe: Connection, port: int, nodes: int, per_message: int, first_node: int) -> None:
+def _main(pipe: Connection, port: int, nodes: int, per_message: int, first_node: int, is_real_mix: bool) -> None:
     try:
-        asyncio.run(_run(pipe, port, prepared(nodes, EVENTS_PER_NODE, per_message), first_node))
+        asyncio.run(
+            _run(pipe, port, prepared(nodes, EVENTS_PER_NODE, per_message, is_real_mix=is_real_mix), first_node)
+        )
     except Exception as error:
         pipe.send(RuntimeError(f"the publishers failed: {error!r}"))
         raise
