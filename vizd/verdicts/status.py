@@ -127,7 +127,8 @@ def is_new_election(status: ShardStatus, before: ShardStatus) -> bool:
     if status.leader is None:
         return False
     if status.term is not None and before.term is not None:
-        return status.term != before.term
+        # A leader may step down because it has seen the term in which the next one is then elected.
+        return status.term != before.term or (before.reason, status.reason) == ("stepped-down", "elected")
     return status.reason == "elected" and status.leader != before.leader and status.last_leader is not None
 
 

@@ -6,7 +6,7 @@ from twisted.internet.task import Clock
 from twisted.trial.unittest import SynchronousTestCase
 
 from tests.support.eventlog.slow_logs import FoldedLog
-from tests.support.events.decoded import WindowEvent, draft, elected, window_event
+from tests.support.events.decoded import WindowEvent, draft, elected, stepped_down, window_event
 from tests.support.folds.windows import mark
 from tests.support.web.memory_http import Browser
 from tests.support.web.parts import some_parts
@@ -64,6 +64,11 @@ class ShardsTests(SynchronousTestCase):
         )
         self.assertEqual([quiet[name] for name in columns], [8, 1, 0, None, None, None])
         self.assertEqual(self.get("shards=8,9")["shards"], [quiet])
+
+    def test_an_election_in_the_term_of_a_step_down_counts(self) -> None:
+        for event in (elected(1, 5), stepped_down(1, 6), elected(2, 6), elected(2, 6, publisher=1)):
+            self.add([event])
+        self.assertEqual(self.get()["shards"][0]["elections"], 1)
 
     def test_nothing_is_known_about_a_replica_that_has_been_away_for_the_whole_span(self) -> None:
         self.add([elected(1, 5), fsync(1, 3), fsync(2, 4)])
