@@ -115,5 +115,5 @@ class RuleTests(SynchronousTestCase):
         self.assertEqual(self.advice("write-pressure", 2)[1], Advice(
             "Look at whether the compactions of shards 7 and 8 on nodes 2 and 3 kept up around 05:46:40 UTC.",
             "vizctl history --types lsm,compaction --nodes 2,3 --shards 7,8"
-            " --from 1764999970000 --to 1765000030000",
+            " --from 2025-12-06T05:46:10Z --to 2025-12-06T05:47:10Z",
         ))  # fmt: skip

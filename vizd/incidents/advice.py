@@ -8,6 +8,7 @@ from vizd.eventlog.window import CLOSED, SILENT
 from vizd.incidents.absences import Absence
 from vizd.incidents.incident import Advice
 from vizd.incidents.record import ABSENCE_RULES, CAUSES, RULES_BY_NAME, WRITES_RULES, Problem
+from vizd.incidents.report import iso_time
 from vizd.incidents.sentences import past_kind, problem_clause
 from vizd.verdicts.cluster import Cluster
 from vizd.verdicts.members import GONE
@@ -94,14 +95,16 @@ def _check(rule: str, problems: Sequence[Problem], labels: Labels) -> Advice:
     if not advice.event_types:
         return Advice(_text(advice.check, problems, labels))
     words = ["vizctl", "history", "--types", advice.event_types]
-    for option, numbers in (
-        ("--nodes", {each.node for each in problems if each.node is not None}),
-        ("--shards", {each.shard for each in problems if each.shard is not None}),
+    nodes = sorted({each.node for each in problems if each.node is not None})
+    for option, items in (
+        ("--nodes", [str(node) if labels[node] == f"node {node}" else labels[node] for node in nodes]),
+        ("--shards", [*map(str, sorted({each.shard for each in problems if each.shard is not None}))]),
     ):
-        if 0 < len(numbers) <= MAX_LISTED:
-            words += option, ",".join(map(str, sorted(numbers)))
+        if 0 < len(items) <= MAX_LISTED:
+            words += option, ",".join(items)
     since_ms = min(each.from_ms for each in problems)
-    words += "--from", str(max(0, since_ms - _AROUND_MS)), "--to", str(since_ms + _AROUND_MS)
+    for option, at_ms in (("--from", max(0, since_ms - _AROUND_MS)), ("--to", since_ms + _AROUND_MS)):
+        words += option, iso_time(at_ms)
     return Advice(_text(advice.check, problems, labels), shlex.join(words))
 
 

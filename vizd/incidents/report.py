@@ -11,7 +11,7 @@ from datetime import UTC, datetime
 from vizd.incidents.incident import Incident, Observation
 from vizd.verdicts.phrases import duration_text, joined
 
-__all__ = ["report"]
+__all__ = ["iso_time", "report"]
 
 _LETTERS = r"(?:[^\W_]|[\u2068\u2069])+"
 _PLAIN_WORD = re.compile(rf"\(?(?:{_LETTERS}(?:[-'/…]{_LETTERS})*|[0-9]+(?:[.,:][0-9]+)*|[%→])")
@@ -131,3 +131,8 @@ def _code(text: str) -> str:
 
 def _escape(character: str) -> str:
     return f"\\x{ord(character):02x}" if character.isascii() else ascii(character)[1:-1]
+
+
+def iso_time(at_ms: int) -> str:
+    """Return a time as ``2026-01-31T12:00:00Z``."""
+    return f"{datetime.fromtimestamp(at_ms // 1_000, UTC):%Y-%m-%dT%H:%M:%SZ}"
