@@ -41,7 +41,15 @@ class AccessibilityTests(DeadNodeCase):
 
     def test_what_opens_in_the_story_has_no_violation(self) -> None:
         page = self.open_incident()
-        for path in ("?node=1&node2=2", "?shard=1", "?events=true", "?wall", "?at=1", "?compare=1-9000"):
+        for path in (
+            "?node=1&node2=2",
+            "?shard=1",
+            "?events=true",
+            "?incidents=true",
+            "?wall",
+            "?at=1",
+            "?compare=1-9000",
+        ):
             page.visit(f"http://127.0.0.1:{self.daemon.http_port}/{path}")
             page.wait_for("it is shown", lambda: page.mode and page.find("h1"))
             self.assert_accessible(page, path)

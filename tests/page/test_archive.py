@@ -19,8 +19,8 @@ class ArchiveTests(PageTestCase):
     def start_daemon(self, *options: str) -> Daemon:
         before = ArchiveCase()
         before.setUp()
-        self.id = before.outage(200).rpartition("/")[2]
-        self.report = before.report(f"/api/incidents/{self.id}")
+        self.incident_id = before.outage(200).rpartition("/")[2]
+        self.report = before.report(f"/api/incidents/{self.incident_id}")
         self.tokens = Path(self.mktemp()).absolute()
         self.tokens.write_text(TOKEN)
         self.archive = before.path.absolute()
@@ -28,11 +28,11 @@ class ArchiveTests(PageTestCase):
         return super().start_daemon(*options, "--token-file", str(self.tokens))
 
     def test_a_link_leads_to_the_end_then_to_the_begin_and_back_and_needs_the_token(self) -> None:
-        for name in (self.id, "unknown"):
+        for name in (self.incident_id, "unknown"):
             for path in (f"/archive/{name}/api/incidents", f"/archive/{name}/ws/events", f"/api/incidents/{name}/file"):
                 self.assertEqual(self.daemon.get(path)[0], 401, path)
-        self.assertEqual(self.daemon.get(f"/archive/{self.id}/api/stats", Host="other.example")[0], 403)
-        page = self.open(f"/?incident={self.id}")
+        self.assertEqual(self.daemon.get(f"/archive/{self.incident_id}/api/stats", Host="other.example")[0], 403)
+        page = self.open(f"/?incident={self.incident_id}")
         page.wait_for("it asks for the token", lambda: page.find("#token input"))
         page.press(TOKEN, "\ue007")
 
@@ -48,7 +48,10 @@ class ArchiveTests(PageTestCase):
         self.assertNotIn("came back", page.part("story"))
         follow(1)
         page.wait_for("the live page", lambda: page.text("#live-word") == "Live")
-        page.run("location.search = '?incident=unknown.1'")
+        page.press("i")
+        page.wait_for("it is listed", lambda: page.find("[data-part=incidents] .incident"))[0].click()
+        page.wait_for("the end again", lambda: "This is the end" in page.text("#archive-note"))
+        page.visit(f"http://127.0.0.1:{self.daemon.http_port}/?incident=unknown.1")
         page.wait_for("the error", lambda: "there is no incident 'unknown.1'" in page.text("#archive-note"))
 
     def test_vizctl_lists_it_and_reports_it_also_from_its_file(self) -> None:
@@ -57,10 +60,10 @@ class ArchiveTests(PageTestCase):
             done = preloaded.run("vizctl", *url, *arguments, environment=environment(), timeout=TIMEOUT_S)
             return done.stdout + done.stderr
 
-        self.assertIn(f", archived, {self.id}]", vizctl("incidents", "--from", "-3650d"))
+        self.assertIn(f", archived, {self.incident_id}]", vizctl("incidents", "--from", "-3650d"))
         [file] = map(str, self.archive.glob("*.end.vizd"))
-        self.assertEqual({vizctl("report", self.id), vizctl("report", file)}, {self.report})
-        self.assertIn(f"has no incident 'x'; it has {self.id}", vizctl("report", file, "--incident", "x"))
+        self.assertEqual({vizctl("report", self.incident_id), vizctl("report", file)}, {self.report})
+        self.assertIn(f"has no incident 'x'; it has {self.incident_id}", vizctl("report", file, "--incident", "x"))
         self.assertIn("not an incident file", vizctl("report", str(self.tokens)))
         done = run_to_end("--port", "0", "--incident-dir", str(self.tokens / "below"))
         self.assertIn("can't be written: Not a directory", done.stdout + done.stderr)

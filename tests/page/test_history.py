@@ -109,7 +109,7 @@ class LostWritesTests(PageTestCase):
     def test_the_ended_incident_says_everywhere_that_writes_may_be_lost(self) -> None:
         page = self.open()
         page.wait_for("its row says so", lambda: "Writes may be lost." in page.text("[data-part=calm] .incident"))
-        self.assertIn("Writes may be lost.", page.text("#blocks"))
+        self.assertIn("Writes may be lost.", page.run("return document.querySelector('#blocks').textContent"))
         page.press("p")
         page.wait_for("its story says so", lambda: "Writes may be lost." in page.text(".outcome"))
 

@@ -15,6 +15,14 @@ const {top, bottom, left, right} = document.querySelector(arguments[0]).getBound
 return top >= 0 && left >= 0 && bottom <= innerHeight && right <= innerWidth
 """
 
+_SELECT_BEGIN = """
+const text = document.querySelector(arguments[0]).firstChild
+getSelection().setBaseAndExtent(text, 0, text, 11)
+"""
+_FASTER_TIMEOUT = """
+const original = setTimeout
+window.setTimeout = (act, ms) => original(act, ms === 15_000 ? window.silenceMs ?? ms : ms)
+"""
 _ICON = "return document.querySelector('link[rel=icon]').href"
 _HIDE = """
 Object.defineProperty(document, 'hidden', {get: () => true})
@@ -56,10 +64,10 @@ class AdviceTests(PageTestCase):
         self.tell(second, alive(2))
         second.close(0)
         self.tell(first, alive(1), event_json("Swim.Confirm", node=2))
-        page = self.open()
-        page.wait_for("there is advice", lambda: "Start db-2." in page.part("incident") and page.find(".advice code"))
+        page, command = self.open(), ".advice code:not(:empty)"
+        page.wait_for("there is advice", lambda: "Start db-2." in page.part("incident") and page.find(command))
         self.assertIn("What to do", page.part("incident"))
-        page.find(".advice code")[0].click()
+        page.find(command)[0].click()
         self.assertEqual(page.run("return getSelection().toString().trim()"), "vizctl forget db-2")
 
 
@@ -71,6 +79,8 @@ class EventTests(DeadNodeCase):
         self.assertNotIn("fsync", page.part("events"))
         page.find("[data-part=events] [role=group] button")[1].click()
         page.wait_for("storage events are listed", lambda: "Node 2: fsync" in page.part("events"))
+        page.press("/", "shard 5 db-9")
+        page.wait_for("the unknown word is named", lambda: "“db-9” is no node and no shard" in page.part("events"))
 
 
 class DetailTests(DeadNodeCase):
@@ -107,7 +117,22 @@ class DetailTests(DeadNodeCase):
     def test_the_incident_is_saved_as_a_file(self) -> None:
         page = self.open_incident()
         page.press("s")
-        page.wait_for("it is saved", lambda: page.text("#notice").startswith("Saved as node-"))
+        page.wait_for("it is saved", lambda: page.text("#notice").startswith("Saved as "))
+        self.assertRegex(page.text("#notice"), r"node-\w+.*\.vizd\.$")
+
+    def test_a_selection_survives_a_new_age_and_a_step_can_be_selected(self) -> None:
+        page = self.open_incident()
+        page.run(_SELECT_BEGIN, "#second")
+        before = page.text("#second")
+        page.wait_for("the age has changed", lambda: page.text("#second") != before)
+        self.assertEqual(page.run("return String(getSelection())"), "The problem")
+        text = page.find(".step .text")[0]
+        begin = ActionChains(page.driver).move_to_element_with_offset(text, 1 - text.size["width"] // 2, 0)
+        begin.click_and_hold().move_by_offset(40, 0).release().perform()
+        self.assertIn("Node", page.run("return String(getSelection())"))
+        page.press("e")
+        page.wait_for("it has drawn again", lambda: page.part("events"))
+        self.assertEqual(page.mode, "live")
 
 
 class TimeZoneTests(DeadNodeCase):
@@ -143,6 +168,25 @@ class BrowserTests(DeadNodeCase):
         )
         page.visit(f"http://127.0.0.1:{self.daemon.http_port}/")
         page.wait_for("the incident is shown", lambda: page.find(".step"))
+
+    def test_a_download_shows_its_progress_and_ends_when_no_data_arrives(self) -> None:
+        proxy = Proxy(self.daemon.http_port)
+        self.addCleanup(proxy.close)
+        page = self.prepared(_FASTER_TIMEOUT)
+        page.visit(f"http://127.0.0.1:{proxy.port}/")
+        page.wait_for("the incident is shown", lambda: page.find(".step"))
+        proxy.hold()
+        page.run("window.silenceMs = 200")
+        notice = page.run("document.querySelector('#save-file').click(); return notice.textContent")
+        self.assertEqual(notice, "Loading the events: 0 B.")
+        page.wait_for("it says why", lambda: page.text("#notice") == "Not saved: no data has arrived for 15 s")
+
+    def test_a_browser_that_has_the_permission_but_cannot_notify_says_so(self) -> None:
+        page = self.prepared(_ALLOW_NOTIFICATIONS.replace("notifications.push(title)", "throw new TypeError()"))
+        page.visit(f"http://127.0.0.1:{self.daemon.http_port}/")
+        page.wait_for("the incident is shown", lambda: page.find(".step"))
+        page.press("?")
+        page.wait_for("it says so", lambda: "This browser has no notifications" in page.text("#help"))
 
     def test_without_its_scripts_the_page_says_what_is_missing(self) -> None:
         page = self.open("/health")

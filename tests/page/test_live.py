@@ -151,7 +151,7 @@ class VerdictTests(PageTestCase):
         self.daemon = self.start_daemon("--insight-config", str(config))
         self.tell(self.connect(), event_json("Wal.Fsync", node=1, ms=50))
         page = self.open()
-        page.wait_for("the limit is shown", lambda: " of 20 ms" in page.part("calm"))
+        page.wait_for("the limit is shown", lambda: " ms, limit 20 ms" in page.part("calm"))
         self.assertTrue(page.find("[data-node='1'] .value .amber"))
 
 
@@ -200,8 +200,18 @@ class ClusterKindTests(PageTestCase):
         self.assertEqual(page.text("#wall .tiles b"), "Node 120")
         cut = "return [...document.querySelectorAll('#wall .tiles b')].filter(b => b.scrollWidth > b.clientWidth)"
         self.assertEqual(page.run(cut), [])
-        page.wait_for("its shards are marked", lambda: page.find("#wall .shards :is(.none, .unknown)"))
+        page.wait_for("its shards are marked", lambda: page.find("#wall :is([data-bar=no], [data-bar=unknown])"))
         self.assertGreater(page.find("#wall h1")[0].size["height"], 280, "the headline has three lines")
+
+    def test_the_wall_stays_live_and_marks_a_shard_with_two_leaders(self) -> None:
+        first, second = self.connect(), self.connect(2, "node-2")
+        self.tell(first, alive(1), elected(7, 1))
+        page = self.open("/?wall&at=5&filter=s1")
+        page.wait_for("the URL is written", lambda: "filter=s1&wall=true" in page.driver.current_url)
+        page.press(" ", "p", Keys.ARROW_LEFT, Keys.HOME)
+        self.tell(second, elected(7, 2))
+        page.wait_for("it is marked", lambda: "With a problem: 7" in page.text("#wall .label"))
+        self.assertEqual(page.mode, "live")
 
 
 class UnusualInputTests(PageTestCase):

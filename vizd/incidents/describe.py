@@ -115,6 +115,7 @@ class AffectedShards:
 def other_effects(cluster: Cluster, lasting: Sequence[Problem], sides: Sides) -> Iterator[Effect]:
     """Yield the engines whose writes wait, what the sides of a partition lead, and the shards of slow leaders."""
     labels, by_node = cluster.members.labels, dict[int, set[int]]()
+    lasting = [each for each in lasting if not each.has_ceased]
     for each in lasting:
         if each.rule in ("stall-without-compaction", "write-pressure") and None not in (each.node, each.shard):
             by_node.setdefault(each.node or 0, set()).add(each.shard or 0)

@@ -1,17 +1,17 @@
-/** Keyboard shortcuts. They work unless the focus is in an input field. */
+/** Keyboard shortcuts. They work unless the focus is in an input field. The wall has none, so that it stays live. */
 import { clamp } from "./data/lists.js";
 import { WINDOWS_S } from "./time.js";
 
 /** Listen for the whole document. */
 export function listenToKeys(/** @type {Page} */ page) {
   document.body.addEventListener("keydown", (event) => {
-    if (event.ctrlKey || event.metaKey || event.altKey || document.querySelector("dialog[open]")) return;
-    const [target, key] = [/** @type {Element} */ (event.target), event.key];
-    if (target.matches("input, textarea")) {
+    if (page.isWall || document.querySelector("dialog[open]")) return;
+    const [target, key] = [/** @type {Element} */ (event.target), keyOf(event)];
+    if (target.matches("input, textarea, select")) {
       if (key === "Escape") leaveFilter(target);
       return;
     }
-    if (key === " " && target.closest("button")) return;
+    if (key === " " && target.closest("button, summary")) return;
     const act = ACTS[key];
     if (!act || event.defaultPrevented) return;
     event.preventDefault();
@@ -19,8 +19,17 @@ export function listenToKeys(/** @type {Page} */ page) {
   });
 }
 
+/** The name of a key in `ACTS`, in any keyboard layout; undefined for a shortcut of the browser. */
+export function keyOf({ key, code, ctrlKey, altKey, metaKey }) {
+  // Many layouts need Option, or AltGr, which Windows reports as Ctrl and Alt, for these symbols.
+  if (metaKey || ctrlKey || altKey) return altKey && !metaKey && /^[[\]/?]$/.test(key) ? key : undefined;
+  if (/^\p{Script=Latin}$/u.test(key)) return key.toLowerCase();
+  if (!/^[\p{L}\p{M}]$/u.test(key)) return key;
+  return { BracketLeft: "[", BracketRight: "]" }[code] ?? code.replace(/^Key/, "").toLowerCase();
+}
+
 function leaveFilter(input) {
-  if (input.value) {
+  if (input.matches("input") && input.value) {
     input.value = "";
     input.dispatchEvent(new Event("input"));
   } else input.blur();
@@ -33,12 +42,14 @@ const ACTS = {
   ArrowRight: (page, event) => (event.shiftKey ? page.toStep(1) : page.time.isLive || page.goTo(page.time.at + 1_000)),
   Home: (page) => page.goTo(Math.max(page.oldestAt ?? 0, page.bufferRange()[0])),
   End: (page) => page.goLive(),
-  Escape: (page) => page.close(),
+  Escape: (page) => page.scene.share.close() || page.close(),
   p: (page) => page.toIncident(-1),
   n: (page) => page.toIncident(1),
+  i: (page) => page.openIncidents(),
   e: (page) => page.openEvents(),
-  c: (page) => page.copyLink(),
-  s: (page) => page.saveFile(),
+  r: (page) => page.scene.share.copyReport(),
+  c: (page) => page.scene.share.copyLink(),
+  s: (page) => page.scene.share.saveFile(),
   "/": (page) => page.events.focusFilter(),
   "?": (page) => page.scene.controls.help(),
   "[": (page) => changeWindow(page, -1),

@@ -6,15 +6,14 @@ import { endOf, lasts, neighbour, worstOf } from "./data/incidents.js";
 import { sortedBy } from "./data/lists.js";
 import { NodeLabels } from "./data/node-labels.js";
 import { Store } from "./data/store.js";
-import { LIVE_PAGE, followLink } from "./frame/archive.js";
-import { ApiError, answered, download } from "./net/api.js";
+import { LIVE_PAGE, followLink, openArchived } from "./frame/archive.js";
+import { answered } from "./net/api.js";
 import { Fetches } from "./net/fetches.js";
 import { LiveStream } from "./net/live-stream.js";
 import { Scene } from "./scene.js";
 import { Events } from "./story/events.js";
 import { HOUR_MS, formatClock, zone } from "./text/numbers.js";
 import { Time, WINDOWS_S } from "./time.js";
-import { copyText } from "./ui/dom.js";
 import { readUrl, writeUrl } from "./url.js";
 
 /** The buffer is trimmed in pieces, so it may exceed whole hours by this share before the time line grows. */
@@ -214,6 +213,10 @@ export class Page {
     this.#open(isOpen ? { hasEvents: true } : {});
   }
 
+  openIncidents() {
+    this.#open(this.selection.hasIncidents ? {} : { hasIncidents: true });
+  }
+
   /** Compare [from, to] with the time before it, or with an hour earlier. */
   compare(from, to, isHourly = false) {
     this.#open({ span: [from, to], isHourly });
@@ -228,6 +231,7 @@ export class Page {
 
   /** Show an incident, and the time in which it happened. */
   openIncident(incident) {
+    if (incident.archived) return void openArchived(incident.id);
     this.selection = { incident: incident.id };
     const end = endOf(incident);
     this.time.frame(incident.from_ms, end ?? this.time.now);
@@ -350,8 +354,8 @@ export class Page {
 
   /** Whether something is open in the story's place. */
   get hasPanel() {
-    const { node, shard, span, hasEvents } = this.selection;
-    return hasEvents || [node, shard, span].some((each) => each !== undefined);
+    const { node, shard, span, hasEvents, hasIncidents } = this.selection;
+    return hasEvents || hasIncidents || [node, shard, span].some((each) => each !== undefined);
   }
 
   /** Esc: close what is open, then go back to the present. */
@@ -361,31 +365,11 @@ export class Page {
     this.remember();
   }
 
-  /** Save the events around the shown incident as a file. */
-  async saveFile() {
-    const incident = this.incident ?? this.store.incidents.newestFirst()[0];
-    if (!incident) return;
-    const name = `${incident.id}.vizd`;
-    this.scene.story.notify("Loading the events.");
-    try {
-      await download(`api/incidents/${incident.id}/file`, name);
-      this.scene.story.notify(`Saved as ${name}.`);
-    } catch (error) {
-      if (!(error instanceof ApiError)) throw error;
-      this.scene.story.notify(`Not saved: ${error.message}`);
-    }
-  }
-
-  async copyLink() {
-    this.remember(true);
-    if (await copyText(location.href)) this.scene.story.notify("The link is copied.");
-    else this.scene.story.notify("The browser does not allow copying: copy the address of this page.");
-  }
-
   /** Save the current view in the URL. */
   remember(isNow = false) {
     const [{ instant: at, seconds }, { types, text }] = [this.time, this.events];
-    const search = writeUrl({ ...this.selection, at, seconds, measure: this.measure, types, text, isUtc: zone.isUtc });
+    const { measure, isWall } = this;
+    const search = writeUrl({ ...this.selection, at, seconds, measure, types, text, isUtc: zone.isUtc, isWall });
     if (search === this.#url && !isNow) return;
     this.#url = search;
     clearTimeout(this.#rememberTimer);
@@ -400,10 +384,10 @@ export class Page {
     this.measure = measure;
     this.#hasWindow = seconds !== undefined || at !== undefined;
     if (seconds) this.time.setWindow(seconds);
-    if (at !== undefined) this.time.instant = at;
+    if (at !== undefined && !isWall) this.time.instant = at;
     zone.isUtc = isUtc ?? false;
-    this.selection = selection;
-    this.#linkedIncident = selection.incident;
+    this.selection = isWall ? {} : selection;
+    this.#linkedIncident = this.selection.incident;
     this.events.restore({ types, text });
     this.invalidate();
   }

@@ -10,6 +10,7 @@ import { Timeline } from "./frame/timeline.js";
 import { Wall } from "./frame/wall.js";
 import { Nodes } from "./nodes/nodes.js";
 import { Shards } from "./shards/shards.js";
+import { Share } from "./story/share.js";
 import { Story } from "./story/story.js";
 import { byId, setAttribute, setAttributes, setHidden } from "./ui/dom.js";
 import { measure } from "./ui/layout.js";
@@ -34,6 +35,7 @@ export class Scene {
     this.nodes = new Nodes(page);
     this.shards = new Shards(page);
     this.story = new Story(page);
+    this.share = new Share(page);
     this.timeline = new Timeline(page);
     this.controls = new Controls(page);
     this.wall = new Wall(page);
@@ -94,7 +96,9 @@ export class Scene {
     this.empty.draw(page.isEmpty, page.stats);
     page.place = measure(page.isPhone, model.nodes);
     document.documentElement.style.setProperty("--gutter", `${page.place.x}px`);
-    if (!page.isEmpty) for (const each of [this.nodes, this.shards, this.story]) each.draw(model);
+    if (!page.isEmpty) for (const each of [this.nodes, this.shards]) each.draw(model);
+    this.story.draw(model);
+    this.share.draw();
     this.timeline.draw();
     this.controls.draw();
   }

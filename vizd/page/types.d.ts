@@ -16,6 +16,7 @@ type Selected = {
   span?: number[];
   isHourly?: boolean;
   hasEvents?: boolean;
+  hasIncidents?: boolean;
 };
 
 // The fields of the daemon's answers that the page reads.
@@ -25,4 +26,11 @@ type HistoryPage = { batches: Batch[]; gaps: object[]; total_events: number; nex
 type NodeSeries = { node: number; fsync_p99: number[]; pressure: number[] };
 type Timeline = { from: number; step_ms: number; counts: Record<string, number[]>; nodes: NodeSeries[] };
 type FileInfo = { from_ms: number; to_ms: number; exact: boolean; damage: string[] };
-type Stats = { total_events_received: number; oldest_event_ms: number | null; grpc?: object; file?: FileInfo };
+type Stats = {
+  total_events_received: number;
+  oldest_event_ms: number | null;
+  grpc?: object;
+  archive?: object;
+  cluster_name?: string;
+  file?: FileInfo;
+};

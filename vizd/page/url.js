@@ -23,6 +23,7 @@ export function readUrl(search) {
     span: span && Number(span[1]) < Number(span[2]) ? [Number(span[1]), Number(span[2])] : undefined,
     isHourly: query.get("with") === "hour" || undefined,
     hasEvents: query.has("events") || undefined,
+    hasIncidents: query.has("incidents") || undefined,
     types: query.has("types") ? query.get("types").split(",").filter(Boolean) : undefined,
     text: query.get("filter") ?? undefined,
     isUtc: query.get("zone") === "utc" || undefined,
@@ -32,8 +33,7 @@ export function readUrl(search) {
 
 /** The inverse of `readUrl`. Default values are left out. */
 export function writeUrl(view) {
-  const { at, seconds, measure, incident, node, secondNode, shard, span, isHourly, hasEvents, types, text, isUtc } =
-    view;
+  const { at, seconds, measure, incident, node, secondNode, shard, span, types, text } = view;
   const query = new URLSearchParams();
   const set = (name, value) => value !== undefined && query.set(name, String(value));
   set("at", at === undefined ? undefined : Math.round(at));
@@ -44,11 +44,13 @@ export function writeUrl(view) {
   set("node2", secondNode);
   set("shard", shard);
   set("compare", span?.map(Math.round).join("-"));
-  if (isHourly) set("with", "hour");
-  if (hasEvents) set("events", true);
+  if (view.isHourly) set("with", "hour");
+  if (view.hasEvents) set("events", true);
+  if (view.hasIncidents) set("incidents", true);
   if ([...types].sort().join() !== [...DEFAULT_TYPES].sort().join()) set("types", [...types].join());
   if (text) set("filter", text);
-  if (isUtc) set("zone", "utc");
+  if (view.isUtc) set("zone", "utc");
+  if (view.isWall) set("wall", true);
   return query.size ? `?${String(query).replaceAll("%2C", ",")}` : "";
 }
 

@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { test } from "node:test";
 
+import { keyOf } from "../../../vizd/page/keys.js";
 import { DEFAULT_TYPES, EventList, parseFilter } from "../../../vizd/page/story/events.js";
 import { describe } from "../../../vizd/page/text/describe.js";
 import { Time } from "../../../vizd/page/time.js";
@@ -92,7 +93,28 @@ test("a filter contains nodes by name, label or number, and shards", () => {
   assert.deepEqual(parseFilter(" n3, s7 shard12 ", nodes), { nodes: [3], shards: [7, 12], unknown: [] });
   assert.deepEqual(parseFilter("<b> 4294967295", nodes).nodes, [4_294_967_295, 4_294_967_295]);
   assert.deepEqual(parseFilter("Node 3 _b_", nodes), { nodes: [3, 4_294_967_295], shards: [], unknown: [] });
+  assert.deepEqual(parseFilter("shard 2, node 4294967295", nodes), {
+    nodes: [4_294_967_295],
+    shards: [2],
+    unknown: [],
+  });
   assert.deepEqual(parseFilter("nobody", nodes), { nodes: [], shards: [], unknown: ["nobody"] });
+});
+
+test("keys work in other layouts and with Caps Lock, and shortcuts of the browser stay its own", () => {
+  for (const [event, name] of [
+    [{ key: "[", code: "Digit5", altKey: true }, "["],
+    [{ key: "[", code: "Digit8", altKey: true, ctrlKey: true }, "["],
+    [{ key: "у", code: "KeyE" }, "e"],
+    [{ key: "х", code: "BracketLeft" }, "["],
+    [{ key: "E", code: "KeyE" }, "e"],
+    [{ key: "e", code: "KeyD" }, "e"],
+    [{ key: "End", code: "End" }, "End"],
+    [{ key: "c", code: "KeyC", ctrlKey: true }, undefined],
+    [{ key: "[", code: "BracketLeft", metaKey: true }, undefined],
+    [{ key: "ArrowLeft", code: "ArrowLeft", altKey: true }, undefined],
+  ])
+    assert.equal(keyOf(event), name, JSON.stringify(event));
 });
 
 test("a URL restores the same page", () => {
@@ -110,7 +132,8 @@ test("a URL restores the same page", () => {
     isUtc: true,
     measure: "latency",
     isHourly: true,
-    isWall: undefined,
+    isWall: true,
+    hasIncidents: true,
   };
   assert.deepEqual(readUrl(writeUrl(state)), state);
   assert.equal(writeUrl({ seconds: 300, types: DEFAULT_TYPES }), "");

@@ -1,17 +1,20 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 
+import { ClusterHistory } from "../../../vizd/page/data/cluster-history.js";
 import {
   Incidents,
   cutLine,
   endOf,
+  filtered,
   isFine,
   lasts,
   neighbour,
   sidesOf,
   worstOf,
 } from "../../../vizd/page/data/incidents.js";
-import { arrangeBlocks } from "../../../vizd/page/frame/timeline.js";
+import { blocksOf, targetText, targetsOf } from "../../../vizd/page/frame/timeline.js";
+import { changeText, groupChanges } from "../../../vizd/page/story/calm.js";
 
 const step = (at_ms, over = true) => ({ at_ms, text: "It happened.", subject: {}, over });
 const incident = (id, from_ms, more = {}) => ({
@@ -100,23 +103,77 @@ test("the next and previous incidents are the nearest ones", () => {
   assert.equal(neighbour(all, 9, 1, "c"), undefined);
 });
 
-const plot = { scale: (at) => at, width: 1_000, measure: (text) => text.length * 7, isShort: false };
+const blocks = (...incidents) => blocksOf(incidents, (at) => at, 1_000, 1_000);
 
-test("blocks that would overlap become one", () => {
-  const blocks = arrangeBlocks([incident("one", 100), incident("two", 110), incident("three", 500)], plot);
-  assert.deepEqual(
-    blocks.map((each) => each.text),
-    ["2 incidents", "three"],
+test("a block is as long as its incident, and at least 4 px", () => {
+  const all = blocks(
+    incident("gone", -50),
+    incident("a", 5, { to_ms: 6 }),
+    incident("b", 9, { to_ms: 200 }),
+    open("c", 999),
   );
-  assert.ok(blocks.every((each, index) => !index || each.x > blocks[index - 1].x + blocks[index - 1].width));
+  assert.deepEqual(
+    all.map(({ x, end }) => [x, end]),
+    [
+      [5, 9],
+      [9, 200],
+      [996, 1_000],
+    ],
+  );
 });
 
-test("a block says first that writes may be lost, also if it has other incidents", () => {
-  const [block] = arrangeBlocks(
-    [incident("one", 100), incident("two", 110, { impact: { may_have_lost_data: true } })],
-    plot,
+test("blocks that are near each other share a button, which always says that writes may be lost", () => {
+  const lost = incident("lost", 100, { impact: { may_have_lost_data: true } });
+  const near = [101, 102, 103, 104, 105].map((at) => incident("near", at));
+  const [first, second] = targetsOf(blocks(lost, ...near, incident("far", 500)), 1_000);
+  assert.match(targetText(first), /^(.{6}near.\n){3}.{6}lost. Writes may be lost.\nand 2 more$/);
+  assert.match(targetText(second), /^.{6}far.$/);
+});
+
+test("the list of incidents is filtered by severity, node and the words of all sentences", () => {
+  const all = [incident("Disk", 1, { severity: "warning", nodes: [0] }), incident("Death", 2, { nodes: [2] })];
+  const found = (filter) => filtered(all, { text: "", ...filter }).map((each) => each.id);
+  const filters = [{}, { severity: "critical" }, { node: 0 }, { text: "happened disk" }, { node: 2, text: "disk" }];
+  assert.deepEqual(filters.map(found), [["Disk", "Death"], ["Death"], ["Disk"], ["Disk"], []]);
+});
+
+test("the archive is requested again when the log has lost an incident", async () => {
+  const incidents = new Incidents();
+  const load = (...all) => incidents.load(Promise.resolve({ incidents: all }), () => false);
+  await load(incident("a", 1));
+  incidents.archivedFrom = 0;
+  await load(incident("a", 1), incident("b", 2));
+  assert.equal(incidents.archivedFrom, 0);
+  await load(incident("b", 2));
+  assert.equal(incidents.archivedFrom, Infinity);
+});
+
+test("new leaders, moves and nodes that connect again are sentences, and a first leader is no change", () => {
+  const history = new ClusterHistory();
+  const led = (shard, leader, last_leader, changed_ms) =>
+    history.addStatus({ shard, state: "led", leader, last_leader, changed_ms });
+  history.addStatus({ shard: 1, state: "none", changed_ms: 0 });
+  for (const shard of [1, 2, 3]) led(shard, 1, null, 10);
+  for (const shard of [1, 2]) led(shard, 2, 1, 5_000 + shard);
+  led(3, 2, 1, 9_000);
+  for (const [stream, changed_ms] of [
+    ["talking", 0],
+    ["closed", 9_000],
+    ["closed", 9_500],
+    ["talking", 11_000],
+  ])
+    history.addStatus({ node: 3, stream, changed_ms });
+  for (const kind of ["Plan", "Cutover"])
+    history.fold({ ts: 1, event: { type: "Shard", data: { shard: 2, kind } } }, 12_000);
+  assert.deepEqual(
+    groupChanges(history.changes).map((each) => changeText(each, (node) => `node ${node}`)),
+    [
+      "Node 2 took over 2 shards.",
+      "Node 2 took over shard 3 from node 1.",
+      "Node 3 connected again after 2 s.",
+      "Shard 2 was moved.",
+    ],
   );
-  assert.deepEqual([block.text, block.title], ["Writes may be lost. 2 incidents", "one. two. Writes may be lost."]);
 });
 
 test("a cluster looks healthy only if all nodes are up and all shards take writes", () => {
@@ -128,21 +185,13 @@ test("a cluster looks healthy only if all nodes are up and all shards take write
   assert.deepEqual([summary(3, 4), summary(3, 3), summary(2, 4)].map(isFine), [true, false, false]);
 });
 
-test("many incidents in any order never overlap, and stay in the plot", () => {
-  const blocks = arrangeBlocks(
-    Array.from({ length: 60 }, (_, index) => incident(`i${index}`, (index * 379) % 1_000)),
-    plot,
+test("the buttons of many incidents in any order never overlap, are 24 px wide, and stay in the plot", () => {
+  const many = Array.from({ length: 40 }, (_, index) => incident(`i${index}`, (index * index * 379) % 1_000));
+  const targets = targetsOf(blocks(...many, open("now", 999)), 1_000);
+  assert.equal(targets.flatMap((each) => each.blocks).length, 41);
+  targets.forEach(({ x, end }, index) =>
+    assert.ok(x >= (targets[index - 1]?.end ?? 0) && end >= x + 24 && end <= 1_000),
   );
-  blocks.forEach((each, index) =>
-    assert.ok(
-      each.x >= 0 && each.x + each.width <= 1_000 && (!index || each.x > blocks[index - 1].x + blocks[index - 1].width),
-    ),
-  );
-});
-
-test("an open incident at the present stands left of its begin", () => {
-  const [block] = arrangeBlocks([open("now", 990, { severity: "warning" })], plot);
-  assert.deepEqual([block.state, block.isRight, block.x + block.width], ["warning", true, 1_000]);
 });
 
 test("the sides of a partition have names, and a line if they stand together", () => {

@@ -128,7 +128,7 @@ table("the count", numbers.formatCount, [
 
 test("all formats show an unknown value as a dash, never as 0", () => {
   const formats = Object.entries(numbers).filter(([name]) => name.startsWith("format"));
-  assert.equal(formats.length, 14);
+  assert.equal(formats.length, 15);
   for (const [name, format] of formats)
     for (const unknown of [null, undefined, NaN, Infinity]) assert.equal(format(unknown), "–", `${name} of ${unknown}`);
 });

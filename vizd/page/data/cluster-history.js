@@ -24,6 +24,8 @@ export class ClusterHistory {
   gaps = [];
   #ids;
   #former = new Set();
+  /** By node, since when its stream is closed. */
+  #closedAt = new Map();
 
   /** Add the next status of a node or shard. */
   addStatus(status) {
@@ -89,17 +91,25 @@ export class ClusterHistory {
     return change;
   }
 
-  #addNodeStatus({ node, name, label, state, verdict, watched, changed_ms: at }) {
+  #addNodeStatus({ node, name, label, state, verdict, stream, watched, changed_ms: at }) {
     if (!this.nodes.has(node)) this.nodes.set(node, new Changes());
     const verdicts = this.nodes.get(node);
     const now = state === FORGOTTEN ? FORGOTTEN : verdict;
     if (verdicts.last !== now) verdicts.push(at, now);
     this.names.set(node, { name, label, watched });
+    this.#noteReturn(node, stream, at);
     if (now === FORGOTTEN) this.#former.add(node);
     else this.#former.delete(node);
     if (this.#former.size <= MAX_FORMER) return;
     const [oldest] = this.#former;
-    for (const each of [this.#former, this.nodes, this.names]) each.delete(oldest);
+    for (const each of [this.#former, this.nodes, this.names, this.#closedAt]) each.delete(oldest);
+  }
+
+  #noteReturn(node, stream, at) {
+    const closedAt = this.#closedAt.get(node);
+    if (stream === "closed") this.#closedAt.set(node, closedAt ?? at);
+    if (stream !== "talking" || !this.#closedAt.delete(node)) return;
+    this.#note({ at, type: "Node", node, awayMs: at - closedAt });
   }
 
   #addShardStatus(status) {

@@ -9,12 +9,16 @@ const SEVERITIES = ["critical", "warning", "info"];
 export class Incidents {
   byId = new Map();
   summary = undefined;
+  /** Those that only the archive has, from `archivedFrom` on; that is Infinity if they must be requested again. */
+  archived = [];
+  archivedFrom = Infinity;
   /** For each request that waits for its answer: the incidents that were updated meanwhile, by id. */
   #updatesByRequest = new Set();
 
   clear() {
     this.byId = new Map();
     this.summary = undefined;
+    this.archivedFrom = Infinity;
   }
 
   /**
@@ -25,8 +29,10 @@ export class Incidents {
     const updates = new Map();
     this.#updatesByRequest.add(updates);
     const { summary, incidents } = await request.finally(() => this.#updatesByRequest.delete(updates));
+    const before = [...this.byId.keys()];
     this.byId = new Map(incidents.filter((each) => !each.part_of).map((each) => [each.id, each]));
     for (const incident of updates.values()) this.update(incident);
+    if (before.some((id) => !this.byId.has(id))) this.archivedFrom = Infinity;
     if (!this.summary || !isStreaming()) this.summary = summary;
   }
 
@@ -47,10 +53,28 @@ export class Incidents {
     return sortedBy(this.byId.values(), (each) => -each.from_ms);
   }
 
+  /** Those of the log and of the archive, the newest first. */
+  withArchived() {
+    const archived = this.archived.filter((each) => !this.byId.has(each.id));
+    return sortedBy([...this.byId.values(), ...archived], (each) => -each.from_ms);
+  }
+
   /** Those that began in the hour up to `at`, the newest first. */
   hourBefore(at) {
     return this.newestFirst().filter((each) => each.from_ms <= at && each.from_ms > at - HOUR_MS);
   }
+}
+
+/** Those that have the severity, are about the node, and have each word of the text in one of their sentences. */
+export function filtered(incidents, { severity, node, text }) {
+  const words = text.toLowerCase().match(/\S+/g) ?? [];
+  const hasWords = ({ title, rest, steps }) => {
+    const all = [title, rest, ...steps.map((each) => each.text)].join(" ").toLowerCase();
+    return words.every((word) => all.includes(word));
+  };
+  return incidents
+    .filter((each) => (!severity || each.severity === severity) && (node === undefined || each.nodes.includes(node)))
+    .filter((each) => !words.length || hasWords(each));
 }
 
 /** Whether its problems last. The daemon keeps an incident open for a while after they have ended. */

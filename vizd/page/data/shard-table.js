@@ -25,6 +25,8 @@ const KEYS = {
 };
 export const COLUMNS = Object.keys(KEYS);
 
+export const BAR_NAMES = { no: "No writes", unknown: "Not known" };
+
 /** The bar that counts a shard: `no`, `unknown`, or the number of its leader if it takes writes. */
 export const barOf = ({ writes, leader }) => (writes === "yes" ? leader : writes);
 

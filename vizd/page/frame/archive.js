@@ -7,19 +7,22 @@ const place = /\/archive\/([\w.-]+\.\d+)\/(begin\/)?$/.exec(location.pathname);
 /** The address of the live page, if this page shows a file of the archive. */
 export const LIVE_PAGE = place && (place[2] ? "../../../" : "../../");
 
+/** Go to an incident that only the archive has. The browser's Back returns to this view. */
+export const openArchived = (id) => followLink(id, false, (address) => location.assign(address));
+
 /** Go to the incident that `id` was merged into, or to its file in the archive. `isInLog`: the page can show it. */
-export async function followLink(id, isInLog) {
+export async function followLink(id, isInLog, go = (address) => location.replace(address)) {
   try {
     const { incident, parts } = await get(`api/incidents/${id}`);
     const page = parts.at(-1)?.page;
-    if (incident.part_of) location.replace(`?incident=${incident.part_of}`);
+    if (incident.part_of) go(`?incident=${incident.part_of}`);
     else if (page) {
       await get(page.replace(/\?.*/, "api/stats")); // Fails if the file is damaged.
-      location.replace(page);
+      go(page);
     } else if (incident.archived) say(`${incident.title} ${incident.rest} The archive has none of its events.`);
   } catch (error) {
     if (!(error instanceof ApiError)) throw error;
-    if (!isInLog) say(`The incident of this link can’t be shown: ${error.message}`);
+    if (!isInLog) say(`This incident can’t be shown: ${error.message}`);
   }
 }
 

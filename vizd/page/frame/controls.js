@@ -1,6 +1,7 @@
 /** The buttons for time: previous and next incident, pause, the window of the plots; and what the keys do. */
 import { WINDOWS_S } from "../time.js";
 import { add, byId, definitions, element, onClick, setAttribute, setText } from "../ui/dom.js";
+import { notify } from "./tab.js";
 
 const KEYS = {
   "p n": "previous, next incident",
@@ -9,9 +10,11 @@ const KEYS = {
   "⇧ ← ⇧ →": "previous, next step of the incident",
   "Home End": "the oldest time, the present",
   Esc: "close what is open, then back to the present",
+  i: "all incidents",
   e: "all events",
   "/": "filter the events",
   "[ ]": "shorter, longer window",
+  r: "copy the report of the incident",
   c: "copy a link to what the page shows",
   s: "save the events of the incident as a file",
   "?": "these keys",
@@ -81,8 +84,11 @@ function notifyButton() {
   const button = element("button.button");
   const draw = () => {
     const permission = globalThis.Notification?.permission;
+    const trial = permission === "granted" ? notify(PERMISSIONS.granted, { silent: true }) : undefined;
+    trial?.close();
+    const text = (permission !== "granted" || trial) && PERMISSIONS[permission];
     button.disabled = permission !== "default";
-    setText(button, PERMISSIONS[permission] ?? "This browser has no notifications here");
+    setText(button, text || "This browser has no notifications here");
   };
   draw();
   return onClick(button, () => Notification.requestPermission().then(draw));

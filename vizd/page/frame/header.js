@@ -1,6 +1,15 @@
 /** The first lines of the page: the daemon's summary of the cluster, the time, and the state of the connection. */
-import { endOf, isFine, worstOf } from "../data/incidents.js";
-import { formatClock, formatCount, formatDate, formatDuration, longZoneName, zone, zoneName } from "../text/numbers.js";
+import { endOf, isFine, lossText, worstOf } from "../data/incidents.js";
+import {
+  formatClock,
+  formatCount,
+  formatDate,
+  formatDuration,
+  longZoneName,
+  plural,
+  zone,
+  zoneName,
+} from "../text/numbers.js";
 import { SYMBOLS } from "../text/symbols.js";
 import { byId, onClick, setAttribute, setHidden, setPieces, setText } from "../ui/dom.js";
 
@@ -8,6 +17,8 @@ const NO_DATA = "nodata";
 const BLOCKED =
   "No WebSocket (ws/events) reaches the daemon: check the proxy in front of it. New data arrives every 2 s.";
 const INFERRED = "this file has no verdicts: these are inferred from its events";
+/** About the width of a character of the headline, and of what is beside it. A longer headline gets smaller type. */
+const [CHARACTER_PX, BESIDE_PX] = [13, 330];
 
 export class Header {
   #announced;
@@ -24,27 +35,36 @@ export class Header {
 
   draw() {
     const { page } = this;
-    const { symbol, at, first, rest = "", second } = this.text();
+    const { symbol, at, first, rest = "", isNoticed, second } = this.text();
     setPieces(byId("headline-glyph"), ["glyph", symbol]);
-    setPieces(byId("headline-text"), at, ["b", first], rest && ` ${rest}`);
+    setPieces(byId("headline-text"), at, ["b", first], rest && " ", rest && [isNoticed ? "red" : "", rest]);
     setAttribute(byId("headline-text"), "title", `${at}${first} ${rest}`);
+    setAttribute(byId("headline"), "data-long", (at + first + rest).length * CHARACTER_PX > innerWidth - BESIDE_PX);
     const capital = (text) => text.charAt(0).toUpperCase() + text.slice(1);
-    const pieces = ([what, text], index) => (index ? ["\u00a0 ·\u00a0 ", [what, text]] : [[what, capital(text)]]);
+    const pieces = ([what, text], index) => (index ? ["\u00a0\u00a0·\u00a0 ", [what, text]] : [[what, capital(text)]]);
     setPieces(byId("second"), ...second.flatMap(pieces));
     const announced = page.summary?.short ?? first;
     if (announced !== this.#announced) setText(byId("announce"), `${at}${first} ${rest}`);
     this.#announced = announced;
     this.#drawClock();
+    setText(byId("cluster-name"), page.stats?.cluster_name ?? "");
   }
 
   /**
-   * `{symbol, at, first, rest, second}`: the sentences of the daemon, or what is wrong with the connection. `at` is the
-   * time to which the sentences refer, if that is not the present.
+   * `{symbol, at, first, rest, isNoticed, second}`: the sentences of the daemon, or what is wrong with the connection.
+   * `at` is the time to which they refer, if that is not the present. `isNoticed`: users of the database are affected.
    */
   text() {
     const { page } = this;
     const { time, summary } = page;
-    const without = (first, rest = "", second = []) => ({ symbol: NO_DATA, at: "", first, rest, second });
+    const without = (first, rest = "", second = []) => ({
+      symbol: NO_DATA,
+      at: "",
+      first,
+      rest,
+      isNoticed: false,
+      second,
+    });
     if (page.isRefused) return without("This daemon asks for a token.");
     if (page.before !== undefined) return without(`Nothing is stored before ${formatClock(page.before)}.`);
     if (page.isStale && time.file) return without("This file is no longer served.", "Open it again.");
@@ -60,9 +80,11 @@ export class Header {
     const others = also ? [[severity ? "" : "button", also.replace(/\.$/, "")]] : [];
     const warnings = time.file ? fileWarnings(time.file) : [...page.degraded, ...(page.isBlocked ? [BLOCKED] : [])];
     const degraded = warnings.map((each) => ["amber", each]);
-    const symbol = symbolOf(summary, worstOf(page.incidentsThen, title) ?? page.incident);
+    const worst = worstOf(page.incidentsThen, title) ?? page.incident;
+    const symbol = symbolOf(summary, worst);
+    const isNoticed = Boolean(severity && (summary.shards.without_writes || (worst && lossText(worst))));
     const at = time.isLive ? "" : `At ${formatClock(time.at)}: `;
-    return { symbol, at, first: title, rest, second: [...degraded, ...others, ...counts] };
+    return { symbol, at, first: title, rest, isNoticed, second: [...degraded, ...others, ...counts] };
   }
 
   #drawClock() {
@@ -112,12 +134,12 @@ function symbolOf(summary, worst) {
 }
 
 function countsText({ nodes, shards }) {
-  const counted = (count, total, one, many) => {
+  const counted = (count, total, noun, one, many) => {
     const share = count === total && total > 1 ? "all" : `${formatCount(count)} of`;
-    return ["", `${share} ${formatCount(total)} ${total === 1 ? one : many}`];
+    return ["", `${share} ${formatCount(total)} ${plural(total, noun)} ${count === 1 || total === 1 ? one : many}`];
   };
-  const writes = counted(shards.with_writes, shards.total, "shard takes writes", "shards take writes");
-  return [counted(nodes.up, nodes.total, "node is up", "nodes are up"), ...(shards.total ? [writes] : [])];
+  const writes = counted(shards.with_writes, shards.total, "shard", "takes writes", "take writes");
+  return [counted(nodes.up, nodes.total, "node", "is up", "are up"), ...(shards.total ? [writes] : [])];
 }
 
 const lastEnded = (incidents) => incidents.newestFirst().find((each) => endOf(each) !== undefined);

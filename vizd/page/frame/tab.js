@@ -29,7 +29,7 @@ export class Tab {
     const hasData = summary !== undefined && !(page.isStale && time.isLive) && !page.isRefused;
     const isLive = time.isLive && !time.file;
     const mark = isLive ? (MARKS[summary?.severity] ?? "") : `${time.file ? "File: " : ""}${formatMinute(time.at)} `;
-    const title = `${hasData ? mark + summary.short : "No data"} - NoriKV`;
+    const title = `${hasData ? mark + summary.short : "No data"} - ${page.stats?.cluster_name ?? "NoriKV"}`;
     if (document.title !== title) document.title = title;
     this.#drawIcon(hasData ? (summary.severity ?? (isFine(summary) ? "fine" : "nodata")) : "nodata");
     if (hasData && isLive) this.#notify(summary);
@@ -48,6 +48,15 @@ export class Tab {
     if (problem === this.#notified) return;
     this.#notified = problem;
     if (!problem || document.hasFocus() || globalThis.Notification?.permission !== "granted") return;
-    new Notification(short, { body: rest, tag: "norikv" });
+    notify(short, { body: rest, tag: "norikv" });
+  }
+}
+
+/** Show a notification, and return it; undefined if the browser can't, as Chrome on Android in spite of a permission. */
+export function notify(title, options) {
+  try {
+    return new Notification(title, options);
+  } catch {
+    return undefined;
   }
 }

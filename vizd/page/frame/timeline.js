@@ -4,10 +4,10 @@
  */
 import { endOf, lossText } from "../data/incidents.js";
 import { clamp, sortedBy } from "../data/lists.js";
-import { formatClock, formatCount } from "../text/numbers.js";
+import { formatClock, formatCount, formatMinute } from "../text/numbers.js";
 import {
   byId,
-  element,
+  nested,
   onClick,
   setAttributes,
   setHidden,
@@ -18,21 +18,18 @@ import {
   showEach,
 } from "../ui/dom.js";
 import { faintly, fill, frame, hatch, prepare, scaleOf, ticks } from "../ui/draw.js";
-import { textWidth } from "../ui/layout.js";
 import { theme } from "../ui/theme.js";
 
 /** `[height, top and bottom of the events, top and height of the blocks]`. */
 const USUAL = { height: 74, rate: [44, 72], block: [10, 24] };
-const PHONE = { height: 42, rate: [26, 42], block: [4, 18] };
+const PHONE = { height: 42, rate: [26, 42], block: [0, 24] };
 const LEAST_WINDOW_PX = 7;
 const DECADES = 4;
 /** The width of the area that represents the present. */
 const LIVE_PX = 3;
-const MAX_WIDTHS = 1_000;
 
 export class Timeline {
   #lastRate = NaN;
-  #widths = new Map();
 
   constructor(/** @type {Page} */ page) {
     this.page = page;
@@ -58,13 +55,13 @@ export class Timeline {
     const begin = page.isEmpty ? width : scale(page.oldestAt ?? from);
     if (begin > 2) hatch(context, 0, sizes.rate[0], begin, sizes.rate[1] - sizes.rate[0], theme.line, 7);
     if (!page.isEmpty) {
+      this.#drawBlocks(context, scale, width);
       this.#paintRate(context, scale);
       this.#paintWindow(context, scale, width, height);
     }
     fill(context, theme.line2, 0, sizes.rate[1], width, 1);
     const { hover } = page.time;
     if (hover !== undefined) fill(context, theme.text, Math.round(scale(hover)), 0, 1, height);
-    this.#drawBlocks(scale, width);
     this.#drawText(scale, width);
   }
 
@@ -95,23 +92,30 @@ export class Timeline {
     frame(context, x, 2, end - x, height - 2.5, theme.text, 1.5);
   }
 
-  #drawBlocks(scale, width) {
-    const { page, sizes, left } = this;
+  #drawBlocks(context, scale, width) {
+    const { page, left } = this;
+    const [top, height] = this.sizes.block;
     const selected = page.time.isLive && page.selection.incident === undefined ? undefined : page.incident?.id;
-    const plot = { scale, width, measure: (text) => this.#measure(text), selected, isShort: page.isPhone };
-    const make = (block) => onClick(element("button"), () => page.openIncident(block().newest));
-    showEach(byId("blocks"), arrangeBlocks([...page.store.incidents.byId.values()], plot), make, (button, block) => {
-      setText(button, block.text);
-      setAttributes(button, { "data-state": block.state, "data-right": block.isRight, title: block.title });
-      setStyles(button, { left: left + block.x, width: block.width, top: sizes.block[0], height: sizes.block[1] });
+    const blocks = blocksOf(page.store.incidents.byId.values(), scale, width, page.knownUntil());
+    // Blocks overlap. Grey ones must not hide the others.
+    for (const { incident, x, end } of sortedBy(blocks, (each) =>
+      Number(colourOf(each.incident, selected) !== "base"),
+    )) {
+      fill(context, theme[colourOf(incident, selected)], x, top + 2, end - x, height - 4);
+    }
+    const make = (target) => onClick(nested("button span"), (event) => this.#open(target(), event));
+    showEach(byId("blocks"), targetsOf(blocks, width), make, (button, target) => {
+      setText(button.firstChild, targetText(target));
+      setAttributes(button, { "data-right": target.x > width / 2 });
+      setStyles(button, { left: left + target.x, width: target.end - target.x, top, height });
     });
   }
 
-  /** The width of a title. There are hundreds of incidents, and few different titles. */
-  #measure(text) {
-    if (this.#widths.size > MAX_WIDTHS) this.#widths.clear();
-    if (!this.#widths.has(text)) this.#widths.set(text, textWidth(text, 12));
-    return this.#widths.get(text);
+  /** Open the incident that is nearest to the pointer; with a key, the newest one. */
+  #open({ blocks }, { detail, clientX }) {
+    const x = detail ? clientX - this.node.getBoundingClientRect().left : Infinity;
+    const nearest = sortedBy(blocks.toReversed(), (each) => Math.max(0, each.x - x, x - each.end))[0];
+    this.page.openIncident(nearest.incident);
   }
 
   #drawText(scale, width) {
@@ -163,46 +167,52 @@ export class Timeline {
   }
 }
 
-const PADDING = 16;
-const GAP = 4;
-const MOST_WIDTH = 190;
-/** On a phone an ended incident is a mark without text. */
-const MARK_WIDTH = 4;
+const LEAST_BLOCK_PX = 4;
+/** A finger can hit this width. */
+const LEAST_TARGET_PX = 24;
+const MAX_NAMED = 4;
 
-/**
- * The positions of the incidents on the time line. Blocks that would overlap are merged. The `state` of a block is
- * `critical` or `warning` for an open one, `selected` or `ended`. `isRight`: it begins at its right edge.
- * @param {any[]} incidents
- * @param {{scale: Function, width: number, measure: Function, selected: string, isShort: boolean}} plot
- */
-export function arrangeBlocks(incidents, plot) {
-  const blocks = [];
-  const shown = incidents.filter((each) => plot.scale(endOf(each) ?? Infinity) >= 0);
-  for (const incident of sortedBy(shown, (each) => each.from_ms)) {
-    let block = blockOf([incident], plot);
-    while (blocks.length && blocks.at(-1).x + blocks.at(-1).width + GAP > block.x) {
-      block = blockOf([...blocks.pop().incidents, ...block.incidents], plot);
-    }
-    blocks.push(block);
-  }
-  return blocks;
+/** `{incident, x, end}` of each incident in the plot, from the left. Those that last end at the time `until`. */
+export function blocksOf(incidents, scale, width, until) {
+  return sortedBy(incidents, (each) => each.from_ms).flatMap((incident) => {
+    const end = Math.min(width, scale(endOf(incident) ?? until));
+    const x = clamp(scale(incident.from_ms), 0, width - LEAST_BLOCK_PX);
+    return end < 0 ? [] : [{ incident, x, end: Math.max(end, x + LEAST_BLOCK_PX) }];
+  });
 }
 
-function blockOf(incidents, { scale, width, measure, selected, isShort }) {
-  const open = incidents.filter((each) => endOf(each) === undefined);
-  const chosen = incidents.find((each) => each.id === selected);
-  const severity = open.some((each) => each.severity === "critical") ? "critical" : "warning";
-  const state = open.length ? severity : chosen ? "selected" : "ended";
-  const newest = chosen ?? open.at(-1) ?? incidents.at(-1);
-  const name = incidents.length > 1 ? `${incidents.length} incidents` : incidents[0].title.replace(/\.$/, "");
-  // The end of a long text is cut off.
-  const text = [incidents.map(lossText).find(Boolean), name].filter(Boolean).join(" ");
-  const title = incidents.map((each) => `${each.title} ${lossText(each)}`.trim()).join(" ");
-  const begin = Math.max(0, scale(incidents[0].from_ms));
-  const blockWidth = isShort && !open.length ? MARK_WIDTH : Math.min(MOST_WIDTH, measure(text) + PADDING);
-  // Near the present there is room only at the left.
-  const isRight = begin + blockWidth > width;
-  const x = isRight ? Math.max(0, width - blockWidth) : begin;
-  const shown = blockWidth === MARK_WIDTH ? "" : text;
-  return { x, width: blockWidth, text: shown, title, state, isRight, newest, incidents };
+/** `{blocks, x, end}` of the buttons over the blocks. Buttons that would overlap are one. */
+export function targetsOf(blocks, width) {
+  const targets = [];
+  for (const block of blocks) {
+    const size = Math.max(LEAST_TARGET_PX, block.end - block.x);
+    const x = clamp((block.x + block.end - size) / 2, 0, width - size);
+    const target = { blocks: [block], x, end: x + size };
+    while (targets.at(-1)?.end > target.x) {
+      const before = targets.pop();
+      before.blocks.push(...target.blocks);
+      Object.assign(target, {
+        blocks: before.blocks,
+        x: Math.min(target.x, before.x),
+        end: Math.max(target.end, before.end),
+      });
+    }
+    targets.push(target);
+  }
+  return targets;
+}
+
+/** A line for each of the newest incidents. Those that may have lost writes are preferred. */
+export function targetText({ blocks }) {
+  const incidents = blocks.map((each) => each.incident);
+  const named = sortedBy(incidents, (each) => Number(Boolean(lossText(each)))).slice(-MAX_NAMED);
+  const lines = named.map((each) => `${formatMinute(each.from_ms)} ${each.title} ${lossText(each)}`.trim());
+  return [...lines, ...(incidents.length > MAX_NAMED ? [`and ${incidents.length - MAX_NAMED} more`] : [])].join("\n");
+}
+
+/** The name of its colour in the theme. */
+function colourOf(incident, selected) {
+  if (lossText(incident)) return "red";
+  if (endOf(incident) === undefined) return incident.severity === "critical" ? "red" : "amber";
+  return incident.id === selected ? "text" : "base";
 }

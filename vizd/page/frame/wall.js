@@ -1,8 +1,9 @@
 /**
- * The page on a screen on the wall (`?wall`): the summary, each node and each shard, large enough to read from afar.
+ * The page on a screen on the wall (`?wall`): the summary, the nodes and the bars of the shards, large enough to read from
+ * afar. It is always live.
  */
 import { severityOf, worstFirst } from "../data/model.js";
-import { shardState } from "../shards/label.js";
+import { BAR_NAMES, barsOf } from "../data/shard-table.js";
 import { formatClock, formatCount, formatDate, zoneName } from "../text/numbers.js";
 import {
   add,
@@ -12,13 +13,15 @@ import {
   nested,
   setAttribute,
   setPieces,
+  setStyles,
   setText,
   setTexts,
   showEach,
 } from "../ui/dom.js";
 
-/** More nodes or shards leave no room for the headline: only those with a problem are shown then. */
-const [MAX_NODES, MAX_SHARDS] = [6, 24];
+/** More nodes leave no room for the headline: only those with a problem are shown then. */
+const MAX_NODES = 6;
+const MAX_NAMED_SHARDS = 5;
 /** In several rows, name and status share a line, which needs wider tiles. */
 const [ONE_ROW, COLUMNS_OF_ROWS] = [5, 3];
 
@@ -32,16 +35,18 @@ export class Wall {
     this.headline = add(wall, "h1", [element("span"), nested("span b span.rest")]);
     this.tiles = add(wall, "ul.tiles");
     this.note = add(add(wall, "p.label", [element("b.text", "Shards")]), "span");
-    this.cells = add(wall, "ul.shards");
+    this.bars = add(wall, "ul.bars");
     this.footer = add(wall, "footer", elements("span span.text"));
   }
 
-  draw(/** @type {Model} */ { nodes, shards }) {
-    const { scene, summary, time } = this.page;
+  draw(/** @type {Model} */ model) {
+    const { nodes, shards } = model;
+    const { scene, stats, summary, time } = this.page;
     if (!this.headline) this.#build();
-    const { symbol, first, rest } = scene.header.text();
+    const { symbol, first, rest, isNoticed } = scene.header.text();
     setPieces(this.headline.children[0], ["glyph", symbol]);
     setTexts(this.headline.children[1], first, rest ?? "");
+    setAttribute(this.headline, "data-noticed", isNoticed);
     const wanted = nodes.length > MAX_NODES ? worstFirst(nodes.filter((each) => severityOf(each) > 2)) : nodes;
     const more = { title: `and ${formatCount(wanted.length - MAX_NODES + 1)} more`, look: { word: "" } };
     const shown = wanted.length > MAX_NODES ? [...wanted.slice(0, MAX_NODES - 1), more] : wanted;
@@ -53,17 +58,24 @@ export class Wall {
       setAttribute(tile, "data-colour", look.colour ?? "");
     });
     const { total, with_writes: working } = summary?.shards ?? {};
-    setText(this.note, total ? `${formatCount(working)} of ${formatCount(total)} take writes` : "");
-    const problems = ["no", "unknown"].flatMap((writes) => shards.filter((each) => each.writes === writes));
-    showEach(this.cells, shards.length > MAX_SHARDS ? problems.slice(0, MAX_SHARDS) : shards, "li", (cell, shard) => {
-      setText(cell, String(shard.id));
-      setAttribute(cell, "class", shardState(shard));
+    const marked = shards.filter((each) => each.problem).map((each) => each.id);
+    const named = `${marked.slice(0, MAX_NAMED_SHARDS).join(", ")}${marked.length > MAX_NAMED_SHARDS ? ", …" : ""}`;
+    const writes =
+      total && `${formatCount(working)} of ${formatCount(total)} ${working === 1 ? "takes" : "take"} writes`;
+    setPieces(this.note, named && ["amber", `With a problem: ${named}\u2003`], writes);
+    const make = () => element("li", [element("span.name"), nested("span.track i"), element("span.text")]);
+    showEach(this.bars, barsOf(model, MAX_NODES), make, (row, { key, count, node, nodes: others }) => {
+      const [name, track, number] = row.children;
+      setText(name, node?.title ?? BAR_NAMES[key] ?? `${others} more nodes`);
+      setStyles(track.firstChild, { width: `${(count / shards.length) * 100}%`, minWidth: count && 3 });
+      setText(number, formatCount(count));
+      setAttribute(row, "data-bar", key);
     });
     const file = time.file ? `File of ${formatDate(time.at)} ` : "";
     setTexts(
       this.footer,
       summary?.also ?? "",
-      time.isKnown ? `${file}${formatClock(time.at)} ${zoneName(time.at)}` : "",
+      time.isKnown ? `${stats?.cluster_name ?? ""}\u2003${file}${formatClock(time.at)} ${zoneName(time.at)}` : "",
     );
   }
 }

@@ -1,8 +1,8 @@
 /** HTTP requests to the daemon, and the token if the daemon requires one. */
 
 const TOKEN_KEY = "norikv-viz-token";
-/** Longer than the slowest answer takes. Requests to a daemon that hangs fail after this time. */
-const TIMEOUT_MS = 15_000;
+/** A request fails if no data arrives for this time. A long answer on a slow link can take any time. */
+const SILENCE_MS = 15_000;
 
 /** A failed request: `status` is the HTTP status (0: no answer), `message` is the daemon's error text. */
 export class ApiError extends Error {
@@ -44,12 +44,18 @@ export async function get(path, parameters = {}, signal = undefined) {
 /** The parameters for a range of time that includes [from, to]. */
 export const whole = (from, to) => ({ from: Math.floor(from), to: Math.ceil(to) });
 
-/** GET `path` and save the answer as a file. Throws ApiError. */
-export async function download(path, fileName) {
-  const address = URL.createObjectURL(await request(path, (response) => response.blob()));
-  const link = Object.assign(document.createElement("a"), { href: address, download: fileName });
-  link.click();
+/** GET `path` as text. Throws ApiError. */
+export const getText = (path) => request(path, (response) => response.text());
+
+/** GET `path`, save the answer as a file, and return its name. `progress` gets the bytes so far. Throws ApiError. */
+export async function download(path, progress) {
+  const read = async (response) => ({ headers: response.headers, blob: await response.blob() });
+  const { headers, blob } = await request(path, read, {}, undefined, progress);
+  const name = /filename="(.+?)"/.exec(headers.get("Content-Disposition"))?.[1] ?? "incident.vizd";
+  const address = URL.createObjectURL(blob);
+  Object.assign(document.createElement("a"), { href: address, download: name }).click();
   URL.revokeObjectURL(address);
+  return name;
 }
 
 /** The URL of `path`, relative to the page. It has no user and password of the page: fetch() refuses such URLs. */
@@ -57,28 +63,48 @@ export function urlOf(path, query) {
   return Object.assign(new URL(path, document.baseURI), { search: String(query), username: "", password: "" });
 }
 
-async function request(path, read, parameters = {}, signal = undefined) {
+/** The same response, but `arrived` is called with the bytes so far whenever some arrive. */
+function counted(response, arrived) {
+  let bytes = 0;
+  const transform = (chunk, output) => {
+    arrived((bytes += chunk.byteLength));
+    output.enqueue(chunk);
+  };
+  return new Response(response.body.pipeThrough(new TransformStream({ transform })), response);
+}
+
+async function request(path, read, parameters = {}, signal = undefined, progress = undefined) {
   const given = Object.entries(parameters).filter(([, value]) => value !== undefined && value !== "");
   const url = urlOf(path, new URLSearchParams(given));
-  const timeout = AbortSignal.timeout(TIMEOUT_MS);
-  const either = signal ? AbortSignal.any([signal, timeout]) : timeout;
+  const silence = new AbortController();
+  const either = signal ? AbortSignal.any([signal, silence.signal]) : silence.signal;
+  let timer;
+  const arrived = (bytes) => {
+    clearTimeout(timer);
+    timer = setTimeout(() => silence.abort(), SILENCE_MS);
+    progress?.(bytes);
+  };
   const sentToken = token.get();
   const headers = sentToken ? { "Vizd-Token": sentToken } : {};
-  let response;
+  let response, body;
   try {
+    arrived(0);
     response = await fetch(url, { headers, signal: either, cache: "no-store" });
     answered.at = performance.now();
     answered.serverMs = Date.parse(response.headers.get("Date"));
-    if (response.ok) return await read(response);
+    if (response.ok) return await read(counted(response, arrived));
+    body = await response.json().catch(() => ({}));
   } catch (error) {
     if (signal?.aborted) throw error;
-    throw new ApiError(0, String(error.message ?? error));
+    const why = response ? "the answer of the daemon is incomplete" : "the daemon can’t be reached";
+    throw new ApiError(0, silence.signal.aborted ? `no data has arrived for ${SILENCE_MS / 1_000} s` : why);
+  } finally {
+    clearTimeout(timer);
   }
-  const body = await response.json().catch(() => ({}));
   // Behind a proxy with a password, the daemon refuses a token with 403. A 401 without its error is from the proxy.
   const needsToken = body.error?.code === "UNAUTHENTICATED";
   // The refusal says nothing about a token that was entered meanwhile. So there is one retry for each entered token.
-  if (needsToken && token.get() !== sentToken) return request(path, read, parameters, signal);
+  if (needsToken && token.get() !== sentToken) return request(path, read, parameters, signal, progress);
   const status = needsToken ? 401 : response.status === 401 ? 0 : response.status;
   throw new ApiError(status, body.error?.message ?? `HTTP ${response.status}`);
 }

@@ -19,6 +19,10 @@ const CLUSTER_SOONEST_MS = 100;
 const INCIDENTS_EVERY_MS = 30_000;
 /** The interval if a proxy blocks the stream. */
 const INCIDENTS_BLOCKED_MS = 2_000;
+/** Older incidents of the archive are requested only for the list of all incidents. */
+const RECENT_MS = 7 * 86_400_000;
+/** How often it is checked whether they are needed. */
+const ARCHIVED_CHECK_MS = 1_000;
 const REACHABILITY_EVERY_MS = 2_000;
 /** They change only with a restart of the daemon, after which everything is requested again. */
 const THRESHOLDS_EVERY_MS = 600_000;
@@ -70,6 +74,8 @@ export class Fetches {
   #wasCalm = false;
   #timer;
   #clusterTimer;
+  /** Whether the plots wait for an answer about their whole window. */
+  isLoadingPlots = true;
 
   constructor(/** @type {Page} */ page) {
     this.page = page;
@@ -108,6 +114,7 @@ export class Fetches {
     this.#every("coverage", unlessCalm(COVERAGE_EVERY_MS), () => this.#coverage());
     this.#every("cluster", unlessCalm(CLUSTER_EVERY_MS), () => this.#cluster());
     this.#every("incidents", page.isBlocked ? INCIDENTS_BLOCKED_MS : INCIDENTS_EVERY_MS, () => this.#incidents());
+    if (page.stats?.archive && time.isKnown) this.#every("archived", ARCHIVED_CHECK_MS, () => this.#archived());
     if (LIVE_PAGE) this.#every("archive", INCIDENTS_EVERY_MS, describeArchive);
     this.#every("overview", unlessCalm(OVERVIEW_EVERY_MS), () => this.#overview());
     this.#every("thresholds", THRESHOLDS_EVERY_MS, () => this.#thresholds());
@@ -180,6 +187,16 @@ export class Fetches {
     const { page } = this;
     await page.store.incidents.load(get("api/incidents"), () => page.connection?.isCurrent);
     page.restoreWindow();
+    page.changed();
+  }
+
+  async #archived() {
+    const { page } = this;
+    const { incidents } = page.store;
+    const from = page.selection.hasIncidents ? 0 : Math.floor(page.time.now - RECENT_MS);
+    if (incidents.archivedFrom <= from) return;
+    const answer = await get("api/incidents", { from });
+    Object.assign(incidents, { archived: answer.incidents.filter((each) => each.archived), archivedFrom: from });
     page.changed();
   }
 
@@ -275,6 +292,7 @@ export class Fetches {
     const margin = time.isPlaying ? time.widthMs * 0.2 : 0;
     const begin = Math.max(from, page.oldestAt ?? 0);
     const end = Math.min(to + margin, time.now);
+    this.isLoadingPlots = begin < end;
     const asked = (this.windowOf = time.seconds);
     const step = this.#step(asked);
     if (begin >= end) {
@@ -282,8 +300,10 @@ export class Fetches {
       page.changed();
       return;
     }
-    const answer = await this.#timeline.ask("api/timeline", { ...whole(begin, end), step_ms: step });
+    const again = () => (this.windowOf = undefined);
+    const answer = await this.#timeline.ask("api/timeline", { ...whole(begin, end), step_ms: step }, again);
     if (!answer) return;
+    this.isLoadingPlots = false;
     store.series.replace(answer);
     page.changed();
     this.#stalls(from, to);

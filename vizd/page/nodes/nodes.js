@@ -188,8 +188,8 @@ export class Nodes {
         ? ` ${plural(total, "shard")}`
         : ` of ${formatShards(total)}`;
     setPieces(byId("stopped"), total && missing, total && place.hasReadouts && !place.isPhone && rest);
-    const compared = this.pointer.span ? "Release to compare." : "";
-    setText(byId("plots-note"), compared || (time.hover === undefined ? "" : `at ${formatClock(time.hover)}`));
+    const note = this.pointer.span ? "Release to compare." : page.fetches.isLoadingPlots ? "Loading." : "";
+    setText(byId("plots-note"), note || (time.hover === undefined ? "" : `at ${formatClock(time.hover)}`));
     this.rows.draw(layout, model.at, sides, field);
   }
 
@@ -204,8 +204,10 @@ export class Nodes {
     const text = page.endLabel;
     if (time.isLive && !(edges[0]?.x > right - LABEL_WIDTH)) edges.push({ x: right, text, className: "end" });
     const labels = ticks(from, to, place.isPhone ? 2 : 6).map((tick) => ({ x: scale(tick.at), text: tick.text }));
+    // The last label ends at its position.
+    const middleOf = ({ x, className }) => (className === "end" ? x - (LABEL_WIDTH * text.length) / 16 : x);
     const isFree = ({ x }) =>
-      x > place.x + 24 && x < right - 24 && edges.every((edge) => Math.abs(edge.x - x) > LABEL_WIDTH);
+      x > place.x + 24 && x < right - 24 && edges.every((edge) => Math.abs(middleOf(edge) - x) > LABEL_WIDTH);
     setLabels(byId("nodes-axis"), [...labels.filter(isFree), ...edges]);
   }
 

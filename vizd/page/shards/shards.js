@@ -80,7 +80,7 @@ export class Shards {
   }
 }
 
-/** Leaders are lost at the time at which an incident begins, or at most so much earlier. */
+/** The leader of this much before an incident counts, or else the last one. */
 const BEFORE_MS = 1;
 
 /** By shard: who led it `before` the shown incident, and the new leader if it has `moved` at the shown time. */
@@ -90,7 +90,8 @@ function changesOf({ incident, store }, { at, shards }) {
   const own = new Set(incident.shards);
   for (const { id, leader } of shards) {
     if (!own.has(id)) continue;
-    const before = store.clusterHistory.leadership(id, incident.from_ms - BEFORE_MS)?.value.leader;
+    const then = store.clusterHistory.leadership(id, incident.from_ms - BEFORE_MS)?.value;
+    const before = then?.leader ?? then?.before;
     if (before === undefined || before === null || before === leader) continue;
     changes.before.set(id, before);
     if (leader !== null && leader !== undefined) changes.moved.set(id, leader);

@@ -1,5 +1,5 @@
 /** The shards as a bar for each leader, and a table with the worst first. It sorts by any column, and a bar filters it. */
-import { COLUMNS, barsOf, tableRows } from "../data/shard-table.js";
+import { BAR_NAMES, COLUMNS, barsOf, tableRows } from "../data/shard-table.js";
 import { Latest, Refresh } from "../net/api.js";
 import { UNKNOWN, formatCount, formatDuration, formatMs, formatPercent, formatShortDuration } from "../text/numbers.js";
 import {
@@ -22,7 +22,6 @@ const MAX_BARS = 6;
 const [MAX_ROWS, PHONE_ROWS] = [40, 10];
 /** The measurements are those of a minute. */
 const REFRESH_MS = 5_000;
-const BAR_NAMES = { no: "No writes", unknown: "Not known" };
 const TITLES = { fsync: "fsync p99" };
 
 export class ShardTable {

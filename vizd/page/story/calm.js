@@ -1,12 +1,13 @@
-/** While nothing is wrong: the incidents of the last hour, other changes, and the measurements nearest to a limit. */
+/** While nothing is wrong: the newest incidents, other changes, and the measurements nearest to a limit. */
 import { endOf } from "../data/incidents.js";
 import { median } from "../data/lists.js";
-import { HOUR_MS, formatClock, formatTenths, zoneName } from "../text/numbers.js";
+import { atBeginning } from "../text/names.js";
+import { HOUR_MS, formatClock, formatCount, formatDuration, formatShards } from "../text/numbers.js";
 import {
   add,
   element,
-  elements,
   nested,
+  onClick,
   part,
   rebuild,
   setHidden,
@@ -15,11 +16,11 @@ import {
   setTexts,
   showEach,
 } from "../ui/dom.js";
-import { drawIncidentRows } from "./incident.js";
+import { drawIncidentRows } from "./incident-list.js";
 
-const MAX_INCIDENTS = 6;
+const MAX_INCIDENTS = 5;
 const MAX_CHANGES = 6;
-/** Leaders that change at about the same time are one row. */
+/** Changes of one kind at about the same time are one row. */
 const TOGETHER_MS = 2_000;
 /** A large cluster has thousands of changes to look through. */
 const CHANGES_EVERY_MS = 1_000;
@@ -31,9 +32,11 @@ export class CalmStory {
     this.page = page;
     this.node = element("div");
     this.incidents = part(this.node, "Incidents");
-    this.incidents.body.append(...elements("ul.incidents ol.past-steps ul.incidents"), element("p", "None."));
-    this.changes = part(this.node, "Other changes", "newest first");
-    this.changeRows = add(this.changes.body, "ol.rows");
+    this.all = onClick(add(this.incidents.note, "button.more"), () => page.openIncidents());
+    this.incidentRows = add(this.incidents.body, "ul.incidents");
+    this.none = add(this.incidents.body, "p");
+    this.changes = part(this.node, "Other changes", "last 60 min");
+    this.changeRows = add(this.changes.body, "ol.rows.wrapped");
     this.limits = part(this.node, "Nearest to a limit");
     /** The parts that are left out in small windows. */
     this.optional = [...this.node.children];
@@ -41,25 +44,17 @@ export class CalmStory {
 
   draw(/** @type {Model} */ model) {
     const { page } = this;
-    const { at } = model;
-    const { incidents } = page.store;
-    const known = (page.time.file ? incidents.newestFirst() : incidents.hourBefore(at)).filter(
-      (each) => endOf(each) <= at,
-    );
-    const [last, ...others] = known.slice(0, MAX_INCIDENTS);
-    setText(this.incidents.note, `${page.time.file ? "in this file" : "last 60 min"}, ${zoneName(at)}`);
-    const [newest, steps, earlier, none] = this.incidents.body.children;
-    setHidden(none, known.length > 0);
-    drawIncidentRows(newest, last ? [last] : [], page);
-    drawIncidentRows(earlier, others, page);
-    showEach(steps, last?.steps ?? [], "li time span", (row, { at_ms, text }) =>
-      setTexts(row, formatTenths(at_ms), text),
-    );
+    const all = page.store.incidents.withArchived();
+    const ended = all.filter((each) => endOf(each) <= model.at);
+    setHidden(this.all, !all.length);
+    setText(this.all, `Show all ${formatCount(all.length)}`);
+    drawIncidentRows(this.incidentRows, ended.slice(0, MAX_INCIDENTS), page, true);
+    setText(this.none, ended.length || !page.oldestAt ? "" : `None since ${formatClock(page.oldestAt)}.`);
     this.#drawChanges(model);
     this.#drawLimits(model);
   }
 
-  /** Leaders that changed outside of incidents. */
+  /** Leaders that changed, shards that moved and nodes that came back, outside of incidents. */
   #drawChanges({ at, name }) {
     const { page } = this;
     const now = performance.now();
@@ -68,21 +63,12 @@ export class CalmStory {
     const { incidents, clusterHistory } = page.store;
     const spans = [...incidents.byId.values()].map((each) => [each.from_ms, endOf(each) ?? Infinity]);
     const isInIncident = (when) => spans.some(([from, to]) => when >= from - TOGETHER_MS && when <= to + TOGETHER_MS);
-    const groups = [];
-    for (const each of clusterHistory.changes) {
-      if (each.type !== "Raft" || typeof each.leader !== "number" || each.before === each.leader) continue;
-      if (each.at > at || each.at <= at - HOUR_MS || isInIncident(each.at)) continue;
-      const group = groups.findLast((other) => other.leader === each.leader && each.at - other.at < TOGETHER_MS);
-      if (group) group.shards.add(each.shard);
-      else groups.push({ at: each.at, leader: each.leader, shards: new Set([each.shard]), before: each.before });
-    }
+    const isShown = (each) => each.at <= at && each.at > at - HOUR_MS && !isInIncident(each.at);
+    const groups = groupChanges(clusterHistory.changes.filter(isShown));
     setHidden(this.changes.node, !groups.length);
-    showEach(this.changeRows, groups.slice(-MAX_CHANGES).reverse(), "li time span.text", (row, group) => {
-      const { leader, shards, before } = group;
-      const from = before === undefined ? "" : `${name(before)} `;
-      const subject = shards.size === 1 ? `Shard ${[...shards]}: ${from}` : `${shards.size} shards: `;
-      setTexts(row, formatClock(group.at), `${subject}→ ${name(leader)}`);
-    });
+    showEach(this.changeRows, groups.slice(-MAX_CHANGES).reverse(), "li time span.text", (row, group) =>
+      setTexts(row, formatClock(group.at), changeText(group, name)),
+    );
   }
 
   #drawLimits({ nodes, shards }) {
@@ -102,9 +88,36 @@ export class CalmStory {
   }
 }
 
+/** The first of each group of changes, with the `shards` of all. */
+export function groupChanges(changes) {
+  const [groups, newest] = [[], new Map()];
+  for (const change of changes) {
+    const { type, at, leader, before, kind, node, shard } = change;
+    const isNewLeader = typeof leader === "number" && before !== undefined && before !== leader;
+    if (!isNewLeader && kind !== "Cutover" && type !== "Node") continue;
+    const key = `${type}/${leader ?? node}`;
+    if (!(at - newest.get(key)?.at < TOGETHER_MS)) {
+      groups.push({ ...change, shards: new Set() });
+      newest.set(key, groups.at(-1));
+    }
+    newest.get(key).shards.add(shard);
+  }
+  return groups;
+}
+
+export function changeText({ type, node, awayMs, leader, before, shards }, name) {
+  if (type === "Node") return `${atBeginning(name(node))} connected again after ${formatDuration(awayMs)}.`;
+  const [isOne, [shard]] = [shards.size === 1, shards];
+  if (type === "Shard") return isOne ? `Shard ${shard} was moved.` : `${formatShards(shards.size)} were moved.`;
+  return `${atBeginning(name(leader))} took over ${isOne ? `shard ${shard} from ${name(before)}` : formatShards(shards.size)}.`;
+}
+
 function limitRow([name, value, limit, unit]) {
   const gauge = nested("span.gauge i");
   setStyles(gauge.firstChild, { width: `${Math.min(1, value / limit) * 100}%` });
-  const text = element("span.value", [element("b", String(value)), ` of ${limit}${unit ? ` ${unit}` : ""}`]);
+  const text = element("span.value", [
+    element("b", `${value} ${unit ?? ""}`.trim()),
+    unit ? `, limit ${limit} ${unit}` : ` of ${limit}`,
+  ]);
   return element("p.change", [element("span", name), unit && gauge, text]);
 }

@@ -5,7 +5,7 @@ import { TYPES } from "../data/series.js";
 import { Latest, whole } from "../net/api.js";
 import { HOUR_MS, formatClock, formatCount, formatDuration } from "../text/numbers.js";
 import { add, element, onClick, panelHeading, part, rebuild, setAttribute, setText } from "../ui/dom.js";
-import { drawIncidentRows } from "./incident.js";
+import { drawIncidentRows } from "./incident-list.js";
 
 const MAX_ROWS = 15;
 /** A shorter span has too few measurements. */

@@ -69,7 +69,7 @@ export class Events {
       }, TYPING_MS);
     });
     this.rows = add(body, "ol.rows");
-    this.none = add(body, "p", "No event matches.");
+    this.none = add(body, "p");
     // A row stays while the pointer is on it.
     this.rows.addEventListener("pointerenter", () => (this.#isHeld = true));
     this.rows.addEventListener("pointerleave", () => (this.#isHeld = false));
@@ -164,7 +164,11 @@ export class Events {
       setAttribute(button, "aria-pressed", count === types.length ? "true" : count ? "mixed" : "false");
     }
     setText(this.note, time.isLive ? "newest first" : `up to ${formatClock(time.at)}`);
-    setHidden(this.none, shown.length > 0);
+    const [unknown] = this.#fields().unknown;
+    const none = unknown
+      ? `“${unknown}” is no node and no shard. Use the name of a node, or s7 for shard 7.`
+      : "No event matches.";
+    setText(this.none, shown.length ? "" : none);
   }
 
   #fields() {
@@ -308,12 +312,12 @@ const isKnownType = (type) => EVENT_GROUPS.some(({ types }) => types.includes(ty
  */
 export function parseFilter(text, nodes) {
   const found = { nodes: [], shards: [], unknown: [] };
-  for (const word of text.match(/\bnode \d+\b|[^\s,]+/gi) ?? []) {
+  for (const word of text.match(/\b(?:node|shard) \d+\b|[^\s,]+/gi) ?? []) {
     const lower = word.toLowerCase();
     const label = lower.replace(/^n(?=\d+$)/, "node ");
     const isNamed = (each) => each.name.toLowerCase() === lower || each.label.toLowerCase() === label;
-    const node = nodes.find(isNamed) ?? nodes.find((each) => String(each.id) === lower);
-    const shard = /^s(?:hard)?-?(\d+)$/.exec(lower);
+    const node = nodes.find(isNamed) ?? nodes.find((each) => String(each.id) === label.replace(/^node /, ""));
+    const shard = /^s(?:hard)?[- ]?(\d{1,9})$/.exec(lower);
     if (node) found.nodes.push(node.id);
     else if (shard) found.shards.push(Number(shard[1]));
     else found.unknown.push(word);

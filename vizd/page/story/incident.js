@@ -1,24 +1,16 @@
 /**
- * One incident: its steps, what it affects, what to do, what has changed, and the incidents before it. All sentences
+ * One incident: what to do, what it affects, its steps, what has changed, and the incidents before it. All sentences
  * are the daemon's.
  */
 import { endOf, lasts, lossText } from "../data/incidents.js";
 import { paintSpark } from "../nodes/row-plot.js";
-import {
-  formatClock,
-  formatDuration,
-  formatExactDuration,
-  formatMinute,
-  formatTenths,
-  zoneName,
-} from "../text/numbers.js";
+import { formatClock, formatExactDuration, formatTenths, zoneName } from "../text/numbers.js";
 import {
   add,
   element,
   nested,
   onClick,
   part,
-  rebuild,
   setAttribute,
   setAttributes,
   setHidden,
@@ -27,6 +19,8 @@ import {
   setTexts,
   showEach,
 } from "../ui/dom.js";
+import { manualAddress, manualLink } from "../ui/manual.js";
+import { drawIncidentRows } from "./incident-list.js";
 import { MAX_NODES, drawReachability } from "./reachability-grid.js";
 
 const MAX_EARLIER = 5;
@@ -45,8 +39,14 @@ export class IncidentStory {
   constructor(/** @type {Page} */ page) {
     this.page = page;
     this.node = element("div");
+    this.outcome = add(this.node, "p.outcome");
+    this.advice = part(this.node, "What to do");
+    this.adviceTime = add(this.advice.note, "span");
+    this.runbook = this.advice.note.appendChild(manualLink("Runbook", "runbook"));
+    this.adviceList = add(this.advice.body, "ul.advice");
+    this.effects = part(this.node, "");
+    this.effectList = add(this.effects.body, "ul.effects");
     this.steps = part(this.node, "What happened");
-    this.outcome = add(this.steps.body, "p.outcome");
     this.list = add(this.steps.body, "ol.steps");
     this.more = onClick(add(this.steps.body, "button.more"), () => {
       this.#allStepsOf = page.incident?.id;
@@ -54,8 +54,6 @@ export class IncidentStory {
     });
     this.others = add(this.steps.body, "ul.incidents");
     this.reachability = part(this.node, "Who can’t reach whom", "✕ no answer");
-    this.effects = part(this.node, "");
-    this.advice = part(this.node, "What to do");
     this.changes = part(this.node, "What changed");
     this.earlier = part(this.node, "Earlier", "last 60 min");
     this.earlierList = add(this.earlier.body, "ul.incidents");
@@ -108,21 +106,24 @@ export class IncidentStory {
     const isNarrow = this.#isNarrow;
     const { instant } = page.time;
     const current = incident.steps.findLast((step) => step.at_ms <= instant);
-    showEach(this.list, shown, this.#makeStep.bind(this), ({ firstChild: button }, { step, number }) => {
-      const time = isNarrow ? formatExactDuration(step.at_ms - incident.from_ms) : formatTenths(step.at_ms);
-      setTexts(button, String(number), time, step.text);
-      setAttributes(button, { "data-narrow": isNarrow, "data-open": !step.over && incident.open });
-      setAttributes(button, { "data-pointed": step === page.pointedStep, "data-later": step.at_ms > instant });
-      setAttribute(button, "aria-current", step === current && "time");
+    showEach(this.list, shown, this.#makeStep.bind(this), (row, { step, number }) => {
+      const [badge, button, text] = row.children;
+      setText(badge, String(number));
+      setTexts(button, isNarrow ? formatExactDuration(step.at_ms - incident.from_ms) : formatTenths(step.at_ms));
+      setText(text, step.text);
+      setAttributes(row, { "data-narrow": isNarrow, "data-open": !step.over && incident.open });
+      setAttributes(row, { "data-pointed": step === page.pointedStep, "data-later": step.at_ms > instant });
+      setAttribute(row, "aria-current", step === current ? "time" : undefined);
     });
   }
 
+  /** Only its time is a button, so that its text can be selected. */
   #makeStep(shown) {
     const { page } = this;
-    const button = onClick(nested("button.step span.number time span.text"), () => page.goToStep(shown().step));
-    for (const name of ["pointerenter", "focus"]) button.addEventListener(name, () => page.pointAtStep(shown()?.step));
-    for (const name of ["pointerleave", "blur"]) button.addEventListener(name, () => page.pointAtStep(undefined));
-    return element("li", [button]);
+    const row = element("li.step", [element("span.number"), nested("button time"), element("span.text")]);
+    for (const name of ["pointerenter", "focusin"]) row.addEventListener(name, () => page.pointAtStep(shown()?.step));
+    for (const name of ["pointerleave", "focusout"]) row.addEventListener(name, () => page.pointAtStep(undefined));
+    return onClick(row, () => page.goToStep(shown().step));
   }
 
   /** What it affects at the shown time. */
@@ -134,27 +135,33 @@ export class IncidentStory {
     const at = formatClock(isStale && time.isLive ? this.page.receivedAt : time.at);
     setText(this.effects.heading, isNow && !time.file ? "What it affects now" : `What it affected at ${at}`);
     const missing = new Set(model.shards.filter((each) => each.writes === "no").map((each) => each.id));
-    const rows = effects.map(({ text, shards = [], nodes = [] }) => {
+    showEach(this.effectList, effects, "li span span p.text", (row, { text, shards = [], nodes = [] }) => {
+      // The shards of a side are below its sentence.
       const isSide = then.sides.some((side) => side.join() === nodes.join());
-      const symbol = shards.some((each) => missing.has(each)) ? "noleader" : "affected";
-      return { text, side: isSide ? shards : undefined, symbol };
+      const [symbol, sentence, ofSide] = row.children;
+      setAttribute(row, "class", isSide && "side");
+      setPieces(symbol, !isSide && ["glyph", shards.some((each) => missing.has(each)) ? "noleader" : "affected"]);
+      setPieces(sentence, [isSide ? "b" : "text", text]);
+      setText(ofSide, isSide ? shards.join("\u2002") : "");
     });
-    rebuild(this.effects.body, rows, () => [element("ul.effects", rows.map(effectRow))]);
   }
 
   /** The newest advice, whatever time is shown: an earlier one may be wrong by now. */
-  #drawAdvice({ advice = [] }) {
+  #drawAdvice({ advice = [], cause }) {
     const { time, endLabel } = this.page;
     setHidden(this.advice.node, !advice.length);
-    setText(this.advice.note, time.file ? `as of ${endLabel}` : "");
-    rebuild(this.advice.body, advice, () => [element("ul.advice", advice.map(adviceRow))]);
+    setText(this.adviceTime, time.file ? `as of ${endLabel} · ` : "");
+    setAttribute(this.runbook, "href", `${manualAddress("runbook")}#${cause}`);
+    showEach(this.adviceList, advice, "li span.text code", (row, { text, command }) =>
+      setTexts(row, text, command ?? ""),
+    );
   }
 
   /** The measurements that differ most from the minute before. */
   #drawChanges({ changes, from_ms: from }, end) {
     const { page } = this;
     setHidden(this.changes.node, !changes.length);
-    setText(this.changes.note, end === undefined ? `before → ${page.endLabel}` : "before → highest");
+    setText(this.changes.note, end === undefined ? "before → last 5 s" : "before → highest");
     showEach(this.changes.body, changes, "p.change span canvas", (row, { measure, node, now, text }) => {
       const [name, canvas] = row.children;
       const isOver = measure === "fsync_p99_ms" && now > page.store.fsyncLimitMs;
@@ -165,31 +172,4 @@ export class IncidentStory {
       paintSpark(canvas, SPARK_WIDTH, points, isOver);
     });
   }
-}
-
-/** The shards of a side are below its sentence. */
-function effectRow({ text, side, symbol }) {
-  if (side) return element("li.side", [element("b", text), element("p.text", side.join("\u2002"))]);
-  const row = element("li", [element("span"), element("span.text", text)]);
-  setPieces(row.firstElementChild, ["glyph", symbol]);
-  return row;
-}
-
-function adviceRow({ text, command }) {
-  return element("li", [element("span.text", text), ...(command ? [element("code", command)] : [])]);
-}
-
-/** Show `incidents` in `list`: when they began, what they were, and for how long. A click opens one. */
-export function drawIncidentRows(list, incidents, /** @type {Page} */ page) {
-  const button = (incident) =>
-    onClick(nested("button.incident time span.text span"), () => page.openIncident(incident()));
-  const make = (incident) => element("li", [button(incident)]);
-  showEach(list, incidents, make, ({ firstChild: row }, incident) => {
-    const [time, title, lasted] = row.children;
-    const [end, loss] = [endOf(incident), lossText(incident)];
-    setText(time, formatMinute(incident.from_ms));
-    setPieces(title, incident.title, loss && " ", loss && ["red", loss]);
-    setText(lasted, end === undefined ? "not over" : formatDuration(end - incident.from_ms));
-    setAttributes(row, { "data-incident": incident.id, "data-open": end === undefined });
-  });
 }

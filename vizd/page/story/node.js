@@ -30,7 +30,7 @@ import {
 import { fill, prepare } from "../ui/draw.js";
 import { notAvailable } from "../ui/manual.js";
 import { theme } from "../ui/theme.js";
-import { drawIncidentRows } from "./incident.js";
+import { drawIncidentRows } from "./incident-list.js";
 
 const MAX_LEVELS = 7;
 const MAX_ENGINES = 8;

@@ -1,19 +1,18 @@
-/** The left side of the page: what happened. A node, a shard, a comparison or all events open in its place. */
-import { byId, onClick, setAttribute, setHidden, setText } from "../ui/dom.js";
+/** The left side of the page: what happened. A node, a shard, a comparison or a list opens in its place. */
+import { byId, onClick, setAttribute, setHidden } from "../ui/dom.js";
 import { MAX_ROWS } from "../ui/layout.js";
 import { CalmStory } from "./calm.js";
 import { Comparison } from "./comparison.js";
+import { IncidentList } from "./incident-list.js";
 import { IncidentStory } from "./incident.js";
 import { NodeStory } from "./node.js";
 import { ShardStory } from "./shard.js";
 import { StorageTable } from "./storage-table.js";
 
-const NOTICE_MS = 5_000;
 const LEFT_OUT = "data-left-out";
 
 export class Story {
   #fitted = "";
-  #noticeTimer;
 
   constructor(/** @type {Page} */ page) {
     this.page = page;
@@ -22,27 +21,26 @@ export class Story {
       calm: new CalmStory(page),
       storage: new StorageTable(page),
       events: page.events,
+      incidents: new IncidentList(page),
       node: new NodeStory(page),
       shard: new ShardStory(page),
       comparison: new Comparison(page),
     };
     for (const [name, { node }] of Object.entries(this.views)) byId("story-body").appendChild(node).dataset.part = name;
     onClick(byId("all-events"), () => page.openEvents());
-    onClick(byId("save-file"), () => page.saveFile());
-    onClick(byId("copy-link"), () => page.copyLink());
-  }
-
-  /** Show a temporary notice with the result of copying a link or saving a file. */
-  notify(text) {
-    setText(byId("notice"), text);
-    clearTimeout(this.#noticeTimer);
-    this.#noticeTimer = setTimeout(() => setText(byId("notice"), ""), NOTICE_MS);
+    onClick(byId("all-incidents"), () => page.openIncidents());
   }
 
   draw(/** @type {Model} */ model) {
     const { page } = this;
-    const { hasEvents, node, shard, span } = page.selection;
-    const opened = { events: hasEvents, node: node !== undefined, shard: shard !== undefined, comparison: span };
+    const { hasEvents, hasIncidents, node, shard, span } = page.selection;
+    const opened = {
+      events: hasEvents,
+      incidents: hasIncidents,
+      node: node !== undefined,
+      shard: shard !== undefined,
+      comparison: span,
+    };
     const panel = Object.keys(opened).find((name) => opened[name]);
     const open = panel ?? (page.incident ? "incident" : "calm");
     // A large page has room for more below the story.
@@ -54,7 +52,7 @@ export class Story {
     }
     const { optional } = this.views[open];
     this.#fit(byId("story-body"), optional ?? [], optional !== undefined && !page.place.isLarge && !page.isPhone);
-    setAttribute(byId("save-file"), "disabled", !page.incident && !page.store.incidents.byId.size);
+    setAttribute(byId("all-incidents"), "aria-pressed", Boolean(hasIncidents));
     setAttribute(byId("all-events"), "aria-pressed", Boolean(hasEvents));
   }
 

@@ -63,6 +63,15 @@ export function formatDate(ms) {
   return new Date(ms - offsetMs).toISOString().slice(0, 10);
 }
 
+const days = new Intl.DateTimeFormat("en-GB", { weekday: "long", day: "numeric", month: "long", timeZone: "UTC" });
+
+/** `Today` or `Tuesday 22 December`, in the page's time zone. */
+export function formatDay(ms, nowMs) {
+  if (!isKnown(ms)) return UNKNOWN;
+  const date = formatDate(ms);
+  return date === formatDate(nowMs) ? "Today" : days.format(new Date(date));
+}
+
 const padded = (value) => String(value).padStart(2, "0");
 
 /** `328 ms`, `1,240 ms`, and `12 s` from 10 s on. @param {?number} ms a latency */

@@ -27,15 +27,27 @@ export const elements = (names) => names.split(" ").map((name) => element(name))
 /** Append a new `element` to `parent`, and return it. */
 export const add = (parent, name, content, attributes) => parent.appendChild(element(name, content, attributes));
 
-/** Call `act` at each click on `node`. Returns `node`. */
+/** Call `act` at each click on `node`, unless the click ends a selection of its text. Returns `node`. */
 export function onClick(node, act) {
-  node.addEventListener("click", act);
+  const isSelecting = ({ target }) => {
+    const selection = getSelection();
+    return !target.closest("button") && !selection.isCollapsed && node.contains(selection.focusNode);
+  };
+  node.addEventListener("click", (event) => isSelecting(event) || act(event));
   return node;
 }
 
-/** Set the text only if it differs, to avoid a new layout. */
+/** Change only the characters that differ. This avoids a new layout, and what the user has selected stays selected. */
 export function setText(node, text) {
-  if (node.textContent !== text) node.textContent = text;
+  const old = node.textContent;
+  if (old === text) return;
+  const data = node.childNodes.length === 1 ? node.firstChild : node;
+  if (!(data instanceof Text) || !text) return void (node.textContent = text);
+  const shorter = Math.min(old.length, text.length);
+  let [begin, end] = [0, 0];
+  while (begin < shorter && old[begin] === text[begin]) begin++;
+  while (begin + end < shorter && old.at(-1 - end) === text.at(-1 - end)) end++;
+  data.replaceData(begin, old.length - begin - end, text.slice(begin, text.length - end));
 }
 
 /** True sets an empty attribute, and false removes it. ARIA attributes are set to "true" or "false". */
@@ -78,7 +90,10 @@ function glyph(name) {
  * `kbd`, `button`, `glyph` (the text is the name of a symbol), a class, or empty.
  */
 export function setPieces(node, ...pieces) {
-  rebuild(node, pieces, () => pieces.filter(Boolean).map((each) => (Array.isArray(each) ? piece(...each) : each)));
+  const pairs = pieces.filter(Boolean).map((each) => (Array.isArray(each) ? each : ["", each]));
+  const shape = pairs.map(([what, text]) => (what === "glyph" ? [text] : what));
+  rebuild(node, shape, () => pairs.map(([what, text]) => piece(what, text)));
+  pairs.forEach(([what, text], index) => what === "glyph" || setText(node.childNodes[index], text));
 }
 
 function piece(what, text) {

@@ -2,7 +2,9 @@
 import { element } from "./dom.js";
 
 /** @param {"runbook" | "connecting-a-node"} name */
-export const manualLink = (text, name) => element("a", text, { href: `static/manual/${name}.html`, target: "_blank" });
+export const manualLink = (text, name) => element("a", text, { href: manualAddress(name), target: "_blank" });
+
+export const manualAddress = (name) => `static/manual/${name}.html`;
 
 /** The pieces of a sentence about what a watcher cannot see. */
 export const notAvailable = (what) => [

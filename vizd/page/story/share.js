@@ -1,0 +1,80 @@
+/** Hand an incident to somebody else: its report, a link, or its file. */
+import { ApiError, download, getText } from "../net/api.js";
+import { formatBytes } from "../text/numbers.js";
+import { byId, copyText, onClick, setAttribute, setText } from "../ui/dom.js";
+
+const NOTICE_MS = 5_000;
+
+export class Share {
+  #noticeTimer;
+  #isSaving = false;
+
+  constructor(/** @type {Page} */ page) {
+    this.page = page;
+    this.menu = /** @type {HTMLDetailsElement} */ (byId("share"));
+    onClick(byId("copy-report"), () => this.copyReport());
+    onClick(byId("copy-link"), () => this.copyLink());
+    onClick(byId("save-file"), () => this.saveFile());
+    document.addEventListener("click", ({ target }) => target === this.menu.firstElementChild || this.close());
+  }
+
+  /** The shown incident, or else the newest one of the log. */
+  get #incident() {
+    return this.page.incident ?? this.page.store.incidents.newestFirst()[0];
+  }
+
+  draw() {
+    const hasNone = !this.page.incident && !this.page.store.incidents.byId.size;
+    for (const id of ["copy-report", "save-file"]) setAttribute(byId(id), "disabled", hasNone);
+  }
+
+  /** Close the menu. Returns whether it was open. */
+  close() {
+    const wasOpen = this.menu.open;
+    this.menu.open = false;
+    return wasOpen;
+  }
+
+  async copyLink() {
+    this.page.remember(true);
+    if (await copyText(location.href)) this.#say("The link is copied.");
+    else this.#say("The browser does not allow copying: copy the address of this page.");
+  }
+
+  async copyReport() {
+    const incident = this.#incident;
+    if (!incident) return;
+    await this.#attempt("Not copied", async () => {
+      if (await copyText(await getText(`api/incidents/${incident.id}/report`)))
+        return `Report copied: ${incident.title}`;
+      return `The browser does not allow copying: run vizctl report ${incident.id}`;
+    });
+  }
+
+  /** Save the events around the incident as a file. */
+  async saveFile() {
+    const incident = this.#incident;
+    if (!incident || this.#isSaving) return;
+    this.#isSaving = true;
+    const showProgress = (bytes) => this.#say(`Loading the events: ${formatBytes(bytes)}.`, true);
+    showProgress(0);
+    const save = async () => `Saved as ${await download(`api/incidents/${incident.id}/file`, showProgress)}.`;
+    await this.#attempt("Not saved", save).finally(() => (this.#isSaving = false));
+  }
+
+  /** Show the text that `act` returns, or why its request has failed. */
+  async #attempt(failure, act) {
+    try {
+      this.#say(await act());
+    } catch (error) {
+      if (!(error instanceof ApiError)) throw error;
+      this.#say(`${failure}: ${error.message}`);
+    }
+  }
+
+  #say(text, stays = false) {
+    setText(byId("notice"), text);
+    clearTimeout(this.#noticeTimer);
+    if (!stays) this.#noticeTimer = setTimeout(() => setText(byId("notice"), ""), NOTICE_MS);
+  }
+}
