@@ -353,9 +353,8 @@ class TemplateTests(TestCase):
     def test_any_order_of_fields_and_repeated_and_unknown_ones(self, events: list[bytes]) -> None:
         templates = FsyncTemplates()
         for node in (7, 8):
-            for first in range(len(events)):  # Each message adds the template of one more event.
+            for first in (1, 0, 0, 2):  # The later messages find the templates of the earlier ones.
                 self.check(templates, node, events, first)
-            self.check(templates, node, events)
 
     def test_all_events_that_differ_from_a_template_only_in_their_first_bytes_or_last_byte(self) -> None:
         unknown = [b"", *(varint(NEWER << 3) + varint(value) for value in (0, 1)), field(NEWER, b"\x22\x02\x08\x01")]
@@ -371,6 +370,15 @@ class TemplateTests(TestCase):
             self.check(templates, 7, [each])
         self.assertEqual(len(templates.by_node[7]), 2, "one for 0 ms, and one for 1 to 127 ms")
         self.check(templates, 7, events)
+
+    def test_templates_are_rarely_made_while_events_do_not_repeat(self) -> None:
+        templates = FsyncTemplates()
+        decoder = Decoder(7, Facets(), templates)
+        for seg in range(2 * (1 + Decoder.PLAIN_MESSAGES)):
+            message = Events(events=[VizEvent(ts_ms=NOW_MS, wal={"seg": seg, "fsync": {}})] * 2)
+            message.events[1].wal.node = 7
+            self.assertEqual(decoder.decode_message(message, 0, 1).fragments, decode(*message.events).fragments)
+        self.assertEqual(len(templates.by_node[7]), 4)
 
     def test_the_number_of_templates_is_limited(self) -> None:
         templates = FsyncTemplates()

@@ -170,11 +170,11 @@ class FsyncTemplates:
 class Decoder:
     """Decodes the messages of one publishing node. Each event is either valid, rejected or counted as unknown.
 
-    :cvar EVENTS_PER_TEMPLATE: a message adds one template, and another for this many events. So fsyncs that never
-        repeat cost little more than other events.
+    :cvar PLAIN_MESSAGES: if most events of a message have no template, this many messages are decoded without
+        templates. So events that never repeat cost almost nothing more.
     """
 
-    EVENTS_PER_TEMPLATE = 16
+    PLAIN_MESSAGES = 63
 
     def __init__(self, node: int, facets: Facets, templates: FsyncTemplates | None = None) -> None:
         """
@@ -182,6 +182,7 @@ class Decoder:
         :param facets: shared by all decoders of one thread.
         """
         self._node = node
+        self._plain_messages = 0
         self._templates = templates or FsyncTemplates()
         self._writes = {kind: bind(node, facets) for kind, bind in _WRITERS.items()}
 
@@ -196,11 +197,14 @@ class Decoder:
         return decoded
 
     def decode_message(self, message: Events, first: int, now_ms: int) -> Decoded:
-        """Return ``decode(message.events[first:], now_ms)``. Fsyncs with a template take a fifth of the time."""
+        """Return ``decode(message.events[first:], now_ms)``. Fsyncs with a template take a third of the time."""
+        if self._plain_messages:
+            self._plain_messages -= 1
+            return self.decode(message.events[first:], now_ms)
         decoded, events, templates = Decoded(), message.events, self._templates
         facets, fragments, ts_texts = decoded.facets, decoded.fragments, templates.ts_texts
         find_template = templates.by_node.get(self._node, {}).get
-        room = 1 + len(events) // self.EVENTS_PER_TEMPLATE
+        misses = 0
         # Serializing again gives the fields one order, and merges those that a node has repeated.
         for index, serialized in enumerate(_SerializedEvents.FromString(message.SerializeToString()).events[first:]):
             template = find_template(serialized[_TS_BYTES:-1])
@@ -208,9 +212,13 @@ class Decoder:
                 facet, before, after = template
                 facets.append(facet)
                 fragments.append(b"".join((ts_text, before, _FSYNC_TEXTS[serialized[-1]], after)))
-            elif self._add_event(decoded, index, events[first + index], now_ms) is _FSYNC and room:
-                room -= 1
-                templates.add(self._node, events[first + index], serialized, facets[-1], fragments[-1])
+                continue
+            misses += 1
+            event = events[first + index]
+            if self._add_event(decoded, index, event, now_ms) is _FSYNC:
+                templates.add(self._node, event, serialized, facets[-1], fragments[-1])
+        if 2 * misses > len(events):
+            self._plain_messages = self.PLAIN_MESSAGES
         return decoded
 
     def _add_event(self, decoded: Decoded, index: int, event: VizEvent, now_ms: int) -> Kind | None:
