@@ -6,14 +6,16 @@ from typing import Any
 
 from twisted.trial.unittest import SynchronousTestCase
 
-from tests.support.events.decoded import WindowEvent, draft, fsyncs, window, window_event
+from tests.support.events.decoded import WindowEvent, draft, followed, fsyncs, memory_log, window, window_event
 from tests.support.search import given
 from tests.support.stream.reference_filter import EVENTS, LIMITS, passes
 from vizd.eventlog.window import Window
 from vizd.events.catalogue import TYPES, EventClass
 from vizd.state.newest.keys import Keys
+from vizd.stream.budget.conflated_stream import ConflationSource
 from vizd.stream.budget.conflation import WindowClasses, WindowDigest
 from vizd.stream.filter import Filter
+from vizd.stream.frames import FrameCache
 
 
 def found(events: list[WindowEvent], **limits: Any) -> WindowDigest:
@@ -57,7 +59,7 @@ class DigestTests(SynchronousTestCase):
 
     def test_all_events_that_pass_are_counted(self) -> None:
         digested = found([*fsyncs(7), window_event("Swim.Alive"), window_event("Raft.VoteReq")])
-        self.assertEqual((digested.events, list(digested.counts)), (9, [7, 0, 0, 1, 1, 0, 0, 0]))
+        self.assertEqual((digested.events, list(digested.counts)), (9, [7, 0, 0, 1, 1, *[0] * (len(TYPES) - 5)]))
 
     def test_events_that_do_not_pass_are_left_out_and_not_counted(self) -> None:
         digested = found([*fsyncs(3, node=1), *fsyncs(4, node=2), window_event("Swim.Alive", node=1)], nodes=[2])
@@ -93,3 +95,15 @@ class DigestTests(SynchronousTestCase):
             newest = {keys.key_of(facet, text): (at, text) for at, facet, text in of_class[each]}
             self.assertEqual(dict(given_), newest)
             self.assertEqual(list(given_.values()), sorted(given_.values()), "in order of arrival")
+
+
+class CatchUpTests(SynchronousTestCase):
+    def test_clients_with_one_filter_share_the_counts_and_transitions_of_a_window(self) -> None:
+        log, alive = memory_log(), window_event("Swim.Alive", node=2)
+        state = followed(log)
+        source = ConflationSource(log, FrameCache(log.epoch), state.view, state.is_newest)
+        seen = window([*fsyncs(3, node=1), *fsyncs(4, node=2), alive])
+        for node, count, transitions in ((1, 3, []), (2, 5, [alive[1]])):
+            first = source.get_transitions(seen, Filter.of(nodes=[node]))
+            self.assertEqual((sum(first[0]), first[1]), (count, transitions))
+            self.assertIs(source.get_transitions(seen, Filter.of(nodes=[node])), first)

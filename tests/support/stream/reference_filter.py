@@ -31,7 +31,7 @@ def _nodes(event: dict[str, Any]) -> set[int]:
         if kind["kind"] == "LeaderElected":
             return {kind["node"], publisher}
         return {kind.get("from", publisher)}
-    if name in ENGINES:
+    if name in ENGINES or name == "Watch":  # As engines, it has the shard beside its data.
         return {data["node"] or publisher}
     return {data.get("node", publisher)}
 

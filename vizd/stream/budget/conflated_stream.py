@@ -117,6 +117,9 @@ class JoinPoint:
         return None if batch.waiting_since.seq >= self.position.seq else replace(self, counts=[0] * len(self.counts))
 
 
+_CatchUp = tuple[Sequence[int], Sequence[bytes]]
+
+
 class ConflationSource:
     """The log, the state and the digests that the streams share.
 
@@ -126,12 +129,15 @@ class ConflationSource:
     :ivar frames: shared with clients without a budget.
     :cvar MAX_DIGESTS: how many are cached, with ``MAX_DIGEST_BYTES``; 200 different filters fit for two ticks.
     :cvar MAX_WINDOWS: how many are cached by class, with ``MAX_WINDOW_BYTES``: those of a tick with a full inbox.
+    :cvar MAX_CATCH_UPS: results of ``get_transitions``, with ``MAX_CATCH_UP_BYTES``: 20 s for 20 filters.
     """
 
     MAX_DIGESTS = 512
     MAX_DIGEST_BYTES = 16 << 20
     MAX_WINDOWS = 16
     MAX_WINDOW_BYTES = 48 << 20
+    MAX_CATCH_UPS = 8_000
+    MAX_CATCH_UP_BYTES = 4 << 20
 
     def __init__(
         self, log: ILog, frames: FrameCache, view: Callable[[], View], is_newest: Callable[[bytes, bytes], bool]
@@ -146,6 +152,7 @@ class ConflationSource:
         self._is_newest = is_newest
         self._keys = Keys()
         self._classes = BoundedCache[int, WindowClasses](self.MAX_WINDOWS, self.MAX_WINDOW_BYTES)
+        self._catch_ups = BoundedCache[tuple[Filter, int], _CatchUp](self.MAX_CATCH_UPS, self.MAX_CATCH_UP_BYTES)
         self._digests = BoundedCache[tuple[Filter, int], WindowDigest | None](self.MAX_DIGESTS, self.MAX_DIGEST_BYTES)
 
     def get_digest(self, window: Window, event_filter: Filter) -> WindowDigest | None:
@@ -161,6 +168,20 @@ class ConflationSource:
             found = classes.digest(event_filter.matches)
             found = found if found.events else None
         return self._digests.store(key, found, found.memory_bytes if found else 0)
+
+    def get_transitions(self, window: Window, event_filter: Filter) -> _CatchUp:
+        """Return the number of events that pass, by type, and the transitions among them, from a cache.
+
+        Clients that connect at the same time catch up over the same windows. If each read all their events, the log of
+        a busy cluster would grow faster than they advance.
+        """
+        key = event_filter, window.seq
+        found = self._catch_ups.get(key)
+        if found is None:
+            counts = window.counts if event_filter.matches_all else window.count_events(event_filter.matches)
+            transitions = window.select_events(event_filter.transition_matches)[0]
+            found = self._catch_ups.store(key, (counts, transitions), sum(map(len, transitions)))
+        return found
 
     def is_current(self, facet: Facet, event: bytes) -> bool:
         """Return whether the state has nothing newer of the key than this event."""

@@ -118,9 +118,9 @@ class CatchUpReader:
             return ()
         if self._counts_from_ms is None:
             self._counts_from_ms = window.start_ms
-        counts = window.counts if event_filter.matches_all else window.count_events(event_filter.matches)
+        counts, transitions = self._source.get_transitions(window, event_filter)
         self._counts = list(map(sum, zip(self._counts, counts, strict=True)))
-        return window.select_events(event_filter.transition_matches)[0]
+        return transitions
 
     def _make_batch(self, transitions: Sequence[bytes], position: Position) -> Frame:
         events, text = self._encoder.events(transitions), self._unsent.position_text(position)
