@@ -79,4 +79,4 @@ class Facets(dict[tuple[Kind, int | tuple[int, ...], int | None], Facet]):
         :raises LookupError: this version does not know the kind.
         """
         name, nodes, shard = row
-        return self.facet_of(_KINDS[name], nodes, shard)
+        return self[_KINDS[name], nodes if len(nodes) > 1 else nodes[0], shard]

@@ -166,6 +166,12 @@ class WritePressureTests(RuleTests):
             self.happen([pressure(0.97)], after_ms=5_000)
         self.assertClosed()
 
+    def test_high_pressure_in_windows_after_that_of_a_stall_opens_it(self) -> None:
+        self.happen([stall()])
+        for _ in range(8):
+            self.happen([pressure(0.97)], after_ms=5_000)
+        self.one()
+
     def test_it_opens_after_half_a_minute_and_closes_when_it_is_not_high(self) -> None:
         self.report_pressure(0.97, 30_000)
         self.assertNothing()

@@ -25,9 +25,10 @@ _decode_pieces = msgspec.msgpack.Decoder(list[bytes]).decode
 class Reader:
     """Read blocks and keyframes over one connection. All methods are called in one thread."""
 
-    def __init__(self, connection: sqlite3.Connection) -> None:
+    def __init__(self, connection: sqlite3.Connection, facets: Facets | None = None) -> None:
+        """:param facets: may be shared with other threads; at worst, two of them make equal facets."""
         self._connection = connection
-        self._facets = Facets()
+        self._facets = Facets() if facets is None else facets
 
     def close(self) -> None:
         """Close the connection."""
@@ -90,7 +91,8 @@ class BlockCache:
     """
 
     def __init__(self, store: Store, threads: Sequence[IWorkerThread]) -> None:
-        self._readers = [(thread, Reader(store.connect_to_read())) for thread in threads]
+        facets = Facets()
+        self._readers = [(thread, Reader(store.connect_to_read(), facets)) for thread in threads]
         self._request_count = 0
         self._kept: OrderedDict[tuple[int, str], Block] = OrderedDict()
         self.unpacker = UnpackedCache()

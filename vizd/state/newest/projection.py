@@ -124,7 +124,7 @@ class Projection:
     EXPIRED_PER_FOLD = 1_000
     UNWRITTEN_EVENTS = 100_000
     UNWRITTEN_KEYS = 10_000
-    UNWRITTEN_MS = 5_000
+    UNWRITTEN_MS = 30_000
     TRIM_NODES_EVERY_MS = 30_000
 
     def __init__(self, max_age_ms: int, max_keys: int = MAX_KEYS, max_bytes: int = MAX_BYTES) -> None:
