@@ -147,6 +147,16 @@ class WatchTests(SharedCase):
         self.assertEqual([each["node"] for each in daemon.get("/api/coverage")[1]["nodes"]], [DB_1])
         self.assertEqual((own.stats.streams, daemon.get("/api/insight")[1]["findings"]), (1, []))
 
+    def test_a_node_that_restarts_without_its_publisher_is_watched_again(self) -> None:
+        node = self.node()
+        daemon = self.alone(f"--watch={node}")
+        own = self.client(daemon, DB_1, "db-1")
+        wait_for_stream(daemon, "talking", watched=False)
+        daemon.wait_until(lambda: events(daemon, "requests"))
+        own.close(0)
+        node.describe({0: True}, 3)
+        wait_for_stream(daemon, "talking")
+
     def test_a_node_with_a_number_of_its_own_is_not_shown_twice(self) -> None:
         node = self.node()
         node.stop()

@@ -161,7 +161,7 @@ class _AddressWatcher:
         self._incarnation: int | None = None
         """That of the last stand-in."""
         self._has_restarted = False
-        """The process is not that of the last stand-in."""
+        """The process has changed since the daemon was last asked about the node."""
         self._describe_s = 0.0
 
     async def run(self) -> None:
@@ -295,13 +295,14 @@ class _AddressWatcher:
             self._answering.clear()
             raise NoAnswer("has the name of a node that another watcher publishes: watch each node at one address")
         else:
-            is_same = incarnation is not None and (known.is_sending or view.epoch * 1_000 >= known.heard_ms_ago)
+            is_older = not self._has_restarted and view.epoch * 1_000 >= known.heard_ms_ago
+            is_same = incarnation is not None and (known.is_sending or is_older)
+        self._has_restarted = False
         self._requests = self._requests or RequestCounter(known.node)
         if is_same and not is_stand_in(incarnation):
             self._describe_s = time.monotonic() + _DESCRIBE_S
             return
         self._incarnation = known.incarnation if is_same else STAND_IN | secrets.randbits(FREE_BITS)
-        self._has_restarted = False
         stream = await self._watcher.open_stream(known.node, view.name, self._incarnation, cleared=self._answering.wait)
         self._stand_in = stream, Changes(known.node)
 

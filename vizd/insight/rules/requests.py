@@ -26,7 +26,7 @@ class RequestsFailing(NodeRule):
     )
     opens_when = (
         "At least `percent` of the requests of a node fail, in each report with a request, for `after_s`. The answer"
-        ' "not leader" is a failure while a shard of the node takes no writes, and does not count otherwise.'
+        ' "not leader" is a failure only while a shard of the node takes no writes.'
     )
     closes_when = (
         "Fewer fail for 10 s; or there is no request for 60 s; or the node disconnects, restarts, leaves or dies."
@@ -47,18 +47,21 @@ class RequestsFailing(NodeRule):
     def process_event(self, event: Event) -> None:
         node, data = event.subject_node, event.data
         failed = data["failed"] + (data["not_leader"] if data["not_leader"] and self._lacks_writes(node) else 0)
-        if not (failed or data["succeeded"]) or not self.cluster.members.is_talking(node):
+        answered = data["succeeded"] + data["failed"] + data["not_leader"]
+        if not answered or not self.cluster.members.is_talking(node):
             return
-        subject, percent = {"node": node}, 100 * failed // (failed + data["succeeded"])
+        subject, percent = {"node": node}, 100 * failed // answered
         if percent < self.threshold_values["percent"]:
             self.cases.end_condition(subject)
             return
         share = "all" if percent == 100 else f"at least {percent // 10 * 10 or percent} %"
+        # A slow node reports rarely. Its report lasts until the next one if a request has failed in each second.
+        next_ms = data["interval_ms"] + self.PAUSE_MS // 2 if failed * 1_000 >= data["interval_ms"] else 0
         self.cases.report_condition(
             subject,
             f"Requests fail on {self.cluster.node_text(node)}: {share} of them.",
             values={"percent": share},
-            lapses_after_ms=self.REPORT_LASTS_MS if self.cases.is_problem(subject) else self.PAUSE_MS,
+            lapses_after_ms=self.REPORT_LASTS_MS if self.cases.is_problem(subject) else max(self.PAUSE_MS, next_ms),
         )
 
     def _lacks_writes(self, node: int) -> bool:
