@@ -99,7 +99,9 @@ class BundleTests(SynchronousTestCase):
     def test_imports_of_style_sheets_are_followed_except_in_comments_and_strings(self) -> None:
         kept = '/*\n@import "no.css";\n*/\na { content: "@import"; }\n'
         files = {"main.css": f'@import "in/a.css";\n{kept}', "in/a.css": '@import "../b.css";\n', "b.css": "b {}\n"}
-        self.assertEqual(bundle_styles(self.write(**files).with_suffix(".css")), f"b {{}}\n{kept}")
+        self.assertEqual(
+            bundle_styles(self.write(**files).with_suffix(".css")), 'b {}\n/**/\na { content: "@import"; }\n'
+        )
 
     def test_styles_that_could_change_their_meaning_are_refused(self) -> None:
         for line in ('@import "b.css" print;', "a { background: url(a.png); }", '@import "../main.css";'):

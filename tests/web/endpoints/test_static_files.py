@@ -206,7 +206,8 @@ class BuiltInTests(SynchronousTestCase):
             sorted(file.relative_to(STATIC_FOLDER).as_posix() for file in STATIC_FOLDER.rglob("*.js")),
         )
         for file in STATIC_FOLDER.rglob("*.css"):
-            self.assertTrue(file.name in ("main.css", "manual.css") or file.read_text() in styles, file.name)
+            rules = re.sub(r"(?s)/\*.*?\*/", "/**/", file.read_text())
+            self.assertTrue(file.name in ("main.css", "manual.css") or rules in styles, file.name)
 
     def test_the_daemon_serves_the_page_and_all_files_that_it_names(self) -> None:
         daemon = Daemon()

@@ -14,6 +14,7 @@ _STRING = r""" "(?:[^"\\\n]|\\.)*" | '(?:[^'\\\n]|\\.)*' """
 _SPECIAL = r"""["'`/]|import\b(?!\$)|export\b(?!\$)"""
 _IN_CODE, _IN_TEMPLATE = re.compile(_SPECIAL), re.compile(_SPECIAL + "|[{}]")
 _COMMENT = re.compile(r"//[^\n\u2028\u2029]*|/\*.*?\*/", re.DOTALL)
+_INDENTATION = re.compile(r"\n[ \n]+")
 _LITERAL = re.compile(
     rf"{_STRING} | [`}}] (?:[^`\\$] | \\. | \$(?!\{{))* (?:` | \$\{{)"
     r"| /(?!\*) (?:[^/\\[\n] | \\. | \[(?:[^]\\\n]|\\.)*])+ /",
@@ -38,10 +39,11 @@ _STYLE = re.compile(
 
 
 def bundle_modules(entry: Path) -> str:
-    """Return a script that does the same as the module ``entry`` with all modules that it imports, without comments.
+    """Return a script that does the same as the module ``entry`` with all modules that it imports.
 
-    Each module becomes a function that returns what it exports. A module can begin with lines such as
-    ``import {..} from "../file.js";``, and have ``export`` before a function, a class or a ``const`` with one name.
+    It has no comments and no indentation. Each module becomes a function that returns what it exports. A module can
+    begin with lines such as ``import {..} from "../file.js";``, and have ``export`` before a function, a class or a
+    ``const`` with one name.
 
     :raises ValueError: a module has another import or export, imports itself through others, or has a ``/`` that can
         be a division as well as a regular expression.
@@ -82,7 +84,7 @@ class _Module:
         bare = ";"  # The code so far, with "0" for each literal.
         braces: list[str] = []  # Those that are open within template literals: "${" or "{".
         while found := (_IN_TEMPLATE if braces else _IN_CODE).search(source, at):
-            self.code.append(source[at : found.start()])
+            self.code.append(_INDENTATION.sub("\n", source[at : found.start()]))
             bare += self.code[-1]
             at, text = found.start(), found[0]
             if comment := _COMMENT.match(source, at):
@@ -105,7 +107,7 @@ class _Module:
                 raise _refusal(self._path, source, at, "close the string, comment or regular expression")
             self.code.append(text)
             bare += text
-        self.code.append(source[at:])
+        self.code.append(_INDENTATION.sub("\n", source[at:]))
 
     def _divides(self, bare: str, at: int) -> bool:
         """Return whether the ``/`` at the index ``at``, after the code ``bare``, begins no regular expression."""
@@ -141,7 +143,7 @@ class _Module:
 
 
 def bundle_styles(entry: Path, importing: tuple[Path, ...] = ()) -> str:
-    """Return the style sheet ``entry`` with the content of those that it imports.
+    """Return the style sheet ``entry`` with the content of those that it imports, and without the text of comments.
 
     :raises ValueError: a style sheet has an import other than ``@import "file.css";``, imports itself, or has a URL.
     """
@@ -150,7 +152,9 @@ def bundle_styles(entry: Path, importing: tuple[Path, ...] = ()) -> str:
     def replace(found: re.Match[str]) -> str:
         if found["other"] or (found["file"] and (entry.parent / found["file"]).resolve() in chain):
             raise _refusal(entry, source, found.start(), 'use @import "file.css"; without a cycle, and only data: URLs')
-        return bundle_styles(entry.parent / found["file"], chain) if found["file"] else found[0]
+        if found["file"]:
+            return bundle_styles(entry.parent / found["file"], chain)
+        return "/**/" if found[0].startswith("/*") else found[0]  # An empty comment still separates two tokens.
 
     return _STYLE.sub(replace, source)
 
