@@ -127,7 +127,7 @@ export class Latest {
   }
 }
 
-/** Tells a view when to request its data again: if its subject or the shown time changes, and periodically while live. */
+/** Tells a view when to request its data again: if its subject or the shown time changes, and periodically while time runs. */
 export class Refresh {
   key = "";
   #at = -Infinity;
@@ -138,8 +138,8 @@ export class Refresh {
 
   /** The new `key` if a request is due; else undefined. The answer is outdated when `key` has changed again. */
   due(subject, time) {
-    const [key, now] = [`${subject}/${time.instant ?? "live"}`, performance.now()];
-    if (key === this.key && (!time.isLive || now - this.#at < this.everyMs)) return undefined;
+    const [key, now] = [`${subject}/${time.isPlaying ? "playing" : (time.instant ?? "live")}`, performance.now()];
+    if (key === this.key && (!(time.isLive || time.isPlaying) || now - this.#at < this.everyMs)) return undefined;
     this.#at = now;
     return (this.key = key);
   }

@@ -136,7 +136,7 @@ export class ShardTable {
 
   async #request() {
     const { page } = this;
-    const key = !page.time.isPlaying && this.#refresh.due("shards", page.time);
+    const key = this.#refresh.due("shards", page.time);
     const answer = key && (await this.#latest.ask("api/shards", { at: page.time.asked }, () => this.#take(undefined)));
     if (answer) this.#take(answer);
   }

@@ -72,7 +72,9 @@ export class ShardStory {
     const shard = model.shards.find((each) => each.id === id);
     const { name } = model;
     setText(this.heading.title, `Shard ${id}`);
-    const text = shard && `${writesText(shard)} ${shard.problem ?? ""} ${leaderText(shard, model.at, name)}`.trim();
+    const text =
+      shard &&
+      `${writesText(shard)} ${shard.problem ?? ""} ${leaderText(shard, model.at, name, page.store.clusterHistory)}`.trim();
     setText(this.heading.second, text ?? "The log has nothing about this shard.");
     this.#request(id);
     this.#drawBar(model, id);
@@ -177,8 +179,12 @@ function replicaRow({ title, look, lines }) {
   return element("div.of-replica", [heading, ...lines.map(line)]);
 }
 
-function leaderText({ leader, term, since, candidates }, at, name) {
-  const age = formatDuration(at - since);
+/** A watcher sees who leads, and not when that node was elected. */
+const wasSeenOnly = (clusterHistory, leader, before) =>
+  before === undefined && clusterHistory.names.get(leader)?.watched;
+
+function leaderText({ leader, term, since, candidates, changedAt }, at, name, clusterHistory) {
+  const age = `${wasSeenOnly(clusterHistory, leader, changedAt) ? "at least " : ""}${formatDuration(at - since)}`;
   const running = candidates ? `, ${candidates} ${plural(candidates, "candidate")}` : "";
   if (leader === null) return `No leader for ${age}${running}.${term === null ? "" : ` Term ${term}.`}`;
   return leader === undefined
@@ -216,6 +222,10 @@ function leaderChanges(clusterHistory, id, name) {
     if (leader === null) return { at, value, text: `no leader${reason}` };
     if (leader === undefined) return { at, value, text: `leader not known${reason}` };
     const after = values[index - 1]?.leader === null ? `, after ${formatExactDuration(at - times[index - 1])}` : "";
-    return { at, value, text: `${name(leader)} elected${after}` };
+    return {
+      at,
+      value,
+      text: `${name(leader)} ${wasSeenOnly(clusterHistory, leader, before) ? "seen as leader" : "elected"}${after}`,
+    };
   });
 }
