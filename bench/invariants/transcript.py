@@ -15,9 +15,11 @@ from typing import Any, BinaryIO, Protocol
 
 import msgspec
 
+from vizd.events.catalogue import TYPES
+
 __all__ = ["COUNTS", "Batch", "Buffer", "Note", "Record", "Transcript", "read"]
 
-COUNTS = 8
+COUNTS = len(TYPES)
 _HEAD = struct.Struct("<BBHIqqq")
 _COUNTS = struct.Struct(f"<{COUNTS}I")
 _LIVE, _HISTORY, _NOTE = range(3)

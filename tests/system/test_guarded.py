@@ -42,16 +42,19 @@ class GuardedTests(SynchronousTestCase):
     def test_check_accepts_all_options_together_and_starts_nothing(self) -> None:
         thresholds = Path(self.options["token-file"]).with_name("thresholds")
         thresholds.write_text("{}")
+        thresholds.with_name("urls").write_text("json://127.0.0.1:7/not-contacted")
         given = {option.name: option.default for option in OPTIONS if option.default is not None} | self.options
         given |= {
             "interface": "0.0.0.0", "grpc-interface": "::1", "allowed-origins": "https://a.example",
             "allowed-hosts": "a.example", "insight-config": str(thresholds), "log-format": "json",
             "trusted-proxies": "10.0.0.1", "replication-factor": "3",
+            "notify-file": str(thresholds.with_name("urls")), "cluster-name": "a", "public-url": "https://a.example",
+            "incident-dir": str(thresholds.with_name("incidents")),
             "redis-url": "rediss://not-contacted:7", "redis-ca": self.options["tls-client-ca"],
         }  # fmt: skip
         # These cannot be combined with --tls-client-ca and --redis-url.
         self.assertEqual(
-            set(given), {option.name for option in OPTIONS} - {"demo-file", "data-dir", "default-data-dir"}
+            set(given), {option.name for option in OPTIONS} - {"demo-file", "data-dir", "default-data-dir", "watch"}
         )
         ended = run_to_end("--check", *(text for name, value in given.items() for text in (f"--{name}", value)))
         self.assertEqual((ended.returncode, ended.stdout), (0, "vizd: the configuration is valid\n"), ended.stderr)

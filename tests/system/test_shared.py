@@ -159,7 +159,7 @@ class SameTests(SharedCase):
         with self.assertRaises(grpc.RpcError) as raised:
             two.publisher(1, "another")
         self.assertEqual(raised.exception.code(), grpc.StatusCode.ALREADY_EXISTS)
-        self.assertIn("connected to this log as 'one'", raised.exception.details())
+        self.assertIn("is connected as 'one'", raised.exception.details())
 
 
 class DownTests(SharedCase):

@@ -153,7 +153,7 @@ class FairnessTests(StreamCase):
         self.assertLess(len(since), 10)
 
     def test_an_event_that_is_larger_than_a_batch_is_dropped_and_does_not_block_others(self) -> None:
-        self.patch(shared, "MIN_BATCH_BYTES", 500)
+        self.patch(shared, "MIN_BATCH_BYTES", 560)
         client = self.client(20)
         self.window(window_event("Cache", name="x" * 250), *heats(range(4)))
         heard = client.hear_all() + self.silence(10, client)[0]

@@ -52,7 +52,7 @@ class BeginTests(BudgetCursorCase):
 
     def test_the_state_comes_first_and_has_the_position(self) -> None:
         self.window(*swims(1), *heats(range(2)))
-        client = self.reconnect_at(None, state=StateRequest.NEWEST)
+        client = self.reconnect_at(None, kbps=22, state=StateRequest.NEWEST)
         self.assertNotIn("position", client.connected)
         [state] = client.hear_all()
         self.assertEqual((state["snapshot"], state["position"]), (True, self.text()))

@@ -15,7 +15,7 @@ from copy import copy
 __all__ = ["MAX_KBPS", "MIN_KBPS", "REMEMBERED_MS", "ByteBudget", "max_credit_bytes"]
 
 MIN_KBPS = 1
-"""Below about 8, only transitions are sent: a batch takes 300 bytes without its events."""
+"""Below about 8, only transitions are sent: a batch takes 350 bytes without its events."""
 MAX_KBPS = 10_000_000
 """10 Gbit/s. A client that needs no limit has no budget."""
 

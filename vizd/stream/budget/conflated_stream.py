@@ -212,7 +212,7 @@ class ConflationSource:
 
 
 MIN_BATCH_BYTES = 2_000
-"""A batch without transitions waits until it can be this large, or hold all waiting events: it takes 300 bytes without
+"""A batch without transitions waits until it can be this large, or hold all waiting events: it takes 350 bytes without
 any events."""
 MIN_BATCH_CREDIT_SHARE = 0.7
 """``MIN_BATCH_BYTES`` is limited to this share of the maximum credit. The credit has to reach it even while the state
