@@ -70,7 +70,7 @@ class FramesTests(SynchronousTestCase):
         late_ms = array("d")
         stream = Stream(late_ms)
         for start_ms in (END_MS, START_MS):
-            frame = framed(JSON.batch(JSON.data(start_ms, END_MS, [b"{}"], [1] + [0] * 7), {}))
+            frame = framed(JSON.batch(JSON.data(start_ms, END_MS, [b"{}"], [1] + [0] * 9), {}))
             stream.take(bytearray(frame), len(frame), NOW_MS)
         self.assertEqual((stream.batches, list(late_ms)), (2, [7.5]))
 

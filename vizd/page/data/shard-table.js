@@ -1,4 +1,5 @@
 /** The rows of the table of shards, their order, and the bars above them. Pure. */
+import { unknownShards } from "./incidents.js";
 import { sortedBy } from "./lists.js";
 
 /** NoriKV opens a shard at its first request, so these are no problem. */
@@ -52,15 +53,17 @@ export function tableRows({ shards, nodes, byNode }, measured, { column, isRever
 
 /**
  * `{key, count, node}` of each bar. Each shard counts in one of them. Of more than `most` nodes, those with a problem
- * and those that lead most have a bar, and `others` counts the shards of the rest.
+ * and those that lead most have a bar, and `others` counts the shards of the rest. The counts of `no` and
+ * `unknown` are those of `summary`, as everywhere on the page: statuses can arrive later.
  */
-export function barsOf({ shards, nodes }, most) {
+export function barsOf({ shards, nodes }, most, summary = undefined) {
   const counts = new Map();
   for (const shard of shards) counts.set(barOf(shard), (counts.get(barOf(shard)) ?? 0) + 1);
+  if (summary) counts.set("no", summary.shards.without_writes).set("unknown", unknownShards(summary));
   const all = nodes.map((node) => ({ key: node.id, count: counts.get(node.id) ?? 0, node }));
   const byWeight = sortedBy(all, ({ node, count }) => -(node.look.severity * shards.length + count));
   const rest = new Set(all.length > most ? byWeight.slice(most - 1) : []);
   const others = { key: "others", count: [...rest].reduce((total, each) => total + each.count, 0), nodes: rest.size };
-  const verdicts = ["no", "unknown"].filter((key) => counts.has(key)).map((key) => ({ key, count: counts.get(key) }));
+  const verdicts = ["no", "unknown"].filter((key) => counts.get(key)).map((key) => ({ key, count: counts.get(key) }));
   return [...verdicts, ...all.filter((each) => !rest.has(each)), ...(rest.size ? [others] : [])];
 }

@@ -112,17 +112,22 @@ async function request(path, read, parameters = {}, signal = undefined, progress
 /** A series of requests in which each one cancels the previous one. */
 export class Latest {
   #controller;
+  /** Whether the newest request waits for its answer. */
+  isWaiting = false;
 
   /** The answer, or undefined if the request was cancelled or has failed. `failed` is called with an ApiError. */
   async ask(path, parameters, failed = undefined) {
     this.#controller?.abort();
     const controller = (this.#controller = new AbortController());
+    this.isWaiting = true;
     try {
       const answer = await get(path, parameters, controller.signal);
       return controller === this.#controller ? answer : undefined;
     } catch (error) {
       if (controller === this.#controller && error instanceof ApiError) failed?.(error);
       return undefined;
+    } finally {
+      if (controller === this.#controller) this.isWaiting = false;
     }
   }
 }
@@ -132,7 +137,9 @@ export class Refresh {
   key = "";
   #at = -Infinity;
 
-  constructor(everyMs) {
+  /** @param {Latest[]} requests of the view. They are not repeated while one waits: a slow answer would never arrive. */
+  constructor(everyMs, ...requests) {
+    this.requests = requests;
     this.everyMs = everyMs;
   }
 
@@ -140,6 +147,7 @@ export class Refresh {
   due(subject, time) {
     const [key, now] = [`${subject}/${time.isPlaying ? "playing" : (time.instant ?? "live")}`, performance.now()];
     if (key === this.key && (!(time.isLive || time.isPlaying) || now - this.#at < this.everyMs)) return undefined;
+    if (key === this.key && this.requests.some((each) => each.isWaiting)) return undefined;
     this.#at = now;
     return (this.key = key);
   }

@@ -26,7 +26,7 @@ const TITLES = { fsync: "fsync p99" };
 
 export class ShardTable {
   #latest = new Latest();
-  #refresh = new Refresh(REFRESH_MS);
+  #refresh = new Refresh(REFRESH_MS, this.#latest);
   #answer;
   #measured = new Map();
   #view = { column: "writes", isReversed: false, bar: undefined, text: "" };
@@ -62,7 +62,7 @@ export class ShardTable {
   draw(/** @type {Model} */ model, changes) {
     const { page } = this;
     this.#request();
-    const bars = barsOf(model, MAX_BARS);
+    const bars = barsOf(model, MAX_BARS, page.summary);
     if (!bars.some((each) => each.key === this.#view.bar)) this.#view.bar = undefined;
     this.#drawBars(model, bars);
     const { column, isReversed } = this.#view;
@@ -103,7 +103,7 @@ export class ShardTable {
     showEach(this.bars, bars, make, (button, { key, count, node, nodes }) => {
       const [name, track, number] = button.children;
       setText(name, node ? fittedNames(this.page).get(node.id) : (BAR_NAMES[key] ?? `${nodes} more nodes`));
-      setStyles(track.firstChild, { width: `${(count / shards.length) * 100}%`, minWidth: count && 3 });
+      setStyles(track.firstChild, { width: `${Math.min(1, count / shards.length) * 100}%`, minWidth: count && 3 });
       const hasChanged = node && before.has(key) && before.get(key) !== count;
       setPieces(number, ["text", formatCount(count)], hasChanged && `, before ${formatCount(before.get(key))}`);
       setAttributes(button, { "data-bar": key, "aria-pressed": key === this.#view.bar, disabled: key === "others" });

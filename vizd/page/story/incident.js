@@ -158,8 +158,10 @@ export class IncidentStory {
   }
 
   /** The measurements that differ most from the minute before. */
-  #drawChanges({ changes, from_ms: from }, end) {
+  #drawChanges({ changes: all, from_ms: from }, end) {
     const { page } = this;
+    // The shards show the present number of leaders, and this one can be seconds old.
+    const changes = all.filter((each) => end !== undefined || each.measure !== "shards_led");
     setHidden(this.changes.node, !changes.length);
     setText(this.changes.note, end === undefined ? "before → last 5 s" : "before → highest");
     showEach(this.changes.body, changes, "p.change span canvas", (row, { measure, node, now, text }) => {

@@ -59,7 +59,7 @@ export class NodeStory {
 
 class OneNode {
   #latest = new Latest();
-  #refresh = new Refresh(REFRESH_MS);
+  #refresh = new Refresh(REFRESH_MS, this.#latest);
   #history = { engines: [], caches: new Map() };
 
   constructor(/** @type {Page} */ page, parent) {

@@ -50,7 +50,7 @@ export class ShardStory {
   #history = new Latest();
   #state = new Latest();
   #measures = new Latest();
-  #refresh = new Refresh(REFRESH_MS);
+  #refresh = new Refresh(REFRESH_MS, this.#history, this.#state, this.#measures);
   #events = [];
   /** The events of its storage in the state, and its replicas in `/api/shards`. */
   #storage = { events: [], replicas: [], spanMs: NaN };

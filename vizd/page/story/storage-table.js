@@ -9,7 +9,7 @@ const REFRESH_MS = 10_000;
 
 export class StorageTable {
   #latest = new Latest();
-  #refresh = new Refresh(REFRESH_MS);
+  #refresh = new Refresh(REFRESH_MS, this.#latest);
   #storages = new Map();
 
   constructor(/** @type {Page} */ page) {
