@@ -28,6 +28,7 @@ export class ShardTable {
   #latest = new Latest();
   #refresh = new Refresh(REFRESH_MS, this.#latest);
   #answer;
+  #rowsKey = "";
   #measured = new Map();
   #view = { column: "writes", isReversed: false, bar: undefined, text: "" };
 
@@ -65,6 +66,16 @@ export class ShardTable {
     const bars = barsOf(model, MAX_BARS, page.summary);
     if (!bars.some((each) => each.key === this.#view.bar)) this.#view.bar = undefined;
     this.#drawBars(model, bars);
+    // The rows are the most costly part of the page. While live they follow once a second, and not in the first frame.
+    const { time, selection, pointedStep, summary } = page;
+    const second = time.instant ?? Math.floor(time.now / 1_000);
+    const key = JSON.stringify([second, this.#view, selection.shard, pointedStep?.text, summary?.shards, page.isPhone]);
+    if (this.#rowsKey && key !== this.#rowsKey) this.#drawRows(model, changes);
+    this.#rowsKey = this.#rowsKey && time.isLive && !time.file ? key : "outdated";
+  }
+
+  #drawRows(model, changes) {
+    const { page } = this;
     const { column, isReversed } = this.#view;
     COLUMNS.forEach((each, index) => {
       const isRising = ["shard", "leader", "replicas"].includes(each) !== isReversed;
@@ -143,6 +154,7 @@ export class ShardTable {
 
   #take(answer) {
     this.#answer = answer;
+    this.#rowsKey = "outdated";
     this.#measured = new Map(answer?.shards.map((each) => [each.shard, each]));
     this.page.changed();
   }

@@ -132,16 +132,19 @@ const names = new Map();
 
 /** The short name of the zone at an instant, such as `UTC`, `CET` or `GMT+9`. */
 export function zoneName(ms) {
-  if (zone.isUtc) return "UTC";
-  // Names are slow to make. They change with the offset only.
-  const offset = new Date(ms).getTimezoneOffset();
-  if (!names.has(offset)) names.set(offset, partOf(ms, "short"));
-  return names.get(offset);
+  return zone.isUtc ? "UTC" : nameOf(ms, "short");
 }
 
 /** The long name, such as `Central European Standard Time, Europe/Berlin`. */
 export function longZoneName(ms) {
-  return zone.isUtc ? "Coordinated Universal Time" : `${partOf(ms, "long")}, ${browserZone()}`;
+  return zone.isUtc ? "Coordinated Universal Time" : nameOf(ms, "long");
+}
+
+/** Names are slow to make. They change with the offset only. */
+function nameOf(ms, style) {
+  const key = `${style}/${new Date(ms).getTimezoneOffset()}`;
+  if (!names.has(key)) names.set(key, partOf(ms, style) + (style === "long" ? `, ${browserZone()}` : ""));
+  return names.get(key);
 }
 
 const browserZone = () => new Intl.DateTimeFormat().resolvedOptions().timeZone;

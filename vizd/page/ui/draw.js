@@ -102,8 +102,10 @@ function pattern(context, colour, every, lineWidth) {
 
 /** A dotted horizontal line, one pixel on and three off, aligned with the page's left edge. */
 export function dotted(context, from, to, y, colour) {
-  context.fillStyle = colour;
-  for (let x = Math.ceil(from / 4) * 4; x < to; x += 4) context.fillRect(x, y, 1, 1);
+  context.beginPath();
+  context.moveTo(Math.ceil(from / 4) * 4, y + 0.5);
+  context.lineTo(to, y + 0.5);
+  stroke(context, colour, 1, [1, 3]);
 }
 
 /** A crisp rectangle's outline inside of [x, x + width). */

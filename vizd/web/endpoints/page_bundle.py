@@ -14,7 +14,8 @@ _STRING = r""" "(?:[^"\\\n]|\\.)*" | '(?:[^'\\\n]|\\.)*' """
 _SPECIAL = r"""["'`/]|import\b(?!\$)|export\b(?!\$)"""
 _IN_CODE, _IN_TEMPLATE = re.compile(_SPECIAL), re.compile(_SPECIAL + "|[{}]")
 _COMMENT = re.compile(r"//[^\n\u2028\u2029]*|/\*.*?\*/", re.DOTALL)
-_INDENTATION = re.compile(r"\n[ \n]+")
+_SPACING = re.compile(r"(?<=\n)[ \n]+|(?<=[,:])[ ]|(?<= =)[ ]|[ ](?== )")
+"""Indentation, and the spaces after a comma or colon and around an assignment."""
 _LITERAL = re.compile(
     rf"{_STRING} | [`}}] (?:[^`\\$] | \\. | \$(?!\{{))* (?:` | \$\{{)"
     r"| /(?!\*) (?:[^/\\[\n] | \\. | \[(?:[^]\\\n]|\\.)*])+ /",
@@ -41,7 +42,7 @@ _STYLE = re.compile(
 def bundle_modules(entry: Path) -> str:
     """Return a script that does the same as the module ``entry`` with all modules that it imports.
 
-    It has no comments and no indentation. Each module becomes a function that returns what it exports. A module can
+    It has no comments and less spacing. Each module becomes a function that returns what it exports. A module can
     begin with lines such as ``import {..} from "../file.js";``, and have ``export`` before a function, a class or a
     ``const`` with one name.
 
@@ -84,7 +85,7 @@ class _Module:
         bare = ";"  # The code so far, with "0" for each literal.
         braces: list[str] = []  # Those that are open within template literals: "${" or "{".
         while found := (_IN_TEMPLATE if braces else _IN_CODE).search(source, at):
-            self.code.append(_INDENTATION.sub("\n", source[at : found.start()]))
+            self.code.append(_SPACING.sub("", source[at : found.start()]))
             bare += self.code[-1]
             at, text = found.start(), found[0]
             if comment := _COMMENT.match(source, at):
@@ -107,7 +108,7 @@ class _Module:
                 raise _refusal(self._path, source, at, "close the string, comment or regular expression")
             self.code.append(text)
             bare += text
-        self.code.append(_INDENTATION.sub("\n", source[at:]))
+        self.code.append(_SPACING.sub("", source[at:]))
 
     def _divides(self, bare: str, at: int) -> bool:
         """Return whether the ``/`` at the index ``at``, after the code ``bare``, begins no regular expression."""
