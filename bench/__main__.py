@@ -13,8 +13,7 @@ from datetime import UTC, datetime
 from pathlib import Path
 
 from bench.harness.machine import machine, versions
-from bench.speed import fanout, guard, plots, record
-from bench.speed.curves import Curve
+from bench.speed import fanout, guard, record
 from bench.speed.document import with_measured
 from bench.speed.durations import check_durations
 from bench.speed.measurements import MEASUREMENTS, Extent
@@ -38,6 +37,7 @@ def _parsed(arguments: Sequence[str] | None) -> argparse.Namespace:
     parser.add_argument("--seconds", type=float, default=4.0, help="duration of a single measurement (%(default)s)")
     parser.add_argument("--clients", type=_sizes, default=fanout.SIZES, metavar="N,N", help="sizes of the fan-out")
     parser.add_argument("--no-peers", action="store_true", help="do not measure websockets, ws, picows and Centrifugo")
+    parser.add_argument("--day-directory", type=Path, metavar="PATH", help="keep the day of history here, and reuse it")
     parser.add_argument("--dry", action="store_true", help="do not write the results")
     return parser.parse_args(arguments)
 
@@ -54,8 +54,6 @@ def _measured(name: str, extent: Extent) -> Measured:
         if isinstance(each, Row):
             found.rows.append(each)
             print(each, flush=True)
-        elif isinstance(each, Curve):
-            found.curves.append(each)
     found.seconds = time.monotonic() - began_s
     return found
 
@@ -63,13 +61,10 @@ def _measured(name: str, extent: Extent) -> Measured:
 def _write(measured: dict[str, Measured]) -> None:
     path = _DOCS / "performance" / "measured.json"
     known = record.read(path) | measured
-    known = {name: known[name] for name in MEASUREMENTS if name in known}
+    known = {name: known[name] for name in MEASUREMENTS if name in known and known[name].rows}
     record.write(path, known)
     document = _DOCS / "performance.md"
     document.write_text(with_measured(document.read_text(), known))
-    curves = [curve for each in measured.values() for curve in each.curves]
-    if curves:
-        plots.draw(curves, path.parent)
 
 
 def _checked(options: argparse.Namespace) -> Iterator[tuple[str, bool]]:
@@ -88,7 +83,7 @@ def main(arguments: Sequence[str] | None = None) -> int:
             kept.append(is_kept)
             print(line, flush=True)
         return 0 if all(kept) else 1
-    extent = Extent(options.rounds, options.seconds, options.clients, not options.no_peers)
+    extent = Extent(options.rounds, options.seconds, options.clients, not options.no_peers, options.day_directory)
     measured = {}
     for name in options.only:
         measured[name] = _measured(name, extent)

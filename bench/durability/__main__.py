@@ -13,23 +13,21 @@ from statistics import median
 from tempfile import TemporaryDirectory
 
 from bench.durability.beside import late_with
-from bench.durability.hour import Hour, hour
 from bench.durability.killed import Killed, kill_rounds
 from bench.durability.writing import Writing, write_times
 from bench.harness.machine import machine
 
 __all__ = ["main"]
 
-PARTS = ("writing", "beside", "hour", "killed")
+PARTS = ("writing", "beside", "killed")
 WRITE_MINUTES = 1.0
 MAX_ROUNDS = 3
 """Of the measurements without a SIGKILL."""
-MIB = 1 << 20
 
 
 def _parsed(arguments: Sequence[str] | None) -> argparse.Namespace:
     parser = argparse.ArgumentParser(prog="python -m bench.durability", description=(__doc__ or "").partition("\n")[0])
-    parser.add_argument("--minutes", type=float, default=60.0, help="length of the history that is read (%(default)s)")
+    parser.add_argument("--minutes", type=float, default=WRITE_MINUTES, help="of the written log (%(default)s)")
     parser.add_argument("--rounds", type=int, default=100, help="number of SIGKILLs (%(default)s)")
     parser.add_argument("--seconds", type=float, default=20.0, help="duration of each lateness row (%(default)s)")
     parser.add_argument(
@@ -53,18 +51,6 @@ def _of_writing(found: Writing) -> Iterator[str]:
     yield f"| a commit, p50 and p99 | {p50_ms:.1f} ms, {p99_ms:.1f} ms |"
 
 
-def _of_hour(found: Hour) -> Iterator[str]:
-    size_mib = found.size_bytes / MIB
-    yield (
-        f"| {found.minutes:g} minutes at 10,000 events/s | {found.events:,} events, {size_mib:,.0f} MiB:"
-        f" {found.size_bytes / found.events:.1f} bytes an event |"
-    )
-    start_s, empty_s = median(found.start_s), median(found.empty_start_s)
-    yield f"| start until ready, and of an empty directory | {start_s:.2f} s, {empty_s:.2f} s |"
-    for name, times in found.query_s.items():
-        yield f"| {name} | {median(times):.3f} s, {found.answer_bytes[name] / MIB:,.1f} MiB |"
-
-
 def main(arguments: Sequence[str] | None = None) -> int:
     """Run the measurements and return the exit status."""
     options = _parsed(arguments)
@@ -77,11 +63,9 @@ def main(arguments: Sequence[str] | None = None) -> int:
     with TemporaryDirectory(prefix="vizd-durability-", dir=options.directory) as place:
         directory = Path(place)
         if "writing" in options.only:
-            _print(_of_writing(write_times(min(WRITE_MINUTES, options.minutes), rounds, directory)))
+            _print(_of_writing(write_times(options.minutes, rounds, directory)))
         if "beside" in options.only:
             _print(late_with(options.seconds, directory))
-        if "hour" in options.only:
-            _print(_of_hour(hour(options.minutes, rounds, directory, tell)))
         if "killed" in options.only:
             killed = kill_rounds(options.rounds, directory, tell)
             _print(_of_killed(killed))

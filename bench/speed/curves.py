@@ -56,6 +56,11 @@ class Curve:
         return None
 
     @property
+    def points_text(self) -> str:
+        """The points as text."""
+        return "; ".join(f"{cost:,.3g} at {size:,.0f}" for size, cost in self.points)
+
+    @property
     def verdict(self) -> str:
         """The verdict as text."""
         bend = self.bends_at

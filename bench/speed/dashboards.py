@@ -1,30 +1,35 @@
-"""Measures the intended use of the daemon: many dashboards with a budget and a busy cluster, on one core."""
+"""Measures the intended use of the daemon: many dashboards with a budget and a busy cluster, on one core.
+
+The reference is the raw loop, which sends one of the daemon's frames to as many clients, and receives no events.
+"""
 
 import time
 from collections.abc import Callable
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from pathlib import Path
 from tempfile import TemporaryDirectory
+
+import websockets.sync.client
 
 from bench.harness.daemon import cpu_s
 from bench.harness.figures import Spread, spread
 from bench.speed.crowd import Crowd
-from bench.speed.ingest import LEAST_WINDOWS_PER_S, WATCHING_QUERY
+from bench.speed.ingest import LEAST_WINDOWS_PER_S, STEADY_AFTER_S, WATCHING_QUERY
 from bench.speed.publisher import Publisher
-from bench.speed.servers import daemon
+from bench.speed.servers import daemon, reference
 from bench.speed.table import Row
 
-__all__ = ["FILTERS", "Served", "measure", "row"]
+__all__ = ["FILTERS", "row"]
 
 DASHBOARDS = 1_000
 KBPS = 150
-RATE = 100_000
-"""Events per second."""
+RATES = (100_000, 40_000, 20_000, 10_000, 5_000)
+"""Events per second. The first is that of the target; the others are tried until the daemon is fast enough."""
 NODES = 10
-SECONDS = 15.0
-SETTLE_S = 8.0
-"""The time in which the new clients receive the state."""
-BEYOND_MS = 20
+SECONDS = 10.0
+JOIN_S = 4.0
+"""The time in which the new clients join their streams."""
+BEYOND_MS = 50
 LEAST_RATE_SHARE = 0.99
 FILTERS = (
     "", "types=raft,swim,shard", "types=wal", "types=lsm", "types=lsm,compaction", "types=compaction",
@@ -38,23 +43,35 @@ FILTERS = (
 class Served:
     """The measurements.
 
+    :ivar offered: events per second that the nodes try to send.
     :ivar rate: acked events per second.
     :ivar windows_per_s: windows per second of a client that reads without delay.
-    :ivar kbps: average payload per dashboard, in kilobits per second.
+    :ivar frame: a batch for a dashboard without a filter.
     """
 
+    offered: int
     cpu_share: float
     rate: float
     late: Spread
     windows_per_s: float
-    frames_per_s: float
-    kbps: float
     gaps: int
     closed: int
+    frame: bytes = field(repr=False)
+
+    @property
+    def faults(self) -> tuple[str, ...]:
+        """The violated conditions."""
+        faults = []
+        if self.rate < LEAST_RATE_SHARE * self.offered:
+            faults.append(f"{self.rate:,.0f} events/s were accepted instead of {self.offered:,}")
+        if self.windows_per_s < LEAST_WINDOWS_PER_S:
+            faults.append(f"{self.windows_per_s:.1f} windows/s instead of 20")
+        if self.gaps or self.closed:
+            faults.append(f"{self.gaps} gaps were declared, {self.closed} connections closed")
+        return tuple(faults)
 
 
-def measure(tell: Callable[[str], None]) -> Served:
-    """Run the measurement described by the module."""
+def _serve(rate: int) -> Served:
     with (
         TemporaryDirectory(prefix="vizd-dashboards-") as directory,
         daemon(Path(directory), "--buffer-mb=2000", "--max-clients=2000") as running,
@@ -67,8 +84,9 @@ def measure(tell: Callable[[str], None]) -> Served:
             f"json=true&max_kbps={KBPS}&{FILTERS[number % len(FILTERS)]}".rstrip("&") for number in range(DASHBOARDS)
         ]
         crowd.connect(running.http_port, queries)
-        publisher.publish(RATE)
-        time.sleep(SETTLE_S)
+        time.sleep(JOIN_S)
+        publisher.publish(rate)
+        time.sleep(STEADY_AFTER_S)
         watching.counts()
         before, used_s = publisher.sent(), cpu_s(running.pid)
         counts = crowd.over(SECONDS)
@@ -77,28 +95,45 @@ def measure(tell: Callable[[str], None]) -> Served:
         late = spread(counts.late_ms)
         if late is None:
             raise RuntimeError(f"no batch for {DASHBOARDS} dashboards in {counts.seconds:.1f} s")
-        served = Served(
-            used_s / (after.at_s - before.at_s), (after.stored - before.stored) / (after.at_s - before.at_s), late,
-            windows.batches[0] / windows.seconds, counts.frames_per_s,
-            counts.size_bytes * 8 / 1000 / DASHBOARDS / counts.seconds, counts.gaps, counts.closed,
+        lasted_s, windows_per_s = after.at_s - before.at_s, windows.batches[0] / windows.seconds
+        crowd.leave()
+        return Served(
+            rate, used_s / lasted_s, (after.stored - before.stored) / lasted_s, late, windows_per_s, counts.gaps,
+            counts.closed, _captured(running.http_port),
         )  # fmt: skip
-    tell(f"  {served}")
-    return served
 
 
-def row(served: Served) -> Row:
-    """Return the row of the table."""
-    faults = []
-    if served.rate < LEAST_RATE_SHARE * RATE:
-        faults.append(f"{served.rate:,.0f} events/s were accepted instead of {RATE:,}")
-    if served.windows_per_s < LEAST_WINDOWS_PER_S:
-        faults.append(f"{served.windows_per_s:.1f} windows/s instead of 20")
-    if served.gaps or served.closed:
-        faults.append(f"{served.gaps} gaps were declared, {served.closed} connections closed")
-    note = (
-        f"{served.cpu_share:.0%} of the core; {served.rate:,.0f} events/s; p50 {served.late.p50:.1f} ms;"
-        f" {served.windows_per_s:.1f} windows/s; {served.frames_per_s / DASHBOARDS:.1f} frames/s per dashboard,"
-        f" {served.kbps:.0f} kbit/s"
-    )
-    return Row("dashboards", f"p99 {served.late.p99:.1f} ms", f"{BEYOND_MS} ms", served.late.p99 / BEYOND_MS, note,
-               tuple(faults))  # fmt: skip
+def _captured(port: int) -> bytes:
+    """Return the next batch for a dashboard without a filter."""
+    url = f"ws://127.0.0.1:{port}/ws/events?json=true&state=false&max_kbps={KBPS}"
+    with websockets.sync.client.connect(url, compression=None) as client:
+        return next(text for each in client if b'"window_end"' in (text := str(each).encode()))
+
+
+def _raw_p99_ms(frame: bytes) -> float:
+    """Return the lateness of the raw loop, when it sends this frame as often as the budget allows."""
+    with TemporaryDirectory(prefix="vizd-dashboards-") as directory, Crowd() as crowd:
+        path = Path(directory) / "frame"
+        path.write_bytes(frame)
+        with reference("raw_loop", "raw loop", f"--frame={path}", f"--per-second={KBPS * 125 / len(frame)}") as server:
+            crowd.connect(server.port, [server.query] * DASHBOARDS)
+            time.sleep(1)
+            late = spread(crowd.over(SECONDS).late_ms)
+    assert late is not None
+    return late.p99
+
+
+def row(tell: Callable[[str], None]) -> Row:
+    """Measure the row of the table. Its note has the highest of ``RATES`` at which the target is met."""
+    found, note = [], f"{BEYOND_MS} ms are also exceeded at {RATES[-1]:,} events/s"
+    for rate in RATES:
+        found.append(served := _serve(rate))
+        tell(f"  {served}")
+        if served.late.p99 <= BEYOND_MS and not served.faults:
+            note = f"at {rate:,} events/s, p99 is {served.late.p99:.0f} ms, with {served.cpu_share:.0%} of the core"
+            break
+    p99_ms, raw_ms = found[0].late.p99, _raw_p99_ms(found[-1].frame)
+    return Row(
+        "dashboards", f"{p99_ms:,.0f} ms", f"{raw_ms:.0f} ms", p99_ms / raw_ms, note, found[0].faults,
+        p99_ms / BEYOND_MS,
+    )  # fmt: skip

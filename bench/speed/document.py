@@ -1,9 +1,8 @@
-"""Generates the tables and curves of ``docs/reference/performance.md`` between two marks. Other text is not changed."""
+"""Generates the table of ``docs/reference/performance.md`` between two marks. Other text is not changed."""
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator
 
-from bench.speed.curves import Curve
-from bench.speed.record import Measured, Record
+from bench.speed.record import Record
 from bench.speed.table import TARGETS, Row
 
 __all__ = ["BEGIN", "END", "measured_text", "with_measured"]
@@ -27,15 +26,16 @@ def with_measured(document: str, record: Record) -> str:
 def measured_text(record: Record) -> str:
     """Return the generated part as Markdown."""
     parts = ["\n".join(_table(record)), "\n".join(_circumstances(record))]
-    parts += ["\n".join(_curve(curve)) for measured in record.values() for curve in measured.curves]
     return "\n\n".join(parts) + "\n"
 
 
 def _table(record: Record) -> Iterator[str]:
-    rows = {row.key: row for measured in record.values() for row in measured.rows}
+    rows = {row.key: row for measured in record.values() for row in measured.rows if row.target.is_documented}
     yield "| what | measured | reference | ratio | target | |"
     yield "|---|---|---|---|---|---|"
     for key, target in TARGETS.items():
+        if not target.is_documented:
+            continue
         row = rows.get(key)
         if row is None:
             yield f"| {target.what} | | {target.reference} | | {target.words} | not measured |"
@@ -45,7 +45,7 @@ def _table(record: Record) -> Iterator[str]:
             f"| {target.what} | {row.measured} | {target.reference}: {row.reference} | {ratio} | {target.words}"
             f" | {_verdict(row)} |"
         )
-    notes = [f"- {TARGETS[key].what} / {TARGETS[key].reference}: {_note(rows[key])}" for key in TARGETS if key in rows]
+    notes = [f"- {TARGETS[key].what}: {_note(rows[key])}" for key in TARGETS if key in rows]
     said = [note for note in notes if not note.endswith(": ")]
     if said:
         yield ""
@@ -64,24 +64,7 @@ def _circumstances(record: Record) -> Iterator[str]:
     """Yield one line for each combination of date, machine and versions."""
     together: dict[tuple[str, str, str], list[str]] = {}
     for name, measured in record.items():
-        together.setdefault((measured.when, measured.machine, measured.versions), []).append(_named(name, measured))
+        if any(row.target.is_documented for row in measured.rows):
+            together.setdefault((measured.when, measured.machine, measured.versions), []).append(name)
     for (when, machine, versions), names in together.items():
         yield f"Measured on {when}: {', '.join(names)}. {machine}. {versions}."
-
-
-def _named(name: str, measured: Measured) -> str:
-    return f"{name} ({measured.seconds:.0f} s)"
-
-
-def _curve(curve: Curve) -> Sequence[str]:
-    return (
-        f"### {curve.of}: {curve.unit}",
-        "",
-        f"{curve.verdict[0].upper()}{curve.verdict[1:]}.",
-        "",
-        f"![{curve.unit}, by {curve.of}](performance/{curve.name}.svg)",
-        "",
-        f"| {curve.of} | " + " | ".join(f"{size:,.0f}" for size, _ in curve.points) + " |",
-        "|---|" + "---|" * len(curve.points),
-        f"| {curve.unit} | " + " | ".join(f"{cost:,.3g}" for _, cost in curve.points) + " |",
-    )

@@ -29,7 +29,7 @@ def _fanout() -> list[Row]:
 
 
 def _ingest() -> list[Row]:
-    return [ingest.cost_row(ingest.events_cost((EVENT_RATE,), EVENT_ROUNDS, EVENT_S, _silently))]
+    return [ingest.cost_row(ingest.events_cost(EVENT_RATE, EVENT_ROUNDS, EVENT_S, _silently))]
 
 
 def _memory() -> list[Row]:

@@ -7,7 +7,7 @@ both.
 """
 
 import time
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from dataclasses import dataclass, field
 from pathlib import Path
@@ -20,13 +20,16 @@ from bench.speed.crowd import Counts, Crowd
 from bench.speed.publisher import UNLIMITED, Publisher
 from bench.speed.servers import Server, daemon, reference
 from bench.speed.table import Row
+from vizd.eventlog.base_log import PLAIN_MS
 
 __all__ = ["EventCost", "Saturated", "cost_row", "events_cost", "saturate", "saturated_row"]
 
 SETTLE_S = 1.0
+STEADY_AFTER_S = PLAIN_MS / 1_000 + 1
+"""By then the daemon compresses as many events as it receives."""
 THIN_CLIENTS = 200
 THIN_QUERY = "json=true&max_kbps=150"
-WATCHING_QUERY = "json=true&state=false&types=compaction&max_lag_ms=0"
+WATCHING_QUERY = "json=true&state=false&types=lsm&max_lag_ms=0"
 """A filter that passes a small part of nearly every window, so that the client sees each tick."""
 FINISH_TIMEOUT_S = 30.0
 LEAST_WINDOWS_PER_S = 19.0
@@ -38,7 +41,6 @@ DAEMON_OPTIONS = ("--buffer-mb=2000",)
 class EventCost:
     """CPU time per event in us, by round."""
 
-    rate: int
     daemon_us: list[float] = field(default_factory=list)
     handler_us: list[float] = field(default_factory=list)
 
@@ -110,9 +112,16 @@ def _both() -> Iterator[_Both]:
         yield _Both(running, Server("the daemon", running.pid, running.grpc_port), handler, to_daemon, to_handler)
 
 
-def _flow(server: Server, publisher: Publisher, rate: float, seconds: float, crowd: Crowd | None = None) -> Flow:
+def _flow(
+    server: Server,
+    publisher: Publisher,
+    rate: float,
+    seconds: float,
+    settle_s: float = SETTLE_S,
+    crowd: Crowd | None = None,
+) -> Flow:
     publisher.publish(rate)
-    time.sleep(SETTLE_S)
+    time.sleep(settle_s)
     before, used_s = publisher.sent(), server.cpu_s
     if crowd is None:
         time.sleep(seconds)
@@ -126,26 +135,22 @@ def _flow(server: Server, publisher: Publisher, rate: float, seconds: float, cro
     return Flow((after.stored - before.stored) / lasted_s, share, counts)
 
 
-def events_cost(rates: Sequence[int], rounds: int, seconds: float, tell: Callable[[str], None]) -> list[EventCost]:
-    """Measure the cost per event at rates that both servers can process.
-
-    :param rates: events per second.
-    """
-    costs = [EventCost(rate) for rate in rates]
+def events_cost(rate: int, rounds: int, seconds: float, tell: Callable[[str], None]) -> EventCost:
+    """Measure the cost per event at a rate that both servers can process, in events per second."""
+    cost = EventCost()
     with _both() as both:
         for number in range(rounds):
-            for cost in costs:
-                dropped = _flow(both.handler, both.to_handler, cost.rate, seconds)
-                both.to_handler.finish(FINISH_TIMEOUT_S)
-                taken = _flow(both.ours, both.to_daemon, cost.rate, seconds)
-                both.to_daemon.finish(FINISH_TIMEOUT_S)
-                cost.daemon_us.append(taken.us)
-                cost.handler_us.append(dropped.us)
-                tell(
-                    f"  round {number + 1}: {taken.events_per_s:,.0f} events/s: {taken.us:.2f} us an event,"
-                    f" {taken.cpu_share:.0%} of a core; handler {dropped.events_per_s:,.0f}: {dropped.us:.2f} us"
-                )
-    return costs
+            dropped = _flow(both.handler, both.to_handler, rate, seconds)
+            both.to_handler.finish(FINISH_TIMEOUT_S)
+            taken = _flow(both.ours, both.to_daemon, rate, seconds, STEADY_AFTER_S)
+            both.to_daemon.finish(FINISH_TIMEOUT_S)
+            cost.daemon_us.append(taken.us)
+            cost.handler_us.append(dropped.us)
+            tell(
+                f"  round {number + 1}: {taken.events_per_s:,.0f} events/s: {taken.us:.2f} us an event,"
+                f" {taken.cpu_share:.0%} of a core; handler {dropped.events_per_s:,.0f}: {dropped.us:.2f} us"
+            )
+    return cost
 
 
 def saturate(rounds: int, seconds: float, tell: Callable[[str], None]) -> Saturated:
@@ -156,7 +161,7 @@ def saturate(rounds: int, seconds: float, tell: Callable[[str], None]) -> Satura
         for number in range(rounds):
             dropped = _flow(both.handler, both.to_handler, UNLIMITED, seconds)
             both.to_handler.finish(FINISH_TIMEOUT_S)
-            taken = _flow(both.ours, both.to_daemon, UNLIMITED, seconds, crowd)
+            taken = _flow(both.ours, both.to_daemon, UNLIMITED, seconds, STEADY_AFTER_S, crowd)
             _add(found, taken, dropped)
             sent = both.to_daemon.finish(FINISH_TIMEOUT_S)
             _check(found, both.running, sent.sent, taken)
@@ -194,14 +199,9 @@ def _check(found: Saturated, running: Daemon, sent: int, taken: Flow) -> None:
         found.faults.append(f"{taken.counts.gaps} gaps and {taken.counts.closed} closed connections among the clients")
 
 
-def cost_row(costs: Sequence[EventCost]) -> Row:
-    """Return the row of the table for the highest rate. Its note has the other rates."""
-    *others, most = sorted(costs, key=lambda cost: cost.rate)
-    note = [f"at {most.rate:,} events/s", *(f"at {each.rate:,}: {each.ratio:.2f}" for each in others)]
-    return Row(
-        "event-cpu", f"{median(most.daemon_us):.2f} us", f"{median(most.handler_us):.2f} us", most.ratio,
-        "; ".join(note),
-    )  # fmt: skip
+def cost_row(cost: EventCost) -> Row:
+    """Return the row of the table."""
+    return Row("event-cpu", f"{median(cost.daemon_us):.1f} us", f"{median(cost.handler_us):.1f} us", cost.ratio)
 
 
 def saturated_row(found: Saturated) -> Row:
@@ -211,9 +211,5 @@ def saturated_row(found: Saturated) -> Row:
     if windows_per_s < LEAST_WINDOWS_PER_S:
         faults.append(f"{windows_per_s:.1f} windows/s instead of 20")
     ours, theirs = (median(each.events_per_s for each in flows) for flows in (found.daemon, found.handler))
-    cores = ", ".join(f"{median(each.cpu_share for each in flows):.0%}" for flows in (found.daemon, found.handler))
-    note = (
-        f"clients with 150 kbit/s; {windows_per_s:.1f} windows/s without a budget;"
-        f" window length p99 {median(each.p99 for each in found.lengths_ms):.0f} ms; all acked; cores used: {cores}"
-    )
+    note = f"window length p99 {median(each.p99 for each in found.lengths_ms):.0f} ms"
     return Row("saturated", f"{ours:,.0f}/s", f"{theirs:,.0f}/s", found.ratio, note, tuple(faults))

@@ -2,8 +2,9 @@
 
 from collections.abc import Callable, Iterator
 from dataclasses import dataclass
+from pathlib import Path
 
-from bench.speed import curves, dashboards, fanout, history, ingest, memory, past, quiet
+from bench.speed import curves, dashboards, day, fanout, history, ingest, memory, past, quiet
 from bench.speed.checked import check
 from bench.speed.curves import Curve
 from bench.speed.table import Row
@@ -12,7 +13,7 @@ __all__ = ["MEASUREMENTS", "Extent", "Tell"]
 
 CHECKED_CLIENTS = 500
 CHECKED_S = 10.0
-EVENT_RATES = (50_000, 100_000)
+EVENT_RATE = 50_000
 Tell = Callable[[str], None]
 
 
@@ -23,12 +24,14 @@ class Extent:
     :ivar seconds: duration of each single measurement.
     :ivar clients: numbers of clients in the fan-out.
     :ivar peers: whether ``websockets``, ``ws``, picows and Centrifugo are measured, too.
+    :ivar day_directory: where the day of history is kept; ``None``: it is written for this run.
     """
 
     rounds: int
     seconds: float
     clients: tuple[int, ...]
     peers: bool
+    day_directory: Path | None = None
 
 
 def _fanout(extent: Extent, tell: Tell) -> Iterator[Row]:
@@ -39,7 +42,7 @@ def _fanout(extent: Extent, tell: Tell) -> Iterator[Row]:
 
 
 def _ingest(extent: Extent, tell: Tell) -> Iterator[Row]:
-    yield ingest.cost_row(ingest.events_cost(EVENT_RATES, extent.rounds, extent.seconds, tell))
+    yield ingest.cost_row(ingest.events_cost(EVENT_RATE, extent.rounds, extent.seconds, tell))
     yield ingest.saturated_row(ingest.saturate(extent.rounds, extent.seconds, tell))
 
 
@@ -48,7 +51,8 @@ def _quiet(extent: Extent, _: Tell) -> Iterator[Row]:
 
 
 def _memory(_: Extent, tell: Tell) -> Iterator[Row]:
-    yield memory.row([memory.bytes_per_event(rate, minutes, tell) for rate, minutes in memory.MINUTES.items()])
+    simulated = [memory.bytes_per_event(rate, minutes, tell) for rate, minutes in memory.MINUTES.items()]
+    yield memory.row([*simulated, memory.bytes_per_event(*memory.REAL_MIX, tell, is_real_mix=True)])
 
 
 def _history(extent: Extent, tell: Tell) -> Iterator[Row]:
@@ -60,13 +64,17 @@ def _past(extent: Extent, tell: Tell) -> Iterator[Row]:
 
 
 def _dashboards(_: Extent, tell: Tell) -> Iterator[Row]:
-    yield dashboards.row(dashboards.measure(tell))
+    yield dashboards.row(tell)
+
+
+def _day(extent: Extent, tell: Tell) -> Iterator[Row]:
+    yield from day.measure(extent.rounds, extent.day_directory, tell)
 
 
 def _curve(measure: Callable[[], list[Curve]]) -> Callable[[Extent, Tell], Iterator[Curve]]:
     def measured(_: Extent, tell: Tell) -> Iterator[Curve]:
         for curve in measure():
-            tell(f"  {curve.of}: {curve.unit}: {curve.verdict}")
+            tell(f"  {curve.of}: {curve.unit}: {curve.verdict}: {curve.points_text}")
             yield curve
 
     return measured
@@ -80,6 +88,7 @@ MEASUREMENTS: dict[str, Callable[[Extent, Tell], Iterator[Row | Curve]]] = {
     "history": _history,
     "past": _past,
     "dashboards": _dashboards,
+    "day": _day,
     **{f"curve-{measure.__name__}": _curve(measure) for measure in curves.CURVES},
 }
 """In the order in which they run."""

@@ -16,6 +16,8 @@ RUST_STRUCT_BYTES = 67
 """The size of an event in the original implementation, from the project's target."""
 MINUTES = {10_000: 30, 1_000: 60}
 """The length of the log, by events per second. The table has the first one. Lower rates have fewer events per block."""
+REAL_MIX = 10_000, 30
+"""Events per second and minutes of a further log, with the events of ``BusyCluster``."""
 REPEATED_S = 20.0
 """The length of the repeated part. It is longer than a block, and each block is compressed separately."""
 DICTS = 100_000
@@ -34,25 +36,26 @@ class Buffered:
     events: int
     rss: float
     own: float
+    is_real_mix: bool
 
 
-def bytes_per_event(rate: int, minutes: float, tell: Callable[[str], None]) -> Buffered:
+def bytes_per_event(rate: int, minutes: float, tell: Callable[[str], None], *, is_real_mix: bool = False) -> Buffered:
     """Measure a log with this rate and length in a process of its own."""
-    found, appended = in_fresh_process(_buffered, rate, minutes)
+    found, appended = in_fresh_process(_buffered, rate, minutes, is_real_mix)
     tell(f"  {found.events:,} events at {rate:,}/s: {found.rss:.1f} bytes of RSS, {found.own:.1f} by its own count")
     tell(f"  an append: {appended} ms")
     return found
 
 
-def _buffered(rate: int, minutes: float) -> tuple[Buffered, str]:
+def _buffered(rate: int, minutes: float, is_real_mix: bool) -> tuple[Buffered, str]:
     log = unbounded_log()
-    filler = Filler(log, rate, minute_s=REPEATED_S)
+    filler = Filler(log, rate, minute_s=REPEATED_S, is_real_mix=is_real_mix)
     filler.fill(0.01)  # Allocate everything that is created only once.
     before_bytes, before = settled_rss_bytes(), log.head.total_events
     filler.fill(minutes)
     grown_bytes, total = settled_rss_bytes() - before_bytes, log.head.total_events
     appended = str(spread(filler.appended_ms))
-    return Buffered(rate, total, grown_bytes / (total - before), log.memory_bytes / total), appended
+    return Buffered(rate, total, grown_bytes / (total - before), log.memory_bytes / total, is_real_mix), appended
 
 
 def _dict_bytes(events: int) -> float:
@@ -67,7 +70,10 @@ def row(buffered: list[Buffered]) -> Row:
     """Return the row of the table for the first log. Its note has the others."""
     first, *others = buffered
     dicts = in_fresh_process(_dict_bytes, DICTS)
-    note = [f"{first.events:,} events at {first.rate:,}/s; {first.rss / dicts:.3f} of the size of dicts"]
-    note += [f"at {each.rate:,}/s: {each.rss:.1f} B" for each in others]
+    note = [f"at {first.rate:,} events/s, counted as {first.own:.1f} B for `--buffer-mb`"]
+    note += [
+        f"{'real mix ' * each.is_real_mix}at {each.rate:,}: {each.rss:.1f} B, counted as {each.own:.1f} B"
+        for each in others
+    ]
     reference = f"{RUST_STRUCT_BYTES} B; dicts {dicts:,.0f} B"
     return Row("memory", f"{first.rss:.1f} B", reference, first.rss / RUST_STRUCT_BYTES, "; ".join(note))

@@ -4,7 +4,6 @@ from pathlib import Path
 
 import msgspec
 
-from bench.speed.curves import Curve
 from bench.speed.table import Row
 
 __all__ = ["Measured", "Record", "read", "write"]
@@ -22,7 +21,6 @@ class Measured(msgspec.Struct):
     versions: str
     seconds: float
     rows: list[Row] = []
-    curves: list[Curve] = []
 
 
 Record = dict[str, Measured]

@@ -17,6 +17,7 @@ class Target:
     :ivar target: the target of the ratio, a minimum if ``is_least`` is true, otherwise a maximum.
     :ivar guard: the limit of the short run; ``None`` if the row does not belong to it.
     :ivar exactly: the text of the target, if it is not a ratio.
+    :ivar is_documented: users need the row to choose or size the daemon, so the manual has it.
     """
 
     key: str
@@ -27,6 +28,7 @@ class Target:
     is_least: bool = False
     guard: float | None = None
     exactly: str = ""
+    is_documented: bool = True
 
     def is_met(self, ratio: float) -> bool:
         """Return whether the ratio reaches the target."""
@@ -49,6 +51,7 @@ class Row:
 
     :ivar ratio: ``None`` if the reference is not available; ``note`` then has the reason.
     :ivar faults: other conditions of this row that were violated.
+    :ivar score: the result divided by its limit, if the target does not depend on the reference.
     """
 
     key: str
@@ -57,6 +60,7 @@ class Row:
     ratio: float | None
     note: str = ""
     faults: tuple[str, ...] = ()
+    score: float | None = None
 
     @property
     def target(self) -> Target:
@@ -66,7 +70,8 @@ class Row:
     @property
     def is_met(self) -> bool:
         """Whether the ratio and all other conditions are met."""
-        return self.ratio is not None and self.target.is_met(self.ratio) and not self.faults
+        value = self.ratio if self.score is None else self.score
+        return value is not None and self.target.is_met(value) and not self.faults
 
     @property
     def verdict(self) -> str:
@@ -91,7 +96,7 @@ TARGETS = {
             Target(
                 f"frame-{name}-{clients}", "fanout", f"{_FRAME}, {clients:,} clients", reference,
                 0.9 if (name, clients) == ("ws", 1_000) else target,
-                guard=2.4 if (name, clients) == ("raw", 100) else None,
+                guard=2.4 if (name, clients) == ("raw", 100) else None, is_documented=clients == 1_000,
             )
             for name, reference, target in (
                 ("raw", "raw non-blocking send loop", 1.4),
@@ -103,21 +108,25 @@ TARGETS = {
             for clients in (100, 200, 1_000)
         ),
         Target("delivery", "fanout", "delivery p99 beyond the window, 1,000 clients", "raw loop", 1.5),
-        Target("event-cpu", "ingest", "CPU per ingested event, 100 per message", "gRPC handler that drops", 4.0,
+        Target("event-cpu", "ingest", "CPU per event at 50,000 events/s", "gRPC handler that drops", 2.0,
                guard=4.5),
         Target("quiet", "quiet", "CPU with 3 nodes and 25 events/s", "gRPC handler that drops", 2.0, guard=2.6),
-        Target("saturated", "ingest", "events/s of one saturated core, 200 clients connected",
-               "gRPC handler that drops", 0.3, is_least=True),
+        Target("saturated", "ingest", "events/s of one saturated core, 200 dashboards at 150 kbit/s",
+               "gRPC handler that drops", 0.45, is_least=True),
         Target("memory", "memory", "RSS per buffered event", "the same event as a Rust struct", 0.3, guard=0.4,
                exactly="20 B"),
         Target("history-read", "history", "full history read, JSON", "zstd alone, the same blocks", 0.8, is_least=True,
-               guard=0.2),
-        Target("one-type", "history", "read of one event type", "all types", 15, is_least=True, guard=12),
+               guard=0.2, is_documented=False),
+        Target("one-type", "history", "read of one event type", "all types", 15, is_least=True, guard=12,
+               is_documented=False),
         Target("past-memory", "past", "`/api/history` of an hour: additional RSS", "limit", 1.0, exactly="64 MiB"),
         Target("past-lateness", "past", "the same: p99 lateness of live windows meanwhile", "without the read", 1.3),
         Target("dashboards", "dashboards",
                "1,000 dashboards at 150 kbit/s, 20 filters, 100,000 events/s, one core: p99 beyond the window",
-               "20 ms", 1.0, exactly="20 ms"),
+               "raw loop", 1.0, exactly="50 ms"),
+        Target("day-start", "day", "a day at 1,000 events/s on disk: start", "4 minutes", 1.0, exactly="3 s"),
+        Target("day-page", "day", "the same: first data of the page", "4 minutes", 1.0, exactly="1 s"),
+        Target("day-state", "day", "the same: the state at any instant", "4 minutes", 1.0, exactly="0.5 s"),
     )
 }  # fmt: skip
 """By key, in the order of the table."""

@@ -12,7 +12,9 @@ from bench.speed.table import TARGETS, Row
 CURVE = Curve("keys", "keys in the state", "us an event", [(1_000, 2.0), (10_000, 2.1), (100_000, 5.0)], "no cache")
 RECORD: Record = {
     "ingest": Measured("2026-01-02", "a machine", "Python 3.11", 12.0, [Row("event-cpu", "9 us", "3 us", 3.0, "so")]),
-    "curves": Measured("2026-01-03", "a machine", "Python 3.11", 30.0, [], [CURVE]),
+    "day": Measured(
+        "2026-01-03", "a machine", "Python 3.11", 30.0, [Row("day-start", "2.7 s", "1.35 s", 2.0, score=0.9)]
+    ),
 }
 
 
@@ -30,23 +32,18 @@ class DocumentTests(SynchronousTestCase):
         for document in ("", BEGIN, f"{END}\n{BEGIN}"):
             self.assertRaises(ValueError, with_measured, document, RECORD)
 
-    def test_every_target_has_a_row(self) -> None:
+    def test_every_documented_target_has_a_row(self) -> None:
         text = measured_text(RECORD)
         for target in TARGETS.values():
-            self.assertIn(f"| {target.what} |", text)
-        self.assertIn("| 9 us | gRPC handler that drops: 3 us | 3.00 | ≤ 4 | met |", text)
+            self.assertEqual(f"| {target.what} |" in text, target.is_documented)
+        self.assertIn("| 9 us | gRPC handler that drops: 3 us | 3.00 | ≤ 2 | **not met** |", text)
+        self.assertIn("| 2.7 s | 4 minutes: 1.35 s | 2.00 | ≤ 3 s | met |", text)
         self.assertIn("not measured", text)
 
     def test_dates_and_machines_are_listed(self) -> None:
         text = measured_text(RECORD)
-        self.assertIn("Measured on 2026-01-02: ingest (12 s). a machine. Python 3.11.", text)
-        self.assertIn("Measured on 2026-01-03: curves (30 s).", text)
-
-    def test_a_curve_has_a_verdict_a_chart_and_a_table(self) -> None:
-        text = measured_text(RECORD)
-        self.assertIn("Bends at 100,000: no cache.", text)
-        self.assertIn("performance/keys.svg", text)
-        self.assertIn("| 1,000 | 10,000 | 100,000 |", text)
+        self.assertIn("Measured on 2026-01-02: ingest. a machine. Python 3.11.", text)
+        self.assertIn("Measured on 2026-01-03: day.", text)
 
     def test_the_record_is_the_same_after_writing_and_reading(self) -> None:
         path = Path(self.mktemp()) / "measured.json"
@@ -57,6 +54,10 @@ class DocumentTests(SynchronousTestCase):
 
 class CurveTests(SynchronousTestCase):
     """The size at which a curve bends."""
+
+    def test_a_curve_has_a_verdict_and_its_points_as_text(self) -> None:
+        self.assertEqual(CURVE.verdict, "bends at 100,000: no cache")
+        self.assertEqual(CURVE.points_text, "2 at 1,000; 2.1 at 10,000; 5 at 100,000")
 
     def test_flat_and_falling_curves_do_not_bend(self) -> None:
         for costs in ((1.0, 1.0, 1.0), (3.0, 2.0, 1.0), (1.0, BENDS_BY, 1.0)):
