@@ -51,6 +51,6 @@ function beside(row) {
 
 /** Move the numbers of a row apart, so that each can be read. Those without room are left out. */
 function apart(row, left, right) {
-  moveApart(row, "x", left - SIZE, right - SIZE / 2, SIZE + GAP);
+  moveApart(row, "x", left - SIZE, right - SIZE, SIZE + GAP);
   return row.filter((each) => each.x >= left - SIZE);
 }
