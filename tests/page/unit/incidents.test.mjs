@@ -166,7 +166,7 @@ test("new leaders, moves and nodes that connect again are sentences, and a first
   for (const kind of ["Plan", "Cutover"])
     history.fold({ ts: 1, event: { type: "Shard", data: { shard: 2, kind } } }, 12_000);
   assert.deepEqual(
-    groupChanges(history.changes).map((each) => changeText(each, (node) => `node ${node}`)),
+    groupChanges(history.changes.toReversed()).map((each) => changeText(each, (node) => `node ${node}`)),
     [
       "Node 2 took over 2 shards.",
       "Node 2 took over shard 3 from node 1.",

@@ -1,6 +1,6 @@
 /** While nothing is wrong: the newest incidents, other changes, and the measurements nearest to a limit. */
 import { endOf } from "../data/incidents.js";
-import { median } from "../data/lists.js";
+import { median, sortedBy } from "../data/lists.js";
 import { atBeginning } from "../text/names.js";
 import { HOUR_MS, formatClock, formatCount, formatDuration, formatShards } from "../text/numbers.js";
 import {
@@ -91,7 +91,7 @@ export class CalmStory {
 /** The first of each group of changes, with the `shards` of all. */
 export function groupChanges(changes) {
   const [groups, newest] = [[], new Map()];
-  for (const change of changes) {
+  for (const change of sortedBy(changes, (each) => each.at)) {
     const { type, at, leader, before, kind, node, shard } = change;
     const isNewLeader = typeof leader === "number" && before !== undefined && before !== leader;
     if (!isNewLeader && kind !== "Cutover" && type !== "Node") continue;
