@@ -267,7 +267,7 @@ class ViolationTests(SynchronousTestCase):
         self.breaks("resuming", records)
 
     def test_a_summary_is_wrong(self) -> None:
-        spoiled = changed(valid(), 6, lambda each: [replace(each, counts=(0,) * 8)])
+        spoiled = changed(valid(), 6, lambda each: [replace(each, counts=(0,) * len(each.counts))])
         self.breaks("summaries", spoiled)
 
     def test_a_batch_comes_while_paused(self) -> None:
