@@ -26,7 +26,13 @@ const KEYS = {
 };
 export const COLUMNS = Object.keys(KEYS);
 
-export const BAR_NAMES = { no: "No writes", unknown: "Not known" };
+const BAR_NAMES = { no: "No writes", unknown: "Not known" };
+
+/** The name of a bar that is not that of one node. */
+export const barName = ({ key, nodes }) => BAR_NAMES[key] ?? `${nodes} more nodes`;
+
+/** The length of a bar of `count` shards. One shard stays visible. */
+export const barStyles = (count, total) => ({ width: `${Math.min(1, count / total) * 100}%`, minWidth: count && 3 });
 
 /** The bar that counts a shard: `no`, `unknown`, or the number of its leader if it takes writes. */
 export const barOf = ({ writes, leader }) => (writes === "yes" ? leader : writes);

@@ -3,7 +3,7 @@
  * afar. It is always live.
  */
 import { severityOf, worstFirst } from "../data/model.js";
-import { BAR_NAMES, barsOf } from "../data/shard-table.js";
+import { barName, barStyles, barsOf } from "../data/shard-table.js";
 import { formatClock, formatCount, formatDate, zoneName } from "../text/numbers.js";
 import {
   add,
@@ -64,10 +64,11 @@ export class Wall {
       total && `${formatCount(working)} of ${formatCount(total)} ${working === 1 ? "takes" : "take"} writes`;
     setPieces(this.note, named && ["amber", `With a problem: ${named}\u2003`], writes);
     const make = () => element("li", [element("span.name"), nested("span.track i"), element("span.text")]);
-    showEach(this.bars, barsOf(model, MAX_NODES, summary), make, (row, { key, count, node, nodes: others }) => {
+    showEach(this.bars, barsOf(model, MAX_NODES, summary), make, (row, bar) => {
+      const { key, count, node } = bar;
       const [name, track, number] = row.children;
-      setText(name, node?.title ?? BAR_NAMES[key] ?? `${others} more nodes`);
-      setStyles(track.firstChild, { width: `${Math.min(1, count / shards.length) * 100}%`, minWidth: count && 3 });
+      setText(name, node?.title ?? barName(bar));
+      setStyles(track.firstChild, barStyles(count, shards.length));
       setText(number, formatCount(count));
       setAttribute(row, "data-bar", key);
     });

@@ -1,5 +1,5 @@
 /** The shards as a bar for each leader, and a table with the worst first. It sorts by any column, and a bar filters it. */
-import { BAR_NAMES, COLUMNS, barsOf, tableRows } from "../data/shard-table.js";
+import { COLUMNS, barName, barStyles, barsOf, tableRows } from "../data/shard-table.js";
 import { Latest, Refresh } from "../net/api.js";
 import { UNKNOWN, formatCount, formatDuration, formatMs, formatPercent, formatShortDuration } from "../text/numbers.js";
 import {
@@ -111,10 +111,11 @@ export class ShardTable {
       const leader = store.clusterHistory.leadership(id, incident.from_ms - 1)?.value.leader;
       before.set(leader, (before.get(leader) ?? 0) + 1);
     }
-    showEach(this.bars, bars, make, (button, { key, count, node, nodes }) => {
+    showEach(this.bars, bars, make, (button, bar) => {
+      const { key, count, node } = bar;
       const [name, track, number] = button.children;
-      setText(name, node ? fittedNames(this.page).get(node.id) : (BAR_NAMES[key] ?? `${nodes} more nodes`));
-      setStyles(track.firstChild, { width: `${Math.min(1, count / shards.length) * 100}%`, minWidth: count && 3 });
+      setText(name, node ? fittedNames(this.page).get(node.id) : barName(bar));
+      setStyles(track.firstChild, barStyles(count, shards.length));
       const hasChanged = node && before.has(key) && before.get(key) !== count;
       setPieces(number, ["text", formatCount(count)], hasChanged && `, before ${formatCount(before.get(key))}`);
       setAttributes(button, { "data-bar": key, "aria-pressed": key === this.#view.bar, disabled: key === "others" });
