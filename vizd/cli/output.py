@@ -265,7 +265,7 @@ def run_to_end(work: Coroutine[Any, Any, None], is_endless: bool = False) -> Non
 
 
 async def _until_reader_is_gone(work: Coroutine[Any, Any, None]) -> None:
-    """Run ``work``, and raise ``BrokenPipeError`` when nobody reads standard output, even if nothing is written."""
+    """Run ``work``, and raise ``BrokenPipeError`` when the reader of standard output ends, even without a write."""
     task = cast(asyncio.Task[None], asyncio.current_task())
     output = select.poll()
     output.register(1, 0)

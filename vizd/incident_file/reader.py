@@ -14,7 +14,7 @@ from vizd.incident_file.chunks import Chunk, DamagedPart, Head, PackedChunk, fin
 __all__ = ["IncidentReader", "check_incident", "is_of_watcher", "open_source"]
 
 MAX_DAMAGES = 100
-"""The number of problems that are described. A file that is not much else has one for every few bytes."""
+"""The number of problems that are described. A badly damaged file can have one for every few bytes."""
 
 
 @contextmanager

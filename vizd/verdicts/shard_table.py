@@ -1,6 +1,6 @@
 """The table of shards: each status with its elections, and with what the storage of its replicas has reported.
 
-It is computed on request from windows of the log, so it costs nothing while nobody looks at it.
+It is computed from windows of the log, and only on request.
 """
 
 from collections import Counter

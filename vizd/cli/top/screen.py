@@ -127,7 +127,7 @@ def _fit(sections: Sequence[_Section], room: int) -> list[Text]:
     for order in (by_rank, shortest_first):
         for index, (lines, wanted, _, _) in order:
             more = min(room, min(len(lines), wanted if order is by_rank else len(lines)) - counts[index])
-            if counts[index] + more >= min(2, len(lines)):  # A heading alone says nothing.
+            if counts[index] + more >= min(2, len(lines)):  # A heading needs at least one line.
                 counts[index] += more
                 room -= more
     shown: list[Text] = []
