@@ -1,6 +1,6 @@
 """The list of endpoints. The routes and the descriptions of the interfaces follow from their declarations."""
 
-from functools import cached_property, lru_cache
+from functools import cached_property
 from typing import Any
 
 import msgspec
@@ -9,9 +9,8 @@ from twisted.web.server import Request
 from vizd.schema.asyncapi import asyncapi_document
 from vizd.schema.openapi import Operation, openapi_document
 from vizd.schema.schema import STRING
-from vizd.web.admission import Admission
 from vizd.web.endpoints import archive, history, incident_file, incidents, monitoring, shards, state, timeline
-from vizd.web.endpoints.static_files import FileEndpoint, page_files
+from vizd.web.endpoints.static_files import page_files
 from vizd.web.parts import DaemonParts
 from vizd.web.responses import ApiEndpoint
 from vizd.web.site import Root, send_body, with_gzip
@@ -80,18 +79,12 @@ ENDPOINTS: tuple[type[ApiEndpoint], ...] = (
 """All but the page and the WebSocket."""
 
 
-@lru_cache(maxsize=1)
-def _page(admission: Admission) -> dict[str, FileEndpoint]:
-    """Return the files of the page. Making them takes long, so the roots of one daemon share them."""
-    return page_files(admission)
-
-
 def create_root(parts: DaemonParts, archived: archive.OpenedFiles | None = None) -> Root:
     """Return the root resource with the page, all endpoints, the WebSocket, and the files of the archive."""
-    root = Root(parts.admission)
+    root, page = Root(parts.admission), page_files(parts.admission)
     if archived is not None:
-        root.add_folder(archive.PREFIX, archive.ArchiveEndpoint(parts.admission, archived, _page(parts.admission)))
-    for path, file in _page(parts.admission).items():
+        root.add_folder(archive.PREFIX, archive.ArchiveEndpoint(parts.admission, archived, page))
+    for path, file in page.items():
         root.add_endpoint(path, file)
     endpoints: list[type[ApiEndpoint]] = [*ENDPOINTS, EventsEndpoint]
     for each in endpoints:

@@ -16,6 +16,7 @@ import os
 import runpy
 import signal
 import socket
+import ssl
 import subprocess
 import sys
 import tempfile
@@ -162,6 +163,8 @@ def _serve(connection: socket.socket) -> None:
     os.environ.setdefault("GRPC_VERBOSITY", "ERROR")  # As in ``vizd.tap``, which sets it after this import.
     for name in MODULES:
         importlib.import_module(name)
+    importlib.import_module("vizd.web.endpoints.static_files").built_in_page()  # Half of the start of a daemon.
+    ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)  # OpenSSL prepares its algorithms for the first context.
     assert "twisted.internet.reactor" not in sys.modules, "the programs would share its epoll descriptor"
     if line_coverage.is_measured():
         line_coverage.save_on_signal()
