@@ -49,7 +49,8 @@ class Api:
         :raises ValueError: ``url`` or ``ca`` is invalid.
         """
         self.address = Address(url, token, ca)
-        tls: ssl.SSLContext | bool = self.address.tls() or True
+        # For http the context is never used. Without one, httpx would take the time to load all authorities.
+        tls = self.address.tls() or ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
         # Proxies from the environment are not used, because they could read the token.
         self._http = httpx.AsyncClient(base_url=self.address.url, verify=tls, timeout=timeout_s, trust_env=False)
 
