@@ -155,8 +155,10 @@ class OtherDaemonTests(VizctlCase):
     def test_the_exit_status_of_status(self) -> None:
         well, degraded = [{"status": "ok"}], [{"status": "degraded", "reasons": ["the disk is full"]}]
         first_version = {"coverage": [{"nodes": [{"node": 1, "name": "a", "connected": True, "lost": []}]}]}
+        unopened = summary(None)
+        unopened["summary"]["shards"] = {"total": 3, "led": 1, "with_writes": 1, "unopened": 2}
         cases: list[tuple[dict[str, Any], int]] = [
-            ({"incidents": [summary(None)], "health": well}, 0),
+            ({"incidents": [unopened], "health": well}, 0),
             ({"incidents": [summary("warning")]}, 1),
             ({"incidents": [summary(None, up=1)]}, 3),
             ({"incidents": [summary(None)], "health": degraded}, 3),

@@ -182,6 +182,27 @@ class ModelTests(SynchronousTestCase):
         self.assertEqual(self.model.rates(NOW_MS + 100_000), {"Wal": [3] * RATES_KEPT_S})
 
 
+class InstantTests(SynchronousTestCase):
+    def test_a_summary_and_the_statuses_that_it_counts_are_shown_together(self) -> None:
+        model = Model()
+
+        def summarize(at_ms: int) -> None:
+            summary = Summary(
+                severity=None, title=f"{at_ms}", rest="", also="", short="", nodes={}, shards={}, at_ms=at_ms
+            )
+            model.process_message(summary, NOW_MS)
+
+        def answer(*times_ms: int) -> None:
+            model.show_waiting(model.waiting_count)
+            model.update_statuses(cluster(*(shard_is(each, 1) | {"changed_ms": each} for each in times_ms)))
+
+        shown = []
+        for act, *times_ms in ((summarize, 1), (answer, 1), (summarize, 2), (answer, 2, 3), (summarize, 3), (answer,)):
+            act(*times_ms)
+            shown.append((model.summary and model.summary.at_ms, model.led_shards()[1]))
+        self.assertEqual(shown, [(1, 0), (1, 1), (1, 1), (2, 2), (2, 2), (3, 3)])
+
+
 class ScreenTests(SynchronousTestCase):
     @given(
         st.integers(1, 250), st.integers(1, 80), st.integers(0, 300), st.integers(0, 300), st.integers(0, 30),

@@ -146,3 +146,14 @@ class DescribeTests(ScriptedTests):
         self.assertEqual(cluster.incidents.summary().also, "Last incident 0 s ago: node 1 died. It lasted 14 s.")
         times_ms = [step.at_ms for step in cluster.one().steps]
         self.assertEqual(times_ms, sorted(times_ms))
+
+    def test_the_shards_that_a_node_leads_are_compared_with_those_before_the_incident(self) -> None:
+        cluster = ScriptedCluster(shards=60)
+        cluster.wait(5)
+        cluster.kill(2)
+        cluster.replace_leader(2, 1)
+        cluster.send(*(cluster.election(1, shard, 2) for shard in (2, 5)))
+        cluster.wait(10)
+        for now in (42, 43):
+            self.assertIn(f"shards led by node 1: 20 → {now}", [each.text for each in cluster.one().changes])
+            cluster.send(cluster.election(1, 8, 2))

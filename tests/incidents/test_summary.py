@@ -50,6 +50,16 @@ class SummaryTests(ScriptedTests):
         cluster.wait(20)
         self.assertEqual(cluster.said(), "[critical] All 3 nodes are up. 12 of 12 shards take no writes.")
 
+    def test_shards_that_are_not_open_yet_are_no_doubt_if_another_one_takes_writes(self) -> None:
+        cluster = ScriptedCluster(leaders=[], has_storage=False)
+        cluster.wait(40)
+        cluster.open_shards(1, shards=[4, 5])
+        self.assertEqual(cluster.said(), "All 3 nodes are up. It is not known whether 2 of 2 shards take writes.")
+        cluster.open_shards(1, 2, 3, shards=[6])
+        cluster.send(cluster.election(1, 6, 1))
+        self.assertEqual(cluster.said(), "All 3 nodes are up. 2 of 3 shards are not open yet.")
+        self.assertEqual(cluster.incidents.summary().shards["unopened"], 2)
+
     def test_nodes_that_are_known_only_from_swim(self) -> None:
         cluster = ScriptedCluster(1, 0)
         self.assertEqual(cluster.said(), "Node 1 is up.")

@@ -39,6 +39,15 @@ class AccessibilityTests(DeadNodeCase):
     def test_the_light_page_has_no_violation_in_any_size(self) -> None:
         self.check_sizes("light")
 
+    def test_bars_and_choices_stay_visible_in_forced_colours(self) -> None:
+        page = self.open_incident(width=390, height=844)
+        page.command("Emulation.setEmulatedMedia", features=[{"name": "forced-colors", "value": "active"}])
+        page.wait_for("the bars are shown", lambda: page.find(".bars i"))
+        style = "return getComputedStyle(document.querySelector(arguments[0]))[arguments[1]]"
+        self.assertNotEqual(*(page.run(style, each, "backgroundColor") for each in ("[data-bar='1'] i", "body")))
+        for outlined in (".bars .track", "#windows [aria-pressed=true]"):
+            self.assertEqual(page.run(style, outlined, "outlineStyle"), "solid", outlined)
+
     def test_what_opens_in_the_story_has_no_violation(self) -> None:
         page = self.open_incident()
         for path in (

@@ -28,7 +28,7 @@ class UpdatesCase(SynchronousTestCase):
         self.cluster.connect(1)
         self.frames = FrameCache(EPOCH)
         folds = self.cluster.folds
-        self.updates = ClusterUpdates(folds.insight, folds.incidents, self.cluster.log, self.frames)
+        self.updates = ClusterUpdates(folds.insight, folds.incidents, self.frames)
 
     def happen(self, kind: str, *nodes: int) -> None:
         self.cluster.happen([window_event(f"Swim.{kind}", node=node) for node in nodes])
@@ -164,8 +164,8 @@ class IncidentsTests(UpdatesCase):
         for _ in range(2):
             self.assertIs(one.pull(), two.pull())
 
-    def test_the_summary_is_sent_when_it_changes_and_at_most_once_a_second(self) -> None:
-        for calm_s, expected_ms in ((0, [1_050, 2_050, 3_050]), (5, [5_100, 6_100, 7_100])):
+    def test_the_summary_is_sent_with_a_new_incident_and_then_once_a_second(self) -> None:
+        for calm_s, expected_ms in ((0, [100, 2_050, 3_050]), (5, [5_100, 7_050, 8_050])):
             self.setUp()
             incidents = self.incidents()
             self.heard(incidents)
@@ -178,6 +178,26 @@ class IncidentsTests(UpdatesCase):
                 self.cluster.happen()
             self.assertEqual([each - START_MS for each in sent_ms], expected_ms)
 
+    def test_the_summary_the_incident_and_the_statuses_are_of_one_instant_while_shards_elect(self) -> None:
+        cluster, folds, early = self.cluster, self.cluster.folds, self.incidents()
+        cluster.connect(2)
+        cluster.happen([window_event("Raft.LeaderElected", shard=each, node=2, term=1) for each in range(60)])
+        cluster.kill(2)
+        cluster.wait(4)
+        newest, counts = {}, set()
+        for shard in range(55):
+            cluster.happen([window_event("Raft.LeaderElected", shard=shard, node=1, term=2)])
+            newest |= {each["type"]: each for each in self.heard(early)}
+            then = folds.incidents.summary(cluster.now_ms - 30), folds.incidents.at(cluster.now_ms - 30)[0]
+            past = [each.fields(*more) for each, more in zip(then, ((), (str,)), strict=True)]
+            for summary, incident in (newest.values(), self.heard(self.incidents()), past):
+                statuses = folds.insight.statuses.at(summary["at_ms"])
+                count = sum(getattr(each, "writes", "") == "no" for each in statuses)
+                counts.add(count)
+                self.assertEqual(summary["shards"]["without_writes"], count)
+                self.assertEqual({summary["rest"], incident["rest"]}, {f"{count} shards take no writes."})
+        self.assertGreater(len(counts), 3)
+
     def test_a_calm_cluster_sends_no_further_summary(self) -> None:
         incidents = self.incidents()
         self.heard(incidents)
@@ -188,7 +208,7 @@ class IncidentsTests(UpdatesCase):
         both = self.for_client(findings=True, incidents=True)
         self.heard(both)
         self.happen("Confirm", 2)
-        self.assertEqual([each["type"] for each in self.heard(both)], ["incident", "finding"])
+        self.assertEqual([each["type"] for each in self.heard(both)], ["summary", "incident", "finding"])
 
     def test_a_client_that_has_requested_neither_has_no_updates(self) -> None:
         self.assertIsNone(self.updates.for_client(JSON, findings=False, incidents=False))
@@ -221,7 +241,7 @@ class SessionTests(UpdatesCase):
         session.receive(b'{"type":"pause"}', False, 0)
         self.assertEqual((self.kinds(session), session.due_in_ms(0)), (["connected", "summary"], None))
         self.happen("Confirm", 2)
-        self.assertEqual((session.due_in_ms(0), self.kinds(session)), (0, ["incident", "finding"]))
+        self.assertEqual((session.due_in_ms(0), self.kinds(session)), (0, ["summary", "incident", "finding"]))
 
     def test_a_filter_does_not_affect_them(self) -> None:
         session = self.session(self.for_client(incidents=True))

@@ -32,7 +32,7 @@ def create_sessions(
 ) -> DaemonServices:
     """Return the clients, and what they share. For the parameters see ``DaemonServices`` and ``Clients``."""
     frames = FrameCache(log.epoch)
-    updates = ClusterUpdates(folds.insight, folds.incidents, log, frames)
+    updates = ClusterUpdates(folds.insight, folds.incidents, frames)
     clients = Clients(log, max_clients, reactor, monotonic, updates.change_count, reactor_limit)
     read_scheduler = ReadScheduler(reactor)
     past_states = PastStates(log, folds.projection, folds.new_projection, read_scheduler)

@@ -7,7 +7,7 @@ from vizd.eventlog.window import CLOSED, SILENT
 from vizd.incidents.absences import Absence, Turn
 from vizd.incidents.advice import Outage, past_advice, present_advice
 from vizd.incidents.incident import Effect, Headline, Impact, Incident, Step
-from vizd.incidents.measurements import describe_change
+from vizd.incidents.measurements import current_changes, describe_change
 from vizd.incidents.record import ABSENCE_RULES, RULES_BY_NAME, WRITES_RULES, Problem, Record, cause_of, worst
 from vizd.incidents.sentences import absence_clause, main_absences, past_kind, problem_clause, sides_of
 from vizd.insight.cases import LAPSED, OVER
@@ -298,6 +298,7 @@ def describe(record: Record, cluster: Cluster, change: int, *, is_open: bool = T
     )
     shards = {each.shard for each in record.problems if each.shard is not None}
     shards.update(record.stopped_shards, *(each.new_leaders for each in main))
+    measured = current_changes(record.measured, cluster) if lasting else record.peaks
     omitted = {
         "findings": len(findings) - _MAX_FINDINGS,
         "steps": record.dropped + omitted_steps,
@@ -316,7 +317,7 @@ def describe(record: Record, cluster: Cluster, change: int, *, is_open: bool = T
         to_ms=None if is_open else text.headline.ended_ms,
         steps=tuple(steps),
         effects=tuple(effects[:MAX_EFFECTS]),
-        changes=tuple(describe_change(each, labels) for each in (record.measured if lasting else record.peaks)),
+        changes=tuple(describe_change(each, labels) for each in measured),
         findings=tuple(findings[:_MAX_FINDINGS]),
         nodes=tuple(nodes[:MAX_NUMBERS]),
         shards=tuple(sorted(shards)[:MAX_NUMBERS]),

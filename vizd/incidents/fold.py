@@ -1,7 +1,8 @@
 """The fold that groups problems into incidents, and keeps their versions.
 
-Answers about the present are made from the current verdicts when they are asked for. Listeners and the history receive
-a new version at most once a second. A window in which nothing changes costs a few microseconds.
+Answers about the present are made from the current verdicts when they are asked for. Listeners, the stream and the
+history receive versions. Those of all incidents and of the summary are made together, so that their numbers agree.
+A window in which nothing changes costs a few microseconds.
 """
 
 from collections.abc import Callable, Iterable, Iterator
@@ -27,7 +28,7 @@ __all__ = ["CLOSES_AFTER_MS", "Incidents"]
 CLOSES_AFTER_MS = 30_000
 """An incident ends when all its problems have been over for this time."""
 _UPDATE_MS = 1_000
-"""A new version is made at most this often, except when an incident opens or ends."""
+"""Versions are made in each new second, when an incident opens or ends, and at a change after this time without one."""
 _MIN_MEASURE_MS, _MAX_MEASURE_MS = 5_000, 60_000
 """The measurements of an open incident are read whenever its age has doubled, but within these limits."""
 
@@ -38,6 +39,7 @@ class Incidents:
     """A fold over a log from its beginning, or from a keyframe. ``insight`` must fold each window first.
 
     :ivar change_count: the number of changes of incidents so far.
+    :ivar update_count: how often versions were made since this object was created.
     :cvar MAX_ENDED: the number of ended incidents; beyond it the one that ended first is removed.
     """
 
@@ -48,7 +50,7 @@ class Incidents:
         :param closes_after_ms: an incident ends when all its problems have been over for this time. If one begins
             before, the incident continues.
         """
-        self.change_count = 0
+        self.change_count = self.update_count = 0
         self._insight = insight
         self._cluster = insight.cluster
         self._time = insight.cluster.time
@@ -90,7 +92,8 @@ class Incidents:
             self._measurements.count_elections()
             self._groups.process_changes(changes)
             self._process_change()
-        self._update()
+        if time.is_new_second or self._is_update_due():
+            self._update()
 
     def _process_change(self) -> None:
         """Bring the open incidents up to date with a change of problems or verdicts."""
@@ -129,24 +132,34 @@ class Incidents:
             record.no_writes_ms += now_ms - record.stopped_ms
             record.stopped_ms, record.resumed_ms = None, now_ms
 
+    def _is_update_due(self) -> bool:
+        """Return whether a change within a second gets its versions at once."""
+        shown_ms = self._shown_summary.at_ms if self._shown_summary else None
+        return self._time.now_ms - (shown_ms or 0) >= _UPDATE_MS or any(
+            not each.shown_ms or self._is_over(each) for each in self._groups.records.values()
+        )
+
+    def _is_over(self, record: Record) -> bool:
+        return record.quiet_ms is not None and self._time.now_ms - record.quiet_ms >= self._closes_after_ms
+
     def _update(self) -> None:
-        """Make new versions of the incidents and of the summary, and end the incidents that are over."""
-        now_ms, has_shown = self._time.now_ms, False
-        for record in list(self._groups.records.values()):
-            if record.quiet_ms is not None and now_ms - record.quiet_ms >= self._closes_after_ms:
+        """End the incidents that are over, and make versions of the others and of the summary, all of one instant."""
+        now_ms, records = self._time.now_ms, self._groups.records
+        for record in list(records.values()):
+            if self._is_over(record):
                 self._end(record, now_ms)
-                continue
-            if record.quiet_ms is None and now_ms >= record.measure_ms:
+            elif record.quiet_ms is None and now_ms >= record.measure_ms:
                 self._measure(record)
-            if record.changed_ms is not None and now_ms - record.shown_ms >= _UPDATE_MS:
-                has_shown |= record.id not in self._shown
-                self._show(self._describe(record), record.changed_ms)
+        at_ms = self._changed_ms or now_ms
+        for record in records.values():
+            if record.changed_ms is not None:
+                self._show(self._describe(record), at_ms)
                 record.shown_ms, record.changed_ms = now_ms, None
-        if has_shown or self._time.is_new_second:
-            summary = self._summarize()
-            if summary != self._shown_summary:
-                self._summaries.append(self._changed_ms or now_ms, summary, self._shown_summary)
-            self._shown_summary, self._changed_ms = summary, None
+        summary = self._summarize()
+        if summary != self._shown_summary:
+            self._summaries.append(at_ms, summary, self._shown_summary)
+        self._shown_summary, self._changed_ms = summary, None
+        self.update_count += 1
 
     def _end(self, record: Record, now_ms: int) -> None:
         self._groups.remove_record(record)
@@ -165,7 +178,7 @@ class Incidents:
         record.measured = self._measurements.changes(record, now_ms)
         record.peaks = larger_changes([*record.peaks, *record.measured])
         record.measure_ms = now_ms + min(max(now_ms - record.from_ms, _MIN_MEASURE_MS), _MAX_MEASURE_MS)
-        record.changed_ms = now_ms
+        record.changed_ms = self._changed_ms = now_ms
         self._described.pop(record.id, None)
 
     def _show(self, incident: Incident, at_ms: int) -> None:
@@ -315,6 +328,16 @@ class Incidents:
             changed.append(incident)
         return reversed(changed)
 
+    def newest_summary(self) -> Summary:
+        """Return the newest version of the summary. It is of the same instant as those of the incidents."""
+        if self._shown_summary is None or self._rewound_ms is not None:
+            return self.summary()
+        return self._shown_summary.as_of(self._time.now_ms)
+
+    def newest_open(self) -> list[Incident]:
+        """Return the newest version of each open incident, in the order of ``open_incidents``."""
+        return sorted((each.as_of(self._time.now_ms) for each in self._shown.values() if each.open), key=_rank)
+
     def _describe(self, record: Record) -> Incident:
         """Return an open incident as it is now."""
         if record.changed_ms is None:
@@ -375,7 +398,8 @@ class Incidents:
             over = [each for each in (*described, newest) if each and each.headline.ended_ms is not None]
             lasting += early_problems(self._cluster, self._absences, self._insight.rules)
             last = max(over, key=lambda each: each.headline.ended_ms or 0, default=None)
-            self._summary = summarize(self._cluster, lasting, last)
+            at_ms = self._changed_ms or (self._shown_summary.at_ms if self._shown_summary else None)
+            self._summary = replace(summarize(self._cluster, lasting, last), at_ms=at_ms)
         return self._summary
 
     def reachability(self, at_ms: int | None = None) -> Reachability:

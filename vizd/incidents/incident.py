@@ -216,6 +216,7 @@ class Summary:
     nodes: dict[str, int]
     shards: dict[str, int]
     since_ms: int = 0
+    at_ms: int | None = None
 
     def as_of(self, at_ms: int) -> "Summary":
         """Return the summary as it reads at an instant."""

@@ -6,6 +6,8 @@ from itertools import groupby
 from math import log2
 from statistics import median
 
+from msgspec.structs import replace
+
 from vizd.incidents.incident import Change
 from vizd.incidents.record import Measured, Record
 from vizd.state.timeline.readings import StorageReading
@@ -13,7 +15,7 @@ from vizd.verdicts.cluster import Cluster
 from vizd.verdicts.phrases import Labels
 from vizd.verdicts.status import ShardStatus, is_new_election
 
-__all__ = ["MAX_CHANGES", "Measurements", "describe_change", "larger_changes"]
+__all__ = ["MAX_CHANGES", "Measurements", "current_changes", "describe_change", "larger_changes"]
 
 _KEPT_S = 180
 """The minute before an incident, the time until it opens, and its last minute."""
@@ -108,7 +110,7 @@ class Measurements:
         nodes = {each.node for each in record.problems}
         for name, before in record.baseline.items():
             measure, _, node = name.partition("/")
-            if node:
+            if node and measure in _VALUES:
                 now = self._newest_value(measure, int(node))
                 if now is not None:
                     changed = Measured(measure, int(node), before, now)
@@ -118,10 +120,25 @@ class Measurements:
     def _leadership_changes(self, record: Record, now_ms: int) -> Iterator[Measured]:
         elections = self._elections_before(now_ms)
         yield Measured(ELECTIONS, None, record.baseline.get(ELECTIONS, elections), elections)
-        gained = Counter(leader for absence in record.absences for leader in absence.new_leaders.values())
-        for node in sorted(gained):
-            now = self._cluster.statuses.shards_by_leader[node]
-            yield Measured(SHARDS_LED, node, max(0, now - gained[node]), now)
+        if record.absences and SHARDS_LED not in record.baseline:
+            record.baseline.update(self._led_before(record.from_ms))
+        if record.baseline.get(SHARDS_LED):
+            for node in sorted({leader for absence in record.absences for leader in absence.new_leaders.values()}):
+                before = record.baseline.get(f"{SHARDS_LED}/{node}", 0)
+                yield Measured(SHARDS_LED, node, before, self._cluster.statuses.shards_by_leader[node])
+
+    def _led_before(self, from_ms: int) -> dict[str, int]:
+        """Return how many shards each node led before an instant, and all together; that is 0 if it is not known.
+
+        A shard without a leader counts for its last one.
+        """
+        statuses = self._cluster.statuses
+        if any(each.changed_ms >= from_ms for each in statuses.stored_statuses()[0]):
+            return {SHARDS_LED: 0}
+        shards = [each for each in statuses.at(from_ms - 1) if isinstance(each, ShardStatus)]
+        led = Counter(each.last_leader if each.leader is None else each.leader for each in shards)
+        del led[None]
+        return {SHARDS_LED: led.total()} | {f"{SHARDS_LED}/{node}": count for node, count in led.items()}
 
     def _newest_value(self, measure: str, node: int) -> int | None:
         """Return the value of the last seconds; ``None`` if there is none."""
@@ -157,6 +174,14 @@ def larger_changes(changes: Sequence[Measured]) -> list[Measured]:
         if _size(each) >= log2(_LEAST_RATIO):
             found.setdefault((each.measure, each.node), each)
     return list(found.values())[:MAX_CHANGES]
+
+
+def current_changes(changes: Iterable[Measured], cluster: Cluster) -> list[Measured]:
+    """Return the changes with the present numbers of led shards, which clients show beside other counts."""
+    led = cluster.statuses.shards_by_leader
+    return larger_changes(
+        [replace(each, now=led[each.node]) if each.measure == SHARDS_LED else each for each in changes]
+    )
 
 
 def describe_change(measured: Measured, labels: Labels) -> Change:

@@ -109,7 +109,7 @@ class Record(msgspec.Struct, array_like=True, eq=False):
     :ivar measure_ms: when the measurements have to be read again.
     :ivar earlier_steps: the steps that an earlier version of the daemon has stored.
     :ivar earlier_ms: these describe all that happened until this time.
-    :ivar shown_ms: when its newest version was made.
+    :ivar shown_ms: when its newest version was made; 0 if the next one must not wait.
     :ivar changed_ms: when it last changed; ``None`` if its newest version has this change.
     """
 

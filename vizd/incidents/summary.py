@@ -66,6 +66,8 @@ def summarize(cluster: Cluster, lasting: Sequence[Incident], last: Incident | No
         "with_writes": statuses.count_shards("yes"),
         "without_writes": statuses.count_shards("no"),
     }
+    if unopened := statuses.shards_by_reason["not-open"] + statuses.shards_by_reason["partly-open"]:
+        shards["unopened"] = unopened
     labels = cluster.members.labels
     if lasting:
         first, *others = sorted(lasting, key=lambda each: (SEVERITIES.index(each.severity), -each.headline.since_ms))
@@ -77,7 +79,7 @@ def summarize(cluster: Cluster, lasting: Sequence[Incident], last: Incident | No
         return Summary(first.severity, first.title, first.rest, also, short, nodes, shards, since_ms)
     # Shards without writes have no incident if their rule is disabled, or has not waited long enough.
     is_stopped = statuses.shards_by_reason["no-majority"] or statuses.shards_by_reason["no-leader"]
-    severity, rest = "critical" if is_stopped and talking else None, list(_shard_clauses(cluster))
+    severity, rest = "critical" if is_stopped and talking else None, list(_shard_clauses(cluster, unopened))
     if left and not nodes["total"]:
         severity, rest = "warning", []
         short = f"{all_of(len(left), 'nodes')} have left" if len(left) > 1 else f"{labels[left[0].node]} has left"
@@ -125,11 +127,12 @@ def _up_clause(cluster: Cluster, total: int, up: int) -> str:
     return f"{cluster.members.labels[node]} is up"
 
 
-def _shard_clauses(cluster: Cluster) -> Iterator[str]:
+def _shard_clauses(cluster: Cluster, unopened: int) -> Iterator[str]:
     statuses = cluster.statuses
+    is_in_doubt = statuses.count_shards("unknown") > unopened or not statuses.count_shards("yes")
     for writes, template in (
         ("no", "{} [takes|take] no writes"),
-        ("unknown", "it is not known whether {} [takes|take] writes"),
+        ("unknown", "it is not known whether {} [takes|take] writes" if is_in_doubt else "{} [is|are] not open yet"),
     ):
         if count := statuses.count_shards(writes):
             shards = f"{count:,} of {len(statuses.shards):,} shards" if len(statuses.shards) > 1 else "the shard"

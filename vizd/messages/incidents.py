@@ -149,6 +149,7 @@ class _ShardCounts(TypedDict):
     led: Annotated[int, "those that have a leader"]
     with_writes: Annotated[int, "those whose `writes` is `yes`; missing with older daemons"]
     without_writes: Annotated[int, "those whose `writes` is `no`; missing with older daemons"]
+    unopened: NotRequired[Annotated[int, "those that are `not-open` or `partly-open`; missing if there are none"]]
 
 
 class Summary(msgspec.Struct, tag_field="type", tag="summary", frozen=True, kw_only=True):
@@ -163,6 +164,10 @@ class Summary(msgspec.Struct, tag_field="type", tag="summary", frozen=True, kw_o
     short: Annotated[str, "a short form of the title, for the title of a window"]
     nodes: Annotated[dict[str, int], _NodeCounts, "numbers of nodes"]
     shards: Annotated[dict[str, int], _ShardCounts, "numbers of shards"]
+    at_ms: Annotated[
+        Ms | None,
+        "it and the open incidents count the statuses that changed up to this time; `null` if it is not known",
+    ] = None
 
 
 class ClusterSummary(TypedDict):
@@ -175,6 +180,7 @@ class ClusterSummary(TypedDict):
     short: str
     nodes: dict[str, int]
     shards: dict[str, int]
+    at_ms: int | None
 
 
 class Incidents(TypedDict):

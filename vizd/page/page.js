@@ -36,7 +36,7 @@ export class Page {
   selection = {};
   /** @type {Place} the sizes of the plots, from the first frame on */
   place;
-  /** @type {Model} the cluster at the time that is pointed at */
+  /** @type {Model["nodes"]} the nodes at the time that is pointed at */
   readouts;
   /** @type {number} the beginning of the daemon's buffer */
   oldestAt;
@@ -165,7 +165,7 @@ export class Page {
   get incident() {
     const { incidents } = this.store;
     if (this.selection.incident !== undefined) return incidents.get(this.selection.incident);
-    // The summary changes once a second: until then, it may be about an incident that has just ended.
+    // The summary names a problem before its incident continues.
     const { incidentsThen: all, summary } = this;
     const found = worstOf(all, summary?.title) ?? (summary?.severity ? all.find((each) => each.open) : undefined);
     return found && (incidents.get(found.id) ?? found);

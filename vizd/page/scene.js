@@ -1,7 +1,7 @@
 /**
  * When the page is drawn, and in which order its parts are: at most once a frame, and only if something has changed.
  */
-import { modelAt } from "./data/model.js";
+import { modelAt, nodesAt } from "./data/model.js";
 import { Controls } from "./frame/controls.js";
 import { Empty } from "./frame/empty.js";
 import { Header } from "./frame/header.js";
@@ -86,9 +86,10 @@ export class Scene {
     this.#drawnAt = now;
     time.oldest = page.oldestAt;
     if (nodeLabels.update(store.clusterHistory.names)) page.events.named();
-    const modelOf = (at) => modelAt(store, nodeLabels, page.writePressure, at, page.oldestAt, page.incidentsThen);
-    const model = modelOf(time.isLive ? page.knownUntil() : time.at);
-    page.readouts = time.hover === undefined ? undefined : modelOf(time.hover);
+    const { writePressure, oldestAt, summary } = page;
+    const told = { incidents: page.incidentsThen, judgedAt: summary?.at_ms ?? undefined, isLive: time.isLive };
+    const model = modelAt(store, nodeLabels, writePressure, time.isLive ? page.knownUntil() : time.at, oldestAt, told);
+    page.readouts = time.hover === undefined ? [] : nodesAt(store, nodeLabels, writePressure, time.hover, oldestAt);
     this.#drawMode();
     this.tab.draw();
     if (page.isWall) return this.wall.draw(model);

@@ -8,7 +8,6 @@ from collections import deque
 from collections.abc import Callable, Iterable, Iterator
 from typing import Generic, Protocol, TypeVar
 
-from vizd.eventlog.interfaces import ILog
 from vizd.incidents.fold import Incidents
 from vizd.incidents.incident import Summary
 from vizd.insight.fold import Insight
@@ -17,38 +16,22 @@ from vizd.stream.interfaces import IEncoder
 
 __all__ = ["ClientUpdates", "ClusterUpdates"]
 
-_INTERVAL_MS = 1_000
-"""It changes at most this often. A large incident takes many milliseconds to summarise."""
-
 
 class LatestSummary:
-    """The newest summary. It can be up to a second old, in the time of the log.
+    """The newest version of the summary, with its durations as of the time at which versions were last made."""
 
-    A new incident changes it at once, unless it has changed within the last second.
-    """
-
-    def __init__(self, incidents: Incidents, log: ILog) -> None:
+    def __init__(self, incidents: Incidents) -> None:
         self._incidents = incidents
-        self._log = log
         self._summary: Summary | None = None
-        self._made_ms = self._changed_ms = self._seen_incidents = 0
-        self._changes = 0
+        self._seen_updates = self._changes = 0
 
     def newest(self) -> Summary:
         """Return the summary."""
-        now_ms = self._log.head.end_ms or 0
-        if self._summary is None or self._is_outdated(now_ms):
-            self._made_ms, self._seen_incidents = now_ms, self._incidents.change_count
-            summary = self._incidents.summary()
-            if summary != self._summary:
-                self._summary, self._changed_ms = summary, now_ms
-                self._changes += 1
-            return summary
+        if self._summary is None or self._seen_updates != self._incidents.update_count:
+            self._seen_updates, summary = self._incidents.update_count, self._incidents.newest_summary()
+            self._changes += summary != self._summary
+            self._summary = summary
         return self._summary
-
-    def _is_outdated(self, now_ms: int) -> bool:
-        has_new_incident = self._incidents.change_count != self._seen_incidents
-        return now_ms - (self._changed_ms if has_new_incident else self._made_ms) >= _INTERVAL_MS
 
     def change_count(self) -> int:
         """Return the number of the newest summary. It increases when the summary changes."""
@@ -151,10 +134,10 @@ class ClientUpdates:
 class ClusterUpdates:
     """The sources of the updates for all clients."""
 
-    def __init__(self, insight: Insight, incidents: Incidents, log: ILog, frames: FrameCache) -> None:
+    def __init__(self, insight: Insight, incidents: Incidents, frames: FrameCache) -> None:
         self._insight = insight
         self._incidents = incidents
-        self._summary = LatestSummary(incidents, log)
+        self._summary = LatestSummary(incidents)
         self._frames = frames
 
     def change_count(self) -> int:
@@ -172,7 +155,7 @@ class ClusterUpdates:
             parts.append(
                 _ItemUpdates(
                     self._incidents,
-                    self._incidents.open_incidents(),
+                    self._incidents.newest_open(),
                     lambda incident: frames.incident_message(incident, encoder),
                 )
             )

@@ -84,15 +84,16 @@ test("an answer does not undo the updates that came while it was requested", asy
   );
 });
 
-test("the summary of an answer is used if there is none yet, or no stream", async () => {
+test("the summary and the open incidents of an answer are used if there is none yet, or no stream", async () => {
   const incidents = new Incidents();
   for (const [title, isStreaming, shown] of [
     ["a", true, "a"],
     ["b", true, "a"],
     ["c", false, "c"],
   ]) {
-    await incidents.load(Promise.resolve({ summary: { title }, incidents: [] }), () => isStreaming);
-    assert.equal(incidents.summary.title, shown);
+    const answer = { summary: { title }, incidents: [open("one", 1, { title })] };
+    await incidents.load(Promise.resolve(answer), () => isStreaming);
+    assert.deepEqual([incidents.summary.title, incidents.get("one").title], [shown, shown]);
   }
 });
 

@@ -3,7 +3,7 @@ import { test } from "node:test";
 
 import { MEASURES, shownMeasure } from "../../../vizd/page/data/measures.js";
 import { lookOf } from "../../../vizd/page/data/model.js";
-import { barsOf, tableRows } from "../../../vizd/page/data/shard-table.js";
+import { barsOf, measuredOf, tableRows } from "../../../vizd/page/data/shard-table.js";
 import { comparedSpans } from "../../../vizd/page/story/comparison.js";
 
 const node = (id, verdict = "up") => ({ id, verdict, look: lookOf(verdict) });
@@ -19,10 +19,10 @@ const SHARDS = [
   shard(40, 2),
 ];
 const MODEL = modelOf([node(1), node(2)], SHARDS);
-const MEASURED = new Map([
-  [1, { fsync_p99_ms: 5, heat: 0.9, stalls: 0 }],
-  [2, { fsync_p99_ms: 80, heat: 0.1, stalls: 0 }],
-  [40, { fsync_p99_ms: 1, heat: null, stalls: 2 }],
+const MEASURED = measuredOf([
+  { shard: 1, fsync_p99_ms: 5, heat: 0.9, stalls: 0 },
+  { shard: 2, fsync_p99_ms: 80, heat: 0.1, stalls: 0 },
+  { shard: 40, fsync_p99_ms: 1, heat: null, stalls: 2 },
 ]);
 const order = (view) => tableRows(MODEL, MEASURED, { column: "writes", text: "", ...view }).map((each) => each.id);
 

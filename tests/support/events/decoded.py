@@ -89,7 +89,7 @@ def updates_of(log: MemoryLog, frames: FrameCache) -> ClusterUpdates:
     """Return the findings and incidents of ``log`` as messages for clients."""
     folds = Folds(3_600_000)
     folds.subscribe_to(log)
-    return ClusterUpdates(folds.insight, folds.incidents, log, frames)
+    return ClusterUpdates(folds.insight, folds.incidents, frames)
 
 
 def memory_log(max_age_ms: int = 3_600_000, max_bytes: int = 1 << 30, epoch: bytes = b"an epoch") -> MemoryLog:

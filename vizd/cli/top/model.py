@@ -27,6 +27,8 @@ MAX_NODES = 10_000
 MAX_SHARDS = 100_000
 MAX_FINDINGS = 1_000
 """Anything above these limits is not shown. The limits of the daemon are lower."""
+MAX_WAITING = 100
+"""The number of messages that wait for statuses. Beyond it the oldest one is shown without them."""
 TIMELINE_MS, STEP_MS = 60_000, 5_000
 """The part of the timeline that is read. An older write pressure is not current."""
 _MEASURES = {"fsync_p99": 3, "requests": 3, "requests_failed": 3, "request_mean_ms": 3, "pressure": 13}
@@ -118,6 +120,8 @@ class Model:
         self.gaps = 0
         self._has_verdicts = False
         self.is_truncated = False
+        self._waiting: deque[Summary | IncidentUpdate] = deque()
+        self._later_statuses: deque[Mapping[str, Any]] = deque()
         self._rates: deque[tuple[int, Counter[str]]] = deque()
 
     def process_message(self, message: Message, now_ms: int) -> None:
@@ -131,23 +135,46 @@ class Model:
                 self.connection_error = reason
                 self.summary = self.measured = None
                 self.incidents.clear()
+                self._waiting.clear()
                 self.update_measures({"nodes": []})
             case Gap():
                 self.gaps += 1
-            case Summary():
-                self.summary = message
+            case Summary() | IncidentUpdate():
+                self._receive_sentences(message)
             case FindingUpdate(open=False):
                 self.findings.pop(message.id, None)
             case FindingUpdate():
                 if message.id in self.findings or len(self.findings) < MAX_FINDINGS:
                     self.findings[message.id] = message
-            case IncidentUpdate(open=False):
-                self.incidents.pop(message.id, None)
-            case IncidentUpdate():
-                if message.id in self.incidents or len(self.incidents) < MAX_FINDINGS:
-                    self.incidents[message.id] = cast(Incident, msgspec.structs.asdict(message))
             case Batch():
                 self._process_batch(message, now_ms)
+
+    def _receive_sentences(self, message: Summary | IncidentUpdate) -> None:
+        """A summary of another instant, and the messages after it, wait for the statuses that it counts."""
+        is_ahead = isinstance(message, Summary) and self.summary is not None and message.at_ms != self.summary.at_ms
+        if is_ahead or self._waiting:
+            self._waiting.append(message)
+            self.show_waiting(len(self._waiting) - MAX_WAITING)
+        else:
+            self._show_sentences(message)
+
+    @property
+    def waiting_count(self) -> int:
+        """The number of messages that wait for an answer of ``/api/cluster`` that is requested after them."""
+        return len(self._waiting)
+
+    def show_waiting(self, count: int) -> None:
+        """Show the first ``count`` messages that wait."""
+        for _ in range(min(count, len(self._waiting))):
+            self._show_sentences(self._waiting.popleft())
+
+    def _show_sentences(self, message: Summary | IncidentUpdate) -> None:
+        if isinstance(message, Summary):
+            self.summary = message
+        elif not message.open:
+            self.incidents.pop(message.id, None)
+        elif message.id in self.incidents or len(self.incidents) < MAX_FINDINGS:
+            self.incidents[message.id] = cast(Incident, msgspec.structs.asdict(message))
 
     def _process_batch(self, batch: Batch, now_ms: int) -> None:
         if batch.history or batch.provisional:
@@ -187,14 +214,22 @@ class Model:
             }
 
     def update_statuses(self, cluster: Mapping[str, Any]) -> None:
-        """Process an answer of ``/api/cluster``: the verdict about each node and shard."""
+        """Process an answer of ``/api/cluster``: the verdict about each node and shard.
+
+        Changes after the instant of the summary are shown with a later one.
+        """
+        later, until_ms = self._later_statuses, self.summary.at_ms if self.summary else None
         if self.change is None:
+            until_ms = None  # This answer has no earlier statuses.
+            later.clear()
             self.shards.clear()
             for known in self.nodes.values():
                 known.state = known.verdict = known.short_name = ""
             self._has_verdicts = False
         self.change = cluster["change"]
-        for status in cluster["statuses"]:
+        later.extend(cluster["statuses"])
+        while later and (until_ms is None or later[0]["changed_ms"] <= until_ms or len(later) > MAX_SHARDS):
+            status = later.popleft()
             if "shard" in status:
                 self.shards.pop(status["shard"], None)
                 if status["state"] != "forgotten" and len(self.shards) < MAX_SHARDS:
@@ -328,7 +363,9 @@ class Model:
 
 def _severity_of(summary: Summary) -> str:
     nodes, shards = summary.nodes, summary.shards
-    is_well = nodes["total"] == nodes["up"] > 0 and shards["total"] == shards.get("with_writes", shards["led"])
+    working = shards.get("with_writes", shards["led"])
+    well_shards = working and working + shards.get("unopened", 0)
+    is_well = nodes["total"] == nodes["up"] > 0 and shards["total"] == well_shards
     return summary.severity or ("well" if is_well else "unknown")
 
 

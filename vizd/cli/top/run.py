@@ -101,14 +101,19 @@ class Top:
             await asyncio.sleep(interval_s)
 
     async def read_statuses(self, api: Api) -> None:
-        """Request the changes of nodes and shards."""
+        """Request the changes of nodes and shards, and show them with the summary that has waited for them."""
+        waiting = self.model.waiting_count
         try:
-            self.model.update_statuses(await api.cluster(after=self.model.change))
-            self.model.has_statuses = True
+            cluster = await api.cluster(after=self.model.change)
         except DaemonError as why:
             if why.status != HTTPStatus.NOT_FOUND:
                 raise
             self.model.has_statuses = False
+            return
+        finally:
+            self.model.show_waiting(waiting)
+        self.model.update_statuses(cluster)
+        self.model.has_statuses = True
 
     async def read_nodes(self, api: Api) -> None:
         """Request the names, lost events and measurements of the nodes."""

@@ -22,6 +22,8 @@ export class ClusterHistory {
   changes = [];
   /** `{from, to, writes}`: the times in which a shard took no writes, or this was not known. */
   gaps = [];
+  /** Increases with each change. */
+  version = 0;
   #ids;
   #former = new Set();
   /** By node, since when its stream is closed. */
@@ -29,6 +31,7 @@ export class ClusterHistory {
 
   /** Add the next status of a node or shard. */
   addStatus(status) {
+    this.version += 1;
     if (status.shard === undefined) this.#addNodeStatus(status);
     else this.#addShardStatus(status);
   }
@@ -36,6 +39,7 @@ export class ClusterHistory {
   /** Apply a Shard event that arrived at `at`. `isSnapshot`: it is the state at `at`, and does not replace later phases. */
   fold({ ts, event: { type, data } }, at, isSnapshot = false) {
     if (type !== "Shard") return undefined;
+    this.version += 1;
     const shard = this.#shard(data.shard);
     const { moves } = shard;
     if (ts < shard.movedTs - RESTATED_MS) return undefined;

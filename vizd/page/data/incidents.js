@@ -23,17 +23,19 @@ export class Incidents {
 
   /**
    * Take the answer of `request`, a promise of `/api/incidents` for now. It does not replace what the stream has sent
-   * meanwhile, nor the summary while `isStreaming()`: the stream sends only changes, so it would not correct them.
+   * meanwhile. While `isStreaming()` it also keeps the summary and the open incidents, which are of one instant.
    */
   async load(request, isStreaming) {
     const updates = new Map();
     this.#updatesByRequest.add(updates);
     const { summary, incidents } = await request.finally(() => this.#updatesByRequest.delete(updates));
-    const before = [...this.byId.keys()];
-    this.byId = new Map(incidents.filter((each) => !each.part_of).map((each) => [each.id, each]));
+    const before = this.byId;
+    const isStreamed = this.summary && isStreaming();
+    const kept = (each) => (isStreamed && each.open && before.get(each.id)) || each;
+    this.byId = new Map(incidents.filter((each) => !each.part_of).map((each) => [each.id, kept(each)]));
     for (const incident of updates.values()) this.update(incident);
-    if (before.some((id) => !this.byId.has(id))) this.archivedFrom = Infinity;
-    if (!this.summary || !isStreaming()) this.summary = summary;
+    if ([...before.keys()].some((id) => !this.byId.has(id))) this.archivedFrom = Infinity;
+    if (!isStreamed) this.summary = summary;
   }
 
   /** Take one incident, or a newer version of it. */
@@ -88,9 +90,12 @@ export function worstOf(incidents, title) {
   return lasting.find((each) => each.title === title) ?? lasting[0];
 }
 
-/** Whether a summary says that the cluster is healthy: all nodes are up, and all shards take writes. */
+/** Whether a summary says that the cluster is healthy: all nodes are up, and all open shards take writes. */
 export const isFine = ({ severity, nodes, shards }) =>
-  !severity && nodes.up > 0 && nodes.up === nodes.total && shards.with_writes === shards.total;
+  !severity &&
+  nodes.up > 0 &&
+  nodes.up === nodes.total &&
+  (shards.with_writes && shards.with_writes + (shards.unopened ?? 0)) === shards.total;
 
 /** The number of shards of which a summary does not know whether they take writes. */
 export const unknownShards = ({ shards }) => shards.total - shards.with_writes - shards.without_writes;

@@ -3,7 +3,7 @@
  */
 import { FORGOTTEN } from "./cluster-history.js";
 import { lasts } from "./incidents.js";
-import { sortedBy } from "./lists.js";
+import { Memo, countBy, sortedBy } from "./lists.js";
 
 /** How each verdict about a node is shown. Measurements have the severities 1 and 2. */
 const VERDICTS = {
@@ -21,18 +21,34 @@ export const lookOf = (verdict) => VERDICTS[verdict] ?? VERDICTS["not-reporting"
 /**
  * @param {Store} store @param {NodeLabels} nodeLabels @param {WritePressure} writePressure current or earlier
  * @param {number} at ms @param {number} oldest the beginning of the stored history
- * @param {any[]} incidents as they were at that time
+ * @param {{incidents?: any[], judgedAt?: number, isLive?: boolean}} told the incidents as they were at that time, and
+ * the instant whose verdicts they and the summary count
  */
-export function modelAt(store, nodeLabels, writePressure, at, oldest = -Infinity, incidents = []) {
-  const { clusterHistory } = store;
-  const problems = problemsOf(incidents);
-  const shards = clusterHistory.shardIds().flatMap((id) => shardAt(clusterHistory, id, at, problems.get(id)) ?? []);
-  const leads = new Map();
-  for (const { leader } of shards) leads.set(leader, (leads.get(leader) ?? 0) + 1);
-  const known = nodeLabels.nodes.map((each) => nodeAt(store, writePressure, each, at, leads.get(each.id) ?? 0, oldest));
+export function modelAt(store, nodeLabels, writePressure, at, oldest = -Infinity, told = {}) {
+  const { incidents = [], judgedAt = at, isLive } = told;
+  const { shards, leads } = shardsAt(store.clusterHistory, judgedAt, isLive ? Infinity : at, problemsOf(incidents));
+  const known = nodesAt(store, nodeLabels, writePressure, at, oldest, judgedAt, leads);
   const byNode = new Map(known.map((each) => [each.id, each]));
   const name = (node) => byNode.get(node)?.label ?? `node ${node}`;
   return { at, nodes: known.filter((each) => each.verdict !== FORGOTTEN), byNode, shards, name };
+}
+
+/** The nodes of a model, also those that are no members any more. */
+export function nodesAt(store, nodeLabels, writePressure, at, oldest, judgedAt = at, leads = new Map()) {
+  const statusOf = (node) => (at >= oldest && store.clusterHistory.verdict(node, judgedAt)) || {};
+  return nodeLabels.nodes.map((each) =>
+    nodeAt(store, writePressure, each, at, leads.get(each.id) ?? 0, statusOf(each.id)),
+  );
+}
+
+const newest = new Memo();
+
+/** The shards, and how many each node `leads`. They are the same objects until something changes. */
+function shardsAt(history, judgedAt, at, problems) {
+  return newest.get([history, history.version, judgedAt, at, [...problems].join()], () => {
+    const shards = history.shardIds().flatMap((id) => shardAt(history, id, judgedAt, at, problems.get(id)) ?? []);
+    return { shards, leads: countBy(shards, (each) => each.leader) };
+  });
 }
 
 /** By shard, the title of an incident that is about the shard itself, and not about its nodes. */
@@ -43,22 +59,21 @@ function problemsOf(incidents) {
   return new Map(ofShards.flatMap((each) => shardsOf(each).map((shard) => [shard, each.title])));
 }
 
-function shardAt(clusterHistory, id, at, problem) {
-  const leadership = clusterHistory.leadership(id, at)?.value;
+function shardAt(clusterHistory, id, judgedAt, at, problem) {
+  const leadership = clusterHistory.leadership(id, judgedAt)?.value;
   const phase = clusterHistory.moving(id, at);
   if (!leadership && phase === undefined) return undefined;
   const { leader, term, before, candidates, since } = leadership ?? {};
-  const verdict = clusterHistory.writes(id, at)?.value ?? {};
+  const verdict = clusterHistory.writes(id, judgedAt)?.value ?? {};
   const { writes = "unknown", reason = "unreported", detail = "", replicas = [] } = verdict;
   const isChange = typeof leader === "number" && before !== undefined && before !== leader;
   const changedAt = isChange ? since : undefined;
   return { id, writes, reason, detail, replicas, leader, term, since, changedAt, candidates, phase, problem };
 }
 
-function nodeAt(store, writePressure, label, at, leads, oldest) {
+function nodeAt(store, writePressure, label, at, leads, { value: verdict = undefined, at: since = undefined }) {
   const { id } = label;
-  const { series, clusterHistory, fsyncLimitMs } = store;
-  const { value: verdict, at: since } = (at >= oldest && clusterHistory.verdict(id, at)) || {};
+  const { series, fsyncLimitMs } = store;
   const look = lookOf(verdict);
   const last = (field, backMs) => (look.sendsData ? series.lastValue(id, field, at, backMs) : NaN);
   const [pressure, p99, latency] = [last("pressure", 30_000), last("p99"), last("latency", 5_000)];

@@ -1,6 +1,5 @@
 /** The rows of the table of shards, their order, and the bars above them. Pure. */
-import { unknownShards } from "./incidents.js";
-import { sortedBy } from "./lists.js";
+import { countBy, sortedBy } from "./lists.js";
 
 /** NoriKV opens a shard at its first request, so these are no problem. */
 const UNUSED = ["not-open", "partly-open", "left"];
@@ -17,8 +16,8 @@ const highestFirst = (field) => (row) => -(row[field] ?? -1);
 const KEYS = {
   shard: (row) => row.id,
   writes: rankOf,
-  leader: (row) => row.leaderIndex,
-  replicas: (row) => row.replicasUp,
+  leader: (row, { nodes, byNode }) => nodes.indexOf(byNode.get(row.leader)),
+  replicas: (row, { byNode }) => row.replicas.filter((each) => byNode.get(each)?.verdict === "up").length,
   elections: highestFirst("elections"),
   fsync: highestFirst("fsync"),
   stalls: highestFirst("stalls"),
@@ -37,35 +36,38 @@ export const barStyles = (count, total) => ({ width: `${Math.min(1, count / tota
 /** The bar that counts a shard: `no`, `unknown`, or the number of its leader if it takes writes. */
 export const barOf = ({ writes, leader }) => (writes === "yes" ? leader : writes);
 
+/** By shard, what the table shows of the items of `/api/shards`. */
+export function measuredOf(items) {
+  const kept = ({ elections, fsync_p99_ms: fsync, stalls, heat, replicas = [] }) => {
+    const stalled = stalls && replicas.filter((each) => each.stalls).map((each) => each.node);
+    return { elections, fsync, stalls, heat, stalled };
+  };
+  return new Map(items.map((each) => [each.shard, kept(each)]));
+}
+
 /**
- * @param {Model} model @param {Map} measured the items of `/api/shards`, by shard
+ * @param {Model} model @param {Map} measured by shard, from `measuredOf`
  * @param {{column: string, isReversed: boolean, bar?: string | number, text: string}} view `text` begins the number
  */
-export function tableRows({ shards, nodes, byNode }, measured, { column, isReversed, bar, text }) {
-  const indexes = new Map(nodes.map(({ id }, index) => [id, index]));
+export function tableRows(model, measured, { column, isReversed, bar, text }) {
   const isWanted = (each) => (bar === undefined || barOf(each) === bar) && String(each.id).startsWith(text);
-  const rows = shards.filter(isWanted).map((shard) => {
-    const { elections, fsync_p99_ms: fsync, stalls, heat, replicas = [] } = measured.get(shard.id) ?? {};
-    const stalled = replicas.filter((each) => each.stalls).map((each) => each.node);
-    const replicasUp = shard.replicas.filter((each) => byNode.get(each)?.verdict === "up").length;
-    const leaderIndex = indexes.get(shard.leader) ?? -1;
-    return { ...shard, elections, fsync, stalls, heat, stalled, replicasUp, leaderIndex };
+  const rows = model.shards.filter(isWanted).map((shard) => {
+    const { id, writes, reason, problem, leader, replicas, phase, detail } = shard;
+    const { elections, fsync, stalls, heat, stalled } = measured.get(id) ?? {};
+    return { id, writes, reason, problem, leader, replicas, phase, detail, elections, fsync, stalls, heat, stalled };
   });
   const sign = isReversed ? -1 : 1;
   // Sorting is stable, so equal rows are the slowest first, and then by number.
   const ties = column === "writes" && !text ? sortedBy(rows, KEYS.fsync) : rows;
-  return sortedBy(ties, (row) => sign * KEYS[column](row));
+  return sortedBy(ties, (row) => sign * KEYS[column](row, model));
 }
 
 /**
  * `{key, count, node}` of each bar. Each shard counts in one of them. Of more than `most` nodes, those with a problem
- * and those that lead most have a bar, and `others` counts the shards of the rest. The counts of `no` and
- * `unknown` are those of `summary`, as everywhere on the page: statuses can arrive later.
+ * and those that lead most have a bar, and `others` counts the shards of the rest.
  */
-export function barsOf({ shards, nodes }, most, summary = undefined) {
-  const counts = new Map();
-  for (const shard of shards) counts.set(barOf(shard), (counts.get(barOf(shard)) ?? 0) + 1);
-  if (summary) counts.set("no", summary.shards.without_writes).set("unknown", unknownShards(summary));
+export function barsOf({ shards, nodes }, most) {
+  const counts = countBy(shards, barOf);
   const all = nodes.map((node) => ({ key: node.id, count: counts.get(node.id) ?? 0, node }));
   const byWeight = sortedBy(all, ({ node, count }) => -(node.look.severity * shards.length + count));
   const rest = new Set(all.length > most ? byWeight.slice(most - 1) : []);

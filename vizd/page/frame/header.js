@@ -128,7 +128,7 @@ const fileWarnings = ({ exact, damage }) => [
 function symbolOf(summary, worst) {
   if (!summary.severity) return isFine(summary) ? "fine" : NO_DATA;
   if (summary.shards.without_writes && summary.severity === "critical") return "noleader";
-  // The version of the incident can be a second older than the summary.
+  // The summary can be about a problem that has no incident yet.
   const cause = worst?.severity === summary.severity ? worst.cause : undefined;
   return worst?.sides.length ? "cut" : (SYMBOLS[cause] ?? (summary.severity === "critical" ? "noleader" : "limit"));
 }

@@ -64,7 +64,7 @@ export class Wall {
       total && `${formatCount(working)} of ${formatCount(total)} ${working === 1 ? "takes" : "take"} writes`;
     setPieces(this.note, named && ["amber", `With a problem: ${named}\u2003`], writes);
     const make = () => element("li", [element("span.name"), nested("span.track i"), element("span.text")]);
-    showEach(this.bars, barsOf(model, MAX_NODES, summary), make, (row, bar) => {
+    showEach(this.bars, barsOf(model, MAX_NODES), make, (row, bar) => {
       const { key, count, node } = bar;
       const [name, track, number] = row.children;
       setText(name, node?.title ?? barName(bar));

@@ -12,9 +12,12 @@ import { HistoryFetch } from "./history-fetch.js";
 const TIMELINE_EVERY_MS = 1_000;
 const OVERVIEW_EVERY_MS = 5_000;
 const COVERAGE_EVERY_MS = 2_000;
-/** Statuses that have changed; requested sooner when an event of Raft or Swim has come. */
+/** Statuses that have changed; they are also requested when a summary counts new ones. */
 const CLUSTER_EVERY_MS = 1_000;
-const CLUSTER_SOONEST_MS = 100;
+/** The incidents that belong to a summary arrive within this time after it. */
+const CLUSTER_SOONEST_MS = 50;
+/** A summary waits for its statuses at most this long. */
+const MAX_WAIT_MS = 2_000;
 /** The stream reports the open incidents; this request recovers updates that were missed. */
 const INCIDENTS_EVERY_MS = 30_000;
 /** The interval if a proxy blocks the stream. */
@@ -74,6 +77,8 @@ export class Fetches {
   #wasCalm = false;
   #timer;
   #clusterTimer;
+  /** What `afterStatuses` has not done yet. */
+  #waiting = new Set();
   /** Whether the plots wait for an answer about their whole window. */
   isLoadingPlots = true;
 
@@ -159,12 +164,30 @@ export class Fetches {
     page.changed();
   }
 
-  /** Something has happened that may have changed a status. */
-  changed() {
+  /**
+   * Call `show` for a message of the stream, in their order. If it `isAhead` of the statuses, these are requested first,
+   * so that the page shows one instant.
+   */
+  afterStatuses(show, isAhead) {
+    if (!isAhead && !this.#waiting.size) return show();
+    this.#waiting.add(show);
+    setTimeout(() => this.#showWaiting([show]), MAX_WAIT_MS);
+    this.#clusterSoon();
+  }
+
+  #showWaiting(shows) {
+    for (const show of shows) {
+      if (!this.#waiting.delete(show)) continue;
+      show();
+      this.page.changed();
+    }
+  }
+
+  #clusterSoon() {
     this.#clusterTimer ??= setTimeout(() => {
       this.#clusterTimer = undefined;
-      if (this.#due.get("cluster") === Infinity) this.changed();
-      else this.#every("cluster", CLUSTER_EVERY_MS, () => this.#cluster(), true);
+      if (this.#due.get("cluster") === Infinity) this.#clusterSoon();
+      else if (this.#waiting.size) this.#every("cluster", CLUSTER_EVERY_MS, () => this.#cluster(), true);
     }, CLUSTER_SOONEST_MS);
   }
 
@@ -176,16 +199,22 @@ export class Fetches {
   async #cluster() {
     const { page } = this;
     const { store } = page;
-    const asked = store.change;
+    const [asked, waiting] = [store.change, [...this.#waiting]];
     const answer = await get("api/cluster", { after: asked });
-    if (store.change !== asked) return; // The whole history was replaced meanwhile.
+    if (store.change !== asked) return this.#clusterSoon(); // The whole history was replaced meanwhile.
     store.applyStatuses(answer);
+    this.#showWaiting(waiting);
     if (answer.statuses.length || asked === undefined) page.changed();
   }
 
   async #incidents() {
     const { page } = this;
-    await page.store.incidents.load(get("api/incidents"), () => page.connection?.isCurrent);
+    const request = async () => {
+      const answer = await get("api/incidents");
+      if (page.isBlocked) await this.#cluster(); // The statuses that its summary counts.
+      return answer;
+    };
+    await page.store.incidents.load(request(), () => page.connection?.isCurrent);
     page.restoreWindow();
     page.changed();
   }

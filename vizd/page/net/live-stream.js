@@ -49,20 +49,20 @@ export class LiveStream {
         page.fetches.again();
         break;
       case "incident":
-        store.incidents.update(message);
+        page.fetches.afterStatuses(() => store.incidents.update(message), false);
         break;
-      case "summary":
-        this.#summary(message, store.incidents.summary);
+      case "summary": {
+        const { summary } = store.incidents;
+        page.fetches.afterStatuses(() => this.#summary(message), summary && summary.at_ms !== message.at_ms);
         break;
+      }
     }
     page.changed();
   }
 
-  #summary(summary, before) {
+  #summary(summary) {
     const { fetches, store, scene } = this.page;
-    const differs = (field) => JSON.stringify(summary[field]) !== JSON.stringify(before?.[field]);
-    if (summary.severity !== null || differs("nodes")) fetches.endCalm();
-    if (["title", "nodes", "shards"].some(differs)) fetches.changed();
+    if (summary.severity !== null || summary.at_ms !== store.incidents.summary?.at_ms) fetches.endCalm();
     store.incidents.summary = summary;
     scene.tab.draw();
   }
@@ -76,7 +76,6 @@ export class LiveStream {
     }
     page.store.batch(message);
     if (message.provisional) page.fetches.endCalm();
-    if (message.data.events.some(({ event }) => event.type === "Raft" || event.type === "Swim")) page.fetches.changed();
   }
 
   #status() {

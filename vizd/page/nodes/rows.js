@@ -46,7 +46,7 @@ export class Rows {
     const { page } = this;
     const { place, isLoading } = page;
     const [symbol, name, status, value, detail] = row.children;
-    const read = page.readouts?.byNode.get(node.id) ?? node;
+    const read = page.readouts.find((each) => each.id === node.id) ?? node;
     const { word, colour, glyph } = isLoading ? { colour: "", word: "loading", glyph: "connected" } : read.look;
     const age = colour && at - read.since >= 1_000 && [colour, `, ${formatShortDuration(at - read.since)}`];
     const sideOf = side && ["side", `, side ${side}`];

@@ -3,6 +3,7 @@
  * The user can always choose the table.
  */
 import { unknownShards } from "../data/incidents.js";
+import { Memo, countBy } from "../data/lists.js";
 import { formatCount } from "../text/numbers.js";
 import { byId, element, onClick, rebuild, setAttribute, setHidden, setPieces } from "../ui/dom.js";
 import { MAX_ROWS, SHARD_COLUMN } from "../ui/layout.js";
@@ -13,6 +14,7 @@ import { ShardTable } from "./table.js";
 
 export class Shards {
   #wantsTable = false;
+  #changes = new Memo();
 
   constructor(/** @type {Page} */ page) {
     this.page = page;
@@ -30,7 +32,11 @@ export class Shards {
   }
 
   draw(/** @type {Model} */ model) {
-    const changes = changesOf(this.page, model);
+    const { store, incident } = this.page;
+    const begun = incident?.from_ms <= model.at ? incident : undefined;
+    const changes = this.#changes.get([model.shards, begun], () =>
+      changesOf(store.clusterHistory, begun, model.shards),
+    );
     const fitting = this.#kind(model);
     const kind = this.#wantsTable ? "table" : fitting;
     setHidden(this.toggle, fitting === "table");
@@ -80,19 +86,20 @@ export class Shards {
   }
 }
 
-/** The leader of this much before an incident counts, or else the last one. */
-const BEFORE_MS = 1;
-
-/** By shard: who led it `before` the shown incident, and the new leader if it has `moved` at the shown time. */
-function changesOf({ incident, store }, { at, shards }) {
-  const changes = { before: new Map(), moved: new Map() };
-  if (!incident || at < incident.from_ms) return changes;
-  const own = new Set(incident.shards);
+/**
+ * What has changed since `incident` began. By shard of the incident: who led it `before`, and the new leader if it has
+ * `moved`. By node: how many of all shards it `led`. A shard without a leader then counts for its last one.
+ */
+function changesOf(clusterHistory, incident, shards) {
+  const formerOf = ({ id }) => {
+    const then = clusterHistory.leadership(id, incident.from_ms - 1)?.value;
+    return then?.leader ?? then?.before;
+  };
+  const changes = { before: new Map(), moved: new Map(), led: countBy(incident ? shards : [], formerOf) };
+  const own = new Set(incident?.shards);
   for (const { id, leader } of shards) {
-    if (!own.has(id)) continue;
-    const then = store.clusterHistory.leadership(id, incident.from_ms - BEFORE_MS)?.value;
-    const before = then?.leader ?? then?.before;
-    if (before === undefined || before === null || before === leader) continue;
+    const before = own.has(id) ? formerOf({ id }) : undefined;
+    if (before === undefined || before === leader) continue;
     changes.before.set(id, before);
     if (leader !== null && leader !== undefined) changes.moved.set(id, leader);
   }

@@ -1,5 +1,6 @@
 /** The shards as a bar for each leader, and a table with the worst first. It sorts by any column, and a bar filters it. */
-import { COLUMNS, barName, barStyles, barsOf, tableRows } from "../data/shard-table.js";
+import { Memo } from "../data/lists.js";
+import { COLUMNS, barName, barStyles, barsOf, measuredOf, tableRows } from "../data/shard-table.js";
 import { Latest, Refresh } from "../net/api.js";
 import { UNKNOWN, formatCount, formatDuration, formatMs, formatPercent, formatShortDuration } from "../text/numbers.js";
 import {
@@ -27,8 +28,10 @@ const TITLES = { fsync: "fsync p99" };
 export class ShardTable {
   #latest = new Latest();
   #refresh = new Refresh(REFRESH_MS, this.#latest);
-  #answer;
-  #rowsKey = "";
+  #bars = new Memo();
+  #rows = new Memo();
+  /** The times that the measurements refer to, as a sentence. */
+  #spans = "";
   #measured = new Map();
   #view = { column: "writes", isReversed: false, bar: undefined, text: "" };
 
@@ -55,7 +58,7 @@ export class ShardTable {
   }
 
   #change(view) {
-    Object.assign(this.#view, view);
+    this.#view = { ...this.#view, ...view };
     this.scroller.scrollTop = 0;
     this.page.invalidate();
   }
@@ -63,15 +66,11 @@ export class ShardTable {
   draw(/** @type {Model} */ model, changes) {
     const { page } = this;
     this.#request();
-    const bars = barsOf(model, MAX_BARS, page.summary);
-    if (!bars.some((each) => each.key === this.#view.bar)) this.#view.bar = undefined;
-    this.#drawBars(model, bars);
-    // The rows are the most costly part of the page. While live they follow once a second, and not in the first frame.
-    const { time, selection, pointedStep, summary } = page;
-    const second = time.instant ?? Math.floor(time.now / 1_000);
-    const key = JSON.stringify([second, this.#view, selection.shard, pointedStep?.text, summary?.shards, page.isPhone]);
-    if (this.#rowsKey && key !== this.#rowsKey) this.#drawRows(model, changes);
-    this.#rowsKey = this.#rowsKey && time.isLive && !time.file ? key : "outdated";
+    const { selection, pointedStep, nodeLabels, place, store } = page;
+    const inputs = [changes, nodeLabels.nodes, this.#view, place.isPhone];
+    this.#bars.get([...inputs, place.x, place.hasReadouts], () => this.#drawBars(model, changes));
+    const shown = [this.#measured, selection.shard, pointedStep, store.fsyncLimitMs];
+    this.#rows.get([...inputs, ...shown], () => this.#drawRows(model, changes));
   }
 
   #drawRows(model, changes) {
@@ -94,30 +93,25 @@ export class ShardTable {
       this.#fill(made, row, model, changes);
     });
     const more = rows.length > shown.length ? `${formatCount(rows.length - shown.length)} more. ` : "";
-    const { from_ms: from, to_ms: to, elections_from_ms: since } = this.#answer ?? {};
-    const spans = `Elections of ${formatShortDuration(to - since)}, storage of ${formatDuration(to - from)}.`;
-    setText(this.note, rows.length ? more + (this.#answer ? spans : "") : "No shard matches.");
+    setText(this.note, rows.length ? more + this.#spans : "No shard matches.");
   }
 
-  #drawBars({ shards, at }, bars) {
+  #drawBars(model, { led }) {
+    const bars = barsOf(model, MAX_BARS);
+    if (!bars.some((each) => each.key === this.#view.bar)) this.#view.bar = undefined;
     const make = (bar) => {
       const made = nested("button span.name span.track span.count");
       add(made.children[1], "i");
       return onClick(made, () => this.#change({ bar: this.#view.bar === bar().key ? undefined : bar().key }));
     };
-    const { incident, store, place } = this.page;
-    const before = new Map();
-    for (const { id } of incident?.from_ms <= at && place.hasReadouts && !place.isPhone ? shards : []) {
-      const leader = store.clusterHistory.leadership(id, incident.from_ms - 1)?.value.leader;
-      before.set(leader, (before.get(leader) ?? 0) + 1);
-    }
+    const { hasReadouts, isPhone } = this.page.place;
     showEach(this.bars, bars, make, (button, bar) => {
       const { key, count, node } = bar;
       const [name, track, number] = button.children;
       setText(name, node ? fittedNames(this.page).get(node.id) : barName(bar));
-      setStyles(track.firstChild, barStyles(count, shards.length));
-      const hasChanged = node && before.has(key) && before.get(key) !== count;
-      setPieces(number, ["text", formatCount(count)], hasChanged && `, before ${formatCount(before.get(key))}`);
+      setStyles(track.firstChild, barStyles(count, model.shards.length));
+      const hasChanged = hasReadouts && !isPhone && led.has(key) && led.get(key) !== count;
+      setPieces(number, ["text", formatCount(count)], hasChanged && `, before ${formatCount(led.get(key))}`);
       setAttributes(button, { "data-bar": key, "aria-pressed": key === this.#view.bar, disabled: key === "others" });
     });
   }
@@ -141,7 +135,7 @@ export class ShardTable {
     );
     setText(elections, formatCount(row.elections));
     setPieces(slowest, [fsync > this.page.store.fsyncLimitMs ? "amber" : "", formatMs(fsync)]);
-    const where = stalled.length > 1 ? `${stalled.length} nodes` : name(stalled[0]);
+    const where = stalls && (stalled.length > 1 ? `${stalled.length} nodes` : name(stalled[0]));
     setPieces(stalling, [stalls ? "amber" : "", formatCount(stalls)], stalls ? ` on ${where}` : "");
     setText(heat, typeof row.heat === "number" ? formatPercent(row.heat * 100) : UNKNOWN);
   }
@@ -154,9 +148,11 @@ export class ShardTable {
   }
 
   #take(answer) {
-    this.#answer = answer;
-    this.#rowsKey = "outdated";
-    this.#measured = new Map(answer?.shards.map((each) => [each.shard, each]));
+    const { from_ms: from, to_ms: to, elections_from_ms: since, shards = [] } = answer ?? {};
+    this.#spans = answer
+      ? `Elections of ${formatShortDuration(to - since)}, storage of ${formatDuration(to - from)}.`
+      : "";
+    this.#measured = measuredOf(shards);
     this.page.changed();
   }
 }

@@ -160,7 +160,7 @@ export class IncidentStory {
   /** The measurements that differ most from the minute before. */
   #drawChanges({ changes: all, from_ms: from }, end) {
     const { page } = this;
-    // The shards show the present number of leaders, and this one can be seconds old.
+    // While it lasts, the shards show how many each node leads.
     const changes = all.filter((each) => end !== undefined || each.measure !== "shards_led");
     setHidden(this.changes.node, !changes.length);
     setText(this.changes.note, end === undefined ? "before → last 5 s" : "before → highest");
