@@ -371,14 +371,17 @@ class TemplateTests(TestCase):
         self.assertEqual(len(templates.by_node[7]), 2, "one for 0 ms, and one for 1 to 127 ms")
         self.check(templates, 7, events)
 
-    def test_templates_are_rarely_made_while_events_do_not_repeat(self) -> None:
+    def test_templates_are_made_at_the_start_and_then_rarely_while_events_do_not_repeat(self) -> None:
         templates = FsyncTemplates()
         decoder = Decoder(7, Facets(), templates)
-        for seg in range(2 * (1 + Decoder.PLAIN_MESSAGES)):
+        decoder.MAX_CREDIT, decoder.PLAIN_EVENTS, decoder.TRIAL_CREDIT = 10, 60, 4
+        made = []
+        for seg in range(70):
             message = Events(events=[VizEvent(ts_ms=NOW_MS, wal={"seg": seg, "fsync": {}})] * 2)
             message.events[1].wal.node = 7
             self.assertEqual(decoder.decode_message(message, 0, 1).fragments, decode(*message.events).fragments)
-        self.assertEqual(len(templates.by_node[7]), 4)
+            made.append(len(templates.by_node[7]))
+        self.assertEqual((made[5], made[35], made[37], made[67]), (12, 12, 16, 16))
 
     def test_the_number_of_templates_is_limited(self) -> None:
         templates = FsyncTemplates()

@@ -170,11 +170,16 @@ class FsyncTemplates:
 class Decoder:
     """Decodes the messages of one publishing node. Each event is either valid, rejected or counted as unknown.
 
-    :cvar PLAIN_MESSAGES: if most events of a message have no template, this many messages are decoded without
-        templates. So events that never repeat cost almost nothing more.
+    Looking for a template in vain costs time. The decoder therefore has a credit, from which it pays for each event
+    without a template, and to which each other one adds. So events that never repeat cost almost nothing more.
+
+    :cvar MAX_CREDIT: enough to make the templates of 4,096 shards at the start.
+    :cvar PLAIN_EVENTS: without credit, this many events are decoded without templates. Then it is ``TRIAL_CREDIT``.
     """
 
-    PLAIN_MESSAGES = 63
+    MAX_CREDIT = 8_192
+    PLAIN_EVENTS = 6_400
+    TRIAL_CREDIT = 50
 
     def __init__(self, node: int, facets: Facets, templates: FsyncTemplates | None = None) -> None:
         """
@@ -182,7 +187,7 @@ class Decoder:
         :param facets: shared by all decoders of one thread.
         """
         self._node = node
-        self._plain_messages = 0
+        self._credit, self._plain_events = self.MAX_CREDIT, 0
         self._templates = templates or FsyncTemplates()
         self._writes = {kind: bind(node, facets) for kind, bind in _WRITERS.items()}
 
@@ -198,8 +203,8 @@ class Decoder:
 
     def decode_message(self, message: Events, first: int, now_ms: int) -> Decoded:
         """Return ``decode(message.events[first:], now_ms)``. Fsyncs with a template take a third of the time."""
-        if self._plain_messages:
-            self._plain_messages -= 1
+        if self._plain_events > 0:
+            self._plain_events -= len(message.events)
             return self.decode(message.events[first:], now_ms)
         decoded, events, templates = Decoded(), message.events, self._templates
         facets, fragments, ts_texts = decoded.facets, decoded.fragments, templates.ts_texts
@@ -217,8 +222,9 @@ class Decoder:
             event = events[first + index]
             if self._add_event(decoded, index, event, now_ms) is _FSYNC:
                 templates.add(self._node, event, serialized, facets[-1], fragments[-1])
-        if 2 * misses > len(events):
-            self._plain_messages = self.PLAIN_MESSAGES
+        self._credit = min(self._credit + len(events) - 2 * misses, self.MAX_CREDIT)
+        if self._credit <= 0:
+            self._credit, self._plain_events = self.TRIAL_CREDIT, self.PLAIN_EVENTS
         return decoded
 
     def _add_event(self, decoded: Decoded, index: int, event: VizEvent, now_ms: int) -> Kind | None:
