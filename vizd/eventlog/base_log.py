@@ -115,6 +115,8 @@ class BaseLog:
         self._listeners: list[Callable[[Window], None]] = []
         self._boundaries = create_boundaries(max_bytes // SEGMENTS_IN_BOUND)
         self._segments: deque[Segment] = deque()
+        self._older_bytes: int | None = None
+        """The size of all segments but the last; ``None``: it has changed. A day has thousands of segments."""
         self._heads: list[BlockHead] = []
         self._plain: list[Window] = []
         self._plain_bytes = 0
@@ -136,7 +138,7 @@ class BaseLog:
         :param before: the position before ``plain``.
         :param latest_before_ms: the latest end of all earlier windows.
         """
-        self._segments = deque(segments)
+        self._segments, self._older_bytes = deque(segments), None
         self._heads = [head for segment in self._segments for head in segment.blocks]
         self._plain = plain
         self._plain_bytes = sum(window.memory_bytes for window in plain)
@@ -162,9 +164,10 @@ class BaseLog:
 
     @property
     def memory_bytes(self) -> int:
-        return (
-            self._plain_bytes + self._boundaries.memory_bytes + sum(segment.memory_bytes for segment in self._segments)
-        )
+        newest_bytes = self._segments[-1].memory_bytes if self._segments else 0
+        if self._older_bytes is None:
+            self._older_bytes = sum(segment.memory_bytes for segment in self._segments) - newest_bytes
+        return self._plain_bytes + self._boundaries.memory_bytes + self._older_bytes + newest_bytes
 
     @property
     def uncompressed_bytes(self) -> int:
@@ -221,6 +224,7 @@ class BaseLog:
         segment = self._boundaries.begin_segment(self.tail)
         if segment or not self._segments:
             self._segments.append(segment or Segment())
+            self._older_bytes = None
         return self._segments[-1]
 
     def _add_block(self, head: BlockHead) -> None:
@@ -282,7 +286,7 @@ class BaseLog:
 
     def _trim_segment(self) -> None:
         """Trim the oldest segment."""
-        segment = self._segments.popleft()
+        segment, self._older_bytes = self._segments.popleft(), None
         self._trimmed_latest_ms = segment.blocks[-1].latest_ms
         del self._heads[: len(segment.blocks)]
         self.oldest = segment.blocks[-1].behind

@@ -14,7 +14,7 @@ Headers are small and stay in memory, wherever their blocks are stored.
 from array import array
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
-from functools import cache, cached_property
+from functools import cached_property, lru_cache
 from itertools import accumulate, chain
 from itertools import compress as compress_by
 
@@ -22,7 +22,7 @@ import msgspec
 
 from vizd.eventlog.window import Position, PublisherMark, Window, WindowContents, known_counts
 from vizd.eventlog.zstd import compress, decompress
-from vizd.events.facet import Facet, kind_table
+from vizd.events.facet import Facet, kinds_of_types
 
 __all__ = ["Block", "FacetTable", "PackedEvents", "UnpackedEvents", "BlockHead"]
 
@@ -170,22 +170,30 @@ class FacetSummary:
         rest._mask = self._mask & ~other._mask
         return rest
 
-    def _facets(self) -> Iterable[Facet]:
+    def facets(self) -> Iterable[Facet]:
+        """Return the facets that occur."""
         bits = f"{self._mask:b}"[::-1].encode().translate(_BITS)  # Each shift would copy the whole mask.
         return compress_by(self._table.facets, bits)
 
     @property
     def nodes(self) -> frozenset[int]:
-        return frozenset(node for facet in self._facets() for node in facet.nodes)
+        return _nodes_and_shards(self)[0]
 
     @property
     def shards(self) -> frozenset[int | None]:
-        return frozenset(facet.shard for facet in self._facets())
+        return _nodes_and_shards(self)[1]
 
     @property
     def memory_bytes(self) -> int:
         """The estimated size."""
         return 100 + self._mask.bit_length() // 8
+
+
+@lru_cache(maxsize=32)
+def _nodes_and_shards(summary: FacetSummary) -> tuple[frozenset[int], frozenset[int | None]]:
+    """Many readers can check the same blocks. The sets are too large to keep them with each block."""
+    facets = list(summary.facets())
+    return frozenset().union(*{facet.nodes for facet in facets}), frozenset({facet.shard for facet in facets})
 
 
 class UnpackedEvents:
@@ -289,7 +297,7 @@ class Block(BlockHead):
         self.all = PackedEvents.pack([window.chunks for window in windows], indexes)
         self.rare = None
         if rare_types := _rare_types(counts):
-            places = [window.indexes_of(_kinds_of(rare_types)) for window in windows]
+            places = [window.indexes_of(kinds_of_types(rare_types)) for window in windows]
             rare = [[window[at] for at in each] for window, each in zip(indexes, places, strict=True)]
             self.rare = PackedEvents.pack(list(map(Window.fragments_at, windows, places)), rare)
             common = everything.without(FacetSummary(chain.from_iterable(rare), rare_types, table))
@@ -297,7 +305,7 @@ class Block(BlockHead):
         super().__init__(
             before,
             latest_before_ms,
-            [window.origin for window in windows],
+            tuple(window.origin for window in windows),
             array("Q", [window.start_ms for window in windows]),
             array("Q", [window.end_ms for window in windows]),
             counts_by_type,
@@ -319,7 +327,7 @@ class Block(BlockHead):
 
     def marks_of(self, window: int) -> list[PublisherMark]:
         """Return the marks of the window with this index. Those of the others are not decoded."""
-        return _decode_window_marks(_split_marks(decompress(self.packed_marks))[window])
+        return _decode_window_marks(_marks_by_window(self.packed_marks)[window])
 
     @classmethod
     def from_parts(cls, head: BlockHead, table: FacetTable, events: "PackedEvents", packed_marks: bytes) -> "Block":
@@ -336,10 +344,10 @@ class Block(BlockHead):
         return block
 
 
-@cache
-def _kinds_of(types: int) -> bytes:
-    """Return the ``kind_table`` for a bit mask of types."""
-    return kind_table(lambda kind: types >> kind.type.index & 1)
+@lru_cache(maxsize=2)
+def _marks_by_window(packed: bytes) -> list[msgspec.Raw]:
+    """The result is cached, because readers request the windows of a block one after the other."""
+    return _split_marks(decompress(packed))
 
 
 def _rare_types(counts: Sequence[int]) -> int:

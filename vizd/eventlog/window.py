@@ -31,6 +31,7 @@ __all__ = [
     "WindowContents",
     "Window",
     "count_by_type",
+    "count_kinds_by_type",
     "known_counts",
     "split_events",
     "limit_marks",
@@ -142,7 +143,8 @@ def count_by_type(numbers: Iterable[tuple[Facet, int]]) -> list[int]:
     return counts
 
 
-def _count_kinds_by_type(kinds: bytes) -> list[int]:
+def count_kinds_by_type(kinds: bytes) -> list[int]:
+    """Return the same for events of which ``kinds`` has the ``Facet.kind_index``."""
     return list(map(kinds.translate(_TYPE_OF_KIND).count, range(len(TYPES))))
 
 
@@ -256,7 +258,7 @@ class Window:
         self._joined: bytes | None = None
         self.position = Position(seq, events_before + len(draft.fragments), self.end_ms)
         self.kinds = bytes([facet.kind_index for facet in draft.facets])
-        self.counts = tuple(_count_kinds_by_type(self.kinds))
+        self.counts = tuple(count_kinds_by_type(self.kinds))
         self.types = sum(1 << index for index, count in enumerate(self.counts) if count)
         self.memory_bytes = (
             sum(map(len, draft.fragments))
@@ -312,15 +314,15 @@ class Window:
     def select_events(self, matches: Mapping[Facet, bool]) -> tuple[Sequence[bytes], Sequence[int]]:
         """Return the events whose facets pass, in order and as JSON, and their number by type."""
         passes = bytes(map(matches.__getitem__, self.facets))
-        return list(compress(self.fragments, passes)), self.count_passing(passes)
+        return list(compress(self.fragments, passes)), self._count_passing(passes)
 
     def count_events(self, matches: Mapping[Facet, bool]) -> Sequence[int]:
         """Return only the number of events that pass, by type."""
-        return self.count_passing(map(matches.__getitem__, self.facets))
+        return self._count_passing(map(matches.__getitem__, self.facets))
 
-    def count_passing(self, passes: Iterable[int]) -> Sequence[int]:
+    def _count_passing(self, passes: Iterable[int]) -> Sequence[int]:
         """Return the number of events by type. :param passes: for each event, whether it counts."""
-        return _count_kinds_by_type(bytes(compress(self.kinds, passes)))
+        return count_kinds_by_type(bytes(compress(self.kinds, passes)))
 
     @property
     def chunks(self) -> Sequence[bytes]:

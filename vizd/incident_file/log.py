@@ -106,7 +106,7 @@ class PackedBlock:
 
         @cache
         def facet(at: int) -> Any:
-            return self._facets.facet_of_row(msgspec.msgpack.decode(rows[at], type=FacetRow))
+            return self._facets[msgspec.msgpack.decode(rows[at], type=FacetRow)]
 
         def window(at: int) -> Window:
             start_ms, end_ms = head.bounds(at)

@@ -8,6 +8,7 @@ from tests.support.eventlog.drafts import mark
 from tests.support.eventlog.state_machine import EVENTS
 from tests.support.search import given
 from vizd.eventlog.block import Block, FacetTable
+from vizd.eventlog.disk import rows
 from vizd.eventlog.disk.rows import Damaged, Row, add_checksum, block_of, check_and_decode, head_of, row_of, window_of
 from vizd.eventlog.window import Position, Window, WindowDraft
 from vizd.events.catalogue import KINDS
@@ -34,17 +35,21 @@ def block(drafts: list[list]) -> Block:
 
 def decoded(row: Row, column: str = "whole") -> Block:
     """Return the block of ``row``."""
-    head = head_of(row.seq, row.head, {})
+    head = head_of(row.seq, row.head)
     return block_of(head, row.rest, row.whole if column == "whole" else row.rare, column, Facets())
 
 
 class RowTests(SynchronousTestCase):
-    def test_a_header_in_memory_does_not_list_many_shards_and_passes_all_filters_for_them(self) -> None:
-        row = row_of(block([[Facet(KINDS[0], (1,), shard) for shard in range(1_000)]]))
-        summary = head_of(row.seq, row.head, {}).everything
-        self.assertLess(len(summary.shards), 10)
-        self.assertTrue(Filter.of(shards=[999]).may_match(summary))
-        self.assertFalse(Filter.of(nodes=[2], shards=[999]).may_match(summary))
+    def test_a_header_does_not_list_many_shards_and_passes_all_filters_for_them(self) -> None:
+        many = block([[Facet(KINDS[0], (1,), shard) for shard in range(1_000)]])
+        row = row_of(many)
+        self.assertLess(len(row.head), 200)
+        self.patch(rows, "_MAX_SHARDS", 1_000)  # Earlier versions stored all.
+        for head in (row.head, row_of(many).head):
+            summary = head_of(row.seq, head).everything
+            self.assertLess(len(summary.shards), 10)
+            self.assertTrue(Filter.of(shards=[999]).may_match(summary))
+            self.assertFalse(Filter.of(nodes=[2], shards=[999]).may_match(summary))
 
     @given(DRAFTS)
     def test_a_decoded_block_is_equal_to_the_original_one(self, drafts: list) -> None:
@@ -84,9 +89,7 @@ class RowTests(SynchronousTestCase):
         self.assertEqual(list(window.marks), written.marks()[0])
 
     def test_headers_share_equal_summaries(self) -> None:
-        shared: dict = {}
-        rows = [row_of(block([[]])), row_of(block([[]]))]
-        heads = [head_of(row.seq, row.head, shared) for row in rows]
+        heads = [head_of(row.seq, row.head) for row in (row_of(block([[]])), row_of(block([[]])))]
         self.assertIs(heads[0].everything, heads[1].everything)
 
 

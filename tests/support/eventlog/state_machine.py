@@ -145,6 +145,8 @@ class LogMachine(RuleBasedStateMachine):
         if self.trimmed > before and not was_too_much:
             last = self.model[self.trimmed - 1]
             assert last.end_ms < self.model[-1].end_ms - self.MAX_AGE_MS, "a window was trimmed without a reason"
+        parts = (self.log._boundaries, *self.log._segments)
+        assert self.log.memory_bytes == self.log.uncompressed_bytes + sum(each.memory_bytes for each in parts)
         assert self.log.memory_bytes <= self.MAX_BYTES or self.trimmed == len(self.model) - 1
 
     @invariant()

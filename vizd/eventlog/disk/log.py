@@ -135,7 +135,7 @@ class BaseDiskLog(BaseLog):
         """Replace ``keyframe`` by ``stored``, because it is in the database now."""
         for segment in self._segments:
             if segment.keyframe is keyframe:
-                segment.keyframe = stored
+                segment.keyframe, self._older_bytes = stored, None
         ahead = self._boundaries.pending_keyframes
         for index, each in enumerate(ahead):
             if each is keyframe:
@@ -386,7 +386,7 @@ class DiskLog(BaseDiskLog):
 
     def _next_batch(self) -> WriteBatch | None:
         count = self._next_block_size() or 0
-        keyframe = next(self._unstored_keyframes(), None)
+        keyframe = self._unstored_keyframe()
         trim_seq = self.oldest.seq if self.oldest.seq > self._trimmed_seq else 0
         if not (self._waiting or count or keyframe or trim_seq):
             return None
@@ -401,11 +401,15 @@ class DiskLog(BaseDiskLog):
             is_fully_trimmed=not trim_seq and len(self._segments) <= 1,
         )
 
-    def _unstored_keyframes(self) -> Iterator[MultipartKeyframe]:
-        """Yield the keyframes that are complete and not stored yet."""
-        for keyframe in chain((segment.keyframe for segment in self._segments), self._boundaries.pending_keyframes):
+    def _unstored_keyframe(self) -> MultipartKeyframe | None:
+        """Return the oldest keyframe that is complete and not stored yet. They are stored in order."""
+        found, of_segments = None, (segment.keyframe for segment in reversed(self._segments))
+        for keyframe in chain(reversed(self._boundaries.pending_keyframes), of_segments):
+            if isinstance(keyframe, StoredKeyframe):
+                break
             if isinstance(keyframe, MultipartKeyframe) and keyframe.is_made:
-                yield keyframe
+                found = keyframe
+        return found
 
     def _handle_result(self, batch: WriteBatch, result: WriteResult) -> None:
         self._batch = None

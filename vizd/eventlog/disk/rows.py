@@ -10,9 +10,10 @@ another place, is detected.
 """
 
 from array import array
-from collections.abc import Callable
+from collections.abc import Callable, Hashable
 from dataclasses import dataclass
-from typing import Generic, TypeVar
+from functools import lru_cache
+from typing import Any, Generic, TypeVar
 from zlib import crc32
 
 import msgspec
@@ -43,9 +44,11 @@ _HEAD_BYTES = 1_000
 _WINDOW_BYTES = 24 + 4 * len(TYPES)
 """The content of these arrays for one window."""
 
-_MAX_SHARDS_BYTES = 256
-"""A header in memory lists about a hundred shards at most. With 1,024 shards, each block has other ones: the sets of a
-day would take 8 GB, and few blocks could be skipped with them."""
+_MAX_SHARDS = 100
+"""A header lists this many shards at most. With 1,024 shards, each block has other ones: the sets of a day would take
+8 GB, and few blocks could be skipped with them."""
+_MAX_SHARDS_BYTES = 3 + 5 * _MAX_SHARDS
+"""Earlier versions stored all shards. A longer list than this is not decoded."""
 _ANY_SHARD = frozenset([None])
 """Every filter for shards passes events without one, so no reader skips a block with this set because of its shards."""
 
@@ -65,8 +68,9 @@ class StoredSummary(msgspec.Struct, frozen=True, array_like=True):
 
     @classmethod
     def of(cls, summary: WindowContents) -> "StoredSummary":
-        """Return the values of ``summary``."""
-        return cls(summary.types, summary.nodes, summary.shards)
+        """Return the values of ``summary`` for a header."""
+        shards = summary.shards
+        return cls(summary.types, summary.nodes, shards if len(shards) <= _MAX_SHARDS else _ANY_SHARD)
 
 
 class _UnreadSummary(msgspec.Struct, array_like=True):
@@ -76,11 +80,20 @@ class _UnreadSummary(msgspec.Struct, array_like=True):
     nodes: frozenset[int]
     shards: msgspec.Raw
 
-    def read(self, shared: dict[StoredSummary, StoredSummary]) -> StoredSummary:
-        """Return the summary for a header in memory."""
-        shards = _ANY_SHARD if len(self.shards) > _MAX_SHARDS_BYTES else _decode_shards(self.shards)
-        summary = StoredSummary(self.types, self.nodes, shards)
-        return shared.setdefault(summary, summary)
+
+@lru_cache(maxsize=256)
+def _summary_of(stored: bytes) -> StoredSummary:
+    """Return the summary for a header in memory. Headers share them: the blocks of a cluster have only a few."""
+    found = _decode_summary(stored)
+    shards = _ANY_SHARD if len(found.shards) > _MAX_SHARDS_BYTES else _decode_shards(found.shards)
+    summary: StoredSummary = _shared(StoredSummary(found.types, found.nodes, shards))
+    return summary
+
+
+@lru_cache(maxsize=256)
+def _shared(value: Hashable) -> Any:
+    """Return an equal object that is in use already, or ``value``."""
+    return value
 
 
 class _Head(msgspec.Struct, Generic[T], array_like=True):
@@ -88,7 +101,7 @@ class _Head(msgspec.Struct, Generic[T], array_like=True):
 
     before: Position
     latest_before_ms: int
-    origins: list[str]
+    origins: tuple[str, ...]
     starts: bytes
     ends: bytes
     counts_by_type: bytes
@@ -125,7 +138,8 @@ class Row:
 
 
 _encode = msgspec.msgpack.Encoder().encode
-_decode_head = msgspec.msgpack.Decoder(_Head[_UnreadSummary]).decode
+_decode_head = msgspec.msgpack.Decoder(_Head[msgspec.Raw]).decode
+_decode_summary = msgspec.msgpack.Decoder(_UnreadSummary).decode
 _decode_shards = msgspec.msgpack.Decoder(frozenset[int | None]).decode
 _decode_rest = msgspec.msgpack.Decoder(_Rest).decode
 _decode_events = msgspec.msgpack.Decoder(_Events).decode
@@ -162,7 +176,7 @@ def row_of(block: Block) -> Row:
     head = _Head(
         block.before,
         block.latest_before_ms,
-        list(block.origins if len(set(block.origins)) > 1 else block.origins[:1]),
+        tuple(block.origins if len(set(block.origins)) > 1 else block.origins[:1]),
         block.starts.tobytes(),
         block.ends.tobytes(),
         block.counts_by_type.tobytes(),
@@ -177,24 +191,26 @@ def _packed(packed: PackedEvents) -> bytes:
     return _encode(_Events(packed.events, packed.facets, packed.sizes.tobytes(), packed.counts.tobytes()))
 
 
-def head_of(seq: int, sealed: bytes | None, shared: dict[StoredSummary, StoredSummary]) -> BlockHead:
+def head_of(seq: int, sealed: bytes | None) -> BlockHead:
     """Return the header of the block in this row.
 
-    :param shared: the summaries of other blocks. Equal ones are shared, because the blocks of a cluster have only a
-        few.
     :raises Damaged: the column is damaged.
     """
-    head = check_and_decode(sealed, seq, "head", lambda body: _decode_head(decompress(body)))
-    starts = _array("Q", head.starts)
+    return check_and_decode(sealed, seq, "head", _unpack_head)
+
+
+def _unpack_head(body: bytes) -> BlockHead:
+    head = _decode_head(decompress(body))
+    starts = array("Q", head.starts)
     return BlockHead(
         head.before,
         head.latest_before_ms,
-        head.origins if len(head.origins) > 1 else head.origins * len(starts),
+        head.origins if len(head.origins) > 1 else _shared(head.origins * len(starts)),
         starts,
-        _array("Q", head.ends),
-        _array("I", head.counts_by_type),
-        head.everything.read(shared),
-        head.common.read(shared),
+        array("Q", head.ends),
+        array("I", head.counts_by_type),
+        _summary_of(bytes(head.everything)),
+        _summary_of(bytes(head.common)),
         head.memory_bytes,
     )
 
@@ -209,11 +225,11 @@ def block_of(head: BlockHead, rest: bytes | None, events: bytes | None, column: 
     decoded = check_and_decode(rest, seq, "rest", lambda body: _decode_rest(decompress(body)))
     table = FacetTable()
     try:
-        table.facets = [facets.facet_of_row(row) for row in decoded.facets]
+        table.facets = facets.facets_of_rows(decoded.facets)
     except LookupError as why:
         raise Damaged(f"row {seq}, rest: unknown kind of event: {why}") from None
     packed = check_and_decode(events, seq, column, _decode_events)
-    events_again = PackedEvents(packed.events, packed.facets, _array("I", packed.sizes), _array("I", packed.counts))
+    events_again = PackedEvents(packed.events, packed.facets, array("I", packed.sizes), array("I", packed.counts))
     return Block.from_parts(head, table, events_again, decoded.packed_marks)
 
 
@@ -224,12 +240,6 @@ def window_of(block: Block) -> Window:
     start_ms, end_ms = block.bounds(0)
     draft = WindowDraft(start_ms, end_ms - start_ms, facets, split_events(unpacked.events_text(0)), block.marks()[0])
     return Window(block.before.seq + 1, start_ms, block.origins[0], draft, block.before.total_events)
-
-
-def _array(kind: str, content: bytes) -> "array[int]":
-    numbers: array[int] = array(kind)
-    numbers.frombytes(content)
-    return numbers
 
 
 class StoredKeyframe(Keyframe):

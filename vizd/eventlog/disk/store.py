@@ -99,11 +99,10 @@ def read_contents(connection: sqlite3.Connection) -> Contents:
     :raises sqlite3.DatabaseError: the database can't be read.
     """
     contents = Contents()
-    shared: dict[StoredSummary, StoredSummary] = {}
     unsealed: set[int] = set()
     for seq, is_sealed, sealed in connection.execute("SELECT seq, is_sealed, head FROM blocks ORDER BY seq"):
         try:
-            head = head_of(seq, sealed, shared)
+            head = head_of(seq, sealed)
         except Damaged as why:
             contents.damaged.append(str(why))
             contents.lost_end = True

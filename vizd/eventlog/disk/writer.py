@@ -7,7 +7,7 @@ from dataclasses import dataclass
 import msgspec
 
 from vizd.eventlog.block import Block, BlockHead, FacetTable
-from vizd.eventlog.disk.rows import Row, StoredSummary, add_checksum, head_of, row_of
+from vizd.eventlog.disk.rows import Row, add_checksum, head_of, row_of
 from vizd.eventlog.disk.store import FreeSpace
 from vizd.eventlog.keyframe import MultipartKeyframe
 from vizd.eventlog.window import Position, Window
@@ -18,9 +18,6 @@ MAX_TRIMMED_ROWS = 8
 """Rows that one transaction deletes: about a megabyte, which takes 2 ms. A segment of a minute is deleted in eight
 transactions.
 """
-
-MAX_SHARED_SUMMARIES = 256
-"""Summaries that later blocks can share. A cluster without changes has one or two different ones."""
 
 _INSERT = "INSERT INTO blocks (seq, is_sealed, head, rest, rare, whole) VALUES (?, ?, ?, ?, ?, ?)"
 _TRIM = "DELETE FROM {0} WHERE seq IN (SELECT seq FROM {0} WHERE seq <= ? ORDER BY seq LIMIT ?)"
@@ -87,7 +84,6 @@ class LogWriter:
         self._connection = connection
         self._part_retention_ms = part_retention_ms
         self._free_space = free_space
-        self._shared: dict[StoredSummary, StoredSummary] = {}
 
     def close(self) -> None:
         """Close the connection."""
@@ -122,13 +118,8 @@ class LogWriter:
             if self._connection.in_transaction:
                 execute("ROLLBACK")
             raise
-        head = self._head_of(block) if block else None
+        head = head_of(block.seq, block.head) if block else None
         return WriteResult(head, keyframe_bytes, is_trimmed, has_looked and self._free_space.is_short)
-
-    def _head_of(self, row: Row) -> BlockHead:
-        if len(self._shared) > MAX_SHARED_SUMMARIES:
-            self._shared.clear()
-        return head_of(row.seq, row.head, self._shared)
 
     def _row_of(self, entry: Entry) -> Row:
         return row_of(Block(entry.before, [entry.window], FacetTable(), entry.latest_before_ms))

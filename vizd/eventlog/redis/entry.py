@@ -100,7 +100,7 @@ class EntryDecoder:
         """Return the content of the window."""
         try:
             content = _decode(decompress(stored.packed))
-            table = [self._facets.facet_of_row(row) for row in content.facets]
+            table = self._facets.facets_of_rows(content.facets)
             events = split_events(content.text)
             facets = [table[place] for place in content.places]
             if len(facets) != len(events):

@@ -392,6 +392,7 @@ class RedisLog(MemoryLog):
                 return
             block = self._block(segment.blocks[index])
             segment.replace_block(index, block)
+            self._older_bytes = None
             self._heads[self._block_index(block.behind.seq)] = block
 
     # Keyframes.

@@ -142,7 +142,7 @@ def restore_projection(projection: Projection, pieces: Iterable[bytes]) -> Itera
 
 def _restore_entries(projection: Projection, index: int, entries: _Entries, shared: Facets) -> bool:
     try:
-        facets = [shared.facet_of_row(row) for row in entries.facets]
+        facets = shared.facets_of_rows(entries.facets)
         fragments = entries.lines.split(b"\n")
         part = Slice([facets[each] for each in entries.indexes], fragments, entries.ends_ms)
         return projection.restore_events(part)
