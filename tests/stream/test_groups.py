@@ -183,7 +183,7 @@ class BudgetGroupTests(SynchronousTestCase):
         log = memory_log()
         projection = followed(log)
         frames = FrameCache(log.epoch)
-        streams = ConflatedStreams(ConflationSource(log, frames, projection.view, projection.is_newest))
+        streams = ConflatedStreams(ConflationSource(log, frames, projection.view, projection.are_newest))
         audiences = ClientGroups()
         two = [
             Listener(audiences, log, frames=frames, projection=projection, streams=streams, max_kbps=100)

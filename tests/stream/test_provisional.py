@@ -37,7 +37,7 @@ class ProvisionalCase(SynchronousTestCase):
         self.projection = followed(self.log)
         self.frames = FrameCache(self.log.epoch)
         self.streams = ConflatedStreams(
-            ConflationSource(self.log, self.frames, self.projection.view, self.projection.is_newest)
+            ConflationSource(self.log, self.frames, self.projection.view, self.projection.are_newest)
         )
         self.made = 0
 

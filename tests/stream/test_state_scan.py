@@ -91,7 +91,7 @@ class StateScanTests(SynchronousTestCase):
         self.append(*self.heats(6))
         walk = self.scan()
         self.through(walk)
-        walk.keep_matching(lambda _, text: b'"slot":3' in text or b'"slot":4' in text)
+        walk.keep_events([b'"slot":3' in text or b'"slot":4' in text for text in walk.fragments])
         self.assertEqual(list(walk.take_events(9)[1]), [text for _, text in reversed(self.heats(2, 3))])
 
     def test_later_events_do_not_change_the_result(self) -> None:

@@ -36,7 +36,7 @@ def create_sessions(
     clients = Clients(log, max_clients, reactor, monotonic, updates.change_count, reactor_limit)
     read_scheduler = ReadScheduler(reactor)
     past_states = PastStates(log, folds.projection, folds.new_projection, read_scheduler)
-    streams = ConflatedStreams(ConflationSource(log, frames, past_states.current_view, folds.projection.is_newest))
+    streams = ConflatedStreams(ConflationSource(log, frames, past_states.current_view, folds.projection.are_newest))
     return DaemonServices(
         log, frames, streams, ReadSlots(), read_scheduler, past_states, updates, clients,
         reactor, monotonic, wall_ms, coalesce_ms, file,

@@ -87,6 +87,9 @@ class ICursor(Interface):
     def next_request() -> Any:
         """Return what the stream needs to continue: a ``PageRequest``, ``ViewRequest``, ``ScanStep`` or ``None``."""
 
+    def is_blocked() -> bool:
+        """Return whether new windows change nothing for ``pull`` until ``next_request`` has been served."""
+
     def add_page(page: Any) -> None:
         """Add the requested ``Page``."""
 

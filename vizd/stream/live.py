@@ -510,6 +510,10 @@ class LiveCursor:
         )
         self._set_page(read)
 
+    def is_blocked(self) -> bool:
+        """See ``ICursor``. Never, because new windows can exceed the limit of the lag."""
+        return False
+
     def use_cached_page(self) -> bool:
         is_before_state = self._head_reader.is_before_state
         page = self._frames.cached_page(self.position, self.filter, self._encoder, is_before_state=is_before_state)

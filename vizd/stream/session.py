@@ -207,6 +207,11 @@ class Session:
         return min((each for each in dues_ms if each is not None), default=None)
 
     @property
+    def is_blocked(self) -> bool:
+        """Whether an append to the log can't make a live frame due before ``complete_request`` is called."""
+        return not self._history and self._live.is_blocked()
+
+    @property
     def has_updates(self) -> bool:
         """Whether the client has requested findings or incidents."""
         return self._updates is not None

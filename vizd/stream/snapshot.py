@@ -10,7 +10,7 @@ A view is immutable, so the client may read as slowly as it likes. See ``docs/re
 import enum
 from bisect import bisect_left
 from collections import Counter
-from collections.abc import Callable, Sequence
+from collections.abc import Sequence
 from dataclasses import dataclass
 from itertools import compress, pairwise
 from typing import Any, Protocol
@@ -94,9 +94,8 @@ class StateScan:
         )
         return taken
 
-    def keep_matching(self, wanted: Callable[[Facet, bytes], bool]) -> None:
-        """Drop the events that were found, except those for which ``wanted`` is true."""
-        verdicts = list(map(wanted, self.facets, self.fragments))
+    def keep_events(self, verdicts: Sequence[bool]) -> None:
+        """Drop the events that were found, except those whose verdict is true."""
         self.facets, self.fragments, self.ends_ms = _select((self.facets, self.fragments, self.ends_ms), verdicts)
 
 

@@ -140,8 +140,8 @@ class Keys(TestCase):
 
 
 class Newest(TestCase):
-    def is_newest(self, log: Log, *events: WindowEvent) -> list[bool]:
-        return [log.projection.is_newest(key_of(*event), event[1]) for event in events]
+    def are_newest(self, log: Log, *events: WindowEvent) -> list[bool]:
+        return log.projection.are_newest([facet for facet, _ in events], [text for _, text in events])
 
     def test_an_event_is_the_newest_until_another_one_has_its_key(self) -> None:
         log = Log(Projection(MAX_AGE_MS))
@@ -151,15 +151,15 @@ class Newest(TestCase):
         )
         other = window_event("Compaction.Start", node=1, level=3)
         log.add([start, other])
-        self.assertEqual(self.is_newest(log, start, other, finish), [True, True, False])
+        self.assertEqual(self.are_newest(log, start, other, finish), [True, True, False])
         log.add([finish])
-        self.assertEqual(self.is_newest(log, start, other, finish), [False, True, True])
+        self.assertEqual(self.are_newest(log, start, other, finish), [False, True, True])
 
     def test_a_deleted_event_is_not_the_newest(self) -> None:
         log = Log(Projection(MAX_AGE_MS, max_keys=1))
         log.add([window_event("Wal.Fsync", node=1), window_event("Wal.Fsync", node=2)])
         self.assertEqual(
-            self.is_newest(log, window_event("Wal.Fsync", node=1), window_event("Wal.Fsync", node=2)), [False, True]
+            self.are_newest(log, window_event("Wal.Fsync", node=1), window_event("Wal.Fsync", node=2)), [False, True]
         )
 
     def test_all_events_of_a_view_are_the_newest(self) -> None:
@@ -169,7 +169,7 @@ class Newest(TestCase):
                 [window_event("SlotHeat", slot=number % 7, ts=number + 1), window_event("Swim.Alive", node=number % 3)]
             )
         for part in log.projection.view().slices():
-            self.assertTrue(all(self.is_newest(log, *zip(part.facets, part.fragments, strict=True))))
+            self.assertTrue(all(self.are_newest(log, *zip(part.facets, part.fragments, strict=True))))
 
 
 class OrderOfEvents(TestCase):

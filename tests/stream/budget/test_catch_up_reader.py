@@ -31,7 +31,7 @@ class CatchUpReaderTests(StreamCase):
         self.begin = self.log.head
         self.passing = CatchUpReader(self.source, JSON, UnsentState(self.log.epoch, is_in_positions=False))
 
-    def set_page(self, left: Position, windows: int) -> None:
+    def set_page(self, left: Position, windows: int, by: Filter = OPEN) -> None:
         """Set a page of the next windows after ``left``."""
         found, position = [], left
         for _ in range(windows):
@@ -39,16 +39,16 @@ class CatchUpReaderTests(StreamCase):
             assert window is not None
             found.append(window)
             position = window.position
-        self.passing.set_page(Page(None, found, position))
+        self.passing.steps += self.source.make_steps(left, Page(None, found, position), by)
 
     def test_transitions_are_sent_and_all_events_are_counted(self) -> None:
         self.window(*swims(2), *heats(range(5)))
         self.window(*swims(1, 2), *heats(range(4)))
         self.set_page(self.begin, 2)
-        self.assertEqual(self.passing.page_end, self.log.head)
-        position, frame = self.passing.read_message(self.begin, OPEN)
+        self.assertEqual(self.passing.steps[-1].position, self.log.head)
+        position, frame = self.passing.read_message(self.begin)
         self.assertEqual((position, content_of(frame)), (self.log.head, ([1, 2, 3], 12, 1_000_000)))
-        self.assertEqual((self.passing.page_end, self.passing.unreported_since), (None, None))
+        self.assertEqual((len(self.passing.steps), self.passing.unreported_since), (0, None))
 
     def test_counts_are_reported_with_the_next_transition(self) -> None:
         self.window(*heats(range(5)))
@@ -56,25 +56,25 @@ class CatchUpReaderTests(StreamCase):
         self.window(*swims(1))
         self.window()
         self.set_page(self.begin, 2)
-        position, frame = self.passing.read_message(self.begin, OPEN)
+        position, frame = self.passing.read_message(self.begin)
         self.assertEqual((frame, self.passing.unreported_since), (None, self.begin))
         self.set_page(position, 1)
-        position, frame = self.passing.read_message(position, OPEN)
+        position, frame = self.passing.read_message(position)
         self.assertEqual(content_of(frame), ([1], 10, 1_000_000))
         self.assertIsNone(self.passing.unreported_since)
 
     def test_counts_are_reported_once_when_they_fit(self) -> None:
         self.window(*heats(range(5)))
         self.set_page(self.begin, 1)
-        position, _ = self.passing.read_message(self.begin, OPEN)
+        position, _ = self.passing.read_message(self.begin)
         self.assertIsNone(self.passing.pull_counts(position, 100))
         self.assertEqual(content_of(self.passing.pull_counts(position, 400)), ([], 5, 1_000_000))
         self.assertIsNone(self.passing.pull_counts(position, 400))
 
     def test_there_is_no_message_if_no_event_passes(self) -> None:
         self.window(*heats(range(5)))
-        self.set_page(self.begin, 1)
-        position, frame = self.passing.read_message(self.begin, Filter.of(["raft"]))
+        self.set_page(self.begin, 1, Filter.of(["raft"]))
+        position, frame = self.passing.read_message(self.begin)
         self.assertEqual((position, frame, self.passing.unreported_since), (self.log.head, None, None))
 
     def test_a_message_ends_at_the_window_that_fills_it_and_the_page_keeps_the_rest(self) -> None:
@@ -85,8 +85,8 @@ class CatchUpReaderTests(StreamCase):
                 self.window(*swims(3, 3 * turn))
             self.set_page(begin, 3)
             position, frames = begin, []
-            while self.passing.page_end:
-                position, frame = self.passing.read_message(position, OPEN)
+            while self.passing.steps:
+                position, frame = self.passing.read_message(position)
                 frames += [content_of(frame)[0]] if frame else []
             right = [[1, 2, 3, 4, 5, 6], [7, 8, 9]] if name == "MAX_EVENTS" else [[1, 2, 3], [4, 5, 6], [7, 8, 9]]
             self.assertEqual((position, frames), (self.log.head, right))
@@ -96,25 +96,20 @@ class CatchUpReaderTests(StreamCase):
         self.window(*heats(range(5)))
         self.window(*swims(1))
         self.set_page(self.begin, 1)
-        position, _ = self.passing.read_message(self.begin, OPEN)
+        position, _ = self.passing.read_message(self.begin)
         self.set_page(position, 1)
-        self.passing.drop_page()
-        self.assertIsNone(self.passing.page_end)
+        self.passing.steps.clear()
         self.set_page(position, 1)
-        _, frame = self.passing.read_message(position, OPEN)
+        _, frame = self.passing.read_message(position)
         self.assertEqual(content_of(frame)[:2], ([1], 6))
 
     def test_counts_start_again_at_another_position(self) -> None:
         self.window(*heats(range(5)))
         self.window(*swims(1))
         self.set_page(self.begin, 1)
-        position, _ = self.passing.read_message(self.begin, OPEN)
+        position, _ = self.passing.read_message(self.begin)
         self.passing.reset()
         self.assertIsNone(self.passing.unreported_since)
         self.set_page(position, 1)
-        _, frame = self.passing.read_message(position, OPEN)
+        _, frame = self.passing.read_message(position)
         self.assertEqual(content_of(frame), ([1], 1, 1_000_050))
-
-    def test_without_a_page_there_is_an_error(self) -> None:
-        with self.assertRaisesRegex(ValueError, "no page to read"):
-            self.passing.read_message(self.begin, OPEN)

@@ -140,6 +140,21 @@ class BehindTests(BudgetCursorCase):
             self.assertEqual(counted(heard), self.log.head.total_events - first)
             self.assertEqual(client.session.stats_fields()["lag_windows"], 0)
 
+    def test_further_clients_with_the_same_filter_need_no_pages_and_receive_the_same(self) -> None:
+        self.sealing_log()
+        position = self.text()
+        for turn in range(250):
+            self.window(*swims(turn % 3 == 0, turn), *heats(range(3)))
+        for by in (Filter.of(), Filter.of(["swim"])):
+            first, second = self.reconnect_at(position, by=by), self.reconnect_at(position, by=by)
+            self.assertIsNotNone(second.wants())
+            expected = first.hear_all()
+            heard = [second.hear()]
+            self.assertEqual(second.session.stats_fields()["lag_windows"], 0)
+            heard += second.hear_all()
+            self.assertEqual(times(heard), list(range(1, 251, 3)))
+            self.assertEqual(counted(heard), counted(expected))
+
     def test_a_message_ends_at_the_window_that_fills_it(self) -> None:
         self.patch(cursor, "MAX_EVENTS", 25)
         position = self.text()

@@ -114,7 +114,7 @@ class BudgetClients(RuleBasedStateMachine):
         self.projection = followed(self.log)
         frames = FrameCache(self.log.epoch)
         self.streams = ConflatedStreams(
-            ConflationSource(self.log, frames, self.projection.view, self.projection.is_newest)
+            ConflationSource(self.log, frames, self.projection.view, self.projection.are_newest)
         )
         self.audiences = ClientGroups()
         self.failed: list[Exception] = []

@@ -9,7 +9,7 @@ from twisted.trial.unittest import SynchronousTestCase
 from tests.support.events.decoded import WindowEvent, draft, followed, fsyncs, memory_log, window, window_event
 from tests.support.search import given
 from tests.support.stream.reference_filter import EVENTS, LIMITS, passes
-from vizd.eventlog.window import Window
+from vizd.eventlog.window import START, Page, Window
 from vizd.events.catalogue import TYPES, EventClass
 from vizd.state.newest.keys import Keys
 from vizd.stream.budget.conflated_stream import ConflationSource
@@ -20,7 +20,7 @@ from vizd.stream.frames import FrameCache
 
 def found(events: list[WindowEvent], **limits: Any) -> WindowDigest:
     """Return the digest of a window with these events."""
-    return WindowClasses(window(events), Keys()).digest(Filter.of(**limits).matches)
+    return WindowClasses(window(events), Keys()).digest(Filter.of(**limits))
 
 
 def texts(placed: Any) -> list[bytes]:
@@ -68,7 +68,7 @@ class DigestTests(SynchronousTestCase):
     def test_the_place_of_an_event_is_the_number_of_events_before_it(self) -> None:
         votes = [window_event("Raft.VoteReq", ts=1), window_event("Raft.VoteReq", ts=2)]
         later = Window(7, 2_000, "test", draft(2_000, votes), 1_000)
-        logs = WindowClasses(later, Keys()).digest(Filter.of().matches).logs
+        logs = WindowClasses(later, Keys()).digest(Filter.of()).logs
         self.assertEqual([place for place, _ in logs], [1_000, 1_001])
 
     def test_its_memory_depends_on_the_events_that_it_has(self) -> None:
@@ -101,9 +101,11 @@ class CatchUpTests(SynchronousTestCase):
     def test_clients_with_one_filter_share_the_counts_and_transitions_of_a_window(self) -> None:
         log, alive = memory_log(), window_event("Swim.Alive", node=2)
         state = followed(log)
-        source = ConflationSource(log, FrameCache(log.epoch), state.view, state.is_newest)
+        source = ConflationSource(log, FrameCache(log.epoch), state.view, state.are_newest)
         seen = window([*fsyncs(3, node=1), *fsyncs(4, node=2), alive])
         for node, count, transitions in ((1, 3, []), (2, 5, [alive[1]])):
-            first = source.get_transitions(seen, Filter.of(nodes=[node]))
-            self.assertEqual((sum(first[0]), first[1]), (count, transitions))
-            self.assertIs(source.get_transitions(seen, Filter.of(nodes=[node])), first)
+            by, page = Filter.of(nodes=[node]), Page(None, [seen], seen.position)
+            [first] = source.make_steps(START, page, by)
+            self.assertEqual((sum(first.counts), first.transitions), (count, transitions))
+            self.assertIs(source.make_steps(START, page, by)[0], first)
+            self.assertIs(source.cached_step(START, by), first)

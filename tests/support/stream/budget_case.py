@@ -38,7 +38,7 @@ class StreamCase(SynchronousTestCase):
         self.log = log
         self.projection = followed(self.log)
         self.source = ConflationSource(
-            self.log, FrameCache(self.log.epoch), self.projection.view, self.projection.is_newest
+            self.log, FrameCache(self.log.epoch), self.projection.view, self.projection.are_newest
         )
         self.streams = ConflatedStreams(self.source)
         self.now_ms = 0.0

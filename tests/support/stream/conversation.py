@@ -67,7 +67,7 @@ class Conversation:
             self.cursor: Any = LiveCursor(log, projection.view, frames, encoder, by, max_lag_ms, state, interval_ms)
         else:
             if streams is None:  # Without readers, ``streams`` is empty and therefore false.
-                streams = ConflatedStreams(ConflationSource(log, frames, projection.view, projection.is_newest))
+                streams = ConflatedStreams(ConflationSource(log, frames, projection.view, projection.are_newest))
             self.cursor = BudgetCursor(log, streams, encoder, by, max_kbps, state, interval_ms)
         self.session = Session(log, frames, slots or ReadSlots(), encoder, self.cursor)
         self.now_ms = now_ms

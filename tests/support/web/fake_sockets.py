@@ -123,7 +123,7 @@ class FakeSocketServer:
         self.around = DaemonServices(
             self.log,
             frames,
-            ConflatedStreams(ConflationSource(self.log, frames, projection.view, projection.is_newest)),
+            ConflatedStreams(ConflationSource(self.log, frames, projection.view, projection.are_newest)),
             self.slots,
             self.turns,
             PastStates(self.log, projection, lambda: Projection(3_600_000), self.turns),

@@ -52,7 +52,7 @@ class PortCase(TestCase):
         around = DaemonServices(
             self.log,
             frames,
-            ConflatedStreams(ConflationSource(self.log, frames, self.projection.view, self.projection.is_newest)),
+            ConflatedStreams(ConflationSource(self.log, frames, self.projection.view, self.projection.are_newest)),
             ReadSlots(),
             turns,
             PastStates(self.log, self.projection, lambda: Projection(3_600_000), turns),

@@ -11,9 +11,10 @@ from tests.support.web.fake_sockets import WALL_MS, FakeSocketClient, FakeSocket
 from tests.support.web.memory_http import step
 from vizd import __version__
 from vizd.eventlog.memory import MemoryLog
-from vizd.eventlog.window import Position
+from vizd.eventlog.window import PageLimits, Position
 from vizd.stream import groups
 from vizd.stream import live as live_module
+from vizd.stream.budget import cursor as budget_cursor
 from vizd.stream.encoding import MESSAGEPACK
 from vizd.stream.filter import Filter
 from vizd.stream.position import position_to_text
@@ -124,6 +125,31 @@ class IntervalTests(SynchronousTestCase):
             server.append()
         peer.dashboard.drain_and_close()
         self.assertEqual((peer.numbers(), peer.socket.close_codes), ([0, 1, 2], [1001]))
+
+
+class ReconnectTests(SynchronousTestCase):
+    """Many clients with a budget resume at the same time, as after a restart of the daemon."""
+
+    def setUp(self) -> None:
+        self.patch(budget_cursor, "PAGE_LIMITS", PageLimits(windows=4))
+        self.server = server = FakeSocketServer()
+        position = position_to_text(server.log.epoch, server.log.head)
+        for _ in range(200):
+            server.append()
+        self.people = [FakeSocketClient(server, position=position, max_kbps=1_000) for _ in range(30)]
+
+    def test_all_catch_up_although_the_log_grows_with_each_read(self) -> None:
+        for _ in range(200):
+            self.server.append(turn=False)
+            step(self.server.clock)
+        self.assertEqual({peer.dashboard.lag_ms() < 200 for peer in self.people}, {True})
+        self.server.pass_time(1)  # The last counts wait for the budget.
+        self.server.append()
+        for peer in self.people:
+            self.assertEqual(sum(each.get("of", 0) for each in peer.heard()), 401)
+
+    def test_they_are_not_woken_while_they_wait_for_a_read(self) -> None:
+        self.assertEqual(len(self.server.clients._woken_individually), 0)
 
 
 class FullSocketTests(SynchronousTestCase):

@@ -191,10 +191,14 @@ class Projection:
             )
         return self._view
 
-    def is_newest(self, key: bytes, fragment: bytes) -> bool:
-        """Return whether this event, as JSON, is the newest one of its key."""
+    def are_newest(self, facets: Iterable[Facet], fragments: Iterable[bytes]) -> list[bool]:
+        """Return for each event, as JSON, whether it is the newest one of its key."""
         self._write_entries()
-        return any(chain.newest_event(key) == fragment for chain in self._chains)
+        found, newest_of = [], [chain.newest_event for chain in self._chains]
+        for key, fragment in zip(map(self._keys.__getitem__, facets), fragments, strict=True):
+            rest = key.extract_rest(fragment) if key and key.extract_rest else b""
+            found.append(key is not None and newest_of[key.rank](key.prefix + rest) == fragment)
+        return found
 
     def fold(self, window: Window) -> None:
         """Process the next window of the log. It must contain all its events, not only those of some types.

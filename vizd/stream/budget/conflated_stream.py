@@ -13,10 +13,10 @@ A window is digested once for each filter, whatever the budgets of its readers.
 from collections import deque
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass, field, replace
-from typing import Any
+from typing import Any, NamedTuple
 
 from vizd.eventlog.interfaces import ILog, as_stalling
-from vizd.eventlog.window import Position, Window
+from vizd.eventlog.window import Page, Position, Window
 from vizd.events.catalogue import TYPES
 from vizd.events.facet import Facet
 from vizd.state.newest.keys import Keys
@@ -29,7 +29,15 @@ from vizd.stream.interfaces import IEncoder, TooFarBehind
 from vizd.stream.position import UNSENT_CHARACTERS
 from vizd.util.bounded import BoundedCache
 
-__all__ = ["ConflatedStream", "min_batch_bytes", "ConflatedStreams", "ConflatedBatch", "JoinPoint", "ConflationSource"]
+__all__ = [
+    "CatchUpStep",
+    "ConflatedStream",
+    "min_batch_bytes",
+    "ConflatedStreams",
+    "ConflatedBatch",
+    "JoinPoint",
+    "ConflationSource",
+]
 
 
 @dataclass(frozen=True, slots=True, eq=False)
@@ -117,7 +125,27 @@ class JoinPoint:
         return None if batch.waiting_since.seq >= self.position.seq else replace(self, counts=[0] * len(self.counts))
 
 
-_CatchUp = tuple[Sequence[int], Sequence[bytes]]
+class CatchUpStep(NamedTuple):
+    """What a reader behind the head needs of the next windows. Only the last of them can have events for it.
+
+    :ivar position: after these windows.
+    :ivar start_ms: of the last one; ``None``: it has no events of the filter's types.
+    :ivar counts: the events that pass the filter, by type.
+    :ivar transitions: those among them.
+    """
+
+    position: Position
+    start_ms: int | None = None
+    counts: Sequence[int] = (0,) * len(TYPES)
+    transitions: Sequence[bytes] = ()
+
+
+def _step_of(window: Window, event_filter: Filter) -> CatchUpStep:
+    if not event_filter.matches_types(window.types):
+        return CatchUpStep(window.position)
+    counts = window.counts if event_filter.matches_all else window.count_events(event_filter.matches)
+    transitions = window.select_events(event_filter.transition_matches)[0]
+    return CatchUpStep(window.position, window.start_ms, counts, transitions)
 
 
 class ConflationSource:
@@ -126,33 +154,35 @@ class ConflationSource:
     :ivar log: the log that they follow.
     :ivar stalling: its ``IStalling``.
     :ivar view: returns the state at the head.
+    :ivar are_newest: returns for each event whether the state at the head has nothing newer of its key.
     :ivar frames: shared with clients without a budget.
     :cvar MAX_DIGESTS: how many are cached, with ``MAX_DIGEST_BYTES``; 200 different filters fit for two ticks.
     :cvar MAX_WINDOWS: how many are cached by class, with ``MAX_WINDOW_BYTES``: those of a tick with a full inbox.
-    :cvar MAX_CATCH_UPS: results of ``get_transitions``, with ``MAX_CATCH_UP_BYTES``: 20 s for 20 filters.
+    :cvar MAX_STEPS: how many of ``CatchUpStep`` are cached, with ``MAX_STEP_BYTES``: a minute for 20 filters, in 15 MB.
     """
 
     MAX_DIGESTS = 512
     MAX_DIGEST_BYTES = 16 << 20
     MAX_WINDOWS = 16
     MAX_WINDOW_BYTES = 48 << 20
-    MAX_CATCH_UPS = 8_000
-    MAX_CATCH_UP_BYTES = 4 << 20
+    MAX_STEPS = 24_000
+    MAX_STEP_BYTES = 4 << 20
 
     def __init__(
-        self, log: ILog, frames: FrameCache, view: Callable[[], View], is_newest: Callable[[bytes, bytes], bool]
+        self,
+        log: ILog,
+        frames: FrameCache,
+        view: Callable[[], View],
+        are_newest: Callable[[Sequence[Facet], Sequence[bytes]], list[bool]],
     ) -> None:
-        """
-        :param is_newest: whether the state at the head has nothing newer of a key than an event.
-        """
         self.log = log
         self.frames = frames
         self.view = view
         self.stalling = as_stalling(log)
-        self._is_newest = is_newest
+        self.are_newest = are_newest
         self._keys = Keys()
         self._classes = BoundedCache[int, WindowClasses](self.MAX_WINDOWS, self.MAX_WINDOW_BYTES)
-        self._catch_ups = BoundedCache[tuple[Filter, int], _CatchUp](self.MAX_CATCH_UPS, self.MAX_CATCH_UP_BYTES)
+        self._steps = BoundedCache[tuple[Filter, int], CatchUpStep](self.MAX_STEPS, self.MAX_STEP_BYTES)
         self._digests = BoundedCache[tuple[Filter, int], WindowDigest | None](self.MAX_DIGESTS, self.MAX_DIGEST_BYTES)
 
     def get_digest(self, window: Window, event_filter: Filter) -> WindowDigest | None:
@@ -165,27 +195,33 @@ class ConflationSource:
             classes = self._classes.get(window.seq) or self._classes.store(
                 window.seq, WindowClasses(window, self._keys), window.memory_bytes
             )
-            found = classes.digest(event_filter.matches)
+            found = classes.digest(event_filter)
             found = found if found.events else None
         return self._digests.store(key, found, found.memory_bytes if found else 0)
 
-    def get_transitions(self, window: Window, event_filter: Filter) -> _CatchUp:
-        """Return the number of events that pass, by type, and the transitions among them, from a cache.
+    def cached_step(self, start: Position, event_filter: Filter) -> CatchUpStep | None:
+        """Return the step that another reader has made from ``start`` on; ``None``: there is none.
 
-        Clients that connect at the same time catch up over the same windows. If each read all their events, the log of
-        a busy cluster would grow faster than they advance.
+        Clients that connect at the same time catch up over the same windows. If each had to read them, the log of a
+        busy cluster would grow faster than they advance.
         """
-        key = event_filter, window.seq
-        found = self._catch_ups.get(key)
-        if found is None:
-            counts = window.counts if event_filter.matches_all else window.count_events(event_filter.matches)
-            transitions = window.select_events(event_filter.transition_matches)[0]
-            found = self._catch_ups.store(key, (counts, transitions), sum(map(len, transitions)))
-        return found
+        return self._steps.get((event_filter, start.seq))
 
-    def is_current(self, facet: Facet, event: bytes) -> bool:
-        """Return whether the state has nothing newer of the key than this event."""
-        return self._is_newest(self._keys.key_of(facet, event), event)
+    def make_steps(self, start: Position, page: Page, event_filter: Filter) -> list[CatchUpStep]:
+        """Return the steps from ``start`` to the end of a page, and cache them."""
+        steps = []
+        for window in page.windows:
+            step = self.cached_step(start, event_filter)
+            if step is None or step.position.seq != window.seq:
+                step = self._store_step(start, event_filter, _step_of(window, event_filter))
+            steps.append(step)
+            start = step.position
+        if start.seq < page.position.seq:
+            steps.append(self._store_step(start, event_filter, CatchUpStep(page.position)))
+        return steps
+
+    def _store_step(self, start: Position, event_filter: Filter, step: CatchUpStep) -> CatchUpStep:
+        return self._steps.store((event_filter, start.seq), step, sum(map(len, step.transitions)))
 
     def make_batch(
         self,

@@ -13,16 +13,19 @@ A digest is made once for all readers with that filter, whatever their budgets. 
 place in the log, so that waiting events can be sorted again.
 """
 
-from collections.abc import Callable, Mapping, Sequence
+from collections import defaultdict
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass
-from itertools import chain, compress, count, islice
-from operator import itemgetter
+from functools import cached_property
+from itertools import chain, compress, count, groupby, islice
+from operator import attrgetter, itemgetter
 from typing import Any
 
-from vizd.eventlog.window import Window
+from vizd.eventlog.window import Window, count_kinds_by_type
 from vizd.events.catalogue import TYPES, EventClass
-from vizd.events.facet import Facet, kind_table
+from vizd.events.facet import kind_table, kinds_of_types
 from vizd.state.newest.keys import KEYS_IN_JSON, Keys
+from vizd.stream.filter import Filter
 
 __all__ = ["Conflation", "WindowDigest", "PlacedEvent", "WindowClasses"]
 
@@ -67,50 +70,82 @@ _TRANSITIONS, _PHASES, _GAUGES, _LOGS = map(_kinds_of, EventClass)
 
 
 class _NewestEvents:
-    """The events of one class in a window that are the newest of their facet and key, in order."""
+    """The events of one class in a window that are the newest of their facet and key."""
 
     def __init__(self, window: Window, kinds: bytes, keys: Keys) -> None:
         facets, fragments, is_of_class = window.facets, window.fragments, window.kinds.translate(kinds)
+        before = window.position.total_events - len(facets)
         by_facet = dict(zip(compress(facets, is_of_class), compress(count(), is_of_class), strict=False))
-        key_by_index = {at: key.prefix for facet, at in by_facet.items() if (key := keys[facet])}
+        self._by_index = {
+            at: (key.prefix, (before + at, fragments[at])) for facet, at in by_facet.items() if (key := keys[facet])
+        }
         for at in window.indexes_of(KEYS_IN_JSON):
             if is_of_class[at]:
-                key_by_index[at] = keys.key_of(facets[at], fragments[at])
-        before = window.position.total_events - len(facets)
-        self._indexes = sorted(key_by_index)
-        self._keys = list(map(key_by_index.__getitem__, self._indexes))
-        self._events = [(before + at, fragments[at]) for at in self._indexes]
+                self._by_index[at] = keys.key_of(facets[at], fragments[at]), (before + at, fragments[at])
 
-    def select(self, passes: bytes) -> dict[bytes, PlacedEvent]:
-        """Return the newest event of each key that passes, in order. :param passes: for each event of the window."""
-        is_selected = bytes(map(passes.__getitem__, self._indexes))
-        newest = dict(zip(compress(self._keys, is_selected), compress(self._events, is_selected), strict=True))
-        if len(newest) < is_selected.count(1):  # A key that is set again keeps the place of its first event.
+    def select(self, indexes: Iterable[int]) -> dict[bytes, PlacedEvent]:
+        """Return the newest event of each key among these, in order."""
+        found = list(filter(None, map(self._by_index.get, indexes))) if self._by_index else []
+        newest = dict(found)
+        if len(newest) < len(found):  # A key that is set again keeps the place of its first event.
             return dict(sorted(newest.items(), key=itemgetter(1)))
         return newest
 
 
 class WindowClasses:
-    """The events of a window by class. It is made once, so that a further filter needs no loop over all events."""
+    """The events of a window by class, node and shard. A further filter costs time only for the events of its types,
+    nodes or shards.
+    """
 
     def __init__(self, window: Window, keys: Keys) -> None:
         self._window = window
-        self._transitions, self._logs = window.indexes_of(_TRANSITIONS), window.indexes_of(_LOGS)
+        self._transitions, self._logs = set(window.indexes_of(_TRANSITIONS)), set(window.indexes_of(_LOGS))
         self._phases, self._gauges = _NewestEvents(window, _PHASES, keys), _NewestEvents(window, _GAUGES, keys)
 
-    def digest(self, matches: Mapping[Facet, bool]) -> WindowDigest:
-        """Return the events whose facets pass."""
+    @cached_property
+    def _by_nodes(self) -> dict[tuple[int, ...], list[int]]:
+        found, at = defaultdict[tuple[int, ...], list[int]](list), 0
+        for nodes, run in groupby(map(attrgetter("nodes"), self._window.facets)):  # Events arrive node by node.
+            begin, at = at, at + len(list(run))
+            found[nodes] += range(begin, at)
+        return found
+
+    @cached_property
+    def _by_shard(self) -> dict[int | None, list[int]]:
+        found = defaultdict[int | None, list[int]](list)
+        for at, facet in enumerate(self._window.facets):
+            found[facet.shard].append(at)
+        return found
+
+    def _passing_indexes(self, event_filter: Filter) -> Sequence[int]:
         window = self._window
-        passes = bytes(map(matches.__getitem__, window.facets))
-        counts, before = window.count_passing(passes), window.position.total_events - len(passes)
+        if event_filter.shards:
+            groups = [self._by_shard[each] for each in self._by_shard.keys() & {None, *event_filter.shards}]
+        elif event_filter.nodes:
+            groups = [each for nodes, each in self._by_nodes.items() if not event_filter.nodes.isdisjoint(nodes)]
+        elif event_filter.types:
+            return list(compress(count(), window.kinds.translate(kinds_of_types(event_filter.types))))
+        else:
+            return range(len(window.facets))
+        matches, facets = event_filter.matches, window.facets
+        return [at for at in sorted(chain.from_iterable(groups)) if matches[facets[at]]]
+
+    def digest(self, event_filter: Filter) -> WindowDigest:
+        """Return the events that pass."""
+        window, indexes = self._window, self._passing_indexes(event_filter)
+        before = window.position.total_events - len(window.facets)
         return WindowDigest(
-            sum(counts),
-            counts,
-            [window.fragments[at] for at in self._transitions if passes[at]],
-            [(before + at, window.fragments[at]) for at in self._logs if passes[at]],
-            self._phases.select(passes),
-            self._gauges.select(passes),
+            len(indexes),
+            count_kinds_by_type(bytes(map(window.kinds.__getitem__, indexes))),
+            [window.fragments[at] for at in _among(self._transitions, indexes)],
+            [(before + at, window.fragments[at]) for at in _among(self._logs, indexes)],
+            self._phases.select(indexes),
+            self._gauges.select(indexes),
         )
+
+
+def _among(wanted: set[int], indexes: Iterable[int]) -> Iterable[int]:
+    return filter(wanted.__contains__, indexes) if wanted else ()
 
 
 MAX_LOGS = 500

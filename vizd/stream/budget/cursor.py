@@ -14,18 +14,18 @@ Invariants: each event is counted, and each transition is sent. A ``gap`` is sen
 were trimmed or damaged, or the client chose to skip them.
 """
 
-from collections import Counter
+from collections import Counter, deque
 from collections.abc import Sequence
 from typing import Any
 
 from zope.interface import implementer
 
 from vizd.eventlog.interfaces import ILog
-from vizd.eventlog.window import END, Gap, Page, PageLimits, Position, Window
+from vizd.eventlog.window import END, Gap, Page, PageLimits, Position
 from vizd.events.catalogue import TYPES
 from vizd.stream.budget.budget_reader import BudgetReader
 from vizd.stream.budget.client_budget import ClientBudget
-from vizd.stream.budget.conflated_stream import CHECK_INTERVAL_MS, ConflatedStreams, ConflationSource
+from vizd.stream.budget.conflated_stream import CHECK_INTERVAL_MS, CatchUpStep, ConflatedStreams, ConflationSource
 from vizd.stream.budget.unsent_state import InitialState, RemainingState, UnsentState
 from vizd.stream.filter import Filter
 from vizd.stream.frames import MAX_BYTES, MAX_EVENTS, Frame, make_gap_message, skipped_gap
@@ -39,9 +39,9 @@ __all__ = ["BudgetCursor", "CatchUpReader"]
 
 
 class CatchUpReader:
-    """Reads one page of windows after the other.
+    """Reads the windows behind the head, in steps.
 
-    :ivar page_end: the position after the current page; ``None``: there is no page.
+    :ivar steps: the next ones, which begin at the position of the cursor. They can be dropped and made again.
     :ivar unreported_since: events after this position were counted and not reported yet; ``None``: all were reported.
     """
 
@@ -52,13 +52,12 @@ class CatchUpReader:
         self._unsent = unsent
         self._source = source
         self._encoder = encoder
-        self._windows: Sequence[Window] = ()
-        self.page_end: Position | None = None
+        self.steps: deque[CatchUpStep] = deque()
         self.reset()
 
     def reset(self) -> None:
-        """Drop the page and all counts, to continue at another position."""
-        self.drop_page()
+        """Drop the steps and all counts, to continue at another position."""
+        self.steps.clear()
         self._reset_counts()
 
     def _reset_counts(self) -> None:
@@ -66,32 +65,23 @@ class CatchUpReader:
         self._counts_from_ms: int | None = None
         self.unreported_since: Position | None = None
 
-    def drop_page(self) -> None:
-        """Drop the page; it can be read again."""
-        self._windows, self.page_end = (), None
+    def read_message(self, start: Position) -> tuple[Position, Frame | None]:
+        """Read the steps up to the end of one message.
 
-    def set_page(self, page: Page) -> None:
-        """Set the next page."""
-        self._windows, self.page_end = page.windows, page.position
-
-    def read_message(self, start: Position, event_filter: Filter) -> tuple[Position, Frame | None]:
-        """Read the page up to the end of one message.
-
-        :param start: the position before the page.
-        :returns: the position after the windows that were read, and a message if they have transitions.
-        :raises ValueError: there is no page.
+        :param start: the position before them.
+        :returns: the position after the steps that were read, and a message if they have transitions.
         """
-        if self.page_end is None:
-            raise ValueError("there is no page to read")
         transitions: list[bytes] = []
-        position, windows = self.page_end, self._windows
-        self.drop_page()
-        for at, window in enumerate(windows):
-            transitions += self._read_window(window, event_filter)
-            if len(transitions) >= MAX_EVENTS or sum(map(len, transitions)) >= MAX_BYTES:
-                self._windows, self.page_end = windows[at + 1 :], position
-                position = window.position
-                break
+        position, counts, size_bytes = start, [self._counts], 0
+        while self.steps and len(transitions) < MAX_EVENTS and size_bytes < MAX_BYTES:
+            step = self.steps.popleft()
+            position = step.position
+            if self._counts_from_ms is None:
+                self._counts_from_ms = step.start_ms
+            counts.append(step.counts)
+            transitions += step.transitions
+            size_bytes += sum(map(len, step.transitions))
+        self._counts = list(map(sum, zip(*counts, strict=True)))
         if any(self._counts) and self.unreported_since is None:
             self.unreported_since = start
         if sum(self._counts) > len(transitions):
@@ -111,16 +101,6 @@ class CatchUpReader:
             return None
         self._reset_counts()
         return frame
-
-    def _read_window(self, window: Window, event_filter: Filter) -> Sequence[bytes]:
-        """Count all events of the window that pass, and return the transitions."""
-        if not event_filter.matches_types(window.types):
-            return ()
-        if self._counts_from_ms is None:
-            self._counts_from_ms = window.start_ms
-        counts, transitions = self._source.get_transitions(window, event_filter)
-        self._counts = list(map(sum, zip(self._counts, counts, strict=True)))
-        return transitions
 
     def _make_batch(self, transitions: Sequence[bytes], position: Position) -> Frame:
         events, text = self._encoder.events(transitions), self._unsent.position_text(position)
@@ -213,7 +193,7 @@ class BudgetCursor:
 
     def pause(self) -> None:
         self._leave_stream()
-        self._catch_up_reader.drop_page()
+        self._catch_up_reader.steps.clear()
         self.is_paused = True
 
     def resume(self, *, catch_up: bool) -> Frame | None:
@@ -243,13 +223,14 @@ class BudgetCursor:
         if self.is_paused:
             return False
         if self._stream_reader is None:
-            return (
-                self._is_near
-                or self._catch_up_reader.page_end is not None
-                or self._after_damage is not None
-                or self.position.seq < self._log.oldest.seq
-            )
+            return not self._needs_page or self._after_damage is not None or self.position.seq < self._log.oldest.seq
         return self._stream_reader.is_due
+
+    @property
+    def _needs_page(self) -> bool:
+        """Whether it can only continue behind the head with a ``PageRequest``."""
+        source = self._streams.source
+        return not (self._catch_up_reader.steps or self._is_near or source.cached_step(self.position, self.filter))
 
     @property
     def _is_near(self) -> bool:
@@ -278,13 +259,16 @@ class BudgetCursor:
             return self._initial_state.next_request()
         if self._remaining_state:
             return self._remaining_state.next_request()
-        if self.is_paused or self._stream_reader or self._catch_up_reader.page_end or self._is_near:
+        if self.is_paused or self._stream_reader or not self._needs_page:
             return None
         return PageRequest(self.position, END, self.filter.may_match, PAGE_LIMITS)
 
+    def is_blocked(self) -> bool:
+        return self._stream_reader is None and self.next_request() is not None
+
     def add_page(self, page: Page) -> None:
         if not page.gap:
-            self._catch_up_reader.set_page(page)
+            self._catch_up_reader.steps += self._streams.source.make_steps(self.position, page, self.filter)
         elif page.gap.reason == "corrupt":  # ``pull`` itself notices windows that were trimmed.
             self._after_damage = page.position
 
@@ -308,12 +292,12 @@ class BudgetCursor:
             return self._skip_to(self._log.oldest, "budget")
         if self._after_damage and self._after_damage.seq > self.position.seq:
             return self._skip_to(self._after_damage, "corrupt")
-        reader = self._catch_up_reader
-        if reader.page_end is None and not self._is_near:
+        if self._needs_page:
             return None
-        if reader.page_end is None:
-            reader.set_page(self._page_to_head())
-        self._position, frame = reader.read_message(self.position, self.filter)
+        reader = self._catch_up_reader
+        if not reader.steps:
+            reader.steps += self._steps_to_head() if self._is_near else self._cached_steps()
+        self._position, frame = reader.read_message(self.position)
         is_at_head = self.position.seq >= self._log.head.seq
         if is_at_head and not frame:
             frame = reader.pull_counts(self.position, self._budget.max_frame_bytes(now_ms))
@@ -333,13 +317,21 @@ class BudgetCursor:
     def _max_state_events(self) -> int:
         return self.explicit_state_request.max_events
 
-    def _page_to_head(self) -> Page:
-        """Return a page with all windows up to the head, which is at most ``NEAR_WINDOWS`` away."""
+    def _steps_to_head(self) -> list[CatchUpStep]:
+        """Return all steps up to the head, which is at most ``NEAR_WINDOWS`` away."""
         windows, position = [], self.position
         while window := self._log.window_after(position):
             windows.append(window)
             position = window.position
-        return Page(None, windows, position)
+        return self._streams.source.make_steps(self.position, Page(None, windows, position), self.filter)
+
+    def _cached_steps(self) -> list[CatchUpStep]:
+        """Return the next steps that other clients have made, as many as a page may check windows."""
+        steps, position = list[CatchUpStep](), self.position
+        while len(steps) < PAGE_LIMITS.scanned and (step := self._streams.source.cached_step(position, self.filter)):
+            steps.append(step)
+            position = step.position
+        return steps
 
     # At the head.
 

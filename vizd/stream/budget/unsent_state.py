@@ -301,11 +301,11 @@ class RemainingState:
 
     def _drop_outdated(self) -> None:
         """Drop transitions, events that were sent, and keys of which the stream sends or has sent a newer event."""
-        source, sent = self._source, self._unsent.sent
-        self._scan.keep_matching(
-            lambda facet, event: (
-                facet.kind.event_class is not EventClass.TRANSITION
-                and event not in sent
-                and source.is_current(facet, event)
-            )
+        scan, sent = self._scan, self._unsent.sent
+        scan.keep_events(self._source.are_newest(scan.facets, scan.fragments))
+        scan.keep_events(
+            [
+                facet.kind.event_class is not EventClass.TRANSITION and event not in sent
+                for facet, event in zip(scan.facets, scan.fragments, strict=True)
+            ]
         )

@@ -154,7 +154,7 @@ class Clients(Service):
         self._start_liveness_loop()
 
     def stop_waking(self, client: ConnectedClient, *, until_update: bool = False) -> None:
-        """Stop waking ``client`` individually, because a group serves it.
+        """Stop waking ``client`` individually, because a group serves it, or it waits for a read.
 
         :param until_update: call its ``leave_group`` when there is a new finding, incident or summary.
         """

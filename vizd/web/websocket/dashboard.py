@@ -89,6 +89,8 @@ class ClientReads:
         """Read what ``cursor`` needs when the scheduler allows it."""
         try:
             await self._read_scheduler.schedule_read()
+            if not cursor.next_request():
+                self._on_read()  # Other clients have read for it meanwhile. It uses its turn for what follows.
             wanted = cursor.next_request()
             if wanted and not self._session.use_cached_page(wanted):
                 self._session.complete_request(wanted, await self._load(wanted))
@@ -380,7 +382,8 @@ class Dashboard:
         if due_ms is not None:
             self._scheduled_call = self._services.reactor.callLater(due_ms / 1000, self._run_scheduled_call)
         elif is_reading:
-            return
+            if self._session.is_blocked:  # Waking a thousand such clients would leave no time for their reads.
+                self._services.clients.stop_waking(self, until_update=self._session.has_updates)
         elif self._is_finishing:
             self._close(GOING_AWAY, "the daemon is shutting down")
         elif self._session.join_group(self._services.clients.client_groups, self._socket.send, self):
@@ -410,7 +413,7 @@ class Dashboard:
             self._scheduled_call = None
 
     def _on_read(self) -> None:
-        self.leave_group()  # The client may have joined a group meanwhile, if it no longer needed the data.
+        self.leave_group()  # It is woken again. It may also have joined a group, if it no longer needed the data.
         self._send_frames()
 
     def _on_read_failed(self, failure: Failure) -> None:
