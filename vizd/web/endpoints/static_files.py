@@ -19,7 +19,7 @@ import vizd
 from vizd.web.admission import Admission
 from vizd.web.endpoints.page_bundle import bundle_modules, bundle_styles
 from vizd.web.query import accepts_gzip
-from vizd.web.site import Endpoint, header
+from vizd.web.site import Endpoint, header, send_body
 
 __all__ = ["STATIC_FOLDER", "FileEndpoint", "PageFile", "built_in_page", "page_files"]
 
@@ -80,11 +80,9 @@ class FileEndpoint(Endpoint):
             request.setResponseCode(304)
             request.finish()  # A body, even an empty one, would add a wrong Content-Length.
             return NOT_DONE_YET
-        request.setHeader(b"Content-Type", self._file.media_type)
-        request.setHeader(b"Content-Length", b"%d" % len(content))
         if is_packed:
             request.setHeader(b"Content-Encoding", b"gzip")
-        return b"" if request.method == b"HEAD" else content
+        return send_body(request, self._file.media_type, content)
 
 
 def page_files(admission: Admission, folder: Path | None = None) -> dict[str, FileEndpoint]:
