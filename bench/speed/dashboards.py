@@ -26,6 +26,7 @@ KBPS = 150
 RATES = (100_000, 40_000, 20_000, 10_000, 5_000)
 """Events per second. The first is that of the target; the others are tried until the daemon is fast enough."""
 NODES = 10
+OPTIONS = ("--buffer-mb=2000", "--max-clients=2000")
 SECONDS = 10.0
 JOIN_S = 4.0
 """The time in which the new clients join their streams."""
@@ -37,6 +38,8 @@ FILTERS = (
     "nodes=1,2&types=lsm,raft", "nodes=3&shards=1,2,9",
 )  # fmt: skip
 """20 distinct filters that users typically have: all events, a type, a node, some shards."""
+_QUERIES = [f"json=true&max_kbps={KBPS}&{FILTERS[at % len(FILTERS)]}".rstrip("&") for at in range(DASHBOARDS)]
+CAUGHT_UP_MS, MAX_CATCH_UP_S = 1_000, 120
 
 
 @dataclass(frozen=True, slots=True)
@@ -74,16 +77,13 @@ class Served:
 def _serve(rate: int) -> Served:
     with (
         TemporaryDirectory(prefix="vizd-dashboards-") as directory,
-        daemon(Path(directory), "--buffer-mb=2000", "--max-clients=2000") as running,
+        daemon(Path(directory), *OPTIONS) as running,
         Publisher(running.grpc_port, nodes=NODES, is_real_mix=True) as publisher,
         Crowd() as crowd,
         Crowd() as watching,
     ):
         watching.connect(running.http_port, [WATCHING_QUERY])
-        queries = [
-            f"json=true&max_kbps={KBPS}&{FILTERS[number % len(FILTERS)]}".rstrip("&") for number in range(DASHBOARDS)
-        ]
-        crowd.connect(running.http_port, queries)
+        crowd.connect(running.http_port, _QUERIES)
         time.sleep(JOIN_S)
         publisher.publish(rate)
         time.sleep(STEADY_AFTER_S)
@@ -101,6 +101,27 @@ def _serve(rate: int) -> Served:
             rate, used_s / lasted_s, (after.stored - before.stored) / lasted_s, late, windows_per_s, counts.gaps,
             counts.closed, _captured(running.http_port),
         )  # fmt: skip
+
+
+def _catch_up_text(rate: int) -> str:
+    """Measure how long dashboards that connect at once need for the state and the windows that arrive meanwhile."""
+    with (
+        TemporaryDirectory(prefix="vizd-dashboards-") as directory,
+        daemon(Path(directory), *OPTIONS) as running,
+        Publisher(running.grpc_port, nodes=NODES, is_real_mix=True) as publisher,
+        Crowd() as crowd,
+    ):
+        publisher.publish(rate)
+        time.sleep(JOIN_S)
+        began_s, result = time.monotonic(), f"some are still behind after {MAX_CATCH_UP_S} s"
+        crowd.connect(running.http_port, _QUERIES)
+        while time.monotonic() - began_s < MAX_CATCH_UP_S:
+            crowd.over(2)
+            if max(each["lag_ms"] for each in running.stats()["clients"]) < CAUGHT_UP_MS:
+                result = f"the last is live after {time.monotonic() - began_s:.0f} s"
+                break
+        crowd.leave()
+    return f"if all connect at once at {rate:,} events/s, {result}"
 
 
 def _captured(port: int) -> bytes:
@@ -132,6 +153,7 @@ def row(tell: Callable[[str], None]) -> Row:
         if served.late.p99 <= BEYOND_MS and not served.faults:
             note = f"at {rate:,} events/s, p99 is {served.late.p99:.0f} ms, with {served.cpu_share:.0%} of the core"
             break
+    note += f"; {_catch_up_text(RATES[-1])}"
     p99_ms, raw_ms = found[0].late.p99, _raw_p99_ms(found[-1].frame)
     return Row(
         "dashboards", f"{p99_ms:,.0f} ms", f"{raw_ms:.0f} ms", p99_ms / raw_ms, note, found[0].faults,
