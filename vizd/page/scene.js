@@ -41,7 +41,8 @@ export class Scene {
     this.wall = new Wall(page);
     this.empty = new Empty();
     watchTheme(() => this.invalidate());
-    new ResizeObserver(() => this.invalidate()).observe(document.body);
+    const resized = new ResizeObserver(() => this.invalidate());
+    for (const id of ["wall", "cluster", "shards", "story-body"]) resized.observe(byId(id));
     setInterval(() => this.#tick(), TICK_MS);
   }
 
@@ -93,15 +94,16 @@ export class Scene {
     this.#drawMode();
     this.tab.draw();
     if (page.isWall) return this.wall.draw(model);
+    // Sizes are read first and last: between changes, each reading would make the browser compute the layout again.
+    page.place = measure(page.isPhone, model.nodes, model.shards.length);
     this.header.draw();
     this.empty.draw(page.isEmpty, page.stats);
-    page.place = measure(page.isPhone, model.nodes);
     document.documentElement.style.setProperty("--gutter", `${page.place.x}px`);
     if (!page.isEmpty) for (const each of [this.nodes, this.shards]) each.draw(model);
-    this.story.draw(model);
     this.share.draw();
     this.timeline.draw();
     this.controls.draw();
+    this.story.draw(model);
   }
 
   /** One attribute has the state of the page; styles and tests read it. */

@@ -172,11 +172,12 @@ export class ClusterHistory {
 
 /** The limit for one subject. A shard in an election storm of an hour stays below it. */
 const MAX_ENTRIES = 600;
+const NONE = [];
 
 /** The history of one value: entries in order of time, each valid until the next one. */
 class Changes {
-  times = [];
-  values = [];
+  times = NONE;
+  values = NONE;
 
   get last() {
     return this.values.at(-1);
@@ -184,8 +185,9 @@ class Changes {
 
   /** Record `value` from `at` (ms) on. A time before the newest one counts as the newest. */
   push(at, value) {
-    this.times.push(Math.max(at, this.times.at(-1) ?? -Infinity));
-    this.values.push(value);
+    // Most values rarely change, and `push` would reserve room for 16 more.
+    this.times = this.times.concat(Math.max(at, this.times.at(-1) ?? -Infinity));
+    this.values = this.values.concat([value]);
     if (this.times.length > MAX_ENTRIES) {
       this.times.splice(0, MAX_ENTRIES / 4);
       this.values.splice(0, MAX_ENTRIES / 4);

@@ -27,7 +27,7 @@ export class Series {
     this.first = 0;
     this.behind = 0;
     this.nodes = new Map();
-    this.counts = emptyColumns(TYPES);
+    this.counts = Object.fromEntries(TYPES.map((type) => [type, emptyColumn()]));
     /** The fields that have had a value. */
     this.reported = new Set();
   }
@@ -60,11 +60,11 @@ export class Series {
     this.version += 1;
     for (const type of TYPES) write(this.counts[type], from, answer.counts[type]);
     for (const node of answer.nodes) {
-      if (!this.nodes.has(node.node)) this.nodes.set(node.node, emptyColumns(Object.keys(FIELDS)));
+      if (!this.nodes.has(node.node)) this.nodes.set(node.node, {});
       const columns = this.nodes.get(node.node);
       for (const [field, name] of Object.entries(FIELDS)) {
         if (!node[name]) continue; // Only nodes with requests have these arrays.
-        write(columns[field], from, node[name]);
+        write((columns[field] ??= emptyColumn()), from, node[name]);
         if (node[name].some((value) => value !== null)) this.reported.add(field);
       }
     }
@@ -78,7 +78,7 @@ export class Series {
   /** The value of a step; NaN: none. */
   value(node, field, step) {
     if (step < this.first || step >= this.behind) return NaN;
-    return this.nodes.get(node)?.[field][step % STEPS] ?? NaN;
+    return this.nodes.get(node)?.[field]?.[step % STEPS] ?? NaN;
   }
 
   /** The newest value at `at`, or up to `backMs` before it; NaN: none. */
@@ -122,7 +122,7 @@ export class Series {
   }
 }
 
-const emptyColumns = (names) => Object.fromEntries(names.map((name) => [name, new Float32Array(STEPS).fill(NaN)]));
+const emptyColumn = () => new Float32Array(STEPS).fill(NaN);
 
 function write(column, from, values) {
   for (let index = Math.max(0, values.length - STEPS); index < values.length; index++) {

@@ -47,7 +47,7 @@ export class Timeline {
     const [from, to] = page.bufferRange();
     this.shown = { from, to };
     const scale = scaleOf(from, to, width);
-    this.left = isPhone ? 16 : (byId("cluster").offsetWidth - place.total >= 40 ? 20 : 16) + place.x;
+    this.left = isPhone ? 16 : (place.hasReadouts ? 20 : 16) + place.x;
     setStyles(this.node, isPhone ? { left: "", width: "" } : { left: this.left, width });
     const context = prepare(this.canvas, width, height);
     setHidden(byId("timeline-note"), !page.before);

@@ -204,7 +204,8 @@ export class Fetches {
     if (store.change !== asked) return this.#clusterSoon(); // The whole history was replaced meanwhile.
     store.applyStatuses(answer);
     this.#showWaiting(waiting);
-    if (answer.statuses.length || asked === undefined) page.changed();
+    if (asked === undefined) page.invalidate();
+    else if (answer.statuses.length) page.changed();
   }
 
   async #incidents() {

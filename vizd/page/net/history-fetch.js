@@ -39,7 +39,7 @@ export class HistoryFetch {
     const cluster = await get("api/cluster", { from: Math.floor(from) });
     if (!page.hasHistory) {
       page.store.replaceHistory(cluster, [], []); // The moves take longer, and the plots do not need them.
-      page.changed();
+      page.invalidate();
     }
     const batches = [];
     let next = Math.floor(from);

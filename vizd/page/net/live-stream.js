@@ -57,7 +57,8 @@ export class LiveStream {
         break;
       }
     }
-    page.changed();
+    // The page is drawn at least once a second, and only an open node or shard shows single events.
+    if (page.hasPanel || !["batch", "position", "pong"].includes(message.type)) page.changed();
   }
 
   #summary(summary) {

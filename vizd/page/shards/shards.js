@@ -6,24 +6,22 @@ import { unknownShards } from "../data/incidents.js";
 import { Memo, countBy } from "../data/lists.js";
 import { formatCount } from "../text/numbers.js";
 import { byId, element, onClick, rebuild, setAttribute, setHidden, setPieces } from "../ui/dom.js";
-import { MAX_ROWS, SHARD_COLUMN } from "../ui/layout.js";
+import { MAX_ROWS } from "../ui/layout.js";
 import { ShardGrid } from "./grid.js";
 import { ShardHistory } from "./history.js";
 import { shardsOf, writesKeys } from "./label.js";
 import { ShardTable } from "./table.js";
 
+const VIEWS = { grid: ShardGrid, history: ShardHistory, table: ShardTable };
+
 export class Shards {
+  /** Each is made when it is first shown. */
+  views = /** @type {Record<string, any>} */ ({});
   #wantsTable = false;
   #changes = new Memo();
 
   constructor(/** @type {Page} */ page) {
     this.page = page;
-    const box = byId("shards-body");
-    this.views = {
-      grid: new ShardGrid(page, box),
-      history: new ShardHistory(page, box),
-      table: new ShardTable(page, box),
-    };
     this.toggle = onClick(element("button.button", "Table", { id: "shards-table" }), () => {
       this.#wantsTable = !this.#wantsTable;
       page.invalidate();
@@ -42,6 +40,7 @@ export class Shards {
     setHidden(this.toggle, fitting === "table");
     setAttribute(this.toggle, "aria-pressed", this.#wantsTable);
     setAttribute(byId("shards"), "data-view", kind);
+    this.views[kind] ??= new VIEWS[kind](this.page, byId("shards-body"));
     for (const [name, view] of Object.entries(this.views)) setHidden(view.node, name !== kind);
     this.views[kind].draw(model, changes);
     this.#drawNote(model, changes, kind);
@@ -52,7 +51,7 @@ export class Shards {
     if (place.isPhone || nodes.length > MAX_ROWS) return "table";
     const rowsHeight = 70 + nodes.length * place.row;
     if (place.isLarge && place.height - rowsHeight - 60 >= shards.length * ShardHistory.LEAST_ROW) return "history";
-    return shards.length * SHARD_COLUMN <= place.width ? "grid" : "table";
+    return place.hasGrid ? "grid" : "table";
   }
 
   /** The counts of the summary, each with the number of the step that reports it. */

@@ -1,5 +1,5 @@
 /** The shards as a bar for each leader, and a table with the worst first. It sorts by any column, and a bar filters it. */
-import { Memo } from "../data/lists.js";
+import { Memo, clamp } from "../data/lists.js";
 import { COLUMNS, barName, barStyles, barsOf, measuredOf, tableRows } from "../data/shard-table.js";
 import { Latest, Refresh } from "../net/api.js";
 import { UNKNOWN, formatCount, formatDuration, formatMs, formatPercent, formatShortDuration } from "../text/numbers.js";
@@ -21,6 +21,7 @@ import { shardLabel, shardState, shardsOf } from "./label.js";
 const MAX_BARS = 6;
 /** Further rows are reached by the order, a bar or the number. */
 const [MAX_ROWS, PHONE_ROWS] = [40, 10];
+const ROW_PX = 25;
 /** The measurements are those of a minute. */
 const REFRESH_MS = 5_000;
 const TITLES = { fsync: "fsync p99" };
@@ -34,12 +35,19 @@ export class ShardTable {
   #spans = "";
   #measured = new Map();
   #view = { column: "writes", isReversed: false, bar: undefined, text: "" };
+  /** Rows are costly, so only those in view are drawn until the user scrolls. */
+  #hasScrolled = false;
+  #hasBars = false;
 
   constructor(/** @type {Page} */ page, box) {
     this.page = page;
     this.node = add(box, "div.shard-table");
     this.bars = add(this.node, "div.bars", undefined, { role: "group", "aria-label": "Shards by leader" });
     this.scroller = add(this.node, "div.scroller");
+    this.scroller.addEventListener("scroll", () => {
+      this.#hasScrolled = true;
+      page.invalidate();
+    });
     const table = add(this.scroller, "table");
     this.headings = add(add(table, "thead"), "tr");
     for (const column of COLUMNS) {
@@ -69,11 +77,16 @@ export class ShardTable {
     const { selection, pointedStep, nodeLabels, place, store } = page;
     const inputs = [changes, nodeLabels.nodes, this.#view, place.isPhone];
     this.#bars.get([...inputs, place.x, place.hasReadouts], () => this.#drawBars(model, changes));
-    const shown = [this.#measured, selection.shard, pointedStep, store.fsyncLimitMs];
-    this.#rows.get([...inputs, ...shown], () => this.#drawRows(model, changes));
+    const inView = this.#hasScrolled ? MAX_ROWS : Math.ceil(place.shardsHeight / ROW_PX) - this.bars.children.length;
+    const count = place.isPhone ? PHONE_ROWS : clamp(inView, PHONE_ROWS, MAX_ROWS);
+    const shown = [count, this.#measured, selection.shard, pointedStep, store.fsyncLimitMs];
+    // The first frame with data does not wait for the rows.
+    if (this.#hasBars) this.#rows.get([...inputs, ...shown], () => this.#drawRows(model, changes, count));
+    else if (model.nodes.length) page.changed();
+    this.#hasBars ||= model.nodes.length > 0;
   }
 
-  #drawRows(model, changes) {
+  #drawRows(model, changes, count) {
     const { page } = this;
     const { column, isReversed } = this.#view;
     COLUMNS.forEach((each, index) => {
@@ -81,7 +94,7 @@ export class ShardTable {
       setAttribute(this.headings.children[index], "aria-sort", each === column ? sortOf(isRising) : undefined);
     });
     const rows = tableRows(model, this.#measured, this.#view);
-    const shown = rows.slice(0, page.isPhone ? PHONE_ROWS : MAX_ROWS);
+    const shown = rows.slice(0, count);
     const pointed = new Set(shardsOf(page.pointedStep));
     const make = (row) => {
       const cells = COLUMNS.slice(1).map(() => element("td"));

@@ -89,7 +89,7 @@ export class IncidentStory {
   }
 
   get #isNarrow() {
-    return this.page.isPhone || this.node.clientWidth < NARROW_PX - 40;
+    return this.page.isPhone || this.page.place.storyWidth < NARROW_PX;
   }
 
   #drawSteps(incident) {

@@ -10,23 +10,24 @@ import { ShardStory } from "./shard.js";
 import { StorageTable } from "./storage-table.js";
 
 const LEFT_OUT = "data-left-out";
+const VIEWS = {
+  incident: IncidentStory,
+  calm: CalmStory,
+  storage: StorageTable,
+  incidents: IncidentList,
+  node: NodeStory,
+  shard: ShardStory,
+  comparison: Comparison,
+};
 
 export class Story {
   #fitted = "";
 
   constructor(/** @type {Page} */ page) {
     this.page = page;
-    this.views = {
-      incident: new IncidentStory(page),
-      calm: new CalmStory(page),
-      storage: new StorageTable(page),
-      events: page.events,
-      incidents: new IncidentList(page),
-      node: new NodeStory(page),
-      shard: new ShardStory(page),
-      comparison: new Comparison(page),
-    };
-    for (const [name, { node }] of Object.entries(this.views)) byId("story-body").appendChild(node).dataset.part = name;
+    /** Each is made when it is first shown. */
+    this.views = /** @type {Record<string, any>} */ ({ events: page.events });
+    byId("story-body").appendChild(page.events.node).dataset.part = "events";
     onClick(byId("all-events"), () => page.openEvents());
     onClick(byId("all-incidents"), () => page.openIncidents());
   }
@@ -46,14 +47,22 @@ export class Story {
     // A large page has room for more below the story.
     const below = page.place.isLarge && !panel ? ["events", model.nodes.length <= MAX_ROWS && "storage"] : [];
     const shown = new Set([open, ...below]);
+    for (const name of shown) {
+      if (!name || this.views[name]) continue;
+      const { node: made } = (this.views[name] = new VIEWS[name](page));
+      made.dataset.part = name;
+      page.events.node.before(made);
+      // The storage is between the story and the events.
+      if (this.views.storage) page.events.node.before(this.views.storage.node);
+    }
     for (const [name, view] of Object.entries(this.views)) {
       setHidden(view.node, !shown.has(name));
       if (shown.has(name)) view.draw(model);
     }
-    const { optional } = this.views[open];
-    this.#fit(byId("story-body"), optional ?? [], optional !== undefined && !page.place.isLarge && !page.isPhone);
     setAttribute(byId("all-incidents"), "aria-pressed", Boolean(hasIncidents));
     setAttribute(byId("all-events"), "aria-pressed", Boolean(hasEvents));
+    const { optional } = this.views[open];
+    this.#fit(byId("story-body"), optional ?? [], optional !== undefined && !page.place.isLarge && !page.isPhone);
   }
 
   /**
@@ -61,7 +70,8 @@ export class Story {
    * rest only if the steps of the incident alone are too long. `isLimited`: the page does not scroll to show more.
    */
   #fit(body, parts, isLimited) {
-    const key = isLimited ? `${body.clientHeight}/${body.clientWidth}/${body.textContent}` : "";
+    // All digits have the same width.
+    const key = isLimited ? `${body.clientHeight}/${body.clientWidth}/${body.textContent.replace(/\d/g, "0")}` : "";
     if (key === this.#fitted) return;
     this.#fitted = key;
     for (const each of body.querySelectorAll(`[${LEFT_OUT}]`)) each.removeAttribute(LEFT_OUT);

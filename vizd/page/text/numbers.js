@@ -16,7 +16,8 @@ const HOUR_S = 3_600;
 const DAY_S = 86_400;
 
 const isKnown = (value) => Number.isFinite(value);
-const grouped = new Intl.NumberFormat("en-US", { maximumFractionDigits: 0 });
+/** `1,240`. The formats of `Intl` are slow to make and to use. */
+const grouped = (value) => value.toFixed(0).replace(/\B(?=(\d{3})+$)/g, ",");
 
 /** `4 s`, `1 min 25 s`, `2 h 5 min`, `3 d 4 h`. @param {?number} ms below 0 (a clock that is off) counts as 0 */
 export function formatDuration(ms) {
@@ -39,7 +40,7 @@ export function formatExactDuration(ms) {
 
 function inTwo(seconds, large, largeUnit, small, smallUnit) {
   const rest = Math.floor((seconds % large) / small);
-  const first = `${grouped.format(Math.floor(seconds / large))} ${largeUnit}`;
+  const first = `${grouped(Math.floor(seconds / large))} ${largeUnit}`;
   return rest ? `${first} ${rest} ${smallUnit}` : first;
 }
 
@@ -63,12 +64,13 @@ export function formatDate(ms) {
   return new Date(ms - offsetMs).toISOString().slice(0, 10);
 }
 
-const days = new Intl.DateTimeFormat("en-GB", { weekday: "long", day: "numeric", month: "long", timeZone: "UTC" });
+let days;
 
 /** `Today` or `Tuesday 22 December`, in the page's time zone. */
 export function formatDay(ms, nowMs) {
   if (!isKnown(ms)) return UNKNOWN;
   const date = formatDate(ms);
+  days ??= new Intl.DateTimeFormat("en-GB", { weekday: "long", day: "numeric", month: "long", timeZone: "UTC" });
   return date === formatDate(nowMs) ? "Today" : days.format(new Date(date));
 }
 
@@ -77,7 +79,7 @@ const padded = (value) => String(value).padStart(2, "0");
 /** `328 ms`, `1,240 ms`, and `12 s` from 10 s on. @param {?number} ms a latency */
 export function formatMs(ms) {
   if (!isKnown(ms)) return UNKNOWN;
-  return ms < 10 * SECOND_MS ? `${grouped.format(ms)} ms` : formatDuration(ms);
+  return ms < 10 * SECOND_MS ? `${grouped(ms)} ms` : formatDuration(ms);
 }
 
 /** `0.4/s`, `1,240/s`. @param {?number} perSecond */
@@ -102,14 +104,14 @@ export function formatBytes(bytes) {
 /** `1,240`, `218k` from 10,000 on, `1.2M`. @param {?number} count */
 export function formatCount(count) {
   if (!isKnown(count)) return UNKNOWN;
-  return count < 10_000 ? grouped.format(count) : scaled(count, ["", "k", "M", "G"]).join("");
+  return count < 10_000 ? grouped(count) : scaled(count, ["", "k", "M", "G"]).join("");
 }
 
 /** `[text, unit]`; scaled values below 10 have one decimal. A value that rounds to 1000 becomes 1 of the next unit. */
 function scaled(value, units) {
   let unit = 0;
   for (; unit < units.length - 1 && Math.round(value) >= 1_000; unit++) value /= 1_000;
-  const text = unit > 0 && value < 9.95 ? value.toFixed(1).replace(/\.0$/, "") : grouped.format(value);
+  const text = unit > 0 && value < 9.95 ? value.toFixed(1).replace(/\.0$/, "") : grouped(value);
   return [text, units[unit]];
 }
 

@@ -9,7 +9,7 @@ import { theme } from "./theme.js";
 /** More nodes are drawn as a raster. */
 export const MAX_ROWS = 8;
 /** A column with the number of a shard. */
-export const SHARD_COLUMN = 23;
+const SHARD_COLUMN = 23;
 /** Headings, the lane of shards without writes, the axis, the numbers of the shards, and margins. */
 const FIXED_HEIGHT = 12 + 24 + 4 + 28 + 26 + 12 + 24 + 6 + 20 + 14;
 const PADDING = 44;
@@ -20,20 +20,42 @@ const PHONE = { gutter: 124, readouts: 80, row: 40, cell: 44 };
 /** The symbol of a node, and the axis between its name and the plot. */
 const NAME_INSET = 18 + 44;
 const [LEAST_ROW, LEAST_CELL] = [44, 24];
+/** The bar of a node; and two further bars, five rows of the table and its note. */
+const [BAR, LEAST_TABLE] = [24, 2 * 24 + 5 * 25 + 36];
 
 /** The plot begins at `x` and is `width` wide. `hasReadouts`: there is room for values at its right. */
-export function measure(isPhone, nodes) {
+export function measure(isPhone, nodes, shardCount) {
   const isLarge = innerWidth >= 1_800 && innerHeight >= 1_200;
   const { gutter, readouts, row, cell } = isPhone ? PHONE : isLarge ? LARGE : innerWidth >= 1_180 ? USUAL : SMALL;
   const cluster = byId("cluster");
   const total = cluster.clientWidth - (isPhone ? 32 : innerWidth >= 1_180 ? PADDING : 32);
   const [width, height] = [Math.max(60, total - gutter - readouts), cluster.clientHeight];
-  const place = { x: gutter, width, total, height, row, cell, isPhone, isLarge, hasReadouts: total > gutter + width };
+  const [hasReadouts, storyWidth, shardsHeight] = [
+    total > gutter + width,
+    byId("story-body").clientWidth,
+    byId("shards").clientHeight,
+  ];
+  const hasGrid = !isPhone && nodes.length <= MAX_ROWS && shardCount * SHARD_COLUMN <= width;
+  const place = {
+    x: gutter,
+    width,
+    total,
+    height,
+    row,
+    cell,
+    isPhone,
+    isLarge,
+    hasReadouts,
+    hasGrid,
+    storyWidth,
+    shardsHeight,
+  };
   if (isPhone || isLarge || !nodes.length) return place;
   const free = place.height - FIXED_HEIGHT;
   const count = Math.min(MAX_ROWS, nodes.length);
   place.cell = Math.max(LEAST_CELL, Math.min(cell, Math.floor((free * cell) / (row + cell) / count)));
-  place.row = Math.max(LEAST_ROW, Math.min(row, Math.floor(free / count) - place.cell));
+  const shards = hasGrid ? count * place.cell : count * BAR + LEAST_TABLE;
+  place.row = Math.max(LEAST_ROW, Math.min(row, Math.floor((free - shards) / count)));
   return place;
 }
 
