@@ -149,7 +149,9 @@ class DescribeTests(ScriptedTests):
 
     def test_the_shards_that_a_node_leads_are_compared_with_those_before_the_incident(self) -> None:
         cluster = ScriptedCluster(shards=60)
-        cluster.wait(5)
+        cluster.wait(10)
+        cluster.send(cluster.election(1, 1, 2))
+        cluster.wait(0.5)
         cluster.kill(2)
         cluster.replace_leader(2, 1)
         cluster.send(*(cluster.election(1, shard, 2) for shard in (2, 5)))

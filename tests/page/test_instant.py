@@ -8,7 +8,7 @@ SHARDS = 300
 _WATCH = """
 // Statuses arrive late, and the page's limit for that does not pass on a busy machine.
 const [plainFetch, plainTimeout] = [fetch, setTimeout]
-window.setTimeout = (act, ms) => plainTimeout(act, ms >= 2000 ? 60000 : ms)
+window.setTimeout = (act, ms) => plainTimeout(act, ms >= 5000 ? 60000 : ms)
 window.fetch = async (url, options) => {
     if (String(url).includes('api/cluster')) await new Promise(go => plainTimeout(go, 300))
     return plainFetch(url, options)

@@ -26,13 +26,13 @@ from vizd.verdicts.status import (
     ShardStatus,
 )
 
-__all__ = ["Absence", "Absences", "Handover", "Turn"]
+__all__ = ["NOTICED_MS", "Absence", "Absences", "Handover", "Turn"]
 
 _RESTART_MS = 15_000
 """A new process that connects within this time is a restart."""
 _KEPT_MS = 30_000
 """An absence that has ended can join an incident for this time."""
-_NOTICED_MS, _CLOSED_NOTICED_MS = 6_000, 1_000
+NOTICED_MS, _CLOSED_NOTICED_MS = 6_000, 1_000
 """Shards can elect new leaders this long before Swim reports a node, or before the end of its stream arrives."""
 _ELECTION_MS = 10_000
 """Elections this long after a restart still replace the old process."""
@@ -138,7 +138,7 @@ class Absences:
         now_ms = self._cluster.time.now_ms
         for node in [node for node, each in self.newest.items() if each.end and each.end.at_ms < now_ms - _KEPT_MS]:
             del self.newest[node]
-        while self.handovers and self.handovers[0].turn.at_ms < now_ms - 2 * _NOTICED_MS:
+        while self.handovers and self.handovers[0].turn.at_ms < now_ms - 2 * NOTICED_MS:
             self.handovers.popleft()
 
     def _turn(self, kind: str, at_ms: int | None = None) -> Turn:
@@ -231,6 +231,6 @@ def _kind_of(status: NodeStatus) -> str | None:
 
 def _is_during(at_ms: int, absence: Absence) -> bool:
     is_prompt = next(iter(absence.turns), None) in (CLOSED, LEFT)
-    if at_ms < absence.since_ms - (_CLOSED_NOTICED_MS if is_prompt else _NOTICED_MS):
+    if at_ms < absence.since_ms - (_CLOSED_NOTICED_MS if is_prompt else NOTICED_MS):
         return False
     return absence.end is None or (absence.is_restart and at_ms <= absence.end.at_ms + _ELECTION_MS)

@@ -8,6 +8,7 @@ from statistics import median
 
 from msgspec.structs import replace
 
+from vizd.incidents.absences import NOTICED_MS
 from vizd.incidents.incident import Change
 from vizd.incidents.record import Measured, Record
 from vizd.state.timeline.readings import StorageReading
@@ -24,13 +25,13 @@ FSYNC, PRESSURE = "fsync_p99_ms", "write_pressure_percent"
 REQUESTS, FAILURES, LATENCY = "successful_requests_per_s", "failed_requests_percent", "request_mean_ms"
 SHARDS_LED, ELECTIONS = "shards_led", "elections_per_minute"
 _TEXTS = {
-    FSYNC: "fsync p99 of {node}: {before:g} → {now:g} ms",
-    PRESSURE: "write pressure of {node}: {before:g} → {now:g} %",
-    REQUESTS: "successful requests of {node}: {before:g} → {now:g} a second",
-    FAILURES: "failed requests of {node}: {before:g} → {now:g} %",
-    LATENCY: "mean request time of {node}: {before:g} → {now:g} ms",
-    SHARDS_LED: "shards led by {node}: {before:g} → {now:g}",
-    ELECTIONS: "elections: {now:g} a minute, {before:g} before",
+    FSYNC: "fsync p99 of {node}: {before:,.0f} → {now:,.0f} ms",
+    PRESSURE: "write pressure of {node}: {before:,.0f} → {now:,.0f} %",
+    REQUESTS: "successful requests of {node}: {before:,.0f} → {now:,.0f} a second",
+    FAILURES: "failed requests of {node}: {before:,.0f} → {now:,.0f} %",
+    LATENCY: "mean request time of {node}: {before:,.0f} → {now:,.0f} ms",
+    SHARDS_LED: "shards led by {node}: {before:,.0f} → {now:,.0f}",
+    ELECTIONS: "elections: {now:,.0f} a minute, {before:,.0f} before",
 }
 _NOISE = {FSYNC: 100, PRESSURE: 30, REQUESTS: 10, FAILURES: 10, LATENCY: 100, SHARDS_LED: 4, ELECTIONS: 4}
 """Is added to both values before they are compared, so that small differences of small values do not count."""
@@ -121,22 +122,27 @@ class Measurements:
         elections = self._elections_before(now_ms)
         yield Measured(ELECTIONS, None, record.baseline.get(ELECTIONS, elections), elections)
         if record.absences and SHARDS_LED not in record.baseline:
-            record.baseline.update(self._led_before(record.from_ms))
+            record.baseline.update(self._led_before(record.from_ms, {each.node for each in record.absences}))
         if record.baseline.get(SHARDS_LED):
             for node in sorted({leader for absence in record.absences for leader in absence.new_leaders.values()}):
                 before = record.baseline.get(f"{SHARDS_LED}/{node}", 0)
                 yield Measured(SHARDS_LED, node, before, self._cluster.statuses.shards_by_leader[node])
 
-    def _led_before(self, from_ms: int) -> dict[str, int]:
+    def _led_before(self, from_ms: int, away: set[int]) -> dict[str, int]:
         """Return how many shards each node led before an instant, and all together; that is 0 if it is not known.
 
-        A shard without a leader counts for its last one.
+        A shard without a leader counts for its last one. So does one that has just replaced a node of ``away``.
         """
         statuses = self._cluster.statuses
         if any(each.changed_ms >= from_ms for each in statuses.stored_statuses()[0]):
             return {SHARDS_LED: 0}
         shards = [each for each in statuses.at(from_ms - 1) if isinstance(each, ShardStatus)]
-        led = Counter(each.last_leader if each.leader is None else each.leader for each in shards)
+        led = Counter(
+            each.last_leader
+            if each.leader is None or (each.last_leader in away and each.since_ms >= from_ms - NOTICED_MS)
+            else each.leader
+            for each in shards
+        )
         del led[None]
         return {SHARDS_LED: led.total()} | {f"{SHARDS_LED}/{node}": count for node, count in led.items()}
 

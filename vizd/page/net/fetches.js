@@ -17,7 +17,7 @@ const CLUSTER_EVERY_MS = 1_000;
 /** The incidents that belong to a summary arrive within this time after it. */
 const CLUSTER_SOONEST_MS = 50;
 /** A summary waits for its statuses at most this long. */
-const MAX_WAIT_MS = 2_000;
+const MAX_WAIT_MS = 5_000;
 /** The stream reports the open incidents; this request recovers updates that were missed. */
 const INCIDENTS_EVERY_MS = 30_000;
 /** The interval if a proxy blocks the stream. */

@@ -4,6 +4,8 @@ import { ApiError, get } from "./api.js";
 /** Events per answer, and the number of answers: enough for an hour of a cluster with problems. */
 const HISTORY_PAGE = 5_000;
 const HISTORY_PAGES = 8;
+/** A further one is needed only if another answer has overtaken it. */
+const CATCH_UP_TRIES = 5;
 const FETCH_AGAIN_MS = 3_000;
 
 export class HistoryFetch {
@@ -36,8 +38,9 @@ export class HistoryFetch {
 
   async #fetch(from) {
     const { page } = this;
-    const cluster = await get("api/cluster", { from: Math.floor(from) });
+    let cluster = await get("api/cluster", { from: Math.floor(from) });
     if (!page.hasHistory) {
+      cluster = await this.#caughtUp(cluster);
       page.store.replaceHistory(cluster, [], []); // The moves take longer, and the plots do not need them.
       page.invalidate();
     }
@@ -50,11 +53,17 @@ export class HistoryFetch {
     }
     // As of the first of them: earlier, there may be no state any more.
     const state = batches[0] && (await get("api/state", { at: batches[0].window_end, types: "shard" }));
-    // Without what has changed during these requests, the page would go back to earlier statuses.
-    const since = await get("api/cluster", { after: cluster.change });
-    const statuses = [...cluster.statuses, ...since.statuses];
-    page.store.replaceHistory({ change: since.change, statuses }, state?.events ?? [], batches);
+    page.store.replaceHistory(await this.#caughtUp(cluster), state?.events ?? [], batches);
     page.hasHistory = true;
     page.changed();
+  }
+
+  /** `cluster` with the changes that the page has received meanwhile. Without them it would go back to earlier statuses. */
+  async #caughtUp({ change, statuses }) {
+    for (let tries = 0; change < this.page.store.change && tries < CATCH_UP_TRIES; tries++) {
+      const since = await get("api/cluster", { after: change });
+      [change, statuses] = [since.change, [...statuses, ...since.statuses]];
+    }
+    return { change, statuses };
   }
 }

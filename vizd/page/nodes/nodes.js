@@ -135,12 +135,13 @@ export class Nodes {
     const step = place.width / columns;
     both.forEach((count, column) => {
       if (!count || from + ((to - from) * column) / columns >= until) return;
-      const x = place.x + column * step;
+      const x = Math.round(place.x + column * step);
+      const width = Math.round(place.x + (column + 1) * step) - x;
       const [all, red] = [count, Math.min(count, stopped[column])].map(
         (each) => each && Math.max(3, Math.round((each / most) * LANE_PLOT)),
       );
-      if (all > red) hatch(context, x, LANE - 1 - all, step + 0.3, all - red, theme.mark, 4, 1.2);
-      fill(context, theme.red, x, LANE - 1 - red, step + 0.3, red);
+      if (all > red) hatch(context, x, LANE - 1 - all, width, all - red, theme.mark, 4, 1.2);
+      fill(context, theme.red, x, LANE - 1 - red, width, red);
     });
   }
 

@@ -85,6 +85,9 @@ export class Shards {
   }
 }
 
+/** Shards can replace a leader this long before its failure is noticed. */
+const NOTICED_MS = 6_000;
+
 /**
  * What has changed since `incident` began. By shard of the incident: who led it `before`, and the new leader if it has
  * `moved`. By node: how many of all shards it `led`. A shard without a leader then counts for its last one.
@@ -92,7 +95,8 @@ export class Shards {
 function changesOf(clusterHistory, incident, shards) {
   const formerOf = ({ id }) => {
     const then = clusterHistory.leadership(id, incident.from_ms - 1)?.value;
-    return then?.leader ?? then?.before;
+    const isReplaced = then?.since >= incident.from_ms - NOTICED_MS && incident.nodes.includes(then.before);
+    return isReplaced ? then.before : (then?.leader ?? then?.before);
   };
   const changes = { before: new Map(), moved: new Map(), led: countBy(incident ? shards : [], formerOf) };
   const own = new Set(incident?.shards);

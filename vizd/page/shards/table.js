@@ -123,8 +123,10 @@ export class ShardTable {
       const [name, track, number] = button.children;
       setText(name, node ? fittedNames(this.page).get(node.id) : barName(bar));
       setStyles(track.firstChild, barStyles(count, model.shards.length));
-      const hasChanged = hasReadouts && !isPhone && led.has(key) && led.get(key) !== count;
-      setPieces(number, ["text", formatCount(count)], hasChanged && `, before ${formatCount(led.get(key))}`);
+      const before = led.has(key) && led.get(key) !== count && `, before ${formatCount(led.get(key))}`;
+      // A node can also lead shards that are in another bar.
+      const more = hasReadouts && !isPhone && (node?.leads > count ? " with writes" : before);
+      setPieces(number, ["text", formatCount(count)], more);
       setAttributes(button, { "data-bar": key, "aria-pressed": key === this.#view.bar, disabled: key === "others" });
     });
   }

@@ -38,6 +38,7 @@ export class CalmStory {
     this.changes = part(this.node, "Other changes", "last 60 min");
     this.changeRows = add(this.changes.body, "ol.rows.wrapped");
     this.limits = part(this.node, "Nearest to a limit");
+    this.limits.body.classList.add("limits");
     /** The parts that are left out in small windows. */
     this.optional = [...this.node.children];
   }

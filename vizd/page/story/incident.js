@@ -163,7 +163,7 @@ export class IncidentStory {
     // While it lasts, the shards show how many each node leads.
     const changes = all.filter((each) => end !== undefined || each.measure !== "shards_led");
     setHidden(this.changes.node, !changes.length);
-    setText(this.changes.note, end === undefined ? "before → last 5 s" : "before → highest");
+    setText(this.changes.note, end === undefined ? "before → during it" : "before → highest");
     showEach(this.changes.body, changes, "p.change span canvas", (row, { measure, node, now, text }) => {
       const [name, canvas] = row.children;
       const isOver = measure === "fsync_p99_ms" && now > page.store.fsyncLimitMs;
