@@ -164,9 +164,11 @@ class Model:
         return len(self._waiting)
 
     def show_waiting(self, count: int) -> None:
-        """Show the first ``count`` messages that wait."""
-        for _ in range(min(count, len(self._waiting))):
-            self._show_sentences(self._waiting.popleft())
+        """Show the first ``count`` messages that wait, and the incidents that belong to the last summary of them."""
+        waiting = self._waiting
+        while waiting and (count > 0 or isinstance(waiting[0], IncidentUpdate)):
+            self._show_sentences(waiting.popleft())
+            count -= 1
 
     def _show_sentences(self, message: Summary | IncidentUpdate) -> None:
         if isinstance(message, Summary):

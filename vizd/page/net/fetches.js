@@ -14,7 +14,7 @@ const OVERVIEW_EVERY_MS = 5_000;
 const COVERAGE_EVERY_MS = 2_000;
 /** Statuses that have changed; they are also requested when a summary counts new ones. */
 const CLUSTER_EVERY_MS = 1_000;
-/** The incidents that belong to a summary arrive within this time after it. */
+/** Summaries that arrive within this time share a request. */
 const CLUSTER_SOONEST_MS = 50;
 /** A summary waits for its statuses at most this long. */
 const MAX_WAIT_MS = 5_000;
@@ -77,7 +77,7 @@ export class Fetches {
   #wasCalm = false;
   #timer;
   #clusterTimer;
-  /** What `afterStatuses` has not done yet. */
+  /** What `afterStatuses` has not done yet: a list for each summary and the incidents after it. */
   #waiting = new Set();
   /** Whether the plots wait for an answer about their whole window. */
   isLoadingPlots = true;
@@ -169,16 +169,18 @@ export class Fetches {
    * so that the page shows one instant.
    */
   afterStatuses(show, isAhead) {
-    if (!isAhead && !this.#waiting.size) return show();
-    this.#waiting.add(show);
-    setTimeout(() => this.#showWaiting([show]), MAX_WAIT_MS);
+    const last = [...this.#waiting].at(-1);
+    if (!isAhead) return last ? last.push(show) : show();
+    const shows = [show];
+    this.#waiting.add(shows);
+    setTimeout(() => this.#showWaiting([shows]), MAX_WAIT_MS);
     this.#clusterSoon();
   }
 
-  #showWaiting(shows) {
-    for (const show of shows) {
-      if (!this.#waiting.delete(show)) continue;
-      show();
+  #showWaiting(groups) {
+    for (const shows of groups) {
+      if (!this.#waiting.delete(shows)) continue;
+      for (const show of shows) show();
       this.page.changed();
     }
   }
