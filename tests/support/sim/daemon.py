@@ -5,6 +5,7 @@ handling, registry, decoder, inbox, coalescer and log to the folds. Only the tra
 """
 
 import asyncio
+import selectors
 from collections.abc import Callable
 from typing import Self
 
@@ -24,9 +25,6 @@ from vizd.wire.vizd_pb2 import Hello
 START_MS = 1_765_000_000_000
 SEED = 7
 _KEPT_MS = 24 * 3_600_000
-_LEAST_TURNS = 6
-"""Iterations of the event loop that are needed to process a message completely, up to the answer or the end of the
-call."""
 
 
 def troubled_node(scenario: str, rate: int, seed: int = SEED) -> int:
@@ -170,24 +168,36 @@ class Simulation(SimulatedDaemon):
         return Process(hello, max_buffered_events, self.loop, self.calls)
 
 
+class _IdleSelector(selectors.SelectSelector):
+    """The selector of a loop without sockets. It calls ``on_idle`` instead of waiting."""
+
+    def __init__(self) -> None:
+        super().__init__()
+        self.on_idle: Callable[[], object] = lambda: None
+
+    def select(self, timeout: float | None = None) -> list[tuple[selectors.SelectorKey, int]]:
+        if timeout is None or timeout > 1e-10:  # Not 0, because the simulated time has rounding errors.
+            self.on_idle()
+        return []
+
+
 class _SimulatedLoop(asyncio.SelectorEventLoop):
     """:ivar now_s: the current time."""
 
     now_s = 0.0
+
+    def __init__(self) -> None:
+        self._idle = _IdleSelector()
+        super().__init__(self._idle)
 
     def time(self) -> float:
         return self.now_s
 
     def settle(self, is_busy: Callable[[], bool]) -> None:
         """Run the loop until nothing is left to do at the current time."""
-
-        async def turn() -> None:
-            turns = 0
-            while turns < _LEAST_TURNS or is_busy():
-                turns += 1
-                await asyncio.sleep(0)
-
-        self.run_until_complete(turn())
+        self._idle.on_idle = lambda: is_busy() or self.stop()
+        self.run_forever()
+        self._idle.on_idle = lambda: None
 
     def end(self) -> None:
         tasks = asyncio.all_tasks(self)

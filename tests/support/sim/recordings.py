@@ -9,20 +9,24 @@ import re
 import sys
 from collections import deque
 from functools import cache
-
-from google.protobuf.json_format import ParseDict
+from typing import Any
 
 from tests.support.paths import REAL
 from tests.support.sim.daemon import SimulatedDaemon
 from tests.support.sim.node_process import Stream
 from tests.support.sim.score import SAMPLE_MS, Sample, Score
-from vizd.wire.vizd_pb2 import Events, Hello, PublishRequest, VizEvent
+from vizd.wire.vizd_pb2 import Events, Hello, PublishRequest
 
 NAMES = sorted(
     f"{each.parent.name}/{each.name.partition('.')[0]}"
     for kind in ("norikv", "raft")
     for each in (REAL / kind).glob("*.ndjson.gz")
 )
+
+
+def _with_numbers(fields: dict[str, Any]) -> dict[str, Any]:
+    """Return the arguments for a protobuf message. Its JSON has 64-bit numbers as text, and ``ParseDict`` is slow."""
+    return {name: int(value) if isinstance(value, str) and value.isdigit() else value for name, value in fields.items()}
 
 
 class Recording(SimulatedDaemon):
@@ -35,10 +39,10 @@ class Recording(SimulatedDaemon):
     def __init__(self, name: str) -> None:
         super().__init__()
         with gzip.open(REAL / f"{name}.ndjson.gz", "rt") as file:
-            self.truth, *lines = map(json.loads, file)
+            self.truth = json.loads(next(file))
+            self._lines = deque(map(json.JSONDecoder(object_hook=_with_numbers).decode, file))
         self.samples: list[Sample] = []
         self.score = Score()
-        self._lines = deque(lines)
         self._streams: dict[int, Stream] = {}
         self._next_seqs: dict[tuple[int, int], int] = {}
         self._incarnations: dict[int, int] = {}
@@ -75,9 +79,7 @@ class Recording(SimulatedDaemon):
             elif "disconnect" in line:
                 self._streams[node].send(None)
             else:
-                events = [
-                    ParseDict(each | {"ts_ms": self.start_ms + each["ts_ms"]}, VizEvent()) for each in line["events"]
-                ]
+                events = [each | {"ts_ms": self.start_ms + each["ts_ms"]} for each in line["events"]]
                 process = node, self._incarnations[node]
                 message = Events(
                     first_seq=self._next_seqs[process], sent_ms=self.start_ms + line["sent_ms"], events=events

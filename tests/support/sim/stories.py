@@ -65,7 +65,7 @@ class Story:
     seconds: int | None = None
     subject: Callable[["Story"], Subject] | None = None
     is_shown: Callable[[Evidence, Subject], Any] = lambda evidence, subject: True
-    rate: int = 200
+    rate: int = 100
     tick_ms: int = 100
     scenario: str = ""
 
@@ -247,7 +247,7 @@ STORIES = {
         60,
         _node_with_a_slow_disk,
         lambda evidence, subject: any(fsync["ms"] > 100 for fsync in evidence.of("Fsync", subject)),
-        rate=1_000,
+        rate=500,
     ),
     "fsync-stopped": Story(
         35,
