@@ -40,10 +40,16 @@ class FoldedLog(MemoryLog):
     :ivar wait: reads wait until this fires; ``None``: they do not wait.
     """
 
-    def __init__(self, max_age_ms: int = HOUR_MS, max_bytes: int = 1 << 30) -> None:
+    def __init__(self, max_age_ms: int = HOUR_MS, max_bytes: int = 1 << 30, *, all_folds: bool = False) -> None:
+        """
+        :param all_folds: by default only ``folds.projection`` follows the log, which takes much less time.
+        """
         self.folds = Folds(max_age_ms)
         super().__init__("test", max_age_ms, max_bytes, b"an epoch", self.folds.state_pieces)
-        self.folds.subscribe_to(self)
+        if all_folds:
+            self.folds.subscribe_to(self)
+        else:
+            self.listen(self.folds.projection.fold)
         self.windows: list[Window] = []
         self.listen(self.windows.append)
         self.reads = 0

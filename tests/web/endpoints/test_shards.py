@@ -22,7 +22,8 @@ def fsync(node: int, ms: int) -> WindowEvent:
 
 class ShardsTests(SynchronousTestCase):
     def setUp(self) -> None:
-        self.log, self.clock, self.root, self.now_ms = FoldedLog(), Clock(), Root(Admission()), 1_000_000
+        self.log = FoldedLog(all_folds=True)
+        self.clock, self.root, self.now_ms = Clock(), Root(Admission()), 1_000_000
         parts = some_parts(
             Admission(), log=self.log, statuses=self.log.folds.insight.statuses,
             read_scheduler=ReadScheduler(self.clock), wall_ms=lambda: self.now_ms,

@@ -43,7 +43,7 @@ class Case(SynchronousTestCase):
         self.patch(Segment, "MAX_AGE_MS", 300)
         self.clock = Clock()
         self.now_ms: int | None = None
-        self.serve(FoldedLog())
+        self.serve(FoldedLog(all_folds=True))
 
     def serve(self, log: FoldedLog, empty: Callable[[], Projection] | None = None) -> None:
         self.log = log
@@ -189,7 +189,7 @@ class PastStateTests(Case):
         self.assert_gone("at=999", 1_000)
 
     def test_a_time_before_the_log_is_answered_with_410_and_the_oldest_time(self) -> None:
-        self.serve(FoldedLog(1_500))
+        self.serve(FoldedLog(1_500, all_folds=True))
         self.fill(150)
         oldest_ms = self.log.oldest_start_ms
         self.assertGreater(oldest_ms, 2_000)
@@ -202,7 +202,7 @@ class PastStateTests(Case):
         self.assert_gone(f"at={NOW_MS - YEAR_MS}", NOW_MS)
 
     def test_the_oldest_time_in_the_answer_410_is_available_even_if_windows_overlap(self) -> None:
-        self.serve(FoldedLog(1_500))
+        self.serve(FoldedLog(1_500, all_folds=True))
         for number in range(150):
             self.log.append(WindowDraft(1_000 + 50 * number, 53, [], [], ()))
         self.assertGreater(self.log.oldest.seq, 30)
@@ -218,7 +218,7 @@ class PastStateTests(Case):
 
     def test_a_state_that_is_trimmed_during_the_request_is_answered_with_410(self) -> None:
         for headers in ({}, {"Accept-Encoding": "gzip"}):
-            self.serve(FoldedLog(1_500))
+            self.serve(FoldedLog(1_500, all_folds=True))
             self.fill(150)
             browser = self.ask(f"at={self.log.oldest_start_ms + 200}", **headers)
             while self.log.oldest.seq < 150:
@@ -438,7 +438,7 @@ class ModelTests(Case):
         answered = gone = 0
         for seed in range(12):
             chance = random.Random(seed)
-            self.serve(FoldedLog(self.MAX_AGE_MS))
+            self.serve(FoldedLog(self.MAX_AGE_MS, all_folds=True))
             self.log.add_windows(list(WindowWriter().windows(self.random_steps(chance, 250))))
             self.now_ms = max(window.end_ms for window in self.log.windows) + 100
             first_ms, trimmed = self.log.windows[0].start_ms, self.log.windows[: self.log.oldest.seq]
