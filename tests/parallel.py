@@ -44,6 +44,9 @@ FIRST_GROUPS = (
     ("tests.cli.test_vizctl",),
     ("tests.bench.test_durability", "tests.eventlog.redis.test_log", "tests.system.test_paused"),
     ("tests.incident_file.test_recorded", "tests.web.endpoints.test_schemathesis", "tests.eventlog.disk.test_log"),
+    ("tests.recipes.test_new_type", "tests.recipes.test_new_stat", "tests.recipes.test_new_answers",
+     "tests.recipes.test_new_rule", "tests.recipes.test_new_event"),
+    ("tests.page.test_firefox", "tests.page.test_unit", "tests.test_parallel", "tests.test_tap"),
 )  # fmt: skip
 """These take longest, so they begin first. The modules of a group share a process, and with it a browser
 and the scenarios that are already simulated."""
@@ -82,7 +85,9 @@ def _run_group(names: Sequence[str], directory: str) -> Result:
     for number in (signal.SIGINT, signal.SIGQUIT, signal.SIGHUP):
         signal.signal(number, signal.SIG_DFL)
     # Many tests keep large numbers of parsed events. By default the collector visits them again and again.
-    gc.set_threshold(50_000)
+    gc.set_threshold(100_000, 50)
+    gc.collect()
+    gc.freeze()  # The modules and the shared scenarios of earlier groups.
     began_s, used_s, report = time.monotonic(), sum(os.times()[:4]), io.StringIO()
     with tempfile.TemporaryFile("a+", errors="replace") as errors, os.fdopen(os.dup(2), "w") as terminal:
 

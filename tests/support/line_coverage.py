@@ -17,7 +17,7 @@ __all__ = ["OFF", "SAVE_AND_DIE", "is_measured", "measure_new_processes", "repor
 VARIABLE = "COVERAGE_PROCESS_START"
 """The path of the configuration. With it, coverage.py starts together with Python."""
 OFF = {VARIABLE: ""}
-"""The environment of a process whose modules a test checks. coverage.py would load ``sqlite3``."""
+"""The environment of a process that runs no code of ``vizd/``, or whose modules a test checks."""
 SAVE_AND_DIE = signal.SIGVTALRM
 """A signal that no program of this project uses."""
 _CONFIGURATION = """

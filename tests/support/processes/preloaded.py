@@ -35,9 +35,11 @@ MODULES = (
     "twisted.scripts.twistd", "twisted.plugins.vizd_plugin", "vizd.tap", "vizd.service",
     "vizd.eventlog.disk.log", "vizd.cli.main",
     "vizd.cli.top.screen", "vizd.client.api", "vizd.client.subscriber", "rich.table", "rich.progress",
-    "vizd.sim.runner", "vizd.sim.cluster",
+    "vizd.sim.runner", "vizd.sim.cluster", "vizd.cli.commands.replay", "vizd.incident_file.log", "vizd.watch.watcher",
     # Libraries import these at their first use. httpcore imports all of Trio, which Selenium installs.
     "httpcore", "anyio._backends._asyncio", "encodings.idna", "twisted.cred.strcred", "unittest",
+    "twisted.application.internet", "twisted.internet.epollreactor", "twisted.plugins.twisted_words",
+    "twisted.plugins.twisted_trial", "hiredis", "grpc._channel",
 )  # fmt: skip
 PROGRAMS = {"twistd": ("twisted.scripts.twistd", "run"), "vizctl": ("vizd.cli.main", "main")}
 SAVE_TIMEOUT_S = 2

@@ -8,6 +8,7 @@ from pathlib import Path
 
 from twisted.trial.unittest import SynchronousTestCase
 
+from tests.support import line_coverage
 from tests.support.events.kinds import published
 from tests.support.processes.daemon import Daemon
 
@@ -59,7 +60,8 @@ class SchemathesisTests(SynchronousTestCase):
                 "--suppress-health-check", "too_slow",
                 "--request-timeout", "60",
             ],
-            cwd=place, capture_output=True, text=True, timeout=TIMEOUT_S, check=False, env=os.environ,
+            cwd=place, capture_output=True, text=True, timeout=TIMEOUT_S, check=False,
+            env=os.environ | line_coverage.OFF,
         )  # fmt: skip
         self.assertEqual(asked.returncode, 0, asked.stdout[-6_000:] + asked.stderr[-2_000:])
         self.assertIn("No issues found", asked.stdout)
