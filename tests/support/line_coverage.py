@@ -34,7 +34,7 @@ exclude_also = if (typing\\.)?TYPE_CHECKING:
 
 def is_measured() -> bool:
     """Return whether this process, and those that it starts, are measured."""
-    return VARIABLE in os.environ
+    return bool(os.environ.get(VARIABLE))
 
 
 def measure_new_processes(folder: Path) -> None:
