@@ -27,6 +27,9 @@ export class Scene {
   #soon;
   #drawnAt = -Infinity;
   #pixel;
+  #second;
+  /** Whether only the plots of the nodes have moved since the last frame. */
+  #isCurrent = false;
 
   constructor(/** @type {Page} */ page) {
     this.page = page;
@@ -48,6 +51,11 @@ export class Scene {
 
   /** Draw with the next frame: the user waits for it. */
   invalidate() {
+    this.#isCurrent = false;
+    this.#requestFrame();
+  }
+
+  #requestFrame() {
     this.#frame ??= requestAnimationFrame((now) => this.#draw(now));
   }
 
@@ -59,10 +67,15 @@ export class Scene {
 
   /** Draw no sooner than `ms` after the last time. */
   invalidateIn(ms) {
+    this.#isCurrent = false;
+    this.#drawIn(ms);
+  }
+
+  #drawIn(ms) {
     if (this.#frame !== undefined || this.#soon !== undefined) return;
     const draw = () => {
       this.#soon = undefined;
-      this.invalidate();
+      this.#requestFrame();
     };
     this.#soon = setTimeout(draw, Math.max(0, this.#drawnAt + ms - performance.now()));
   }
@@ -71,14 +84,17 @@ export class Scene {
   #tick() {
     const { time, plotWidth } = this.page;
     const perPixel = time.widthMs / plotWidth;
-    const pixel = `${time.isLive ? Math.floor(time.now / perPixel) : ""}/${Math.floor(time.now / 1_000)}`;
-    if (pixel !== this.#pixel || time.isPlaying) this.invalidateIn(TICK_MS);
-    this.#pixel = pixel;
+    const [pixel, second] = [time.isLive && Math.floor(time.now / perPixel), Math.floor(time.now / 1_000)];
+    if (second !== this.#second || time.isPlaying) this.invalidateIn(TICK_MS);
+    else if (pixel !== this.#pixel) this.#drawIn(TICK_MS);
+    [this.#pixel, this.#second] = [pixel, second];
   }
 
   #draw(now) {
     this.#frame = undefined;
     const { page } = this;
+    const isCurrent = this.#isCurrent;
+    this.#isCurrent = true;
     const { time, store, nodeLabels } = page;
     if (time.isPlaying) {
       page.advance(Math.min(MAX_STEP_MS, now - this.#drawnAt));
@@ -91,6 +107,7 @@ export class Scene {
     const told = { incidents: page.incidentsThen, judgedAt: summary?.at_ms ?? undefined, isLive: time.isLive };
     const model = modelAt(store, nodeLabels, writePressure, time.isLive ? page.knownUntil() : time.at, oldestAt, told);
     page.readouts = time.hover === undefined ? [] : nodesAt(store, nodeLabels, writePressure, time.hover, oldestAt);
+    if (isCurrent) return void (page.isWall || page.isEmpty || this.nodes.draw(model));
     this.#drawMode();
     this.tab.draw();
     if (page.isWall) return this.wall.draw(model);

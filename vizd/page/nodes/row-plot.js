@@ -50,7 +50,9 @@ export function paintRow(context, place, node, page, { field, shareOf, ticks }) 
 
 /** The ticks at the left of the plot, and a dotted line at the upper one. */
 function paintAxis(context, { x, width }, ticks, toY) {
-  Object.assign(context, { font: `11px ${theme.font}`, textAlign: "right", textBaseline: "middle" });
+  // Setting a font makes the browser compute the styles of the page.
+  if (context.textAlign !== "right")
+    Object.assign(context, { font: `11px ${theme.font}`, textAlign: "right", textBaseline: "middle" });
   for (const [value, text] of ticks) {
     context.fillStyle = theme.faint;
     context.fillText(text, x - AXIS_GAP, toY(value));

@@ -44,7 +44,8 @@ export class Rows {
 
   #fill(row, node, height, at, side, field) {
     const { page } = this;
-    const { place, isLoading } = page;
+    const { place } = page;
+    const isLoading = page.isLoading || (node.verdict === undefined && !page.hasHistory);
     const [symbol, name, status, value, detail] = row.children;
     const read = page.readouts.find((each) => each.id === node.id) ?? node;
     const { word, colour, glyph } = isLoading ? { colour: "", word: "loading", glyph: "connected" } : read.look;

@@ -30,8 +30,8 @@ export class Shards {
   }
 
   draw(/** @type {Model} */ model) {
-    const { store, incident } = this.page;
-    const begun = incident?.from_ms <= model.at ? incident : undefined;
+    const { store, incident, hasHistory, oldestAt } = this.page;
+    const begun = hasHistory && incident?.from_ms > oldestAt && incident.from_ms <= model.at ? incident : undefined;
     const changes = this.#changes.get([model.shards, begun], () =>
       changesOf(store.clusterHistory, begun, model.shards),
     );

@@ -1,15 +1,14 @@
 /** While nothing is wrong: the newest incidents, other changes, and the measurements nearest to a limit. */
 import { endOf } from "../data/incidents.js";
-import { median, sortedBy } from "../data/lists.js";
+import { Memo, median, sortedBy } from "../data/lists.js";
 import { atBeginning } from "../text/names.js";
 import { HOUR_MS, formatClock, formatCount, formatDuration, formatShards } from "../text/numbers.js";
 import {
   add,
   element,
-  nested,
   onClick,
   part,
-  rebuild,
+  setPieces,
   setHidden,
   setStyles,
   setText,
@@ -27,6 +26,7 @@ const CHANGES_EVERY_MS = 1_000;
 
 export class CalmStory {
   #changesDrawnAt = -Infinity;
+  #replicas = new Memo();
 
   constructor(/** @type {Page} */ page) {
     this.page = page;
@@ -80,12 +80,10 @@ export class CalmStory {
     if (label) rows.push([`write pressure, ${label}`, Math.round(pressure * 100), Math.round(limit * 100), "%"]);
     const slow = highest((node) => node.p99);
     if (slow && slowMs < Infinity) rows.push([`fsync p99, ${slow.label}`, Math.round(slow.p99), slowMs, "ms"]);
-    const counts = shards.map((each) => each.replicas.length).filter(Boolean);
-    // While a shard moves, it has more replicas than usual.
-    if (counts.length) rows.push(["replicas of a shard, fewest", Math.min(...counts), median(counts)]);
+    rows.push(...this.#replicas.get([shards], () => replicaRows(shards)));
     setHidden(this.limits.node, !rows.length);
     setText(this.limits.note, this.page.time.isLive && !this.page.time.file ? "now" : "");
-    rebuild(this.limits.body, rows, () => rows.map(limitRow));
+    showEach(this.limits.body, rows, "p.change span span.gauge span.value", showLimit);
   }
 }
 
@@ -113,12 +111,16 @@ export function changeText({ type, node, awayMs, leader, before, shards }, name)
   return `${atBeginning(name(leader))} took over ${isOne ? `shard ${shard} from ${name(before)}` : formatShards(shards.size)}.`;
 }
 
-function limitRow([name, value, limit, unit]) {
-  const gauge = nested("span.gauge i");
-  setStyles(gauge.firstChild, { width: `${Math.min(1, value / limit) * 100}%` });
-  const text = element("span.value", [
-    element("b", `${value} ${unit ?? ""}`.trim()),
-    unit ? `, limit ${limit} ${unit}` : ` of ${limit}`,
-  ]);
-  return element("p.change", [element("span", name), unit && gauge, text]);
+function replicaRows(shards) {
+  const counts = shards.map((each) => each.replicas.length).filter(Boolean);
+  // While a shard moves, it has more replicas than usual.
+  return counts.length ? [["replicas of a shard, fewest", Math.min(...counts), median(counts)]] : [];
+}
+
+function showLimit(row, [name, value, limit, unit]) {
+  const [, gauge, text] = row.children;
+  setTexts(row, name);
+  setHidden(gauge, !unit);
+  setStyles(gauge.firstChild ?? add(gauge, "i"), { width: `${Math.min(1, value / limit) * 100}%` });
+  setPieces(text, ["b", `${value} ${unit ?? ""}`.trim()], unit ? `, limit ${limit} ${unit}` : ` of ${limit}`);
 }
