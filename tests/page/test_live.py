@@ -188,7 +188,8 @@ class ClusterKindTests(PageTestCase):
         page.run("document.querySelector('.scroller').scrollTop = 1")
         page.wait_for("further rows follow", lambda: len(page.find(".shard-table tbody tr")) == 40)
         self.assertTrue(raster.get_attribute("aria-label"))
-        self.assertEqual(sum(int(each.text) for each in page.find(".bars .count")), 200)
+        counts = page.run("return [...document.querySelectorAll('.bars .count')].map((each) => each.textContent)")
+        self.assertEqual(sum(map(int, counts)), 200)
         self.assertEqual(page.run(_NAMELESS), [])
 
     def test_the_wall_names_the_worst_nodes_in_full_and_counts_the_others(self) -> None:
