@@ -14,7 +14,7 @@ place in the log, so that waiting events can be sorted again.
 """
 
 from collections import defaultdict
-from collections.abc import Callable, Iterable, Mapping, Sequence
+from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
 from dataclasses import dataclass
 from functools import cached_property
 from itertools import chain, compress, count, groupby, islice
@@ -74,19 +74,18 @@ class _NewestEvents:
 
     def __init__(self, window: Window, kinds: bytes, keys: Keys) -> None:
         facets, fragments, is_of_class = window.facets, window.fragments, window.kinds.translate(kinds)
-        before = window.position.total_events - len(facets)
         by_facet = dict(zip(compress(facets, is_of_class), compress(count(), is_of_class), strict=False))
-        self._by_index = {
-            at: (key.prefix, (before + at, fragments[at])) for facet, at in by_facet.items() if (key := keys[facet])
-        }
+        self._keys = {at: key.prefix for facet, at in by_facet.items() if (key := keys[facet])}
         for at in window.indexes_of(KEYS_IN_JSON):
             if is_of_class[at]:
-                self._by_index[at] = keys.key_of(facets[at], fragments[at]), (before + at, fragments[at])
+                self._keys[at] = keys.key_of(facets[at], fragments[at])
+        before = window.position.total_events - len(facets)
+        self._events = {at: (before + at, fragments[at]) for at in self._keys}
 
     def select(self, indexes: Iterable[int]) -> dict[bytes, PlacedEvent]:
         """Return the newest event of each key among these, in order."""
-        found = list(filter(None, map(self._by_index.get, indexes))) if self._by_index else []
-        newest = dict(found)
+        found = list(_among(self._keys, indexes))
+        newest = dict(zip(map(self._keys.__getitem__, found), map(self._events.__getitem__, found), strict=True))
         if len(newest) < len(found):  # A key that is set again keeps the place of its first event.
             return dict(sorted(newest.items(), key=itemgetter(1)))
         return newest
@@ -134,9 +133,10 @@ class WindowClasses:
         """Return the events that pass."""
         window, indexes = self._window, self._passing_indexes(event_filter)
         before = window.position.total_events - len(window.facets)
+        kinds = window.kinds if len(indexes) == len(window.kinds) else bytes(map(window.kinds.__getitem__, indexes))
         return WindowDigest(
             len(indexes),
-            count_kinds_by_type(bytes(map(window.kinds.__getitem__, indexes))),
+            count_kinds_by_type(kinds),
             [window.fragments[at] for at in _among(self._transitions, indexes)],
             [(before + at, window.fragments[at]) for at in _among(self._logs, indexes)],
             self._phases.select(indexes),
@@ -144,7 +144,7 @@ class WindowClasses:
         )
 
 
-def _among(wanted: set[int], indexes: Iterable[int]) -> Iterable[int]:
+def _among(wanted: Collection[int], indexes: Iterable[int]) -> Iterable[int]:
     return filter(wanted.__contains__, indexes) if wanted else ()
 
 
