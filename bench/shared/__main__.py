@@ -11,109 +11,31 @@ Each daemon's log has its own process. Redis writes an append-only file and sync
 import argparse
 import multiprocessing
 import statistics
-import time
 from collections.abc import Sequence
-from dataclasses import dataclass
 from multiprocessing.connection import Connection
 from typing import Any
 
 from bench.harness.daemon import cpu_s
 from bench.shared.flood import HEAD, flood
 from bench.shared.late import late
+from bench.shared.log_process import Asked, run_log
 from tests.support.processes.redis_server import RedisServer
 
 __all__ = ["main"]
 
-PACE_S = 0.05
 EVENTS = (1, 50, 500)
 """Events per window. With 20 windows a second, one daemon publishes 20, 1,000 and 10,000 events/s."""
-NODE = 1
 READY_S = 60.0
 
 
-@dataclass(frozen=True, slots=True)
-class Asked:
-    """The task of one log.
-
-    :ivar appends: whether it appends the windows. Otherwise it only reads them.
-    :ivar windows: number of windows in total.
-    :ivar events: events per window.
-    """
-
-    url: str
-    appends: bool
-    windows: int
-    events: int
-
-
-def _log(pipe: Connection, asked: Asked) -> None:
-    """Run a log in this process: report readiness, wait for a message, and return latencies in ms and CPU time in s."""
-    from twisted.internet import reactor as global_reactor
-    from twisted.internet.defer import ensureDeferred
-    from twisted.internet.task import deferLater
-
-    from vizd.eventlog.redis.connector import Connector
-    from vizd.eventlog.redis.log import RedisLog
-    from vizd.eventlog.redis.startup import find_starting_point
-    from vizd.eventlog.redis.url import parse_address
-    from vizd.eventlog.window import PublisherId, PublisherMark, Window, WindowDraft
-    from vizd.events.catalogue import KINDS
-    from vizd.events.facet import Facets
-
-    reactor: Any = global_reactor
-    latencies: list[float] = []
-    facet = Facets().facet_of(KINDS[0], (NODE,), None)
-    text = b',"node":1,"event":{"type":"Wal","data":{"node":1,"seg":%d,"kind":{"kind":"Fsync","ms":%d}}}}'
-
-    async def work() -> None:
-        dialer = Connector(parse_address(asked.url), None, reactor)
-        connection = await dialer.connect()
-        beginning = await find_starting_point(connection, 1 << 29)
-        await connection.close()
-        log = RedisLog(dialer, beginning, f"bench-{asked.appends}", 3_600_000, 1 << 29, reactor, pace_s=PACE_S)
-
-        def heard(window: Window) -> None:
-            if window.fragments and not asked.appends:
-                at_ns = int(window.fragments[0][6:].partition(b",")[0])
-                latencies.append((time.monotonic_ns() - at_ns) / 1e6)
-
-        log.listen(heard)
-        await log.catch_up()
-        log.start()
-        await log.wait_connected()
-        if asked.appends:
-            await log.nodes.claim(NODE)
-        pipe.send("ready")
-        while not pipe.poll():
-            await deferLater(reactor, 0.01)
-        pipe.recv()
-        began_cpu_s = time.process_time()
-        publisher = PublisherId(NODE, "bench", 1)
-        for number in range(asked.windows if asked.appends else 0):
-            last = (number + 1) * asked.events
-            fragments = [b'{"ts":%d' % time.monotonic_ns() + text % (number, at) for at in range(asked.events)]
-            mark = PublisherMark(publisher, last - asked.events + 1, last, events=asked.events)
-            log.append(WindowDraft(time.time_ns() // 1_000_000, 50, [facet] * asked.events, fragments, [mark]))
-            await deferLater(reactor, PACE_S - time.time() % PACE_S)  # At multiples of ``PACE_S``, as in a daemon.
-        while log.head.seq < asked.windows:
-            await deferLater(reactor, 0.1)
-        pipe.send((latencies, time.process_time() - began_cpu_s))
-        await log.close()
-
-    working = ensureDeferred(work())
-    working.addErrback(lambda failure: pipe.send(failure.value))
-    working.addBoth(lambda _: reactor.stop())
-    reactor.run(installSignalHandlers=False)
-
-
 def measure(server: RedisServer, logs: Sequence[Asked]) -> tuple[Sequence[Any], float]:
-    """Run several logs at once. Return the answer of each, see ``_log``, and the CPU time of Redis in seconds."""
+    """Run several logs at once. Return the answer of each, see ``run_log``, and the CPU time of Redis in seconds."""
     server.ask("FLUSHALL")
     context = multiprocessing.get_context("spawn")
     pipes, processes = [], []
     for asked in logs:
         ours, theirs = context.Pipe()
-        process = context.Process(target=_log, args=(theirs, asked), daemon=True)
+        process = context.Process(target=run_log, args=(theirs, asked), daemon=True)
         process.start()
         pipes.append(ours)
         processes.append(process)
