@@ -46,7 +46,7 @@ def _start_nodes(stack: ExitStack, count: int, shards: int) -> list[NodeServer]:
     )
     nodes = [NodeServer(name) for name in names]
     for index, node in enumerate(nodes):
-        stack.callback(node.close)
+        stack.callback(node.stop)
         peers = {name: "follower" for name in names if name != node.name}
         node.describe({shard: shard % count == index for shard in range(shards)}, 100_000, peers)
         node.bodies["/metrics"] = metrics.encode()

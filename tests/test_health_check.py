@@ -1,7 +1,6 @@
 """Tests of ``vizd.health_check`` with real daemons."""
 
 import os
-import socket
 import subprocess
 import sys
 from pathlib import Path
@@ -9,6 +8,7 @@ from pathlib import Path
 from twisted.trial.unittest import SynchronousTestCase
 
 from tests.support.certificates import Authority
+from tests.support.ports import reserved_port
 from tests.support.processes.daemon import TIMEOUT_S, Daemon, environment
 from vizd.config.options import OPTIONS
 from vizd.health_check import daemon_address, unhealthy_reason
@@ -47,8 +47,6 @@ class Check(SynchronousTestCase):
         self.assertIn("does not answer", str(unhealthy_reason(variables | {"VIZD_TLS_CERT": ""})))
 
     def test_the_reason_is_returned_if_the_daemon_does_not_answer(self) -> None:
-        with socket.socket() as sock:  # It has the port, but does not listen.
-            sock.bind(("127.0.0.1", 0))
-            reason = unhealthy_reason({"VIZD_PORT": str(sock.getsockname()[1])})
+        reason = unhealthy_reason({"VIZD_PORT": str(reserved_port())})
         self.assertIn(os.strerror(111), str(reason))
         self.assertIn("does not answer", str(unhealthy_reason({"VIZD_PORT": "x"})))

@@ -12,6 +12,8 @@ import time
 from pathlib import Path
 from typing import Any
 
+from tests.support.ports import reserved_port
+
 __all__ = ["Daemon", "busy_cpu_s", "cpu_s", "cpu_share", "rss_bytes", "rss_peak_bytes", "twistd"]
 
 START_TIMEOUT_S = 60.0
@@ -66,7 +68,7 @@ def _status(pid: int, name: str) -> int:
 
 
 class Daemon:
-    """A process of ``twistd vizd`` on free ports.
+    """A process of ``twistd vizd`` on reserved ports. After its end, another one can be started on them.
 
     :ivar pid: the process id.
     :ivar http_port: the port from the daemon's log; ``grpc_port`` likewise.
@@ -82,7 +84,8 @@ class Daemon:
         """
         self._log = directory / "daemon.log"
         start = [twistd()] if not before else [sys.executable, "-c", f"{before}\n{_RUN_TWISTD}"]
-        command = [*start, "--nodaemon", "--pidfile=", "vizd", "--port=0", "--grpc-port=0", "--interface=127.0.0.1"]
+        ports = [f"--port={reserved_port()}", f"--grpc-port={reserved_port()}"]
+        command = [*start, "--nodaemon", "--pidfile=", "vizd", *ports, "--interface=127.0.0.1"]
         with self._log.open("wb") as log:
             self._process = subprocess.Popen([*command, *options], cwd=directory, stdout=log, stderr=log)
         self.pid = self._process.pid

@@ -21,6 +21,7 @@ from tests.support.grpc.scripted_peer import (
     aborting,
     store_all,
 )
+from tests.support.ports import reserved_port
 from vizd.client.backoff import Backoff
 from vizd.client.encode import event_class_of
 from vizd.client.publisher import Publisher
@@ -182,8 +183,7 @@ class PublisherTests(PeerTestCase):
         self.assertEqual(publisher.stats.last_error, "INVALID_ARGUMENT: as the script says")
 
     def test_a_daemon_that_starts_later_receives_earlier_events(self) -> None:
-        with socket.create_server(("127.0.0.1", 0)) as taken:
-            port = taken.getsockname()[1]
+        port = reserved_port()
         signal = Signal()
         publisher = self.publish_to(f"127.0.0.1:{port}", log=signal.logger)
         publisher.emit_all([alive(1), alive(2)])

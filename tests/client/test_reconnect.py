@@ -9,19 +9,13 @@ from twisted.trial.unittest import TestCase
 
 from tests.support.durations import timed
 from tests.support.grpc.scripted_peer import PATIENCE_S
+from tests.support.ports import reserved_port
 from vizd.client.backoff import Backoff
 from vizd.client.publisher import PORT_CHECK_S, Reconnect
 
 LONG_S = 3_600.0
 """Longer than any test waits."""
 UNAVAILABLE = grpc.StatusCode.UNAVAILABLE
-
-
-def closed_port() -> int:
-    """Return a port on which no server listens."""
-    with socket.create_server(("127.0.0.1", 0)) as server:
-        port: int = server.getsockname()[1]
-        return port
 
 
 async def is_done_within(wait: "asyncio.Future[None]", timeout_s: float) -> bool:
@@ -33,7 +27,7 @@ async def is_done_within(wait: "asyncio.Future[None]", timeout_s: float) -> bool
 class ReconnectTests(TestCase):
     def test_a_long_delay_ends_when_the_port_accepts_connections_again(self) -> None:
         async def scenario() -> bool:
-            port = closed_port()
+            port = reserved_port()
             reconnect = Reconnect(f"127.0.0.1:{port}", Backoff(LONG_S, LONG_S, Random(1)))
             wait = asyncio.ensure_future(reconnect.wait(UNAVAILABLE, 0))
             self.assertFalse((await asyncio.wait([wait], timeout=2 * PORT_CHECK_S))[0])

@@ -8,7 +8,7 @@ from tests.support.watch.server import NodeServer
 class WatchedTests(PageTestCase):
     def start_daemon(self, *options: str) -> Daemon:
         self.node = NodeServer()
-        self.addCleanup(self.node.close)
+        self.addCleanup(self.node.stop)
         return super().start_daemon(f"--watch={self.node}")
 
     def test_a_closed_port_is_one_line_and_storage_is_not_available_with_a_link(self) -> None:

@@ -51,7 +51,7 @@ def open_findings(daemon: Daemon) -> list[str]:
 class WatchTests(SharedCase):
     def node(self, name: str = "db-1", shard: int = 0) -> NodeServer:
         node = NodeServer(name, {shard: True}).start()
-        self.addCleanup(node.close)
+        self.addCleanup(node.stop)
         return node
 
     def alone(self, *options: str, **extra: str) -> Daemon:

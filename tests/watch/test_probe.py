@@ -30,7 +30,7 @@ def _endless(chunk: bytes, pause_s: float) -> Callable[[BaseHTTPRequestHandler],
 class ProbeTests(SynchronousTestCase):
     def setUp(self) -> None:
         self.node = NodeServer().start()
-        self.addCleanup(self.node.close)
+        self.addCleanup(self.node.stop)
         self.address, self.thread = self.node.address, PublisherThread()
         self.thread.start()
         self.addCleanup(self.thread.stop)

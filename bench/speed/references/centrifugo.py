@@ -19,7 +19,7 @@ from urllib.parse import urlencode
 from bench.harness.cores import CLIENTS, SERVER, on
 from bench.speed.references.command import Stamped, stamped
 from bench.speed.servers import START_TIMEOUT_S, Server, Unavailable
-from tests.support.processes.redis_server import free_port, wait_for_port
+from tests.support.ports import reserved_port, wait_for_port
 
 __all__ = ["centrifugo"]
 
@@ -48,7 +48,7 @@ def centrifugo(name: str, frame: Path, per_second: float) -> Iterator[Server]:
     program = shutil.which("centrifugo")
     if program is None:
         raise Unavailable("there is no program centrifugo (version 6) on the path")
-    port, file = free_port(), frame.with_name("centrifugo.json")
+    port, file = reserved_port(), frame.with_name("centrifugo.json")
     file.write_text(json.dumps(_configuration(port)))
     with on(SERVER):
         process = subprocess.Popen([program, f"--config={file}"], cwd=file.parent)

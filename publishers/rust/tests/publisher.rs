@@ -24,13 +24,17 @@ fn node() -> Node {
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs twistd with norikv-vizd in the PATH"]
 async fn a_daemon_that_has_lost_its_log_knows_the_leaders_again() {
-    let daemon = Daemon::start(0);
+    // While this socket is bound, no other program is assigned the port.
+    let reserved = tokio::net::TcpSocket::new_v4().unwrap();
+    reserved.set_reuseaddr(true).unwrap();
+    reserved.bind(([127, 0, 0, 1], 0).into()).unwrap();
+    let port = reserved.local_addr().unwrap().port();
+    let daemon = Daemon::start(port);
     let publisher = daemon.publisher(node());
     publisher.emit(elected(3));
     publisher.emit(elected(4));
     wait_until("both events are stored", || publisher.stats().acked == 2);
 
-    let port = daemon.grpc_port;
     drop(daemon);
     let daemon = Daemon::start(port);
     let state = daemon.wait_for("/api/state?types=raft", r#""shard":4"#);

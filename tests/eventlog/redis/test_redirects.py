@@ -8,7 +8,8 @@ from twisted.internet.defer import ensureDeferred
 from tests.support.eventlog.drafts import draft
 from tests.support.eventlog.redis import Logs, reactor
 from tests.support.paths import ROOT
-from tests.support.processes.redis_server import RedisServer, free_port, wait_for_port
+from tests.support.ports import reserved_port, wait_for_port
+from tests.support.processes.redis_server import RedisServer
 from tests.support.programs import program
 from vizd.eventlog.redis import connector as connector_module
 from vizd.eventlog.redis.connection import RedisError
@@ -26,7 +27,7 @@ def has_role(server: RedisServer, role: str) -> bool:
 
 class ClusterTests(Logs):
     def node(self) -> RedisServer:
-        server = RedisServer("--cluster-enabled", "yes", "--cluster-port", str(free_port()), keeps=False)
+        server = RedisServer("--cluster-enabled", "yes", "--cluster-port", str(reserved_port()), keeps=False)
         self.addCleanup(server.close)
         return server
 
@@ -62,7 +63,7 @@ class SentinelTests(Logs):
 
     def sentinel(self, configuration: str = "") -> int:
         """Start a Sentinel and return its port."""
-        place, port = Path(self.mktemp()).absolute(), free_port()
+        place, port = Path(self.mktemp()).absolute(), reserved_port()
         place.mkdir()
         file = place / "sentinel.conf"
         file.write_text(f"port {port}\nbind 127.0.0.1\ndir {place}\n{configuration}\n")

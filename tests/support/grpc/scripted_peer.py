@@ -11,6 +11,7 @@ from typing import Any
 import grpc
 from twisted.trial.unittest import TestCase
 
+from tests.support.ports import reserved_port
 from vizd.client.stream import StreamTiming
 from vizd.client.thread import PublisherThread
 from vizd.wire.vizd_pb2 import (
@@ -127,7 +128,7 @@ class ScriptedPeer:
         self._scripts = list(scripts) or [store_all]
         self._changed = threading.Condition()
         self._thread = PublisherThread("test-peer")
-        self._port = port
+        self._port = port or reserved_port()
         self._server: Any = None
 
     @property
@@ -172,7 +173,7 @@ class ScriptedPeer:
         )
         service = grpc.method_handlers_generic_handler("norikv.viz.v1.VizIngestService", {"Publish": handler})
         self._server.add_generic_rpc_handlers((service,))
-        self._port = self._server.add_insecure_port(self.target)
+        self._server.add_insecure_port(self.target)
         await self._server.start()
 
     async def _publish(self, _requests: object, context: Any) -> None:

@@ -20,6 +20,7 @@ from websockets.exceptions import ConnectionClosed
 from websockets.sync.client import ClientConnection, connect
 
 from tests.support.grpc.channels import close_channel
+from tests.support.ports import reserved_port
 from tests.support.processes import preloaded
 from tests.support.processes.preloaded import PreloadedProcess
 from vizd.wire.vizd_pb2 import Events, Hello, PublishRequest, PublishResponse, VizEvent
@@ -50,7 +51,7 @@ def run_to_end(*options: str, **extra: str) -> subprocess.CompletedProcess[str]:
 
 
 class Daemon:
-    """A daemon that runs on free ports."""
+    """A daemon that runs on reserved ports. After its end, another one can be started on them."""
 
     def __init__(
         self,
@@ -68,7 +69,7 @@ class Daemon:
         self._place = tempfile.TemporaryDirectory()
         self.lines: list[str] = []
         self._changed = threading.Condition()
-        arguments = ["vizd", "--port", "0", "--grpc-port", "0", *options]
+        arguments = ["vizd", "--port", str(reserved_port()), "--grpc-port", str(reserved_port()), *options]
         reading, writing = os.pipe()
         self._output = os.fdopen(reading)
         self.process: subprocess.Popen[bytes] | PreloadedProcess

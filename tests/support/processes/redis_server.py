@@ -1,6 +1,5 @@
 """A Redis server with its own port and directory, which tests can kill and restart."""
 
-import random
 import shutil
 import socket
 import subprocess
@@ -9,32 +8,10 @@ import time
 from contextlib import suppress
 from pathlib import Path
 
+from tests.support.ports import reserved_port
 from tests.support.programs import program
 
 TIMEOUT_S = 60
-
-
-def free_port() -> int:
-    """Return a free port below those that Linux assigns, so that no connection takes it before it is used.
-
-    :raises OSError: none was found.
-    """
-    for port in random.SystemRandom().sample(range(10_000, 32_768), 100):
-        with socket.socket() as probe, suppress(OSError):
-            probe.bind(("127.0.0.1", port))
-            return port
-    raise OSError("100 random ports between 10,000 and 32,767 are all in use")
-
-
-def wait_for_port(port: int) -> None:
-    """Wait until a server listens on ``port``."""
-    give_up_s = time.monotonic() + TIMEOUT_S
-    while True:
-        with suppress(OSError), socket.create_connection(("127.0.0.1", port), TIMEOUT_S):
-            return
-        if time.monotonic() > give_up_s:
-            raise AssertionError(f"no server listens on port {port}")
-        time.sleep(0.02)
 
 
 class RedisServer:
@@ -46,7 +23,7 @@ class RedisServer:
         :param tls: paths of certificate and key. The server then accepts only TLS.
         """
         server = program("redis-server")
-        self.port = free_port()
+        self.port = reserved_port()
         self._place = Path(tempfile.mkdtemp())
         self._password = password
         self._tls = tls

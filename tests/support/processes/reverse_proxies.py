@@ -7,8 +7,8 @@ from collections.abc import Mapping, Sequence
 from pathlib import Path
 
 from tests.support.paths import ROOT
+from tests.support.ports import reserved_port, wait_for_port
 from tests.support.processes.daemon import Daemon
-from tests.support.processes.redis_server import free_port, wait_for_port
 from tests.support.programs import program
 
 __all__ = ["EXAMPLES", "HAProxy", "Nginx"]
@@ -41,7 +41,7 @@ def replace_all(text: str, replacements: Mapping[str, str]) -> str:
 
 class _Proxy:
     def __init__(self, ports: int) -> None:
-        self.ports = [free_port() for _ in range(ports)]
+        self.ports = [reserved_port() for _ in range(ports)]
         self._directory = tempfile.TemporaryDirectory()
         self.place = Path(self._directory.name)
 
@@ -117,7 +117,7 @@ class Balancer:
     """
 
     def __init__(self, daemons: Sequence[Daemon]) -> None:
-        self.http_port, self.grpc_port = free_port(), free_port()
+        self.http_port, self.grpc_port = reserved_port(), reserved_port()
         self._place = tempfile.TemporaryDirectory()
         file = Path(self._place.name) / "haproxy.cfg"
 

@@ -4,7 +4,6 @@ import json
 import os
 import shutil
 import signal
-import socket
 import subprocess
 import sysconfig
 import tempfile
@@ -13,6 +12,7 @@ from typing import Any
 
 from twisted.trial.unittest import SynchronousTestCase
 
+from tests.support.ports import reserved_port
 from tests.support.processes import preloaded
 from tests.support.processes.daemon import TIMEOUT_S, Daemon
 from vizd.wire.vizd_pb2 import (
@@ -116,10 +116,7 @@ class VizctlCase(SynchronousTestCase):
 
     def closed_port(self) -> str:
         """Return an address at which connections are refused."""
-        holder = socket.socket()
-        self.addCleanup(holder.close)
-        holder.bind(("127.0.0.1", 0))
-        return f"127.0.0.1:{holder.getsockname()[1]}"
+        return f"127.0.0.1:{reserved_port()}"
 
     def ask(self, *arguments: str, **extra: str) -> str:
         return self.vizctl("--url", self.url, *arguments, **extra).stdout

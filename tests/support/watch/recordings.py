@@ -130,7 +130,7 @@ class WatchedRecording(SimulatedDaemon):
             finally:
                 for node in self.nodes.values():
                     self._runner.run(node.probe.close())
-                    node.server.close()
+                    node.server.stop()
         self.end()
 
     def has_unread(self) -> bool:

@@ -12,6 +12,7 @@ from typing import Any
 
 import grpc
 
+from tests.support.ports import reserved_port
 from vizd.watch.address import NodeAddress
 
 __all__ = ["NodeServer", "encode_view", "metrics_text"]
@@ -50,8 +51,6 @@ def metrics_text(**counts: int) -> bytes:
 
 
 class _HttpServer(ThreadingHTTPServer):
-    allow_reuse_port = True
-
     def handle_error(self, *_: Any) -> None:
         """The watcher closes connections whose answers are too long."""
 
@@ -82,11 +81,7 @@ class NodeServer:
         self.most_at_once = 0
         self._connections: set[socket.socket] = set()
         self._requests: set[object] = set()
-        self._reserved = [socket.socket(), socket.socket()]
-        for each in self._reserved:
-            each.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEPORT, 1)
-            each.bind(("127.0.0.1", 0))
-        self.address = NodeAddress("127.0.0.1", *(each.getsockname()[1] for each in self._reserved))
+        self.address = NodeAddress("127.0.0.1", reserved_port(), reserved_port())
         self._servers: tuple[grpc.Server, _HttpServer] | None = None
 
     def __str__(self) -> str:
@@ -132,12 +127,6 @@ class NodeServer:
                 with contextlib.suppress(OSError):
                     each.shutdown(socket.SHUT_RDWR)
         self.running.set()
-
-    def close(self) -> None:
-        """Stop, and give up the ports."""
-        self.stop()
-        for each in self._reserved:
-            each.close()
 
     def watch_cluster(self, _request: bytes, context: Any) -> Iterator[bytes]:
         """Send the view, and keep the stream open, as NoriKV does."""

@@ -13,7 +13,7 @@ pub const TIMEOUT: Duration = Duration::from_secs(60);
 pub struct Daemon {
     process: Child,
     http_port: u16,
-    pub grpc_port: u16,
+    grpc_port: u16,
 }
 
 impl Daemon {
