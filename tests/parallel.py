@@ -20,7 +20,6 @@ import time
 from collections.abc import Sequence
 from concurrent.futures import ProcessPoolExecutor, as_completed
 from dataclasses import dataclass
-from multiprocessing import resource_tracker
 from pathlib import Path
 
 from twisted.trial.reporter import Reporter
@@ -140,11 +139,10 @@ def main(arguments: Sequence[str]) -> int:
     groups = [(name,) for name in options.names] or module_groups()
     with tempfile.TemporaryDirectory(prefix="vizd-coverage-", ignore_cleanup_errors=True) as folder:
         if options.coverage:
-            resource_tracker.ensure_running()  # It would try to save its lines after the folder is deleted.
             line_coverage.measure_new_processes(Path(folder))
         results = _run_groups(groups)
         if options.coverage:
-            print(f"\n{line_coverage.report(options.missing)}\n")  # noqa: T201
+            print(f"\n{line_coverage.report(Path(folder), options.missing)}\n")  # noqa: T201
     passed, failed = sum(each.passed for each in results), sum(each.failed for each in results)
     if options.require_programs:
         failed += sum(each.without_program for each in results)

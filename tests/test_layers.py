@@ -4,7 +4,6 @@ import ast
 import graphlib
 import importlib.util
 import json
-import os
 import re
 import subprocess
 import sys
@@ -15,7 +14,6 @@ from pathlib import Path
 from twisted.trial.unittest import TestCase
 
 import vizd
-from tests.support import line_coverage
 
 ROOT = Path(vizd.__file__).parent
 
@@ -228,7 +226,7 @@ class FreshInterpreter(TestCase):
         script += "print(json.dumps(sorted(sys.modules)))"
         done = subprocess.run(
             [sys.executable, "-c", script, *names],
-            cwd=ROOT.parent, env=os.environ | line_coverage.OFF, capture_output=True, text=True, timeout=60,
+            cwd=ROOT.parent, capture_output=True, text=True, timeout=60,
         )  # fmt: skip
         self.assertEqual(done.returncode, 0, done.stderr)
         loaded: list[str] = json.loads(done.stdout)

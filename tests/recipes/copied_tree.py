@@ -7,7 +7,6 @@ import subprocess
 import sys
 from pathlib import Path
 
-from tests.support import line_coverage
 from tests.support.programs import program
 
 __all__ = ["CopiedTree"]
@@ -69,7 +68,7 @@ class CopiedTree:
         done = subprocess.run(
             arguments,
             cwd=self.root,
-            env=inherited | line_coverage.OFF | {"PYTHONPATH": str(self.root)},
+            env=inherited | {"PYTHONPATH": str(self.root)},
             stdout=subprocess.PIPE,
             stderr=subprocess.STDOUT,
             text=True,

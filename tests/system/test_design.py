@@ -10,7 +10,6 @@ import sys
 import msgpack
 from twisted.trial.unittest import SynchronousTestCase
 
-from tests.support import line_coverage
 from tests.support.events.decoded import event_json
 from tests.support.events.protobuf import event_of
 from tests.support.paths import ROOT
@@ -21,7 +20,7 @@ OBSERVED_TWISTD = [sys.executable, "-P", str(ROOT / "tests/support/processes/obs
 
 class DesignTests(SynchronousTestCase):
     def test_the_running_daemon_has_its_design(self) -> None:
-        daemon = Daemon("--coalesce-ms", "70", twistd=OBSERVED_TWISTD, **line_coverage.OFF)
+        daemon = Daemon("--coalesce-ms", "70", twistd=OBSERVED_TWISTD)
         self.addCleanup(daemon.kill)
         with daemon.watch("?state=false") as ws:
             self.assertEqual(msgpack.unpackb(ws.recv(TIMEOUT_S))["type"], "connected")

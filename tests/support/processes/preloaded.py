@@ -6,7 +6,6 @@ own, with its own arguments, environment, directory and output.
 
 import array
 import atexit
-import contextlib
 import ctypes
 import gc
 import importlib
@@ -27,8 +26,6 @@ from functools import cache
 from pathlib import Path
 from typing import Any
 
-from tests.support import line_coverage
-
 __all__ = ["PreloadedProcess", "can_run", "run"]
 
 MODULES = (
@@ -42,7 +39,6 @@ MODULES = (
     "twisted.plugins.twisted_trial", "hiredis", "grpc._channel",
 )  # fmt: skip
 PROGRAMS = {"twistd": ("twisted.scripts.twistd", "run"), "vizctl": ("vizd.cli.main", "main")}
-SAVE_TIMEOUT_S = 2
 MAX_REQUEST_BYTES = 1 << 20
 _SET_PARENT_DEATH_SIGNAL = 1
 _SET_CHILD_SUBREAPER = 36
@@ -94,14 +90,7 @@ class PreloadedProcess:
 
     def kill(self) -> None:
         """Kill the program, unless it has ended."""
-        if line_coverage.is_measured() and self.poll() is None and not self._is_stopped():
-            self.send_signal(line_coverage.SAVE_AND_DIE)
-            with contextlib.suppress(subprocess.TimeoutExpired):
-                self.wait(SAVE_TIMEOUT_S)
         self.send_signal(signal.SIGKILL)
-
-    def _is_stopped(self) -> bool:
-        return Path(f"/proc/{self.pid}/stat").read_text().rpartition(")")[2].split()[0] == "T"
 
 
 def run(
@@ -168,8 +157,6 @@ def _serve(connection: socket.socket) -> None:
     importlib.import_module("vizd.web.endpoints.static_files").built_in_page()  # Half of the start of a daemon.
     ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)  # OpenSSL prepares its algorithms for the first context.
     assert "twisted.internet.reactor" not in sys.modules, "the programs would share its epoll descriptor"
-    if line_coverage.is_measured():
-        line_coverage.save_on_signal()
     gc.freeze()  # Otherwise each program copies the memory of these modules when it collects garbage.
     while True:
         data, ancillary, _, _ = connection.recvmsg(MAX_REQUEST_BYTES, socket.CMSG_SPACE(3 * 4))

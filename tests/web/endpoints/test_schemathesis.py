@@ -1,14 +1,12 @@
 """Schemathesis sends a real daemon valid and invalid requests, according to its OpenAPI document."""
 
 import json
-import os
 import subprocess
 import sys
 from pathlib import Path
 
 from twisted.trial.unittest import SynchronousTestCase
 
-from tests.support import line_coverage
 from tests.support.events.kinds import published
 from tests.support.processes.daemon import Daemon
 
@@ -61,7 +59,6 @@ class SchemathesisTests(SynchronousTestCase):
                 "--request-timeout", "60",
             ],
             cwd=place, capture_output=True, text=True, timeout=TIMEOUT_S, check=False,
-            env=os.environ | line_coverage.OFF,
         )  # fmt: skip
         self.assertEqual(asked.returncode, 0, asked.stdout[-6_000:] + asked.stderr[-2_000:])
         self.assertIn("No issues found", asked.stdout)
