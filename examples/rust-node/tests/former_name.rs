@@ -24,7 +24,7 @@ async fn a_meter_emits_to_the_publisher() {
     let daemon = std::net::TcpListener::bind("127.0.0.1:0").unwrap(); // It never answers.
     let endpoint = format!("http://{}", daemon.local_addr().unwrap()).parse().unwrap();
     let publisher = Arc::new(Publisher::start(endpoint, None, Node::named("node-1", "1"), 10));
-    VizMeter::new(&publisher, None).emit(VizEvent::Cache(CacheEvt { name: "block".into(), hit_ratio: 0.5 }));
+    VizMeter::new(&publisher, None).emit(VizEvent::Cache(CacheEvt { name: "block", hit_ratio: 0.5 }));
     assert_eq!(publisher.stats().emitted, 1);
 }
 
