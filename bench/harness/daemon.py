@@ -13,6 +13,7 @@ from pathlib import Path
 from typing import Any
 
 from tests.support.ports import reserved_port
+from tests.support.processes.preloaded import PreloadedProcess
 
 __all__ = ["Daemon", "busy_cpu_s", "cpu_s", "cpu_share", "rss_bytes", "rss_peak_bytes", "twistd"]
 
@@ -74,20 +75,30 @@ class Daemon:
     :ivar http_port: the port from the daemon's log; ``grpc_port`` likewise.
     """
 
-    def __init__(self, directory: Path, *options: str, before: str = "") -> None:
+    def __init__(self, directory: Path, *options: str, before: str = "", forked: bool = False) -> None:
         """Start the daemon and wait until it listens.
 
         :param directory: its working directory, which also receives its log.
         :param options: options of the daemon, such as ``--buffer-mb=64``.
         :param before: Python code that its process runs first.
+        :param forked: fork a process that has already imported the modules. This saves a second of CPU time, but the
+            start time and the memory are then not those of a real daemon.
         :raises RuntimeError: if it did not start.
         """
         self._log = directory / "daemon.log"
-        start = [twistd()] if not before else [sys.executable, "-c", f"{before}\n{_RUN_TWISTD}"]
         ports = [f"--port={reserved_port()}", f"--grpc-port={reserved_port()}"]
-        command = [*start, "--nodaemon", "--pidfile=", "vizd", *ports, "--interface=127.0.0.1"]
+        arguments = ["--nodaemon", "--pidfile=", "vizd", *ports, "--interface=127.0.0.1", *options]
+        code = ["-c", f"{before}\n{_RUN_TWISTD}"]
+        self._process: subprocess.Popen[bytes] | PreloadedProcess
         with self._log.open("wb") as log:
-            self._process = subprocess.Popen([*command, *options], cwd=directory, stdout=log, stderr=log)
+            if forked:
+                self._process = PreloadedProcess(
+                    *code, *arguments,
+                    cwd=str(directory), environment=os.environ, stdout=log.fileno(), stderr=log.fileno(),
+                )  # fmt: skip
+            else:
+                start = [sys.executable, *code] if before else [twistd()]
+                self._process = subprocess.Popen([*start, *arguments], cwd=directory, stdout=log, stderr=log)
         self.pid = self._process.pid
         self.http_port, self.grpc_port = self._ports()
 

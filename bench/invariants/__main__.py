@@ -47,6 +47,9 @@ def _parsed(arguments: Sequence[str] | None) -> argparse.Namespace:
         help="inject a fault. killed, slow, full: history is on disk, and the daemon is killed, or its disk is slow or"
         " full. daemons, redis, links: two daemons share a log, and they, Redis or their connections to it fail",
     )
+    parser.add_argument(
+        "--forked", action="store_true", help="fork the daemons from one process: they start sooner, but are larger"
+    )
     parser.add_argument("--keep", type=Path, metavar="DIR", help="keep transcripts and the daemon's log in DIR/seed-N")
     parser.add_argument("--json", action="store_true", help="print each report as one line of JSON")
     options = parser.parse_args(arguments)
@@ -67,7 +70,7 @@ def main(arguments: Sequence[str] | None = None) -> int:
         options = Options(
             seconds=parsed.seconds, clients=parsed.clients, rate=parsed.rate, nodes=parsed.nodes, seed=seed,
             buffer_mb=parsed.buffer_mb, retention_s=parsed.retention_s, max_events_per_s=parsed.max_events,
-            fault=parsed.fault,
+            fault=parsed.fault, forked=parsed.forked,
         )  # fmt: skip
         with _place(parsed.keep, seed) as directory:
             ran = run(options, Path(directory))

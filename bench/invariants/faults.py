@@ -6,6 +6,7 @@ which the daemon sends while its log stalls, are not covered by the invariants.
 
 import time
 from contextlib import suppress
+from functools import partial
 from http.client import HTTPException
 from pathlib import Path
 from random import Random
@@ -43,14 +44,16 @@ class Lives:
     :ivar kills: how often a daemon was killed.
     """
 
-    def __init__(self, directory: Path, options: list[str], fault: str | None, seed: int, before: str) -> None:
+    def __init__(
+        self, directory: Path, options: list[str], fault: str | None, seed: int, before: str, forked: bool
+    ) -> None:
         """:param fault: a key of ``FAULTS``; ``None`` for no fault and history in memory."""
-        self._directory = directory
         self._fault = fault
         self._chance = Random(seed)
-        self._before = f"{before}\n{FAULTS[fault]}" if fault else before
-        self._options = [*options, f"--data-dir={directory / 'data'}"] if fault else options
-        self.daemon = Daemon(directory, *self._options, before=self._before)
+        if fault:
+            before, options = f"{before}\n{FAULTS[fault]}", [*options, f"--data-dir={directory / 'data'}"]
+        self._start = partial(Daemon, directory, *options, before=before, forked=forked)
+        self.daemon = self._start()
         self._ports = [f"--port={self.daemon.http_port}", f"--grpc-port={self.daemon.grpc_port}"]
         self.kills = 0
         self._complaints: list[str] = []
@@ -65,7 +68,7 @@ class Lives:
             self.daemon.kill()
             self.kills += 1
             self._complaints += self.daemon.complaints
-            self.daemon = Daemon(self._directory, *self._options, *self._ports, before=self._before)
+            self.daemon = self._start(*self._ports)
             self._end_s = self._next_end_s()
 
     @property

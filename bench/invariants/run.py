@@ -50,6 +50,7 @@ class Options:
     :ivar retention_s: retention of the daemon's log; 0 for a limit by bytes only.
     :ivar max_events_per_s: events per second of a client with a filter.
     :ivar fault: a key of ``faults.FAULTS`` (history is then on disk), one of ``shared.SHARED_FAULTS``, or ``None``.
+    :ivar forked: see ``Daemon``.
     """
 
     seconds: float
@@ -61,6 +62,7 @@ class Options:
     retention_s: float
     max_events_per_s: int
     fault: str | None = None
+    forked: bool = False
 
     @property
     def assumed_retention_s(self) -> float:
@@ -219,8 +221,8 @@ def run(options: Options, directory: Path, beside: Beside = nullcontext) -> Ran:
 def _lives(options: Options, directory: Path, before: str) -> Lives | SharedLives:
     own = [f"--buffer-mb={options.buffer_mb}"]
     if options.fault in SHARED_FAULTS:
-        return SharedLives(directory, own, options.fault, options.seed)
-    return Lives(directory, own, options.fault, options.seed, before)
+        return SharedLives(directory, own, options.fault, options.seed, options.forked)
+    return Lives(directory, own, options.fault, options.seed, before, options.forked)
 
 
 def _publish(publishers: Publishers, lives: Lives | SharedLives, ran: Ran) -> None:

@@ -3,20 +3,19 @@
 ``python -m bench.invariants`` runs for any duration. The checks themselves are tested in ``tests/bench``.
 """
 
+import io
 import json
-import subprocess
-import sys
-from pathlib import Path
+import os
+from contextlib import redirect_stdout
 from typing import Any
+from unittest.mock import patch
 
 from twisted.trial.unittest import SynchronousTestCase
 
+from bench.invariants.__main__ import main
 from bench.invariants.shared import SHARED_FAULTS
 from tests.support.processes.daemon import environment
 from tests.support.programs import program
-
-TIMEOUT_S = 240
-ROOT = Path(__file__).parents[2]
 
 
 class InvariantTests(SynchronousTestCase):
@@ -26,15 +25,11 @@ class InvariantTests(SynchronousTestCase):
         """Run it, and return its report, which must not contain violations."""
         if any(f"--fault={fault}" in more for fault in SHARED_FAULTS):
             program("redis-server")
-        options = ["--seconds=5", "--clients=13", "--rate=1200", "--seed=4", "--json", *more]
-        ran = subprocess.run(
-            [sys.executable, "-m", "bench.invariants", *options],
-            cwd=ROOT, env=environment(), capture_output=True, text=True, timeout=TIMEOUT_S, check=False,
-        )  # fmt: skip
-        self.assertTrue(ran.stdout, ran.stderr)
-        report: dict[str, Any] = json.loads(ran.stdout)
-        self.assertEqual(report["violations"], [])
-        self.assertEqual(ran.returncode, 0, ran.stderr)
+        options = ["--seconds=5", "--clients=13", "--rate=1200", "--seed=4", "--json", "--forked", *more]
+        with patch.dict(os.environ, environment(), clear=True), redirect_stdout(io.StringIO()) as output:
+            status = main(options)
+        report: dict[str, Any] = json.loads(output.getvalue())
+        self.assertEqual((report["violations"], status), ([], 0))
         return report
 
     def test_a_daemon_that_is_killed_and_restarted_with_its_directory(self) -> None:

@@ -54,7 +54,8 @@ class PreloadedProcess:
         self, program: str, *arguments: str, cwd: str, environment: Mapping[str, str], stdout: int, stderr: int
     ) -> None:
         """
-        :param program: one of ``PROGRAMS``, or the name of a module that is run as with ``python -m``.
+        :param program: one of ``PROGRAMS``, or the name of a module that is run as with ``python -m``. With ``-c``, the
+            first argument is Python code.
         :param stdout: a file descriptor; ``stderr`` too. The caller closes them.
         """
         request = {"program": program, "arguments": arguments, "cwd": cwd, "environment": dict(environment)}
@@ -205,6 +206,8 @@ def _become(request: dict[str, Any], files: list[int]) -> None:
         if request["program"] in PROGRAMS:
             module, name = PROGRAMS[request["program"]]
             getattr(sys.modules[module], name)()
+        elif request["program"] == "-c":
+            exec(sys.argv.pop(1), {"__name__": "__main__"})
         else:
             runpy.run_module(request["program"], run_name="__main__", alter_sys=True)
         status = 0

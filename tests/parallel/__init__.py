@@ -14,7 +14,6 @@ import io
 import multiprocessing
 import os
 import signal
-import sys
 import tempfile
 import time
 from collections.abc import Sequence
@@ -26,6 +25,7 @@ from twisted.trial.reporter import Reporter
 from twisted.trial.runner import TestLoader, TrialRunner
 
 from tests.support import line_coverage
+from tests.support.paths import ROOT
 from tests.support.programs import MissingProgramError
 
 PROCESSES_PER_CORE = 3
@@ -51,7 +51,6 @@ FIRST_GROUPS = (
 and the scenarios that are already simulated."""
 TEST_TIMEOUT_S = 600
 """If a test or an import hangs for this time, the stacks of its process are printed and the run fails."""
-_ROOT = Path(__file__).parents[1]
 
 
 @dataclass(frozen=True, slots=True)
@@ -74,8 +73,8 @@ class Result:
 
 def module_groups() -> list[tuple[str, ...]]:
     """Return all test modules: ``FIRST_GROUPS``, then each other one alone, the largest first."""
-    files = sorted(_ROOT.glob("tests/**/test_*.py"), key=lambda file: (-file.stat().st_size, file))
-    names = [".".join(file.relative_to(_ROOT).with_suffix("").parts) for file in files]
+    files = sorted(ROOT.glob("tests/**/test_*.py"), key=lambda file: (-file.stat().st_size, file))
+    names = [".".join(file.relative_to(ROOT).with_suffix("").parts) for file in files]
     return [*FIRST_GROUPS, *((name,) for name in names if not any(name in group for group in FIRST_GROUPS))]
 
 
@@ -148,7 +147,3 @@ def main(arguments: Sequence[str]) -> int:
         failed += sum(each.without_program for each in results)
     print(f"{passed} passed, {failed} failed")  # noqa: T201
     return int(failed > 0 or passed == 0)
-
-
-if __name__ == "__main__":
-    sys.exit(main(sys.argv[1:]))
