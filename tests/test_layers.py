@@ -89,7 +89,7 @@ EXCEPTIONS = {"vizd.eventlog.zstd": {"threading"}, "vizd.incidents.report": {"da
 """The first module starts no thread, but several threads use it. The second one only formats times."""
 NOT_LOADED_WITH_PURE = ("autobahn", "grpc", "sqlite3", "twisted", "txaio", "vizd.client", "vizd.ingest", "vizd.web")
 
-WITH_OWN_SUPPORT = ("tests.bench", "tests.docs", "tests.recipes", "tests.released")
+WITH_OWN_SUPPORT = ("tests.bench", "tests.docs", "tests.parallel", "tests.recipes", "tests.released")
 """These tests are not about a package of ``vizd``. Code that only one of the folders needs stays in it."""
 USERS_OF_BENCH = ("tests.bench", "tests.docs", "tests.system.test_invariants")
 """The tests that check or run a benchmark."""
@@ -204,7 +204,7 @@ class TestsAndBenchmarks(TestCase):
     def test_support_code_is_in_its_package(self) -> None:
         for path in (ROOT.parent / "tests").rglob("*.py"):
             if not path.name.startswith(("test_", "__init__")) and "node_modules" not in path.parts:
-                places = ("tests.support", "tests.parallel", *WITH_OWN_SUPPORT)
+                places = ("tests.support", *WITH_OWN_SUPPORT)
                 self.assertTrue(any(is_within(name_of(path), each) for each in places), path)
 
     def test_benchmarks_import_only_the_support_code_of_tests(self) -> None:

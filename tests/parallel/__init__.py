@@ -8,12 +8,16 @@ installed counts as failed.
 """
 
 import argparse
+import ctypes
 import faulthandler
 import gc
 import io
 import multiprocessing
 import os
+import platform
 import signal
+import struct
+import sys
 import tempfile
 import time
 from collections.abc import Sequence
@@ -38,6 +42,8 @@ FIRST_GROUPS = (
     ("tests.system.test_invariants",),
     ("tests.insight.test_scenarios",),
     ("tests.incidents.test_scenarios", "tests.incidents.test_restored"),
+    ("tests.page.test_tasks", "tests.page.test_comparison", "tests.page.test_instant", "tests.page.test_watched",
+     "tests.page.test_archive", "tests.page.test_file"),
     ("tests.verdicts.test_real_clusters",),
     ("tests.test_packaging",),
     ("tests.cli.test_vizctl",),
@@ -49,6 +55,10 @@ FIRST_GROUPS = (
 )  # fmt: skip
 """These take longest, so they begin first. The modules of a group share a process, and with it a browser
 and the scenarios that are already simulated."""
+TIME_SLICE_NS = 20_000_000
+"""With the default of Linux, about 2 ms, the processes replace each other's data in the caches of a core, and need a
+fifth more CPU time."""
+_SCHED_SETATTR = {"x86_64": 314, "aarch64": 274}
 TEST_TIMEOUT_S = 600
 """If a test or an import hangs for this time, the stacks of its process are printed and the run fails."""
 
@@ -108,9 +118,18 @@ def _run_group(names: Sequence[str], directory: str) -> Result:
     return Result(ran.successes, failed, len(ran.skips), without_program, seconds, cpu_s, report.getvalue())
 
 
+def _lengthen_time_slices() -> None:
+    """Set ``TIME_SLICE_NS`` for this process and those that it starts. Only Linux 6.12 and newer use it."""
+    if sys.platform == "linux" and (call := _SCHED_SETATTR.get(platform.machine())):
+        size, flags, priority = 48, 0, 0
+        attributes = struct.pack("IIQiIQQQ", size, os.SCHED_OTHER, flags, os.nice(0), priority, TIME_SLICE_NS, 0, 0)
+        ctypes.CDLL(None).syscall(call, 0, attributes, 0)
+
+
 def _run_groups(groups: Sequence[Sequence[str]]) -> list[Result]:
     processes = PROCESSES_PER_CORE * len(os.sched_getaffinity(0))
     results = []
+    _lengthen_time_slices()
     with (
         tempfile.TemporaryDirectory(prefix="vizd-", ignore_cleanup_errors=True) as directory,
         ProcessPoolExecutor(processes, multiprocessing.get_context("spawn")) as pool,
