@@ -87,7 +87,8 @@ class PageContent(ABC):
         while not (found := condition()):
             if time.monotonic() > until:
                 parts = ("headline", "second", "live", "story", "nodes", "shards")
-                content = {name: self.part(name)[:200] for name in parts}
+                shown = "return document.querySelector(`[data-part=${arguments[0]}]`)?.innerText ?? ''"
+                content = {name: " ".join(self.run(shown, name).split())[:300] for name in parts}
                 complaints = "\n".join(self.complaints())
                 raise AssertionError(
                     f"after {patience_s} s still waiting for: {what}; mode {self.mode!r}, {content}\n{complaints}"

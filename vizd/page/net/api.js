@@ -114,17 +114,22 @@ export class Latest {
   #controller;
   /** Whether the newest request waits for its answer. */
   isWaiting = false;
+  /** Whether it has failed for a reason that can pass. */
+  canRetry = false;
 
   /** The answer, or undefined if the request was cancelled or has failed. `failed` is called with an ApiError. */
   async ask(path, parameters, failed = undefined) {
     this.#controller?.abort();
     const controller = (this.#controller = new AbortController());
     this.isWaiting = true;
+    this.canRetry = false;
     try {
       const answer = await get(path, parameters, controller.signal);
       return controller === this.#controller ? answer : undefined;
     } catch (error) {
-      if (controller === this.#controller && error instanceof ApiError) failed?.(error);
+      if (controller !== this.#controller || !(error instanceof ApiError)) return undefined;
+      this.canRetry = !error.status || error.status === 429 || error.status >= 500;
+      failed?.(error);
       return undefined;
     } finally {
       if (controller === this.#controller) this.isWaiting = false;
@@ -132,7 +137,10 @@ export class Latest {
   }
 }
 
-/** Tells a view when to request its data again: if its subject or the shown time changes, and periodically while time runs. */
+/**
+ * Tells a view when to request its data again: if its subject or the shown time changes, and periodically while time runs
+ * or a request fails.
+ */
 export class Refresh {
   key = "";
   #at = -Infinity;
@@ -144,9 +152,10 @@ export class Refresh {
   }
 
   /** The new `key` if a request is due; else undefined. The answer is outdated when `key` has changed again. */
-  due(subject, time) {
+  due(subject, time = {}) {
     const [key, now] = [`${subject}/${time.isPlaying ? "playing" : (time.instant ?? "live")}`, performance.now()];
-    if (key === this.key && (!(time.isLive || time.isPlaying) || now - this.#at < this.everyMs)) return undefined;
+    const repeats = time.isLive || time.isPlaying || this.requests.some((each) => each.canRetry);
+    if (key === this.key && (!repeats || now - this.#at < this.everyMs)) return undefined;
     if (key === this.key && this.requests.some((each) => each.isWaiting)) return undefined;
     this.#at = now;
     return (this.key = key);

@@ -2,7 +2,7 @@
 import { endOf } from "../data/incidents.js";
 import { mean, median, sortedBy } from "../data/lists.js";
 import { TYPES } from "../data/series.js";
-import { Latest, whole } from "../net/api.js";
+import { Latest, Refresh, whole } from "../net/api.js";
 import { HOUR_MS, formatClock, formatCount, formatDuration } from "../text/numbers.js";
 import { add, element, onClick, panelHeading, part, rebuild, setAttribute, setText } from "../ui/dom.js";
 import { drawIncidentRows } from "./incident-list.js";
@@ -11,10 +11,13 @@ const MAX_ROWS = 15;
 /** A shorter span has too few measurements. */
 const LEAST_MS = 4_000;
 const STEPS = 30;
+const RETRY_MS = 2_000;
 
 export class Comparison {
   #latest = [new Latest(), new Latest()];
-  #asked;
+  #refresh = new Refresh(RETRY_MS, ...this.#latest);
+  /** Those of the request. They do not move when the daemon deletes old events. */
+  #spans;
   #timelines;
 
   constructor(/** @type {Page} */ page) {
@@ -35,7 +38,8 @@ export class Comparison {
     const { page } = this;
     const [from, to] = page.selection.span;
     const { isHourly = false } = page.selection;
-    const spans = comparedSpans(from, to, isHourly, page.oldestAt ?? 0);
+    this.#request(from, to, isHourly);
+    const spans = this.#spans;
     const [before, then] = spans.map(([begin, end]) => `${formatClock(begin)} to ${formatClock(end)}`);
     const isCut = isHourly && spans[1][0] - spans[0][0] < HOUR_MS ? " The history does not reach back further." : "";
     setText(
@@ -43,7 +47,6 @@ export class Comparison {
       `${then} (${formatDuration(spans[1][1] - spans[1][0])}), compared with ${before}.${isCut}`,
     );
     [...this.choices.children].forEach((each, index) => setAttribute(each, "aria-pressed", isHourly === index > 0));
-    this.#request(`${from}-${to}-${isHourly}`, spans);
     const rows = this.#timelines && differences(this.#timelines[0], this.#timelines[1], name).slice(0, MAX_ROWS);
     const hasData = this.#timelines?.every((each) => each.counts.wal.some((count) => count !== null));
     const none = !rows ? "Loading." : hasData ? "Nothing differs much." : "There is no data for one of these times.";
@@ -54,16 +57,18 @@ export class Comparison {
     drawIncidentRows(this.list, incidents, page);
   }
 
-  async #request(key, spans) {
-    if (key === this.#asked) return;
-    this.#asked = key;
+  async #request(begin, end, isHourly) {
+    const { oldestAt } = this.page;
+    const key = this.#refresh.due([begin, end, isHourly, oldestAt === undefined]);
+    if (!key) return;
+    this.#spans = comparedSpans(begin, end, isHourly, oldestAt ?? 0);
     this.#timelines = undefined;
     const ask = ([from, to], index) => {
       const step = Math.max(1_000, Math.ceil((to - from) / STEPS / 1_000) * 1_000);
       return this.#latest[index].ask("api/timeline", { ...whole(Math.max(0, from), to), step_ms: step });
     };
-    const answers = await Promise.all(spans.map(ask));
-    if (!answers.every(Boolean) || key !== this.#asked) return;
+    const answers = await Promise.all(this.#spans.map(ask));
+    if (!answers.every(Boolean) || key !== this.#refresh.key) return;
     this.#timelines = answers;
     this.page.changed();
   }
