@@ -4,6 +4,7 @@ import enum
 import keyword
 import re
 from dataclasses import dataclass, field
+from functools import cache
 
 __all__ = ["LOG_AGE", "OWNER_SHARD", "EventClass", "EventType", "Field", "Kind", "parse_fields"]
 
@@ -98,7 +99,7 @@ class Kind:
     @property
     def proto_name(self) -> str:
         """The name of the oneof field, or of the enum value without prefix and in lower case, such as ``l0_stall``."""
-        return re.sub(r"(?<=[a-z0-9])(?=[A-Z])", "_", self.name).lower()
+        return _snake_case(self.name)
 
     def __str__(self) -> str:
         return f"{self.type.name}.{self.name}" if self.name else self.type.name
@@ -173,3 +174,8 @@ def _check_key(kind: Kind) -> None:
                 f" {kind.lifecycle!r}, so both need the same class and key, here {other.event_class.value}"
                 f" and {' '.join(other.key)!r}"
             )
+
+
+@cache
+def _snake_case(name: str) -> str:
+    return re.sub(r"(?<=[a-z0-9])(?=[A-Z])", "_", name).lower()
