@@ -93,7 +93,7 @@ def _run_group(names: Sequence[str], directory: str) -> Result:
     for number in (signal.SIGINT, signal.SIGQUIT, signal.SIGHUP):
         signal.signal(number, signal.SIG_DFL)
     # Many tests keep large numbers of parsed events. By default the collector visits them again and again.
-    gc.set_threshold(100_000, 50)
+    gc.set_threshold(500_000, 50)
     gc.collect()
     gc.freeze()  # The modules and the shared scenarios of earlier groups.
     began_s, used_s, report = time.monotonic(), sum(os.times()[:4]), io.StringIO()

@@ -1,13 +1,9 @@
 """Plays a recording of ``tests/real/`` into a running daemon, in real time."""
 
-import gzip
-import json
 import threading
 import time
 
-from google.protobuf.json_format import ParseDict
-
-from tests.support.paths import REAL
+from tests.support.sim.recordings import read_recording
 from vizd.client.publisher import Publisher
 from vizd.wire.vizd_pb2 import VizEvent
 
@@ -20,8 +16,7 @@ class RecordedNodes(threading.Thread):
     def __init__(self, name: str, grpc_port: int, version: str, behind_s: int = 0) -> None:
         """:param behind_s: how far the clocks of the nodes are behind."""
         super().__init__(daemon=True)
-        with gzip.open(REAL / f"{name}.ndjson.gz", "rt") as file:
-            _, *self._lines = map(json.loads, file)
+        _, self._lines = read_recording(name)
         self._target, self._version, self._behind_s = f"127.0.0.1:{grpc_port}", version, behind_s
         self._nodes: dict[int, Publisher] = {}
         self._stopping = threading.Event()
@@ -44,7 +39,7 @@ class RecordedNodes(threading.Thread):
                 self._nodes.pop(node).close(0)
             else:
                 events = [each | {"ts_ms": start_ms + each["ts_ms"]} for each in line["events"]]
-                self._nodes[node].emit_all(ParseDict(each, VizEvent()) for each in events)
+                self._nodes[node].emit_all(VizEvent(**each) for each in events)
 
     def stop(self) -> None:
         """Stop playing, and close all streams."""

@@ -29,6 +29,12 @@ def _with_numbers(fields: dict[str, Any]) -> dict[str, Any]:
     return {name: int(value) if isinstance(value, str) and value.isdigit() else value for name, value in fields.items()}
 
 
+def read_recording(name: str) -> tuple[dict[str, Any], deque[dict[str, Any]]]:
+    """Return the truth of a recording and its other lines. Each event has the arguments for a ``VizEvent``."""
+    with gzip.open(REAL / f"{name}.ndjson.gz", "rt") as file:
+        return json.loads(next(file)), deque(map(json.JSONDecoder(object_hook=_with_numbers).decode, file))
+
+
 class Recording(SimulatedDaemon):
     """A recording that has been played.
 
@@ -38,9 +44,7 @@ class Recording(SimulatedDaemon):
 
     def __init__(self, name: str) -> None:
         super().__init__()
-        with gzip.open(REAL / f"{name}.ndjson.gz", "rt") as file:
-            self.truth = json.loads(next(file))
-            self._lines = deque(map(json.JSONDecoder(object_hook=_with_numbers).decode, file))
+        self.truth, self._lines = read_recording(name)
         self.samples: list[Sample] = []
         self.score = Score()
         self._streams: dict[int, Stream] = {}
