@@ -324,16 +324,13 @@ class LogContract:
 
     async def check_keyframes(self, log: ILog) -> None:
         """Check that each position has a recent keyframe, which includes all windows before it."""
-        checked = set()
         for window in await self.follow(log, log.oldest):
             keyframe = await log.read_keyframe(window.position)
             self.assertLessEqual(keyframe.position.seq, window.seq)
             self.assertLess(window.seq - keyframe.position.seq, 150)
             self.assertGreaterEqual(keyframe.position.seq, log.oldest.seq)
-            if keyframe.position not in checked:
-                checked.add(keyframe.position)
-                known = [int(piece) for piece in keyframe.pieces()]
-                self.assertEqual(known, list(range(1, keyframe.position.seq + 1)))
+            known = [int(piece) for piece in keyframe.pieces()]
+            self.assertEqual(known, list(range(1, keyframe.position.seq + 1)))
         self.assertEqual((await log.read_keyframe(log.oldest)).position, log.oldest)
         if log.oldest.seq:
             with self.assertRaises(LookupError):
