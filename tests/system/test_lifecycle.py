@@ -273,6 +273,13 @@ class StartTests(SynchronousTestCase):
         ended = run_to_end("--version")
         self.assertEqual((ended.returncode, ended.stdout), (0, f"norikv-vizd {__version__}\n"))
 
+    def test_with_port_0_the_log_names_the_ports_that_were_opened(self) -> None:
+        daemon = Daemon("--port", "0", "--grpc-port", "0")
+        self.addCleanup(daemon.kill)
+        with contextlib.closing(daemon.publisher()):
+            daemon.wait_for_stats(lambda stats: stats["connected_publishers"] == 1)
+        self.assertNotIn(0, (daemon.http_port, daemon.grpc_port))
+
     def test_the_shortest_command_runs_in_a_directory_that_nobody_can_write(self) -> None:
         without_options = [each for each in TWISTD if each != "--pidfile="]
         daemon = Daemon(twistd=without_options, through=["env", "--chdir=/sys"])
