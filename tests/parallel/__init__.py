@@ -56,8 +56,8 @@ FIRST_GROUPS = (
 """These take longest, so they begin first. The modules of a group share a process, and with it a browser
 and the scenarios that are already simulated."""
 TIME_SLICE_NS = 20_000_000
-"""With the default of Linux, about 2 ms, the processes replace each other's data in the caches of a core, and need a
-fifth more CPU time."""
+"""With the default of Linux, about 2 ms, the processes replace each other's data in the caches of a core. Simulations
+then need a fifth more CPU time."""
 _SCHED_SETATTR = {"x86_64": 314, "aarch64": 274}
 TEST_TIMEOUT_S = 600
 """If a test or an import hangs for this time, the stacks of its process are printed and the run fails."""
