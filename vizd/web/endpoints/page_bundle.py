@@ -14,8 +14,11 @@ _STRING = r""" "(?:[^"\\\n]|\\.)*" | '(?:[^'\\\n]|\\.)*' """
 _SPECIAL = r"""["'`/]|import\b(?!\$)|export\b(?!\$)"""
 _IN_CODE, _IN_TEMPLATE = re.compile(_SPECIAL), re.compile(_SPECIAL + "|[{}]")
 _COMMENT = re.compile(r"//[^\n\u2028\u2029]*|/\*.*?\*/", re.DOTALL)
-_SPACING = re.compile(r"(?<=\n)[ \n]+|(?<=[,:;?{*)])[ ]|(?<= =)[ ]|(?<==>|&&|\|\||==)[ ]|[ ](?=[{}=(?:]|&&|\|\|)")
-"""Indentation, and the spaces beside common punctuation that can't become a part of another token."""
+_SPACING = re.compile(
+    r"(?<=[,{(\[])\n[ \n]*|(?<=\n)[ \n]+|(?<=[,:;?{*)])[ ]|(?<= =)[ ]|(?<==>|&&|\|\||==)[ ]|[ ](?=[{}=(?:]|&&|\|\|)"
+)
+"""Line breaks that can't end a statement, indentation, and the spaces beside common punctuation that can't become a
+part of another token."""
 _LITERAL = re.compile(
     rf"{_STRING} | [`}}] (?:[^`\\$] | \\. | \$(?!\{{))* (?:` | \$\{{)"
     r"| /(?!\*) (?:[^/\\[\n] | \\. | \[(?:[^]\\\n]|\\.)*])+ /",
