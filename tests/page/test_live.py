@@ -11,7 +11,7 @@ from tests.support.durations import is_recording, record_duration
 from tests.support.events.decoded import event_json
 from tests.support.page.case import PageTestCase, alive, elected
 from tests.support.page.chromium import Page
-from tests.support.page.late_answers import deliver_answers, reload_and_hold_answers
+from tests.support.page.late_answers import reload_and_hold_answers
 from tests.support.tcp_proxy import Proxy
 
 VISITS = 5
@@ -59,18 +59,6 @@ class OpeningTests(PageTestCase):
         page.wait_for("the summary", lambda: page.part("headline") == "All 3 nodes are up, all 3 shards take writes.")
         self.assertEqual(page.mode, "live")
         self.assertEqual(len(page.find("[data-part=nodes] [data-node]")), 3)
-
-    def test_a_late_answer_does_not_replace_the_summary_of_the_stream(self) -> None:
-        node = self.connect()
-        self.tell(node, alive(1), elected(1, 1), elected(2, 1))
-        page = self.open()
-        reload_and_hold_answers(page, "api/incidents")
-        self.tell(node, elected(3, 1))
-        page.wait_for("the new summary", lambda: "3 shards" in page.part("headline"))
-        deliver_answers(page)
-        clock = page.text("#clock")
-        page.wait_for("the header is drawn again", lambda: page.text("#clock") != clock)
-        self.assertIn("3 shards", page.part("headline"))
 
     def test_over_a_slow_line_it_shows_data_after_a_few_round_trips(self) -> None:
         self.tell(self.connect(), alive(1), elected(1, 1))

@@ -97,6 +97,38 @@ test("the summary and the open incidents of an answer are used if there is none 
   }
 });
 
+const summaryAt = (at_ms) => ({ type: "summary", at_ms });
+
+test("the stream does not replace an answer of a later instant, and its incidents follow when it has caught up", async () => {
+  const incidents = new Incidents();
+  const shown = () => [incidents.summary.at_ms, incidents.get("one").title];
+  const answer = { summary: summaryAt(5), incidents: [open("one", 1, { title: "answered" })] };
+  await incidents.load(Promise.resolve(answer), () => true);
+  for (const at of [null, 4]) {
+    incidents.receive(summaryAt(at));
+    incidents.receive(open("one", 1, { type: "incident", title: "streamed" }));
+    assert.deepEqual(shown(), [5, "answered"]);
+  }
+  incidents.receive(summaryAt(6));
+  assert.deepEqual(shown(), [6, "streamed"]);
+  incidents.receive(summaryAt(2)); // Another daemon, with another clock.
+  assert.equal(incidents.summary.at_ms, 2);
+});
+
+test("answers are used while the stream is behind, but not if it has sent a summary since the request", async () => {
+  const incidents = new Incidents();
+  const load = (at, isStreaming) =>
+    incidents.load(Promise.resolve({ summary: summaryAt(at), incidents: [] }), () => isStreaming);
+  await load(5, true);
+  incidents.receive(summaryAt(1));
+  await load(2, true);
+  assert.equal(incidents.summary.at_ms, 2);
+  const loaded = load(3, false);
+  incidents.receive(summaryAt(4));
+  await loaded;
+  assert.equal(incidents.summary.at_ms, 4);
+});
+
 test("the next and previous incidents are the nearest ones", () => {
   const all = [incident("a", 1), incident("b", 5), incident("c", 9)];
   assert.equal(neighbour(all, 5, -1, "b").id, "a");

@@ -1,19 +1,19 @@
-"""Delays the daemon's HTTP answers in the browser, as a slow connection does. The WebSocket is not delayed."""
+"""Delays the daemon's HTTP answers or WebSocket messages in the browser, so that they arrive in another order."""
 
 import json
 
 from tests.support.page.chromium import Page
 
-__all__ = ["deliver_answers", "reload_and_hold_answers"]
+__all__ = ["deliver_answers", "deliver_messages", "reload_and_hold_answers", "reload_and_hold_stream", "send_requests"]
 
 _HOLD = """
 const plainFetch = window.fetch;
 window.heldAnswers = [];
 window.fetch = async (url, options) => {
     const response = await plainFetch(url, options);
-    if (!String(url).endsWith(%s)) return response;
-    const body = await response.json();
-    response.json = async () => body; // So the page processes it before the next task.
+    if (!String(url).includes(%s)) return response;
+    const body = await response.clone().json();
+    response.json = async () => body; // So the page processes a refusal before the next task.
     if (window.heldAnswers) await new Promise(deliver => window.heldAnswers.push(deliver));
     return response;
 };
@@ -21,6 +21,28 @@ window.fetch = async (url, options) => {
 _DELIVER = """
 for (const deliver of window.heldAnswers) deliver();
 window.heldAnswers = undefined;
+"""
+_HOLD_STREAM = """
+const unheldFetch = window.fetch;
+const released = new Promise(release => window.sendRequests = release);
+window.fetch = async (url, options) => {
+    if (String(url).includes(%s)) await released;
+    return unheldFetch(url, options);
+};
+window.heldMessages = [];
+window.WebSocket = class extends WebSocket {
+    set onmessage(receive) {
+        super.onmessage = receive && (event => {
+            const {type} = JSON.parse(event.data);
+            if (!window.heldMessages || ["connected", "pong"].includes(type)) receive(event);
+            else window.heldMessages.push({type, deliver: () => receive(event)});
+        });
+    }
+};
+"""
+_DELIVER_MESSAGES = """
+for (const {deliver} of window.heldMessages) deliver();
+window.heldMessages = undefined;
 """
 
 
@@ -34,3 +56,23 @@ def reload_and_hold_answers(page: Page, path: str) -> None:
 def deliver_answers(page: Page) -> None:
     """Pass the held answers to the page, and hold no further ones."""
     page.run(_DELIVER)
+
+
+def reload_and_hold_stream(page: Page, path: str) -> None:
+    """Load the page again, and wait until the stream has sent a summary.
+
+    The page receives only ``connected`` and ``pong``, and its requests for ``path`` are not sent.
+    """
+    page.command("Page.addScriptToEvaluateOnNewDocument", source=_HOLD_STREAM % json.dumps(path))
+    page.driver.refresh()
+    page.wait_for("a summary is sent", lambda: page.run("return heldMessages.some(each => each.type === 'summary')"))
+
+
+def send_requests(page: Page) -> None:
+    """Send the requests that ``reload_and_hold_stream`` has held, and hold no further ones."""
+    page.run("sendRequests()")
+
+
+def deliver_messages(page: Page) -> None:
+    """Pass the held messages to the page, and hold no further ones."""
+    page.run(_DELIVER_MESSAGES)

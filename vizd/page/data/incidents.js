@@ -14,10 +14,14 @@ export class Incidents {
   archivedFrom = Infinity;
   /** For each request that waits for its answer: the incidents that were updated meanwhile, by id. */
   #updatesByRequest = new Set();
+  /** The `at_ms` of the summary if it is from an answer. The stream can be a second behind the answers. */
+  #answeredAt;
+  /** While the stream is behind: its incidents by id. It does not send them again unless they change. */
+  #behind;
 
   clear() {
     this.byId = new Map();
-    this.summary = undefined;
+    this.summary = this.#answeredAt = this.#behind = undefined;
     this.archivedFrom = Infinity;
   }
 
@@ -26,16 +30,29 @@ export class Incidents {
    * meanwhile. While `isStreaming()` it also keeps the summary and the open incidents, which are of one instant.
    */
   async load(request, isStreaming) {
-    const updates = new Map();
+    const [updates, held] = [new Map(), this.summary];
     this.#updatesByRequest.add(updates);
     const { summary, incidents } = await request.finally(() => this.#updatesByRequest.delete(updates));
     const before = this.byId;
-    const isStreamed = this.summary && isStreaming();
+    const isStreamed = this.summary && !this.#behind && (isStreaming() || this.summary !== held);
     const kept = (each) => (isStreamed && each.open && before.get(each.id)) || each;
     this.byId = new Map(incidents.filter((each) => !each.part_of).map((each) => [each.id, kept(each)]));
     for (const incident of updates.values()) this.update(incident);
     if ([...before.keys()].some((id) => !this.byId.has(id))) this.archivedFrom = Infinity;
-    if (!isStreamed) this.summary = summary;
+    if (!isStreamed) [this.summary, this.#answeredAt] = [summary, summary?.at_ms];
+  }
+
+  /** Take a summary of the stream, or an incident after it. They do not replace those of a later instant. */
+  receive(message) {
+    if (message.type === "incident") {
+      if (this.#behind) this.#behind.set(message.id, message);
+      else this.update(message);
+    } else if (message.at_ms < this.#answeredAt) this.#behind ??= new Map();
+    else {
+      this.#behind?.forEach((incident) => this.update(incident));
+      this.#answeredAt = this.#behind = undefined;
+      this.summary = message;
+    }
   }
 
   /** Take one incident, or a newer version of it. */

@@ -103,6 +103,14 @@ export class Fetches {
     this.historyFetch.start();
   }
 
+  /** Note when the daemon's buffer begins. If it was empty, there is a history to request from now on. */
+  beginsAt(at) {
+    const { page } = this;
+    const wasEmpty = page.oldestAt === undefined && page.time.isKnown;
+    page.oldestAt = at;
+    if (wasEmpty) this.again();
+  }
+
   /** Request what is new at the next opportunity, whether or not it was due. */
   soon() {
     for (const [name, due] of this.#due) if (due !== Infinity) this.#due.delete(name);
@@ -266,14 +274,14 @@ export class Fetches {
     const [from, to] = page.bufferRange();
     const unit = to - from > OVERVIEW_STEPS * 1_000 ? 10_000 : 1_000;
     const step = Math.ceil((to - from) / OVERVIEW_STEPS / unit) * unit;
-    const isHeld = overview.stepMs === step && this.#beginsAt(overview, from) && to - overview.range[1] < 20 * step;
+    const isHeld = overview.stepMs === step && this.#reaches(overview, from) && to - overview.range[1] < 20 * step;
     const begin = isHeld ? (overview.behind - 3) * step : from;
     overview.take(await get("api/timeline", { ...whole(begin, to), step_ms: step, nodes: NO_NODE }));
     page.changed();
   }
 
   /** Whether `series` has steps from about `from` on, or from the beginning of the buffer. */
-  #beginsAt(series, from) {
+  #reaches(series, from) {
     return series.behind > 0 && series.range[0] <= Math.max(from, this.page.oldestAt ?? 0) + 2 * series.stepMs;
   }
 
@@ -281,7 +289,7 @@ export class Fetches {
     const { page } = this;
     page.stats = await get("api/stats");
     // The daemon deletes the oldest events all the time.
-    if (page.stats.oldest_event_ms !== null) page.oldestAt = page.stats.oldest_event_ms;
+    if (page.stats.oldest_event_ms !== null) this.beginsAt(page.stats.oldest_event_ms);
     page.setFile(page.stats.file);
     if (page.isBlocked && !page.hasHistory) this.historyFetch.start();
     const failed = (error) => ({ status: "degraded", reasons: error.status === 503 ? [error.message] : [] });
@@ -299,7 +307,7 @@ export class Fetches {
     const step = series.stepMs;
     // After an earlier time, the steps can be shorter than those of the daemon.
     const isSame = this.windowOf === page.time.seconds && step >= this.#step(page.time.seconds);
-    if (!isSame || !this.#beginsAt(series, from) || series.range[1] <= to - page.time.widthMs / 2) return this.window();
+    if (!isSame || !this.#reaches(series, from) || series.range[1] <= to - page.time.widthMs / 2) return this.window();
     series.take(await get("api/timeline", { ...whole((series.behind - 4) * step, page.time.now), step_ms: step }));
     page.changed();
   }

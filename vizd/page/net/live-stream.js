@@ -49,7 +49,7 @@ export class LiveStream {
         page.fetches.again();
         break;
       case "incident":
-        page.fetches.afterStatuses(() => store.incidents.update(message), false);
+        page.fetches.afterStatuses(() => store.incidents.receive(message), false);
         break;
       case "summary": {
         const { summary } = store.incidents;
@@ -64,17 +64,13 @@ export class LiveStream {
   #summary(summary) {
     const { fetches, store, scene } = this.page;
     if (summary.severity !== null || summary.at_ms !== store.incidents.summary?.at_ms) fetches.endCalm();
-    store.incidents.summary = summary;
+    store.incidents.receive(summary);
     scene.tab.draw();
   }
 
   #batch(message) {
     const { page } = this;
-    // The first events of an empty daemon: from now on there is a history to request.
-    if (page.oldestAt === undefined && message.data.events.length) {
-      page.oldestAt = message.data.window_start;
-      page.fetches.again();
-    }
+    if (page.oldestAt === undefined && message.data.events.length) page.fetches.beginsAt(message.data.window_start);
     page.store.batch(message);
     if (message.provisional) page.fetches.endCalm();
   }

@@ -31,6 +31,7 @@ const MAX_EVENTS = 2_000;
 const MAX_KBPS = "100";
 const TYPING_MS = 200;
 const SETTLES_MS = 150;
+const RETRY_MS = 2_000;
 
 export class Events {
   #latest = new Latest();
@@ -38,6 +39,7 @@ export class Events {
   #connection;
   #refilledAt;
   #isHeld = false;
+  #isLoading = true;
   #timer;
 
   constructor(/** @type {Page} */ page) {
@@ -91,11 +93,22 @@ export class Events {
   /** The live stream of the events that pass the filter, from the first time that the list is shown. */
   #connect() {
     const query = new URLSearchParams({ json: "true", state: "false", max_kbps: MAX_KBPS });
-    const fields = this.#fields();
-    for (const name of ["types", "nodes", "shards"]) if (fields[name].length) query.set(name, fields[name].join());
     this.#connection = new Connection(query, { message: (message) => this.#receive(message), status: () => {} });
+    this.#filterStream();
     this.#connection.open();
     this.refill();
+  }
+
+  /** Set the filter of the stream, also for its next connections. */
+  #filterStream() {
+    const { unknown, ...filter } = this.#fields();
+    if (!this.#connection || !filter.types.length || unknown.length) return;
+    this.#connection.send({ type: "filter", ...filter });
+    const { query } = this.#connection;
+    for (const [name, values] of Object.entries(filter)) {
+      if (values.length) query.set(name, values.join());
+      else query.delete(name);
+    }
   }
 
   /** The filter, as given in the URL. */
@@ -116,27 +129,33 @@ export class Events {
     const { types, nodes, shards, unknown } = this.#fields();
     const to = Math.ceil(time.at) + 1;
     this.#refilledAt = time.at;
-    if (!types.length || unknown.length) {
+    this.#isLoading = types.length > 0 && !unknown.length;
+    if (!this.#isLoading) {
       this.list.clear();
       this.page.invalidate();
       return;
     }
-    const query = { types: types.join(), nodes: nodes.join(), shards: shards.join(), to, limit: MAX_EVENTS };
-    const ask = (from) => this.#latest.ask("api/history", { ...query, from });
+    const query = { types: types.join(), nodes: nodes.join(), shards: shards.join(), limit: MAX_EVENTS };
+    // While live, the daemon's clock can be ahead of the page's, and the stream may not have the newest events.
+    const ask = (from) => this.#latest.ask("api/history", { ...query, from, to: time.isLive ? undefined : to });
     const answer = await newestPage(ask, Math.min(to, Math.floor(this.page.oldestAt ?? 0)), to);
-    if (!answer) return;
-    this.list.clear();
-    for (const gap of answer.gaps) if (gap.reason !== "trimmed") this.#addGap(gap);
-    for (const { event, at } of placedEvents(answer.batches)) this.list.add(event, at);
+    if (!this.#isLoading) return; // The filter has been changed to one that nothing passes.
+    if (answer) this.list.replace(answer, time.isLive);
+    else if (this.#latest.canRetry) this.#refillIn(RETRY_MS);
+    this.#isLoading = this.#latest.isWaiting || this.#latest.canRetry;
     this.page.invalidate();
+  }
+
+  #refillIn(ms) {
+    clearTimeout(this.#timer);
+    this.#timer = setTimeout(() => this.refill(), ms);
   }
 
   /** The shown time has changed. */
   moved() {
     if (!this.#connection) return;
     this.#connection.send({ type: this.page.time.isLive ? "resume" : "pause" });
-    clearTimeout(this.#timer);
-    this.#timer = setTimeout(() => this.refill(), SETTLES_MS);
+    this.#refillIn(SETTLES_MS);
   }
 
   draw() {
@@ -167,7 +186,9 @@ export class Events {
     const [unknown] = this.#fields().unknown;
     const none = unknown
       ? `“${unknown}” is no node and no shard. Use the name of a node, or s7 for shard 7.`
-      : "No event matches.";
+      : this.#isLoading
+        ? "Loading."
+        : "No event matches.";
     setText(this.none, shown.length ? "" : none);
   }
 
@@ -176,16 +197,15 @@ export class Events {
   }
 
   #receive(message) {
-    if (!this.page.time.isLive || this.#fields().unknown.length) return;
-    if (message.type === "gap") this.#addGap(message);
-    if (message.type !== "batch" || message.snapshot || message.history) return;
-    for (const { event, at } of placedEvents([message.data])) this.list.add(event, at);
-    if (message.of > message.sent) this.list.addOmitted(message.of - message.sent, message.data.window_end);
+    // The filter may have changed while the stream was connecting, and events may have come since the last answer.
+    if (message.type === "connected") {
+      this.#filterStream();
+      this.refill();
+    }
+    const isNew = message.type === "gap" ? message.reason !== "paused" : message.type === "batch" && !message.snapshot;
+    if (!isNew || !this.page.time.isLive || this.#fields().unknown.length) return;
+    this.list.receive(message);
     this.page.changed();
-  }
-
-  #addGap({ from_ms: from, to_ms: to, events }) {
-    this.list.addOmitted(events, to ?? from, from);
   }
 
   #toggle(types) {
@@ -198,9 +218,7 @@ export class Events {
   }
 
   #changed() {
-    const { types, nodes, shards, unknown } = this.#fields();
-    if (types.length && !unknown.length) this.#connection?.send({ type: "filter", types, nodes, shards });
-    this.#connection?.query.set("types", types.join());
+    this.#filterStream();
     this.#drawnAt = -Infinity;
     this.list.clear();
     this.refill();
@@ -213,9 +231,15 @@ export class Events {
 const MAX_ROWS = 300;
 /** A repeat that comes later than this after the last one is a row of its own. */
 const REPEAT_WITHIN_MS = 10_000;
+/** The newest messages of the stream are added again to an answer. These are those of at least 10 s. */
+const MAX_RECENT = 200;
 
 /** Rows of events, newest first: repeats of one key are one row with a count. */
 export class EventList {
+  #recent;
+  /** The end of the newest window in the last answer. */
+  #answeredTo;
+
   /** @param {(node: number, publisher?: number) => string} short */
   constructor(short) {
     this.short = short;
@@ -225,6 +249,33 @@ export class EventList {
   clear() {
     this.rows = [];
     this.byKey = new Map();
+    this.#recent = [];
+    this.#answeredTo = 0;
+  }
+
+  /** Replace the rows by an answer of `/api/history`. If it `isLive`, newer events of the stream are kept. */
+  replace({ batches, gaps }, isLive) {
+    const recent = isLive ? this.#recent : [];
+    this.clear();
+    for (const gap of gaps) if (gap.reason !== "trimmed") this.#addGap(gap);
+    for (const { event, at } of placedEvents(batches)) this.add(event, at);
+    this.#answeredTo = batches.at(-1)?.window_end ?? 0;
+    for (const message of recent) this.receive(message);
+  }
+
+  /** Add a batch or a gap of the stream, except what the last answer had. */
+  receive(message) {
+    const { data, of, sent } = message;
+    if ((data?.window_end ?? message.to_ms ?? Infinity) <= this.#answeredTo) return;
+    if (this.#recent.push(message) > MAX_RECENT) this.#recent.shift();
+    if (!data) return this.#addGap(message);
+    const isAllNew = data.window_start >= this.#answeredTo;
+    for (const { event, at } of placedEvents([data])) if (isAllNew || at > this.#answeredTo) this.add(event, at);
+    if (of > sent) this.addOmitted(of - sent, data.window_end);
+  }
+
+  #addGap({ from_ms: from, to_ms: to, events }) {
+    this.addOmitted(events, to ?? from, from);
   }
 
   /** Add an event that arrived at `at`, as a new row or as a repeat of an existing one. */
