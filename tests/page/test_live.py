@@ -35,6 +35,7 @@ return performance.getEntriesByType("resource")
     .filter(each => each.startTime < window.firstDataMs && /[.](js|css)\\b/.test(each.name)).map(each => each.name)
 """
 _STOP_THE_CLOCK = "const now = performance.now(); performance.now = () => now"
+_SKIP_A_MINUTE = "const plain = performance.now.bind(performance); performance.now = () => plain() + 60_000"
 
 
 def first_data_s(page: Page) -> float:
@@ -295,6 +296,14 @@ class ConnectionTests(PageTestCase):
         self.tell(self.connect(2, "node-2"), alive(2), elected(7, 2))
         self.proxy.release(self.daemon.http_port)
         self.page.wait_for("the new state is shown", lambda: self.page.leads("2", shard=7))
+        self.page.wait_for("it is live", lambda: self.page.mode == "live")
+
+    def test_after_a_long_interruption_it_connects_over_a_slow_line(self) -> None:
+        self.proxy.hold()
+        self.page.wait_for("it is stale", lambda: self.page.mode == "stale")
+        self.page.run(_SKIP_A_MINUTE)
+        self.proxy.slow(self.proxy.up, self.proxy.down, delay_s=0.3)
+        self.proxy.release(self.daemon.http_port)
         self.page.wait_for("it is live", lambda: self.page.mode == "live")
 
     def test_while_the_daemon_sends_nothing_the_page_is_stale(self) -> None:

@@ -7,7 +7,7 @@ import { answered, token, urlOf } from "./api.js";
 
 const PING_EVERY_MS = 1_000;
 const STALE_AFTER_MS = 2_000;
-/** A socket that does not answer for this long is closed: the connection may be broken without an error. */
+/** A socket that does not open or answer for this long is closed: the connection may be broken without an error. */
 const CLOSE_AFTER_MS = 10_000;
 /** After this many refusals, the page assumes that a proxy blocks WebSockets. */
 const BLOCKED_AFTER = 2;
@@ -39,6 +39,7 @@ export class Connection {
   #repeats = new Repeats();
   #pingedAt;
   #lastPing = 0;
+  #openedAt;
 
   /** Whether messages of the daemon arrive without a long delay. */
   get isCurrent() {
@@ -59,6 +60,7 @@ export class Connection {
   open() {
     this.#drop();
     this.retryAt = 0;
+    this.#openedAt = performance.now();
     const url = urlOf("ws/events", this.query);
     url.protocol = url.protocol === "https:" ? "wss:" : "ws:";
     if (this.position) url.searchParams.set("position", this.position);
@@ -113,10 +115,8 @@ export class Connection {
     }
     const silentMs = now - (this.#pingedAt ?? now);
     if (silentMs >= STALE_AFTER_MS) this.#setStale(true);
-    if (silentMs >= CLOSE_AFTER_MS) {
-      this.#drop();
-      this.#retryLater();
-    } else if (this.isOpen && now - this.#lastPing >= PING_EVERY_MS - 20) this.#ping();
+    if (now - this.#openedAt >= CLOSE_AFTER_MS && (silentMs >= CLOSE_AFTER_MS || !this.isOpen)) this.#closed();
+    else if (this.isOpen && now - this.#lastPing >= PING_EVERY_MS - 20) this.#ping();
   }
 
   #closed() {
@@ -124,12 +124,8 @@ export class Connection {
       this.refusals = this.#hasAnswered ? this.refusals + 1 : 0;
       this.refusedAt = performance.now();
     }
-    this.isOpen = false;
+    this.#drop();
     this.#pingedAt ??= performance.now();
-    this.#retryLater();
-  }
-
-  #retryLater() {
     this.retryAt = performance.now() + RETRY_MS[Math.min(this.tries, RETRY_MS.length - 1)];
     this.tries += 1;
     if (performance.now() - this.receivedAt >= STALE_AFTER_MS || this.tries > 2) this.#setStale(true);
