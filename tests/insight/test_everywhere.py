@@ -239,7 +239,7 @@ def _read_answers(
             {int(shard): label for shard, label in page.run(_READ_CELLS)},
             "",
         )
-        page.find("#all-events")[0].click()
+        page.shown("#all-events").click()
         page.wait_for("events are listed", lambda: page.find("[data-part=events] .rows li"))
         found.events = page.part("events")
         return found

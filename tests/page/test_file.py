@@ -32,7 +32,7 @@ class FileTests(PageTestCase):
         self.command = RunningCommand("--json", "open", "--no-browser", str(file))
         self.addCleanup(self.command.kill)
         page = self.open("/?zone=utc", int(json.loads(self.command.stdout.readline())["url"].split(":")[2][:-1]))
-        page.wait_for("the incident is shown", lambda: page.find(".step"))
+        page.wait_for("the incident is shown", lambda: page.find(".step") and page.text("#clock"))
         return page
 
     def test_it_shows_the_end_of_the_file_and_plays_from_its_beginning(self) -> None:

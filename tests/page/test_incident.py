@@ -52,7 +52,7 @@ class WindowSizeTests(DeadNodeCase):
     def test_a_large_window_shows_the_shards_over_time_in_larger_type(self) -> None:
         page = self.open_incident(width=2560, height=1440)
         page.wait_for("the shards are shown", lambda: len(page.find("[data-shard]")) == SHARDS)
-        self.assertEqual(page.find("#shards")[0].get_attribute("data-view"), "history")
+        self.assertEqual(page.shown("#shards").get_attribute("data-view"), "history")
         last = page.find("[data-shard]")[-1].rect
         self.assertGreater(last["y"] + last["height"], 0.75 * 1440)
         self.assertEqual(page.run("return getComputedStyle(document.body).fontSize"), "14px")
@@ -67,7 +67,7 @@ class AdviceTests(PageTestCase):
         page, command = self.open(), ".advice code:not(:empty)"
         page.wait_for("there is advice", lambda: "Start db-2." in page.part("incident") and page.find(command))
         self.assertIn("What to do", page.part("incident"))
-        page.find(command)[0].click()
+        page.shown(command).click()
         self.assertEqual(page.run("return getSelection().toString().trim()"), "vizctl forget db-2")
 
 
@@ -88,7 +88,7 @@ class DetailTests(DeadNodeCase):
 
     def test_a_node_opens_and_a_second_one_beside_it(self) -> None:
         page = self.open_incident()
-        names = [page.find(f"[data-node='{node}'] .name")[0] for node in (1, 2)]
+        names = [page.shown(f"[data-node='{node}'] .name") for node in (1, 2)]
         names[0].click()
         page.wait_for("node 1 is open", lambda: "Node 1" in page.part("node"))
         keys = ActionChains(page.driver).key_down(Keys.SHIFT)
@@ -98,20 +98,20 @@ class DetailTests(DeadNodeCase):
         overflows = "return [...document.querySelector('[data-two]').children].map(d => d.scrollWidth - d.clientWidth)"
         self.assertEqual(page.run(overflows), [0, 0])
         page.press(Keys.ESCAPE)
-        page.wait_for("the incident is shown again", lambda: page.find("[data-part=incident]")[0].is_displayed())
+        page.shown("[data-part=incident]")
 
     def test_a_shard_opens_with_its_leaders(self) -> None:
         page = self.open_incident()
-        page.find("[data-shard='5']")[0].click()
-        page.wait_for("its leaders are listed", lambda: "node 1 elected" in page.part("shard"))
-        self.assertIn("node 3", page.part("shard"))
+        page.shown("[data-shard='5']").click()
+        page.wait_for("its leader is listed", lambda: "node 1 elected" in page.part("shard"))
+        page.wait_for("the one before is listed", lambda: "node 3" in page.part("shard"))
 
     def test_dragging_over_a_plot_compares_this_time_with_the_time_before(self) -> None:
         page = self.open_incident()
-        [plot] = page.find("#plot")
+        plot = page.shown("#plot")
         drag = ActionChains(page.driver).move_to_element_with_offset(plot, 0, 0).click_and_hold()
         drag.move_by_offset(60, 0).move_by_offset(60, 0).release().perform()
-        page.wait_for("it is compared", lambda: page.find("[data-part=comparison]")[0].is_displayed())
+        page.shown("[data-part=comparison]")
         page.wait_for("the link names the time", lambda: "compare=" in page.driver.current_url)
 
     def test_the_incident_is_saved_as_a_file(self) -> None:
@@ -126,13 +126,13 @@ class DetailTests(DeadNodeCase):
         before = page.text("#second")
         page.wait_for("the age has changed", lambda: page.text("#second") != before)
         self.assertEqual(page.run("return String(getSelection())"), "The problem")
-        text = page.find(".step .text")[0]
+        text = page.shown(".step .text")
         begin = ActionChains(page.driver).move_to_element_with_offset(text, 1 - text.size["width"] // 2, 0)
         begin.click_and_hold().move_by_offset(40, 0).release().perform()
         self.assertIn("Node", page.run("return String(getSelection())"))
         page.press("e")
         page.wait_for("it has drawn again", lambda: page.part("events"))
-        self.assertEqual(page.mode, "live")
+        page.wait_for("it is live", lambda: page.mode == "live")
 
 
 class TimeZoneTests(DeadNodeCase):
@@ -140,9 +140,9 @@ class TimeZoneTests(DeadNodeCase):
         page = self.open("/health")
         page.command("Emulation.setTimezoneOverride", timezoneId="Asia/Kolkata")
         page.visit(f"http://127.0.0.1:{self.daemon.http_port}/")
-        page.wait_for("the zone of the browser is shown", lambda: page.find("#zone")[0].text == "GMT+5:30")
+        page.wait_for("the zone of the browser is shown", lambda: page.shown("#zone").text == "GMT+5:30")
         local = page.text(".step time")
-        page.find("#zone")[0].click()
+        page.shown("#zone").click()
         page.wait_for("UTC is shown", lambda: page.text("#zone") == "UTC")
         page.wait_for("all times follow", lambda: page.text(".step time") != local)
         page.wait_for("the link keeps it", lambda: "zone=utc" in page.driver.current_url)
@@ -193,7 +193,7 @@ class BrowserTests(DeadNodeCase):
         page.command("Network.enable")
         page.command("Network.setBlockedURLs", urls=["*/static/main.js"])
         page.visit(f"http://127.0.0.1:{self.daemon.http_port}/")
-        page.wait_for("it says so", lambda: page.find("#missing")[0].is_displayed())
+        page.shown("#missing")
         self.assertIn("static/", page.text("#missing"))
 
     def test_if_a_proxy_blocks_websockets_the_page_says_so_and_shows_the_cluster(self) -> None:
@@ -202,7 +202,7 @@ class BrowserTests(DeadNodeCase):
         page = self.open(port=proxy.port)
         page.wait_for("the proxy is named", lambda: "proxy" in page.part("header"))
         page.wait_for("the incident is shown", lambda: "Node 3 " in page.part("headline") and page.find(".step"))
-        self.assertEqual(page.mode, "live")
+        page.wait_for("it is live", lambda: page.mode == "live")
 
 
 class BackgroundTests(PageTestCase):
@@ -238,7 +238,7 @@ class PastTests(DeadNodeCase):
 
     def test_previous_opens_the_incident_with_its_steps_and_time(self) -> None:
         page = self.open_incident()
-        page.find(".step")[0].click()
+        page.shown(".step").click()
         page.wait_for("its time is shown", lambda: page.mode == "past")
         page.wait_for("the step is marked", lambda: page.find(".step[aria-current=time]"))
         page.wait_for(

@@ -24,6 +24,7 @@ return [...document.querySelectorAll("a, button, input, [tabindex='0']")]
     .map(each => each.outerHTML)
 """
 """Returns the focusable elements that have no name for a screen reader."""
+_BAR_COUNTS = "return [...document.querySelectorAll('.bars .count')].map(each => each.textContent)"
 _SINCE_COVERAGE_MS = """
 const last = performance.getEntriesByType("resource").findLast(each => each.name.includes("api/coverage"));
 return last ? performance.now() - last.responseEnd : 0
@@ -58,7 +59,7 @@ class OpeningTests(PageTestCase):
         record_duration("first-data", first_data_s(page))
         page.wait_for("every leader is shown", lambda: all(page.leads(str(node), shard=node) for node in (1, 2, 3)))
         page.wait_for("the summary", lambda: page.part("headline") == "All 3 nodes are up, all 3 shards take writes.")
-        self.assertEqual(page.mode, "live")
+        page.wait_for("it is live", lambda: page.mode == "live")
         self.assertEqual(len(page.find("[data-part=nodes] [data-node]")), 3)
 
     def test_over_a_slow_line_it_shows_data_after_a_few_round_trips(self) -> None:
@@ -110,6 +111,7 @@ class VerdictTests(PageTestCase):
             node.close(0)
         self.tell(nodes[0], *(event_json("Swim.Confirm", node=number) for number in (2, 3, 4)))
         page = self.open()
+        page.wait_for("the last event is shown", lambda: page.text("[data-node='4'] .status").startswith("unreachable"))
         page.wait_for("it takes no writes", lambda: page.find("[data-shard='7'][data-state=none]"))
         self.assertTrue(page.leads("node 1", shard=7))
         self.assertTrue(page.find("[data-shard='8'][data-state=unknown]"))
@@ -117,8 +119,7 @@ class VerdictTests(PageTestCase):
         self.assertRegex(page.text("#shards-note"), r"1 without writes\d?1 not known")
         self.assertIn("0 of 2 shards take writes", page.part("second"))
         self.assertRegex(page.text("[data-node='3'] .status"), "^dead")
-        self.assertRegex(page.text("[data-node='4'] .status"), "^unreachable")
-        page.find("[data-shard='7']")[0].click()
+        page.shown("[data-shard='7']").click()
         page.wait_for("the reason is shown", lambda: len(page.find(".of-replica")) == 3)
         self.assertRegex(page.part("shard"), "node 1, leaderup.*node 2dead.*node 3dead")
         [shard] = (each for each in self.daemon.get("/api/cluster")[1]["statuses"] if each.get("shard") == 7)
@@ -172,13 +173,12 @@ class ClusterKindTests(PageTestCase):
         page.wait_for(
             "the summary", lambda: "40 nodes" in page.part("headline") and "200 shards" in page.part("headline")
         )
-        [raster] = page.find("[data-part=nodes] [role=slider]")
-        page.wait_for("both are shown", lambda: raster.is_displayed() and page.find(".shard-table tbody tr"))
+        raster = page.shown("[data-part=nodes] [role=slider]")
+        page.wait_for("the bars count all shards", lambda: sum(map(int, page.run(_BAR_COUNTS))) == 200)
+        page.shown(".shard-table tbody tr")
         page.run("document.querySelector('.scroller').scrollTop = 1")
         page.wait_for("further rows follow", lambda: len(page.find(".shard-table tbody tr")) == 40)
         self.assertTrue(raster.get_attribute("aria-label"))
-        counts = page.run("return [...document.querySelectorAll('.bars .count')].map((each) => each.textContent)")
-        self.assertEqual(sum(map(int, counts)), 200)
         self.assertEqual(page.run(_NAMELESS), [])
 
     def test_the_wall_names_the_worst_nodes_in_full_and_counts_the_others(self) -> None:
@@ -189,11 +189,11 @@ class ClusterKindTests(PageTestCase):
         self.tell(self.connect(), *suspects, event_json("Swim.Confirm", node=120))
         page = self.open("/?wall", width=1920, height=1080)
         page.wait_for("the others are counted", lambda: "and 16 more" in page.text("#wall .tiles"))
-        self.assertEqual(page.text("#wall .tiles b"), "Node 120")
+        page.wait_for("the dead node is the first", lambda: page.text("#wall .tiles b") == "Node 120")
         cut = "return [...document.querySelectorAll('#wall .tiles b')].filter(b => b.scrollWidth > b.clientWidth)"
         self.assertEqual(page.run(cut), [])
         page.wait_for("its shards are marked", lambda: page.find("#wall :is([data-bar=no], [data-bar=unknown])"))
-        self.assertGreater(page.find("#wall h1")[0].size["height"], 280, "the headline has three lines")
+        self.assertGreater(page.shown("#wall h1").size["height"], 280, "the headline has three lines")
 
     def test_the_wall_stays_live_and_marks_a_shard_with_two_leaders(self) -> None:
         first, second = self.connect(), self.connect(2, "node-2")
@@ -203,7 +203,7 @@ class ClusterKindTests(PageTestCase):
         page.press(" ", "p", Keys.ARROW_LEFT, Keys.HOME)
         self.tell(second, elected(7, 2))
         page.wait_for("it is marked", lambda: "With a problem: 7" in page.text("#wall .label"))
-        self.assertEqual(page.mode, "live")
+        page.wait_for("it is live", lambda: page.mode == "live")
 
 
 class UnusualInputTests(PageTestCase):
@@ -219,7 +219,7 @@ class UnusualInputTests(PageTestCase):
         page.wait_for("all events are shown", lambda: len(page.find("[data-part=events] li")) == 5)
         names = [each.get_attribute("title") for each in page.find("[data-part=nodes] .name")]
         self.assertLessEqual({underlined, picture}, set(names))
-        page.find("[data-node='2']")[0].send_keys(Keys.ENTER)
+        page.shown("[data-node='2']").send_keys(Keys.ENTER)
         page.wait_for("the node is selected", lambda: page.find("[data-node='2'][aria-pressed=true]"))
         self.assertEqual(page.find("u, img, body script"), [])
 
@@ -247,7 +247,7 @@ class UnusualInputTests(PageTestCase):
             return abs(shown.timestamp() - time.time()) < 60
 
         page.wait_for("the daemon's time is shown", is_right)  # Before, the hidden element has the browser's time.
-        self.assertEqual(page.mode, "live")
+        page.wait_for("it is live", lambda: page.mode == "live")
 
     def test_at_420_pixels_nothing_is_wider_than_the_page(self) -> None:
         self.start_cluster("--nodes=5", "--shards=24", "--rate=300")

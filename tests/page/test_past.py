@@ -71,7 +71,7 @@ class PastTests(PageTestCase):
 
     def test_dragging_the_time_line_shows_the_past_and_escape_the_current_state(self) -> None:
         page = self.open_live()
-        [line] = page.find("#timeline-plot")
+        line = page.shown("#timeline-plot")
         hold = ActionChains(page.driver).move_to_element_with_offset(line, 300, 0).click_and_hold()
         hold.move_by_offset(-200, 0).release().perform()
         page.wait_for("it is in the past", lambda: page.mode == "past")

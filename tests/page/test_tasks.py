@@ -9,18 +9,11 @@ from selenium.webdriver.support.select import Select
 
 from tests.support.events.decoded import WindowEvent, event_json, window_event
 from tests.support.page.case import DeadNodeCase, PageTestCase, alive, elected
-from tests.support.page.chromium import Page
 from tests.support.page.recorded_log import write_log
 from tests.support.processes.daemon import Daemon
 
 MINUTE_MS = 60_000
 _CLIPBOARD = "navigator.clipboard.readText().then(arguments[0])"
-
-
-def click(page: Page, selector: str) -> None:
-    page.wait_for(f"{selector} is shown", lambda: [each for each in page.find(selector) if each.is_displayed()])[
-        0
-    ].click()
 
 
 class IncidentTaskTests(DeadNodeCase):
@@ -30,7 +23,7 @@ class IncidentTaskTests(DeadNodeCase):
         headings = [each.text for each in page.find("[data-part=incident] h2") if each.is_displayed()]
         self.assertEqual(headings[:3], ["What to do", "What it affects now", "What happened"])
         self.assertIn("node 3", page.text(".advice"))
-        page.visit(page.find("[data-part=incident] .note a")[0].get_attribute("href"))
+        page.visit(page.shown("[data-part=incident] .note a").get_attribute("href"))
         self.assertTrue(page.text("h2:target, h3:target"), "the runbook has a section for the cause")
 
     def test_it_is_handed_over_as_a_report_in_one_step_and_as_a_link_in_two(self) -> None:
@@ -38,11 +31,11 @@ class IncidentTaskTests(DeadNodeCase):
         page.command("Browser.grantPermissions", permissions=["clipboardReadWrite", "clipboardSanitizedWrite"])
         self.addCleanup(page.command, "Browser.resetPermissions")
         clipboard = functools.partial(page.driver.execute_async_script, _CLIPBOARD)
-        click(page, "#copy-report")
+        page.shown("#copy-report").click()
         page.wait_for("it is copied", lambda: page.text("#notice").startswith("Report copied"))
         self.assertRegex(clipboard(), r"^# .*Node 3 died")
-        click(page, "#share summary")
-        click(page, "#copy-link")
+        page.shown("#share summary").click()
+        page.shown("#copy-link").click()
         page.wait_for("it is copied", lambda: page.text("#notice") == "The link is copied.")
         self.assertEqual(clipboard(), page.driver.current_url)
 
@@ -63,10 +56,10 @@ class ShardTaskTests(PageTestCase):
         page = self.open()
         bars = "return [...document.querySelectorAll('.bars button')].map(each => each.textContent)"
         page.wait_for("each leader has a bar", lambda: page.run(bars) == ["db-1342", "db-2341", "db-3341"])
-        click(page, "[data-sort=heat]")
+        page.shown("[data-sort=heat]").click()
         page.wait_for("it is the first", lambda: page.text(".shard-table tbody td:last-child") == "97 %")
         self.assertIn("1 on db-3", page.text(".shard-table tbody tr"))
-        click(page, ".shard-table tbody tr")
+        page.shown(".shard-table tbody tr").click()
         page.wait_for("the replica is shown", lambda: "stall" in page.text(".of-replica:last-child"))
         self.assertIn("Shard 412", page.part("shard"))
         self.assertIn("db-3", page.text(".of-replica:last-child"))
@@ -93,12 +86,12 @@ class HistoryTaskTests(PageTestCase):
         page.wait_for("some are listed", lambda: page.find(".incident"))
         page.press("i")
         page.wait_for("all are listed", lambda: len(page.find(rows)) == 21)
-        Select(page.find("[data-part=incidents] select")[0]).select_by_visible_text("Node 3")
+        Select(page.shown("[data-part=incidents] select")).select_by_visible_text("Node 3")
         page.wait_for("those of one node are listed", lambda: len(page.find(rows)) == 7)
         page.find(rows)[2].click()
         page.wait_for("it is the headline", lambda: "Node 3 does not answer" in page.part("headline"))
 
         page.visit(f"http://127.0.0.1:{self.daemon.http_port}/")
-        click(page, "[data-node='1'] .name")
-        click(page, "[data-part=node] .compare")
+        page.shown("[data-node='1'] .name").click()
+        page.shown("[data-part=node] .compare").click()
         page.wait_for("it is slower", lambda: "fsync p99, node 15 → 60 ms" in page.part("comparison"))

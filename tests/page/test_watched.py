@@ -18,10 +18,10 @@ class WatchedTests(PageTestCase):
         self.node.start()
         page.wait_for("its requests are shown", lambda: page.text("[data-node] .value") == "0/s")
         self.assertEqual([each.text for each in page.find("#measures button") if each.is_displayed()], ["requests"])
-        page.find("[data-node] .name")[0].click()
+        page.shown("[data-node] .name").click()
         page.wait_for("the node is open", lambda: page.find("[data-part=node]:not([hidden]) a"))
-        shown = page.find("[data-part=node]")[0].text
+        shown = page.shown("[data-part=node]").text
         self.assertIn("Fsyncs, flushes and compactions are not available for watched nodes.", shown)
         self.assertNotRegex(shown, "fsync p|stall|pressure")
-        page.visit(page.find(".not-available a")[0].get_attribute("href"))
+        page.visit(page.shown(".not-available a").get_attribute("href"))
         self.assertIn("Publisher::start", page.text("main"))

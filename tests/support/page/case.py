@@ -100,7 +100,8 @@ class DeadNodeCase(PageTestCase):
 
     def open_incident(self, path: str = "/", **look: object) -> Page:
         page = self.open(path, **look)
-        page.wait_for("the incident is shown", lambda: page.find(".step"))
+        # Each of these comes from another answer or message.
+        page.wait_for("the incident is shown", lambda: page.find(".step") and page.has_data and page.text("#clock"))
         return page
 
 

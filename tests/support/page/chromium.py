@@ -9,14 +9,17 @@ import base64
 import functools
 import os
 import tempfile
+from contextlib import suppress
 from pathlib import Path
 from typing import Any
 
 from selenium import webdriver
+from selenium.common import StaleElementReferenceException
 from selenium.webdriver.chrome.service import Service
 from selenium.webdriver.remote.webelement import WebElement
 
 from tests.support.page.content import NOTE_FIRST_DATA, PageContent
+from tests.support.page.random_delays import DELAY_AT_RANDOM
 from tests.support.programs import program
 
 __all__ = ["Page", "open_page"]
@@ -77,6 +80,8 @@ class Page(PageContent):
         self.command("Emulation.setEmulatedMedia", features=[{"name": "prefers-color-scheme", "value": scheme}])
         self.command("Emulation.setTimezoneOverride", timezoneId="UTC")
         self.command("Page.addScriptToEvaluateOnNewDocument", source=NOTE_FIRST_DATA)
+        if most_ms := int(os.environ.get("PAGE_DELAY_MS", "0")):
+            self.command("Page.addScriptToEvaluateOnNewDocument", source=DELAY_AT_RANDOM % most_ms)
         self.driver.get_log("browser")  # Discard the messages of earlier tabs.
 
     def command(self, name: str, **parameters: Any) -> Any:
@@ -100,6 +105,16 @@ class Page(PageContent):
     def find(self, selector: str) -> list[WebElement]:
         """Return all elements that match, in document order."""
         return self.driver.find_elements("css selector", selector)
+
+    def shown(self, selector: str) -> WebElement:
+        """Wait until an element that matches is displayed, and return the first such one."""
+
+        def first() -> WebElement | None:
+            with suppress(StaleElementReferenceException):
+                return next((each for each in self.find(selector) if each.is_displayed()), None)
+            return None
+
+        return self.wait_for(f"{selector} is shown", first)
 
     def press(self, *keys: str) -> None:
         """See ``PageContent``."""
