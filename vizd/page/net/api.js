@@ -63,14 +63,17 @@ export function urlOf(path, query) {
   return Object.assign(new URL(path, document.baseURI), { search: String(query), username: "", password: "" });
 }
 
-/** The same response, but `arrived` is called with the bytes so far whenever some arrive. */
-function counted(response, arrived) {
+/** The same response when all of it has arrived. Until then, `arrived` is called with the bytes so far. */
+async function counted(response, arrived) {
   let bytes = 0;
   const transform = (chunk, output) => {
     arrived((bytes += chunk.byteLength));
     output.enqueue(chunk);
   };
-  return new Response(response.body.pipeThrough(new TransformStream({ transform })), response);
+  // Firefox logs an error if a response is read from a stream that is then aborted.
+  const { readable, writable } = new TransformStream({ transform }, undefined, { highWaterMark: Infinity });
+  await response.body.pipeTo(writable);
+  return new Response(readable, response);
 }
 
 async function request(path, read, parameters = {}, signal = undefined, progress = undefined) {
@@ -92,7 +95,7 @@ async function request(path, read, parameters = {}, signal = undefined, progress
     response = await fetch(url, { headers, signal: either, cache: "no-store" });
     answered.at = performance.now();
     answered.serverMs = Date.parse(response.headers.get("Date"));
-    if (response.ok) return await read(counted(response, arrived));
+    if (response.ok) return await read(await counted(response, arrived));
     body = await response.json().catch(() => ({}));
   } catch (error) {
     if (signal?.aborted) throw error;
