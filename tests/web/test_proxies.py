@@ -152,9 +152,9 @@ class MistakeTests(SynchronousTestCase):
             page = open_page(f"http://{own}/")
             try:
                 page.wait_for("its scripts run", lambda page=page: page.mode)
+                line = self.daemon.wait_for("refused a request from .* Origin .*").string
             finally:
                 page.close()
-            line = self.daemon.wait_for("refused a request from .* Origin .*").string
             self.assertIn(f"'http://{own}'", line)
             self.assertIn("--allowed-origins", line)
             self.assertIn("Host header of the browser, with its port", line)
