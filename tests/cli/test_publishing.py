@@ -128,7 +128,7 @@ class ConnectedNodesTests(VizctlCase):
         daemon = Daemon("--publish-token-file", str(right))
         self.addCleanup(daemon.kill)
         target = f"127.0.0.1:{daemon.grpc_port}"
-        process = self.start("simulate", "--grpc", target, "--token-file", str(token), "--seconds", "15")
+        process = self.start("simulate", "--grpc", target, "--token-file", str(token))
         daemon.wait_for_stats(lambda stats: "grpc_token" in stats["refusals"])
         node = Publisher(target, 1, "node-1", token="right")
         self.addCleanup(node.close, 0)

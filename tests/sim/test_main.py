@@ -14,6 +14,7 @@ import grpc
 from tests.support.grpc.scripted_peer import PATIENCE_S, PeerTestCase, aborting, store_all
 from tests.support.processes.signals import signal_other_thread
 from tests.support.processes.simulator import run_simulator
+from tests.support.tcp_proxy import Proxy
 from vizd.sim.__main__ import parse_options
 from vizd.sim.cluster import SimulatedCluster
 from vizd.sim.model.real_nodes import node_number
@@ -35,6 +36,14 @@ class CommandTests(PeerTestCase):
         stored = sum(map(len, peer.logs.values()))
         self.assertEqual((accounting["emitted"], accounting["acked"]), (stored, stored))
         self.assertEqual([node["node_name"] for node in accounting["nodes"]], ["node-1", "node-2", "node-3"])
+
+    def test_it_delivers_its_events_if_the_streams_open_after_its_seconds(self) -> None:
+        peer = self.converse(store_all)
+        proxy = Proxy(int(peer.target.rpartition(":")[2]), connect_s=1.5)
+        self.addCleanup(proxy.close)
+        ended = run_simulator("--grpc", f"127.0.0.1:{proxy.port}", "--nodes", "3", "--seconds", "0.2", "--force")
+        self.assertEqual(ended.returncode, 0, ended.stderr)
+        self.assertEqual(len(peer.logs), 3)
 
     def test_as_of_today_it_publishes_under_the_hash_of_the_name(self) -> None:
         peer = self.converse(store_all)

@@ -5,6 +5,7 @@ import ssl
 import subprocess
 import sys
 import urllib.request
+from collections.abc import Callable
 from pathlib import Path
 from typing import Any
 
@@ -50,23 +51,28 @@ class AccessTests(SynchronousTestCase):
             stats: dict[str, Any] = json.load(answer)
         return stats
 
-    def simulate(self, daemon: Daemon, token_file: Path, *more: str) -> "subprocess.CompletedProcess[str]":
-        options = ("--grpc", f"127.0.0.1:{daemon.grpc_port}", "--token-file", str(token_file), "--seconds", "1.5")
-        return subprocess.run(
-            [sys.executable, "-m", "vizd.sim", *options, "--tls-ca", str(self.authority.path), "--nodes", "3", *more],
-            env=environment(), capture_output=True, text=True, timeout=3 * TIMEOUT_S, check=False,
-        )  # fmt: skip
+    def simulate(self, daemon: Daemon, token_file: Path, until: Callable[[dict[str, Any]], bool]) -> tuple[int, str]:
+        """Run a simulation until ``until`` is true of the stats. Return its exit status and its output."""
+        options = ("--grpc", f"127.0.0.1:{daemon.grpc_port}", "--token-file", str(token_file), "--nodes", "3")
+        with subprocess.Popen(
+            [sys.executable, "-m", "vizd.sim", *options, "--tls-ca", str(self.authority.path)],
+            env=environment(), stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True,
+        ) as process:  # fmt: skip
+            try:
+                daemon.wait_until(lambda: until(self.stats(daemon)))
+            finally:
+                process.terminate()
+            output = process.communicate(timeout=TIMEOUT_S)[0]
+        return process.returncode, output
 
     def test_only_publish_tokens_are_valid_for_publishing(self) -> None:
         daemon = self.daemon()
-        self.assertEqual(self.simulate(daemon, self.publishing).returncode, 0)
-        refused = self.simulate(daemon, self.viewing)
-        self.assertEqual(refused.returncode, 1)
-        self.assertNotIn(VIEWING, refused.stdout + refused.stderr)
+        status, output = self.simulate(daemon, self.publishing, lambda stats: stats["total_events_received"] > 0)
+        self.assertEqual(status, 0, output)
+        status, output = self.simulate(daemon, self.viewing, lambda stats: stats["refusals"].get("grpc_token", 0) >= 3)
+        self.assertEqual(status, 1, output)
+        self.assertNotIn(VIEWING, output)
         daemon.wait_for(r"refused gRPC calls since the last report: \d+ \(grpc_token \d+\), the last one from 127")
-        stats = self.stats(daemon)
-        self.assertGreaterEqual(stats["refusals"]["grpc_token"], 3)
-        self.assertGreater(stats["total_events_received"], 0)
         for token in (VIEWING, PUBLISHING):
             self.assertNotIn(token, "\n".join(daemon.lines))
 

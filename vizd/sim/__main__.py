@@ -36,7 +36,7 @@ __all__ = ["main"]
 DEFAULT_RATE = 1_000
 STOP_TIMEOUT_S = 5.0
 STOP_DISCONNECTED_TIMEOUT_S = 0.5
-"""The timeout if no node is connected, so that Ctrl-C does not wait for a daemon that is not there."""
+"""The timeout after a signal or an error if no node is connected: it does not wait for a daemon that is not there."""
 RETRY_S = 0.5
 """Between two attempts to reach a daemon that is not running yet."""
 _SIGNAL_POLL_S = 0.1
@@ -233,7 +233,8 @@ def main(
     if not unreachable:
         runner.start()
         _sleep_until(end_s, received)
-    accounting = runner.stop(STOP_TIMEOUT_S if runner.connected_count else STOP_DISCONNECTED_TIMEOUT_S)
+    is_connecting = not (unreachable or received or runner.accounting.last_errors)
+    accounting = runner.stop(STOP_TIMEOUT_S if runner.connected_count or is_connecting else STOP_DISCONNECTED_TIMEOUT_S)
     print(json.dumps(accounting.as_dict()) if options.json else accounting.as_text())  # noqa: T201
     return _status(accounting, unreachable or accounting.last_errors, options.grpc, name)
 
