@@ -250,7 +250,7 @@ class DownTests(SharedCase):
         self.assertEqual(numbers(hear_events(mine, 10)), list(range(10)))
         node.close(0)
         self.server.kill()
-        one.wait_until(lambda: one.get("/health")[1]["status"] == "degraded")
+        one.wait_until_degraded("Redis")
         raw = self.publisher(one)
         raw.send(numbered(10, 10))
         shown = hear(mine)
@@ -335,8 +335,7 @@ class RefusedWritesTests(SharedCase):
             1,
         ):
             self.refuse(cause)
-            daemon.wait_until(lambda: daemon.get("/health")[1]["status"] == "degraded")
-            self.assertIn(why, daemon.get("/health")[1]["reasons"][0])
+            daemon.wait_until_degraded(why)
             late = self.publisher(daemon, 1 + number, f"late-{number}")
             early.send(numbered(10 * number, 10))
             late.send(numbered(1_000, 10))

@@ -163,6 +163,15 @@ class Daemon:
             assert time.monotonic() < give_up_s, stats
             time.sleep(0.02)  # Leaves the processor to the daemon.
 
+    def wait_until_degraded(self, why: str) -> None:
+        """Wait until ``/health`` has a reason with this text. On a busy machine, it can have other ones before."""
+
+        def is_reported() -> bool:
+            health = self.get("/health")[1]
+            return health["status"] == "degraded" and any(why in each for each in health["reasons"])
+
+        self.wait_until(is_reported)
+
     def watch(self, query: str = "?json=true&state=false", **options: Any) -> ClientConnection:
         """Open a WebSocket, by default without the state."""
         address = f"ws://127.0.0.1:{self.http_port}/ws/events{query}"
