@@ -60,7 +60,6 @@ class DaemonTests(VizctlCase):
     def send(self, node: int, name: str, *durations_ms: int) -> Any:
         """Publish an fsync of shard 2 for each duration."""
         publisher = self.daemon.publisher(node, name)
-        publisher.heartbeat_s = 0.5
         self.addCleanup(publisher.close)
         publisher.send(
             [VizEvent(owner_shard=2, wal=WalEvt(node=node, fsync=WalEvt.Fsync(ms=ms))) for ms in durations_ms]

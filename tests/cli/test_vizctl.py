@@ -135,7 +135,6 @@ class OutputTests(VizctlCase):
         self.assertEqual((done.stdout, done.stderr.splitlines()[0]), ("", "no incidents"))
         publisher.close()
         other = self.daemon.publisher(2, "node-2")
-        other.heartbeat_s = 0.9
         self.addCleanup(other.close)
         other.send([VizEvent(swim=SwimEvt(node=1, kind=SWIM_KIND_CONFIRM))])
         other.wait_stored()

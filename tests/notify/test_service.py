@@ -52,7 +52,6 @@ class NotifierTests(SharedCase):
         self.publisher(daemon, 2, "db-2").close()
         daemon.wait_for_stats(lambda stats: not stats["publishers"])
         witness = self.publisher(daemon, 1, "db-1")
-        witness.heartbeat_s = 0.5
         witness.send([VizEvent(ts_ms=1, swim=SwimEvt(node=2, kind=SWIM_KIND_CONFIRM))])
 
     def revive_node(self, daemon: Daemon) -> None:

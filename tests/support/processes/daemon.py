@@ -25,6 +25,7 @@ from tests.support.processes import preloaded
 from tests.support.processes.preloaded import PreloadedProcess
 from vizd.wire.vizd_pb2 import Events, Hello, PublishRequest, PublishResponse, VizEvent
 
+HEARTBEAT_S = 0.9
 TIMEOUT_S = 60
 LISTENING = r"listening: https?://\S+:(\d+) and gRPC on \S+:(\d+)"
 TWISTD_OPTIONS = ["-n", "--pidfile="]
@@ -209,13 +210,7 @@ def close_of(ws: ClientConnection) -> tuple[list[Any], int, str]:
 
 
 class Publisher:
-    """A node that sends the given events.
-
-    :ivar heartbeat_s: if set, it sends heartbeats at this interval after its next message. Without them the daemon
-        counts it as disconnected after 5 s.
-    """
-
-    heartbeat_s: float | None = None
+    """A node that sends the given events, and heartbeats as a real one does."""
 
     def __init__(self, port: int, node: int, name: str) -> None:
         self._channel = grpc.insecure_channel(f"127.0.0.1:{port}")
@@ -235,7 +230,7 @@ class Publisher:
     def _iterate(self) -> Iterator[PublishRequest]:
         while True:
             with self._more:
-                if self._more.wait_for(lambda: self._requests, self.heartbeat_s):
+                if self._more.wait_for(lambda: self._requests, HEARTBEAT_S):
                     request = self._requests.pop(0)
                 else:
                     request = PublishRequest(events=Events(first_seq=self.seq + 1))

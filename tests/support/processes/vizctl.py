@@ -78,7 +78,6 @@ class VizctlCase(SynchronousTestCase):
 
     def publish(self) -> Any:
         publisher = self.daemon.publisher(1, NAME)
-        publisher.heartbeat_s = 0.5
         self.addCleanup(publisher.close)
         elected = RaftEvt(shard=7, term=3, leader_elected=RaftEvt.LeaderElected(node=1))
         publisher.send(
