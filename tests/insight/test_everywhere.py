@@ -173,13 +173,19 @@ def _report_stall(cluster: Cluster) -> None:
     cluster.tell("stalled", "Lsm.L0Stall", owner=60, file_count=2, threshold=12)
 
 
-_READ_ROWS = """
-return [...document.querySelectorAll('#rows [data-node]')].map(row =>
-    [row.dataset.node, row.querySelector('.symbol .glyph').classList[1]])
+_READ_PAGE = """
+const all = selector => [...document.querySelectorAll(selector)]
+const text = part => all(`[data-part=${part}]`)[0]?.textContent.replace(/\\s+/g, ' ').trim() ?? ''
+return document.documentElement.dataset.mode === 'live' && [
+    text('headline'),
+    text('second'),
+    all('#headline-glyph .glyph')[0].classList[1],
+    text('incident'),
+    all('#rows [data-node]').map(row => [row.dataset.node, row.querySelector('.symbol .glyph').classList[1]]),
+    all('[data-shard]').map(cell => [cell.dataset.shard, cell.ariaLabel ?? cell.title]),
+]
 """
-_READ_CELLS = """
-return [...document.querySelectorAll('[data-shard]')].map(cell => [cell.dataset.shard, cell.ariaLabel ?? cell.title])
-"""
+"""Reads all parts at one instant, unless the page is stale, as it can be on a busy machine."""
 
 
 def _read_top(daemon: Daemon) -> Any:
@@ -226,17 +232,15 @@ def _read_answers(
             page.wait_for(f"{text!r} is shown", lambda part=part, text=text: text in page.part(part))
         page.wait_for("the shards are shown", lambda: page.find("[data-shard]"))
         top = _read_top(daemon)
+        *texts, rows, cells = page.wait_for("it is live", lambda: page.run(_READ_PAGE))
         found = Answers(
             daemon.get("/api/insight")[1]["findings"],
             daemon.get("/api/state")[1],
             daemon.get("/api/incidents")[1],
             top,
-            page.part("headline"),
-            page.part("second"),
-            page.run("return document.querySelector('#headline-glyph .glyph').classList[1]"),
-            page.part("incident"),
-            {int(node): symbol for node, symbol in page.run(_READ_ROWS)},
-            {int(shard): label for shard, label in page.run(_READ_CELLS)},
+            *texts,
+            {int(node): symbol for node, symbol in rows},
+            {int(shard): label for shard, label in cells},
             "",
         )
         page.shown("#all-events").click()

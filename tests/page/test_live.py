@@ -306,6 +306,16 @@ class ConnectionTests(PageTestCase):
         self.proxy.release(self.daemon.http_port)
         self.page.wait_for("it is live", lambda: self.page.mode == "live")
 
+    def test_messages_that_may_be_old_do_not_count_as_data(self) -> None:
+        self.proxy.stall(self.proxy.up)  # The pings do not arrive.
+
+        def stale_headline() -> str:
+            self.tell(self.node, event_json("Wal.Fsync", node=1))
+            headline = self.page.part("headline")
+            return headline if headline.startswith("This page has had no data") else ""
+
+        self.assertNotRegex(self.page.wait_for("it is stale", stale_headline), "^This page has had no data for 0 s")
+
     def test_while_the_daemon_sends_nothing_the_page_is_stale(self) -> None:
         self.daemon.process.send_signal(signal.SIGSTOP)
         self.page.wait_for("it is stale", lambda: self.page.mode == "stale")

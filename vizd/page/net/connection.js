@@ -29,6 +29,7 @@ export class Connection {
     /** Such connections in a row, after each of which the daemon has answered a request. */
     this.refusals = 0;
     this.retryAt = 0;
+    /** When the last message arrived that is known to be current. */
     this.receivedAt = performance.now();
     this.position = undefined;
     this.#timer = setInterval(() => this.#tick(), PING_EVERY_MS / 2);
@@ -86,16 +87,17 @@ export class Connection {
   }
 
   #receive(message) {
-    this.receivedAt = performance.now();
+    const now = performance.now();
     if (message.position !== undefined) this.position = message.position;
-    if (message.type === "pong") this.roundTripMs = this.receivedAt - this.#lastPing;
+    if (message.type === "pong") this.roundTripMs = now - this.#lastPing;
     // Only an answered ping proves that the messages are current: they may come from an old buffer.
     if (message.type === "pong" || !this.#pingedAt) {
+      this.receivedAt = now;
       this.#pingedAt = undefined;
       this.tries = 0;
       this.#setStale(false);
     }
-    if (!this.#repeats.has(message)) this.on.message(message, this.receivedAt);
+    if (!this.#repeats.has(message)) this.on.message(message, now);
   }
 
   #ping() {
