@@ -48,6 +48,7 @@ class BundleTests(SynchronousTestCase):
             ("const o = { in: 8, if: () => 8 }, value = o.in / 2 + o.if() / 2 + [8][0] / 2; // comment /", 12),
             ("const value = (() => { return /* comment\n*/ 1; })() ?? typeof/* comment */1;", "number"),
             ("const m0 = 1, $0 = 2, value = m0 + $0 + one;", 4),
+            ("let a = 2, value = [\n  a - -a, a + +a, a + ++a, a-- > 1, 0xe + 1,\n];", [4, 4, 5, True, 15]),
             ("let value = 1; // comment\u2028value = 2;", 2),
         ]  # fmt: skip
         modules = {

@@ -16,6 +16,7 @@ _IN_CODE, _IN_TEMPLATE = re.compile(_SPECIAL), re.compile(_SPECIAL + "|[{}]")
 _COMMENT = re.compile(r"//[^\n\u2028\u2029]*|/\*.*?\*/", re.DOTALL)
 _SPACING = re.compile(
     r"(?<=[,{(\[])\n[ \n]*|(?<=\n)[ \n]+|(?<=[,:;?{*)])[ ]|(?<= =)[ ]|(?<==>|&&|\|\||==)[ ]|[ ](?=[{}=(?:]|&&|\|\|)"
+    r"|(?<=[\w\]])[ ](?=[-+*<>] )|(?<= [-+<>])[ ](?=\w)"
 )
 """Line breaks that can't end a statement, indentation, and the spaces beside common punctuation that can't become a
 part of another token."""
