@@ -16,6 +16,7 @@ window.fetch = async (url, options) => {
 window.seen = new Set()
 const text = selector => document.querySelector(selector)?.textContent ?? ''
 new MutationObserver(() => {
+    if (document.documentElement.dataset.mode === 'stale') return // The headline is then about the connection.
     const stated = ['#headline', '.effects', '#stopped', '#shards-note .red', '[data-bar=no] .count']
     const led = parseInt(text('[data-bar="1"] .count'))
     const counts = stated.map(each => text(each).match(/\\d{3}/)?.[0])

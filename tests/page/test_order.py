@@ -25,6 +25,7 @@ window.fetch = (url, options) => {
     return Promise.reject(new TypeError("Failed to fetch"));
 };
 """
+_IS_HELD_FOR_LIST = "return heldMessages.some(({url, text}) => url.includes('types=') && text.includes(arguments[0]))"
 _HAS_REQUESTED = "return performance.getEntriesByType('resource').some(each => each.name.includes(arguments[0]))"
 
 
@@ -77,7 +78,7 @@ class EventListTests(PageTestCase):
 
     def test_a_late_answer_does_not_remove_newer_events(self) -> None:
         reload_and_hold_answers(self.page, "api/history?types=raft")
-        self.wait_for_stream()
+        self.page.wait_for("it has asked again when connected", lambda: self.page.run("return heldAnswers.length > 1"))
         self.assertNotIn("No event matches", self.page.part("events"))
         self.tell(self.node, elected(2, 1))
         self.wait_for_shard(2)
@@ -95,6 +96,18 @@ class EventListTests(PageTestCase):
         self.tell(self.node, elected(3, 1))
         self.wait_for_shard(3)
         self.assertNotIn("\N{MULTIPLICATION SIGN}", self.page.part("events"))
+
+    def test_a_late_batch_of_the_previous_filter_is_not_listed(self) -> None:
+        reload_and_hold_stream(self.page, "no such path")
+        self.wait_for_stream()
+        self.tell(self.node, elected(2, 1))
+        self.page.wait_for("it is sent", lambda: self.page.run(_IS_HELD_FOR_LIST, '"shard":2'))
+        self.page.press("/", "s1")
+        self.page.wait_for("the filter is used", lambda: "filter=s1" in self.page.driver.current_url)
+        deliver_messages(self.page)
+        self.tell(self.node, elected(1, 1, term=5))
+        self.page.wait_for("the next event is listed", lambda: "term 5" in self.page.part("events"))
+        self.assertNotIn("Shard 2: ", self.page.part("events"))
 
     def test_the_filter_is_kept_after_a_reconnect(self) -> None:
         proxy = Proxy(self.daemon.http_port)
@@ -115,7 +128,7 @@ class EventListTests(PageTestCase):
     def test_a_failed_request_is_repeated(self) -> None:
         self.page.command("Page.addScriptToEvaluateOnNewDocument", source=_FAIL_HISTORY)
         self.page.visit(f"{self.page.driver.current_url}&at={self.daemon.get('/api/stats')[1]['newest_event_ms'] + 1}")
-        self.page.wait_for("it has failed", lambda: self.page.run("return window.failures") >= 3)
+        self.page.wait_for("it has failed", lambda: self.page.run("return window.failures") >= 2)
         self.assertIn("Loading.", self.page.part("events"))
         self.page.run("window.isRepaired = true")
         self.wait_for_shard(1)

@@ -188,3 +188,27 @@ test("the daemon's clock is used, even if the browser's is wrong", () => {
   time.goTo(9_999_999);
   assert.ok(time.instant <= time.now);
 });
+
+test("the answer and the stream give each event and gap once, in any order and whatever the clocks of the nodes", () => {
+  const [ahead, behind] = [
+    { ...elected(1, 1, 1), ts: 10_200 },
+    { ...elected(2, 1, 1), ts: 9_900 },
+  ];
+  const gap = { type: "gap", reason: "corrupt", from_ms: 9_000, to_ms: 9_500, events: 5 };
+  const answer = { batches: [{ window_start: 10_000, window_end: 10_050, events: [ahead] }], gaps: [gap] };
+  const messages = [gap, { data: { window_start: 10_000, window_end: 10_150, events: [ahead, behind] } }];
+  for (const before of [0, 1, 2]) {
+    const list = new EventList(spoken);
+    for (const message of messages.slice(0, before)) list.receive(message);
+    list.replace(answer, true);
+    for (const message of messages.slice(before)) list.receive(message);
+    assert.deepEqual(
+      list.rows.map((row) => [row.subject ?? row.text, row.count]),
+      [
+        ["Shard 1", 1],
+        ["Shard 2", 1],
+        ["5 events were left out.", 1],
+      ],
+    );
+  }
+});

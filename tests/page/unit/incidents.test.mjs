@@ -115,6 +115,18 @@ test("the stream does not replace an answer of a later instant, and its incident
   assert.equal(incidents.summary.at_ms, 2);
 });
 
+test("an incident of a stream that was behind is not opened again after it has ended", async () => {
+  const incidents = new Incidents();
+  const load = (at, only) =>
+    incidents.load(Promise.resolve({ summary: summaryAt(at), incidents: [only] }), () => false);
+  await load(5, open("one", 1));
+  incidents.receive(summaryAt(4));
+  incidents.receive(open("one", 1, { type: "incident" }));
+  await load(9, incident("one", 1));
+  incidents.receive(summaryAt(9));
+  assert.equal(incidents.get("one").open, false);
+});
+
 test("answers are used while the stream is behind, but not if it has sent a summary since the request", async () => {
   const incidents = new Incidents();
   const load = (at, isStreaming) =>

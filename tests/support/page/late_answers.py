@@ -31,12 +31,14 @@ window.fetch = async (url, options) => {
 };
 window.heldMessages = [];
 window.WebSocket = class extends WebSocket {
+    #receive;
     set onmessage(receive) {
-        super.onmessage = receive && (event => {
-            const {type} = JSON.parse(event.data);
-            if (!window.heldMessages || ["connected", "pong"].includes(type)) receive(event);
-            else window.heldMessages.push({type, deliver: () => receive(event)});
-        });
+        this.#receive = receive;
+        super.onmessage = event => {
+            const [{type}, deliver] = [JSON.parse(event.data), () => this.#receive?.(event)];
+            if (!window.heldMessages || ["connected", "pong"].includes(type)) deliver();
+            else window.heldMessages.push({type, url: this.url, text: event.data, deliver});
+        };
     }
 };
 """

@@ -49,7 +49,7 @@ export class Incidents {
       else this.update(message);
     } else if (message.at_ms < this.#answeredAt) this.#behind ??= new Map();
     else {
-      this.#behind?.forEach((incident) => this.update(incident));
+      this.#behind?.forEach((incident, id) => this.get(id)?.open && this.update(incident));
       this.#answeredAt = this.#behind = undefined;
       this.summary = message;
     }

@@ -117,8 +117,10 @@ export class Connection {
     }
     const silentMs = now - (this.#pingedAt ?? now);
     if (silentMs >= STALE_AFTER_MS) this.#setStale(true);
-    if (now - this.#openedAt >= CLOSE_AFTER_MS && (silentMs >= CLOSE_AFTER_MS || !this.isOpen)) this.#closed();
-    else if (this.isOpen && now - this.#lastPing >= PING_EVERY_MS - 20) this.#ping();
+    if (now - this.#openedAt >= CLOSE_AFTER_MS && (silentMs >= CLOSE_AFTER_MS || !this.isOpen)) {
+      this.#socket.close(); // A browser begins no further handshake while this one waits.
+      this.#closed();
+    } else if (this.isOpen && now - this.#lastPing >= PING_EVERY_MS - 20) this.#ping();
   }
 
   #closed() {

@@ -32,12 +32,15 @@ const MAX_KBPS = "100";
 const TYPING_MS = 200;
 const SETTLES_MS = 150;
 const RETRY_MS = 2_000;
+/** The daemon's clock can be ahead of the time that the page knows. */
+const AHEAD_MS = 1_000;
 
 export class Events {
   #latest = new Latest();
   #drawnAt = -Infinity;
   #connection;
   #refilledAt;
+  #askedAt;
   #isHeld = false;
   #isLoading = true;
   #timer;
@@ -90,25 +93,18 @@ export class Events {
     this.#connection = undefined;
   }
 
-  /** The live stream of the events that pass the filter, from the first time that the list is shown. */
+  /**
+   * The live stream of the events that pass the filter, from the first time that the list is shown. Each filter has
+   * its own, so that no events of an earlier one arrive.
+   */
   #connect() {
     const query = new URLSearchParams({ json: "true", state: "false", max_kbps: MAX_KBPS });
+    const fields = this.#fields();
+    for (const name of ["types", "nodes", "shards"]) if (fields[name].length) query.set(name, fields[name].join());
+    this.#connection?.close();
     this.#connection = new Connection(query, { message: (message) => this.#receive(message), status: () => {} });
-    this.#filterStream();
-    this.#connection.open();
+    if (canMatch(fields)) this.#connection.open();
     this.refill();
-  }
-
-  /** Set the filter of the stream, also for its next connections. */
-  #filterStream() {
-    const { unknown, ...filter } = this.#fields();
-    if (!this.#connection || !filter.types.length || unknown.length) return;
-    this.#connection.send({ type: "filter", ...filter });
-    const { query } = this.#connection;
-    for (const [name, values] of Object.entries(filter)) {
-      if (values.length) query.set(name, values.join());
-      else query.delete(name);
-    }
   }
 
   /** The filter, as given in the URL. */
@@ -126,36 +122,31 @@ export class Events {
   /** Request the newest events before the shown time. */
   async refill() {
     const { time } = this.page;
-    const { types, nodes, shards, unknown } = this.#fields();
-    const to = Math.ceil(time.at) + 1;
-    this.#refilledAt = time.at;
-    this.#isLoading = types.length > 0 && !unknown.length;
-    if (!this.#isLoading) {
-      this.list.clear();
-      this.page.invalidate();
-      return;
-    }
-    const query = { types: types.join(), nodes: nodes.join(), shards: shards.join(), limit: MAX_EVENTS };
-    // While live, the daemon's clock can be ahead of the page's, and the stream may not have the newest events.
-    const ask = (from) => this.#latest.ask("api/history", { ...query, from, to: time.isLive ? undefined : to });
+    const fields = this.#fields();
+    const { types, nodes, shards } = fields;
+    const to = Math.ceil(time.at) + (time.isLive ? AHEAD_MS : 1);
+    [this.#refilledAt, this.#askedAt] = [time.at, performance.now()];
+    this.#isLoading = canMatch(fields);
+    if (!this.#isLoading) return;
+    const query = { types: types.join(), nodes: nodes.join(), shards: shards.join(), to, limit: MAX_EVENTS };
+    const ask = (from) => this.#latest.ask("api/history", { ...query, from });
     const answer = await newestPage(ask, Math.min(to, Math.floor(this.page.oldestAt ?? 0)), to);
     if (!this.#isLoading) return; // The filter has been changed to one that nothing passes.
     if (answer) this.list.replace(answer, time.isLive);
-    else if (this.#latest.canRetry) this.#refillIn(RETRY_MS);
     this.#isLoading = this.#latest.isWaiting || this.#latest.canRetry;
     this.page.invalidate();
   }
 
-  #refillIn(ms) {
+  #refillSoon() {
     clearTimeout(this.#timer);
-    this.#timer = setTimeout(() => this.refill(), ms);
+    this.#timer = setTimeout(() => this.refill(), SETTLES_MS);
   }
 
   /** The shown time has changed. */
   moved() {
     if (!this.#connection) return;
     this.#connection.send({ type: this.page.time.isLive ? "resume" : "pause" });
-    this.#refillIn(SETTLES_MS);
+    this.#refillSoon();
   }
 
   draw() {
@@ -164,6 +155,7 @@ export class Events {
     setAttribute(this.node, "data-alone", page.selection.hasEvents);
     if (!this.#connection && !page.isRefused && time.isKnown) this.#connect();
     const now = performance.now();
+    if (this.#latest.canRetry && now - this.#askedAt > RETRY_MS) this.refill();
     if (this.#isHeld && time.isLive && !page.isStale) return;
     if (now - this.#drawnAt < REFRESH_MS && time.isLive) return page.scene.invalidateIn(REFRESH_MS);
     this.#drawnAt = now;
@@ -197,13 +189,11 @@ export class Events {
   }
 
   #receive(message) {
-    // The filter may have changed while the stream was connecting, and events may have come since the last answer.
-    if (message.type === "connected") {
-      this.#filterStream();
-      this.refill();
-    }
-    const isNew = message.type === "gap" ? message.reason !== "paused" : message.type === "batch" && !message.snapshot;
-    if (!isNew || !this.page.time.isLive || this.#fields().unknown.length) return;
+    const { type, reason, snapshot } = message;
+    if (!this.page.time.isLive) return;
+    // The events since the last answer are missing.
+    if (type === "connected" || reason === "paused") return this.#refillSoon();
+    if (type !== "gap" && (type !== "batch" || snapshot)) return;
     this.list.receive(message);
     this.page.changed();
   }
@@ -218,10 +208,9 @@ export class Events {
   }
 
   #changed() {
-    this.#filterStream();
     this.#drawnAt = -Infinity;
     this.list.clear();
-    this.refill();
+    if (this.#connection) this.#connect();
     this.page.remember();
     this.page.invalidate();
   }
@@ -237,7 +226,8 @@ const MAX_RECENT = 200;
 /** Rows of events, newest first: repeats of one key are one row with a count. */
 export class EventList {
   #recent;
-  /** The end of the newest window in the last answer. */
+  /** The batches of the last answer, and the end of its newest batch or gap. */
+  #answered;
   #answeredTo;
 
   /** @param {(node: number, publisher?: number) => string} short */
@@ -250,6 +240,7 @@ export class EventList {
     this.rows = [];
     this.byKey = new Map();
     this.#recent = [];
+    this.#answered = [];
     this.#answeredTo = 0;
   }
 
@@ -259,18 +250,22 @@ export class EventList {
     this.clear();
     for (const gap of gaps) if (gap.reason !== "trimmed") this.#addGap(gap);
     for (const { event, at } of placedEvents(batches)) this.add(event, at);
-    this.#answeredTo = batches.at(-1)?.window_end ?? 0;
+    this.#answered = batches;
+    this.#answeredTo = Math.max(batches.at(-1)?.window_end ?? 0, gaps.at(-1)?.to_ms ?? 0);
     for (const message of recent) this.receive(message);
   }
 
   /** Add a batch or a gap of the stream, except what the last answer had. */
   receive(message) {
     const { data, of, sent } = message;
-    if ((data?.window_end ?? message.to_ms ?? Infinity) <= this.#answeredTo) return;
-    if (this.#recent.push(message) > MAX_RECENT) this.#recent.shift();
+    const end = data?.window_end ?? message.to_ms;
+    if (end && end <= this.#answeredTo) return;
+    if (end && this.#recent.push(message) > MAX_RECENT) this.#recent.shift();
     if (!data) return this.#addGap(message);
-    const isAllNew = data.window_start >= this.#answeredTo;
-    for (const { event, at } of placedEvents([data])) if (isAllNew || at > this.#answeredTo) this.add(event, at);
+    // A batch can have several windows, of which the answer had the first ones.
+    const overlap = this.#answered.filter((each) => each.window_end > data.window_start);
+    const known = new Set(placedEvents(overlap).map(({ event }) => JSON.stringify(event)));
+    for (const { event, at } of placedEvents([data])) if (!known.has(JSON.stringify(event))) this.add(event, at);
     if (of > sent) this.addOmitted(of - sent, data.window_end);
   }
 
@@ -353,6 +348,7 @@ const EVENT_GROUPS = [
 ];
 export const DEFAULT_TYPES = EVENT_GROUPS[0].types;
 
+const canMatch = ({ types, unknown }) => types.length > 0 && !unknown.length;
 const isKnownType = (type) => EVENT_GROUPS.some(({ types }) => types.includes(type));
 
 /**
