@@ -10,19 +10,21 @@ from bench.invariants.walk import Located, Walk
 
 __all__ = ["histories_are_the_log"]
 
-PACE_SLACK_MS = 500
-"""The first batch of a history may have been delayed on a busy machine."""
+PACE_SLACK_MS = 50
+"""The daemon and the client read different clocks."""
 
 
 @dataclass(slots=True)
 class _Asked:
     """A request and its progress.
 
+    :ivar at_us: when it was sent. The pace counts from then, because the first batch can arrive late.
     :ivar begins: the place in the log where the range begins; ``ends`` likewise.
     :ivar due: the number of the next event, as far as it is known.
     """
 
     fields: dict[str, Any]
+    at_us: int
     under: Everything
     begins: Place
     ends: Place
@@ -34,10 +36,11 @@ class _Asked:
     last_ms: int = -1
 
     @classmethod
-    def of(cls, fields: dict[str, Any], under: Everything, log: Log) -> "_Asked":
+    def of(cls, fields: dict[str, Any], at_us: int, under: Everything, log: Log) -> "_Asked":
         """Locate the range, which selects windows by their start."""
         begins, ends = (log.before_start(fields[name]) for name in ("from_ms", "to_ms"))
-        return cls(fields, under, begins, ends, Place(under.first_at(begins.first), under.first_at(begins.last)))
+        due = Place(under.first_at(begins.first), under.first_at(begins.last))
+        return cls(fields, at_us, under, begins, ends, due)
 
 
 def histories_are_the_log(walk: Walk) -> Iterator[str]:
@@ -50,7 +53,7 @@ def histories_are_the_log(walk: Walk) -> Iterator[str]:
         if (fields := step.note("history")) is not None:
             for each in waiting:
                 each.is_cancelled = True
-            waiting.append(_Asked.of(fields, step.under, walk.log))
+            waiting.append(_Asked.of(fields, step.record.at_us, step.under, walk.log))
         elif step.note("history_cancel") is not None:
             for each in waiting:
                 each.is_cancelled = True
@@ -97,8 +100,8 @@ def _batch(asked: _Asked, batch: Batch, located: Located) -> Iterator[str]:
     speed = asked.fields.get("speed")
     if speed:
         due_us = ((batch.start_ms - asked.first.start_ms) / speed - PACE_SLACK_MS) * 1000
-        if batch.at_us - asked.first.at_us < due_us:
-            yield f"{name}: it arrives {(due_us - batch.at_us + asked.first.at_us) / 1000:.0f} ms too early"
+        if batch.at_us - asked.at_us < due_us:
+            yield f"{name}: it arrives {(due_us - batch.at_us + asked.at_us) / 1000:.0f} ms too early"
 
 
 def _gap(asked: _Asked, gap: dict[str, Any], log: Log) -> Iterator[str]:

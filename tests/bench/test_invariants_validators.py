@@ -6,7 +6,7 @@ from dataclasses import replace
 from twisted.trial.unittest import SynchronousTestCase
 
 from bench.harness.filters import Asked
-from bench.invariants.transcript import Batch, Record, ids_of
+from bench.invariants.transcript import Batch, Note, Record, ids_of
 from tests.bench.transcripts import (
     EVERYTHING,
     HEAT,
@@ -323,6 +323,16 @@ class HistoryTests(SynchronousTestCase):
 
     def past(self, records: list[Record]) -> list[int]:
         return [index for index, each in enumerate(records) if isinstance(each, Batch) and each.is_history]
+
+    def test_the_pace_counts_from_the_request(self) -> None:
+        records = self.asked()
+        [request] = (each for each in records if isinstance(each, Note) and each.word == "history")
+        request.fields["speed"] = 0.5
+        past = [records[index] for index in self.past(records)]
+        self.spoiled(records)  # All arrive at once.
+        for each in past:
+            each.at_us = 2_000 * (past[-1].start_ms - past[0].start_ms)
+        self.assertEqual(broken(records), set(), "a client that was paused reads all at once, but late enough")
 
     def test_a_correct_history_has_no_violations(self) -> None:
         for asked in FILTERS:
