@@ -1,5 +1,6 @@
 """Daemons and ``vizctl watch`` that watch servers with the ports of a NoriKV node."""
 
+import contextlib
 import signal
 import tempfile
 from itertools import count
@@ -46,6 +47,10 @@ def incarnation(daemon: Daemon) -> int:
 
 def open_findings(daemon: Daemon) -> list[str]:
     return sorted(each["detail"] for each in daemon.get("/api/insight")[1]["findings"] if each["open"])
+
+
+def open_troubles(daemon: Daemon) -> list[str]:
+    return [each.partition(": ")[0].rstrip(".") for each in open_findings(daemon)]
 
 
 class WatchTests(SharedCase):
@@ -118,7 +123,9 @@ class WatchTests(SharedCase):
             "db.invalid:7447": "has a name that does not resolve",
         }
         lines = sorted(f"The address {address} {reason}" for address, reason in expected.items())
-        daemon.wait_until(lambda: [each.partition(": ")[0].rstrip(".") for each in open_findings(daemon)] == lines)
+        with contextlib.suppress(AssertionError):
+            daemon.wait_until(lambda: open_troubles(daemon) == lines)
+        self.assertEqual(open_troubles(daemon), lines, daemon.lines)
         titles = [each["title"] for each in daemon.get("/api/incidents")[1]["incidents"]]
         self.assertEqual(sorted(titles), sorted(f"The address {address} can't be watched." for address in expected))
         self.assertEqual({each["verdict"] for each in statuses(daemon, "name").values()}, {"up"})

@@ -24,6 +24,7 @@ from vizd.web.admission import Admission
 from vizd.web.http_channel import SPARE_CONNECTIONS
 from vizd.web.past_states import PastStates
 from vizd.web.scheduling import ReadScheduler
+from vizd.web.service import BACKLOG
 from vizd.web.site import Root, make_site
 from vizd.web.tls import TlsConnectionCreator, tls_site
 from vizd.web.websocket.clients import Clients
@@ -65,9 +66,8 @@ class PortCase(TestCase):
         )
         root = Root(self.admission)
         root.add_endpoint("/ws/events", EventsEndpoint(some_parts(self.admission, sessions=around)))
-        listening = reactor.listenTCP(
-            0, self.factory(make_site(root, reactor, self.admission.refusals, self.room)), interface="127.0.0.1"
-        )
+        site = make_site(root, reactor, self.admission.refusals, self.room)
+        listening = reactor.listenTCP(0, self.factory(site), backlog=BACKLOG, interface="127.0.0.1")
         self.addCleanup(self.close, listening)
         self.port = listening.getHost().port
         self.clients.startService()
