@@ -17,6 +17,11 @@ from tests.support.processes.daemon import Daemon
 SECOND_MS = 1_000
 MANY_EVENTS = 6_000
 """More than an answer of ``/api/history`` that the page requests."""
+_STOP_HISTORY = """
+const plainFetch = fetch;
+window.fetch = (url, options) => String(url).includes("api/history") ? new Promise(() => {}) : plainFetch(url, options);
+"""
+"""Further events then come from the stream only."""
 
 
 class ManyEventsTests(PageTestCase):
@@ -45,6 +50,8 @@ class ManyEventsTests(PageTestCase):
 
     def test_the_newest_events_are_listed_on_a_live_page_and_gaps_are_marked(self) -> None:
         page = self.assert_newest_event_is_first("/?events=true")
+        self.daemon.wait_for_stats(lambda stats: len(stats["clients"]) == 2)  # The list has its own stream.
+        page.run(_STOP_HISTORY)
         self.tell(self.node, *self.votes(term=100, count=MANY_EVENTS // 2))
         page.wait_for(
             "the missing events are counted", lambda: "left out" in page.text("[data-part=events] [data-gap]")

@@ -73,12 +73,11 @@ class EventListTests(PageTestCase):
         self.page.wait_for("the election is listed", lambda: f"Shard {shard}: " in self.page.part("events"))
 
     def wait_for_stream(self) -> None:
-        """Wait until the list has its own stream."""
-        self.daemon.wait_for_stats(lambda stats: len(stats["clients"]) == 2)
+        """Wait until the list has its own stream, after ``reload_and_hold_stream``."""
+        self.page.wait_for("it is connected", lambda: "types=" in self.page.run("return connectedUrls.join()"))
 
     def test_a_late_answer_does_not_remove_newer_events(self) -> None:
-        reload_and_hold_answers(self.page, "api/history?types=raft")
-        self.page.wait_for("it has asked again when connected", lambda: self.page.run("return heldAnswers.length > 1"))
+        reload_and_hold_answers(self.page, "api/history?types=raft", 2)  # Before and after its stream has connected.
         self.assertNotIn("No event matches", self.page.part("events"))
         self.tell(self.node, elected(2, 1))
         self.wait_for_shard(2)
