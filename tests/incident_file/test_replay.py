@@ -74,12 +74,13 @@ class ReplayTests(ReplayCase):
                 self.assertEqual(moved["ts"], 1_000)
 
     def test_the_duration_depends_on_the_speed(self) -> None:
-        """The time between the daemon's windows is the original time, divided by the speed."""
+        """The last event waits for the original time, divided by the speed. The first one can be late."""
         daemon = self.daemon()
         windows = [{"window_start": at, "window_end": at + 50, "events": [alive(1, at)]} for at in (1_000, 2_000)]
+        began_ms = wall_ms()
         self.replay(file_of(*windows), daemon, speed=2.0)
         ends = [each["window_end"] for each in daemon.get("/api/history")[1]["batches"]]
-        self.assertGreaterEqual(ends[-1] - ends[0], 400)
+        self.assertGreaterEqual(ends[-1] - began_ms, 490)
 
     def test_a_node_that_was_disconnected_is_disconnected_again(self) -> None:
         first, second = self.daemon(), self.daemon()
