@@ -12,21 +12,16 @@ from vizd.incidents.record import ABSENCE_RULES, RULES_BY_NAME, WRITES_RULES, Pr
 from vizd.incidents.sentences import absence_clause, main_absences, past_kind, problem_clause, sides_of
 from vizd.insight.cases import LAPSED, OVER
 from vizd.verdicts.cluster import Cluster
-from vizd.verdicts.phrases import MAX_LISTED, Labels, duration_text, inflected, shards_text
+from vizd.verdicts.phrases import MAX_LISTED, Labels, duration_text, inflected, shard_count, shards_text
 from vizd.verdicts.reports import Link, Sides
 from vizd.verdicts.status import DEAD, LEFT, PARTITIONED, UNREACHABLE
 
-__all__ = ["describe", "MAX_STEPS", "steps_of", "AffectedShards", "shard_count"]
+__all__ = ["describe", "MAX_STEPS", "steps_of", "AffectedShards"]
 
 MAX_NUMBERS = 1_000
 """The number of nodes or shards in a list. Sentences count all."""
 _IN_DOUBT = ("leader-unseen", "majority-unseen", "stalled")
 _SIDE_NAMES = "ABCDEFGHIJKLMNOPQRSTUVWXYZ"
-
-
-def shard_count(template: str, count: int) -> str:
-    """Return a template such as ``{shards} [takes|take] no writes`` for a number of shards."""
-    return inflected(template, count).replace("{shards}", f"{count:,} shard{'s' if count != 1 else ''}")
 
 
 def _effect(text: str, shards: Iterable[int], nodes: Iterable[int] = ()) -> Effect:
@@ -324,7 +319,13 @@ def describe(record: Record, cluster: Cluster, change: int, *, is_open: bool = T
         sides=text.sides,
         omitted={name: count for name, count in omitted.items() if count > 0},
         change=change,
-        impact=Impact(len(record.stopped_shards), record.no_writes_ms, may_have_lost_data, record.stopped_ms),
+        impact=Impact(
+            len(record.stopped_shards),
+            record.no_writes_ms,
+            may_have_lost_data,
+            record.stopped_ms,
+            stopped_now=len(affected.stopped) if lasting else 0,
+        ),
         headline=text.headline,
         advice=advice,
     )

@@ -82,12 +82,24 @@ class Impact:
 
     :ivar no_writes_ms: the time in which at least one of them took none, without the time since ``stopped_ms``.
     :ivar stopped_ms: since when a shard takes no writes; ``None`` if none does.
+    :ivar unknown_ms: as ``no_writes_ms``, for the shards at risk and ``at_risk_ms``.
+    :ivar at_risk_ms: since when a shard is at risk; ``None`` if none is.
+    :ivar stopped_now: the number of shards that take no writes at this instant.
+    :ivar at_risk_now: the number of shards that are at risk at this instant.
+    :ivar outages: the begin and the end of each time in which shards took no writes or were at risk. The end is
+        ``None`` while it lasts.
     """
 
     shards: int = 0
     no_writes_ms: int = 0
     may_have_lost_data: bool = False
     stopped_ms: int | None = None
+    unknown_shards: int = 0
+    unknown_ms: int = 0
+    at_risk_ms: int | None = None
+    stopped_now: int = 0
+    at_risk_now: int = 0
+    outages: tuple[tuple[int, int | None], ...] = ()
 
 
 @dataclass(frozen=True, slots=True)

@@ -7,10 +7,9 @@ from urllib.parse import quote
 
 import msgspec
 
-from vizd.incidents.describe import shard_count
 from vizd.incidents.incident import Incident
 from vizd.insight.finding import SEVERITIES
-from vizd.verdicts.phrases import duration_text
+from vizd.verdicts.phrases import duration_text, shard_count
 
 __all__ = ["CRITICAL", "ENDED", "Message", "Notice", "compose", "level_of"]
 

@@ -17,6 +17,7 @@ __all__ = [
     "duration_text",
     "inflected",
     "joined",
+    "shard_count",
     "shards_text",
     "short_name",
 ]
@@ -89,6 +90,11 @@ def all_of(count: int, noun: str) -> str:
 def joined(words: Sequence[str]) -> str:
     """Return the words as a list, such as "1, 3 and 4"."""
     return " and ".join(filter(None, (", ".join(words[:-1]), *words[-1:])))
+
+
+def shard_count(template: str, count: int) -> str:
+    """Return a template such as ``{shards} [takes|take] no writes`` for a number of shards."""
+    return inflected(template, count).replace("{shards}", f"{count:,} shard{'s' if count != 1 else ''}")
 
 
 def shards_text(shards: Collection[int]) -> str:
