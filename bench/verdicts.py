@@ -138,7 +138,7 @@ def _measure_week(days: int) -> bool:
             cluster.replace_pod()
         costs_s.append(time.thread_time() - began_s)
         size = sum(len(piece) for part, piece in cluster.folds.keyframe_parts() if part in ("insight", "incidents"))
-        print(f"{day:3}  {costs_s[-1]:6.1f} s  {len(cluster.folds.insight.statuses.nodes):7}  {size / 1_000:5.0f} kB")
+        print(f"{day:3}  {costs_s[-1]:6.1f} s  {len(cluster.folds.cluster.statuses.nodes):7}  {size / 1_000:5.0f} kB")
     print(f"last day to second day: {costs_s[-1] / costs_s[1]:.2f} (limit {_MAX_GROWTH})")
     return costs_s[-1] / costs_s[1] <= _MAX_GROWTH
 

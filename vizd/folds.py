@@ -1,11 +1,11 @@
-"""The folds over the log: state, coverage, timeline, findings, incidents and publishers.
+"""The folds over the log: state, coverage, timeline, verdicts, findings, incidents and publishers.
 
 A keyframe contains them in named parts. After it has been restored, only the windows after it have to be folded.
 """
 
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from functools import partial
-from typing import TypeVar
+from typing import Protocol, TypeVar
 
 from twisted.logger import Logger
 
@@ -15,6 +15,7 @@ from vizd.eventlog.window import Position, Window
 from vizd.incident_file.stored import Settings
 from vizd.incidents.fold import CLOSES_AFTER_MS, Incidents
 from vizd.insight.fold import Insight
+from vizd.insight.rules.shard_writes import ShardWithoutLeader
 from vizd.insight.thresholds import Thresholds
 from vizd.state.coverage import Coverage
 from vizd.state.newest.keyframe import encode_view, restore_projection
@@ -22,6 +23,7 @@ from vizd.state.newest.projection import Projection
 from vizd.state.stored_publishers import StoredPublishers
 from vizd.state.timeline import keyframe as timeline_keyframe
 from vizd.state.timeline.fold import Timeline
+from vizd.verdicts.cluster import Cluster
 
 __all__ = ["PART_RETENTION_MS", "Folds"]
 
@@ -41,6 +43,13 @@ the next keyframe is complete. Otherwise: for this many milliseconds after the t
 several keyframes are restored together."""
 
 
+class Fold(Protocol):
+    """Computes something from the windows of a log."""
+
+    def fold(self, window: Window) -> None:
+        """Process the next window."""
+
+
 class Folds:
     """All folds over one log.
 
@@ -48,7 +57,8 @@ class Folds:
     :ivar projection: the newest event of each key.
     :ivar coverage: when events of a node are missing.
     :ivar timeline: counts and measurements of each second.
-    :ivar insight: the verdicts and the findings.
+    :ivar cluster: the verdicts about nodes and shards.
+    :ivar insight: the findings.
     :ivar incidents: the findings that belong together, as incidents.
     :ivar positions: what is stored of each publisher.
     """
@@ -66,14 +76,34 @@ class Folds:
         self.projection = self.new_projection()
         self.coverage = Coverage()
         self.timeline = Timeline(self.coverage)
-        self.insight = Insight(self.coverage, self.timeline, thresholds)
-        self.incidents = Incidents(self.insight, incident_end_ms)
-        self.timeline.members = self.insight.cluster.members
+        self.cluster = Cluster(
+            self.coverage,
+            self.timeline,
+            election_ms=thresholds.values_of(ShardWithoutLeader)["after_s"] * 1_000,
+            forget_after_ms=thresholds.forget_after_ms,
+            replication_factor=thresholds.replication_factor,
+        )
+        self.insight = Insight(self.cluster, thresholds)
+        self.incidents = Incidents(self.cluster, self.insight, incident_end_ms)
+        self.timeline.members = self.cluster.members
         self.positions = StoredPublishers()
 
     def new_projection(self) -> Projection:
         """Return an empty projection, to fold windows into it again."""
         return Projection(self.settings.max_age_ms)
+
+    @property
+    def in_order(self) -> tuple[Fold, ...]:
+        """All folds, each after those that it reads."""
+        return (
+            self.projection,
+            self.coverage,
+            self.timeline,
+            self.cluster,
+            self.insight,
+            self.incidents,
+            self.positions,
+        )
 
     def fold(self, window: Window, oldest_ms: int | None) -> None:
         """Fold the next window. Windows before it may be missing if the log could not read them.
@@ -85,8 +115,7 @@ class Folds:
             events = window.position.total_events - sum(window.counts)
             self.projection.skip_unreadable(Position(window.seq - 1, events, self.projection.position.end_ms))
             self.coverage.skip_unreadable(window.start_ms)
-        # The coverage comes before the folds that use it.
-        for each in (self.projection, self.coverage, self.timeline, self.insight, self.incidents, self.positions):
+        for each in self.in_order:
             try:
                 each.fold(window)
             except Exception:  # An error in one fold must not keep the daemon from storing events.
@@ -98,6 +127,7 @@ class Folds:
         """Remove what is older than the oldest window of the log."""
         self.coverage.trim(oldest_ms)
         self.timeline.trim(oldest_ms)
+        self.cluster.trim(oldest_ms)
         self.insight.trim(oldest_ms)
         self.incidents.trim(oldest_ms)
 

@@ -224,8 +224,9 @@ class Vizd(MultiService):
     def _list_members(self) -> list[ClusterMember]:
         if stall := as_stalling(self._storage.log).stall:
             raise StreamError("UNAVAILABLE", f"the log stores nothing at the moment: {stall.reason}")
-        insight = self._storage.folds.insight
-        members, now_ms = insight.cluster.members, insight.cluster.time.now_ms
+        cluster = self._storage.folds.cluster
+        members = cluster.members
+        now_ms = cluster.time.now_ms
         return [
             ClusterMember(
                 PublisherId(node, status.name or "", members.incarnation(node) or 0),
@@ -233,7 +234,7 @@ class Vizd(MultiService):
                 members.is_talking(node),
                 None if node in members.unpublished else now_ms - max(members[node].heard_ms, members[node].process_ms),
             )
-            for node, status in insight.statuses.nodes.items()
+            for node, status in cluster.statuses.nodes.items()
         ]
 
     def _create_adoption(self, shared: "SharedLog") -> Service:
@@ -259,11 +260,11 @@ class Vizd(MultiService):
         log.listen(tally.count_window)
         folds.insight.listen(tally.count_finding)
         sent = self._notifier.counts if self._notifier is not None else {}
-        collector = DaemonCollector(self._config, status, folds.insight, folds.incidents, folds.timeline, tally, sent)
+        collector = DaemonCollector(self._config, status, folds, tally, sent)
         return DaemonParts(
             admission=status.admission, log=log, read_scheduler=sessions.read_scheduler, read_slots=sessions.read_slots,
             past_states=sessions.past_states, position_text=sessions.frames.position_text, wall_ms=self._wall_ms,
-            coverage=folds.coverage, timeline=folds.timeline, statuses=folds.insight.statuses, insight=folds.insight,
+            coverage=folds.coverage, timeline=folds.timeline, statuses=folds.cluster.statuses, insight=folds.insight,
             incidents=folds.incidents, health=status.health, ready=status.ready, stats=status.stats,
             metrics=Exposition(collector).response, sessions=sessions,
             settings=replace(folds.settings, coalesce_ms=self._config.coalesce_ms),

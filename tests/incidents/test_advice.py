@@ -99,7 +99,7 @@ class NodeTests(ScriptedTests):
 class RuleTests(SynchronousTestCase):
     def advice(self, rule: str, count: int) -> tuple[Advice, ...]:
         problems = [Problem(rule, "", 2 + each, 7 + each, 1_765_000_000_000, START) for each in range(count)]
-        return present_advice(ScriptedCluster(shards=0).folds.insight.cluster, problems, [], (), Outage(0, set()))
+        return present_advice(ScriptedCluster(shards=0).folds.cluster, problems, [], (), Outage(0, set()))
 
     def test_each_rule_gives_sentences_and_commands_that_vizctl_accepts(self) -> None:
         for rule in RULES:

@@ -52,7 +52,7 @@ class OldKeyframeTests(SynchronousTestCase):
     def shards(self) -> dict[int, tuple[str, str, int | None, int | None]]:
         return {
             each.shard: (each.state, each.reason, each.leader, each.last_leader)
-            for each in self.folds.insight.statuses.newest()
+            for each in self.folds.cluster.statuses.newest()
             if isinstance(each, ShardStatus)
         }
 
@@ -66,7 +66,7 @@ class OldKeyframeTests(SynchronousTestCase):
 
     def test_each_node_has_its_state(self) -> None:
         self.happen(1)
-        nodes = {each.node: each.state for each in self.folds.insight.statuses.newest() if isinstance(each, NodeStatus)}
+        nodes = {each.node: each.state for each in self.folds.cluster.statuses.newest() if isinstance(each, NodeStatus)}
         self.assertEqual(nodes, {1: "alive", 2: "disconnected", 3: "connected"})
 
     def test_findings_that_the_current_rules_do_not_confirm_close(self) -> None:

@@ -25,7 +25,7 @@ class ThreeNodesTests(SynchronousTestCase):
         )  # fmt: skip
 
     def test_at_the_end_all_nodes_are_alive_and_both_shards_have_a_leader(self) -> None:
-        statuses = self.recording.folds.insight.statuses.newest()
+        statuses = self.recording.folds.cluster.statuses.newest()
         self.assertEqual({each.state for each in statuses if isinstance(each, NodeStatus)}, {"alive"})
         self.assertEqual(
             {(each.shard, each.state) for each in statuses if isinstance(each, ShardStatus)}, {(0, "led"), (1, "led")}

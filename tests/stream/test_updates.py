@@ -191,7 +191,7 @@ class IncidentsTests(UpdatesCase):
             then = folds.incidents.summary(cluster.now_ms - 30), folds.incidents.at(cluster.now_ms - 30)[0]
             past = [each.fields(*more) for each, more in zip(then, ((), (str,)), strict=True)]
             for summary, incident in (newest.values(), self.heard(self.incidents()), past):
-                statuses = folds.insight.statuses.at(summary["at_ms"])
+                statuses = folds.cluster.statuses.at(summary["at_ms"])
                 count = sum(getattr(each, "writes", "") == "no" for each in statuses)
                 counts.add(count)
                 self.assertEqual(summary["shards"]["without_writes"], count)

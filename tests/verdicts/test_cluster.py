@@ -31,8 +31,8 @@ class ClusterTests(SynchronousTestCase):
             ("Swim.Suspect", {"node": 3}),
             ("Compaction.Progress", {"node": 3, "level": 2, "pct": 50}),
         ):
-            facet, fragment = window_event(name, 9, **values)
-            event = read_event(facet, fragment, restated=False, is_late=False)
+            window = self.windows.make(1_000, [window_event(name, 9, **values)])
+            event = read_event(window, 0, None, is_replaced=False)
             self.assertEqual((event.kind, event.node, event.data), (name.split(".")[1], 9, values), event_json(name))
 
     def test_the_time_of_the_log_never_decreases(self) -> None:

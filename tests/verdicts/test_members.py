@@ -224,7 +224,7 @@ class MembershipTests(ScriptedTests):
         cluster.kill(*range(10, 60))
         cluster.wait(3 * 3_600)
         folds = cluster.folds
-        for nodes in (folds.timeline.nodes, folds.coverage, cluster.verdicts(), folds.insight.cluster.members.former):
+        for nodes in (folds.timeline.nodes, folds.coverage, cluster.verdicts(), folds.cluster.members.former):
             self.assertLessEqual(set(nodes), {1, 2, 3})
         self.assertEqual((cluster.all_incidents(), cluster.said()), ([], ALL_UP))
 

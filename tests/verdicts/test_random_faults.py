@@ -88,7 +88,7 @@ class RandomFaults(Simulation):
         Swim has reported it. A node whose line has just become silent still counts as talking, so its election is
         missed.
         """
-        sample, known = Sample(self.folds, at_ms), self.insight.cluster
+        sample, known = Sample(self.folds, at_ms), self.folds.cluster
         for node in self.cluster.names.keys() - self.cluster.down_nodes:
             standing = known.members.standing(node)
             looks_dead = standing == GONE and node in self._closed_nodes & self._missed_nodes

@@ -58,7 +58,7 @@ class RecordingTests(SynchronousTestCase):
         started, enough = set[str](), set[str]()
         for name in NAMES:
             truth = played(name).truth
-            numbers = {each.label: str(node) for node, each in played(name).insight.statuses.nodes.items()}
+            numbers = {each.label: str(node) for node, each in played(name).folds.cluster.statuses.nodes.items()}
             for at_ms, text in ((each.at_ms, text) for each in played(name).samples for text in each.advice):
                 if not text.startswith("Start"):
                     continue

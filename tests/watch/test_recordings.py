@@ -40,7 +40,7 @@ class RecordingTests(SynchronousTestCase):
         self.assertEqual(
             {finding.rule for finding, _ in recording.told} & {"node-silent", "node-dead"}, {"node-silent"}
         )
-        self.assertFalse(recording.insight.cluster.members[node_number("node1")].is_restart)
+        self.assertFalse(recording.folds.cluster.members[node_number("node1")].is_restart)
 
     def test_the_verdicts_about_writes_agree_with_a_client_that_writes(self) -> None:
         recording = played("repaired-cluster")
@@ -67,11 +67,11 @@ class RecordingTests(SynchronousTestCase):
         self.assertEqual((reading.bins, reading.pressure), ({}, None))
 
     def test_each_restart_is_a_new_process_and_a_freeze_is_none(self) -> None:
-        self.assertEqual(played("one-node").insight.cluster.members.incarnation(node_number("node1")) & 0xFF, 4)
+        self.assertEqual(played("one-node").folds.cluster.members.incarnation(node_number("node1")) & 0xFF, 4)
 
     def test_only_the_ten_lowest_of_1024_shards_have_terms(self) -> None:
         recording = played("1024-shards")
-        statuses = recording.insight.statuses.at(recording.start_ms + 45_000)
+        statuses = recording.folds.cluster.statuses.at(recording.start_ms + 45_000)
         shards = [each for each in statuses if each.key[0] == "shard"]
         self.assertEqual((len(shards), {each.writes for each in shards}), (1_024, {"yes"}))
         self.assertEqual(sorted(each.shard for each in shards if each.term is not None), list(range(10)))

@@ -215,6 +215,7 @@ def _restore(content: _Content, header: LogHeader) -> Steps[LoadedFile]:
     _trim(folds, log)
     if position.seq > log.head.seq:
         folds.coverage.newest_ms = log.latest_ms
+        folds.cluster.rewind(log.head, log.latest_ms)
         folds.insight.rewind(log.head, log.latest_ms)
         folds.incidents.rewind(log.latest_ms)
     return LoadedFile(log, folds, header.settings, _info(log, header.exact, content), (position, parts))

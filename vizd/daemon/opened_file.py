@@ -104,11 +104,11 @@ class OpenedFile(MultiService):
             log, sessions.clients, absent, absent, Inbox(), Registry(), admission, folds.insight,
             time.monotonic, time.monotonic(),
         )  # fmt: skip
-        collector = _ClusterCollector(absent, status, folds.insight, folds.incidents, folds.timeline, Tally())
+        collector = _ClusterCollector(absent, status, folds, Tally())
         self.parts = DaemonParts(
             admission=admission, log=log, read_scheduler=sessions.read_scheduler, read_slots=sessions.read_slots,
             past_states=sessions.past_states, position_text=sessions.frames.position_text, wall_ms=sessions.wall_ms,
-            coverage=folds.coverage, timeline=folds.timeline, statuses=folds.insight.statuses, insight=folds.insight,
+            coverage=folds.coverage, timeline=folds.timeline, statuses=folds.cluster.statuses, insight=folds.insight,
             incidents=folds.incidents, health=lambda: (200, {"status": "ok", "version": __version__}),
             ready=lambda: (200, {"status": "ready"}), stats=status.stats, metrics=Exposition(collector).response,
             sessions=sessions, settings=loaded.settings, file=info, stored_folds=loaded.stored_folds,

@@ -21,6 +21,7 @@ from vizd.incidents.summary import early_problems, summarize, summarize_stored
 from vizd.incidents.versions import History
 from vizd.insight.finding import SEVERITIES, Finding
 from vizd.insight.fold import Insight
+from vizd.verdicts.cluster import Cluster
 from vizd.verdicts.reports import Reachability
 
 __all__ = ["CLOSES_AFTER_MS", "Incidents"]
@@ -45,20 +46,20 @@ class Incidents:
 
     MAX_ENDED = 500
 
-    def __init__(self, insight: Insight, closes_after_ms: int = CLOSES_AFTER_MS) -> None:
+    def __init__(self, cluster: Cluster, insight: Insight, closes_after_ms: int = CLOSES_AFTER_MS) -> None:
         """
         :param closes_after_ms: an incident ends when all its problems have been over for this time. If one begins
             before, the incident continues.
         """
         self.change_count = self.update_count = 0
         self._insight = insight
-        self._cluster = insight.cluster
-        self._time = insight.cluster.time
+        self._cluster = cluster
+        self._time = cluster.time
         self._closes_after_ms = closes_after_ms
         self._absences = Absences(self._cluster)
         self._groups = Groups(self._cluster, self._absences, closes_after_ms)
         self._measurements = Measurements(self._cluster)
-        self._observer = Observer(insight)
+        self._observer = Observer(cluster, insight)
         self._shown: dict[str, Incident] = {}
         """The versions that listeners have received, by id, in the order of ``change``."""
         self._ended: dict[str, Incident] = {}

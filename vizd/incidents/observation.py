@@ -10,6 +10,7 @@ import msgspec
 from vizd.eventlog.window import CLOSED, FORGOTTEN, INTERRUPTED, SILENT, Window
 from vizd.incidents.incident import NodeVersion, Observation, Unseen
 from vizd.insight.fold import Insight
+from vizd.verdicts.cluster import Cluster
 from vizd.verdicts.status import ENDED, NEVER_OPENED, TALKING, NodeStatus
 
 __all__ = ["Observed", "Observer"]
@@ -67,10 +68,10 @@ class Observed(msgspec.Struct, array_like=True):
 class Observer:
     """Follows the streams of the nodes. ``insight`` must fold each window first."""
 
-    def __init__(self, insight: Insight) -> None:
+    def __init__(self, cluster: Cluster, insight: Insight) -> None:
         self.state = Observed()
         self._insight = insight
-        self._cluster = insight.cluster
+        self._cluster = cluster
 
     def fold(self, window: Window) -> None:
         """Process the next window of the log."""

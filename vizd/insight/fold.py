@@ -1,7 +1,7 @@
-"""The fold that applies the rules to the log. It also makes the verdict about each node and shard.
+"""The fold that applies the rules to the log.
 
-The cost of a flood of events is one check for each different facet of a second. Only events that a rule or a status
-needs are decoded.
+The cost of a flood of events is one check for each different facet of a second. Only events that a rule needs are
+decoded.
 """
 
 from collections.abc import Callable, Iterable, Iterator, Sequence
@@ -12,41 +12,27 @@ from vizd.insight.finding import Finding, FindingStore
 from vizd.insight.keyframe import keyframe_pieces, restore_keyframe
 from vizd.insight.rule import Rule
 from vizd.insight.rules import RULES
-from vizd.insight.rules.shard_writes import ShardWithoutLeader
 from vizd.insight.thresholds import Thresholds
-from vizd.state.coverage import Coverage
-from vizd.state.timeline.fold import Timeline
 from vizd.verdicts.cluster import Cluster
-from vizd.verdicts.event import read_event
+from vizd.verdicts.event import group_by_mark, read_event
 from vizd.verdicts.status import DEAD, FORGOTTEN, LEFT, NodeStatus, SubjectStatus
 
 __all__ = ["Insight"]
 
 _NEWEST_ONLY_KINDS = frozenset(kind for kind in KINDS if str(kind) in ("Lsm.L0Stall", "Lsm.WritePressureUpdate"))
 """A node may report thousands of these a second. Only the newest of each node and shard in a window is processed."""
-_STATUS_TYPES = ("Swim", "Raft", "Watch")
-"""The statuses need all events of these types."""
 _NAMES = tuple(map(str, KINDS))
 _DEFAULTS = Thresholds()
 
 
 class Insight:
-    """A fold over a log from its beginning, or from a keyframe. ``coverage`` and ``timeline`` must fold each window
-    first.
+    """A fold over a log from its beginning, or from a keyframe. ``cluster`` must fold each window first."""
 
-    :ivar cluster: the evidence about nodes and shards.
-    :ivar statuses: the verdict about each node and shard.
-    """
-
-    def __init__(self, coverage: Coverage, timeline: Timeline, thresholds: Thresholds = _DEFAULTS) -> None:
-        election_ms = thresholds.values_of(ShardWithoutLeader)["after_s"] * 1_000
-        self.cluster = Cluster(
-            coverage, timeline, election_ms, thresholds.forget_after_ms, thresholds.replication_factor
-        )
-        self.statuses = self.cluster.statuses
+    def __init__(self, cluster: Cluster, thresholds: Thresholds = _DEFAULTS) -> None:
+        self._cluster = cluster
         self._finding_store = FindingStore()
         self._rules = [
-            rule(self.cluster, self._finding_store, thresholds.values_of(rule))
+            rule(self._cluster, self._finding_store, thresholds.values_of(rule))
             for rule in RULES
             if thresholds.is_enabled(rule)
         ]
@@ -63,24 +49,18 @@ class Insight:
     # Folding.
 
     def fold(self, window: Window) -> None:
-        """Process the next window of the log: first its evidence, then the verdicts, then the findings."""
-        cluster = self.cluster
+        """Process the next window of the log: first its marks and events, then the new verdicts."""
+        cluster = self._cluster
         self._clear_changes()
-        cluster.time.advance(window)
-        places = self._event_indexes(window)
-        events_before = index = 0
-        for mark in window.marks:
-            if mark.is_of_node:
-                self._process_mark(mark)
-            events_before += mark.events
-            while index < len(places) and places[index] < events_before:
-                self._process_event(window, places[index], mark)
-                index += 1
-        for header in places[index:]:
-            self._process_event(window, header, None)
-        cluster.shards.process_facets(window.facets)
-        cluster.shards.settle(cluster.members.settle())
-        self._process_statuses(self.statuses.of_window)
+        for mark_index, mark, event_indexes in group_by_mark(window, self._event_indexes(window)):
+            if mark is not None and mark.is_of_node:
+                self._process_mark(mark, cluster.process_changes.get(mark_index))
+            is_replaced = mark_index in cluster.replaced_marks
+            for index in event_indexes:
+                event = cluster.events.get(index) or read_event(window, index, mark, is_replaced=is_replaced)
+                for rule in self._rules_by_kind[event.facet.kind]:
+                    rule.process_event(event)
+        self._process_statuses(cluster.statuses.of_window)
         if cluster.time.is_new_second:
             for rule in self._rules:
                 rule.process_second()
@@ -88,19 +68,12 @@ class Insight:
         self._update_findings()
 
     def _clear_changes(self) -> None:
-        self.statuses.of_window.clear()
-        self.cluster.members.reports.of_window.clear()
         for rule in self._rules:
             rule.cases.of_window.clear()
 
     def trim(self, before_ms: int) -> None:
-        """Remove the history that the log no longer contains. No verdict changes. Fast, so it can be called often.
-
-        :param before_ms: the log has no earlier windows.
-        """
+        """Remove the findings that closed before ``before_ms``, when the log begins. Fast if there are none."""
         self._finding_store.trim(before_ms)
-        self.statuses.trim(before_ms)
-        self.cluster.members.reports.trim(before_ms)
 
     def _event_indexes(self, window: Window) -> Sequence[int]:
         """Return the indexes of the events that have to be decoded, in order."""
@@ -110,38 +83,20 @@ class Insight:
         for index in kinds.values():
             kind = KINDS[index]
             self._seen.add(kind.type.name)
-            if kind.type.name in _STATUS_TYPES or not all(rule.is_idle(kinds) for rule in self._rules_by_kind[kind]):
+            if not all(rule.is_idle(kinds) for rule in self._rules_by_kind[kind]):
                 (newest_only if kind in _NEWEST_ONLY_KINDS else every)[index] = 1
         newest = {window.facets[at]: at for at in window.indexes_of(bytes(newest_only))}
         return sorted([*window.indexes_of(bytes(every)), *newest.values()])
 
-    def _process_mark(self, mark: PublisherMark) -> None:
+    def _process_mark(self, mark: PublisherMark, process_change: str | None) -> None:
         self._seen.add("Hello")
         if mark.skew_ms is not None:
             self._seen.add("sent_ms")
-        if change := self.cluster.members.process_mark(mark):
+        if process_change is not None:
             for rule in self._rules:
-                rule.process_node_end(mark.publisher.node, change)
+                rule.process_node_end(mark.publisher.node, process_change)
         for rule in self._mark_rules:
             rule.process_mark(mark)
-
-    def _process_event(self, window: Window, header: int, mark: PublisherMark | None) -> None:
-        facet, members = window.facets[header], self.cluster.members
-        event = read_event(
-            facet,
-            window.fragments[header],
-            restated=mark is not None and mark.restated,
-            is_late=mark is not None and members.is_replaced(mark.publisher),
-        )
-        if facet.kind.type.name == "Swim":
-            members.process_swim_event(event)
-        elif facet.kind.type.name == "Raft":
-            self.cluster.shards.process_raft_event(event)
-        elif facet.kind.type.name == "Watch" and not event.is_from_replaced_process:
-            members.process_watch_event(event)
-            self.cluster.shards.process_watch_event(event)
-        for rule in self._rules_by_kind[facet.kind]:
-            rule.process_event(event)
 
     def _process_statuses(self, changes: Iterable[tuple[SubjectStatus, SubjectStatus | None]]) -> None:
         for status, before in changes:
@@ -163,13 +118,13 @@ class Insight:
         for rule in self._rules:
             for case, ended_ms, _ in rule.cases.of_window if rule.stops_engine else ():
                 if "shard" in case.subject:
-                    self.cluster.shards.set_stalled(**case.subject, is_stalled=ended_ms is None)
+                    self._cluster.shards.set_stalled(**case.subject, is_stalled=ended_ms is None)
 
     # Keyframes.
 
     def keyframe(self) -> Iterator[bytes]:
         """Return the pieces of a keyframe of the current state. ``fold`` may be called before all of them are read."""
-        return keyframe_pieces(self.cluster, self._finding_store, self._rules, self._seen)
+        return keyframe_pieces(self._cluster, self._finding_store, self._rules, self._seen)
 
     def restore(self, pieces: Iterable[bytes], of_incidents: Callable[[], Iterable[bytes]] = tuple) -> None:
         """Restore the state from a keyframe.
@@ -179,15 +134,18 @@ class Insight:
         :param of_incidents: returns the pieces of the incidents, in which earlier versions stored some evidence.
         :raises ValueError: the keyframe cannot be read. The state has not changed then.
         """
-        seen, is_old = restore_keyframe(pieces, of_incidents, self.cluster, self._finding_store, self._rules)
+        seen, is_old = restore_keyframe(pieces, of_incidents, self._cluster, self._finding_store, self._rules)
         self._seen |= seen
         if is_old:  # Its verdicts and findings were made in another way.
-            self.cluster.shards.settle(self.cluster.members.settle())
-            for number in [n for n, each in self.statuses.shards.items() if each.writes_reason == "leader-unseen"]:
+            self._cluster.settle()
+            for number in [
+                n for n, each in self._cluster.statuses.shards.items() if each.writes_reason == "leader-unseen"
+            ]:
                 for rule in self._shard_rules:
                     rule.cases.close_case({"shard": number})
-            self._process_statuses((each, each) for each in self.statuses.newest())
+            self._process_statuses((each, each) for each in self._cluster.statuses.newest())
             self._update_findings()
+        self._cluster.clear_changes()
         self._clear_changes()
 
     def rewind(self, position: Position, at_ms: int) -> None:
@@ -195,8 +153,6 @@ class Insight:
 
         :param at_ms: the latest end of a window before ``position``.
         """
-        self.cluster.time.now_ms, self.cluster.time.position = at_ms, position
-        self.statuses.rewind(at_ms)
         self._finding_store.rewind(position, at_ms)
 
     # Answers.
@@ -237,4 +193,4 @@ class Insight:
     @property
     def truncated(self) -> bool:
         """Whether findings wait because a rule has too many open ones, or shards are ignored because of a limit."""
-        return self.cluster.shards.is_full or any(rule.cases.is_truncated for rule in self._rules)
+        return self._cluster.shards.is_full or any(rule.cases.is_truncated for rule in self._rules)

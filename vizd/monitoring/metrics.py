@@ -27,10 +27,9 @@ from prometheus_client.registry import Collector, CollectorRegistry
 from vizd import __version__
 from vizd.config.options import Config
 from vizd.eventlog.interfaces import as_stalling
-from vizd.incidents.fold import Incidents
+from vizd.folds import Folds
 from vizd.ingest.inbox import Inbox
 from vizd.insight.finding import SEVERITIES
-from vizd.insight.fold import Insight
 from vizd.insight.rules import RULES
 from vizd.messages.websocket import GAP_REASONS
 from vizd.monitoring import metric_definitions as the
@@ -102,9 +101,7 @@ class DaemonCollector(Collector):
 
     config: Config
     status: DaemonStatus
-    insight: Insight
-    incidents: Incidents
-    timeline: Timeline
+    folds: Folds
     tally: Tally
     notifications: Mapping[tuple[str, ...], float] = field(default_factory=dict)
 
@@ -172,17 +169,17 @@ class DaemonCollector(Collector):
         yield _family_by_label(the.SENT_EVENTS, {name: each.events for name, each in sent.items()})
 
     def _cluster_metrics(self) -> Iterator[Family]:
-        statuses, now_ms = self.insight.statuses, self.status.log.head.end_ms or 0
+        statuses, now_ms = self.folds.cluster.statuses, self.status.log.head.end_ms or 0
         verdicts = Counter(each.verdict for each in statuses.nodes.values())
         yield _family_by_label(the.NODES, {verdict: verdicts[verdict] for verdict in VERDICTS})
         by_reason = statuses.shards_by_reason
         yield _family(the.SHARDS, {(writes, reason): by_reason[reason] for reason, writes in WRITES_REASONS.items()})
         nodes = dict(labelled_nodes(statuses))
         yield _family(the.LED_SHARDS, {labels: statuses.shards_by_leader[node] for node, labels in nodes.items()})
-        self.timeline.flush()
+        self.folds.timeline.flush()
         fsyncs, rates, durations = (dict[tuple[str, ...], float]() for _ in range(3))
         for node, labels in nodes.items():
-            reading = recent_reading(self.timeline, node, now_ms)
+            reading = recent_reading(self.folds.timeline, node, now_ms)
             fsyncs |= {(*labels, rank): seconds for rank, seconds in fsync_seconds(reading).items()}
             if requests := reading.requests:
                 counts = {"success": requests.succeeded, "not_leader": requests.not_leader, "error": requests.failed}
@@ -196,14 +193,14 @@ class DaemonCollector(Collector):
     def _finding_metrics(self) -> Iterator[Family]:
         rules = {(rule.name, rule.severity): rule.name for rule in RULES}
         # Counted at each scrape, because findings may already be open when the daemon starts.
-        open_now = Counter(finding.rule for finding in self.insight.open_findings())
+        open_now = Counter(finding.rule for finding in self.folds.insight.open_findings())
         yield _family(the.FINDINGS, {labels: open_now[name] for labels, name in rules.items()})
         yield _family(the.FINDINGS_OPENED, {labels: self.tally.opened_findings[name] for labels, name in rules.items()})
-        blind = self.insight.no_data
+        blind = self.folds.insight.no_data
         yield _family_by_label(the.RULE_HAS_DATA, {name: name not in blind for name in rules.values()})
 
     def _incident_metrics(self) -> Iterator[Family]:
-        found = self.incidents.open_incidents()
+        found = self.folds.incidents.open_incidents()
         severities = Counter(each.severity for each in found)
         yield _family_by_label(the.INCIDENTS, {name: severities[name] for name in SEVERITIES})
         shown = found[:MAX_INCIDENTS]

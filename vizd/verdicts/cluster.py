@@ -1,22 +1,32 @@
-"""The view of the cluster that rules and incidents share: the time, the members, the shards and missing events."""
+"""The fold that makes the verdicts. Rules and incidents read the time, the members and the shards from it."""
 
 from collections.abc import Iterable, Mapping
 from typing import Any
 
+from vizd.eventlog.window import Position, Window
+from vizd.events.catalogue import KINDS
 from vizd.state.coverage import COMPLETE, Coverage
 from vizd.state.timeline.fold import Timeline
-from vizd.verdicts.event import Event, LogTime
+from vizd.verdicts.event import Event, LogTime, group_by_mark, read_event
 from vizd.verdicts.members import Members
 from vizd.verdicts.shards import Shards
 from vizd.verdicts.status import Statuses
 
 __all__ = ["Cluster"]
 
+_IS_DECODED = bytes(kind.type.name in ("Swim", "Raft", "Watch") for kind in KINDS).ljust(256, b"\0")
+"""By the index of a kind. Of all other events the verdicts need only the node and the shard."""
+
 
 class Cluster:
-    """The cluster as of the current window.
+    """The cluster as of the current window. ``coverage`` and ``timeline`` must fold each window first.
+
+    Its state is stored in the keyframes of ``Insight``.
 
     :ivar statuses: the verdicts about nodes and shards, which ``members`` and ``shards`` make.
+    :ivar events: the events of the current window that were decoded, by their index.
+    :ivar process_changes: ``restarted`` or ``disconnected``, by the index of the mark that shows it.
+    :ivar replaced_marks: the indexes of the marks of processes that a newer one had replaced.
     """
 
     def __init__(
@@ -38,6 +48,64 @@ class Cluster:
         self.statuses = Statuses()
         self.members = Members(self.time, self.statuses, forget_after_ms)
         self.shards = Shards(self.time, self.statuses, self.members, replication_factor, election_ms)
+        self.events: dict[int, Event] = {}
+        self.process_changes: dict[int, str] = {}
+        self.replaced_marks: set[int] = set()
+
+    def fold(self, window: Window) -> None:
+        """Process the next window of the log: first all its evidence, then the verdicts."""
+        self.clear_changes()
+        self.time.advance(window)
+        for mark_index, mark, event_indexes in group_by_mark(window, window.indexes_of(_IS_DECODED)):
+            if mark is not None and mark.is_of_node and (change := self.members.process_mark(mark)):
+                self.process_changes[mark_index] = change
+            is_replaced = mark is not None and self.members.is_replaced(mark.publisher)
+            if is_replaced:
+                self.replaced_marks.add(mark_index)
+            for index in event_indexes:
+                self.events[index] = read_event(window, index, mark, is_replaced=is_replaced)
+                self._process_event(self.events[index])
+        self.shards.process_facets(window.facets)
+        self.settle()
+
+    def _process_event(self, event: Event) -> None:
+        type_name = event.facet.kind.type.name
+        if type_name == "Swim":
+            self.members.process_swim_event(event)
+        elif type_name == "Raft":
+            self.shards.process_raft_event(event)
+        elif not event.is_from_replaced_process:
+            self.members.process_watch_event(event)
+            self.shards.process_watch_event(event)
+
+    def settle(self) -> None:
+        """Judge the nodes whose evidence has changed, and then the shards, whose verdicts depend on the nodes."""
+        changed_nodes = self.members.settle()
+        self.shards.settle(changed_nodes)
+
+    def clear_changes(self) -> None:
+        """Forget what the last window has changed."""
+        self.statuses.of_window.clear()
+        self.members.reports.of_window.clear()
+        self.events.clear()
+        self.process_changes.clear()
+        self.replaced_marks.clear()
+
+    def trim(self, before_ms: int) -> None:
+        """Remove the history before ``before_ms``, when the log begins. No verdict changes. Fast if there is none."""
+        self.statuses.trim(before_ms)
+        self.members.reports.trim(before_ms)
+
+    def rewind(self, position: Position, at_ms: int) -> None:
+        """Make an earlier position the present. From then on, only answers may be requested.
+
+        :param at_ms: the latest end of a window before ``position``.
+        """
+        self.time.now_ms = at_ms
+        self.time.position = position
+        self.statuses.rewind(at_ms)
+
+    # Answers.
 
     def node_text(self, node: int) -> str:
         """Return the name of a node; a text with its number if it has no name, or another member has the same."""

@@ -1,14 +1,15 @@
 """What verdicts and rules receive from the log: decoded events, and the time."""
 
-from collections.abc import Mapping
+from bisect import bisect_left
+from collections.abc import Iterator, Mapping, Sequence
 from typing import Any, NamedTuple
 
 import msgspec
 
-from vizd.eventlog.window import START, Position, Window
+from vizd.eventlog.window import START, Position, PublisherMark, Window
 from vizd.events.facet import Facet
 
-__all__ = ["Event", "LogTime", "read_event"]
+__all__ = ["Event", "LogTime", "group_by_mark", "read_event"]
 
 _decode = msgspec.json.Decoder().decode
 _PAUSE_MS = 5_000
@@ -90,12 +91,38 @@ class Event(NamedTuple):
         return {"node": self.subject_node, **shard}
 
 
-def read_event(facet: Facet, fragment: bytes, restated: bool, is_late: bool) -> Event:
-    """Decode an event from its JSON."""
-    decoded = _decode(fragment)
+def read_event(window: Window, index: int, mark: PublisherMark | None, *, is_replaced: bool) -> Event:
+    """Decode an event of a window.
+
+    :param mark: that of its message.
+    :param is_replaced: a newer process has replaced its publisher.
+    """
+    facet = window.facets[index]
+    decoded = _decode(window.fragments[index])
     data = decoded["event"]["data"]
     kind = data.get("kind")
     if isinstance(kind, dict):
         data |= kind
     data.pop("kind", None)
-    return Event(decoded["ts"], facet.kind.name, decoded["node"], facet.shard, facet, data, restated, is_late)
+    restated = mark is not None and mark.restated
+    return Event(decoded["ts"], facet.kind.name, decoded["node"], facet.shard, facet, data, restated, is_replaced)
+
+
+def group_by_mark(
+    window: Window, event_indexes: Sequence[int]
+) -> Iterator[tuple[int, PublisherMark | None, Sequence[int]]]:
+    """Yield the index of each mark of a window, the mark, and those of ``event_indexes`` that are its events.
+
+    Events after the last mark are yielded with ``None``.
+
+    :param event_indexes: in order.
+    """
+    events_before = 0
+    first = 0
+    for mark_index, mark in enumerate(window.marks):
+        events_before += mark.events
+        end = bisect_left(event_indexes, events_before, first)
+        yield mark_index, mark, event_indexes[first:end]
+        first = end
+    if first < len(event_indexes):
+        yield len(window.marks), None, event_indexes[first:]

@@ -8,17 +8,15 @@ from twisted.trial.unittest import SynchronousTestCase
 from tests.support.events.decoded import WindowEvent
 from tests.support.folds.windows import Windows, mark
 from vizd.eventlog.window import PublisherMark, Window
-from vizd.incidents.fold import Incidents
+from vizd.folds import Folds
 from vizd.incidents.incident import Incident
 from vizd.insight.finding import Finding
-from vizd.insight.fold import Insight
 from vizd.insight.thresholds import Thresholds
-from vizd.state.coverage import Coverage
-from vizd.state.timeline.fold import Timeline
 
 __all__ = ["FoldedCluster", "FoldedIncidents", "RuleTests", "restated"]
 
 START_MS = 1_000_000
+_HOUR_MS = 3_600_000
 
 
 class FoldedCluster:
@@ -30,16 +28,18 @@ class FoldedCluster:
 
     def __init__(self, thresholds: Thresholds | None = None) -> None:
         self.windows = Windows()
-        self.coverage = Coverage()
-        self.timeline = Timeline(self.coverage)
-        self.insight = Insight(self.coverage, self.timeline, *([] if thresholds is None else [thresholds]))
+        self.folds = Folds(_HOUR_MS, thresholds)
+        self.coverage = self.folds.coverage
+        self.timeline = self.folds.timeline
+        self.cluster = self.folds.cluster
+        self.insight = self.folds.insight
         self.heard: list[tuple[str, Finding]] = []
         self.insight.listen(lambda finding, word: self.heard.append((word, finding)))
         self.now_ms = START_MS
 
     def fold(self, window: Window) -> None:
         self.windows_position = window.position
-        for each in (self.coverage, self.timeline, self.insight):
+        for each in (self.coverage, self.timeline, self.cluster, self.insight):
             each.fold(window)
 
     def happen(self, events: Sequence[WindowEvent] = (), *marks: PublisherMark, after_ms: int = 0) -> None:
@@ -121,7 +121,7 @@ class FoldedIncidents(FoldedCluster):
 
     def __init__(self, thresholds: Thresholds | None = None) -> None:
         super().__init__(thresholds)
-        self.incidents = Incidents(self.insight)
+        self.incidents = self.folds.incidents
         self.told: list[tuple[str, Incident]] = []
         self.incidents.listen(lambda incident, word: self.told.append((word, incident)))
 

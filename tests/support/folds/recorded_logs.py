@@ -65,7 +65,7 @@ class RecordedLog:
 
     def state(self, node: int) -> str:
         """Return the current state of a node."""
-        statuses = self.folds.insight.statuses.newest()
+        statuses = self.folds.cluster.statuses.newest()
         return next(each.state for each in statuses if isinstance(each, NodeStatus) and each.node == node)
 
     def opened(self) -> set[tuple[str, str]]:

@@ -89,6 +89,7 @@ def fold(folds: Folds, window: Window, kept_ms: int) -> None:
 def answers(folds: Folds) -> dict[str, Any]:
     """Return the results of all queries."""
     coverage, timeline, insight = folds.coverage, folds.timeline, folds.insight
+    statuses = folds.cluster.statuses
     charts = [b"".join(timeline_json(timeline, timeline.steps(None, None, step_ms))) for step_ms in _STEPS_MS]
     edges = [(coverage.oldest_ms or 0) + moved_ms for moved_ms in (0, 700, 30_000, 10**7)]
     ranges = [(begin, end) for begin in edges for end in edges]
@@ -100,7 +101,7 @@ def answers(folds: Folds) -> dict[str, Any]:
         "findings": insight.findings(),
         "changed": list(insight.changed_since(0)),
         "insight": (insight.change_count, insight.no_data, insight.truncated),
-        "statuses": (insight.statuses.change_count, insight.statuses.newest(), insight.statuses.between(0, 2**63)),
+        "statuses": (statuses.change_count, statuses.newest(), statuses.between(0, 2**63)),
         "truncated": (coverage.truncated, timeline.truncated),
         "positions": [(publisher, msgspec.structs.astuple(place)) for publisher, place in folds.positions],
     }

@@ -44,7 +44,7 @@ class ScriptedCluster:
         :param leaders: default: all nodes. If there is none, no election is reported.
         """
         self.folds = Folds(HOUR_MS, thresholds)
-        self.incidents, self.statuses = self.folds.incidents, self.folds.insight.statuses
+        self.incidents, self.statuses = self.folds.incidents, self.folds.cluster.statuses
         self.told: list[tuple[str, Incident]] = []
         self.incidents.listen(lambda incident, word: self.told.append((word, incident)))
         self.windows: list[Window] = []
@@ -85,7 +85,7 @@ class ScriptedCluster:
         self.now_ms = window.end_ms
         self.windows.append(window)
         folds = self.folds
-        for each in (folds.projection, folds.coverage, folds.timeline, folds.insight, folds.incidents):
+        for each in folds.in_order:
             each.fold(window)  # ``Folds.fold`` would only log an error.
         folds.trim(max(START_MS, self.now_ms - HOUR_MS))
 

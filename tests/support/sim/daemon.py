@@ -103,7 +103,7 @@ class SimulatedDaemon:
 
     def _fold(self, window: Window) -> None:
         # Not with ``Folds.fold``, which only logs an error.
-        for each in (self.folds.coverage, self.folds.timeline, self.insight, self.incidents):
+        for each in (self.folds.coverage, self.folds.timeline, self.folds.cluster, self.insight, self.incidents):
             each.fold(window)
         self.calls.acknowledge_marks(window.marks)
 

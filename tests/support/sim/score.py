@@ -35,7 +35,7 @@ class Sample:
         """
         :param at_ms: the time since the start.
         """
-        statuses = folds.insight.statuses
+        statuses = folds.cluster.statuses
         self.at_ms = at_ms
         self.writes = {shard: status.writes for shard, status in statuses.shards.items()}
         self.dead = {node for node, status in statuses.nodes.items() if status.state == "dead"}

@@ -25,7 +25,7 @@ class ShardsTests(SynchronousTestCase):
         self.log = FoldedLog(all_folds=True)
         self.clock, self.root, self.now_ms = Clock(), Root(Admission()), 1_000_000
         parts = some_parts(
-            Admission(), log=self.log, statuses=self.log.folds.insight.statuses,
+            Admission(), log=self.log, statuses=self.log.folds.cluster.statuses,
             read_scheduler=ReadScheduler(self.clock), wall_ms=lambda: self.now_ms,
         )  # fmt: skip
         self.root.add_endpoint("/api/shards", shards.ShardsEndpoint(parts))

@@ -51,7 +51,7 @@ class Case(SynchronousTestCase):
         self.instants = PastStates(log, log.folds.projection, empty or log.folds.new_projection, turns)
         admission = Admission()
         self.root = Root(admission)
-        statuses = log.folds.insight.statuses
+        statuses = log.folds.cluster.statuses
 
         def now_ms() -> int:
             return self.now_ms or log.head.end_ms or NOW_MS
