@@ -1,4 +1,4 @@
-"""The folds over the log: state, coverage, timeline, verdicts, findings, incidents and publishers.
+"""The folds over the log: state, coverage, timeline, verdicts, findings, incidents, publishers and silences.
 
 A keyframe contains them in named parts. After it has been restored, only the windows after it have to be folded.
 """
@@ -20,6 +20,7 @@ from vizd.insight.thresholds import Thresholds
 from vizd.state.coverage import Coverage
 from vizd.state.newest.keyframe import encode_view, restore_projection
 from vizd.state.newest.projection import Projection
+from vizd.state.silences import Silences
 from vizd.state.stored_publishers import StoredPublishers
 from vizd.state.timeline import keyframe as timeline_keyframe
 from vizd.state.timeline.fold import Timeline
@@ -33,9 +34,10 @@ T = TypeVar("T")
 
 _COVERAGE, _TIMELINE, _INSIGHT, _POSITIONS = "coverage", timeline_keyframe.TIMELINE_PART, "insight", "positions"
 _INCIDENTS = "incidents"
+_SILENCES = "silences"
 PART_RETENTION_MS: Mapping[str, int | None] = {
     STATE: None,
-    **dict.fromkeys((_COVERAGE, _TIMELINE, _INSIGHT, _INCIDENTS, _POSITIONS), 0),
+    **dict.fromkeys((_COVERAGE, _TIMELINE, _INSIGHT, _INCIDENTS, _POSITIONS, _SILENCES), 0),
     **timeline_keyframe.RECORD_PARTS,
 }
 """How long the log keeps each part of a keyframe. ``None``: as long as it has the windows after the keyframe. 0: until
@@ -61,6 +63,7 @@ class Folds:
     :ivar insight: the findings.
     :ivar incidents: the findings that belong together, as incidents.
     :ivar positions: what is stored of each publisher.
+    :ivar silences: the silences of operators.
     """
 
     def __init__(
@@ -87,6 +90,7 @@ class Folds:
         self.incidents = Incidents(self.cluster, self.insight, incident_end_ms)
         self.timeline.members = self.cluster.members
         self.positions = StoredPublishers()
+        self.silences = Silences()
 
     def new_projection(self) -> Projection:
         """Return an empty projection, to fold windows into it again."""
@@ -96,6 +100,7 @@ class Folds:
     def in_order(self) -> tuple[Fold, ...]:
         """All folds, each after those that it reads."""
         return (
+            self.silences,
             self.projection,
             self.coverage,
             self.timeline,
@@ -155,6 +160,7 @@ class Folds:
             _INSIGHT: self.insight.keyframe(),
             _INCIDENTS: self.incidents.keyframe(),
             _POSITIONS: self.positions.keyframe(),
+            _SILENCES: self.silences.keyframe(),
             **self.timeline.keyframe(whole=whole),
         }
         return self._log_errors((part, piece) for part, of_part in made.items() for piece in of_part)
@@ -191,6 +197,7 @@ class Folds:
         of_incidents = partial(_optional, newest, _INCIDENTS)
         self._restore_part(_INSIGHT, position, lambda: self.insight.restore(newest(_INSIGHT), of_incidents))
         self._restore_part(_POSITIONS, position, lambda: self.positions.restore(newest(_POSITIONS)))
+        self._restore_part(_SILENCES, position, lambda: self.silences.restore(_optional(newest, _SILENCES)))
         for part in timeline_keyframe.RECORD_PARTS:
             for of_keyframe in history(part):
                 self._restore_part(part, position, partial(self.timeline.restore_history, part, of_keyframe))

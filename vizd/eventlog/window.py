@@ -12,7 +12,7 @@ from typing import Any, Protocol
 
 from vizd.events.catalogue import TYPES
 from vizd.events.facet import Facet, kind_table
-from vizd.events.watchers import is_stand_in, is_watcher
+from vizd.events.watchers import WATCHER, is_stand_in, is_watcher
 
 __all__ = [
     "CLOSED",
@@ -28,6 +28,7 @@ __all__ = [
     "PageLimits",
     "Position",
     "PublisherId",
+    "SilenceRequest",
     "WindowContents",
     "Window",
     "count_by_type",
@@ -76,6 +77,33 @@ class PublisherId:
 
 
 @dataclass(frozen=True, slots=True)
+class SilenceRequest:
+    """An operator's request to begin a silence, or to end all.
+
+    :ivar duration_ms: counted from the end of the window that has the request; 0: all silences end.
+    :ivar nodes: the numbers of its nodes, in order; empty: the whole cluster.
+    :ivar reason: the operator's text.
+    """
+
+    duration_ms: int
+    nodes: tuple[int, ...] = ()
+    reason: str = ""
+
+    @property
+    def ends_all(self) -> bool:
+        """Whether this is ``vizctl silence off``."""
+        return not self.duration_ms
+
+    def to_mark(self) -> "PublisherMark":
+        """Return the mark that stores the request.
+
+        It is neither of a stream nor of a node, so all other folds skip it. It says so with fields that the previous
+        version also has, which can therefore read a log or an incident file with such a mark.
+        """
+        return PublisherMark(PublisherId(0, "", WATCHER), 1, 0, refused=True, silence=self)
+
+
+@dataclass(frozen=True, slots=True)
 class PublisherMark:
     """What happened to the stream of one publisher at one point of a window.
 
@@ -94,6 +122,7 @@ class PublisherMark:
     :ivar end: if ``connected`` is ``False``: ``CLOSED``, ``SILENT``, ``INTERRUPTED`` or ``FORGOTTEN``. Empty in marks
         that earlier versions stored.
     :ivar version: ``Hello.node_version``, in the first mark of a stream; else ``None``.
+    :ivar silence: if it is not ``None``, the mark only stores this request, and is about no publisher.
     """
 
     publisher: PublisherId
@@ -110,6 +139,7 @@ class PublisherMark:
     given_up: int = 0
     end: str = ""
     version: str | None = None
+    silence: SilenceRequest | None = None
 
     @property
     def is_of_stream(self) -> bool:

@@ -2,7 +2,7 @@
 
     1 seq events-before end-before start end origin number    assigned by Redis; 1 is the version of the format
     wal compaction lsm raft swim shard cache heat             the number of events of each type
-    marks, facets, facet of each event, events                MessagePack
+    marks, facets, facet of each event, events, silences      MessagePack
 
 ``number`` counts the windows that the daemon ``origin`` has appended. ``end-before`` is - for the first window.
 """
@@ -18,7 +18,15 @@ import msgspec
 from twisted.logger import Logger
 
 from vizd.eventlog.block import FacetTable
-from vizd.eventlog.window import Position, PublisherMark, Window, WindowDraft, count_by_type, split_events
+from vizd.eventlog.window import (
+    Position,
+    PublisherMark,
+    SilenceRequest,
+    Window,
+    WindowDraft,
+    count_by_type,
+    split_events,
+)
 from vizd.eventlog.zstd import compress, decompress
 from vizd.events.facet import FacetRow, Facets
 
@@ -30,10 +38,17 @@ _HEADER_FIELDS = 8
 
 
 class _Packed(msgspec.Struct, array_like=True):
+    """The content of a window.
+
+    :ivar silences: not among the marks, where the first versions would report them as refused processes. Daemons of
+        all earlier versions ignore a further item.
+    """
+
     marks: list[PublisherMark]
     facets: list[FacetRow]
     places: list[int]
     text: bytes
+    silences: list[SilenceRequest] = []
 
 
 _encode = msgspec.msgpack.Encoder().encode
@@ -86,7 +101,9 @@ def pack_draft(draft: WindowDraft) -> bytes:
     places = [table[facet] for facet in draft.facets]
     rows = [facet.to_row() for facet in table.facets]
     counts = " ".join(map(str, count_by_type(Counter(draft.facets).items())))
-    content = compress(_encode(_Packed(list(draft.marks), rows, places, b",".join(draft.fragments))))
+    marks = [mark for mark in draft.marks if mark.silence is None]
+    silences = [mark.silence for mark in draft.marks if mark.silence is not None]
+    content = compress(_encode(_Packed(marks, rows, places, b",".join(draft.fragments), silences)))
     return counts.encode() + b"\n" + content
 
 
@@ -113,7 +130,8 @@ class EntryDecoder:
                 why=f"{type(why).__name__}: {why}",
             )
             return WindowDraft(stored.start_ms, 0, [], [], [])
-        return WindowDraft(stored.start_ms, 0, facets, events, content.marks)
+        marks = content.marks + [request.to_mark() for request in content.silences]
+        return WindowDraft(stored.start_ms, 0, facets, events, marks)
 
 
 def without_nodes(draft: WindowDraft, nodes: Collection[int]) -> WindowDraft:
