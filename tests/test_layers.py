@@ -40,7 +40,7 @@ ALLOWED_PACKAGES = {
                "notify.receivers", "watch.address", "web"),
     "notify": ("config.options", "incidents", "insight.finding", "util.text_file", "verdicts.phrases"),
     "monitoring": ("archive", "events", "messages", "eventlog", "state", "verdicts", "insight", "incidents", "stream",
-                   "schema", "ingest", "web", "config", "coalescer", "folds", "util"),
+                   "schema", "ingest", "web", "config", "coalescer", "staleness", "folds", "util"),
     "client": ("wire", "messages", "events", "util.text_file"),
     "client/tx": ("client", "util.tcp_client"),
     "sim": ("client", "events", "wire"),

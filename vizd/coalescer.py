@@ -135,6 +135,11 @@ class Coalescer(Service):
             self._builder.tick((), self._wall_ms(), int(self._monotonic() * 1000))  # The window begins now.
 
     @property
+    def appended_count(self) -> int:
+        """The number of windows that the ticks have appended. The log may not have stored all of them yet."""
+        return self._builder.appended_count
+
+    @property
     def late_s(self) -> float:
         """How many seconds the next tick is overdue; 0 or less if it is not."""
         return self._monotonic() - self._due_s

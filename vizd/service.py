@@ -7,6 +7,7 @@
     ├─ sessions        the WebSocket clients
     ├─ budget waker    wakes the clients with a budget
     ├─ coalescer       a LoopingCall: from the inbox to the log
+    ├─ staleness       notices that the log stores nothing
     ├─ memory release  after a burst of events
     ├─ adoption        only with a shared log: the nodes of a daemon that has died
     ├─ ingest          the gRPC port, in a thread
@@ -56,6 +57,7 @@ from vizd.monitoring.announcements import FindingsLogger, IncidentsLogger, Short
 from vizd.monitoring.health import DaemonStatus
 from vizd.monitoring.metrics import DaemonCollector, Exposition
 from vizd.monitoring.tally import Tally
+from vizd.staleness import StalenessMonitor
 from vizd.web.admission import Admission
 from vizd.web.endpoints.archive import OpenedFiles
 from vizd.web.http_channel import SPARE_CONNECTIONS
@@ -133,9 +135,10 @@ class Vizd(MultiService):
 
         # The log calls its listeners in the order in which they are created here.
         self._storage = self._create_log(shared)
+        self._coalescer = self._create_coalescer()
+        self._staleness = StalenessMonitor(self._storage.log, self._coalescer, reactor, monotonic, self._wall_ms)
         self._notifier = self._create_notifier(shared)
         self._sessions = self._create_sessions()
-        self._coalescer = self._create_coalescer()
         self._ingest = self._create_ingest(shared)
         self.status = self._create_status()
         parts = self._create_parts()
@@ -151,6 +154,7 @@ class Vizd(MultiService):
             sessions.clients,
             BudgetWaker(log, sessions.conflated_streams, sessions.clients.schedule_wake, reactor),
             self._coalescer,
+            self._staleness,
             MemoryRelease(log, reactor, free_memory_trimmer()),
             *([self._create_adoption(shared)] if shared is not None else []),
             self._ingest,

@@ -32,7 +32,8 @@ class DesignTests(SynchronousTestCase):
 
         self.assertEqual(design["root"], "vizd", "the application of the twistd plugin")
         self.assertEqual(
-            design["services"], ["log", "sessions", "budget waker", "coalescer", "memory release", "ingest", "http"]
+            design["services"],
+            ["log", "sessions", "budget waker", "coalescer", "staleness", "memory release", "ingest", "http"],
         )
         self.assertIn("twisted.web.server.Site", design["on_reactor"])
         self.assertIn("autobahn.twisted.websocket.WebSocketServerProtocol", design["on_reactor"])

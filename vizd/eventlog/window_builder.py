@@ -89,6 +89,7 @@ class WindowBuilder:
     A tick without messages makes no window, but there is at least one window a second. A tick with more events than one
     message to a dashboard may contain makes several windows.
 
+    :ivar appended_count: the number of windows that it has appended.
     :cvar QUIET_MS: after this time without a window there is an empty one, so that folds over the log see time pass in
         a silent cluster, too.
     :cvar MAX_WINDOW_EVENTS: with ``MAX_WINDOW_BYTES``, the limits of one message (``docs/reference/websocket.md``,
@@ -104,6 +105,7 @@ class WindowBuilder:
         is later.
         """
         self._log = log
+        self.appended_count = 0
         now_ms = max(now_ms, log.head.end_ms or 0)
         self._clock = LogClock(now_ms, monotonic_ms)
         self._opened = self._appended = _Instant(now_ms, monotonic_ms)
@@ -155,6 +157,7 @@ class WindowBuilder:
                 opened.log_ms + from_ms, to_ms - from_ms, content.facets, content.fragments, content.marks
             )
             self._log.append(draft)
+            self.appended_count += 1
         self._appended = now
 
 

@@ -1,0 +1,137 @@
+"""Tests of ``vizd.staleness``, with a log on disk in simulated time."""
+
+from collections.abc import Callable
+from pathlib import Path
+from typing import Any
+
+from twisted.internet.defer import Deferred
+from twisted.internet.task import Clock
+from twisted.trial.unittest import SynchronousTestCase
+
+from tests.support.eventlog.disk import InlineWorker
+from tests.support.eventlog.drafts import received
+from tests.support.eventlog.state_machine import now
+from vizd.coalescer import Coalescer
+from vizd.eventlog.disk.log import DiskLog
+from vizd.eventlog.window_builder import ReceivedMessage, WindowBuilder
+from vizd.ingest.inbox import Inbox
+from vizd.staleness import Staleness, StalenessMonitor
+
+START_MS = 1_700_000_000_000
+HOUR_MS = 3_600_000
+
+
+class SlowDisk(InlineWorker):
+    """A writer thread whose next writes take ``delay_s``."""
+
+    def __init__(self, clock: Clock) -> None:
+        self._clock = clock
+        self.delay_s = 0.0
+
+    def run(self, job: Callable[[], Any]) -> Deferred[Any]:
+        written = super().run(job)
+        if not self.delay_s:
+            return written
+        late: Deferred[Any] = Deferred()
+        self._clock.callLater(self.delay_s, written.chainDeferred, late)
+        return late
+
+
+class StalenessTests(SynchronousTestCase):
+    def setUp(self) -> None:
+        self.clock = Clock()
+        self.directory = Path(self.mktemp())
+        self.changes: list[Staleness | None] = []
+        self.start()
+
+    def start(self, min_free_bytes: int = 0) -> None:
+        clock = self.clock
+        self.log = DiskLog(
+            self.directory, "here", HOUR_MS, 1 << 30, clock, monotonic=clock.seconds, min_free_bytes=min_free_bytes
+        )
+        self.disk = SlowDisk(clock)
+        self.log._start(self.disk, [InlineWorker()])
+        self.inbox = Inbox()
+        builder = WindowBuilder(self.log, self.wall_ms(), int(clock.seconds() * 1_000))
+        self.coalescer = Coalescer(self.inbox, builder, 250, clock, clock.seconds, self.wall_ms)
+        self.monitor = StalenessMonitor(self.log, self.coalescer, clock, clock.seconds, self.wall_ms)
+        self.monitor.listen(lambda: self.changes.append(self.monitor.current))
+        self.coalescer.startService()
+        self.monitor.startService()
+
+    def tearDown(self) -> None:
+        self.monitor.stopService()
+        self.coalescer.stopService()
+        self.disk.delay_s = 0.0
+        self.pass_time(60)
+        now(self.log.close())
+
+    def wall_ms(self) -> int:
+        return START_MS + int(self.clock.seconds() * 1_000)
+
+    def pass_time(self, seconds: int) -> None:
+        self.clock.pump([0.25] * (4 * seconds))
+
+    def stale(self) -> Staleness:
+        assert self.monitor.current is not None
+        return self.monitor.current
+
+    def test_a_daemon_without_nodes_is_never_stale(self) -> None:
+        self.pass_time(30)
+        self.assertEqual(self.changes, [])
+
+    def test_a_disk_that_takes_two_seconds_for_each_write_changes_nothing(self) -> None:
+        self.disk.delay_s = 2.0
+        self.pass_time(30)
+        self.assertEqual(self.changes, [])
+
+    def test_a_pause_of_the_process_changes_nothing(self) -> None:
+        self.pass_time(3)
+        self.disk.delay_s = 0.25
+        self.clock.advance(600)
+        self.pass_time(10)
+        self.assertEqual(self.changes, [])
+
+    def test_a_writer_that_hangs_is_reported_each_second_until_it_continues(self) -> None:
+        self.pass_time(3)
+        self.disk.delay_s = 30.0
+        self.pass_time(20)
+        stale = self.stale()
+        self.assertApproximates(stale.since_ms, START_MS + 3_000, 1_000)
+        self.assertEqual(stale.since_ms + stale.duration_ms, self.wall_ms())
+        self.assertRegex(stale.sentence, r"^The daemon has stored no new events for (19|20) s: the disk is slow\.$")
+        durations = [each.duration_ms for each in self.changes if each]
+        self.assertEqual(durations, list(range(5_000, stale.duration_ms + 1, 1_000)))
+        self.disk.delay_s = 0.0
+        self.pass_time(13)
+        self.assertIsNone(self.changes[-1])
+
+    def test_a_disk_that_stays_far_behind_stays_stale(self) -> None:
+        self.disk.delay_s = 6.0
+        self.pass_time(60)
+        self.assertGreater(self.stale().duration_ms, 50_000)
+        self.assertNotIn(None, self.changes)
+
+    def test_ticks_that_lose_their_events_are_reported_although_empty_windows_are_stored(self) -> None:
+        unreadable: Any = [None]
+        for _ in range(8):
+            self.inbox.append_message(ReceivedMessage(received(1).mark, unreadable, [b"{}"], 2))
+            self.pass_time(1)
+        self.assertGreater(self.log.head.seq, 0)
+        self.assertRegex(self.stale().reason, "^a tick failed . s ago: AttributeError")
+        self.assertEqual(len(self.flushLoggedErrors(AttributeError)), 8)
+        self.pass_time(3)
+        self.assertIsNone(self.monitor.current)
+
+    def test_a_tick_that_does_not_run_is_reported(self) -> None:
+        self.coalescer.stopService()
+        self.pass_time(5)
+        self.assertEqual(self.stale().reason, "the tick, which stores events, does not run")
+
+    def test_after_a_restart_on_a_full_disk_the_first_failure_reports_the_age_of_the_log(self) -> None:
+        self.pass_time(3)
+        self.tearDown()
+        self.start(min_free_bytes=1 << 60)
+        self.pass_time(1)
+        self.assertEqual(self.stale().since_ms, self.log.head.end_ms)
+        self.assertIn("free some disk space", self.stale().reason)

@@ -1,0 +1,171 @@
+"""Detects that the log stores nothing, so that what the daemon knows about the cluster is old.
+
+The folds see only stored windows. Without new ones their time stands still, and they can't notice that. This module
+therefore uses a timer and the monotonic clock, and no fold. It does not look for particular causes: a working daemon
+stores at least one window a second, and whatever prevents that makes it stale.
+"""
+
+from collections.abc import Callable
+from dataclasses import dataclass
+
+from twisted.application.service import Service
+from twisted.internet.interfaces import IReactorTime
+from twisted.internet.task import LoopingCall
+from twisted.logger import Logger
+
+from vizd.coalescer import Coalescer
+from vizd.eventlog.interfaces import ILog, as_stalling
+from vizd.verdicts.phrases import duration_text
+
+__all__ = ["STALE_AFTER_CHECKS", "Staleness", "StalenessMonitor"]
+
+_logger = Logger("vizd.staleness")
+
+CHECK_INTERVAL_S = 1.0
+STALE_AFTER_CHECKS = 5
+"""Checks in a row without progress. A slow commit or a new connection to Redis takes less time. Checks are counted
+instead of seconds, because a daemon that was paused stores again as soon as it runs."""
+_STALE_AFTER_MS = int(STALE_AFTER_CHECKS * CHECK_INTERVAL_S * 1_000)
+
+
+@dataclass(frozen=True, slots=True)
+class Staleness:
+    """The log stores no new events.
+
+    :ivar since_ms: when this began, in milliseconds since the Unix epoch. It does not change while this lasts.
+    :ivar duration_ms: for how long it has lasted.
+    :ivar reason: why, as a clause, with the solution if it is known. It can change while this lasts.
+    """
+
+    since_ms: int
+    duration_ms: int
+    reason: str
+
+    @property
+    def sentence(self) -> str:
+        """All of it, for people."""
+        return f"The daemon has stored no new events for {duration_text(self.duration_ms)}: {self.reason}."
+
+
+class StalenessMonitor(Service):
+    """Checks once a second whether the windows that this daemon appends are stored.
+
+    The daemon becomes stale when a window has not been stored after ``STALE_AFTER_CHECKS`` checks. It is current again
+    when all windows that waited at the previous check are stored. So a log that is always seconds behind does not
+    alternate between the two.
+
+    Windows of other daemons do not count: they lack the events of the nodes that are connected to this one.
+
+    :ivar current: the result of the last check; ``None``: the log stores.
+    """
+
+    name = "staleness"
+
+    def __init__(
+        self,
+        log: ILog,
+        coalescer: Coalescer,
+        reactor: IReactorTime,
+        monotonic: Callable[[], float],
+        wall_ms: Callable[[], int],
+    ) -> None:
+        """
+        :param monotonic: a monotonic clock, in seconds.
+        :param wall_ms: a wall clock, in milliseconds since the Unix epoch.
+        """
+        self.current: Staleness | None = None
+        self._log = log
+        self._stalling = as_stalling(log)
+        self._coalescer = coalescer
+        self._monotonic = monotonic
+        self._wall_ms = wall_ms
+        self._listeners: list[Callable[[], object]] = []
+        self._loop = LoopingCall(self._check)
+        self._loop.clock = reactor
+        self._awaited_count = 1
+        self._seen_failures = 0
+        self._failed_checks = 0
+        self._progress_s = monotonic()
+        self._stalling.listen_stalled(self._check_first_write)
+
+    def listen(self, listener: Callable[[], object]) -> None:
+        """Call ``listener`` whenever ``current`` changes: when the daemon becomes stale, then once a second, and when
+        it is current again.
+        """
+        self._listeners.append(listener)
+
+    def startService(self) -> None:
+        super().startService()
+        self._progress_s = self._monotonic()
+        self._loop.start(CHECK_INTERVAL_S, now=False)
+
+    def stopService(self) -> None:
+        super().stopService()
+        if self._loop.running:
+            self._loop.stop()
+
+    @property
+    def _stored_count(self) -> int:
+        """The number of the coalescer's windows that are stored. A log stores them in order."""
+        return self._coalescer.appended_count - self._stalling.waiting_count
+
+    def _check(self) -> None:
+        # A tick that fails loses its events, even if the next one stores an empty window.
+        has_failed_tick = self._coalescer.failures > self._seen_failures
+        self._seen_failures = self._coalescer.failures
+        if self._stored_count >= self._awaited_count and not has_failed_tick:
+            self._failed_checks = 0
+            self._progress_s = self._monotonic()
+            self._await_waiting_windows()
+            self._report_current()
+            return
+        self._failed_checks += 1
+        if self.current is not None or self._failed_checks >= STALE_AFTER_CHECKS:
+            self._await_waiting_windows()
+            self._report_stale()
+
+    def _await_waiting_windows(self) -> None:
+        """Let the next checks wait for the windows that are not stored yet, or for the next one if there are none."""
+        self._awaited_count = max(self._coalescer.appended_count, self._stored_count + 1)
+
+    def _check_first_write(self) -> None:
+        """Report a stall at once if the log has only what an earlier daemon has stored. That can be hours old."""
+        newest_ms = self._log.head.end_ms
+        if self.current is not None or self._stored_count > 0 or newest_ms is None:
+            return
+        age_ms = self._wall_ms() - newest_ms
+        if age_ms >= _STALE_AFTER_MS:
+            self._progress_s = self._monotonic() - age_ms / 1_000
+            self._report_stale()
+
+    def _report_stale(self) -> None:
+        before = self.current
+        duration_ms = round((self._monotonic() - self._progress_s) * 1_000)
+        since_ms = self._wall_ms() - duration_ms if before is None else before.since_ms
+        self.current = Staleness(since_ms, duration_ms, self._find_reason())
+        if before is None:
+            _logger.warn("the state of the cluster is not known: {why}", why=self.current.reason)
+        self._call_listeners()
+
+    def _report_current(self) -> None:
+        if self.current is not None:
+            _logger.info("events are stored again after {duration}", duration=duration_text(self.current.duration_ms))
+            self.current = None
+            self._call_listeners()
+
+    def _find_reason(self) -> str:
+        stall = self._stalling.stall
+        if stall is not None:
+            return stall.reason.removesuffix(".")
+        if self._coalescer.recent_failure is not None:
+            return self._coalescer.recent_failure.removesuffix(".")
+        if self._stalling.waiting_count:
+            return "the log stores more slowly than events arrive"
+        return "the tick, which stores events, does not run"
+
+    def _call_listeners(self) -> None:
+        for listener in self._listeners:
+            try:
+                listener()
+            except Exception:  # It would end the checks.
+                _logger.failure("a listener failed to process a change of the staleness")
