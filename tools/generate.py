@@ -1,4 +1,5 @@
-"""Write all files and tables that are generated from ``vizd.proto`` and from declarations in the code:
+"""Write all files and tables that are generated from ``vizd.proto`` and from declarations in the code, and the
+bundle of the built-in page:
 
     python tools/generate.py
 
@@ -13,7 +14,7 @@ absolutely, which does not exist in the package.
 import re
 import sys
 import tempfile
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from pathlib import Path
 
 from grpc_tools import protoc
@@ -26,7 +27,7 @@ TABLE = re.compile(r"(?P<comment><!-- table: (?P<name>.+) -->\n)(?:\|.*\n)*")
 
 
 def generate() -> Iterator[tuple[str, str]]:
-    """Yield the path and the content of each generated file. The protobuf modules are first.
+    """Yield the path and the content of each generated file but the bundle. The protobuf modules are first.
 
     :raises RuntimeError: protoc refused the proto file; it has printed the reason.
     """
@@ -62,9 +63,19 @@ def _read(path: str) -> str:
     return (ROOT / path).read_text(encoding="utf-8")
 
 
+def _write_changed(files: Iterable[tuple[str, str]]) -> None:
+    for path, content in files:
+        if not (ROOT / path).exists() or _read(path) != content:
+            (ROOT / path).write_text(content, encoding="utf-8")
+            print(path)
+
+
 if __name__ == "__main__":
     sys.path[0] = str(ROOT)  # The declarations of this tree, even if another tree is installed.
-    for file, content in generate():
-        if not (ROOT / file).exists() or _read(file) != content:
-            (ROOT / file).write_text(content, encoding="utf-8")
-            print(file)
+    from tools.page_bundle import bundle_page
+
+    try:
+        _write_changed(generate())
+        _write_changed(bundle_page().items())  # Last, because some modules of the page are generated.
+    except RuntimeError as why:
+        sys.exit(str(why))

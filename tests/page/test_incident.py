@@ -191,7 +191,7 @@ class BrowserTests(DeadNodeCase):
     def test_without_its_scripts_the_page_says_what_is_missing(self) -> None:
         page = self.open("/health")
         page.command("Network.enable")
-        page.command("Network.setBlockedURLs", urls=["*/static/main.js"])
+        page.command("Network.setBlockedURLs", urls=["*/static/main.min.js"])
         page.visit(f"http://127.0.0.1:{self.daemon.http_port}/")
         page.shown("#missing")
         self.assertIn("static/", page.text("#missing"))

@@ -7,11 +7,13 @@ import subprocess
 import sys
 from pathlib import Path
 
-from tests.support.programs import program
+from tests.support.programs import installed_file, program
+from tools.page_bundle import ESBUILD, INSTALL_COMMAND
 
 __all__ = ["CopiedTree"]
 
 ROOT = Path(__file__).parents[2]
+NODE_MODULES = "tests/page/node_modules"
 TIMEOUT_S = 120
 """The commands need seconds, but a busy machine can need much longer."""
 
@@ -48,7 +50,9 @@ class CopiedTree:
         :param root: a folder that does not exist yet.
         """
         self.root = root.resolve()
+        installed_file(ESBUILD, "esbuild", INSTALL_COMMAND)  # Each recipe runs tools/generate.py.
         _copy_tree(self.root)
+        (self.root / NODE_MODULES).symlink_to(ROOT / NODE_MODULES)
 
     def read(self, path: str) -> str:
         """Return the text of a file."""

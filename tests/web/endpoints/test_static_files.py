@@ -4,6 +4,7 @@ import base64
 import gzip
 import hashlib
 import http.client
+import json
 import re
 from contextlib import closing
 from pathlib import Path
@@ -15,7 +16,6 @@ from tests.support.processes.daemon import TIMEOUT_S, Daemon
 from tests.support.web.memory_http import Answer, Browser
 from vizd.access.rate_limits import RateLimits
 from vizd.web.admission import Admission
-from vizd.web.endpoints.page_bundle import bundle_modules, bundle_styles
 from vizd.web.endpoints.static_files import STATIC_FOLDER, page_files
 from vizd.web.site import Root
 
@@ -186,7 +186,7 @@ class BuiltInTests(SynchronousTestCase):
         files = page_files(Admission())
         index = (STATIC_FOLDER / "index.html").read_text()
         named = re.findall(r'(?:src|href)="(static/[^"]+)"', index)
-        self.assertEqual(named, ["static/main.css", "static/main.js"])
+        self.assertEqual(named, ["static/main.min.css", "static/main.min.js"])
         root = Root(Admission())
         for path, file in files.items():
             root.add_endpoint(path, file)
@@ -200,14 +200,11 @@ class BuiltInTests(SynchronousTestCase):
         self.assertEqual(len(page_files(Admission())), len(files))
 
     def test_its_script_and_styles_contain_every_module_and_style_sheet(self) -> None:
-        script, styles = bundle_modules(STATIC_FOLDER / "main.js"), bundle_styles(STATIC_FOLDER / "main.css")
-        self.assertEqual(
-            sorted(re.findall(r"^// ([\w/-]+\.js)$", script, re.MULTILINE)),
-            sorted(file.relative_to(STATIC_FOLDER).as_posix() for file in STATIC_FOLDER.rglob("*.js")),
-        )
-        for file in STATIC_FOLDER.rglob("*.css"):
-            rules = re.sub(r"(?s)/\*.*?\*/", "/**/", file.read_text())
-            self.assertTrue(file.name in ("main.css", "manual.css") or rules in styles, file.name)
+        for suffix in (".js", ".css"):
+            source_map = json.loads((STATIC_FOLDER / f"main.min{suffix}.map").read_text())
+            sources = {file.relative_to(STATIC_FOLDER).as_posix() for file in STATIC_FOLDER.rglob(f"*{suffix}")}
+            others = {f"main.min{suffix}", "main.css", "manual/manual.css"}  # main.css has only imports.
+            self.assertEqual(set(source_map["sources"]), sources - others)
 
     def test_the_daemon_serves_the_page_and_all_files_that_it_names(self) -> None:
         daemon = Daemon()

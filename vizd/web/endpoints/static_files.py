@@ -1,7 +1,8 @@
 """``GET /``: the built-in page and its files.
 
-All files are read at startup and kept in memory, plain and compressed. ``main.js`` and ``main.css`` contain what they
-import. Only these files can be requested: no path of a request reaches the file system.
+All files are read at startup and kept in memory, plain and compressed. Only these files can be requested: no path of a
+request reaches the file system. A browser loads ``main.min.js`` and ``main.min.css``, which ``tools/generate.py`` makes
+from the other scripts and styles.
 """
 
 import gzip
@@ -17,7 +18,6 @@ from twisted.web.server import NOT_DONE_YET, Request
 
 import vizd
 from vizd.web.admission import Admission
-from vizd.web.endpoints.page_bundle import bundle_modules, bundle_styles
 from vizd.web.query import accepts_gzip
 from vizd.web.site import Endpoint, header, send_body
 
@@ -29,12 +29,12 @@ MEDIA_TYPES = {
     ".css": "text/css; charset=utf-8",
     ".html": "text/html; charset=utf-8",
     ".js": "text/javascript; charset=utf-8",
+    ".map": "application/json",
     ".png": "image/png",
     ".svg": "image/svg+xml",
 }
 """By suffix; other files are not part of the page."""
 
-_BUNDLES = {"main.js": bundle_modules, "main.css": bundle_styles}
 _POLICY = (
     b"default-src 'none'; script-src %s; style-src 'self'; connect-src 'self';"
     b" img-src 'self' data:; base-uri 'none'; form-action 'none'; frame-ancestors 'none'"
@@ -96,7 +96,7 @@ def page_files(admission: Admission, folder: Path | None = None) -> dict[str, Fi
 
 @cache
 def built_in_page() -> Mapping[str, PageFile]:
-    """Return its files by URL path. Bundling and compressing take long, so all roots of a process share them."""
+    """Return its files by URL path. Compressing takes long, so all roots of a process share them."""
     return _read_folder(STATIC_FOLDER)
 
 
@@ -105,12 +105,12 @@ def _read_folder(folder: Path) -> dict[str, PageFile]:
     for file in sorted(folder.rglob("*")):
         if file.suffix in MEDIA_TYPES and file.is_file():
             name = file.relative_to(folder).as_posix()
-            files["/" if name == "index.html" else f"/static/{name}"] = _read(file, name)
+            files["/" if name == "index.html" else f"/static/{name}"] = _read(file)
     return files
 
 
-def _read(file: Path, name: str) -> PageFile:
-    content = _BUNDLES[name](file).encode() if name in _BUNDLES else file.read_bytes()
+def _read(file: Path) -> PageFile:
+    content = file.read_bytes()
     # Inline scripts of the file are allowed by their hashes, and no others.
     hashes = [b64encode(hashlib.sha256(each).digest()) for each in _INLINE_SCRIPT.findall(content)]
     # A strong ETag identifies the bytes that are sent, so each encoding has its own.
