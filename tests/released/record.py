@@ -1,6 +1,6 @@
 """``python -m tests.released.record VERSION``: record the names and files of the installed version.
 
-It runs two daemons for about three minutes, one with a data directory and one with a Redis server, and writes the
+It runs daemons for about five minutes, with a data directory and with a Redis server, and writes the
 folder ``tests/released/VERSION``:
 
     names.json           all public names, see ``names``
@@ -9,25 +9,30 @@ folder ``tests/released/VERSION``:
     redis-log.aof.gz     the commands that create the log in Redis
     incident.viz         the file that ``vizctl export`` has written
     expected.json        what the daemons of this version answer about these files
+    outages/             the same four files for a cluster with outages, see ``outages``
 """
 
 import contextlib
-import gzip
 import json
 import shutil
-import sqlite3
-import subprocess
 import sys
-import sysconfig
 import tempfile
 import time
-from collections.abc import Callable
 from pathlib import Path
 from typing import Any
 
 from tests.released.events import events_of_all_kinds
 from tests.released.log_sources import log_sources
+from tests.released.logs import (
+    keyframes_in_redis,
+    refuse_windows,
+    save_redis,
+    sealed_segments,
+    start_recording_redis,
+    wait_until,
+)
 from tests.released.names import documented, public_names
+from tests.released.outages import export, record_outages
 from tests.support.processes.daemon import Daemon, hear
 from tests.support.processes.redis_server import RedisServer
 
@@ -35,15 +40,11 @@ FOLDER = Path(__file__).parent
 NODES = {1: "node-1", 2: "node-2"}
 LOST_EVENTS = 3
 SEALED_SEGMENTS = 2
-SEGMENT_TIMEOUT_S = 150
-"""A segment lasts a minute."""
 RARE_TYPE = "heat"
 """A type that blocks also store separately, and by which readers skip blocks."""
-POLL_S = 0.5
 FINDING_KEYS = ("id", "rule", "severity", "subject", "first_ms")
 INCIDENT_KEYS = ("id", "cause", "severity", "open", "from_ms", "to_ms", "nodes", "shards")
 """Later versions may describe findings and incidents in other words."""
-VIZCTL = str(Path(sysconfig.get_path("scripts"), "vizctl"))
 
 
 def publish(daemon: Daemon, stored: dict[int, int], number: int) -> None:
@@ -63,14 +64,6 @@ def newest_position(daemon: Daemon) -> str:
     """Return the position of the newest window, as a client receives it."""
     with daemon.watch() as ws:
         return str(hear(ws)["position"])
-
-
-def wait_until(is_so: Callable[[], bool], what: str) -> None:
-    """Return when the logs have grown so far that ``is_so`` returns true."""
-    give_up_s = time.monotonic() + SEGMENT_TIMEOUT_S
-    while not is_so():
-        assert time.monotonic() < give_up_s, f"a log has no {what}"
-        time.sleep(POLL_S)
 
 
 def fill(daemons: dict[str, Daemon], directory: Path, server: RedisServer) -> dict[str, Any]:
@@ -131,7 +124,7 @@ def record(version: str) -> None:
         names = public_names()
         _write_json(folder / "names.json", names | {"client": documented(names["client"])}, indent=1)
         _write_json(folder / "log-sources.json", log_sources(), indent=1)
-        server = RedisServer("--aof-use-rdb-preamble", "no")
+        server = start_recording_redis()
         stack.callback(server.close)
 
         def start(option: str) -> Daemon:
@@ -142,36 +135,19 @@ def record(version: str) -> None:
         on_disk, in_redis = f"--data-dir={directory}", f"--redis-url={server.url}"
         expected = fill({"data_directory": start(on_disk), "redis_log": start(in_redis)}, directory, server)
         shutil.make_archive(str(folder / "data-directory"), "zip", directory)
-        files = sorted(Path(server.ask("CONFIG", "GET", "dir").splitlines()[1]).rglob("*.aof"))
-        commands = b"".join(each.read_bytes() for each in files)
-        (folder / "redis-log.aof.gz").write_bytes(gzip.compress(commands, mtime=0))
+        save_redis(server, folder / "redis-log.aof.gz")
         refuse_windows(server)
 
         daemon = start(on_disk)
         expected["data_directory"]["answers"] = ask(daemon)
         expected["redis_log"]["answers"] = ask(start(in_redis))
-        url = f"http://127.0.0.1:{daemon.http_port}"
-        subprocess.run([VIZCTL, "--url", url, "export", str(folder / "incident.viz")], check=True)
+        export(daemon, folder / "incident.viz")
         _write_json(folder / "expected.json", expected)
+
+        outages = folder / "outages"
+        outages.mkdir()
+        _write_json(outages / "expected.json", record_outages(outages), indent=1)
         shutil.copytree(folder, FOLDER / version)
-
-
-def refuse_windows(server: RedisServer) -> None:
-    """Let Redis refuse new windows. The daemons that read a recorded log would otherwise trim it, because it is old."""
-    server.ask("ACL", "SETUSER", "default", "-xadd")
-
-
-def sealed_segments(directory: Path) -> int:
-    """Return the number of segments in a data directory that consist of sealed blocks only."""
-    query = """SELECT count(DISTINCT seq) FROM keyframes
-        WHERE seq > 0 AND seq < (SELECT min(seq) FROM blocks WHERE NOT is_sealed)"""
-    with contextlib.closing(sqlite3.connect(f"file:{directory}/log.sqlite3?mode=ro", uri=True)) as database:
-        return int(database.execute(query).fetchone()[0])
-
-
-def keyframes_in_redis(server: RedisServer) -> int:
-    """Return the number of complete keyframes. A daemon that starts makes a segment of blocks before each."""
-    return int(server.ask("HLEN", "{norikv-vizd}:folds"))
 
 
 def _write_json(path: Path, value: Any, indent: int | None = None) -> None:

@@ -4,9 +4,8 @@ import contextlib
 import gzip
 import json
 import shutil
-import subprocess
 import sys
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from functools import cache
 from pathlib import Path
 from typing import Any
@@ -14,24 +13,23 @@ from typing import Any
 from twisted.trial.unittest import SynchronousTestCase
 
 from tests.released.log_sources import log_sources
+from tests.released.logs import keyframes_in_redis, load_redis, refuse_windows, sealed_segments
 from tests.released.names import public_names
-from tests.released.record import (
-    FOLDER,
-    NODES,
-    SEALED_SEGMENTS,
-    keyframes_in_redis,
-    refuse_windows,
-    sealed_segments,
-)
-from tests.support.processes.daemon import TIMEOUT_S, Daemon, hear_events
+from tests.released.outages import notify_options, receiver_key
+from tests.released.record import FOLDER, NODES, SEALED_SEGMENTS
+from tests.support.processes.daemon import Daemon, hear_events
 from tests.support.processes.redis_server import RedisServer
 from tests.support.web.served_log import serve_file
+from tests.support.web.webhook import Webhook
 from vizd.events.from_json import event_from_json
 from vizd.incident_file.reader import IncidentReader
 
 VERSIONS = sorted(path.parent for path in FOLDER.glob("*/names.json"))
 FIRST_VERSION = "e5ddee8"
 """Its recording has only windows that are not sealed, no incidents, and no sources of log lines."""
+VERSIONS_WITHOUT_EXACT_FILES = (FIRST_VERSION, "5dd41d1")
+OUTAGES = sorted(FOLDER.glob("*/outages"))
+"""Of the versions that have an archive and notifications."""
 WINDOW_MS = 50
 AT_TIME = """
 import time
@@ -42,6 +40,11 @@ from twisted.scripts.twistd import run
 run()
 """
 """Runs ``twistd`` with a clock that is set to a time. With the current time, the daemon would trim a recorded log."""
+
+
+def twistd_at(at_ms: int) -> list[str]:
+    """Return the command of a ``twistd`` whose clock begins at this time."""
+    return [sys.executable, "-c", AT_TIME.format(ms=at_ms), "-n", "--pidfile="]
 
 
 def differences(recorded: Any, current: Any, path: str = "") -> Iterator[str]:
@@ -147,16 +150,13 @@ class FilesTests(SynchronousTestCase):
             shutil.unpack_archive(folder / "data-directory.zip", directory)
             self.check_recording(folder, recorded, sealed_segments(directory))
             [at_ms] = (answer["at"] for answer in recorded["answers"].values() if "at" in answer)
-            at_time = [sys.executable, "-c", AT_TIME.format(ms=at_ms), "-n", "--pidfile="]
-            self.check(self.daemon(f"--data-dir={directory}", twistd=at_time), recorded)
+            self.check(self.daemon(f"--data-dir={directory}", twistd=twistd_at(at_ms)), recorded)
 
     def test_a_log_in_redis_has_the_same_content(self) -> None:
         for folder in VERSIONS:
             server = RedisServer(keeps=False)
             self.addCleanup(server.close)
-            commands = gzip.decompress((folder / "redis-log.aof.gz").read_bytes())
-            load = ["redis-cli", "-p", str(server.port), "--pipe"]
-            subprocess.run(load, input=commands, capture_output=True, timeout=TIMEOUT_S, check=True)
+            load_redis(server, gzip.decompress((folder / "redis-log.aof.gz").read_bytes()))
             self.check_recording(folder, expected(folder)["redis_log"], keyframes_in_redis(server))
             refuse_windows(server)
             self.check(self.daemon(f"--redis-url={server.url}"), expected(folder)["redis_log"])
@@ -167,7 +167,8 @@ class FilesTests(SynchronousTestCase):
             events = [event for batch in opened.json("/api/history")["batches"] for event in batch["events"]]
             self.assertEqual(events, events_of(expected(folder)["data_directory"]["answers"]))
             file = opened.json("/api/stats")["file"]
-            self.assertEqual((file["exact"], file["damage"]), (False, []))
+            self.assertEqual(file["exact"], folder.name not in VERSIONS_WITHOUT_EXACT_FILES)
+            self.assertEqual(file["damage"], [])
             self.assertIn("two-leaders", [each["cause"] for each in opened.json("/api/incidents")["incidents"]])
 
     def test_an_incident_file_can_be_replayed_completely(self) -> None:
@@ -179,3 +180,90 @@ class FilesTests(SynchronousTestCase):
             self.assertEqual(events, events_of(expected(folder)["data_directory"]["answers"]))
             for event in events:
                 event_from_json(event)  # Raises an error for an event that ``vizctl replay`` would skip.
+
+
+class OutagesTests(SynchronousTestCase):
+    """Daemons with what released versions have stored about an outage that has ended, and about an open one."""
+
+    def setUp(self) -> None:
+        self.assertTrue(OUTAGES)
+
+    def daemon(self, *options: str, **arguments: Any) -> Daemon:
+        daemon = Daemon(*options, **arguments)
+        self.addCleanup(daemon.kill)
+        return daemon
+
+    def data_directory(self, folder: Path) -> Path:
+        directory = Path(self.mktemp()).absolute()
+        shutil.unpack_archive(folder / "data-directory.zip", directory)
+        return directory
+
+    def receivers(self) -> tuple[Webhook, Webhook, list[str]]:
+        """Return the successors of the confirming and the failing receiver, and the options that send to them."""
+        confirming = self.enterContext(contextlib.closing(Webhook()))
+        failing = self.enterContext(contextlib.closing(Webhook()))
+        return confirming, failing, notify_options(Path(self.mktemp()).absolute(), [confirming, failing])
+
+    def with_receivers(self, stored: bytes, folder: Path, confirming: Webhook, failing: Webhook) -> bytes:
+        """Return a record of notifications with the keys of these receivers. A key depends on the port of the URL."""
+        keys = expected(folder)["receivers"]
+        self.assertIn(keys["confirming"].encode(), stored)
+        stored = stored.replace(keys["confirming"].encode(), receiver_key(confirming.url).encode())
+        return stored.replace(keys["failing"].encode(), receiver_key(failing.url).encode())
+
+    def check_answers(self, answers: dict[str, Any], get: Callable[[str], Any]) -> None:
+        found = list(differences(answers, {path: get(path) for path in answers}))
+        if found:
+            self.fail("\n  ".join(["the content is another than before:", *found]))
+
+    def check_log(self, daemon: Daemon, recorded: Any, confirming: Webhook, failing: Webhook) -> None:
+        """Check the answers, and that only the receiver that had failed gets the outages."""
+        self.check_answers(recorded["answers"], lambda path: daemon.get(path)[1])
+        [incidents] = (answer["incidents"] for answer in recorded["answers"].values() if "incidents" in answer)
+        outages = {each["open"]: each["id"] for each in incidents if each["impact"]["shards"]}
+        self.assertEqual(outages.keys(), {False, True})
+
+        def is_told(receiver: Webhook, incident_id: str) -> bool:
+            return any(f"/?incident={incident_id}" in each["message"] for each in receiver.posts)
+
+        daemon.wait_until(lambda: is_told(failing, outages[True]))
+        daemon.end()  # It waits for the messages that it has begun together with that one.
+        self.assertEqual([each for each in outages.values() if is_told(confirming, each)], [], confirming.posts)
+
+    def test_a_data_directory_has_the_same_outages_and_no_message_is_repeated_or_lost(self) -> None:
+        for folder in OUTAGES:
+            recorded = expected(folder)["data_directory"]
+            directory = self.data_directory(folder)
+            confirming, failing, options = self.receivers()
+            record = directory / "notifications.json"
+            record.write_bytes(self.with_receivers(record.read_bytes(), folder, confirming, failing))
+            daemon = self.daemon(f"--data-dir={directory}", *options, twistd=twistd_at(recorded["at_ms"]))
+            self.assertEqual(daemon.get("/api/stats")[1]["archive"]["errors"], 0)
+            self.check_log(daemon, recorded, confirming, failing)
+
+    def test_a_log_in_redis_has_the_same_outages_and_no_message_is_repeated_or_lost(self) -> None:
+        for folder in OUTAGES:
+            server = self.enterContext(contextlib.closing(RedisServer(keeps=False)))
+            confirming, failing, options = self.receivers()
+            commands = gzip.decompress((folder / "redis-log.aof.gz").read_bytes())
+            load_redis(server, self.with_receivers(commands, folder, confirming, failing))
+            refuse_windows(server)
+            daemon = self.daemon(f"--redis-url={server.url}", *options)
+            self.check_log(daemon, expected(folder)["redis_log"], confirming, failing)
+
+    def test_an_archive_has_the_same_outages_with_their_events(self) -> None:
+        for folder in OUTAGES:
+            archive = self.data_directory(folder) / "incidents"
+            at_ms = expected(folder)["data_directory"]["at_ms"]
+            daemon = self.daemon(f"--incident-dir={archive}", twistd=twistd_at(at_ms))
+            answers = expected(folder)["archive"]
+            self.assertIn({"file": {"exact": True, "damage": []}}, answers.values())
+            self.check_answers(answers, lambda path, daemon=daemon: daemon.get(path)[1])
+            self.assertEqual(daemon.get("/api/stats")[1]["archive"]["errors"], 0)
+
+    def test_an_incident_file_has_the_verdicts_of_its_daemon(self) -> None:
+        for folder in OUTAGES:
+            opened = serve_file((folder / "incident.viz").read_bytes())
+            file = opened.json("/api/stats")["file"]
+            self.assertEqual((file["exact"], file["damage"]), (True, []))
+            self.check_answers(expected(folder)["incident_file"], opened.json)
