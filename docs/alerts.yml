@@ -1,5 +1,8 @@
 # Alert rules for Prometheus. docs/howto/alerts.md has a runbook for each alert, under its name.
 # They expect the job name of docs/reference/metrics.md. `promtool check rules docs/alerts.yml` checks them.
+#
+# A failed scrape removes all series of a daemon. That says nothing about a problem, and must not resolve its alert. The
+# rules therefore use the last value within 5 minutes. By then, NorikvVizdDown or NorikvVizdMissing is firing.
 groups:
   - name: norikv-vizd
     rules:
@@ -11,6 +14,16 @@ groups:
           summary: norikv-vizd on {{ $labels.instance }} has not answered a scrape for a minute
           description: Dashboards receive no events. Nodes buffer their events, and drop those that do not fit.
           runbook: docs/howto/alerts.md#norikvvizddown
+
+      # A target that leaves the service discovery has no series `up`.
+      - alert: NorikvVizdMissing
+        expr: absent(up{job="norikv-vizd"})
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: Prometheus has had no target in the job norikv-vizd for a minute
+          description: No other alert of norikv-vizd can fire. The daemon has left the service discovery, or the job has another name.
+          runbook: docs/howto/alerts.md#norikvvizdmissing
 
       - alert: NorikvVizdTickLate
         expr: histogram_quantile(0.99, sum by (job, instance, le) (rate(norikv_vizd_tick_lateness_seconds_bucket[5m]))) > 0.25
@@ -24,7 +37,8 @@ groups:
       - alert: NorikvVizdTickFails
         expr: >-
           increase(norikv_vizd_tick_failures_total[10m]) > 0
-          or norikv_vizd_tick_failures_total > 0 and on (job, instance) time() - process_start_time_seconds < 600
+          or last_over_time(norikv_vizd_tick_failures_total[5m]) > 0
+          and on (job, instance) time() - last_over_time(process_start_time_seconds[5m]) < 600
         labels: {severity: critical}
         annotations:
           summary: A tick on {{ $labels.instance }} has raised an exception
@@ -32,7 +46,7 @@ groups:
           runbook: docs/howto/alerts.md#norikvvizdtickfails
 
       - alert: NorikvVizdInboxFilling
-        expr: norikv_vizd_inbox_events / norikv_vizd_inbox_limit_events > 0.5
+        expr: last_over_time(norikv_vizd_inbox_events[5m]) / last_over_time(norikv_vizd_inbox_limit_events[5m]) > 0.5
         for: 1m
         labels: {severity: warning}
         annotations:
@@ -45,8 +59,10 @@ groups:
       - alert: NorikvVizdEventsLost
         expr: >-
           sum by (job, instance, node) (
-            (norikv_vizd_events_lost_total > 0 unless norikv_vizd_events_lost_total offset 10m)
-            and on (job, instance) (time() - process_start_time_seconds < 900 or process_start_time_seconds offset 10m)
+            (last_over_time(norikv_vizd_events_lost_total[5m]) > 0 unless norikv_vizd_events_lost_total offset 10m)
+            and on (job, instance) (
+              time() - last_over_time(process_start_time_seconds[5m]) < 900 or process_start_time_seconds offset 10m
+            )
             or increase(norikv_vizd_events_lost_total[10m])
           ) > 0
         labels: {severity: warning}
@@ -57,7 +73,7 @@ groups:
 
       - alert: NorikvVizdPublisherMissing
         expr: >-
-          norikv_vizd_publishers{state="connected"}
+          last_over_time(norikv_vizd_publishers{state="connected"}[5m])
           < max_over_time(norikv_vizd_publishers{state="connected"}[1h])
         for: 2m
         labels: {severity: warning}
@@ -68,7 +84,7 @@ groups:
 
       # Shards whose replicas have all left in order are no problem.
       - alert: NorikvVizdShardsWithoutWrites
-        expr: sum by (job, instance) (norikv_vizd_shards{writes="no", reason!="left"}) > 0
+        expr: sum by (job, instance) (last_over_time(norikv_vizd_shards{writes="no", reason!="left"}[5m])) > 0
         for: 30s
         labels: {severity: critical}
         annotations:
@@ -77,14 +93,18 @@ groups:
           runbook: docs/howto/alerts.md#norikvvizdshardswithoutwrites
 
       # The title is not a label of the alert, because it can change while the incident lasts.
+      # The series of an incident ends with it, so its last value says nothing. While scrapes fail, the alert keeps itself.
       - alert: NorikvVizdCriticalIncident
-        expr: max by (job, instance, id) (norikv_vizd_incident_info{severity="critical"}) == 1
+        expr: >-
+          max by (job, instance, id) (norikv_vizd_incident_info{severity="critical"})
+          or max by (job, instance, id) (ALERTS{alertname="NorikvVizdCriticalIncident"})
+          and on (job, instance) (last_over_time(norikv_vizd_build_info[5m]) unless norikv_vizd_build_info)
         for: 1m
         labels: {severity: critical}
         annotations:
           summary: >-
             {{ range query (printf "norikv_vizd_incident_info{job=%q, instance=%q, id=%q}" $labels.job $labels.instance $labels.id)
-            }}{{ .Labels.title }}{{ end }}
+            }}{{ .Labels.title }}{{ else }}The incident {{ $labels.id }} was open at the last successful scrape.{{ end }}
           description: The cluster has a problem. The built-in page and `vizctl incidents` show what happened and what is affected.
           runbook: docs/howto/alerts.md#norikvvizdcriticalincident
 
@@ -106,7 +126,9 @@ groups:
           runbook: docs/howto/alerts.md#norikvvizdclientscut
 
       - alert: NorikvVizdMemoryNearBound
-        expr: process_resident_memory_bytes{job="norikv-vizd"} > norikv_vizd_log_limit_bytes + 384 * 1024 * 1024
+        expr: >-
+          last_over_time(process_resident_memory_bytes{job="norikv-vizd"}[5m])
+          > last_over_time(norikv_vizd_log_limit_bytes[5m]) + 384 * 1024 * 1024
         for: 1m
         labels: {severity: warning}
         annotations:
@@ -115,7 +137,7 @@ groups:
           runbook: docs/howto/alerts.md#norikvvizdmemorynearbound
 
       - alert: NorikvVizdStoresNothing
-        expr: norikv_vizd_log_stalled_seconds > 0
+        expr: last_over_time(norikv_vizd_log_stalled_seconds[5m]) > 0
         for: 1m
         labels: {severity: critical}
         annotations:
@@ -123,8 +145,32 @@ groups:
           description: Dashboards receive provisional events, nothing is acked, and nodes have to wait. /health reports the reason.
           runbook: docs/howto/alerts.md#norikvvizdstoresnothing
 
+      # The daemon tries again at least once a minute. A single failure leaves the range before the alert fires.
+      - alert: NorikvVizdNotificationsFail
+        expr: >-
+          sum by (job, instance, line, service) (increase(norikv_vizd_notifications_total{result="failed"}[3m])) > 0
+          unless on (job, instance, line) increase(norikv_vizd_notifications_total{result="sent"}[3m]) > 0
+        for: 4m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} can't send to line {{ $labels.line }} of --notify-file ({{ $labels.service }})"
+          description: This receiver has not got a message about an incident. Look at the cluster now. The log output of the daemon has the reason.
+          runbook: docs/howto/alerts.md#norikvvizdnotificationsfail
+
+      # The second part is for errors before the first scrape, such as a damaged entry.
+      - alert: NorikvVizdArchiveFails
+        expr: >-
+          increase(norikv_vizd_archive_errors_total[10m]) > 0
+          or last_over_time(norikv_vizd_archive_errors_total[5m]) > 0
+          and on (job, instance) time() - last_over_time(process_start_time_seconds[5m]) < 600
+        labels: {severity: warning}
+        annotations:
+          summary: The archive of {{ $labels.instance }} could not write, read or delete a file
+          description: The events of an incident may be lost when the log deletes them. /api/stats has the last error.
+          runbook: docs/howto/alerts.md#norikvvizdarchivefails
+
       - alert: NorikvVizdLogShortened
-        expr: norikv_vizd_log_shortened == 1
+        expr: last_over_time(norikv_vizd_log_shortened[5m]) == 1
         for: 10m
         labels: {severity: info}
         annotations:

@@ -21,7 +21,12 @@ tests:
       - {series: 'process_resident_memory_bytes{job="norikv-vizd", instance="a"}', values: 700000000x240}
       - {series: 'norikv_vizd_log_limit_bytes{job="norikv-vizd", instance="a"}', values: 536870912x240}
       - {series: 'norikv_vizd_log_shortened{job="norikv-vizd", instance="a"}', values: 0x240}
+      - {series: 'norikv_vizd_notifications_total{job="norikv-vizd", instance="a", line="1", service="Slack", result="failed"}', values: 2x240}
+      - {series: 'norikv_vizd_archive_errors_total{job="norikv-vizd", instance="a"}', values: 2x240}
     alert_rule_test:
+      - {eval_time: 1h, alertname: NorikvVizdMissing, exp_alerts: []}
+      - {eval_time: 1h, alertname: NorikvVizdNotificationsFail, exp_alerts: []}
+      - {eval_time: 1h, alertname: NorikvVizdArchiveFails, exp_alerts: []}
       - {eval_time: 1h, alertname: NorikvVizdDown, exp_alerts: []}
       - {eval_time: 1h, alertname: NorikvVizdTickLate, exp_alerts: []}
       - {eval_time: 1h, alertname: NorikvVizdTickFails, exp_alerts: []}
@@ -55,6 +60,8 @@ tests:
       - {series: 'norikv_vizd_log_limit_bytes{job="norikv-vizd", instance="a"}', values: 536870912x120}
       - {series: 'norikv_vizd_log_stalled_seconds{job="norikv-vizd", instance="a"}', values: 0x20 30+15x100}
       - {series: 'norikv_vizd_log_shortened{job="norikv-vizd", instance="a"}', values: 0x20 1x100}
+      - {series: 'norikv_vizd_notifications_total{job="norikv-vizd", instance="a", line="1", service="Slack", result="failed"}', values: 0x20 1+1x100}
+      - {series: 'norikv_vizd_archive_errors_total{job="norikv-vizd", instance="a"}', values: 0x20 1x100}
     promql_expr_test:
       - {expr: 'count(ALERTS{alertstate="firing"})', eval_time: 4m, exp_samples: []}
       - expr: 'count by (alertname) (ALERTS{alertstate="firing"})'
@@ -71,6 +78,8 @@ tests:
           - {labels: '{alertname="NorikvVizdClientsCut"}', value: 1}
           - {labels: '{alertname="NorikvVizdMemoryNearBound"}', value: 1}
           - {labels: '{alertname="NorikvVizdStoresNothing"}', value: 1}
+          - {labels: '{alertname="NorikvVizdNotificationsFail"}', value: 1}
+          - {labels: '{alertname="NorikvVizdArchiveFails"}', value: 1}
       - expr: 'count by (alertname) (ALERTS{alertname="NorikvVizdLogShortened", alertstate="firing"})'
         eval_time: 16m
         exp_samples: [{labels: '{alertname="NorikvVizdLogShortened"}', value: 1}]
@@ -78,6 +87,7 @@ tests:
   - interval: 1m
     name: the first value of a counter counts only if the series is new
     input_series:
+      - {series: 'up{job="norikv-vizd", instance="running"}', values: 1x47}
       # The daemon is down from minute 6 to 16.
       - {series: 'process_start_time_seconds{job="norikv-vizd", instance="restarted"}', values: 0x5 stale _x10 1010x30}
       - {series: 'norikv_vizd_events_lost_total{job="norikv-vizd", instance="restarted", node="one"}', values: 0x5 stale _x10 900x30}
@@ -102,6 +112,7 @@ tests:
   - interval: 15s
     name: the memory alert fires before a process that grows by 32 MiB a minute reaches the recommended limit of 1 GiB
     input_series:
+      - {series: 'up{job="norikv-vizd", instance="a"}', values: 1x40}
       - {series: 'process_resident_memory_bytes{job="norikv-vizd", instance="a"}', values: 805306368+8388608x32}
       - {series: 'norikv_vizd_log_limit_bytes{job="norikv-vizd", instance="a"}', values: 536870912x32}
     promql_expr_test:
@@ -127,6 +138,7 @@ tests:
   - interval: 15s
     name: shards without writes raise one alert, but not after an orderly shutdown or while the verdict is unknown
     input_series:
+      - {series: 'up{job="norikv-vizd", instance="a"}', values: 1x40}
       - {series: 'norikv_vizd_shards{job="norikv-vizd", instance="a", writes="no", reason="left"}', values: 5x40}
       - {series: 'norikv_vizd_shards{job="norikv-vizd", instance="a", writes="unknown", reason="electing"}', values: 7x40}
       - {series: 'norikv_vizd_shards{job="norikv-vizd", instance="a", writes="no", reason="no-majority"}', values: 0x19 4x9 0x10}
@@ -142,3 +154,65 @@ tests:
       - expr: 'count by (alertname) (ALERTS{alertstate="firing"})'
         eval_time: 7m
         exp_samples: [{labels: '{alertname="NorikvVizdShardsWithoutWrites"}', value: 1}]
+
+  - interval: 15s
+    name: a target that leaves the discovery raises an alert
+    input_series:
+      - {series: 'up{job="norikv-vizd", instance="a"}', values: 1x20 stale}
+    promql_expr_test:
+      - {expr: 'count(ALERTS)', eval_time: 5m, exp_samples: []}
+      - expr: 'count by (alertname, severity) (ALERTS{alertstate="firing"})'
+        eval_time: 6m15s
+        exp_samples: [{labels: '{alertname="NorikvVizdMissing", severity="critical"}', value: 1}]
+
+  - interval: 15s
+    name: two failed scrapes at minute 12 resolve no alert
+    input_series:
+      - {series: 'up{job="norikv-vizd", instance="a"}', values: 1x47 0 0 1x10}
+      - {series: 'norikv_vizd_build_info{job="norikv-vizd", instance="a"}', values: 1x47 stale _ 1x10}
+      - {series: 'process_start_time_seconds{job="norikv-vizd", instance="a"}', values: _x20 300x27 stale _ 300x10}
+      - {series: 'norikv_vizd_tick_failures_total{job="norikv-vizd", instance="a"}', values: _x20 1x27 stale _ 1x10}
+      - {series: 'norikv_vizd_archive_errors_total{job="norikv-vizd", instance="a"}', values: _x20 1x27 stale _ 1x10}
+      - {series: 'norikv_vizd_events_lost_total{job="norikv-vizd", instance="a", node="one"}', values: _x20 9x27 stale _ 9x10}
+      - {series: 'norikv_vizd_inbox_events{job="norikv-vizd", instance="a"}', values: 75000x47 stale _ 75000x10}
+      - {series: 'norikv_vizd_inbox_limit_events{job="norikv-vizd", instance="a"}', values: 100000x47 stale _ 100000x10}
+      - {series: 'norikv_vizd_publishers{job="norikv-vizd", instance="a", state="connected"}', values: 5 4x46 stale _ 4x10}
+      - {series: 'norikv_vizd_shards{job="norikv-vizd", instance="a", writes="no", reason="no-majority"}', values: 4x47 stale _ 4x10}
+      - {series: 'norikv_vizd_incident_info{job="norikv-vizd", instance="a", id="x.1", severity="critical", title="Node 2 died."}', values: 1x47 stale _ 1x10}
+      - {series: 'process_resident_memory_bytes{job="norikv-vizd", instance="a"}', values: 960000000x47 stale _ 960000000x10}
+      - {series: 'norikv_vizd_log_limit_bytes{job="norikv-vizd", instance="a"}', values: 536870912x47 stale _ 536870912x10}
+      - {series: 'norikv_vizd_log_stalled_seconds{job="norikv-vizd", instance="a"}', values: 30x47 stale _ 30x10}
+      - {series: 'norikv_vizd_log_shortened{job="norikv-vizd", instance="a"}', values: 1x47 stale _ 1x10}
+    promql_expr_test:
+      - {expr: 'count(ALERTS{alertstate="firing"})', eval_time: 11m45s, exp_samples: &all [{labels: '{}', value: 10}]}
+      - {expr: 'count(ALERTS{alertstate="firing"})', eval_time: 12m, exp_samples: *all}
+      - {expr: 'count(ALERTS{alertstate="firing"})', eval_time: 12m15s, exp_samples: *all}
+      - {expr: 'count(ALERTS{alertstate="firing"})', eval_time: 12m30s, exp_samples: *all}
+      - {expr: 'count(ALERTS{alertstate="firing"})', eval_time: 13m30s, exp_samples: *all}
+
+  - interval: 15s
+    name: while scrapes fail, an open incident keeps its alert for 5 minutes, and one that had ended gets none
+    input_series:
+      - {series: 'up{job="norikv-vizd", instance="a"}', values: 1x11 0x40}
+      - {series: 'norikv_vizd_build_info{job="norikv-vizd", instance="a"}', values: 1x11 stale}
+      - {series: 'norikv_vizd_incident_info{job="norikv-vizd", instance="a", id="ended.1", severity="critical", title="Node 1 died."}', values: 1x7 stale}
+      - {series: 'norikv_vizd_incident_info{job="norikv-vizd", instance="a", id="x.1", severity="critical", title="Node 2 died."}', values: 1x11 stale}
+    alert_rule_test:
+      - eval_time: 7m
+        alertname: NorikvVizdCriticalIncident
+        exp_alerts: [{exp_labels: *labels, exp_annotations: {summary: The incident x.1 was open at the last successful scrape., description: *description, runbook: *runbook}}]
+      - {eval_time: 8m, alertname: NorikvVizdCriticalIncident, exp_alerts: []}
+
+  - interval: 15s
+    name: only a receiver that keeps failing raises an alert, until it gets its message
+    input_series:
+      - {series: 'up{job="norikv-vizd", instance="a"}', values: 1x60}
+      - {series: 'norikv_vizd_notifications_total{job="norikv-vizd", instance="a", line="1", service="Slack", result="failed"}', values: 0x3 1x3 2x3 3x3 4x3 5x3 6x3 7x3 8x28}
+      - {series: 'norikv_vizd_notifications_total{job="norikv-vizd", instance="a", line="1", service="Slack", result="sent"}', values: 0x35 1x24}
+      - {series: 'norikv_vizd_notifications_total{job="norikv-vizd", instance="a", line="2", service="ntfy", result="failed"}', values: 0x3 1x56}
+      - {series: 'norikv_vizd_notifications_total{job="norikv-vizd", instance="a", line="2", service="ntfy", result="sent"}', values: 0x60}
+    promql_expr_test:
+      - expr: 'count by (alertname, line) (count_over_time(ALERTS{alertstate="firing"}[15m]))'
+        eval_time: 15m
+        exp_samples: [{labels: '{alertname="NorikvVizdNotificationsFail", line="1"}', value: 1}]
+      - {expr: 'count(ALERTS)', eval_time: 9m, exp_samples: []}
