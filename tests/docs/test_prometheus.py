@@ -94,30 +94,6 @@ class Dashboard(SynchronousTestCase):
             checked = promtool("check", "rules", path)
         self.assertEqual(checked.returncode, 0, checked.stdout + checked.stderr)
 
-    def test_events_in_a_shared_log_are_counted_once(self) -> None:
-        [expression] = (each for each in dashboard_expressions() if "by (type)" in each)
-        of = 'job="norikv-vizd", instance="{}"'.format
-        series = {
-            **{f'norikv_vizd_events_total{{{of(each)}, type="Wal"}}': "0+600x20" for each in "abc"},
-            **{f'norikv_vizd_log_info{{{of(each)}, log="{log}"}}': "1x20" for each, log in ("a1", "b1", "c2")},
-        }
-        test = {
-            "interval": "1m",
-            "input_series": [{"series": name, "values": values} for name, values in series.items()],
-            "promql_expr_test": [
-                {
-                    "expr": expression.replace("1m", "5m"),
-                    "eval_time": "10m",
-                    "exp_samples": [{"labels": '{type="Wal"}', "value": 20}],
-                }
-            ],
-        }
-        with tempfile.TemporaryDirectory() as place:
-            path = Path(place) / "test.yml"
-            path.write_text(json.dumps({"evaluation_interval": "1m", "tests": [test]}))
-            tested = promtool("test", "rules", path)
-        self.assertEqual(tested.returncode, 0, tested.stdout + tested.stderr)
-
     def test_it_shows_every_metric_and_no_others(self) -> None:
         named = {name for expression in dashboard_expressions() for name in _NAME.findall(expression)}
         self.assertEqual(named - series(), set())

@@ -1,0 +1,237 @@
+"""Each panel of the Grafana dashboard shows the true value, also if several daemons share a log.
+
+Three daemons export all metrics, with two values of each label. ``promtool`` evaluates the queries, and Python computes
+what they have to return.
+"""
+
+import itertools
+import json
+import tempfile
+import zlib
+from collections import defaultdict
+from collections.abc import Callable, Iterator
+from dataclasses import dataclass, field
+from pathlib import Path
+from typing import Any
+
+from twisted.trial.unittest import SynchronousTestCase
+
+from tests.docs.test_prometheus import DASHBOARD, promtool
+from vizd.monitoring.metric_definitions import METRICS, MetricType
+
+Labels = dict[str, str]
+
+LOGS = {"a": "shared", "b": "shared", "c": "own"}
+"""The log of each daemon."""
+OF_THE_LOG = {
+    "events_total",
+    "events_lost_total",
+    "windows_total",
+    "log_events",
+    "log_windows",
+    "nodes",
+    "shards",
+    "node_led_shards",
+    "node_fsync_seconds",
+    "node_requests_per_second",
+    "node_request_mean_seconds",
+    "findings_open",
+    "findings_opened_total",
+    "incidents_open",
+    "incident_info",
+    "rule_has_data",
+}
+"""Daemons that share a log have the same values of these metrics, so only one of them counts."""
+LABEL_VALUES = {
+    "severity": ("critical", "warning"),
+    "state": ("connected", "silent"),
+    "rank": ("0.5", "0.99"),
+    "generation": ("1", "2"),
+}
+"""Those that queries select."""
+CONSTANTS = {"build_info": 1, "incident_info": 1, "rule_has_data": 0}
+LABEL_NAMES = {
+    **{each.name.removeprefix("norikv_vizd_"): each.labels for each in METRICS if each.kind != MetricType.HISTOGRAM},
+    "process_resident_memory_bytes": (),
+    "process_cpu_seconds_total": (),
+    "process_open_fds": (),
+    "process_max_fds": (),
+    "python_gc_collections_total": ("generation",),
+}
+"""By metric, without the prefix of the daemon."""
+RATE_INTERVAL_S = 300
+MINUTES = 70
+"""The length of the series. The longest range of a query is an hour."""
+P99_S = 1.97
+"""Two daemons observe durations up to 1 s, and the third one as many between 1 and 2 s."""
+
+
+def samples(metric: str, daemon: str) -> Iterator[tuple[Labels, int]]:
+    """Yield the series of a metric, each with its value; for a counter, its increase in a second."""
+    names = LABEL_NAMES[metric]
+    owner = LOGS[daemon] if metric in OF_THE_LOG else daemon
+    for values in itertools.product(*(LABEL_VALUES.get(name, ("x", "y")) for name in names)):
+        arbitrary = 1 + zlib.crc32(repr((metric, owner, values)).encode()) % 997
+        yield dict(zip(names, values, strict=True)), CONSTANTS.get(metric, arbitrary)
+
+
+@dataclass(frozen=True)
+class Truth:
+    """What one query has to return.
+
+    :ivar by: the labels that distinguish its lines, separated by spaces.
+    :ivar combine: makes one value of the series of a line.
+    :ivar seconds: for a counter, the time in which it increases.
+    """
+
+    metric: str
+    by: str = ""
+    where: Labels = field(default_factory=dict)
+    combine: Callable[[list[int]], float] = sum
+    seconds: int = 1
+
+    def lines(self) -> list[tuple[Labels, float]]:
+        if self.metric not in LABEL_NAMES:
+            return [({}, P99_S)]
+        one_for_each_log = {log: daemon for daemon, log in LOGS.items()}
+        values = defaultdict(list)
+        for daemon in one_for_each_log.values() if self.metric in OF_THE_LOG else LOGS:
+            for own_labels, value in samples(self.metric, daemon):
+                labels = own_labels | {"job": "norikv-vizd", "instance": daemon, "log": LOGS[daemon]}
+                if labels.items() >= self.where.items():
+                    line = tuple((name, labels[name]) for name in self.by.split())
+                    values[line].append(value * self.seconds)
+        return [(dict(line), self.combine(of_line)) for line, of_line in values.items()]
+
+
+PANELS = {
+    "Ready": [Truth("ready", combine=min)],
+    "Nodes that publish": [Truth("publishers", where={"state": "connected"})],
+    "Events stored": [Truth("events_total")],
+    "Dashboards": [Truth("clients")],
+    "Critical findings": [Truth("findings_open", where={"severity": "critical"})],
+    "Events lost, last hour": [Truth("events_lost_total", seconds=3_600)],
+    "Shards by writes": [Truth("shards", by="writes reason")],
+    "Nodes by verdict": [Truth("nodes", by="verdict")],
+    "Shards led, by node": [Truth("node_led_shards", by="log node number")],
+    "Fsync time, by node": [
+        Truth("node_fsync_seconds", by="log node number", where={"rank": "0.99"}),
+        Truth("node_fsync_seconds", by="log node number", where={"rank": "0.5"}),
+    ],
+    "Requests": [Truth("node_requests_per_second", by="log node number status")],
+    "Mean request time": [Truth("node_request_mean_seconds", by="log node number")],
+    "Events by type": [Truth("events_total", by="type")],
+    "Events lost, by node": [Truth("events_lost_total", by="node")],
+    "Events not stored": [
+        Truth("events_duplicate_total"),
+        Truth("events_invalid_total"),
+        Truth("events_unknown_total"),
+    ],
+    "Streams of nodes": [Truth("publishers", by="state")],
+    "Tick": [Truth("tick_lateness_seconds"), Truth("tick_duration_seconds"), Truth("tick_failures_total")],
+    "Inbox": [Truth("inbox_events"), Truth("inbox_limit_events")],
+    "Memory of the log": [Truth("log_bytes"), Truth("log_limit_bytes")],
+    "How far it reaches back": [
+        Truth("log_oldest_age_seconds", combine=min),
+        Truth("log_wanted_age_seconds", combine=min),
+        Truth("log_shortened", combine=max),
+    ],
+    "In it": [
+        Truth("log_events"),
+        Truth("log_windows"),
+        Truth("windows_total"),
+        Truth("log_waiting_windows"),
+        Truth("log_stalled_seconds", combine=max),
+    ],
+    "Connected": [Truth("clients", by="encoding"), Truth("clients_limit")],
+    "How far behind": [Truth("client_lag_seconds", by="rank", combine=max)],
+    "Sent": [Truth("sent_bytes_total", by="encoding")],
+    "Messages": [Truth("sent_frames_total"), Truth("sent_batches_total"), Truth("sent_events_total")],
+    "Gaps, by reason": [Truth("gaps_total", by="reason", seconds=RATE_INTERVAL_S)],
+    "Closes, by code": [Truth("client_closes_total", by="code", seconds=RATE_INTERVAL_S)],
+    "Findings open": [Truth("findings_open", by="rule severity")],
+    "Findings opened": [
+        Truth("findings_opened_total", by="rule", seconds=RATE_INTERVAL_S),
+        Truth("rule_has_data", combine=len),
+    ],
+    "Refusals, by reason": [Truth("refusals_total", by="reason")],
+    "Incidents open": [Truth("incidents_open", by="severity"), Truth("archive_errors_total", seconds=RATE_INTERVAL_S)],
+    "Open incidents": [Truth("incident_info", by="severity title id", combine=max)],
+    "Notifications": [Truth("notifications_total", by="line service result", seconds=RATE_INTERVAL_S)],
+    "Memory": [Truth("process_resident_memory_bytes", by="job instance")],
+    "CPU": [Truth("process_cpu_seconds_total", by="job instance")],
+    "Open files, and collections of garbage": [
+        Truth("process_open_fds", by="job instance"),
+        Truth("process_max_fds", by="job instance"),
+        Truth("python_gc_collections_total", by="job instance generation", where={"generation": "2"}),
+        Truth("build_info", by="version"),
+    ],
+}
+"""By the title of a panel, for each of its queries."""
+
+
+def selector(labels: Labels) -> str:
+    return "{" + ", ".join(f'{name}="{value}"' for name, value in labels.items()) + "}"
+
+
+def series(name: str, daemon: str, labels: Labels, value: int) -> dict[str, str]:
+    """Return an input series of ``promtool``, with a sample in each minute."""
+    is_counter = name.endswith(("_total", "_bucket"))
+    values = f"0+{value * 60}x{MINUTES}" if is_counter else f"{value}x{MINUTES}"
+    return {"series": name + selector(labels | {"job": "norikv-vizd", "instance": daemon}), "values": values}
+
+
+def all_series() -> Iterator[dict[str, str]]:
+    histograms = [each.name for each in METRICS if each.kind == MetricType.HISTOGRAM]
+    for daemon, log in LOGS.items():
+        yield series("up", daemon, {}, 1)
+        yield series("norikv_vizd_log_info", daemon, {"log": log}, 1)
+        for metric in LABEL_NAMES.keys() - {"log_info"}:
+            name = metric if metric.startswith(("process_", "python_")) else f"norikv_vizd_{metric}"
+            for labels, value in samples(metric, daemon):
+                yield series(name, daemon, labels, value)
+        for name in histograms:
+            for bound, count in {"1": 0 if daemon == "c" else 1, "2": 1, "+Inf": 1}.items():
+                yield series(f"{name}_bucket", daemon, {"le": bound}, count)
+
+
+def queries() -> dict[str, list[str]]:
+    """Return the queries of each panel by its title, with values for Grafana's variables."""
+    text = DASHBOARD.read_text().replace("$__rate_interval", f"{RATE_INTERVAL_S}s")
+    text = text.replace("$job", ".+").replace("$instance", ".+")
+    panels = [each for each in json.loads(text)["panels"] if "targets" in each]
+    return {panel["title"]: [target["expr"] for target in panel["targets"]] for panel in panels}
+
+
+def expectation(query: str, lines: list[tuple[Labels, float]]) -> dict[str, Any]:
+    """Return a test of ``promtool``. It compares numbers exactly, so both sides are rounded to hundredths."""
+    return {
+        "expr": f"round(100 * ({query}))",
+        "eval_time": f"{MINUTES}m",
+        "exp_samples": [{"labels": selector(labels), "value": round(100 * value)} for labels, value in lines],
+    }
+
+
+class DashboardValuesTests(SynchronousTestCase):
+    def check(self, input_series: list[dict[str, str]], expectations: list[dict[str, Any]]) -> None:
+        test = {"interval": "1m", "input_series": input_series, "promql_expr_test": expectations}
+        with tempfile.TemporaryDirectory() as place:
+            path = Path(place) / "test.yml"  # JSON is YAML.
+            path.write_text(json.dumps({"evaluation_interval": "1m", "tests": [test]}))
+            tested = promtool("test", "rules", path)
+        self.assertEqual(tested.returncode, 0, tested.stdout + tested.stderr)
+
+    def test_each_query_returns_the_truth(self) -> None:
+        by_title = queries()
+        self.assertEqual(by_title.keys() ^ PANELS.keys(), set(), "each panel needs an entry in PANELS")
+        expectations = [
+            expectation(query, truth.lines())
+            for title, truths in PANELS.items()
+            for query, truth in zip(by_title[title], truths, strict=True)
+        ]
+        self.check(list(all_series()), expectations)
+
+    def test_a_daemon_that_does_not_answer_is_not_ready(self) -> None:
+        [query] = queries()["Ready"]
+        input_series = [series("up", "a", {}, 1), series("norikv_vizd_ready", "a", {}, 1), series("up", "b", {}, 0)]
+        self.check(input_series, [expectation(query, [({}, 0)])])
