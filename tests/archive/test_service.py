@@ -10,6 +10,7 @@ from tests.support.eventlog.disk import HeldWorker
 from tests.support.folds.logged_cluster import START_MS
 from tests.support.web.archive_case import ALL, DAY_MS, MINUTE_MS, ArchiveCase
 from vizd.archive.directory import Directory
+from vizd.eventlog.window import WindowDraft
 from vizd.incident_file.reader import IncidentReader
 
 
@@ -28,6 +29,17 @@ class KeepingTests(ArchiveCase):
         self.assertEqual(self.report("/" + part["page"].partition("/?")[0] + path), report)
         for query in ("", "?to=9999999999999", "?from=0&open=true", f"?from=0&at={self.died_ms}", "?from=0&to=1"):
             self.assertEqual(self.listed(f"/api/incidents{query}"), [], query)
+        self.assertEqual(self.archive.error_count, 0)
+
+    def test_an_incident_soon_after_a_stop_that_was_longer_than_the_history_is_kept_and_can_be_exported(self) -> None:
+        self.cluster.log.append(WindowDraft(self.cluster.now_ms + DAY_MS, 1_000, [], [], []))
+        self.pass_time(3)
+        path = self.outage(None)
+        [part] = self.served.json(path)["parts"]
+        self.assertLess(part["from_ms"], self.died_ms)
+        for query in ("", "?part=begin"):
+            self.assertLess(self.file_of(path, query).json("/api/stats")["file"]["from_ms"], self.died_ms)
+        self.assertEqual(self.served.get("/api/export").status, 200)
         self.assertEqual(self.archive.error_count, 0)
 
     def test_with_a_long_history_a_minute_before_and_after_it_is_kept(self) -> None:

@@ -369,6 +369,10 @@ class BaseLog:
             behind = window.position
         return behind
 
+    def next_keyframe_position(self, position: Position) -> Position | None:
+        later = [each.position for each in self._keyframes_before(self.head) if each.position.seq > position.seq]
+        return later[-1] if later else None
+
     def _keyframes_before(self, position: Position) -> Iterable[Keyframe]:
         """Return the usable keyframes at or before ``position``, newest first."""
         for keyframe in reversed(self._boundaries.pending_keyframes):

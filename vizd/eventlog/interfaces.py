@@ -98,6 +98,9 @@ class ILog(Interface):
         :raises LookupError: this position is before the oldest window.
         """
 
+    def next_keyframe_position(position: Position) -> Position | None:
+        """Return the position of the oldest keyframe after ``position``; ``None`` if there is none."""
+
     async def read_keyframe(position: Position) -> Keyframe:
         """Return the newest keyframe at or before ``position``.
 

@@ -207,6 +207,10 @@ class FileLog(BaseLog):
         is_missing = seq > self.oldest.seq and at < len(self._heads) and seq < self._heads[at].before.seq
         return None if is_missing else super().position_after(seq)
 
+    def next_keyframe_position(self, position: Position) -> Position | None:
+        at = bisect_right(self._keyframes, position.seq, key=_seq_of)
+        return self._keyframes[at].position if at < len(self._keyframes) else None
+
     async def read_keyframe(self, position: Position) -> Keyframe:
         return self.keyframe_before(position)
 

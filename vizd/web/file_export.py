@@ -6,6 +6,7 @@ windows, so that an incomplete file has them, too.
 """
 
 from collections.abc import Awaitable, Callable, Iterable, Mapping
+from operator import attrgetter
 from typing import Any
 
 from vizd.eventlog.keyframe import STATE
@@ -54,17 +55,23 @@ async def write_file(
 
 
 async def _find_beginning(parts: DaemonParts, from_ms: int | None, to_ms: int | None, wait: Wait) -> tuple[View, int]:
-    """Return the state before the first window, and the start of this window."""
+    """Return the state before the first window, and the start of this window.
+
+    The oldest windows of a log can lack their keyframe, such as after a stop that was longer than the history. The
+    state before them is not known, so the file begins at the next keyframe.
+    """
     log = parts.log
+    earliest = log.oldest
     for _ in range(_MAX_ATTEMPTS):
         await wait()
-        position = log.position_before_ms(from_ms or 0)
+        position = max(log.position_before_ms(from_ms or 0), earliest, key=attrgetter("seq"))
         end = log.head if to_ms is None else log.position_before_ms(to_ms)
         if position.seq >= end.seq:
             break
         try:
             view = await parts.past_states.view_at(position)
         except LookupError:
+            earliest = log.next_keyframe_position(position) or earliest
             continue
         page = await log.read_page(position, end, lambda _: True, PageLimits(windows=1))
         if page.gap is None or page.gap.reason != "trimmed":
