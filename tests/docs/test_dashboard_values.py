@@ -16,11 +16,13 @@ from typing import Any
 
 from twisted.trial.unittest import SynchronousTestCase
 
-from tests.docs.test_prometheus import DASHBOARD, promtool
+from tests.docs import DOCS
+from tests.support.promtool import promtool
 from vizd.monitoring.metric_definitions import METRICS, MetricType
 
 Labels = dict[str, str]
 
+DASHBOARD = DOCS / "grafana" / "norikv-vizd.json"
 LOGS = {"a": "shared", "b": "shared", "c": "own"}
 """The log of each daemon."""
 OF_THE_LOG = {

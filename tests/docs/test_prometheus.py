@@ -2,7 +2,6 @@
 
 import json
 import re
-import subprocess
 import tempfile
 import urllib.error
 import urllib.request
@@ -16,7 +15,7 @@ from tests.docs import DOCS
 from tests.support.events.decoded import event_json
 from tests.support.events.protobuf import event_of
 from tests.support.processes.daemon import Daemon, hear, hear_events
-from tests.support.programs import program
+from tests.support.promtool import promtool
 from tests.support.web.scrape import Scrape
 from vizd.monitoring.metric_definitions import METRICS, MetricType
 
@@ -28,12 +27,6 @@ _OF_THE_LIBRARY = {
     "process_resident_memory_bytes", "process_cpu_seconds_total", "process_open_fds", "process_max_fds",
     "process_start_time_seconds", "python_gc_collections_total",
 }  # fmt: skip
-
-
-def promtool(*arguments: str | Path, stdin: str | None = None) -> subprocess.CompletedProcess[str]:
-    """Run ``promtool``."""
-    command = [program("promtool"), *map(str, arguments)]
-    return subprocess.run(command, input=stdin, capture_output=True, text=True, timeout=60, check=False)
 
 
 def series() -> set[str]:
