@@ -74,7 +74,7 @@ ALLOWED_DEPENDENCIES = {
     "monitoring": ("prometheus_client", "twisted", "zope.interface"),
     "client": ("grpc", "google.protobuf", "httpx", "msgspec", "websockets"),
     "client/tx": ("OpenSSL", "service_identity", "twisted", "websockets", "zope.interface"),
-    "incident_file": ("grpc", "msgspec", "zope.interface", "zstandard"),  # gRPC only for the type of credentials.
+    "incident_file": ("grpc", "msgpack", "msgspec", "zope.interface", "zstandard"),  # gRPC only for a type.
     "notify": ("apprise", "msgspec", "twisted"),
     "cli": ("click", "msgspec", "rich"),
     "watch": ("anyio", "google.protobuf", "grpc", "httpx", "msgspec"),

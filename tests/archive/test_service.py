@@ -2,6 +2,7 @@
 
 import io
 import os
+import tracemalloc
 from dataclasses import replace
 
 from twisted.logger import capturedLogs
@@ -191,3 +192,15 @@ class FailureTests(ArchiveCase):
             os.utime(each, (START_MS // 1_000,) * 2)
         self.start(40 * DAY_MS)
         self.assertEqual(list(self.path.iterdir()), [])
+
+    def test_a_part_that_is_too_large_to_open_is_not_read(self) -> None:
+        name = self.outage(5).rpartition("/")[2]
+        [part] = self.path.glob("*.vizd")
+        os.truncate(part, 3 << 30)
+        self.addCleanup(part.unlink)
+        tracemalloc.start()
+        self.addCleanup(tracemalloc.stop)
+        answer = self.served.get(f"/archive/{name}/api/cluster")
+        self.assertLess(tracemalloc.get_traced_memory()[1], 16 << 20)
+        self.assertEqual(answer.status, 410)
+        self.assertIn("it needs more than 1,024 MiB of memory", answer.body.decode())

@@ -13,9 +13,12 @@ import os
 import re
 import shutil
 import zlib
+from collections import deque
 from contextlib import suppress
+from functools import partial
+from io import BufferedReader, RawIOBase
 from pathlib import Path
-from typing import BinaryIO
+from typing import Any, BinaryIO
 
 import msgspec
 
@@ -30,6 +33,25 @@ _TEMPORARY = ".saving"
 """One is enough: only one file is written at a time."""
 _MAX_ENTRY_BYTES = 4 << 20
 """Far more than an incident with the longest lists."""
+_PIECE_BYTES = 64 * 1024
+
+
+class _Pieces(RawIOBase):
+    """A stream that frees what has been read, so that a file is not in memory twice while it is loaded."""
+
+    def __init__(self, pieces: deque[bytes]) -> None:
+        self._pieces = pieces
+
+    def readable(self) -> bool:
+        return True
+
+    def readinto(self, buffer: Any) -> int:
+        piece = self._pieces.popleft() if self._pieces else b""
+        size = min(len(piece), len(buffer))
+        buffer[:size] = piece[:size]
+        if size < len(piece):
+            self._pieces.appendleft(piece[size:])
+        return size
 
 
 class Directory:
@@ -81,6 +103,14 @@ class Directory:
     def part_path(self, name: str, part: str) -> Path:
         """Return the path of an incident file."""
         return self.path / f"{name}.{part}.vizd"
+
+    def read_part(self, name: str, part: str, max_bytes: int) -> BinaryIO:
+        """Return an incident file as a stream in memory. A file with more than ``max_bytes`` is not read."""
+        with self.part_path(name, part).open("rb") as file:
+            if os.fstat(file.fileno()).st_size > max_bytes:
+                raise OSError(errno.EFBIG, f"it needs more than {max_bytes >> 20:,} MiB of memory")
+            pieces = deque(iter(partial(file.read, _PIECE_BYTES), b""))
+        return BufferedReader(_Pieces(pieces))
 
     def write_entry(self, entry: Entry) -> None:
         """Write an entry, and delete the files of parts that it does not have."""

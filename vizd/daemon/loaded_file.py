@@ -20,22 +20,21 @@ from vizd.eventlog.pages import SealedWindow, UnpackedCache
 from vizd.eventlog.window import START, Position, Window, WindowDraft
 from vizd.events.facet import Facets
 from vizd.folds import Folds
-from vizd.incident_file.chunks import DamagedPart, NotAnIncident, PackedChunk, too_large
+from vizd.incident_file.chunks import MAX_FILE_BYTES, DamagedPart, NotAnIncident, PackedChunk, too_large
+from vizd.incident_file.decoded_size import check_value_count, decoded_bytes
 from vizd.incident_file.inferred import FileCoverage, FileEvent, FileWindow, InferredWindows
 from vizd.incident_file.log import FileLog, PackedBlock
 from vizd.incident_file.reader import IncidentReader, open_source
 from vizd.incident_file.stored import FOLD_PARTS, Index, LogHeader, Piece, Settings, StoredFolds, begin_timeline
 from vizd.messages.websocket import FileInfo
-from vizd.state.codec import KeyframeCodec
+from vizd.state.codec import KeyframeCodec, piece_body
 from vizd.state.newest.keyframe import encode_view, restore_projection
 from vizd.state.newest.projection import Projection
 from vizd.state.timeline.keyframe import RECORD_PARTS, TIMELINE_PART
 from vizd.web.file_export import STATE_EVERY_EVENTS
 
-__all__ = ["MAX_BYTES", "LoadedFile", "load", "load_path"]
+__all__ = ["LoadedFile", "load", "load_path"]
 
-MAX_BYTES = 1 << 30
-"""Of a file in memory: about 50 million events."""
 _CHUNK_BYTES = 500
 """The objects of a chunk."""
 _BLOCK_WINDOWS, _BLOCK_EVENTS = 200, 2_000
@@ -81,7 +80,7 @@ def load_path(name: str) -> LoadedFile:
                 return loaded
 
 
-def load(file: BinaryIO, max_bytes: int = MAX_BYTES) -> Steps[LoadedFile]:
+def load(file: BinaryIO, max_bytes: int = MAX_FILE_BYTES) -> Steps[LoadedFile]:
     """Load a file as far as it is undamaged.
 
     :raises NotAnIncident: it is not an incident file, needs more than ``max_bytes``, or has no readable window.
@@ -158,7 +157,7 @@ class _Content:
                     self.header, self.log = header, FileLog(header.epoch, header.before)
             case "keyframe":
                 for each in self.items(chunk, Piece):
-                    self.use_memory(len(each.piece) + _CHUNK_BYTES)
+                    self.use_memory(_piece_bytes(each) + _CHUNK_BYTES)
                     self.keyframes[each.position][each.part].append(each.piece)
             case "index":
                 self._block = None
@@ -173,6 +172,19 @@ class _Content:
             head = block.make_head(self.log.latest_ms)
             self.log.add_block(head, partial(block.unpack, head))
             self.use_memory(head.memory_bytes - block.packed_bytes)
+
+
+def _piece_bytes(piece: Piece) -> int:
+    """Return the memory that a piece of a keyframe needs.
+
+    :raises ValueError: it has too many values.
+    """
+    body = piece_body(piece.piece)
+    if piece.part in FOLD_PARTS:
+        return decoded_bytes(body)
+    # The state and the timeline are decoded piece by piece, into structures that have their own limits.
+    check_value_count(body)
+    return len(piece.piece)
 
 
 def _new_folds(settings: Settings) -> Folds:
@@ -325,7 +337,9 @@ def _inferred_windows(content: _Content) -> Iterator[WindowDraft | None]:
         if kind == "coverage" and not has_begun:
             inferred = InferredWindows(next(iter(content.items(chunk, FileCoverage)), FileCoverage()))
         elif kind == "state" and len(state) < Projection.MAX_KEYS:
-            state += content.items(chunk, FileEvent)
+            if events := content.items(chunk, FileEvent):
+                content.use_memory(decoded_bytes(chunk.unpacked_body()))
+                state += events
         elif kind == "end" and has_begun and not follows_gap:
             yield from inferred.end()
         elif kind == "windows":

@@ -24,8 +24,9 @@ from twisted.web.resource import EncodingResourceWrapper
 from twisted.web.server import Request
 
 from vizd import __version__
-from vizd.daemon.loaded_file import MAX_BYTES, LoadedFile, load
+from vizd.daemon.loaded_file import LoadedFile, load
 from vizd.daemon.sessions import create_sessions
+from vizd.incident_file.chunks import MAX_FILE_BYTES
 from vizd.ingest.inbox import Inbox
 from vizd.ingest.registry import Registry
 from vizd.monitoring.health import DaemonStatus
@@ -51,7 +52,7 @@ async def open_file(
     admission: Admission,
     reactor: Any,
     wait: Callable[[], Awaitable[object]],
-    max_bytes: int = MAX_BYTES,
+    max_bytes: int = MAX_FILE_BYTES,
 ) -> "OpenedFile":
     """Load a file in slices of a few milliseconds, and await ``wait`` between them. For the errors see ``load``."""
     steps = load(file, max_bytes)

@@ -18,8 +18,11 @@ from typing import Any, BinaryIO, Protocol, TypeVar
 import msgspec
 import zstandard
 
+from vizd.incident_file.decoded_size import MAX_VALUES, check_value_count
+
 __all__ = [
     "FORMAT",
+    "MAX_FILE_BYTES",
     "Chunk",
     "ChunkFinder",
     "DamagedPart",
@@ -43,6 +46,10 @@ _PREFIX = struct.Struct(">8sIIII")
 MAX_HEAD_BYTES = 4 * 1024
 MAX_BODY_BYTES = 16 * 1024 * 1024
 """The maximum size, packed and unpacked. The writer ends a chunk at 256 KiB, and a window has at most 2 MiB."""
+MAX_FILE_BYTES = 1 << 30
+"""Of an opened file in memory: about 50 million events."""
+_MAX_COVERAGE_VALUES = 3_000_000
+"""The coverage is not divided. With this many values, it has more than ``MAX_BODY_BYTES``."""
 _PIECE_BYTES = 64 * 1024
 """Read at a time."""
 _GZIP = b"\x1f\x8b"
@@ -114,17 +121,28 @@ class PackedChunk:
     head: Head
     body: bytes
 
-    def items(self, kind: type[T]) -> list[T]:
-        """Return the items, which must have this type.
+    def unpacked_body(self) -> bytes:
+        """Return the MessagePack of the items.
 
-        :raises ValueError: they cannot be unpacked. The text is the reason.
+        :raises ValueError: it cannot be unpacked, or is too large. The text is the reason.
         """
         try:
             if zstandard.frame_content_size(self.body) > MAX_BODY_BYTES:
                 raise ValueError("the chunk is too large")
-            body = zstandard.ZstdDecompressor().decompress(self.body, max_output_size=MAX_BODY_BYTES)
+            return zstandard.ZstdDecompressor().decompress(self.body, max_output_size=MAX_BODY_BYTES)
+        except zstandard.ZstdError as error:
+            raise ValueError(f"the chunk cannot be unpacked ({error})") from None
+
+    def items(self, kind: type[T]) -> list[T]:
+        """Return the items, which must have this type.
+
+        :raises ValueError: they cannot be unpacked, or are too many. The text is the reason.
+        """
+        body = self.unpacked_body()
+        check_value_count(body, _MAX_COVERAGE_VALUES if self.head.kind == "coverage" else MAX_VALUES)
+        try:
             return msgspec.msgpack.decode(body, type=list[kind])  # type: ignore[valid-type]
-        except (zstandard.ZstdError, *_DECODE_ERRORS) as error:
+        except _DECODE_ERRORS as error:
             raise ValueError(f"the chunk cannot be unpacked ({error})") from None
 
     def unpack(self) -> Chunk | DamagedPart:

@@ -16,7 +16,7 @@ from zlib import crc32
 
 import msgspec
 
-__all__ = ["KeyframeCodec", "batched", "unpack_column", "pack_column"]
+__all__ = ["KeyframeCodec", "batched", "unpack_column", "pack_column", "piece_body"]
 
 _FRAME = struct.Struct(">BI")
 _encode = msgspec.msgpack.Encoder().encode
@@ -30,6 +30,11 @@ def batched(rows: Iterable[T], size: int) -> Iterator[list[T]]:
     left = iter(rows)
     while some := list(islice(left, size)):
         yield some
+
+
+def piece_body(piece: bytes) -> bytes:
+    """Return the MessagePack of a piece, without checking it."""
+    return piece[_FRAME.size :]
 
 
 class KeyframeCodec(Generic[T]):

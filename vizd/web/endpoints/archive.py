@@ -4,7 +4,7 @@ import re
 from collections import OrderedDict
 from collections.abc import Awaitable, Callable, Mapping
 from dataclasses import dataclass
-from io import BytesIO
+from functools import partial
 from typing import Any, BinaryIO
 
 from twisted.application.service import Service
@@ -14,6 +14,7 @@ from twisted.web.server import NOT_DONE_YET, Request
 
 from vizd.archive.catalog import BEGIN, Entry, Span
 from vizd.archive.service import Archive
+from vizd.incident_file.chunks import MAX_FILE_BYTES
 from vizd.web.admission import Admission, Refused
 from vizd.web.site import Endpoint
 from vizd.web.websocket.protocol import subprotocol_tokens
@@ -109,15 +110,16 @@ class OpenedFiles(Service):
         return opened.file
 
     async def _open(self, entry: Entry, part: str) -> Any:
-        path = self.archive.directory.part_path(entry.name, part)
+        directory = self.archive.directory
         try:
-            file = await self._open_file(BytesIO(await self.archive.on_disk(path.read_bytes)))
+            content = await self.archive.on_disk(partial(directory.read_part, entry.name, part, MAX_FILE_BYTES))
+            file = await self._open_file(content)
         except (OSError, ValueError) as why:
             raise unreadable(self.archive, entry, part, why) from None
         if not self.running:
             raise Refused(503, "busy", "the daemon stops: try again", 1)
         if damage := file.loaded.info.damage:
-            self.archive.report_error(f"{path} is damaged: {damage[0]}")
+            self.archive.report_error(f"{directory.part_path(entry.name, part)} is damaged: {damage[0]}")
         file.startService()
         return file
 

@@ -1,0 +1,57 @@
+"""How much memory MessagePack needs when it is decoded.
+
+One byte can become a dictionary, and compresses to almost nothing. So the size of a file says little about its memory,
+and its values are counted before they are decoded.
+"""
+
+import msgpack
+
+__all__ = ["MAX_VALUES", "check_value_count", "decoded_bytes"]
+
+MAX_VALUES = 1_000_000
+"""Decoded at once; up to about 120 MiB. A chunk with the largest window has less than half as many."""
+_CONTAINER_BYTES = 200
+"""A dictionary with few items. A list or an object is smaller."""
+_VALUE_BYTES = 60
+"""A number or an empty string, and the reference to it."""
+_ARRAYS = frozenset([*range(0x90, 0xA0), 0xDC, 0xDD])
+_MAPS = frozenset([*range(0x80, 0x90), 0xDE, 0xDF])
+"""The first bytes of these types."""
+
+
+def check_value_count(data: bytes, max_values: int = MAX_VALUES) -> None:
+    """Check that ``data`` may be decoded at once.
+
+    :raises ValueError: it has too many values.
+    """
+    if len(data) > max_values:  # Each value has at least one byte, so the usual chunk needs no counting.
+        decoded_bytes(data, max_values)
+
+
+def decoded_bytes(data: bytes, max_values: int = MAX_VALUES) -> int:
+    """Return the estimated memory of ``data`` after decoding. Invalid data counts up to its first error.
+
+    :raises ValueError: it has too many values.
+    """
+    unpacker = msgpack.Unpacker(max_buffer_size=len(data))
+    unpacker.feed(data)
+    values = 1
+    read_values = 0
+    containers = 0
+    while read_values < values:
+        try:
+            first_byte = data[unpacker.tell()]
+            if first_byte in _ARRAYS:
+                values += unpacker.read_array_header()
+                containers += 1
+            elif first_byte in _MAPS:
+                values += 2 * unpacker.read_map_header()
+                containers += 1
+            else:
+                unpacker.skip()
+        except (IndexError, ValueError, msgpack.UnpackException):
+            break  # The decoder reports it.
+        if values > max_values:
+            raise ValueError(f"the chunk has more than {max_values:,} values")
+        read_values += 1
+    return len(data) + containers * _CONTAINER_BYTES + values * _VALUE_BYTES
