@@ -38,7 +38,8 @@ ALLOWED_PACKAGES = {
             "incident_file.chunks", "incident_file.stored", "incident_file.writer", "messages", "schema"),
     "config": ("access", "eventlog.redis.url", "incident_file", "ingest", "insight.thresholds", "util",
                "notify.receivers", "watch.address", "web"),
-    "notify": ("config.options", "incidents", "insight.finding", "util.text_file", "verdicts.phrases"),
+    "notify": ("config.options", "folds", "incidents", "insight.finding", "staleness", "util.text_file",
+               "verdicts.phrases"),
     "monitoring": ("archive", "events", "messages", "eventlog", "state", "verdicts", "insight", "incidents", "stream",
                    "schema", "ingest", "web", "config", "coalescer", "staleness", "folds", "util"),
     "client": ("wire", "messages", "events", "util.text_file"),
@@ -75,7 +76,7 @@ ALLOWED_DEPENDENCIES = {
     "client": ("grpc", "google.protobuf", "httpx", "msgspec", "websockets"),
     "client/tx": ("OpenSSL", "service_identity", "twisted", "websockets", "zope.interface"),
     "incident_file": ("grpc", "msgpack", "msgspec", "zope.interface", "zstandard"),  # gRPC only for a type.
-    "notify": ("apprise", "msgspec", "twisted"),
+    "notify": ("apprise", "httpx", "msgspec", "requests", "twisted", "urllib3"),
     "cli": ("click", "msgspec", "rich"),
     "watch": ("anyio", "google.protobuf", "grpc", "httpx", "msgspec"),
     "sim": ("grpc",),  # As above.

@@ -64,6 +64,7 @@ class Folds:
     :ivar incidents: the findings that belong together, as incidents.
     :ivar positions: what is stored of each publisher.
     :ivar silences: the silences of operators.
+    :ivar failed_ms: the end of the last window that a fold could not process; ``None``: there was none.
     """
 
     def __init__(
@@ -76,6 +77,7 @@ class Folds:
         """
         thresholds = thresholds or Thresholds()
         self.settings = Settings(max_age_ms, incident_end_ms, thresholds)
+        self.failed_ms: int | None = None
         self.projection = self.new_projection()
         self.coverage = Coverage()
         self.timeline = Timeline(self.coverage)
@@ -124,6 +126,7 @@ class Folds:
             try:
                 each.fold(window)
             except Exception:  # An error in one fold must not keep the daemon from storing events.
+                self.failed_ms = window.end_ms
                 _logger.failure("{fold} could not fold {window}", fold=type(each).__name__, window=window)
         if oldest_ms is not None:
             self.trim(oldest_ms)

@@ -13,7 +13,8 @@
     ├─ ingest          the gRPC port, in a thread
     ├─ opened files    the files of the archive that are being looked at
     ├─ http            the HTTP port: twisted.web and Autobahn
-    └─ watch           only with --watch: asks nodes, and publishes to the gRPC port
+    ├─ watch           only with --watch: asks nodes, and publishes to the gRPC port
+    └─ heartbeat       only with --heartbeat-url: requests it each minute while the daemon works
 
 They start in this order and stop in the opposite order. Before they stop, all received events are stored, acknowledged
 and sent to the dashboards.
@@ -72,7 +73,9 @@ from vizd.web.websocket.dashboard import DaemonServices
 if TYPE_CHECKING:  # Imported only when they are used, so that a daemon without them starts sooner.
     from vizd.daemon.demo import Demo, DemoFile
     from vizd.daemon.shared_log import SharedLog
+    from vizd.notify.heartbeat import Heartbeat
     from vizd.notify.service import Notifier
+    from vizd.notify.stores import Store
 
 __all__ = ["CannotStart", "Vizd"]
 
@@ -80,6 +83,8 @@ _logger = Logger("vizd.service")
 
 DRAIN_TIMEOUT_S = 20.0
 """Maximum duration of the drain. What has not been sent by then is lost, and an error is logged."""
+_FOLD_FAILURE_MS = 60_000
+"""After an error in a fold, the heartbeat is withheld for this time. So one that recurs stops it."""
 _ALL_IPV4 = "0.0.0.0"  # noqa: S104 -- compared, not bound
 
 
@@ -110,6 +115,7 @@ class Vizd(MultiService):
         shared: "SharedLog | None" = None,
         supervisor: SupervisorNotifier | None = None,
         credentials: Credentials | None = None,
+        stale_store: "Store | None" = None,
     ) -> None:
         """
         :param monotonic: a monotonic clock, in seconds.
@@ -118,6 +124,7 @@ class Vizd(MultiService):
         :param shared: a log that other daemons also write to; ``None``: this daemon opens its own.
         :param supervisor: the notifier of the process; ``None``: a new one.
         :param credentials: ``None``: the files that ``config`` names are read now.
+        :param stale_store: what was sent about a log that stores nothing, for the daemon that replaces this one.
         :raises CannotStart: ``--data-dir`` or ``--incident-dir`` can't be used.
         """
         super().__init__()
@@ -137,7 +144,8 @@ class Vizd(MultiService):
         self._storage = self._create_log(shared)
         self._coalescer = self._create_coalescer()
         self._staleness = StalenessMonitor(self._storage.log, self._coalescer, reactor, monotonic, self._wall_ms)
-        self._notifier = self._create_notifier(shared)
+        self._notifier = self._create_notifier(shared, stale_store)
+        self._heartbeat = self._create_heartbeat()
         self._sessions = self._create_sessions()
         self._ingest = self._create_ingest(shared)
         self.status = self._create_status()
@@ -161,6 +169,7 @@ class Vizd(MultiService):
             *([archived] if archived is not None else []),
             self._http,
             *([self._watch] if self._watch is not None else []),
+            *([self._heartbeat] if self._heartbeat is not None else []),
         ):
             service.setServiceParent(self)
 
@@ -181,17 +190,52 @@ class Vizd(MultiService):
         log.listen(ShortHistoryWarning(log, config.buffer_minutes))
         return LogService(log, folds, is_shared=shared is not None)
 
-    def _create_notifier(self, shared: "SharedLog | None") -> "Notifier | None":
-        config, receivers = self._config, self._credentials.receivers
-        if not receivers:
+    def _create_notifier(self, shared: "SharedLog | None", stale_store: "Store | None") -> "Notifier | None":
+        config = self._config
+        if not self._credentials.receivers:
             return None
         from vizd.notify.service import Notifier
         from vizd.notify.stores import FileStore, RedisStore, Store
 
-        store = Store() if config.data_dir is None else FileStore(config.data_dir, self._reactor)
+        store = Store()
         if shared is not None:
             store = RedisStore(shared.log.command_connection)
-        return Notifier(config, receivers, self._storage.folds.incidents, store, self._reactor, self._monotonic)
+        elif config.data_dir is not None:
+            store = FileStore(config.data_dir / "notifications.json", self._reactor)
+            stale_store = FileStore(config.data_dir / "notifications-stale.json", self._reactor)
+        return Notifier(
+            config,
+            self._credentials.receivers,
+            self._storage.folds,
+            staleness=lambda: self._staleness.current,
+            store=store,
+            stale_store=stale_store or Store(),
+            reactor=self._reactor,
+            monotonic=self._monotonic,
+            wall_ms=self._wall_ms,
+        )
+
+    def _create_heartbeat(self) -> "Heartbeat | None":
+        if self._config.heartbeat_url is None:
+            return None
+        from vizd.notify.heartbeat import Heartbeat
+
+        return Heartbeat(self._config.heartbeat_url, self._find_problem, self._reactor, self._monotonic)
+
+    def _find_problem(self) -> str | None:
+        """Return why this daemon can't store, judge or notify, as a clause; ``None`` if it can."""
+        log = self._storage.log
+        if self._staleness.current is not None:
+            return self._staleness.current.reason
+        if self._coalescer.appended_count <= as_stalling(log).waiting_count:
+            return "nothing has been stored since the start"
+        _, health = self.status.health()
+        if health["status"] != "ok":
+            return str(health["reasons"][0])
+        failed_ms = self._storage.folds.failed_ms
+        if failed_ms is not None and (log.head.end_ms or 0) - failed_ms < _FOLD_FAILURE_MS:
+            return "an error has kept the daemon from judging some events"
+        return None if self._notifier is None else self._notifier.problem()
 
     def _create_sessions(self) -> DaemonServices:
         return create_sessions(
@@ -264,7 +308,8 @@ class Vizd(MultiService):
         log.listen(tally.count_window)
         folds.insight.listen(tally.count_finding)
         sent = self._notifier.counts if self._notifier is not None else {}
-        collector = DaemonCollector(self._config, status, folds, tally, sent)
+        heartbeats = self._heartbeat.counts if self._heartbeat is not None else {}
+        collector = DaemonCollector(self._config, status, folds, tally, sent, heartbeats)
         return DaemonParts(
             admission=status.admission, log=log, read_scheduler=sessions.read_scheduler, read_slots=sessions.read_slots,
             past_states=sessions.past_states, position_text=sessions.frames.position_text, wall_ms=self._wall_ms,

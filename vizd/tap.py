@@ -26,6 +26,7 @@ from vizd.monitoring.log_output import create_observer
 if TYPE_CHECKING:  # ``makeService`` imports the daemon, so that ``--check`` and ``--help`` do not have to wait for it.
     from vizd.config.credentials import Credentials
     from vizd.daemon.shared_log import SharedLog
+    from vizd.notify.stores import Store
     from vizd.service import Vizd
 
 __all__ = ["Options", "makeService"]
@@ -112,6 +113,8 @@ def makeService(options: Options, reactor: Any = None) -> IService:
         ("vizd.daemon.demo", config.demo or config.demo_file),
         ("vizd.daemon.watch_service", config.watch),
         ("vizd.notify.service", config.notify_file),
+        ("vizd.notify.heartbeat", config.heartbeat_url),
+        ("httpcore", config.heartbeat_url),  # httpx imports it at its first request.
         ("vizd.daemon.node_handover", config.redis_url),
     ):
         if is_used:
@@ -129,8 +132,9 @@ def makeService(options: Options, reactor: Any = None) -> IService:
         _CreatedAtStart(partial(_create_alone, config, reactor, credentials)).setServiceParent(daemon)
     else:
         from vizd.daemon.shared_log import SharedLogDaemon  # Redis needs modules that other daemons do not.
+        from vizd.notify.stores import Store
 
-        create_daemon = partial(_create_daemon, reactor)
+        create_daemon = partial(_create_daemon, reactor, Store())
         SharedLogDaemon(config, reactor, credentials, create_daemon, os.environ, _exit_with_error).setServiceParent(
             daemon
         )
@@ -164,11 +168,16 @@ def _create_alone(config: Config, reactor: Any, credentials: "Credentials") -> "
 
 
 def _create_daemon(
-    reactor: Any, config: Config, shared: "SharedLog", supervisor: SupervisorNotifier, credentials: "Credentials"
+    reactor: Any,
+    stale_store: "Store",
+    config: Config,
+    shared: "SharedLog",
+    supervisor: SupervisorNotifier,
+    credentials: "Credentials",
 ) -> "Vizd":
     from vizd.service import Vizd
 
-    return Vizd(config, reactor, shared=shared, supervisor=supervisor, credentials=credentials)
+    return Vizd(config, reactor, shared=shared, supervisor=supervisor, credentials=credentials, stale_store=stale_store)
 
 
 class _CreatedAtStart(MultiService):

@@ -76,6 +76,9 @@ CASES: dict[str, tuple[Any, list[tuple[str, Any]], list[str]]] = {
     "incident-end-s": (30, [("1", 1), ("3600", 3600)], ["", "0", "3601", "1.5", "30s"]),
     "notify-file": (None, [], ["", "no-such-file", "/", "a\0b", __file__]),  # See tests/notify/.
     "notify-severity": ("critical", [("Warning", "warning"), ("warn", "warning"), ("info", "info")], ["", "all"]),
+    "notify-repeat-hours": (4, [("0", 0), ("0.5", 0.5), ("720", 720)], ["", "-1", "721", "4h", "nan", "1e2"]),
+    "heartbeat-url": (None, [("https://u:p@a.example/x?y=1", "https://u:p@a.example/x?y=1")],
+                      ["", "a.example/x", "ftp://a", "http://", "http://a:x", "http://a/b c", "http://[a"]),
     "cluster-name": (None, [("prod-eu", "prod-eu"), ("Köln 2", "Köln 2")], ["", "a\nb", "a\u202eb", "x" * 65]),
     "public-url": (None, [("https://a.example/viz/", "https://a.example/viz"), ("http://[::1]:1", "http://[::1]:1")],
                    ["", "a.example", "ftp://a", "http://", "http://u:p@a", "http://a/?b", "http://a:x", "http://a b"]),

@@ -52,7 +52,7 @@ class CollectorTests(SynchronousTestCase):
         config = Config.read({"buffer-mb": "64", "buffer-minutes": "5", "max-clients": "7"}, {})
         self.incidents = folds.incidents
         sent = {("1", "Slack", "sent"): 1}
-        collector = DaemonCollector(config, status, folds, self.tally, sent)
+        collector = DaemonCollector(config, status, folds, self.tally, sent, {"sent": 1})
         self.exposition = Exposition(collector)
 
     def scrape(self) -> Scrape:

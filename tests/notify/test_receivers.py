@@ -54,7 +54,7 @@ class ReceiverTests(SynchronousTestCase):
         receivers = read_receivers(self.file(self.webhook(500).url, closed.url))
         self.assertEqual(
             [each.send(Message("Title", "Body", "failure")) for each in receivers],
-            ["it answered with HTTP status 500", "the connection failed or timed out"],
+            ["it answered with HTTP status 500", "it refused the connection"],
         )
         self.assertEqual(handler.buffer, [])
 
@@ -83,15 +83,6 @@ class ReceiverTests(SynchronousTestCase):
     def test_slack_gets_text_that_it_does_not_format(self) -> None:
         [post] = self.posted("slack://T1JJ3T3L2/A1BRTD4JD/TIiajkdnlazkcOXrIdevi7FQ", "failure")
         self.assertEqual((post["mrkdwn"], post["attachments"][0]["text"]), (False, "Body"))
-
-    def test_the_end_resolves_the_alert_in_pagerduty(self) -> None:
-        self.assertEqual(
-            [
-                (each["event_action"], each["dedup_key"])
-                for each in self.posted("pagerduty://a@b", "failure", "success")
-            ],
-            [("trigger", "norikv-vizd prod-eu"), ("resolve", "norikv-vizd prod-eu")],
-        )
 
     def test_notify_test_reports_each_receiver(self) -> None:
         good, bad = self.webhook(), self.webhook(403)

@@ -1,27 +1,16 @@
 """Notifications of real daemons, to receivers on this machine."""
 
-import itertools
 import signal
 import subprocess
 import sys
 from pathlib import Path
 from urllib.request import urlopen
 
-from twisted.internet import reactor
-from twisted.internet.task import deferLater
-from twisted.trial.unittest import TestCase
-
 from tests.support.durations import timed
-from tests.support.folds.scripted_cluster import ScriptedCluster
 from tests.support.processes.daemon import TIMEOUT_S, Daemon, run_to_end
 from tests.support.processes.shared_case import SharedCase
 from tests.support.web.scrape import Scrape
 from tests.support.web.webhook import SECRET, Webhook
-from vizd.config.options import Config
-from vizd.notify.receivers import read_receivers
-from vizd.notify.schedule import GIVE_UP_S
-from vizd.notify.service import Notifier
-from vizd.notify.stores import Store
 from vizd.wire.vizd_pb2 import SWIM_KIND_CONFIRM, SwimEvt, VizEvent
 
 DIED, ENDED = "prod-eu: CRITICAL: db-2 died.", "prod-eu: ENDED: db-2 died."
@@ -108,25 +97,3 @@ class NotifierTests(SharedCase):
     def test_apprise_is_only_loaded_with_a_file(self) -> None:
         code = "import sys, vizd.tap, vizd.service, vizd.cli.main; sys.exit('apprise' in sys.modules)"
         subprocess.run([sys.executable, "-c", code], check=True, timeout=TIMEOUT_S)
-
-
-class GivingUpTests(TestCase):
-    timeout = TIMEOUT_S
-
-    def setUp(self) -> None:
-        webhook, path = Webhook(500), Path(self.mktemp())
-        self.addCleanup(webhook.close)
-        path.write_text(webhook.url)
-        self.receivers = read_receivers(path)
-
-    async def test_a_message_that_keeps_failing_is_dropped_and_counted(self) -> None:
-        cluster = ScriptedCluster()
-        cluster.kill(2)
-        cluster.wait(2)
-        clock = itertools.count(step=GIVE_UP_S).__next__
-        notifier = Notifier(Config.read({}, {}), self.receivers, cluster.incidents, Store(), reactor, clock)
-        notifier.startService()
-        self.addCleanup(notifier.stopService)
-        while not notifier.counts["1", "JSON", "dropped"]:
-            await deferLater(reactor, 0.01)
-        self.assertEqual(list(notifier.counts.values()), [0, 1, 1])

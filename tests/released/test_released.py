@@ -216,8 +216,13 @@ class OutagesTests(SynchronousTestCase):
         if found:
             self.fail("\n  ".join(["the content is another than before:", *found]))
 
-    def check_log(self, daemon: Daemon, recorded: Any, confirming: Webhook, failing: Webhook) -> None:
-        """Check the answers, and that only the receiver that had failed gets the outages."""
+    def check_log(
+        self, daemon: Daemon, recorded: Any, confirming: Webhook, failing: Webhook, *, knows_outage: bool = True
+    ) -> None:
+        """Check the answers, and that each receiver gets only what it does not know.
+
+        :param knows_outage: the last message to the confirming receiver said that shards take no writes.
+        """
         self.check_answers(recorded["answers"], lambda path: daemon.get(path)[1])
         [incidents] = (answer["incidents"] for answer in recorded["answers"].values() if "incidents" in answer)
         outages = {each["open"]: each["id"] for each in incidents if each["impact"]["shards"]}
@@ -227,8 +232,10 @@ class OutagesTests(SynchronousTestCase):
             return any(f"/?incident={incident_id}" in each["message"] for each in receiver.posts)
 
         daemon.wait_until(lambda: is_told(failing, outages[True]))
+        daemon.wait_until(lambda: knows_outage or is_told(confirming, outages[True]))
         daemon.end()  # It waits for the messages that it has begun together with that one.
-        self.assertEqual([each for each in outages.values() if is_told(confirming, each)], [], confirming.posts)
+        told = [each for each in outages.values() if is_told(confirming, each)]
+        self.assertEqual(told, [] if knows_outage else [outages[True]], confirming.posts)
 
     def test_a_data_directory_has_the_same_outages_and_no_message_is_repeated_or_lost(self) -> None:
         for folder in OUTAGES:
@@ -249,7 +256,8 @@ class OutagesTests(SynchronousTestCase):
             load_redis(server, self.with_receivers(commands, folder, confirming, failing))
             refuse_windows(server)
             daemon = self.daemon(f"--redis-url={server.url}", *options)
-            self.check_log(daemon, expected(folder)["redis_log"], confirming, failing)
+            # This daemon had sent "db-3 died. All shards take writes.", and nothing when db-2 died too.
+            self.check_log(daemon, expected(folder)["redis_log"], confirming, failing, knows_outage=False)
 
     def test_an_archive_has_the_same_outages_with_their_events(self) -> None:
         for folder in OUTAGES:

@@ -49,6 +49,7 @@ class GuardedTests(SynchronousTestCase):
             "allowed-hosts": "a.example", "insight-config": str(thresholds), "log-format": "json",
             "trusted-proxies": "10.0.0.1", "replication-factor": "3",
             "notify-file": str(thresholds.with_name("urls")), "cluster-name": "a", "public-url": "https://a.example",
+            "heartbeat-url": "http://127.0.0.1:7/not-contacted",
             "incident-dir": str(thresholds.with_name("incidents")),
             "redis-url": "rediss://not-contacted:7", "redis-ca": self.options["tls-client-ca"],
         }  # fmt: skip

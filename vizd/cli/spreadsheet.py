@@ -23,6 +23,8 @@ _MAX_EXACT = 10**15 - 1
 """Spreadsheets round numbers with more digits."""
 _FORMULA = re.compile(r"""(^|;)(?=[\s"]*[=+\-@\uff1d\uff0b\uff0d\uff20])""")
 """Also after a semicolon, where spreadsheets in many countries begin a cell, and in the wide forms of East Asia."""
+_ISOLATES = re.compile("[\u2068\u2069]")
+"""The daemon puts these invisible marks around a name that is written from right to left."""
 _NUMERIC = re.compile(r"\s*[\d.,][\d\s.,:/eE+%-]*")
 """Text that a spreadsheet would change into a number or a date."""
 
@@ -74,5 +76,5 @@ def _cell(value: Any) -> Any:
         return f"'{value}"
     if value is None or isinstance(value, int | float):
         return value
-    text = escape_unprintable(str(value))
+    text = escape_unprintable(_ISOLATES.sub("", str(value)))
     return f"'{text}" if _NUMERIC.fullmatch(text) else _FORMULA.sub(r"\1'", text)

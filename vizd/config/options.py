@@ -29,6 +29,10 @@ _MAX_THRESHOLDS_BYTES = 65_536
 """Ten times the size of a file with all thresholds of all rules."""
 _WHOLE_NUMBER = re.compile(r"(\d{1,9})(\.0*)?", re.ASCII)
 """With a fraction of zero, because templates write numbers in this form."""
+_HEARTBEAT_URL = re.compile(r"[!-~]{1,2000}")
+"""Servers and proxies refuse longer URLs."""
+_MAX_REPEAT_HOURS = 720
+"""A month. Who wants fewer reminders wants none."""
 _PUBLIC_URL = re.compile(r"https?://[\w.:\[\]-]{1,260}(/[\w.~%/-]{0,200})?", re.ASCII)
 
 
@@ -109,6 +113,23 @@ def _parse_public_url(text: str) -> str:
     return text.rstrip("/")
 
 
+def _parse_heartbeat_url(text: str) -> str:
+    try:
+        parts = urlsplit(text)
+        is_valid = parts.scheme in ("http", "https") and parts.hostname and parts.port != 0
+    except ValueError:
+        is_valid = False
+    if not is_valid or not _HEARTBEAT_URL.fullmatch(text):
+        raise ValueError("use http(s)://host[:port][/path][?query], in ASCII and without spaces")
+    return text
+
+
+def _parse_repeat_hours(text: str) -> float:
+    if not re.fullmatch(r"[0-9]{1,3}(\.[0-9]{1,9})?", text) or float(text) > _MAX_REPEAT_HOURS:
+        raise ValueError(f"use a number from 0 to {_MAX_REPEAT_HOURS}, such as 4 or 0.5; 0 turns reminders off")
+    return float(text)
+
+
 def _file_parser(check: Callable[[Path], object]) -> Callable[[str], Path]:
     """Return a parser for paths of files that ``check`` accepts.
 
@@ -135,6 +156,12 @@ def _check_receivers(path: Path) -> None:
     from vizd.notify.receivers import read_receivers
 
     read_receivers(path)
+
+
+def _receiver_warnings(path: Path) -> list[str]:
+    from vizd.notify.receivers import read_receivers
+
+    return [each.warning for each in read_receivers(path) if each.warning]
 
 
 def _check_certificates(path: Path) -> None:
@@ -248,9 +275,14 @@ OPTIONS = (
     Option("incident-end-s", "30", _number_parser(1, 3600),
            "seconds after which an incident ends if none of its findings opens again"),
     Option("notify-file", None, _file_parser(_check_receivers),
-           "file with one Apprise URL per line; each gets a message when an incident begins and ends", is_secret=True),
+           "file with one Apprise URL per line; each gets a message when an incident changes or ends", is_secret=True),
     Option("notify-severity", "critical", _choice_parser("critical", "warning", "info", warn="warning"),
            "lowest severity of an incident that is sent: critical, warning or info"),
+    Option("notify-repeat-hours", "4", _parse_repeat_hours,
+           "hours after which an incident that is still critical is sent again; 0 for never"),
+    Option("heartbeat-url", None, _parse_heartbeat_url,
+           "URL that is requested each minute while the daemon works, so that another service notices when it does not;"
+           " use the variable, since other users can read command lines", is_secret=True),
     Option("cluster-name", None, _parse_cluster_name, "name of the cluster in notifications and reports"),
     Option("public-url", None, _parse_public_url,
            "URL at which people open the page of this daemon, for links in notifications", is_secret=True),
@@ -293,6 +325,8 @@ class Config:
     incident_end_s: int
     notify_file: Path | None
     notify_severity: str
+    notify_repeat_hours: float
+    heartbeat_url: str | None
     cluster_name: str | None
     public_url: str | None
     demo_file: Path | None
@@ -380,6 +414,8 @@ class Config:
             trouble = _validity_warning(path)
             if trouble:
                 found.append(f"{trouble}: clients that check it cannot connect")
+        if self.notify_file is not None:
+            found += [f"--notify-file: {each}" for each in _receiver_warnings(self.notify_file)]
         return found
 
     def grpc_problem(self) -> str | None:

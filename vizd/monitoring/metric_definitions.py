@@ -133,9 +133,15 @@ INCIDENT_INFO = _gauge(
 NOTIFICATIONS = _counter(
     "notifications",
     "Messages to the receiver in a line of --notify-file. `result` is `sent`, `failed` for each attempt, or `dropped`"
-    " after the last one.",
+    " for an incident whose end it has not accepted for a day.",
     "line",
     "service",
+    "result",
+)
+HEARTBEATS = _counter(
+    "heartbeats",
+    "Requests to --heartbeat-url. `result` is `sent`, `failed`, or `withheld` for each minute in which the daemon could"
+    " not store, judge or notify.",
     "result",
 )
 ARCHIVE_ERRORS = _counter("archive_errors", "Failures to write, read or delete a file of the archive of incidents.")

@@ -104,6 +104,7 @@ class DaemonCollector(Collector):
     folds: Folds
     tally: Tally
     notifications: Mapping[tuple[str, ...], float] = field(default_factory=dict)
+    heartbeats: Mapping[str, float] = field(default_factory=dict)
 
     def collect(self) -> Iterator[Family]:
         yield _family(the.BUILD_INFO, {(__version__, platform.python_version()): 1})
@@ -116,6 +117,7 @@ class DaemonCollector(Collector):
         yield from self._finding_metrics()
         yield from self._incident_metrics()
         yield _family(the.NOTIFICATIONS, self.notifications)
+        yield _family_by_label(the.HEARTBEATS, self.heartbeats)
         yield _family_without_labels(the.ARCHIVE_ERRORS, self.status.archive.error_count if self.status.archive else 0)
         yield _family_by_label(the.REFUSALS, _limit_reasons(self.status.admission.refusals))
 

@@ -1,1 +1,5 @@
-"""Notifications about incidents. ``notice`` and ``schedule`` decide what is sent and when, without I/O."""
+"""Notifications about incidents.
+
+``stake``, ``notice``, ``pace`` and ``schedule`` decide what is sent and when, without I/O. ``receivers``,
+``pagers`` and ``attempt`` send it with Apprise. ``service`` connects them.
+"""

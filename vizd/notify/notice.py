@@ -1,108 +1,263 @@
-"""What a notification says about an incident, and the message for one or several of them."""
+"""What notifications say about an incident, and the message for one or several of them."""
 
+import hashlib
 import re
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
+from datetime import UTC, datetime
+from enum import IntEnum
 from typing import NamedTuple
 from urllib.parse import quote
 
 import msgspec
 
+from vizd.incidents.impact import impact_sentences
 from vizd.incidents.incident import Incident
 from vizd.insight.finding import SEVERITIES
-from vizd.verdicts.phrases import duration_text, shard_count
+from vizd.notify.stake import CRITICAL, ENDED, LONG_RECOVERY_S, NOTHING, Outage, Stake, level_of
+from vizd.verdicts.phrases import duration_text
 
-__all__ = ["CRITICAL", "ENDED", "Message", "Notice", "compose", "level_of"]
+__all__ = ["CRITICAL", "ENDED", "Knowledge", "Message", "News", "Notice", "compose"]
 
-CRITICAL = len(SEVERITIES)
-ENDED = CRITICAL + 1
 _KINDS = {CRITICAL: "failure", CRITICAL - 1: "warning"}
 _MAX_TITLE, _MAX_MESSAGE = 200, 950
 """Characters. ntfy accepts a title of 200, and Teams and PagerDuty a whole message of about 1,000."""
 _MAX_LISTED, _MAX_LISTED_TITLE = 5, 80
 """A message about several incidents lists this many others, so that it stays within its size."""
-_MARKUP = re.compile(r"[@<>*`~|&\\\[\]]|(?<![^\W_])_|_(?![^\W_])")
-"""What begins a mention, a link or a style. An underscore within a word does not."""
+_MARKUP = re.compile(r"[@<>*`~|\\\[\]]|&(?=#?\w+;)|(?<![^\W_])_|_(?![^\W_])")
+"""What begins a mention, a link, a style or an HTML entity. An underscore within a word does not."""
 _EMOJI = re.compile(r":(?!\d\d:)(?=[\w+-]+:)")
 
 
-def level_of(severity: str) -> int:
-    """Return 1 for the lowest severity, and ``CRITICAL`` for the highest."""
-    return CRITICAL - SEVERITIES.index(severity)
+class News(IntEnum):
+    """Why a receiver gets a message about an incident, the most important first."""
+
+    NEW = 1
+    WORSE = 2
+    REMINDER = 3
+    BETTER = 4
+    END = 5
+
+    @property
+    def is_bad(self) -> bool:
+        """Whether it opens an alert."""
+        return self in (News.NEW, News.WORSE)
+
+
+class Knowledge(msgspec.Struct):
+    """What one receiver knows about one incident.
+
+    :ivar confirmed: the stake in the last message that it has accepted, at ``confirmed_s``.
+    :ivar attempted: the stake in the last message that was sent to it. It may have arrived without an answer.
+    :ivar alerts: the keys of the alerts that may be open for the incident, the oldest first.
+    :ivar is_muted: a silence holds back its messages.
+    :ivar is_sending: the message with ``attempted`` is on its way.
+    """
+
+    confirmed: Stake = NOTHING
+    confirmed_s: float = 0
+    attempted: Stake = NOTHING
+    alerts: list[str] = []
+    is_muted: bool = False
+    is_sending: bool = False
+
+    def merge(self, other: "Knowledge") -> None:
+        """Add what the receiver knows about an incident that has become a part of this one."""
+        self.confirmed = self.confirmed.merged_with(other.confirmed)
+        self.confirmed_s = max(self.confirmed_s, other.confirmed_s)
+        self.attempted = self.attempted.merged_with(other.attempted)
+        self.alerts = list(dict.fromkeys([*other.alerts, *self.alerts]))
+        self.is_sending |= other.is_sending
 
 
 class Notice(msgspec.Struct):
     """An incident that has reached the severity for notifications.
 
-    :ivar level: that of its highest severity so far, or ``ENDED``.
-    :ivar sent: the highest level that each receiver has got, by its key.
+    :ivar level: see ``Stake``.
+    :ivar is_ending: its problems are over.
+    :ivar is_lost: it has ended because the log does not have it any more.
+    :ivar has_timed_out: it has ended because a timeout has passed.
+    :ivar ended_s: when the notifier learnt of its end.
+    :ivar knowledge: that of each receiver, by its key.
     """
 
     id: str
     level: int = 0
     title: str = ""
     lines: list[str] = []
-    sent: dict[str, int] = {}
+    from_ms: int = 0
+    nodes: tuple[int, ...] = ()
+    outage: Outage = msgspec.field(default_factory=Outage)
+    may_have_lost_data: bool = False
+    is_ending: bool = False
+    is_lost: bool = False
+    has_timed_out: bool = False
+    ended_s: float = 0
+    knowledge: dict[str, Knowledge] = {}
 
-    def update(self, incident: Incident) -> None:
-        """Take the sentences of a new version."""
-        self.level = max(self.level, level_of(incident.severity) if incident.open else ENDED)
-        self.title, impact = incident.title, _impact(incident)
-        self.lines = [rest] if (rest := incident.rest.replace(impact, "").strip()) else []
-        self.lines += [f"Impact: {impact}"]
+    @property
+    def stake(self) -> Stake:
+        """What each receiver should know."""
+        shards = 0 if self.level == ENDED else self.outage.shards
+        return Stake(self.level, shards, self.outage.stops, self.may_have_lost_data)
+
+    def known_by(self, receiver: str) -> Knowledge:
+        """Return what the receiver with this key knows."""
+        if receiver not in self.knowledge:
+            self.knowledge[receiver] = Knowledge()
+        return self.knowledge[receiver]
+
+    def alert_key(self, cluster_name: str | None) -> str:
+        """Return the key of an alert for the present stake. Each daemon makes the same one."""
+        level = min(self.level, CRITICAL)  # The end is no new alert.
+        identity = [cluster_name, self.id, self.from_ms, level, self.outage.stops, self.may_have_lost_data]
+        digest = hashlib.sha256(msgspec.json.encode(identity)).hexdigest()
+        return f"norikv-vizd-{digest[:20]}"
+
+    def update(self, incident: Incident, now_s: float) -> None:
+        """Process a new version of the incident."""
+        impact = incident.impact
+        if incident.open:
+            self.level = max(self.level, level_of(incident.severity))
+        else:
+            self.level = ENDED
+            self.ended_s = now_s
+        self.from_ms = incident.from_ms
+        self.nodes = incident.nodes
+        self.may_have_lost_data |= impact.may_have_lost_data
+        self.is_ending = not incident.open or incident.headline.ended_ms is not None
+        # Shards that are at risk make an incident critical only after a wait, and a planned stop never does.
+        is_critical = incident.open and incident.severity == "critical"
+        self.outage.count(impact.stopped_now + impact.at_risk_now if is_critical else 0, now_s)
+        # The text has to agree with the stake, which is lowered only after a wait.
+        is_recovery_unconfirmed = incident.open and self.outage.shards > 0 and self.outage.current == 0
+        if not is_recovery_unconfirmed:
+            self.describe(incident)
+
+    def describe(self, incident: Incident) -> None:
+        """Take the sentences of a version of the incident."""
+        self.title = incident.title
+        impact = _impact(incident)
+        rest = incident.rest
+        for sentence in impact:
+            rest = rest.replace(sentence, "").strip()
+        self.lines = [rest] if rest else []
+        if impact:
+            self.lines.append(f"Impact: {' '.join(impact)}")
+        if incident.open and self.outage.shards and self.outage.keeps_stopping:
+            self.lines.append(
+                f"Writes keep stopping. They count as back when they have worked for {LONG_RECOVERY_S} s."
+            )
+        began = datetime.fromtimestamp(incident.from_ms // 1_000, UTC)
+        self.lines.append(f"It began at {began:%H:%M:%S} UTC on {began:%Y-%m-%d}.")
         if incident.to_ms is not None:
-            self.lines.append(f"It lasted {duration_text(incident.to_ms - incident.from_ms)}.")
+            self.lines[-1] += f" It lasted {duration_text(incident.to_ms - incident.from_ms)}."
         for advice in incident.advice[:1]:
-            self.lines += [f"What to do: {advice.text}", *filter(None, [advice.command])]
+            self.lines.append(f"What to do: {advice.text}")
+            if advice.command:
+                self.lines.append(advice.command)
 
-    def end_as_unknown(self) -> None:
+    def end_as_lost(self, now_s: float) -> None:
         """End it, because the log does not have the incident any more."""
-        self.level, self.lines = ENDED, ["The daemon has lost this incident. The problem may still last."]
+        self.level = ENDED
+        self.ended_s = now_s
+        self.is_ending = True
+        self.is_lost = True
+        self.lines = ["The daemon has lost this incident. The problem may still last."]
 
 
-def _impact(incident: Incident) -> str:
+def _impact(incident: Incident) -> list[str]:
+    """Return the sentences about what users notice now, or else about what they have noticed."""
     impact = incident.impact
-    if incident.effects and (impact.stopped_ms is not None or not impact.shards):
-        return incident.effects[0].text
-    if impact.shards:
-        duration = duration_text(impact.no_writes_ms)
-        return shard_count(f"{{shards}} took no writes for [|up to ]{duration}.", impact.shards)
-    return "No shard is known to have stopped taking writes."
+    is_stopped = impact.stopped_now > 0 or impact.at_risk_now > 0
+    had_outage = impact.shards > 0 or impact.unknown_shards > 0
+    if incident.effects and (is_stopped or not had_outage):
+        return [incident.effects[0].text]
+    # Without an outage they would say that none is known, even under the title "Shard 5 on node 2 took no writes".
+    return list(impact_sentences(impact)) if had_outage else []
 
 
 class Message(NamedTuple):
     """Plain text for a receiver.
 
-    :ivar kind: the type in Apprise: ``failure``, ``warning``, ``info``, or ``success`` if no incident is open.
+    :ivar kind: the type in Apprise: ``failure``, ``warning``, ``info``, or ``success`` if all is well again.
+    :ivar alert: the key of the alert that it belongs to in a pager.
+    :ivar closes_alert: a pager resolves that alert.
+    :ivar is_update: it only adds to that alert, and should wake nobody.
     """
 
     title: str
     body: str
     kind: str
+    alert: str = ""
+    closes_alert: bool = False
+    is_update: bool = False
 
 
-def compose(due: Sequence[Notice], still_open: int, cluster_name: str | None, public_url: str | None) -> Message:
-    """Return one message that describes the worst of some incidents, and lists the others.
+def compose(
+    due: Sequence[Notice],
+    still_open: int,
+    cluster_name: str | None,
+    public_url: str | None,
+    news: Mapping[str, News] | None = None,
+    caveat: str = "",
+) -> Message:
+    """Return one message that describes the first of some incidents, and lists the others.
 
-    :param still_open: the number of open incidents that are not due. The receiver already has them.
+    :param still_open: the number of open incidents that are not due.
+    :param news: by the id of a notice. By default, an incident is new or has ended.
+    :param caveat: the first line, if the knowledge of the daemon is old.
     """
-    first, *others = sorted(due, key=lambda each: (each.level == ENDED, -each.level))
-    title = f"{cluster_name}: {_headline(first)}" if cluster_name else _headline(first)
-    lines = list(first.lines)
+    news = news or {each.id: News.END if each.level == ENDED else News.NEW for each in due}
+    first, *others = due
+    title = _headline(first, news[first.id])
+    if cluster_name:
+        title = f"{cluster_name}: {title}"
+    lines = [each for each in (caveat, _change(first, news[first.id]), *first.lines) if each]
     if others:
         lines += ["", f"{len(others):,} more:"]
-        lines += [_shortened(_headline(each), _MAX_LISTED_TITLE) for each in others[:_MAX_LISTED]]
+        lines += [_shortened(_headline(each, news[each.id]), _MAX_LISTED_TITLE) for each in others[:_MAX_LISTED]]
         lines += ["..."] if len(others) > _MAX_LISTED else []
     if still_open:
         lines += ["", f"{still_open:,} other incident{'s are' if still_open > 1 else ' is'} still open."]
     title = _shortened(_plain(title), _MAX_TITLE)
     link = f"\n\n{public_url}/?incident={quote(first.id, safe='')}" if public_url else ""
     body = _shortened(_plain("\n".join(lines)), _MAX_MESSAGE - len(title) - len(link))
-    is_all_over = first.level == ENDED and not still_open
-    return Message(title, body + link, "success" if is_all_over else _KINDS.get(first.level, "info"))
+    have_recovered = all(each.level == ENDED and not each.is_lost and not each.has_timed_out for each in due)
+    if have_recovered and not still_open and not caveat:
+        kind = "success"
+    elif news[first.id] is News.BETTER:
+        kind = "info"
+    else:
+        kind = _KINDS.get(first.level, "info")
+    return Message(
+        title=title,
+        body=body + link,
+        kind=kind,
+        alert=first.alert_key(cluster_name),
+        closes_alert=first.level == ENDED and not first.is_lost,
+        is_update=news[first.id] in (News.BETTER, News.END),
+    )
 
 
-def _headline(notice: Notice) -> str:
-    return f"{'ENDED' if notice.level == ENDED else SEVERITIES[CRITICAL - notice.level].upper()}: {notice.title}"
+def _headline(notice: Notice, news: News) -> str:
+    if news is News.END:
+        label = "UNKNOWN" if notice.is_lost else "ENDED"
+    elif news is News.BETTER:
+        label = "BETTER"
+    else:
+        label = SEVERITIES[CRITICAL - notice.level].upper()
+    return f"{label}: {notice.title}"
+
+
+def _change(notice: Notice, news: News) -> str:
+    """Return how the incident has changed since the last message; an empty string if its headline says that."""
+    if news is News.WORSE:
+        return "This incident has become worse."
+    if news is News.REMINDER:
+        return "Reminder: this incident is still open."
+    if news is News.BETTER:
+        return "Fewer shards are affected." if notice.outage.shards else "Writes are back. The incident is still open."
+    return ""
 
 
 def _plain(text: str) -> str:

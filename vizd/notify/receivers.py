@@ -1,22 +1,21 @@
-"""The receivers of a file of URLs. The only module that uses Apprise.
+"""The receivers of a file of URLs, which send with Apprise.
 
-A URL contains a secret, and the libraries repeat it in their log lines and errors. None of these leave this module.
+A URL contains a secret. No part of one is in a text that leaves this module.
 """
 
 import encodings.idna  # noqa: F401 -- imported at the first request otherwise, when the privileges are dropped
 import hashlib
-import logging
 import netrc  # noqa: F401 -- the same
 import re
-import threading
-import warnings
 from pathlib import Path
 from typing import Any
-from urllib.parse import parse_qs, quote
+from urllib.parse import parse_qsl
 
 import apprise
 
+from vizd.notify.attempt import Attempt, observed_attempt, watch_libraries
 from vizd.notify.notice import Message
+from vizd.notify.pagers import PAGERS
 from vizd.util.text_file import to_utf8
 
 __all__ = ["MAX_RECEIVERS", "Receiver", "read_receivers"]
@@ -24,62 +23,120 @@ __all__ = ["MAX_RECEIVERS", "Receiver", "read_receivers"]
 MAX_RECEIVERS = 20
 """Each one needs a thread while a message is sent."""
 _MAX_FILE_BYTES = 65_536
-_LIBRARIES = ("apprise", "urllib3", "requests", "requests_oauthlib", "oauthlib", "paho", "pika", "slixmpp")
-_STATUS = re.compile(r"\berror=([1-5]\d\d)\b")
-_NO_CONNECTION = re.compile(r"connection error|socket exception", re.IGNORECASE)
-
-
-class _Reasons(logging.Handler):
-    """Takes the log lines of the libraries. Keeps only why a message has failed, in our own words, for each thread."""
-
-    of_thread = threading.local()
-
-    def emit(self, record: logging.LogRecord) -> None:
-        text = record.getMessage()
-        if status := _STATUS.search(text):
-            self.of_thread.reason = f"it answered with HTTP status {status[1]}"
-        elif _NO_CONNECTION.search(text):
-            self.of_thread.reason = "the connection failed or timed out"
-
-
-for _name in _LIBRARIES:
-    logging.getLogger(_name).handlers = [_Reasons()]
-    logging.getLogger(_name).propagate = False
+_LINE_END = re.compile(r"\r\n|\r|\n")
+_BEFORE_NEXT_URL = re.compile(r"[,;]\s*(?=[a-z0-9]+://)", re.IGNORECASE)
+_NTFY_PRIORITIES = {"failure": "max", "warning": "high"}
+"""By the type of a message. Only these two make a phone vibrate for long and show a pop-up."""
 
 
 class Receiver:
-    """One URL.
+    """One URL. It is an ``Addressee`` of the schedule.
 
     :ivar key: identifies it across restarts. It is too short to confirm a guess of the URL.
     :ivar line: its line in the file.
     :ivar service: such as ``Slack``.
+    :ivar warning: why the URL probably does not do what its author wants; or ``None``.
     """
 
-    def __init__(self, key: str, line: int, plugin: Any) -> None:
-        self.key, self.line, self.service = key, line, str(plugin.service_name)
-        self._plugin = plugin
+    def __init__(self, url: str, line: int, cluster_name: str) -> None:
+        """:raises ValueError: Apprise does not accept the URL."""
+        plugin = _load_plugin(url)
+        if plugin is None:
+            raise ValueError(
+                f"line {line} is not a URL that Apprise accepts; use one without spaces, such as slack://A/B/C, or"
+                " jsons://HOST/PATH for a webhook"
+            )
+        self.key = hashlib.sha256(url.encode()).hexdigest()[:8]
+        self.line = line
+        self.service = str(plugin.service_name)
+        self._url = url
+        self._cluster_name = cluster_name
+        self._parameters = {name.lower(): value for name, value in parse_qsl(url.partition("?")[2])}
+        self._pager = PAGERS.get(type(plugin).__name__)
+        self._logged_in_plugin: Any = None
+        # A URL with an action of its own says what each message does, so the end is a message like the others.
+        has_own_action = self._parameters.get("action", "map").lower() != "map" or "status" in self._parameters
+        self.is_pager = self._pager is not None and not has_own_action
+        self.fixed_alert = self._pager.fixed_key(plugin) if self._pager else None
+        mistake = _probable_mistake(plugin, url, self._parameters)
+        self.warning = f"{self} {mistake}" if mistake else None
 
     def __str__(self) -> str:
         return f"line {self.line} ({self.service})"
 
+    def alert_key_v1(self, title: str) -> str | None:
+        """See ``Addressee``."""
+        if self._pager is None:
+            return None
+        return self.fixed_alert or self._pager.key_v1(title, self._cluster_name, _load_plugin(self._url))
+
     def send(self, message: Message) -> str | None:
         """Send a message, and wait for the answer. Return why it has failed; ``None`` if it was sent."""
-        _Reasons.of_thread.reason = "it did not accept the message"
-        try:
-            is_sent = self._plugin.notify(
-                body=message.body, title=message.title, notify_type=message.kind, body_format="text"
-            )
-        except Exception as why:
-            return f"Apprise failed with {type(why).__name__}"
-        return None if is_sent else str(_Reasons.of_thread.reason)
+        return self.attempt(message).error
+
+    def attempt(self, message: Message) -> Attempt:
+        """Send a message, wait for the answer, and return what has happened. One thread may call this at a time."""
+        trusts_redirects = self._parameters.get("redirect", "").lower() in ("yes", "true")
+        with observed_attempt(trusts_redirects=trusts_redirects) as attempt:
+            try:
+                is_sent = self._notify(message, attempt)
+            except Exception as why:
+                is_sent = False
+                attempt.error = f"Apprise failed with {type(why).__name__}"
+        attempt.error = None if is_sent else attempt.error or "it did not accept the message"
+        return attempt
+
+    def _notify(self, message: Message, attempt: Attempt) -> bool:
+        # Each message gets a new plugin. An old one has state that is wrong for the next message: Matrix repeats its
+        # transaction id, and the throttle waits for an hour after the end of summer time.
+        plugin = self._logged_in_plugin or _load_plugin(self._url)
+        self._logged_in_plugin = None
+        plugin._last_io_datetime = None
+
+        def mark_delivered(recipient: object, per_message: bool = False) -> None:
+            attempt.is_partly_sent = True
+
+        plugin.mark_delivered = mark_delivered
+        kind = message.kind
+        if self._pager is not None:
+            self._pager.prepare(plugin, message)
+            if self.is_pager:
+                plugin.action = "map"
+                if self._pager.alerts_table and (message.closes_alert or message.is_update):
+                    return self._pager.send_by_alias(plugin, message)
+                kind = "success" if message.closes_alert else kind
+        if type(plugin).__name__ == "NotifyNtfy" and "priority" not in self._parameters:
+            plugin.priority = _NTFY_PRIORITIES.get(kind, plugin.priority)
+        # The text has no markup, so it is valid Markdown. A conversion would put backslashes into its link.
+        body_format = "markdown" if plugin.resolve_format("text") == "markdown" else "text"
+        is_sent = plugin.notify(body=message.body, title=message.title, notify_type=kind, body_format=body_format)
+        # With a password, Matrix counts its transaction ids up, and its servers allow only few logins.
+        if is_sent and type(plugin).__name__ == "NotifyMatrix" and plugin.user and plugin.password:
+            self._logged_in_plugin = plugin
+        return bool(is_sent)
 
 
-def read_receivers(path: Path, alert_name: str = "") -> list[Receiver]:
+def read_receivers(path: Path, cluster_name: str = "") -> list[Receiver]:
     """Return the receivers of a file, with their plugins loaded. Empty lines and lines that begin with # are skipped.
 
-    :param alert_name: identifies the alert in PagerDuty that the messages trigger and resolve.
     :raises ValueError: the file can't be used. The text has no part of a URL.
     """
+    watch_libraries()
+    receivers: dict[str, Receiver] = {}
+    for number, line in enumerate(_read_lines(path), 1):
+        for url in _urls_of(line.strip()):
+            receiver = Receiver(url, number, cluster_name)
+            if receiver.key in receivers:
+                raise ValueError(f"line {number} repeats line {receivers[receiver.key].line}; remove one of them")
+            if len(receivers) == MAX_RECEIVERS:
+                raise ValueError(f"it has more than {MAX_RECEIVERS} URLs; remove some")
+            receivers[receiver.key] = receiver
+    if not receivers:
+        raise ValueError("it has no URL; write one in each line, such as ntfys://HOST/TOPIC")
+    return list(receivers.values())
+
+
+def _read_lines(path: Path) -> list[str]:
     try:
         with path.open("rb") as file:
             content = file.read(_MAX_FILE_BYTES + 1)
@@ -88,38 +145,45 @@ def read_receivers(path: Path, alert_name: str = "") -> list[Receiver]:
         raise ValueError(f"it can't be read ({reason}); use a file with one URL in each line") from None
     if len(content) > _MAX_FILE_BYTES:
         raise ValueError(f"it is over {_MAX_FILE_BYTES} bytes long; use a file with one URL in each line")
-    warnings.filterwarnings("ignore", module=f"({'|'.join(_LIBRARIES)})\\b")
-    receivers: dict[str, Receiver] = {}
-    for number, line in enumerate(to_utf8(content).decode(errors="replace").split("\n"), 1):
-        url = line.strip()
-        if not url or url.startswith("#"):
-            continue
-        key = hashlib.sha256(url.encode()).hexdigest()[:8]
-        if key in receivers:
-            raise ValueError(f"line {number} repeats line {receivers[key].line}; remove one of them")
-        if len(receivers) == MAX_RECEIVERS:
-            raise ValueError(f"it has more than {MAX_RECEIVERS} URLs; remove some")
-        receivers[key] = Receiver(key, number, _load_plugin(number, url, alert_name))
-    if not receivers:
-        raise ValueError("it has no URL; write one in each line, such as ntfys://HOST/TOPIC")
-    return list(receivers.values())
+    return _LINE_END.split(to_utf8(content).decode(errors="replace"))
 
 
-def _load_plugin(number: int, url: str, alert_name: str) -> Any:
-    given = parse_qs(url.partition("?")[2])
-    if url.lower().startswith("pagerduty://"):  # By default, the end of an incident would be another alert.
-        defaults = {"action": "map", "dedup": f"norikv-vizd {alert_name}".strip()}
-        for name in sorted(defaults.keys() - given.keys()):
-            url += f"{'&' if '?' in url else '?'}{name}={quote(defaults[name], safe='')}"
+def _urls_of(line: str) -> list[str]:
+    """Return the URLs of a line. As in Apprise, commas can separate them, but a parameter can also contain a URL."""
+    if not line or line.startswith("#"):
+        return []
+    parts = _BEFORE_NEXT_URL.split(line)
+    return parts if len(parts) > 1 and all(_load_plugin(each) is not None for each in parts) else [line]
+
+
+def _load_plugin(url: str) -> Any:
+    """Return a new plugin for a URL; ``None`` if it is not one that Apprise accepts."""
+    if not url.isprintable() or re.search(r"\s", url):
+        return None
     asset = apprise.AppriseAsset(app_id="norikv-vizd", app_desc="norikv-vizd", image_url_mask="", image_url_logo="")
-    is_one_url = url.isprintable() and not re.search(r"\s", url)
     try:
-        plugin = apprise.Apprise.instantiate(url, asset) if is_one_url else None
+        return apprise.Apprise.instantiate(url, asset)
     except Exception:
-        plugin = None
-    if plugin is None:
-        raise ValueError(
-            f"line {number} is not a URL that Apprise accepts; use one without spaces, such as slack://A/B/C, or"
-            " jsons://HOST/PATH for a webhook"
-        )
-    return plugin
+        return None
+
+
+def _probable_mistake(plugin: Any, url: str, parameters: dict[str, str]) -> str | None:
+    """Return what is surprising about a URL that Apprise accepts; or ``None``."""
+    name = type(plugin).__name__
+    if name == "NotifyEmail":
+        if not plugin.targets:
+            return "has no valid recipient, so it gets no message; add to=ADDRESS"
+        if plugin.invalid_targets:
+            return "has a recipient that is no mail address; correct it or remove it"
+        if "to" not in parameters and plugin.targets == [(False, plugin.from_addr[1])]:
+            return "has no recipient, so its mail goes to the sender's address; add to=ADDRESS"
+    if name == "NotifyNtfy":
+        if not plugin.topics:
+            return "has no valid topic, so it gets no message; write ntfys://HOST/TOPIC"
+        is_public_by_default = plugin.mode == "cloud" and "mode" not in parameters and "ntfy.sh" not in url.lower()
+        if is_public_by_default:
+            return (
+                "posts to a topic of the public server ntfy.sh, which anybody can read who guesses it;"
+                " write ntfys://HOST/TOPIC for your own server, or add mode=cloud"
+            )
+    return None

@@ -1,23 +1,27 @@
-"""The service that sends the notifications that are due. Each message is sent in a thread of its own."""
+"""The service that sends notifications about the incidents of the log, and about a log that stores nothing."""
 
-from collections.abc import Callable, Sequence
-from contextlib import suppress
+import socket
+from collections.abc import Callable, Collection, Sequence
+from dataclasses import replace
 from threading import Thread
 from typing import Any
 
 from twisted.application.service import Service
-from twisted.internet.defer import Deferred, DeferredList, ensureDeferred
+from twisted.internet.defer import Deferred, DeferredList, DeferredLock, ensureDeferred
 from twisted.internet.defer import TimeoutError as TimedOut
 from twisted.internet.task import LoopingCall
 from twisted.logger import Logger
 
 from vizd.config.options import Config
-from vizd.incidents.fold import Incidents
-from vizd.incidents.incident import Incident
-from vizd.notify.notice import Message, compose
+from vizd.folds import Folds
+from vizd.notify.attempt import Attempt
+from vizd.notify.dispatcher import Dispatcher
+from vizd.notify.notice import Message
 from vizd.notify.receivers import Receiver
-from vizd.notify.schedule import GIVE_UP_S, Schedule
+from vizd.notify.schedule import Settings, Situation
+from vizd.notify.stale_alarm import StaleAlarm
 from vizd.notify.stores import Store, in_thread
+from vizd.staleness import Staleness
 
 __all__ = ["Notifier"]
 
@@ -27,16 +31,15 @@ TICK_S = 0.5
 """Incidents that begin within this time are one message."""
 SEND_TIMEOUT_S = 30
 """Apprise waits 4 s for each step. This limit is for a receiver that sends its answer byte by byte."""
-_STOP_S = 0.5
-"""At the stop, answers are awaited for this time. A message without one is sent again after the restart."""
-_SAVE_S = 2
-"""The time for storing the state at the stop."""
-_CATCH_UP_S = 10
-"""A daemon that takes over has this time to read the incidents of the former sender from the log."""
+_MAX_TICK_AGE_S = 10
+"""Notifications count as stopped if the store has not been reached for this time."""
 
 
 class Notifier(Service):
-    """Sends the notifications of one daemon.
+    """Sends the notifications of one daemon. Each message is sent in a thread of its own.
+
+    It has two dispatchers. That of the incidents needs the lease in Redis, if daemons share a log. That of the
+    staleness is about this daemon alone, and works without Redis.
 
     :ivar counts: the messages by the line of the receiver, its service, and ``sent``, ``failed`` or ``dropped``.
     """
@@ -47,137 +50,163 @@ class Notifier(Service):
         self,
         config: Config,
         receivers: Sequence[Receiver],
-        incidents: Incidents,
+        folds: Folds,
+        *,
+        staleness: Callable[[], Staleness | None],
         store: Store,
+        stale_store: Store,
         reactor: Any,
         monotonic: Callable[[], float],
+        wall_ms: Callable[[], int],
     ) -> None:
+        """:param stale_store: for the messages about the staleness. It must not depend on the log."""
         self.counts: dict[tuple[str, ...], float] = {
             (str(each.line), each.service, result): 0 for each in receivers for result in ("sent", "failed", "dropped")
         }
-        self._config = config
         self._receivers = receivers
-        self._incidents = incidents
-        self._store = store
+        self._folds = folds
+        self._staleness = staleness
         self._reactor = reactor
         self._monotonic = monotonic
-        self._schedule: Schedule | None = None
-        """``None`` while another daemon sends."""
-        self._term = 0
-        self._caught_up_s: float | None = None
-        self._trouble = ""
+        self._wall_ms = wall_ms
         self._threads: dict[Receiver, Thread] = {}
-        self._sending: set[Deferred[None]] = set()
-        self._saving: Deferred[None] | None = None
-        self._loop = LoopingCall(lambda: ensureDeferred(self._tick()))
-        self._loop.clock = reactor
-        incidents.listen(self._observe)
+        self._locks = {each: DeferredLock() for each in receivers}
+        self._stale_alarm = StaleAlarm(socket.gethostname())
+        settings = Settings(
+            severity=config.notify_severity,
+            repeat_s=config.notify_repeat_hours * 3_600,
+            cluster_name=config.cluster_name,
+            public_url=config.public_url,
+        )
+        common: dict[str, Any] = {
+            "send": self._send,
+            "on_drop": self._report_dropped,
+            "reactor": reactor,
+            "monotonic": monotonic,
+            "wall_ms": wall_ms,
+        }
+        self._of_incidents = Dispatcher(
+            settings,
+            receivers,
+            store,
+            incidents=lambda: folds.incidents.changed_since(0),
+            situation=self._situation_of_incidents,
+            on_start=self._report_start,
+            **common,
+        )
+        self._of_staleness = Dispatcher(
+            replace(settings, public_url=None),  # The page has no such incident.
+            receivers,
+            stale_store,
+            incidents=lambda: self._stale_alarm.incidents,
+            situation=self._situation_of_staleness,
+            on_start=self._resume_stale_alarm,
+            **common,
+        )
+        # Two loops, because a tick of the first waits for Redis.
+        self._loops = [
+            LoopingCall(lambda: ensureDeferred(self._of_incidents.tick())),
+            LoopingCall(lambda: ensureDeferred(self._tick_staleness())),
+        ]
+        folds.incidents.listen(lambda incident, _: self._of_incidents.observe(incident))
 
     def startService(self) -> None:
         """Begin to send."""
         super().startService()
-        self._loop.start(TICK_S).addErrback(lambda failure: _logger.failure("notifications have stopped", failure))
+        for loop in self._loops:
+            loop.clock = self._reactor
+            loop.start(TICK_S).addErrback(lambda failure: _logger.failure("notifications have stopped", failure))
 
-    def stopService(self) -> Deferred[None]:
+    def stopService(self) -> Deferred[Any]:
         """Store what has been sent. A receiver that does not answer is not awaited."""
         super().stopService()
-        if self._loop.running:
-            self._loop.stop()
-        return ensureDeferred(self._stop())
+        for loop in self._loops:
+            if loop.running:
+                loop.stop()
+        return DeferredList([ensureDeferred(each.stop()) for each in (self._of_incidents, self._of_staleness)])
 
-    async def _stop(self) -> None:
-        await DeferredList(self._sending, consumeErrors=True).addTimeout(_STOP_S, self._reactor)
-        with suppress(Exception):  # A failure to save is logged, and the lease expires by itself.
-            await ensureDeferred(self._hand_over()).addTimeout(_SAVE_S, self._reactor)
+    def problem(self) -> str | None:
+        """Return why nobody would be told about an incident, as a clause; ``None`` if somebody would."""
+        ticked_s = self._of_incidents.ticked_s
+        if ticked_s is None or self._monotonic() - ticked_s > _MAX_TICK_AGE_S:
+            return "notifications are not being sent"
+        if self._of_incidents.is_failing or self._of_staleness.is_failing:
+            return "no receiver accepts notifications"
+        return None
 
-    async def _hand_over(self) -> None:
-        if self._saving is not None:
-            await self._saving
-        await self._save()
-        await self._store.release()
+    # What the dispatchers need to know.
 
-    def _observe(self, incident: Incident, _: str) -> None:
-        if self._schedule is not None:
-            self._schedule.observe(incident)
+    def _situation_of_incidents(self) -> Situation:
+        staleness = self._staleness()
+        silences = self._folds.silences.current
+        caveat = ""
+        if staleness is not None:
+            # The time of the log stands still, and a silence must end nevertheless.
+            silences = self._folds.silences.holding_at(self._folds.cluster.time.now_ms + staleness.duration_ms)
+            caveat = f"{staleness.sentence} What follows may be out of date."
+        return Situation(
+            count_unseen=self._count_unseen,
+            is_silenced=any(not each.nodes for each in silences),
+            silenced_nodes=frozenset(node for each in silences for node in each.nodes),
+            caveat=caveat,
+            open_elsewhere=len(self._stale_alarm.incidents),
+        )
 
-    async def _tick(self) -> None:
-        try:
-            term = await self._store.acquire()
-            if term != self._term:
-                self._schedule = None
-                self._schedule, self._term = await self._load() if term else None, term
-        except Exception as why:  # The errors of Redis. Only a daemon that uses it imports their class.
-            self._report_trouble(f"no notifications are sent at the moment: {why}")
-            return
-        schedule, now_s = self._schedule, self._monotonic()
-        if schedule is None or not self.running:
-            return
-        if self._caught_up_s is not None and now_s >= self._caught_up_s:
-            schedule.end_unknown({each.id for each in self._incidents.changed_since(0)})
-            self._caught_up_s = None
-        for receiver in self._receivers:
-            if due := schedule.take(receiver.key, now_s):
-                message = compose(*due, self._config.cluster_name, self._config.public_url)
-                sending = ensureDeferred(self._deliver(schedule, receiver, message))
-                self._sending.add(sending)
-        self._sending = {each for each in self._sending if not each.called}
-        self._start_saving()
+    def _count_unseen(self, shards: Collection[int]) -> int:
+        statuses = self._folds.cluster.statuses.shards
+        return sum(each in statuses and statuses[each].writes not in ("yes", "no") for each in shards)
 
-    def _start_saving(self) -> None:
-        """Save without waiting for it, so that a slow disk delays no message."""
-        if self.running and (self._saving is None or self._saving.called):
-            self._saving = ensureDeferred(self._save())
+    def _situation_of_staleness(self) -> Situation:
+        open_incidents = self._folds.incidents.newest_open()
+        return Situation(is_silenced=self._situation_of_incidents().is_silenced, open_elsewhere=len(open_incidents))
 
-    async def _load(self) -> Schedule:
-        severity, keys = self._config.notify_severity, [each.key for each in self._receivers]
+    def _resume_stale_alarm(self) -> None:
+        schedule = self._of_staleness.schedule
+        if schedule is not None:
+            schedule.has_changed = False  # A daemon that was never stale needs no file.
+            for incident_id in schedule.open_ids:
+                self._stale_alarm.resume(incident_id)
+
+    async def _tick_staleness(self) -> None:
+        if self._of_staleness.schedule is not None:
+            version = self._stale_alarm.check(self._staleness(), self._wall_ms())
+            if version is not None:
+                self._of_staleness.observe(version)
+        await self._of_staleness.tick()
+
+    # Sending.
+
+    def _report_start(self) -> None:
         _logger.info("sending notifications to {receivers}", receivers=", ".join(map(str, self._receivers)))
-        self._caught_up_s = self._monotonic() + _CATCH_UP_S
-        try:
-            return Schedule(severity, keys, await self._store.load(), self._incidents.changed_since(0))
-        except (OSError, ValueError) as why:
-            self._report_trouble(f"the record of sent notifications can't be read, so some may be repeated: {why}")
-            return Schedule(severity, keys, b"", self._incidents.changed_since(0))
 
-    async def _save(self) -> None:
-        schedule = self._schedule
-        if schedule is not None and schedule.has_changed:
-            try:
-                await self._store.save(schedule.encode())
-                self._trouble = ""
-            except Exception as why:
-                schedule.has_changed = True
-                self._report_trouble(f"the sent notifications can't be recorded, so some may be repeated: {why}")
+    def _report_dropped(self, receiver: Receiver, count: int) -> None:
+        self.counts[str(receiver.line), receiver.service, "dropped"] += count
+        name = str(receiver)
+        _logger.error("gave up sending {count} incidents to {receiver}", count=count, receiver=name, about=name)
 
-    def _report_trouble(self, text: str) -> None:
-        if text != self._trouble:
-            self._trouble = text
-            _logger.warn("{text}", text=text)
-
-    async def _deliver(self, schedule: Schedule, receiver: Receiver, message: Message) -> None:
-        reason = await self._send(receiver, message)
-        dropped = schedule.finish(receiver.key, self._monotonic(), is_sent=reason is None)
-        self._start_saving()
-        labels, name = (str(receiver.line), receiver.service), str(receiver)
-        self.counts[*labels, "sent" if reason is None else "failed"] += 1
-        if reason is None:
+    async def _send(self, receiver: Receiver, message: Message) -> Attempt:
+        async with self._locks[receiver]:  # Each dispatcher has at most one message for it.
+            attempt = await self._attempt_in_thread(receiver, message)
+        name = str(receiver)
+        if attempt.error is None or attempt.is_partly_sent:
+            self.counts[str(receiver.line), receiver.service, "sent"] += 1
             _logger.info("sent to {receiver}: {title}", receiver=name, title=message.title)
-        else:
-            _logger.warn("could not send to {receiver}: {reason}", receiver=name, reason=reason, about=name)
-        if dropped:
-            self.counts[*labels, "dropped"] += 1
-            _logger.error(
-                "gave up sending {count} incidents to {receiver} after {minutes} minutes",
-                count=dropped, receiver=name, minutes=GIVE_UP_S // 60, about=name,
-            )  # fmt: skip
+        if attempt.error is not None:
+            self.counts[str(receiver.line), receiver.service, "failed"] += 1
+            recipients = f"all recipients of {name}" if attempt.is_partly_sent else name
+            _logger.warn(
+                "could not send to {receiver}: {reason}", receiver=recipients, reason=attempt.error, about=name
+            )
+        return attempt
 
-    async def _send(self, receiver: Receiver, message: Message) -> str | None:
-        """Return why a message could not be sent. A receiver has at most one thread."""
+    async def _attempt_in_thread(self, receiver: Receiver, message: Message) -> Attempt:
+        """A receiver has at most one thread, even if that never ends."""
         if receiver in self._threads and self._threads[receiver].is_alive():
-            return "it has not finished its answer to an earlier message"
-        self._threads[receiver], sent = in_thread(self._reactor, lambda: receiver.send(message))
+            return Attempt("it has not finished its answer to an earlier message")
+        self._threads[receiver], done = in_thread(self._reactor, lambda: receiver.attempt(message))
         try:
-            reason = await sent.addTimeout(SEND_TIMEOUT_S, self._reactor)
+            attempt = await done.addTimeout(SEND_TIMEOUT_S, self._reactor)
         except TimedOut:
-            return f"it has not answered within {SEND_TIMEOUT_S} s"
+            return Attempt(f"it has not answered within {SEND_TIMEOUT_S} s")
         del self._threads[receiver]
-        return reason
+        return attempt

@@ -10,24 +10,27 @@ from typing import Any, TypeVar
 from twisted.internet.defer import Deferred
 from twisted.python.failure import Failure
 
-__all__ = ["FileStore", "RedisStore", "Store", "in_thread"]
+__all__ = ["FAILING_ELSEWHERE", "FileStore", "RedisStore", "Store", "in_thread"]
 
 T = TypeVar("T")
 
 LEASE_MS = 5_000
 """Another daemon takes over if the sender has not reached Redis for this time, as for its nodes."""
+FAILING_ELSEWHERE = -1
+"""The result of ``acquire`` if another daemon sends, and none of its receivers works."""
 _KEY = "{norikv-vizd}:notifications"
 _ACQUIRE = """
--- KEYS notifications; ARGV origin, lease in ms. Return the term in which this daemon sends, or 0 if another one does.
+-- KEYS notifications; ARGV origin, lease in ms, 1 if all receivers fail. Return what ``Store.acquire`` does.
 local time = redis.call('TIME')
 local now = tonumber(time[1]) * 1000 + math.floor(tonumber(time[2]) / 1000)
-local held = redis.call('HMGET', KEYS[1], 'sender', 'until')
+local held = redis.call('HMGET', KEYS[1], 'sender', 'until', 'failing')
 if held[1] ~= ARGV[1] then
   local left = tonumber(held[2] or '0') - now
-  if left > 0 and left <= tonumber(ARGV[2]) then return 0 end
+  if left > 0 and left <= tonumber(ARGV[2]) then return held[3] == '1' and -1 or 0 end
   redis.call('HINCRBY', KEYS[1], 'term', 1)
 end
-redis.call('HSET', KEYS[1], 'sender', ARGV[1], 'until', string.format('%.0f', now + tonumber(ARGV[2])))
+local until_ms = string.format('%.0f', now + tonumber(ARGV[2]))
+redis.call('HSET', KEYS[1], 'sender', ARGV[1], 'until', until_ms, 'failing', ARGV[3])
 return tonumber(redis.call('HGET', KEYS[1], 'term'))
 """
 _SET = """
@@ -53,18 +56,25 @@ def in_thread(reactor: Any, job: Callable[[], T]) -> tuple[Thread, Deferred[T]]:
 
 
 class Store:
-    """The store of a daemon whose log is in memory: it keeps nothing. The methods of the others can raise errors."""
+    """A store in memory. The methods of the others can raise errors."""
 
-    async def acquire(self) -> int:
-        """Return 0 if another daemon sends. Otherwise return a number that changes when the sender does."""
+    def __init__(self) -> None:
+        self._state = b""
+
+    async def acquire(self, *, is_failing: bool) -> int:
+        """Return a positive number that changes when the sender does; 0 or ``FAILING_ELSEWHERE`` if another one sends.
+
+        :param is_failing: none of the receivers of this daemon works.
+        """
         return 1
 
     async def load(self) -> bytes:
         """Return what was saved last; empty if there is nothing."""
-        return b""
+        return self._state
 
     async def save(self, state: bytes) -> None:
         """Replace the state."""
+        self._state = state
 
     async def release(self) -> None:
         """Let another daemon send at once."""
@@ -73,8 +83,8 @@ class Store:
 class FileStore(Store):
     """A file in ``--data-dir``."""
 
-    def __init__(self, directory: Path, reactor: Any) -> None:
-        self._path = directory / "notifications.json"
+    def __init__(self, path: Path, reactor: Any) -> None:
+        self._path = path
         self._reactor = reactor
 
     async def load(self) -> bytes:
@@ -103,8 +113,9 @@ class RedisStore(Store):
         self._connection = connection
         self._origin = secrets.token_hex(8)
 
-    async def acquire(self) -> int:
-        return int(await self._connection().run_script(_ACQUIRE, [_KEY], [self._origin, LEASE_MS]))
+    async def acquire(self, *, is_failing: bool) -> int:
+        arguments = [self._origin, LEASE_MS, int(is_failing)]
+        return int(await self._connection().run_script(_ACQUIRE, [_KEY], arguments))
 
     async def load(self) -> bytes:
         return await self._connection().call("HGET", _KEY, "state") or b""

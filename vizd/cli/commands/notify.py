@@ -1,5 +1,6 @@
 """The command ``notify-test``."""
 
+import secrets
 import sys
 from pathlib import Path
 
@@ -23,13 +24,17 @@ def notify_test(options: CommonOptions, file: str) -> None:
     from vizd.notify.receivers import read_receivers
 
     try:
-        receivers = read_receivers(Path(file), "test")
+        receivers = read_receivers(Path(file))
     except ValueError as why:
         exit_with_error(f"FILE is wrong: {why}")  # Without its name, which may be a URL by mistake.
     body = "This is a sample from vizctl notify-test. A real message has the impact, what to do, and a link."
+    # A new key each time, because a pager does not ring for an alert that is still open.
+    sample = Message("TEST: norikv-vizd can reach you.", body, "failure", f"norikv-vizd-test-{secrets.token_hex(4)}")
     has_failed = False
     for receiver in receivers:
-        reason = receiver.send(Message("TEST: norikv-vizd can reach you.", body, "failure"))
+        if receiver.warning:
+            click.echo(f"warning: {receiver.warning}", err=True)
+        reason = receiver.send(sample)
         has_failed |= reason is not None
         if options.is_json:
             Output(True).print_json({"line": receiver.line, "service": receiver.service, "error": reason})

@@ -1,0 +1,133 @@
+"""Finds out what has happened to a message, which Apprise reduces to true or false.
+
+Apprise catches all errors and only logs them, and it does not show the answers of servers. So this module watches the
+log lines of the libraries and the requests of ``requests``, for each thread. A URL contains a secret, and both repeat
+it. Only our own words leave this module.
+"""
+
+import logging
+import re
+import smtplib
+import sys
+import threading
+import warnings
+from collections.abc import Iterator
+from contextlib import contextmanager
+from dataclasses import dataclass
+from http import HTTPStatus
+from typing import Any
+
+import requests
+from urllib3.exceptions import InvalidHeader
+from urllib3.util import Retry
+
+from vizd.notify.errors import causes_of, describe_connection_error
+
+__all__ = ["Attempt", "observed_attempt", "watch_libraries"]
+
+_LIBRARIES = ("apprise", "urllib3", "requests", "requests_oauthlib", "oauthlib", "paho", "pika", "slixmpp")
+_NO_CONNECTION = re.compile(r"connection error|socket exception", re.IGNORECASE)
+_REFUSED_COPY = re.compile(r"SMTP recipient \S+ was refused: (\d{3})")
+_current = threading.local()
+_send_request = requests.Session.send
+
+
+@dataclass(slots=True)
+class Attempt:
+    """What has happened to one message.
+
+    :ivar error: why it has failed; ``None`` if it has not.
+    :ivar is_partly_sent: the URL has several recipients, and one has accepted the message.
+    :ivar retry_after_s: the pause that the server has asked for.
+    :ivar trusts_redirects: the server redirects after it has accepted a message.
+    """
+
+    error: str | None = None
+    is_partly_sent: bool = False
+    retry_after_s: float = 0
+    trusts_redirects: bool = False
+
+
+class _LostInRedirect(requests.RequestException):
+    """A server has redirected a request to a page that has not got the message."""
+
+
+@contextmanager
+def observed_attempt(*, trusts_redirects: bool) -> Iterator[Attempt]:
+    """Record what the libraries do in this thread. The error is the last one, even if the message has arrived."""
+    _current.attempt = Attempt(trusts_redirects=trusts_redirects)
+    try:
+        yield _current.attempt
+    finally:
+        _current.attempt = None
+
+
+def watch_libraries() -> None:
+    """Take over the logging and the requests of Apprise. Nothing else in this program uses ``requests``."""
+    warnings.filterwarnings("ignore", module=f"({'|'.join(_LIBRARIES)})\\b")
+    for name in _LIBRARIES:
+        logger = logging.getLogger(name)
+        logger.handlers = [_ErrorHandler()]
+        logger.propagate = False
+    logging.getLogger("apprise").setLevel(logging.DEBUG)  # The level at which it logs the errors of a mail server.
+    requests.Session.send = _send_observed  # type: ignore[method-assign]
+
+
+class _ErrorHandler(logging.Handler):
+    """Apprise logs an error in the ``except`` block that has caught it, so the exception is still known here."""
+
+    def emit(self, record: logging.LogRecord) -> None:
+        attempt = getattr(_current, "attempt", None)
+        if attempt is None or not record.name.startswith("apprise"):
+            return
+        text = record.getMessage()
+        error = sys.exception()
+        if refused := _REFUSED_COPY.match(text):
+            attempt.error = f"the mail server refused an address with code {refused[1]}"
+            attempt.is_partly_sent = True  # It refuses single addresses only if it accepts another one.
+        elif isinstance(error, OSError) and _NO_CONNECTION.search(text):
+            attempt.error = _describe_error(error)
+
+
+def _describe_error(error: OSError) -> str:
+    """Return the reason of an error of SMTP or of a connection."""
+    for cause in causes_of(error):
+        if isinstance(cause, _LostInRedirect):
+            return "it redirected the message to another page, such as a login; use the final address"
+        if isinstance(cause, smtplib.SMTPAuthenticationError):
+            return f"the mail server refused the user or the password with code {cause.smtp_code}"
+        if isinstance(cause, smtplib.SMTPRecipientsRefused):
+            code, _ = next(iter(cause.recipients.values()))
+            return f"the mail server refused an address with code {code}"
+        if isinstance(cause, smtplib.SMTPSenderRefused):
+            return f"the mail server refused the sender with code {cause.smtp_code}; check from= and the login"
+        if isinstance(cause, smtplib.SMTPNotSupportedError):
+            return "the mail server offers no STARTTLS or no login; check mode=, the port and the user"
+        if isinstance(cause, smtplib.SMTPResponseException):
+            return f"the mail server answered with code {cause.smtp_code}"
+    return describe_connection_error(error)
+
+
+def _send_observed(self: requests.Session, request: requests.PreparedRequest, **options: Any) -> requests.Response:
+    response = _send_request(self, request, **options)
+    attempt = getattr(_current, "attempt", None)
+    if attempt is None:
+        return response
+    if response.status_code >= HTTPStatus.MULTIPLE_CHOICES:
+        attempt.error = f"it answered with HTTP status {response.status_code}"
+        attempt.retry_after_s = _retry_after_s(response)
+    elif response.history and not attempt.trusts_redirects:
+        # 301, 302 and 303 turn a POST into a GET without a body. 307 and 308 keep it, but a login page takes any.
+        has_lost_body = response.request.method != request.method
+        has_new_path = response.request.path_url.rstrip("/") != request.path_url.rstrip("/")
+        is_page = response.headers.get("Content-Type", "").startswith("text/html")
+        if has_lost_body or (has_new_path and is_page):
+            raise _LostInRedirect
+    return response
+
+
+def _retry_after_s(response: requests.Response) -> float:
+    try:
+        return Retry().parse_retry_after(response.headers.get("Retry-After", "0"))
+    except (InvalidHeader, ValueError, OverflowError):
+        return 0

@@ -1,0 +1,200 @@
+"""Runs one schedule: loads it from a store, hands its messages to the receivers, and stores what they have got."""
+
+from collections.abc import Awaitable, Callable, Iterable, Sequence
+from contextlib import suppress
+from typing import Any, Generic, TypeVar
+
+from twisted.internet.defer import Deferred, DeferredList, DeferredLock, ensureDeferred
+from twisted.internet.defer import TimeoutError as TimedOut
+from twisted.internet.interfaces import IReactorTime
+from twisted.logger import Logger
+
+from vizd.incidents.incident import Incident
+from vizd.notify.attempt import Attempt
+from vizd.notify.notice import Message
+from vizd.notify.schedule import Schedule, Settings, Situation
+from vizd.notify.state import Addressee
+from vizd.notify.stores import FAILING_ELSEWHERE, Store
+
+__all__ = ["Dispatcher"]
+
+_logger = Logger("vizd.notify")
+
+_SAVE_FIRST_S = 1
+"""The key of an alert is stored before a pager gets it, so that it is closed after a crash. A slow store delays the
+message by at most this time."""
+_STOP_S = 0.5
+"""At the stop, answers are awaited for this time. A message without one is sent again after the restart."""
+_SAVE_S = 2
+"""The time for storing the state at the stop."""
+_CATCH_UP_S = 10
+"""A daemon that takes over has this time to read the incidents of the former sender from the log."""
+
+R = TypeVar("R", bound=Addressee)
+
+
+class Dispatcher(Generic[R]):
+    """Sends the messages about some incidents, if this daemon is the one that does.
+
+    :ivar schedule: ``None`` while another daemon sends.
+    :ivar is_failing: none of the receivers works, here or at the daemon that sends.
+    :ivar ticked_s: when ``tick`` has last reached the store, on the monotonic clock; ``None``: never.
+    """
+
+    def __init__(
+        self,
+        settings: Settings,
+        receivers: Sequence[R],
+        store: Store,
+        *,
+        incidents: Callable[[], Iterable[Incident]],
+        situation: Callable[[], Situation],
+        send: Callable[[R, Message], Awaitable[Attempt]],
+        on_start: Callable[[], object] = lambda: None,
+        on_drop: Callable[[R, int], object],
+        reactor: IReactorTime,
+        monotonic: Callable[[], float],
+        wall_ms: Callable[[], int],
+    ) -> None:
+        """
+        :param incidents: returns the newest version of each incident. Later versions are passed to ``observe``.
+        :param on_start: called when this daemon becomes the sender.
+        :param on_drop: called with a receiver and the number of incidents that it will never be told about.
+        """
+        self.schedule: Schedule | None = None
+        self.is_failing = False
+        self.ticked_s: float | None = None
+        self._settings = settings
+        self._receivers = receivers
+        self._store = store
+        self._incidents = incidents
+        self._situation = situation
+        self._send = send
+        self._on_start = on_start
+        self._on_drop = on_drop
+        self._reactor = reactor
+        self._monotonic = monotonic
+        self._wall_ms = wall_ms
+        self._term = 0
+        self._offset_s = 0.0
+        """The time of the schedule is the monotonic clock plus this. So it does not jump with the wall clock."""
+        self._caught_up_s: float | None = None
+        self._trouble = ""
+        self._is_stopped = False
+        self._deliveries: dict[str, Deferred[None]] = {}
+        """The newest one of each receiver."""
+        self._save_lock = DeferredLock()
+
+    def observe(self, incident: Incident) -> None:
+        """Process a new version of an incident."""
+        if self.schedule is not None:
+            self.schedule.observe(incident)
+
+    async def tick(self) -> None:
+        """Start to send what is due."""
+        try:
+            await self._acquire()
+        except Exception as why:  # The errors of Redis. Only a daemon that uses it imports their class.
+            self._report_trouble(f"no notifications about incidents are sent at the moment: {why}")
+            return
+        self.ticked_s = self._monotonic()
+        schedule = self.schedule
+        if schedule is None or self._is_stopped:
+            return
+        situation = self._situation()
+        self._end_lost(schedule, situation)
+        schedule.advance(self._monotonic() + self._offset_s, situation)
+        for receiver in self._receivers:
+            if dropped := schedule.dropped.pop(receiver.key, 0):
+                self._on_drop(receiver, dropped)
+            if message := schedule.take(receiver.key):
+                delivery = ensureDeferred(self._deliver(schedule, receiver, message))
+                self._deliveries[receiver.key] = delivery
+                delivery.addErrback(lambda failure: _logger.failure("a notification has failed", failure))
+        self._start_saving()
+
+    async def _acquire(self) -> None:
+        is_failing = self.schedule is not None and self.schedule.is_failing
+        term = await self._store.acquire(is_failing=is_failing)
+        self.is_failing = is_failing if term > 0 else term == FAILING_ELSEWHERE
+        if term == self._term:
+            return
+        self.schedule = None
+        if term > 0:
+            self.schedule = await self._load()
+            self._offset_s = self.schedule.now_s - self._monotonic()
+            self._caught_up_s = self._monotonic() + _CATCH_UP_S
+            self._on_start()
+        self._term = term
+
+    async def _load(self) -> Schedule:
+        def create(stored: bytes) -> Schedule:
+            return Schedule(self._settings, self._receivers, stored, self._incidents(), self._wall_ms() / 1_000)
+
+        try:
+            return create(await self._store.load())
+        except (OSError, ValueError) as why:
+            self._report_trouble(f"the record of sent notifications can't be read, so some may be repeated: {why}")
+            return create(b"")
+
+    def _end_lost(self, schedule: Schedule, situation: Situation) -> None:
+        if self._caught_up_s is None:
+            return
+        if situation.caveat:  # A log that stores nothing may not be read either.
+            self._caught_up_s = self._monotonic() + _CATCH_UP_S
+        elif self._monotonic() >= self._caught_up_s:
+            schedule.end_lost({each.id for each in self._incidents()})
+            self._caught_up_s = None
+
+    async def _deliver(self, schedule: Schedule, receiver: R, message: Message) -> None:
+        if receiver.is_pager and not message.closes_alert:
+            await self._wait_for(ensureDeferred(self._save()), _SAVE_FIRST_S)
+        attempt = await self._send(receiver, message)
+        # Another attempt would also go to the recipients that have the message, and so flood them.
+        is_sent = attempt.error is None or attempt.is_partly_sent
+        schedule.finish(receiver.key, is_sent=is_sent, retry_after_s=attempt.retry_after_s)
+        self._start_saving()
+
+    async def _wait_for(self, job: Deferred[Any], timeout_s: float) -> None:
+        """Wait until a job is done or a time has passed. Unlike with ``addTimeout``, the job goes on."""
+        waiting: Deferred[None] = Deferred()
+
+        def end_waiting(_: object) -> None:
+            if not waiting.called:
+                waiting.callback(None)
+
+        job.addBoth(end_waiting)
+        with suppress(TimedOut):
+            await waiting.addTimeout(timeout_s, self._reactor)
+
+    def _start_saving(self) -> None:
+        """Save without waiting for it, so that a slow disk delays no message."""
+        if not self._is_stopped and not self._save_lock.locked:
+            ensureDeferred(self._save())
+
+    async def _save(self) -> None:
+        async with self._save_lock:
+            schedule = self.schedule
+            if schedule is None or not schedule.has_changed:
+                return
+            try:
+                await self._store.save(schedule.encode())
+                self._trouble = ""
+            except Exception as why:
+                schedule.has_changed = True
+                self._report_trouble(f"the sent notifications can't be recorded, so some may be repeated: {why}")
+
+    def _report_trouble(self, text: str) -> None:
+        if text != self._trouble:
+            self._trouble = text
+            _logger.warn("{text}", text=text)
+
+    async def stop(self) -> None:
+        """Store what has been sent, and let another daemon send. A receiver that does not answer is not awaited."""
+        self._is_stopped = True
+        await self._wait_for(DeferredList(list(self._deliveries.values())), _STOP_S)
+        await self._wait_for(ensureDeferred(self._hand_over()), _SAVE_S)
+
+    async def _hand_over(self) -> None:
+        await self._save()
+        await self._store.release()  # If this fails, the lease expires by itself.

@@ -1,0 +1,40 @@
+"""Says why a connection has failed, without the text of the error. That can contain a secret URL."""
+
+import socket
+import ssl
+from collections.abc import Iterator
+
+__all__ = ["causes_of", "describe_connection_error"]
+
+_MAX_CAUSES = 10
+"""Libraries wrap an error about four times. The limit ends a chain that is a circle."""
+_WRONG_HOST = (62, 64)
+"""The codes of OpenSSL for a certificate of another host name or IP address. Their texts repeat it."""
+
+
+def causes_of(error: BaseException) -> Iterator[BaseException]:
+    """Yield an error, and those that have led to it."""
+    cause: BaseException | None = error
+    for _ in range(_MAX_CAUSES):
+        if cause is None:
+            return
+        yield cause
+        cause = cause.__cause__ or cause.__context__
+
+
+def describe_connection_error(error: BaseException) -> str:
+    """Return the reason as a clause about the server."""
+    for cause in causes_of(error):
+        if isinstance(cause, ssl.SSLCertVerificationError):
+            if cause.verify_code in _WRONG_HOST:
+                return "its TLS certificate is for another host"
+            return f"its TLS certificate is not trusted ({cause.verify_message})"
+        if isinstance(cause, ssl.SSLError):
+            return "the TLS handshake failed; check that this port expects TLS"
+        if isinstance(cause, socket.gaierror):
+            return "its host name could not be resolved"
+        if isinstance(cause, ConnectionRefusedError):
+            return "it refused the connection"
+        if isinstance(cause, TimeoutError):
+            return "it did not answer in time"
+    return "the connection failed"

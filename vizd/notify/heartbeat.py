@@ -1,0 +1,119 @@
+"""The heartbeat: a request each minute, whose absence tells another service that this daemon does not work.
+
+The URL is a secret. No part of it is in a text that leaves this module.
+"""
+
+import encodings.idna  # noqa: F401 -- imported at the first request otherwise, when the privileges are dropped
+import logging
+import ssl
+from collections.abc import Callable
+from typing import Any
+
+import httpx
+from twisted.application.service import Service
+from twisted.internet.defer import Deferred
+from twisted.internet.task import LoopingCall
+from twisted.logger import Logger
+
+from vizd import __version__
+from vizd.notify.errors import describe_connection_error
+from vizd.notify.stores import in_thread
+
+__all__ = ["INTERVAL_S", "Heartbeat"]
+
+_logger = Logger("vizd.notify")
+
+INTERVAL_S = 60
+_CHECK_S = 1
+"""A request that is held back is made within this time when the daemon works again."""
+_TIMEOUT_S = 10
+"""For each step of a request, as Healthchecks recommends."""
+
+for _name in ("httpx", "httpcore"):
+    logging.getLogger(_name).propagate = False  # They log each URL.
+
+
+class Heartbeat(Service):
+    """Requests a URL at the start and then each minute, unless the daemon has a problem.
+
+    :ivar counts: the heartbeats by their result: ``sent``, ``failed``, or ``withheld`` because of a problem.
+    """
+
+    name = "heartbeat"
+
+    def __init__(
+        self, url: str, problem: Callable[[], str | None], reactor: Any, monotonic: Callable[[], float]
+    ) -> None:
+        """:param problem: returns why the daemon can't store, judge or notify, as a clause; ``None`` if it can."""
+        self.counts = {"sent": 0, "failed": 0, "withheld": 0}
+        self._url = url
+        self._problem = problem
+        self._reactor = reactor
+        self._monotonic = monotonic
+        self._due_s = 0.0
+        self._overdue_s = 0.0
+        """When a heartbeat that is held back counts as withheld."""
+        self._request_done: Deferred[Any] | None = None
+        self._trouble: str | None = None
+        self._loop = LoopingCall(self._check)
+        self._loop.clock = reactor
+
+    def startService(self) -> None:
+        """Make the first request as soon as the daemon works."""
+        super().startService()
+        self._due_s = self._monotonic()
+        self._overdue_s = self._due_s + _TIMEOUT_S  # A daemon that starts has stored nothing yet.
+        self._loop.start(_CHECK_S).addErrback(lambda failure: _logger.failure("the heartbeat has stopped", failure))
+
+    def stopService(self) -> None:
+        """Make no more requests. An answer is not awaited."""
+        super().stopService()
+        if self._loop.running:
+            self._loop.stop()
+
+    def _check(self) -> None:
+        now_s = self._monotonic()
+        if now_s + _CHECK_S / 2 < self._due_s:  # The nearest check, so that the minute does not become 61 s.
+            return
+        problem = self._problem()
+        if problem is None:
+            self._due_s = now_s + INTERVAL_S
+            self._overdue_s = self._due_s
+            self._start_request()
+        elif now_s >= self._overdue_s:
+            self._overdue_s = now_s + INTERVAL_S
+            self._record("withheld", f"the heartbeat is withheld: {problem}")
+
+    def _start_request(self) -> None:
+        """There is at most one thread, even if a server sends its answer byte by byte."""
+        if self._request_done is not None and not self._request_done.called:
+            self._record_answer("it has not finished its answer to an earlier request")
+            return
+        _, self._request_done = in_thread(self._reactor, self._request)
+        self._request_done.addCallback(self._record_answer)
+
+    def _request(self) -> str | None:
+        """Request the URL, and return why that has failed; or ``None``. The body of the answer is not read."""
+        headers = {"User-Agent": f"norikv-vizd/{__version__}"}
+        try:
+            trusted = ssl.create_default_context()
+            with httpx.stream("GET", self._url, headers=headers, timeout=_TIMEOUT_S, verify=trusted) as answer:
+                # A redirect is not followed: it may lead to a login page, which answers with 200.
+                return None if answer.is_success else f"it answered with HTTP status {answer.status_code}"
+        except Exception as why:
+            return describe_connection_error(why)
+
+    def _record_answer(self, error: str | None) -> None:
+        if error is None:
+            self._record("sent", None)
+        else:
+            self._record("failed", f"could not send the heartbeat: {error}")
+
+    def _record(self, result: str, trouble: str | None) -> None:
+        """Count a result, and log it if it differs from the last one."""
+        self.counts[result] += 1
+        if trouble is not None and trouble != self._trouble:
+            _logger.warn("{text}", text=trouble)
+        elif trouble is None and (self._trouble is not None or self.counts["sent"] == 1):
+            _logger.info("sent the heartbeat; further ones follow each minute")
+        self._trouble = trouble

@@ -1,0 +1,91 @@
+"""When a receiver may get its next message: the limit on their number, and the delay after a failure."""
+
+from enum import IntEnum
+from typing import NamedTuple
+
+import msgspec
+
+__all__ = ["MAX_RETRY_AFTER_S", "MAX_RETRY_S", "QUOTAS", "Pace", "Urgency"]
+
+_FIRST_RETRY_S, MAX_RETRY_S = 1, 50
+"""The delay after a failure doubles between these. A receiver that works again is up to date within a minute."""
+MAX_RETRY_AFTER_S = 600
+"""A receiver may ask for a pause of this length. A longer one may be a mistake, and would hide an outage."""
+
+
+class Urgency(IntEnum):
+    """A message can use the quota of its urgency, and those of the lower ones."""
+
+    ANY = 0
+    CRITICAL = 1
+    OUTAGE = 2
+
+
+class Quota(NamedTuple):
+    """A token bucket: ``burst`` messages at once, and then one in ``refill_s``."""
+
+    burst: int
+    refill_s: int
+
+
+QUOTAS = {
+    Urgency.ANY: Quota(burst=4, refill_s=60),
+    Urgency.CRITICAL: Quota(burst=1, refill_s=300),
+    Urgency.OUTAGE: Quota(burst=5, refill_s=300),
+}
+"""The reserves keep warnings and ends from delaying a critical incident, and those from delaying a stop of writes. They
+refill slowly, so that a long storm is little more than one message a minute."""
+
+
+class Pace(msgspec.Struct):
+    """The state of one receiver. Times are seconds.
+
+    :ivar full_s: when each quota is full again.
+    :ivar is_paid: a message has used a quota and has not arrived. Further attempts use none.
+    :ivar retry_s: when the next attempt is due after a failure.
+    :ivar paused_s: until when the receiver has asked for no request at all.
+    """
+
+    full_s: dict[Urgency, float] = {}
+    is_paid: bool = False
+    delay_s: float = 0
+    retry_s: float = 0
+    paused_s: float = 0
+
+    def may_request(self, now_s: float) -> bool:
+        """Return whether the delay after the last failure has passed."""
+        return now_s >= max(self.retry_s, self.paused_s)
+
+    def is_failing(self, now_s: float) -> bool:
+        """Return whether the last request has failed, and is still being tried."""
+        return self.delay_s > 0 and now_s <= max(self.retry_s, self.paused_s) + MAX_RETRY_S
+
+    def start_message(self, now_s: float, urgency: Urgency, *, has_bad_news: bool) -> bool:
+        """Return whether a message may be sent now, and count it if so.
+
+        :param has_bad_news: something is worse than in the last attempt. That does not wait for the next one.
+        """
+        if self.may_request(now_s):
+            return self.is_paid or self._pay(now_s, urgency)
+        return has_bad_news and now_s >= self.paused_s and self._pay(now_s, urgency)
+
+    def _pay(self, now_s: float, urgency: Urgency) -> bool:
+        for least_urgency, quota in QUOTAS.items():
+            full_s = max(self.full_s.get(least_urgency, 0), now_s) + quota.refill_s
+            if urgency >= least_urgency and full_s - now_s <= quota.burst * quota.refill_s:
+                self.full_s[least_urgency] = full_s
+                self.is_paid = True
+                return True
+        return False
+
+    def succeed(self) -> None:
+        """Process a request that the receiver has accepted."""
+        self.is_paid = False
+        self.delay_s = 0
+        self.retry_s = 0
+
+    def fail(self, now_s: float, retry_after_s: float) -> None:
+        """Process a failed request. ``retry_after_s`` is the pause that the receiver has asked for, or 0."""
+        self.delay_s = min(max(2 * self.delay_s, _FIRST_RETRY_S), MAX_RETRY_S)
+        self.retry_s = now_s + self.delay_s
+        self.paused_s = now_s + min(retry_after_s, MAX_RETRY_AFTER_S)

@@ -1,0 +1,149 @@
+"""How much is at stake in an incident, made steady enough to send a message for each change. Times are seconds."""
+
+import msgspec
+
+from vizd.insight.finding import SEVERITIES
+
+__all__ = ["CRITICAL", "ENDED", "LONG_RECOVERY_S", "NOTHING", "Outage", "Stake", "level_of"]
+
+CRITICAL = len(SEVERITIES)
+ENDED = CRITICAL + 1
+
+_DIP_S = 3
+"""While verdicts change, no shard may count as stopped for a second or two. A longer pause separates two stops."""
+_GROWTH_S = 5
+"""The verdicts of shards follow each other within seconds. A growing outage is reported at most this often."""
+_RECOVERY_S, LONG_RECOVERY_S = 10, 45
+"""For how long writes must work before they count as back. The second is for writes that keep stopping, and for an
+incident that is about to end: by default, that takes 30 s."""
+_SEPARATE_STOPS, _SERIES_GAP_S = 4, 300
+"""So many stops in a series are reported one by one. A series ends when writes have worked for this time."""
+_LONG_STOP_S = 10
+"""A further stop of a series is reported if it lasts for this time, and twice as long as each earlier one."""
+
+
+def level_of(severity: str) -> int:
+    """Return 1 for the lowest severity, and ``CRITICAL`` for the highest."""
+    return CRITICAL - SEVERITIES.index(severity)
+
+
+class Stake(msgspec.Struct, frozen=True):
+    """What a receiver has to know about an incident. It gets a message when this differs from what it has got.
+
+    :ivar level: that of the highest severity so far, or ``ENDED``.
+    :ivar shards: how many shards take no writes, or are at risk.
+    :ivar stops: how often writes have stopped, or the outage has doubled.
+    """
+
+    level: int = 0
+    shards: int = 0
+    stops: int = 0
+    may_have_lost_data: bool = False
+
+    def is_worse_than(self, known: "Stake") -> bool:
+        """Return whether somebody who knows the other stake has to be alerted."""
+        return self.level != ENDED and (self.level > known.level or self.harms_users_more_than(known))
+
+    def harms_users_more_than(self, known: "Stake") -> bool:
+        """Return whether writes have stopped anew and are not back, or data may be lost for the first time."""
+        has_stopped = self.shards > 0 and self.stops > known.stops
+        return has_stopped or (self.may_have_lost_data and not known.may_have_lost_data)
+
+    def merged_with(self, other: "Stake") -> "Stake":
+        """Return the stake of two incidents that have become one."""
+        return Stake(
+            level=max(self.level, other.level),
+            shards=self.shards + other.shards,
+            stops=self.stops + other.stops,
+            may_have_lost_data=self.may_have_lost_data or other.may_have_lost_data,
+        )
+
+
+NOTHING = Stake()
+
+
+class Outage(msgspec.Struct):
+    """The shards of an incident that take no writes. Bad news counts at once, and good news when it has lasted.
+
+    :ivar shards: the number that receivers are told. It changes when the real one has doubled, or halved.
+    :ivar stops: see ``Stake``.
+    :ivar current: the real number.
+    :ivar series: the number of stops that have followed each other closely.
+    :ivar longest_s: the length of the longest finished stop of the series.
+    :ivar began_s: when the newest stop began.
+    :ivar ended_s: when ``current`` last fell to 0.
+    :ivar reported_s: when ``stops`` last grew.
+    :ivar lower_s: since when there is evidence that the real number has halved.
+    """
+
+    shards: int = 0
+    stops: int = 0
+    current: int = 0
+    series: int = 0
+    longest_s: float = 0
+    began_s: float = 0
+    ended_s: float | None = None
+    reported_s: float = 0
+    lower_s: float | None = None
+
+    @property
+    def keeps_stopping(self) -> bool:
+        """Whether writes come and go, as in a restart loop."""
+        return self.series >= _SEPARATE_STOPS
+
+    def count(self, shards: int, now_s: float) -> None:
+        """Process the number of shards that take no writes now."""
+        if shards and not self.current:
+            self._begin_stop(now_s)
+        elif self.current and not shards:
+            self.ended_s = now_s
+        self.current = shards
+        self.report_if_worse(now_s)
+
+    def _begin_stop(self, now_s: float) -> None:
+        self.lower_s = None
+        if self.ended_s is None or now_s - self.ended_s >= _SERIES_GAP_S:
+            self.series = 1
+            self.longest_s = 0
+        elif now_s - self.ended_s >= _DIP_S:
+            self.series += 1
+            self.longest_s = max(self.longest_s, self.ended_s - self.began_s)
+        else:
+            return  # The last stop goes on.
+        self.began_s = now_s
+
+    def report_if_worse(self, now_s: float) -> bool:
+        """Raise the stake if that is due, and return whether it was."""
+        if not self.current:
+            return False
+        is_reported = self.reported_s >= self.began_s
+        is_long = now_s - self.began_s >= max(_LONG_STOP_S, 2 * self.longest_s)
+        is_new_stop = not is_reported and (self.series <= _SEPARATE_STOPS or is_long)
+        has_doubled = self.current >= 2 * self.shards and now_s - self.reported_s >= _GROWTH_S
+        if self.shards and not is_new_stop and not has_doubled:
+            return False
+        self.shards = self.current
+        self.stops += 1
+        self.reported_s = now_s
+        return True
+
+    def report_if_better(self, now_s: float, *, has_evidence: bool, is_ending: bool) -> bool:
+        """Lower the stake if that is due, and return whether it was.
+
+        :param has_evidence: ``current`` has fallen because shards take writes, and not because they are unseen.
+        :param is_ending: the problems of the incident are over, so its end will bring the news.
+        """
+        has_halved = self.shards > 0 and 2 * self.current <= self.shards
+        if not has_halved or not has_evidence:
+            self.lower_s = None
+            return False
+        if self.lower_s is None:
+            self.lower_s = now_s
+        wait_s = LONG_RECOVERY_S if self.keeps_stopping or is_ending else _RECOVERY_S
+        if now_s - self.lower_s < wait_s:
+            return False
+        if self.current:
+            self.series += 1  # An outage that grows and shrinks is a loop too.
+        self.shards = self.current
+        self.lower_s = None
+        return True

@@ -1,0 +1,73 @@
+"""A daemon whose log stores nothing, as an incident. The log can't have it, so only notifications know it."""
+
+from dataclasses import replace
+
+from vizd.incidents.incident import Advice, Headline, Incident
+from vizd.staleness import Staleness
+
+__all__ = ["StaleAlarm"]
+
+_OPENS_AFTER_MS = 15_000
+"""A restart or a failover of Redis takes some seconds, and must wake nobody."""
+_ENDS_AFTER_MS = 10_000
+"""For how long the log must store again. That is also longer than a new daemon needs to notice that it does not."""
+
+
+class StaleAlarm:
+    """Turns the staleness of one daemon into versions of an incident."""
+
+    def __init__(self, host: str) -> None:
+        self._host = host
+        self._incident: Incident | None = None
+        self._current_since_ms: int | None = None
+
+    def resume(self, incident_id: str) -> None:
+        """Continue the incident that an earlier daemon has left open."""
+        since_ms = int(incident_id.rpartition(".")[2])
+        self._incident = replace(self._opened(since_ms), id=incident_id)  # The host may have had another name.
+
+    @property
+    def incidents(self) -> list[Incident]:
+        """The open incident in a list, or an empty one."""
+        return [] if self._incident is None else [self._incident]
+
+    def check(self, staleness: Staleness | None, now_ms: int) -> Incident | None:
+        """Return the next version of the incident; ``None`` if there is none."""
+        if staleness is not None:
+            self._current_since_ms = None
+            if self._incident is None and staleness.duration_ms < _OPENS_AFTER_MS:
+                return None
+            incident = self._incident or self._opened(staleness.since_ms)
+            rest = f"{staleness.sentence} The state of the cluster is not known, and an outage would send no message."
+            self._incident = replace(incident, rest=rest)
+            return self._incident
+        if self._incident is None:
+            return None
+        if self._current_since_ms is None:
+            self._current_since_ms = now_ms
+        if now_ms - self._current_since_ms < _ENDS_AFTER_MS:
+            return None
+        ended = replace(
+            self._incident,
+            title=f"The daemon on {self._host} stores events again.",
+            rest="Incidents of the time between may be missing.",
+            open=False,
+            to_ms=max(self._current_since_ms, self._incident.from_ms),
+            headline=Headline(ended_ms=self._current_since_ms),
+            advice=(),
+        )
+        self._incident = None
+        return ended
+
+    def _opened(self, since_ms: int) -> Incident:
+        return Incident(
+            id=f"stale.{self._host}.{since_ms}",
+            severity="critical",
+            title=f"The daemon on {self._host} stores no events.",
+            rest="The state of the cluster is not known.",
+            cause="stale",
+            open=True,
+            from_ms=since_ms,
+            to_ms=None,
+            advice=(Advice("Repair the storage of the daemon. Until then, check the cluster in another way."),),
+        )
