@@ -9,7 +9,7 @@ from twisted.logger import capturedLogs
 
 from tests.support.eventlog.disk import HeldWorker
 from tests.support.folds.logged_cluster import START_MS
-from tests.support.web.archive_case import ALL, DAY_MS, MINUTE_MS, ArchiveCase
+from tests.support.web.archive_case import ALL, DAY_MS, HOUR_MS, MINUTE_MS, ArchiveCase
 from vizd.archive.directory import Directory
 from vizd.eventlog.window import WindowDraft
 from vizd.incident_file.reader import IncidentReader
@@ -111,9 +111,31 @@ class KeepingTests(ArchiveCase):
         self.outage(5)
         (self.path / "notes.vizd").write_text("mine")
         self.start(29 * DAY_MS)
+        self.skip_time(HOUR_MS)
         self.assertEqual(self.listed(), [("Node 2 died.", True)])
-        self.start(31 * DAY_MS)
+        with capturedLogs() as lines:
+            self.skip_time(DAY_MS)
+        self.assertEqual([(each["expired"], each["others"]) for each in lines], [(1, 0)])
         self.assertEqual((self.listed(), [each.name for each in self.path.iterdir()]), ([], ["notes.vizd"]))
+
+    def test_a_clock_that_jumps_forward_deletes_nothing_and_is_reported_once(self) -> None:
+        self.outage(5)
+        self.skip_time(HOUR_MS)
+        with capturedLogs() as lines:
+            self.step_clock(365 * DAY_MS)
+            self.skip_time(29 * DAY_MS)
+        self.assertEqual(self.listed(), [("Node 2 died.", True)])
+        self.assertEqual([each["days"] for each in lines], [365])
+        self.skip_time(2 * DAY_MS)
+        self.assertEqual(self.listed(), [])
+
+    def test_a_clock_that_is_ahead_at_the_start_and_is_then_corrected_deletes_nothing(self) -> None:
+        self.outage(5)
+        self.start(365 * DAY_MS)
+        self.skip_time(HOUR_MS // 2)
+        self.wall_offset_ms = -365 * DAY_MS  # The log's clock never goes back.
+        self.skip_time(DAY_MS)
+        self.assertEqual(self.listed(), [("Node 2 died.", True)])
 
     def test_beyond_the_size_the_oldest_incident_is_deleted(self) -> None:
         old = self.outage(5)
@@ -191,6 +213,7 @@ class FailureTests(ArchiveCase):
         for each in self.path.iterdir():  # Without an entry, the time of the files counts.
             os.utime(each, (START_MS // 1_000,) * 2)
         self.start(40 * DAY_MS)
+        self.skip_time(HOUR_MS)
         self.assertEqual(list(self.path.iterdir()), [])
 
     def test_a_part_that_is_too_large_to_open_is_not_read(self) -> None:

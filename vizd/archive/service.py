@@ -11,6 +11,7 @@ from twisted.application.service import Service
 from twisted.internet.defer import CancelledError, Deferred, ensureDeferred
 from twisted.logger import Logger
 
+from vizd.archive.age_clock import AgeClock
 from vizd.archive.catalog import BEGIN, Catalog, Entry, Span, new_entry
 from vizd.archive.directory import Directory
 from vizd.archive.plan import MAX_EVENTS, Available, is_due, is_final, spans_to_write
@@ -20,7 +21,7 @@ from vizd.eventlog.window import Window
 from vizd.incidents.fold import Incidents
 from vizd.incidents.incident import Incident
 
-__all__ = ["Archive", "Retention", "WriteFile"]
+__all__ = ["Archive", "Clocks", "Retention", "WriteFile"]
 
 _logger = Logger("vizd.archive")
 
@@ -29,6 +30,7 @@ WriteFile = Callable[[BytesIO, int, int | None, Callable[[], Awaitable[None]]], 
 """Writes the incident file from one time to another, or to the head. It awaits its last argument between two slices."""
 
 _MINUTE_MS = 60_000
+_DAY_MS = 86_400_000
 _RETRY_MS, _MAX_RETRY_MS = 5_000, 300_000
 """The delay after a failure doubles within these limits."""
 _MAX_FAILURES = 20
@@ -47,6 +49,22 @@ class Retention:
     max_age_ms: int
     max_bytes: int
     history_ms: int
+
+
+@dataclass(frozen=True, slots=True)
+class Clocks:
+    """The clocks beside that of the log.
+
+    :ivar wall_ms: returns milliseconds since the Unix epoch; it may jump.
+    :ivar monotonic: returns seconds from any start.
+    """
+
+    wall_ms: Callable[[], int]
+    monotonic: Callable[[], float]
+
+    def monotonic_ms(self) -> int:
+        """Return milliseconds from any start."""
+        return round(self.monotonic() * 1_000)
 
 
 @dataclass(slots=True)
@@ -79,6 +97,7 @@ class Archive(Service):
         incidents: Incidents,
         write_file: WriteFile,
         reactor: Any,
+        clocks: Clocks,
         start_thread: Callable[[], IWorkerThread],
     ) -> None:
         """:param start_thread: returns the thread for all work on the disk."""
@@ -91,6 +110,9 @@ class Archive(Service):
         self._incidents = incidents
         self._write_file = write_file
         self._reactor = reactor
+        self._clocks = clocks
+        self._age_clock = AgeClock(clocks.monotonic_ms())
+        self._has_reported_jump = False
         self._start_thread = start_thread
         self._pending: dict[str, _Pending] = {}
         self._working: Deferred[None] | None = None
@@ -246,9 +268,32 @@ class Archive(Service):
             self.on_disk(self.directory.discard)
         return True
 
+    def _expiry_ms(self) -> int:
+        """Return the time before which incidents are too old."""
+        wall_ms = self._clocks.wall_ms()  # The log's clock would stay ahead after the wall clock has been corrected.
+        now_ms = self._age_clock.read(wall_ms, self._clocks.monotonic_ms())
+        if now_ms is None:
+            return 0
+        if wall_ms - now_ms >= _DAY_MS and not self._has_reported_jump:
+            self._has_reported_jump = True
+            _logger.warn(
+                "the clock has jumped forward by {days} days; this deletes no incident of the archive."
+                " Check the clock. If it is right, the jump counts for their age after a restart",
+                days=(wall_ms - now_ms) // _DAY_MS,
+            )
+        return now_ms - self._retention.max_age_ms
+
     async def _delete_old(self) -> None:
-        retention, catalog = self._retention, self.catalog
-        for name in catalog.to_delete((self._log.head.end_ms or 0) - retention.max_age_ms, retention.max_bytes):
+        catalog, expiry_ms = self.catalog, self._expiry_ms()
+        names = catalog.to_delete(expiry_ms, self._retention.max_bytes)
+        if names:
+            expired = sum(catalog.usage[name][0] < expiry_ms for name in names)
+            _logger.info(
+                "deleting incidents: {expired} for --keep-incidents-days, {others} for the size of the archive",
+                expired=expired,
+                others=len(names) - expired,
+            )
+        for name in names:
             del catalog.usage[name]
             entry = catalog.entries.pop(name, None)
             if entry and (pending := self._pending.get(entry.incident.id)) and pending.entry is entry:

@@ -1,12 +1,13 @@
 """Connects the archive to a daemon: the files are written and served by the code of the HTTP API."""
 
+import time
 from collections.abc import Awaitable, Callable
 from functools import partial
 from io import BytesIO
 from typing import Any, BinaryIO
 
 from vizd.archive.directory import Directory
-from vizd.archive.service import Archive, Retention
+from vizd.archive.service import Archive, Clocks, Retention
 from vizd.config.options import Config
 from vizd.eventlog.disk.worker_thread import IWorkerThread, WorkerThread
 from vizd.web.endpoints.archive import OpenedFiles
@@ -19,7 +20,11 @@ _DAY_MS = 86_400_000
 
 
 def create_archive(
-    config: Config, parts: DaemonParts, reactor: Any, start_thread: Callable[[], IWorkerThread] | None = None
+    config: Config,
+    parts: DaemonParts,
+    reactor: Any,
+    start_thread: Callable[[], IWorkerThread] | None = None,
+    monotonic: Callable[[], float] = time.monotonic,
 ) -> OpenedFiles | None:
     """Return the service that serves the archive, which has the service that saves; ``None`` if there is no archive.
 
@@ -49,7 +54,16 @@ def create_archive(
         config.keep_incidents_days * _DAY_MS, config.keep_incidents_mb << 20, config.buffer_minutes * 60_000
     )
     start_thread = start_thread or partial(WorkerThread, "archive", reactor)
-    archive = Archive(directory, retention, parts.log, parts.incidents, write, reactor, start_thread)
+    archive = Archive(
+        directory=directory,
+        retention=retention,
+        log=parts.log,
+        incidents=parts.incidents,
+        write_file=write,
+        reactor=reactor,
+        clocks=Clocks(parts.wall_ms, monotonic),
+        start_thread=start_thread,
+    )
     return OpenedFiles(archive, open_archived, reactor)
 
 

@@ -15,12 +15,17 @@ from vizd.daemon.archive import create_archive
 from vizd.eventlog.window import WindowDraft
 from vizd.web.routes import create_root
 
-MINUTE_MS, DAY_MS = 60_000, 86_400_000
+MINUTE_MS = 60_000
+HOUR_MS = 3_600_000
+DAY_MS = 86_400_000
 ALL = "/api/incidents?from=0"
 
 
 class ArchiveCase(SynchronousTestCase):
-    """A daemon with a log of one minute in memory, and two nodes."""
+    """A daemon with a log of one minute in memory, and two nodes.
+
+    :ivar wall_offset_ms: how far the wall clock is ahead of the log's.
+    """
 
     def setUp(self) -> None:
         self.path = Path(self.mktemp())
@@ -32,7 +37,15 @@ class ArchiveCase(SynchronousTestCase):
         self.cluster.log.append(WindowDraft(START_MS + later_ms, 1_000, [], [], []))
         options = {"incident-dir": str(self.path), "buffer-minutes": history_ms // MINUTE_MS}
         served = serve_log(self.cluster.log, self.cluster.folds)
-        files = create_archive(Config.read(options, {}), served.parts, served.clock, lambda: worker or InlineWorker())
+        self.monotonic_s = 0
+        self.wall_offset_ms = 0
+        files = create_archive(
+            Config.read(options, {}),
+            replace(served.parts, wall_ms=lambda: self.cluster.now_ms + self.wall_offset_ms),
+            served.clock,
+            start_thread=lambda: worker or InlineWorker(),
+            monotonic=lambda: self.monotonic_s,
+        )
         self.archive, parts = files.archive, replace(served.parts, archive=files.archive)
         self.served, self.files = Served(parts, create_root(parts, files), served.clock), files
         self.archive.startService()
@@ -42,8 +55,19 @@ class ArchiveCase(SynchronousTestCase):
 
     def pass_time(self, seconds: int) -> None:
         for _ in range(seconds):
+            self.monotonic_s += 1
             self.cluster.happen(fsyncs(1), length_ms=1_000)
             self.served.clock.advance(0)
+
+    def step_clock(self, ms: int) -> None:
+        """Let the log follow a step of the wall clock, and pass the time until the archive deletes old incidents."""
+        self.cluster.log.append(WindowDraft(self.cluster.now_ms + ms, 1_000, [], [], []))
+        self.pass_time(61)
+
+    def skip_time(self, ms: int) -> None:
+        """Let much time pass on all clocks."""
+        self.monotonic_s += ms // 1_000
+        self.step_clock(ms)
 
     def outage(self, seconds: int | None) -> str:
         """Let node 2 be dead, by default until further notice. Return the path of the incident."""
