@@ -2,10 +2,11 @@
 
 import io
 import os
+import shutil
 import tracemalloc
 from dataclasses import replace
 
-from twisted.logger import capturedLogs
+from twisted.logger import capturedLogs, formatEvent
 
 from tests.support.eventlog.disk import HeldWorker
 from tests.support.folds.logged_cluster import START_MS
@@ -116,7 +117,7 @@ class KeepingTests(ArchiveCase):
         with capturedLogs() as lines:
             self.skip_time(DAY_MS)
         self.assertEqual([(each["expired"], each["others"]) for each in lines], [(1, 0)])
-        self.assertEqual((self.listed(), [each.name for each in self.path.iterdir()]), ([], ["notes.vizd"]))
+        self.assertEqual((self.listed(), [each.name for each in self.files_on_disk()]), ([], ["notes.vizd"]))
 
     def test_a_clock_that_jumps_forward_deletes_nothing_and_is_reported_once(self) -> None:
         self.outage(5)
@@ -158,6 +159,53 @@ class KeepingTests(ArchiveCase):
         self.assertEqual([self.served.get(f"{path}/file?part={each}").status for each in ("end", "..")], [410, 400])
 
 
+class SharedDirectoryTests(ArchiveCase):
+    def test_a_second_daemon_says_that_it_does_not_save_and_serves_what_the_first_has_saved(self) -> None:
+        (self.path / ".saving").write_bytes(b"of the first")
+        with capturedLogs() as lines:
+            self.add_daemon()
+            self.pass_time(70)
+        [line] = lines
+        self.assertIn(f"another daemon saves incidents in {self.path.absolute()}", formatEvent(line))
+        self.assertEqual((self.path / ".saving").read_bytes(), b"of the first")
+        path = self.outage(5)
+        self.pass_time(130)
+        self.assertEqual(self.listed(), [("Node 2 died.", True)])
+        self.assertEqual(self.file_of(path).json("/api/stats")["file"]["damage"], [])
+        self.assertEqual([each.error_count for each in self.archives], [0, 0])
+
+    def test_the_second_daemon_continues_an_incident_when_the_first_stops(self) -> None:
+        first = self.archive
+        self.add_daemon()
+        path = self.outage(None)
+        stopped = first.stopService()
+        self.pass_time(1)
+        self.successResultOf(stopped)
+        self.cluster.restart(2)
+        self.pass_time(130)
+        self.assertEqual(len(list(self.path.glob("*.entry.json.gz"))), 1)
+        self.assertNotIn("Its end is not known", self.served.json(path)["incident"]["rest"])
+        self.assertFalse(self.file_of(path).json(path)["incident"]["open"])
+        self.assertLess(self.served.json(path)["parts"][0]["from_ms"], self.died_ms - 14_000)
+
+    def test_an_incident_that_no_daemon_saves_is_an_error(self) -> None:
+        self.archive.directory.release()
+        of_another_log = Directory(self.path)
+        self.assertTrue(of_another_log.acquire())
+        self.addCleanup(of_another_log.release)
+        self.outage(5)
+        self.pass_time(70)
+        self.assertEqual(self.files_on_disk(), [])
+        self.assertEqual(self.archive.error_count, 1)
+        self.assertIn("is not saved: another daemon uses", self.archive.last_error)
+
+    def test_a_directory_that_was_deleted_is_created_and_locked_again(self) -> None:
+        shutil.rmtree(self.path)
+        path = self.outage(5)
+        self.assertEqual(self.served.get(f"{path}/file?part=begin").status, 200)
+        self.assertFalse(Directory(self.path).acquire())
+
+
 class FailureTests(ArchiveCase):
     def test_a_crash_at_any_step_of_saving_leaves_a_readable_archive(self) -> None:
         path, worker = self.outage(5), HeldWorker()
@@ -191,7 +239,7 @@ class FailureTests(ArchiveCase):
             self.archive.last_error, "can't be saved in .*: the last .* MiB of the disk are left to the log"
         )
         self.assertIn(self.archive.last_error, [each.get("text") for each in lines])
-        self.assertEqual([each.name.split(".")[-3:] for each in self.path.iterdir()], [["entry", "json", "gz"]])
+        self.assertEqual([each.name.split(".")[-3:] for each in self.files_on_disk()], [["entry", "json", "gz"]])
         self.archive.directory._min_free_bytes = 0
         self.pass_time(25)
         self.assertLess(self.served.json(path)["parts"][0]["from_ms"], self.died_ms)
@@ -210,11 +258,11 @@ class FailureTests(ArchiveCase):
         self.assertEqual(self.archive.error_count, 3)
         files[3].unlink()
         self.assertEqual(self.served.get(f"{paths[3]}/file").status, 410)
-        for each in self.path.iterdir():  # Without an entry, the time of the files counts.
+        for each in self.files_on_disk():  # Without an entry, the time of the files counts.
             os.utime(each, (START_MS // 1_000,) * 2)
         self.start(40 * DAY_MS)
         self.skip_time(HOUR_MS)
-        self.assertEqual(list(self.path.iterdir()), [])
+        self.assertEqual(list(self.files_on_disk()), [])
 
     def test_a_part_that_is_too_large_to_open_is_not_read(self) -> None:
         name = self.outage(5).rpartition("/")[2]

@@ -3,6 +3,7 @@
     NAME.entry.json.gz   the ``Entry``; gzip has a checksum
     NAME.begin.vizd      the incident file of the begin, or of a whole short incident
     NAME.end.vizd        that of the end
+    .lock                locked by the daemon that writes
 
 A file is written under a temporary name, and renamed when it is on disk. Files with other names are left alone.
 """
@@ -12,6 +13,7 @@ import gzip
 import os
 import re
 import shutil
+import tempfile
 import zlib
 from collections import deque
 from contextlib import suppress
@@ -23,6 +25,7 @@ from typing import Any, BinaryIO
 import msgspec
 
 from vizd.archive.catalog import BEGIN, END, NAME, Entry
+from vizd.archive.lock import Lock
 
 __all__ = ["Directory"]
 
@@ -55,18 +58,37 @@ class _Pieces(RawIOBase):
 
 
 class Directory:
-    """One directory, which only one daemon uses."""
+    """One directory. Several daemons may read it, and the one that has acquired it writes."""
 
     def __init__(self, path: Path, min_free_bytes: int = 0) -> None:
         """:param min_free_bytes: events are written only while the filesystem has more free space."""
         self.path = path
         self._min_free_bytes = min_free_bytes
         self._writing: BinaryIO | None = None
+        self._lock = Lock(path / ".lock")
 
     def create(self) -> None:
         """Create the directory if necessary, and check that files can be written to it."""
-        self._begin()
+        self.path.mkdir(0o700, parents=True, exist_ok=True)
+        tempfile.TemporaryFile(dir=self.path).close()
+
+    def acquire(self) -> bool:
+        """Become or remain the daemon that writes. Return false if another one is. It raises no error."""
+        try:
+            self.path.mkdir(0o700, parents=True, exist_ok=True)
+            return self._lock.acquire()
+        except OSError:
+            # A filesystem without locks can still be used. On one that can't be written, each save reports the error.
+            return True
+
+    def release(self) -> None:
+        """Let another daemon write."""
         self.discard()
+        self._lock.release()
+
+    def changed_ns(self) -> int:
+        """Return when a file was last added, replaced or deleted."""
+        return self.path.stat().st_mtime_ns
 
     def read(self) -> tuple[dict[str, Entry], dict[str, tuple[int, int]], list[str]]:
         """Return ``entries`` and ``usage`` of a ``Catalog``, and a sentence about each entry that can't be read."""
@@ -132,6 +154,7 @@ class Directory:
     def _begin(self) -> BinaryIO:
         self.path.mkdir(0o700, parents=True, exist_ok=True)
         self.discard()
+        self.delete_leftover()
         self._writing = os.fdopen(os.open(self.path / _TEMPORARY, os.O_WRONLY | os.O_CREAT | os.O_EXCL, 0o600), "wb")
         return self._writing
 
@@ -152,8 +175,12 @@ class Directory:
     def discard(self) -> None:
         """Close the new file, and delete it unless it was committed."""
         file, self._writing = self._writing, None
-        with suppress(OSError):
-            if file is not None:
+        if file is not None:
+            with suppress(OSError):
                 file.close()
+            self.delete_leftover()
+
+    def delete_leftover(self) -> None:
+        """Delete a file that was not committed, such as one of a daemon that was killed."""
         with suppress(OSError):
             (self.path / _TEMPORARY).unlink()

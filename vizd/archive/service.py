@@ -1,6 +1,7 @@
 """The archive as a service: saves the incidents as ``plan`` decides, one at a time, and deletes old ones."""
 
 from collections.abc import Awaitable, Callable
+from contextlib import suppress
 from dataclasses import dataclass
 from functools import partial
 from io import BytesIO
@@ -35,6 +36,9 @@ _RETRY_MS, _MAX_RETRY_MS = 5_000, 300_000
 """The delay after a failure doubles within these limits."""
 _MAX_FAILURES = 20
 """An incident that has ended is given up after this many failures, which take more than an hour."""
+_STANDBY_INTERVAL_MS = 10_000
+"""While another daemon writes, the lock is tried and the directory is read this often. Even the shortest history has
+the events of this time."""
 _STOP_TIMEOUT_S = 8.0
 """For saving the open incidents when the daemon stops; a part of ``DRAIN_TIMEOUT_S``."""
 
@@ -84,6 +88,8 @@ class _Pending:
 class Archive(Service):
     """Follows the incidents of a log. Its time is that of the log, so it does nothing while the log stalls.
 
+    If another daemon writes to the directory, this one stands by: it only reads, until the other one stops.
+
     :ivar error_count: the number of failures to write, read or delete since the start.
     """
 
@@ -118,6 +124,8 @@ class Archive(Service):
         self._working: Deferred[None] | None = None
         self._checked_ms = self._cleaned_ms = 0
         self._last_work = Span(0, 0)
+        self._is_standby = False
+        self._read_changed_ns: int | None = None
 
     def report_error(self, text: str) -> None:
         """Log and count a failure."""
@@ -132,14 +140,15 @@ class Archive(Service):
         """Read the directory. If it can't be used, this is reported, and each save tries again."""
         super().startService()
         self._thread = self._start_thread()
+        self._set_standby(not self.directory.acquire())
+        if not self._is_standby:
+            self.directory.delete_leftover()
         try:
-            if self.directory.path.exists():
-                self.directory.discard()
-                self.catalog.entries, self.catalog.usage, problems = self.directory.read()
-                for each in problems:
-                    self.report_error(each)
+            self.catalog.entries, self.catalog.usage, problems = self.directory.read()
         except OSError as why:
-            self.report_error(f"the incidents in {self.directory.path} can't be read: {why.strerror or why}")
+            problems = [f"the incidents in {self.directory.path} can't be read: {why.strerror or why}"]
+        for each in problems:
+            self.report_error(each)
         for incident in self._incidents.between(None, None):
             self._follow(incident)
         self._incidents.listen(lambda incident, _: self._follow(incident))
@@ -153,7 +162,7 @@ class Archive(Service):
     async def _stop(self) -> None:
         if self._working is not None:
             self._working.cancel()
-        saving = ensureDeferred(self._save_all(list(self._pending.values())))
+        saving = ensureDeferred(self._work(list(self._pending.values())))
         timeout = self._reactor.callLater(_STOP_TIMEOUT_S, saving.cancel)
         try:
             await saving
@@ -161,7 +170,7 @@ class Archive(Service):
             self.report_error(f"the daemon stops, and {_STOP_TIMEOUT_S:.0f} s were too short to save its incidents")
         else:
             timeout.cancel()
-        await self.on_disk(self.directory.discard)  # Waits for all jobs, so that ``stop`` does not block the reactor.
+        await self.on_disk(self.directory.release)  # Waits for all jobs, so that ``stop`` does not block the reactor.
         self._thread.stop()
 
     def _follow(self, incident: Incident) -> None:
@@ -181,20 +190,64 @@ class Archive(Service):
     def _check(self, window: Window) -> None:
         """Once a second, begin the work that is due."""
         now_ms = window.end_ms
-        if now_ms - self._checked_ms < 1_000 or not self.running or (self._working and not self._working.called):
+        interval_ms = _STANDBY_INTERVAL_MS if self._is_standby else 1_000
+        if now_ms - self._checked_ms < interval_ms or not self.running or (self._working and not self._working.called):
             return
         self._checked_ms = now_ms
         due = [each for each in self._pending.values() if self._is_due(each, now_ms)]
-        if due or now_ms - self._cleaned_ms >= _MINUTE_MS:
+        if due or self._is_standby or now_ms - self._cleaned_ms >= _MINUTE_MS:
             self._cleaned_ms = now_ms
             # Those that were never saved come first.
-            self._working = ensureDeferred(self._save_all(sorted(due, key=lambda each: each.entry is not None)))
+            self._working = ensureDeferred(self._work(sorted(due, key=lambda each: each.entry is not None)))
             self._working.addErrback(lambda why: why.trap(CancelledError))
 
     def _is_due(self, pending: _Pending, now_ms: int) -> bool:
         if pending.retry_ms is not None or pending.entry is None:
             return now_ms >= (pending.retry_ms or 0)
         return is_due(pending.incident, pending.entry, self._available(), self._last_work)
+
+    async def _work(self, due: list[_Pending]) -> None:
+        """Save these incidents, unless another daemon writes to the directory."""
+        is_standby = not await self.on_disk(self.directory.acquire)
+        if is_standby or self._is_standby:
+            await self._read_again()
+        self._set_standby(is_standby)
+        if is_standby:
+            self._drop_final()
+        else:
+            await self._save_all(due)
+
+    def _set_standby(self, is_standby: bool) -> None:
+        if is_standby and not self._is_standby:
+            _logger.warn(
+                "another daemon saves incidents in {path}; this one saves none until that one stops."
+                " Unless both share a log in Redis, give each its own --incident-dir",
+                path=str(self.directory.path),
+            )
+        elif self._is_standby and not is_standby:
+            _logger.info("this daemon now saves the incidents in {path}", path=str(self.directory.path))
+        self._is_standby = is_standby
+
+    async def _read_again(self) -> None:
+        """Read what the other daemon has saved. It reports the errors of the directory."""
+        with suppress(OSError):
+            changed_ns = await self.on_disk(self.directory.changed_ns)
+            if changed_ns != self._read_changed_ns:
+                self.catalog.entries, self.catalog.usage, _ = await self.on_disk(self.directory.read)
+                self._read_changed_ns = changed_ns
+        for pending in self._pending.values():
+            pending.entry = self.catalog.entry_of(pending.incident)
+
+    def _drop_final(self) -> None:
+        """Stop following the incidents that the other daemon has saved for the last time, or will never save."""
+        log = self._available()
+        for name, pending in list(self._pending.items()):
+            if pending.entry is not None and pending.entry.is_final:
+                del self._pending[name]
+            elif not pending.incident.open and (pending.incident.to_ms or 0) + log.reach_ms < log.now_ms:
+                del self._pending[name]  # The log no longer has its events.
+                if pending.entry is None and not pending.incident.part_of:
+                    self.report_error(f"the incident {name} is not saved: another daemon uses {self.directory.path}")
 
     async def _save_all(self, due: list[_Pending]) -> None:
         began_ms = self._log.head.end_ms or 0

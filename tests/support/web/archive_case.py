@@ -4,12 +4,14 @@ from dataclasses import replace
 from pathlib import Path
 from typing import Any
 
+from twisted.internet.task import Clock
 from twisted.trial.unittest import SynchronousTestCase
 
 from tests.support.eventlog.disk import InlineWorker
 from tests.support.events.decoded import fsyncs
 from tests.support.folds.logged_cluster import START_MS, LoggedCluster
 from tests.support.web.served_log import Served, serve_file, serve_log
+from vizd.archive.service import Archive
 from vizd.config.options import Config
 from vizd.daemon.archive import create_archive
 from vizd.eventlog.window import WindowDraft
@@ -29,35 +31,49 @@ class ArchiveCase(SynchronousTestCase):
 
     def setUp(self) -> None:
         self.path = Path(self.mktemp())
+        self.archives: list[Archive] = []
         self.start()
 
     def start(self, later_ms: int = 0, history_ms: int = MINUTE_MS, worker: Any = None) -> None:
         """Start a daemon with a new log. The previous one does nothing any more, as if it was killed."""
+        for each in self.archives:
+            each.directory._lock.release()
         self.cluster = LoggedCluster(history_ms)
         self.cluster.log.append(WindowDraft(START_MS + later_ms, 1_000, [], [], []))
-        options = {"incident-dir": str(self.path), "buffer-minutes": history_ms // MINUTE_MS}
-        served = serve_log(self.cluster.log, self.cluster.folds)
         self.monotonic_s = 0
         self.wall_offset_ms = 0
-        files = create_archive(
+        self._clocks: list[Clock] = []
+        self._history_ms = history_ms
+        self.add_daemon(worker)
+        self.cluster.connect(1, 2)
+        self.pass_time(70)
+
+    def add_daemon(self, worker: Any = None) -> None:
+        """Start a daemon with the present log and directory. It answers the further requests."""
+        options = {"incident-dir": str(self.path), "buffer-minutes": self._history_ms // MINUTE_MS}
+        served = serve_log(self.cluster.log, self.cluster.folds)
+        self.files = create_archive(
             Config.read(options, {}),
             replace(served.parts, wall_ms=lambda: self.cluster.now_ms + self.wall_offset_ms),
             served.clock,
             start_thread=lambda: worker or InlineWorker(),
             monotonic=lambda: self.monotonic_s,
         )
-        self.archive, parts = files.archive, replace(served.parts, archive=files.archive)
-        self.served, self.files = Served(parts, create_root(parts, files), served.clock), files
+        self.archive = self.files.archive
+        self.archives.append(self.archive)
+        self.addCleanup(self.archive.directory.release)
+        parts = replace(served.parts, archive=self.archive)
+        self.served = Served(parts, create_root(parts, self.files), served.clock)
+        self._clocks.append(served.clock)
         self.archive.startService()
-        files.startService()
-        self.cluster.connect(1, 2)
-        self.pass_time(70)
+        self.files.startService()
 
     def pass_time(self, seconds: int) -> None:
         for _ in range(seconds):
             self.monotonic_s += 1
             self.cluster.happen(fsyncs(1), length_ms=1_000)
-            self.served.clock.advance(0)
+            for clock in self._clocks:
+                clock.advance(0)
 
     def step_clock(self, ms: int) -> None:
         """Let the log follow a step of the wall clock, and pass the time until the archive deletes old incidents."""
@@ -79,6 +95,9 @@ class ArchiveCase(SynchronousTestCase):
             self.cluster.restart(2)
             self.pass_time(40)
         return f"/api/incidents/{incident['id']}"
+
+    def files_on_disk(self) -> list[Path]:
+        return [each for each in self.path.iterdir() if each.name != ".lock"]
 
     def listed(self, target: str = ALL) -> list[tuple[str, bool]]:
         return [(each["title"], each["archived"]) for each in self.served.json(target)["incidents"]]

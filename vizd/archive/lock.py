@@ -1,0 +1,46 @@
+"""The lock that lets only one daemon at a time write to a directory. It ends with the process."""
+
+import fcntl
+import os
+from pathlib import Path
+
+__all__ = ["Lock"]
+
+
+class Lock:
+    """A lock on a file. Its methods block."""
+
+    def __init__(self, path: Path) -> None:
+        self._path = path
+        self._descriptor: int | None = None
+
+    def acquire(self) -> bool:
+        """Take or keep the lock. Return false if another process has it.
+
+        :raises OSError: the file can't be created, or the filesystem has no locks.
+        """
+        if self._is_held():
+            return True
+        self.release()
+        descriptor = os.open(self._path, os.O_RDWR | os.O_CREAT, 0o600)
+        try:
+            fcntl.flock(descriptor, fcntl.LOCK_EX | fcntl.LOCK_NB)
+        except OSError as why:
+            os.close(descriptor)
+            if isinstance(why, BlockingIOError):
+                return False
+            raise
+        self._descriptor = descriptor
+        return True
+
+    def _is_held(self) -> bool:
+        """Return whether the locked file is still at the path. An operator may have emptied the directory."""
+        if self._descriptor is None or not self._path.exists():
+            return False
+        return os.path.samestat(os.fstat(self._descriptor), self._path.stat())
+
+    def release(self) -> None:
+        """Give up the lock, if this object has it."""
+        if self._descriptor is not None:
+            os.close(self._descriptor)
+            self._descriptor = None
