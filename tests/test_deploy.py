@@ -14,6 +14,7 @@ from twisted.trial.unittest import SynchronousTestCase
 
 from tests.support.programs import program
 from vizd.config.options import OPTIONS, Config
+from vizd.daemon.archive import space_of_log
 from vizd.daemon.systemd import MESSAGES_PER_WATCHDOG
 from vizd.monitoring.health import MAX_LATE_S
 from vizd.service import DRAIN_TIMEOUT_S
@@ -157,6 +158,17 @@ class ExampleTests(SynchronousTestCase):
         self.assertEqual(environment["VIZD_DATA_DIR"], mounts["history"])
         for name in ("VIZD_TOKEN_FILE", "VIZD_PUBLISH_TOKEN_FILE"):
             self.assertEqual(str(Path(environment[name]).parent), mounts["tokens"])
+
+    def test_the_kubernetes_volume_has_room_for_a_full_log_and_a_full_archive(self) -> None:
+        _, workload = yaml.safe_load_all((EXAMPLES / "kubernetes.yaml").read_text())
+        [container] = workload["spec"]["template"]["spec"]["containers"]
+        environment = {each["name"]: each["value"] for each in container["env"]}
+        log_bytes = int(environment["VIZD_BUFFER_MB"]) << 20
+        archive_bytes = int(environment["VIZD_KEEP_INCIDENTS_MB"]) << 20
+        largest_file_bytes = archive_bytes // 2
+        [claim] = workload["spec"]["volumeClaimTemplates"]
+        volume_bytes = int(claim["spec"]["resources"]["requests"]["storage"].removesuffix("Gi")) << 30
+        self.assertGreater(volume_bytes, log_bytes + archive_bytes + largest_file_bytes + space_of_log())
 
 
 class Container(SynchronousTestCase):

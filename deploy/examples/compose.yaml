@@ -30,6 +30,7 @@ services:
     restart: unless-stopped
 
 volumes:
+  # The log and the archive of incidents need up to 2.4 GiB.
   history:
 
 # Containers of another compose project reach the daemon as vizd:9091 in this network.

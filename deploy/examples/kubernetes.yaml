@@ -62,6 +62,8 @@ spec:
               value: /var/lib/norikv-vizd
             - name: VIZD_BUFFER_MB
               value: "512"
+            - name: VIZD_KEEP_INCIDENTS_MB
+              value: "1024"
             # The names of the Service, and that of an Ingress.
             - name: VIZD_ALLOWED_HOSTS
               value: vizd,vizd.norikv-vizd,vizd.norikv-vizd.svc,vizd.norikv-vizd.svc.cluster.local,vizd.example
@@ -125,5 +127,5 @@ spec:
         accessModes: [ReadWriteOnce]
         resources:
           requests:
-            # VIZD_BUFFER_MB, 64 MiB for long reads and 256 MiB that stay free.
-            storage: 1Gi
+            # VIZD_BUFFER_MB, 1.5 times VIZD_KEEP_INCIDENTS_MB, and 320 MiB.
+            storage: 3Gi

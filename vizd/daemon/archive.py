@@ -14,9 +14,11 @@ from vizd.web.endpoints.archive import OpenedFiles
 from vizd.web.file_export import write_file
 from vizd.web.parts import DaemonParts
 
-__all__ = ["create_archive"]
+__all__ = ["create_archive", "space_of_log"]
 
 _DAY_MS = 86_400_000
+_LONG_READS_BYTES = 64 << 20
+"""The files of the log grow by up to this much during a long read."""
 
 
 def create_archive(
@@ -33,7 +35,7 @@ def create_archive(
     path = config.incident_dir or (config.data_dir and config.data_dir / "incidents")
     if path is None or not config.keep_incidents_days:
         return None
-    directory = Directory(path, _space_of_log() if config.data_dir and path.is_relative_to(config.data_dir) else 0)
+    directory = Directory(path, space_of_log() if config.data_dir and path.is_relative_to(config.data_dir) else 0)
     if config.incident_dir is not None:
         directory.create()
     next_slice = parts.read_scheduler.schedule_read
@@ -67,8 +69,8 @@ def create_archive(
     return OpenedFiles(archive, open_archived, reactor)
 
 
-def _space_of_log() -> int:
-    """Return the free space that the archive leaves on the disk of the log. With half of it, the log deletes events."""
+def space_of_log() -> int:
+    """Return the bytes that the archive leaves free on the disk of the log, which must not get shorter for it."""
     from vizd.eventlog.disk.store import MIN_FREE_BYTES
 
-    return 2 * MIN_FREE_BYTES
+    return MIN_FREE_BYTES + _LONG_READS_BYTES
