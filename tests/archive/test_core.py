@@ -6,9 +6,9 @@ from msgspec.structs import replace as with_fields
 from twisted.trial.unittest import SynchronousTestCase
 
 from tests.support.folds.logged_cluster import LoggedCluster
-from vizd.archive.catalog import BEGIN, END, NAME, Catalog, Span, new_entry
-from vizd.archive.plan import Available, is_due, spans_to_write
-from vizd.incidents.incident import Incident
+from vizd.archive.catalog import BEGIN, END, NAME, OUTAGES, Catalog, Span, new_entry
+from vizd.archive.plan import Available, is_due, parts_to_keep, spans_to_write
+from vizd.incidents.incident import Impact, Incident
 
 MINUTE = 60_000
 T = 1_000 * MINUTE
@@ -34,6 +34,64 @@ class PlanTests(SynchronousTestCase):
         entry, slow = new_entry(OPEN, b"", T), Span(T, T + 10_000)
         self.assertEqual([is_due(OPEN, entry, log_at(T + each), slow) for each in (49_000, 50_000)], [False, True])
         self.assertTrue(is_due(replace(OPEN, open=False, to_ms=T), entry, log_at(T + 11_000), slow))
+
+
+def with_outages(*outages: tuple[int, int | None]) -> Incident:
+    """Return an open incident with these outages."""
+    return replace(OPEN, impact=Impact(outages=outages))
+
+
+def saved_parts(outages: list[tuple[int, int]], until_ms: int, reach_ms: int = 60 * MINUTE) -> dict[str, Span]:
+    """Save an open incident with these outages whenever it is due, and return its parts."""
+    entry = new_entry(OPEN, b"", T)
+    for now_ms in range(T, until_ms, 5_000):
+        so_far = [(began, ended if ended <= now_ms else None) for began, ended in outages if began <= now_ms]
+        incident = with_outages(*so_far)
+        log = log_at(now_ms, reach_ms)
+        if now_ms == T or is_due(incident, entry, log, Span(0, 0)):
+            parts = entry.parts | spans_to_write(incident, entry, log)
+            entry = with_fields(entry, incident=incident, saved_ms=now_ms, parts=parts)
+    return parts_to_keep(entry.incident, entry)
+
+
+class OutageTests(SynchronousTestCase):
+    def test_each_outage_in_the_middle_gets_a_file_with_a_minute_before_and_after_it(self) -> None:
+        parts = saved_parts(
+            [(T + 30 * MINUTE, T + 31 * MINUTE), (T + 150 * MINUTE, T + 155 * MINUTE)], T + 300 * MINUTE
+        )
+        self.assertEqual(
+            parts,
+            {
+                BEGIN: Span(T - MINUTE, T + 9 * MINUTE),
+                "outage-1": Span(T + 29 * MINUTE, T + 32 * MINUTE),
+                "outage-2": Span(T + 149 * MINUTE, T + 156 * MINUTE),
+            },
+        )
+
+    def test_an_outage_that_the_begin_has_gets_no_file(self) -> None:
+        for reach_ms in (MINUTE, 60 * MINUTE):
+            self.assertEqual(list(saved_parts([(T + 2_000, T + 90 * MINUTE)], T + 100 * MINUTE, reach_ms)), [BEGIN])
+
+    def test_an_outage_at_the_last_second_of_the_begin_gets_a_file(self) -> None:
+        parts = saved_parts([(T + 9 * MINUTE - 1_000, T + 60 * MINUTE)], T + 70 * MINUTE)
+        self.assertEqual(parts["outage-1"], Span(T + 8 * MINUTE - 1_000, T + 18 * MINUTE - 1_000))
+        self.assertEqual(len(parts), 2)
+
+    def test_outages_in_quick_succession_share_files_and_none_is_left_out(self) -> None:
+        for reach_ms, minutes, most_files in ((60 * MINUTE, 60, 8), (MINUTE, 8, 17)):
+            outages = [(began, began + 10_000) for began in range(T, T + minutes * MINUTE, 30_000)]
+            parts = saved_parts(outages, T + (minutes + 5) * MINUTE, reach_ms)
+            self.assertLessEqual(len(parts), most_files)
+            for began, ended in outages:
+                self.assertTrue(any(each.contains(began) and each.contains(ended) for each in parts.values()), began)
+
+    def test_the_number_of_files_is_limited(self) -> None:
+        outages = [(began, began + 10_000) for began in range(T + 20 * MINUTE, T + 120 * MINUTE, 4 * MINUTE)]
+        self.assertEqual(list(saved_parts(outages, T + 130 * MINUTE)), [BEGIN, *OUTAGES])
+
+    def test_the_end_is_the_last_part_also_if_an_outage_lasts_as_long(self) -> None:
+        parts = {END: Span(5, 9), "outage-1": Span(4, 9), BEGIN: Span(1, 2)}
+        self.assertEqual(with_fields(new_entry(OPEN, b"", T), parts=parts).parts_in_order, [BEGIN, "outage-1", END])
 
 
 class CatalogTests(SynchronousTestCase):

@@ -9,9 +9,13 @@ import msgspec
 from vizd.incidents.fold import Incidents
 from vizd.incidents.incident import Incident, Observation
 
-__all__ = ["BEGIN", "END", "NAME", "Catalog", "Entry", "Span", "new_entry"]
+__all__ = ["BEGIN", "END", "NAME", "OUTAGES", "PARTS", "Catalog", "Entry", "Span", "new_entry"]
 
-BEGIN, END = "begin", "end"
+BEGIN = "begin"
+END = "end"
+OUTAGES = tuple(f"outage-{number}" for number in range(1, 21))
+"""The parts for outages in the middle of a long incident. With more, one incident could fill the default archive."""
+PARTS = (BEGIN, *OUTAGES, END)
 """The parts of an incident, each with a file. A short incident has only the first."""
 NAME = r"\d{8}T\d{6}Z-[A-Za-z0-9_.-]{1,100}"
 """The name of an entry: the begin of its incident, and the id. It is a valid id, and safe as the name of a file."""
@@ -24,6 +28,10 @@ class Span(msgspec.Struct, frozen=True):
     from_ms: int
     to_ms: int
 
+    def contains(self, at_ms: int) -> bool:
+        """Return whether an instant is within this time."""
+        return self.from_ms <= at_ms <= self.to_ms
+
 
 class Entry(msgspec.Struct, frozen=True):
     """An incident in the archive. Times are those of the log.
@@ -31,7 +39,7 @@ class Entry(msgspec.Struct, frozen=True):
     :ivar epoch: that of the log, for the positions of the steps.
     :ivar first_ms: when it was first saved.
     :ivar saved_ms: when it was last saved.
-    :ivar parts: the span of each file, by ``BEGIN`` and ``END``.
+    :ivar parts: the span of each file, by its name in ``PARTS``.
     :ivar is_final: it has ended, and will not be saved again.
     """
 
@@ -48,9 +56,14 @@ class Entry(msgspec.Struct, frozen=True):
         return incident.id == self.incident.id and incident.from_ms <= self.first_ms
 
     @property
+    def parts_in_order(self) -> list[str]:
+        """The parts by the end of their time."""
+        return sorted((each for each in PARTS if each in self.parts), key=lambda each: self.parts[each].to_ms)
+
+    @property
     def last_part(self) -> str | None:
         """The part whose file has the newest version of the incident; ``None`` if there is no file."""
-        return max(self.parts, key=lambda each: self.parts[each].to_ms, default=None)
+        return self.parts_in_order[-1] if self.parts else None
 
     def archived_incident(self) -> Incident:
         """Return the incident after the log has lost it. If it was still open, it says that its end is not known."""

@@ -2,6 +2,7 @@
 
     NAME.entry.json.gz   the ``Entry``; gzip has a checksum
     NAME.begin.vizd      the incident file of the begin, or of a whole short incident
+    NAME.outage-N.vizd   that of an outage in the middle
     NAME.end.vizd        that of the end
     .lock                locked by the daemon that writes
 
@@ -24,13 +25,13 @@ from typing import Any, BinaryIO
 
 import msgspec
 
-from vizd.archive.catalog import BEGIN, END, NAME, Entry
+from vizd.archive.catalog import NAME, PARTS, Entry
 from vizd.archive.lock import Lock
 
 __all__ = ["Directory"]
 
 _ENTRY = "entry.json.gz"
-_SUFFIXES = (_ENTRY, f"{BEGIN}.vizd", f"{END}.vizd")
+_SUFFIXES = (_ENTRY, *(f"{part}.vizd" for part in PARTS))
 _FILE = re.compile(rf"({NAME})\.(?:{'|'.join(map(re.escape, _SUFFIXES))})")
 _TEMPORARY = ".saving"
 """One is enough: only one file is written at a time."""
@@ -92,35 +93,40 @@ class Directory:
 
     def read(self) -> tuple[dict[str, Entry], dict[str, tuple[int, int]], list[str]]:
         """Return ``entries`` and ``usage`` of a ``Catalog``, and a sentence about each entry that can't be read."""
-        entries, usage, problems = {}, {}, []
-        for name in sorted({found[1] for each in self.path.iterdir() if (found := _FILE.fullmatch(each.name))}):
+        entries = {}
+        usage = {}
+        problems = []
+        for name, stats in sorted(self._stats_by_name().items()):
             path = self.path / f"{name}.{_ENTRY}"
+            size_bytes = sum(each.st_size for each in stats)
             try:
                 with gzip.open(path) as file:
                     entry = msgspec.json.decode(file.read(_MAX_ENTRY_BYTES), type=Entry)
             except (OSError, EOFError, zlib.error, ValueError, msgspec.DecodeError) as why:
                 problems.append(f"{path} can't be read, so this incident is not listed: {why}")
-                usage[name] = (
-                    max((int(each.st_mtime * 1_000) for each in self._stats(name)), default=0),
-                    self.size(name),
-                )
+                modified_ms = max(each.st_mtime_ns for each in stats) // 1_000_000
+                usage[name] = (modified_ms, size_bytes)
             else:
-                entries[name], usage[name] = (
-                    msgspec.structs.replace(entry, name=name),
-                    (entry.saved_ms, self.size(name)),
-                )
+                entries[name] = msgspec.structs.replace(entry, name=name)
+                usage[name] = (entry.saved_ms, size_bytes)
         return entries, usage, problems
+
+    def _stats_by_name(self) -> dict[str, list[os.stat_result]]:
+        stats: dict[str, list[os.stat_result]] = {}
+        for path in self.path.iterdir():
+            if found := _FILE.fullmatch(path.name):
+                with suppress(OSError):  # The daemon that writes has just deleted it.
+                    stat = path.stat()
+                    stats.setdefault(found[1], []).append(stat)
+        return stats
 
     def size(self, name: str) -> int:
         """Return the size of the files of an entry, in bytes."""
-        return sum(each.st_size for each in self._stats(name))
-
-    def _stats(self, name: str) -> list[os.stat_result]:
-        found = []
+        size_bytes = 0
         for suffix in _SUFFIXES:
             with suppress(OSError):
-                found.append((self.path / f"{name}.{suffix}").stat())
-        return found
+                size_bytes += (self.path / f"{name}.{suffix}").stat().st_size
+        return size_bytes
 
     def part_path(self, name: str, part: str) -> Path:
         """Return the path of an incident file."""
@@ -141,7 +147,7 @@ class Directory:
             self.commit(self.path / f"{entry.name}.{_ENTRY}")
         finally:
             self.discard()
-        for part in {BEGIN, END} - entry.parts.keys():
+        for part in PARTS - entry.parts.keys():
             self.part_path(entry.name, part).unlink(missing_ok=True)
 
     def delete(self, name: str) -> None:

@@ -13,9 +13,9 @@ from twisted.internet.defer import CancelledError, Deferred, ensureDeferred
 from twisted.logger import Logger
 
 from vizd.archive.age_clock import AgeClock
-from vizd.archive.catalog import BEGIN, Catalog, Entry, Span, new_entry
+from vizd.archive.catalog import END, Catalog, Entry, Span, new_entry
 from vizd.archive.directory import Directory
-from vizd.archive.plan import MAX_EVENTS, Available, is_due, is_final, spans_to_write
+from vizd.archive.plan import MAX_EVENTS, Available, is_due, is_final, parts_to_keep, spans_to_write
 from vizd.eventlog.disk.worker_thread import IWorkerThread
 from vizd.eventlog.interfaces import ILog
 from vizd.eventlog.window import Window
@@ -281,10 +281,7 @@ class Archive(Service):
                 entry = replace(entry, parts=entry.parts | {part: span})
             else:
                 return  # It stays due, and the next plan sees what the log has lost.
-        if incident.part_of:
-            entry = replace(entry, parts={})
-        elif entry.last_part == BEGIN:
-            entry = replace(entry, parts={BEGIN: entry.parts[BEGIN]})
+        entry = replace(entry, parts=parts_to_keep(incident, entry))
         await self._write_entry(pending, replace(entry, is_final=is_final(incident, log)))
         pending.retry_ms, pending.failures = None, 0
         if is_final(incident, log):
@@ -314,7 +311,7 @@ class Archive(Service):
         try:
             await self._write_file(buffer, span.from_ms, to_ms, flush)
             await flush()
-            if part == BEGIN and part in entry.parts and (self._log.oldest_start_ms or 0) > span.from_ms:
+            if part != END and part in entry.parts and (self._log.oldest_start_ms or 0) > span.from_ms:
                 return False
             await self.on_disk(partial(self.directory.commit, self.directory.part_path(entry.name, part)))
         finally:

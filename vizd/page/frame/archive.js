@@ -3,7 +3,7 @@ import { ApiError, get } from "../net/api.js";
 import { formatClock } from "../text/numbers.js";
 import { byId, element } from "../ui/dom.js";
 
-const place = /\/archive\/([\w.-]+\.\d+)\/(begin\/)?$/.exec(location.pathname);
+const place = /\/archive\/([\w.-]+\.\d+)\/(?:([\w-]+)\/)?$/.exec(location.pathname);
 /** The address of the live page, if this page shows a file of the archive. */
 export const LIVE_PAGE = place && (place[2] ? "../../../" : "../../");
 
@@ -26,22 +26,34 @@ export async function followLink(id, isInLog, go = (address) => location.replace
   }
 }
 
-/** Say which part of an incident this page shows, with links to the other part and the live page. */
+/** Say which part of an incident this page shows, with links to the other parts and the live page. */
 export async function describeArchive() {
   const live = element("a", "Live page", { href: LIVE_PAGE });
   try {
     const { parts } = await get(`${LIVE_PAGE}api/incidents/${place[1]}`);
-    const [begin, end] = parts;
-    if (!end) return say("This incident is from the archive. ", live);
-    const [shown, other] = place[2] ? [begin, end] : [end, begin];
-    const hole = `Events from ${formatClock(begin.to_ms)} to ${formatClock(end.from_ms)} were not kept. `;
-    const link = element("a", `Its ${other.part}`, { href: LIVE_PAGE + other.page });
-    const text = `This is the ${shown.part} of a long incident, from the archive. `;
-    say(text, begin.to_ms < end.from_ms ? hole : "", link, " · ", live);
+    if (parts.length < 2) return say("This incident is from the archive. ", live);
+    const shown = parts.find((each) => each.part === place[2]) ?? parts.at(-1);
+    const others = parts.filter((each) => each !== shown);
+    const links = others.map((each) => element("a", `Its ${partName(each)}`, { href: LIVE_PAGE + each.page }));
+    const article = shown.part.startsWith("outage") ? "" : "the ";
+    const text = `This is ${article}${partName(shown)} of a long incident, from the archive. `;
+    say(text, missingEvents(parts), ...links.flatMap((link) => [link, " · "]), live);
   } catch (error) {
     if (!(error instanceof ApiError) || error.status === 401) throw error;
     say(`The archive can’t show this: ${error.message}. `, live);
   }
+}
+
+const partName = ({ part }) => part.replace("-", " ");
+
+/** Return a sentence about the times between the parts; nothing if they overlap. */
+function missingEvents(parts) {
+  const pairs = parts.slice(1).map((next, index) => [parts[index].to_ms, next.from_ms]);
+  const holes = pairs.filter(([from, to]) => from < to);
+  if (!holes.length) return "";
+  if (holes.length > 1) return "Events between its parts were not kept. ";
+  const [from, to] = holes[0].map((each) => formatClock(each));
+  return `Events from ${from} to ${to} were not kept. `;
 }
 
 function say(...pieces) {

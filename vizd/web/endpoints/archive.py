@@ -12,7 +12,7 @@ from twisted.internet.defer import Deferred, DeferredLock, ensureDeferred, gathe
 from twisted.internet.task import LoopingCall
 from twisted.web.server import NOT_DONE_YET, Request
 
-from vizd.archive.catalog import BEGIN, Entry, Span
+from vizd.archive.catalog import PARTS, Entry, Span
 from vizd.archive.service import Archive
 from vizd.incident_file.chunks import MAX_FILE_BYTES
 from vizd.web.admission import Admission, Refused
@@ -22,7 +22,7 @@ from vizd.web.websocket.protocol import subprotocol_tokens
 __all__ = ["PREFIX", "ArchiveEndpoint", "OpenedFiles", "page_path", "part_of", "unreadable"]
 
 PREFIX = "/archive/"
-_PATH = re.compile(rb"/+archive/([^/]*)(/begin(?=/|$))?(.*)", re.DOTALL)
+_PATH = re.compile(rb"/+archive/([^/]*)(?:/(%s)(?=/|$))?(.*)" % "|".join(PARTS).encode(), re.DOTALL)
 _MAX_FILES, _MAX_BYTES = 16, 128 << 20
 """The opened files, and their size in memory: about six of the largest. Beyond it the least recently used is closed."""
 _IDLE_S = 120
@@ -31,7 +31,8 @@ _IDLE_S = 120
 
 def page_path(entry: Entry, part: str) -> str:
     """Return the address of the page that shows a part of an incident, relative to the live page."""
-    return f"{PREFIX[1:]}{entry.name}/{'' if part == entry.last_part else f'{BEGIN}/'}?incident={entry.incident.id}"
+    folder = "" if part == entry.last_part else f"{part}/"
+    return f"{PREFIX[1:]}{entry.name}/{folder}?incident={entry.incident.id}"
 
 
 def part_of(entry: Entry, wanted: str | None) -> str:
@@ -179,4 +180,5 @@ def _split(request: Request) -> tuple[str, str | None, bytes]:
     """Return the name, the part, and the path below them."""
     found = _PATH.fullmatch(request.path)
     assert found is not None  # noqa: S101
-    return found[1].decode("latin-1"), BEGIN if found[2] else None, found[3] or b"/"
+    part = found[2].decode() if found[2] else None
+    return found[1].decode("latin-1"), part, found[3] or b"/"

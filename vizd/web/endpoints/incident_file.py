@@ -11,7 +11,7 @@ from typing import Any
 
 from twisted.web.server import NOT_DONE_YET, Request
 
-from vizd.archive.catalog import BEGIN, END, Entry
+from vizd.archive.catalog import BEGIN, END, OUTAGES, PARTS, Entry
 from vizd.archive.service import Archive
 from vizd.incidents.incident import Incident
 from vizd.schema.openapi import Operation, Parameter
@@ -35,12 +35,12 @@ _PIECE_BYTES = 256 * 1024
 
 
 def _parse_part(text: str | None) -> str | None:
-    if text not in (None, BEGIN, END):
-        raise ValueError(f"part: {str(text)[:40]!r} is wrong: use {BEGIN} or {END}")
+    if text not in (None, *PARTS):
+        raise ValueError(f"part: {str(text)[:40]!r} is wrong: use {BEGIN}, {END}, or {OUTAGES[0]} to {OUTAGES[-1]}")
     return text
 
 
-_PART = Parameter("part", string_enum((BEGIN, END)), "this file, if the incident is in the archive", _parse_part)
+_PART = Parameter("part", string_enum(PARTS), "this file, if the incident is in the archive", _parse_part)
 
 
 def _file_name(cluster_name: str | None, incident: Incident, part: str | None) -> str:

@@ -8,7 +8,7 @@ from urllib.parse import unquote_to_bytes
 
 from twisted.web.server import Request
 
-from vizd.archive.catalog import Entry
+from vizd.archive.catalog import PARTS, Entry
 from vizd.eventlog.interfaces import ILog
 from vizd.incidents.incident import Incident, Summary
 from vizd.incidents.report import report
@@ -110,7 +110,7 @@ class IncidentEndpoint(ApiEndpoint):
             "OneIncident": object_with({"incident": ref("Incident"), "parts": array(ref("ArchivedPart"))}),
             "ArchivedPart": object_with(
                 {
-                    "part": string_enum(("begin", "end")),
+                    "part": string_enum(PARTS),
                     "from_ms": MS,
                     "to_ms": MS,
                     "page": with_description(STRING, "the address of its page, relative to the live page"),
@@ -124,10 +124,10 @@ class IncidentEndpoint(ApiEndpoint):
         incident, entry = find_incident(self.parts, request)
         if entry is None:
             return send_json(request, 200, {"incident": incident.fields(self.parts.position_text), "parts": []})
-        parts = [
-            {"part": part, "from_ms": span.from_ms, "to_ms": span.to_ms, "page": page_path(entry, part)}
-            for part, span in sorted(entry.parts.items())
-        ]
+        parts = []
+        for part in entry.parts_in_order:
+            span = entry.parts[part]
+            parts.append({"part": part, "from_ms": span.from_ms, "to_ms": span.to_ms, "page": page_path(entry, part)})
         fields = _fields(incident, entry) if incident.archived else incident.fields(self.parts.position_text)
         return send_json(request, 200, {"incident": fields, "parts": parts})
 
