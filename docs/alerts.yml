@@ -145,17 +145,30 @@ groups:
           description: Dashboards receive provisional events, nothing is acked, and nodes have to wait. /health reports the reason.
           runbook: docs/howto/alerts.md#norikvvizdstoresnothing
 
-      # The daemon tries again at least once a minute. A single failure leaves the range before the alert fires.
+      # The daemon tries again within a minute, or within 10 minutes if the receiver has sent Retry-After.
       - alert: NorikvVizdNotificationsFail
         expr: >-
           sum by (job, instance, line, service) (increase(norikv_vizd_notifications_total{result="failed"}[3m])) > 0
           unless on (job, instance, line) increase(norikv_vizd_notifications_total{result="sent"}[3m]) > 0
+          or sum by (job, instance, line, service) (increase(norikv_vizd_notifications_total{result="failed"}[11m])) > 0
+          unless on (job, instance, line) increase(norikv_vizd_notifications_total{result="sent"}[11m]) > 0
         for: 4m
         labels: {severity: critical}
         annotations:
           summary: "{{ $labels.instance }} can't send to line {{ $labels.line }} of --notify-file ({{ $labels.service }})"
           description: This receiver has not got a message about an incident. Look at the cluster now. The log output of the daemon has the reason.
           runbook: docs/howto/alerts.md#norikvvizdnotificationsfail
+
+      - alert: NorikvVizdHeartbeatMissing
+        expr: >-
+          sum by (job, instance) (increase(norikv_vizd_heartbeats_total{result!="sent"}[3m])) > 0
+          unless on (job, instance) increase(norikv_vizd_heartbeats_total{result="sent"}[3m]) > 0
+        for: 4m
+        labels: {severity: warning}
+        annotations:
+          summary: The heartbeats of {{ $labels.instance }} do not reach --heartbeat-url
+          description: The requests fail, or the daemon withholds them because it can't store, judge or notify. Its log output has the reason.
+          runbook: docs/howto/alerts.md#norikvvizdheartbeatmissing
 
       # The second part is for errors before the first scrape, such as a damaged entry.
       - alert: NorikvVizdArchiveFails

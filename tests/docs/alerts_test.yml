@@ -23,7 +23,10 @@ tests:
       - {series: 'norikv_vizd_log_shortened{job="norikv-vizd", instance="a"}', values: 0x240}
       - {series: 'norikv_vizd_notifications_total{job="norikv-vizd", instance="a", line="1", service="Slack", result="failed"}', values: 2x240}
       - {series: 'norikv_vizd_archive_errors_total{job="norikv-vizd", instance="a"}', values: 2x240}
+      - {series: 'norikv_vizd_heartbeats_total{job="norikv-vizd", instance="a", result="sent"}', values: 0+0.2x240}
+      - {series: 'norikv_vizd_heartbeats_total{job="norikv-vizd", instance="a", result="failed"}', values: 0+0.05x240}
     alert_rule_test:
+      - {eval_time: 1h, alertname: NorikvVizdHeartbeatMissing, exp_alerts: []}
       - {eval_time: 1h, alertname: NorikvVizdMissing, exp_alerts: []}
       - {eval_time: 1h, alertname: NorikvVizdNotificationsFail, exp_alerts: []}
       - {eval_time: 1h, alertname: NorikvVizdArchiveFails, exp_alerts: []}
@@ -62,6 +65,7 @@ tests:
       - {series: 'norikv_vizd_log_shortened{job="norikv-vizd", instance="a"}', values: 0x20 1x100}
       - {series: 'norikv_vizd_notifications_total{job="norikv-vizd", instance="a", line="1", service="Slack", result="failed"}', values: 0x20 1+1x100}
       - {series: 'norikv_vizd_archive_errors_total{job="norikv-vizd", instance="a"}', values: 0x20 1x100}
+      - {series: 'norikv_vizd_heartbeats_total{job="norikv-vizd", instance="a", result="withheld"}', values: 0x20 1+0.25x100}
     promql_expr_test:
       - {expr: 'count(ALERTS{alertstate="firing"})', eval_time: 4m, exp_samples: []}
       - expr: 'count by (alertname) (ALERTS{alertstate="firing"})'
@@ -79,6 +83,7 @@ tests:
           - {labels: '{alertname="NorikvVizdMemoryNearBound"}', value: 1}
           - {labels: '{alertname="NorikvVizdStoresNothing"}', value: 1}
           - {labels: '{alertname="NorikvVizdNotificationsFail"}', value: 1}
+          - {labels: '{alertname="NorikvVizdHeartbeatMissing"}', value: 1}
           - {labels: '{alertname="NorikvVizdArchiveFails"}', value: 1}
       - expr: 'count by (alertname) (ALERTS{alertname="NorikvVizdLogShortened", alertstate="firing"})'
         eval_time: 16m
@@ -210,9 +215,13 @@ tests:
       - {series: 'norikv_vizd_notifications_total{job="norikv-vizd", instance="a", line="1", service="Slack", result="failed"}', values: 0x3 1x3 2x3 3x3 4x3 5x3 6x3 7x3 8x28}
       - {series: 'norikv_vizd_notifications_total{job="norikv-vizd", instance="a", line="1", service="Slack", result="sent"}', values: 0x35 1x24}
       - {series: 'norikv_vizd_notifications_total{job="norikv-vizd", instance="a", line="2", service="ntfy", result="failed"}', values: 0x3 1x56}
-      - {series: 'norikv_vizd_notifications_total{job="norikv-vizd", instance="a", line="2", service="ntfy", result="sent"}', values: 0x60}
+      - {series: 'norikv_vizd_notifications_total{job="norikv-vizd", instance="a", line="2", service="ntfy", result="sent"}', values: 0x7 1x52}
+      # It has asked for a pause of 10 minutes.
+      - {series: 'norikv_vizd_notifications_total{job="norikv-vizd", instance="a", line="3", service="Teams", result="failed"}', values: 0x3 1x56}
+      - {series: 'norikv_vizd_notifications_total{job="norikv-vizd", instance="a", line="3", service="Teams", result="sent"}', values: 0x43 1x16}
     promql_expr_test:
       - expr: 'count by (alertname, line) (count_over_time(ALERTS{alertstate="firing"}[15m]))'
         eval_time: 15m
-        exp_samples: [{labels: '{alertname="NorikvVizdNotificationsFail", line="1"}', value: 1}]
-      - {expr: 'count(ALERTS)', eval_time: 9m, exp_samples: []}
+        exp_samples: [{labels: '{alertname="NorikvVizdNotificationsFail", line="1"}', value: 1}, {labels: '{alertname="NorikvVizdNotificationsFail", line="3"}', value: 1}]
+      - {expr: 'count(ALERTS{line="1"})', eval_time: 9m, exp_samples: []}
+      - {expr: 'count(ALERTS)', eval_time: 11m15s, exp_samples: []}

@@ -159,7 +159,10 @@ PANELS = {
     "Refusals, by reason": [Truth("refusals_total", by="reason")],
     "Incidents open": [Truth("incidents_open", by="severity"), Truth("archive_errors_total", seconds=RATE_INTERVAL_S)],
     "Open incidents": [Truth("incident_info", by="severity title id", combine=max)],
-    "Notifications": [Truth("notifications_total", by="line service result", seconds=RATE_INTERVAL_S)],
+    "Notifications": [
+        Truth("notifications_total", by="line service result", seconds=RATE_INTERVAL_S),
+        Truth("heartbeats_total", by="result", seconds=RATE_INTERVAL_S),
+    ],
     "Memory": [Truth("process_resident_memory_bytes", by="job instance")],
     "CPU": [Truth("process_cpu_seconds_total", by="job instance")],
     "Open files, and collections of garbage": [
