@@ -188,6 +188,16 @@ class ApiTests(TestCase):
             (f"http://127.0.0.1:{port}: this norikv-vizd is an older version without /api/incidents; update it", 404),
         )
 
+    def test_the_refusal_of_an_address_repeats_no_token_or_password(self) -> None:
+        for wrong in (
+            "http://127.0.0.1:1/#token=secret",
+            "127.0.0.1:1/#token=secret",
+            "http://127.0.0.1:1/?token=a@secret",
+            "http://user:secret#a@127.0.0.1:1",
+            "http://user:secret\u2100@127.0.0.1:1",
+        ):
+            self.assertNotIn("secret", str(self.assertRaises(ValueError, Api, wrong)))
+
     def test_an_invalid_address_is_rejected_immediately(self) -> None:
         for wrong in ("127.0.0.1:9090", "ftp://localhost", "http://", "http://a:b", "http://user:secret@localhost"):
             with self.assertRaises(ValueError) as refused:

@@ -1,5 +1,6 @@
 """The address of a daemon for HTTP and WebSocket clients, with the token and the CA for it."""
 
+import re
 import ssl
 from collections.abc import Callable
 from dataclasses import dataclass, field
@@ -34,26 +35,22 @@ class Address:
         """
         :raises ValueError: the URL is invalid, or ``ca`` cannot be read.
         """
-        parts = urlsplit(self.url)
+        shown = _without_secrets(self.url)
+        wrong_form = f"{shown!r}: the URL must be http://HOST:PORT or https://HOST:PORT"
         try:
-            port_is_right = parts.port is None or parts.port > 0
-        except ValueError:
-            port_is_right = False
-        if parts.scheme not in _SCHEMES or not parts.hostname or not port_is_right:
-            raise ValueError(
-                f"{self._without_secrets(self.url)!r}: the URL must be http://HOST:PORT or https://HOST:PORT"
-            )
+            parts = urlsplit(self.url)
+            port = parts.port
+        except ValueError:  # Its text can repeat a password.
+            raise ValueError(wrong_form) from None
+        if parts.scheme not in _SCHEMES or not parts.hostname or port == 0:
+            raise ValueError(wrong_form)
         if parts.username or parts.password or parts.query or parts.fragment:
             raise ValueError(
-                f"{self._without_secrets(self.url)!r}: use http(s)://HOST:PORT without user name, query and fragment; "
+                f"{shown!r}: use http(s)://HOST:PORT without user name, query and fragment; "
                 "tokens in URLs are not supported"
             )
         object.__setattr__(self, "url", urlunsplit((parts.scheme, parts.netloc, parts.path.rstrip("/"), "", "")))
         self.tls()
-
-    @staticmethod
-    def _without_secrets(url: str) -> str:
-        return url.rpartition("@")[2].partition("?")[0]
 
     @property
     def websocket_url(self) -> str:
@@ -80,3 +77,14 @@ class Address:
         if not self.url.startswith("https:"):
             return None
         return ssl.create_default_context(cadata=read_authorities(self.ca) if self.ca else None)
+
+
+def _without_secrets(url: str) -> str:
+    """Return the part of an invalid URL that is neither a user name or password, nor in its query or fragment.
+
+    A password can contain ``?`` and ``#``, and a token ``@``. Then no part is certain to be harmless, and none is left.
+    """
+    after_password = url.rfind("@") + 1
+    query = re.search("[?#]", url)
+    before_query = query.start() if query else len(url)
+    return url[after_password:before_query] or "..."
