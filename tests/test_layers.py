@@ -29,10 +29,11 @@ ALLOWED_PACKAGES = {
     "verdicts": ("events", "messages", "eventlog.window", "state"),
     "insight": ("events", "messages", "eventlog.window", "state", "verdicts"),
     "incidents": ("events", "messages", "eventlog.window", "state", "verdicts", "insight"),
-    "stream": ("events", "messages", "eventlog", "state", "insight", "incidents", "util.bounded"),
+    "stream": ("events", "messages", "eventlog", "state", "verdicts", "insight", "incidents", "util.bounded"),
     "schema": ("events", "messages", "state", "verdicts", "insight", "stream"),
     "access": ("util",),
-    "ingest": ("access", "events", "wire", "eventlog.window", "eventlog.window_builder", "util"),
+    "ingest": ("access", "events", "wire", "eventlog.window", "eventlog.window_builder", "state.silences",
+               "util"),
     "archive": ("eventlog", "incidents"),
     "web": ("access", "archive", "stream", "incidents", "insight", "verdicts", "state", "eventlog", "events",
             "incident_file.chunks", "incident_file.stored", "incident_file.writer", "messages", "schema"),
@@ -77,7 +78,7 @@ ALLOWED_DEPENDENCIES = {
     "client/tx": ("OpenSSL", "service_identity", "twisted", "websockets", "zope.interface"),
     "incident_file": ("grpc", "msgpack", "msgspec", "zope.interface", "zstandard"),  # gRPC only for a type.
     "notify": ("apprise", "httpx", "msgspec", "requests", "twisted", "urllib3"),
-    "cli": ("click", "msgspec", "rich"),
+    "cli": ("click", "grpc", "msgspec", "rich"),  # As with incident_file.
     "watch": ("anyio", "google.protobuf", "grpc", "httpx", "msgspec"),
     "sim": ("grpc",),  # As above.
 }

@@ -147,6 +147,7 @@ class Vizd(MultiService):
         self._notifier = self._create_notifier(shared, stale_store)
         self._heartbeat = self._create_heartbeat()
         self._sessions = self._create_sessions()
+        self._staleness.listen(self._show_staleness)
         self._ingest = self._create_ingest(shared)
         self.status = self._create_status()
         parts = self._create_parts()
@@ -243,6 +244,11 @@ class Vizd(MultiService):
             self._config.coalesce_ms, self._config.max_clients, lambda: self._left_by_nodes(SELECT_CLIENTS),
         )  # fmt: skip
 
+    def _show_staleness(self) -> None:
+        staleness = self._staleness.current
+        self._sessions.updates.present.stale = None if staleness is None else staleness.fields()
+        self._sessions.clients.schedule_wake()  # No new window wakes them.
+
     def _create_coalescer(self) -> Coalescer:
         log = self._storage.log
         builder = WindowBuilder(log, self._wall_ms(), int(self._monotonic() * 1000))
@@ -269,9 +275,13 @@ class Vizd(MultiService):
         self._storage.log.listen(ingest.acknowledge_window)
         return ingest
 
-    def _list_members(self) -> list[ClusterMember]:
-        if stall := as_stalling(self._storage.log).stall:
+    def _check_storing(self) -> None:
+        """:raises StreamError: the log stores nothing, so the folds may be out of date."""
+        if stall := self.status.stall:
             raise StreamError("UNAVAILABLE", f"the log stores nothing at the moment: {stall.reason}")
+
+    def _list_members(self) -> list[ClusterMember]:
+        self._check_storing()
         cluster = self._storage.folds.cluster
         members = cluster.members
         now_ms = cluster.time.now_ms
@@ -299,7 +309,7 @@ class Vizd(MultiService):
         return DaemonStatus(
             self._storage.log, self._sessions.clients, self._coalescer, self._ingest, self._inbox, self._registry,
             admission, self._storage.folds.insight, self._monotonic, self._monotonic(),
-            cluster_name=self._config.cluster_name,
+            self._sessions.updates.present, cluster_name=self._config.cluster_name,
         )  # fmt: skip
 
     def _create_parts(self) -> DaemonParts:
@@ -315,7 +325,7 @@ class Vizd(MultiService):
             past_states=sessions.past_states, position_text=sessions.frames.position_text, wall_ms=self._wall_ms,
             coverage=folds.coverage, timeline=folds.timeline, statuses=folds.cluster.statuses, insight=folds.insight,
             incidents=folds.incidents, health=status.health, ready=status.ready, stats=status.stats,
-            metrics=Exposition(collector).response, sessions=sessions,
+            metrics=Exposition(collector).response, sessions=sessions, present=status.present,
             settings=replace(folds.settings, coalesce_ms=self._config.coalesce_ms),
             cluster_name=self._config.cluster_name,
         )  # fmt: skip

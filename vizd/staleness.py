@@ -15,6 +15,7 @@ from twisted.logger import Logger
 
 from vizd.coalescer import Coalescer
 from vizd.eventlog.interfaces import ILog, as_stalling
+from vizd.messages.incidents import Stale
 from vizd.verdicts.phrases import duration_text
 
 __all__ = ["STALE_AFTER_CHECKS", "Staleness", "StalenessMonitor"]
@@ -45,6 +46,10 @@ class Staleness:
     def sentence(self) -> str:
         """All of it, for people."""
         return f"The daemon has stored no new events for {duration_text(self.duration_ms)}: {self.reason}."
+
+    def fields(self) -> Stale:
+        """Return the fields that clients receive."""
+        return Stale(since_ms=self.since_ms, duration_ms=self.duration_ms, reason=self.reason, text=self.sentence)
 
 
 class StalenessMonitor(Service):

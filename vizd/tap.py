@@ -19,6 +19,7 @@ from twisted.python.usage import UsageError
 from vizd import __version__
 from vizd.config.environment import service_links, unknown_variables
 from vizd.config.options import OPTIONS, Config, ConfigError
+from vizd.daemon.first_process import end_at_once_on
 from vizd.daemon.process import handle_hangup
 from vizd.daemon.systemd import SupervisorNotifier
 from vizd.monitoring.log_output import create_observer
@@ -254,7 +255,7 @@ def _stop_on_signals(reactor: Any) -> None:
     """
 
     def stop(number: int, _: object) -> None:
-        signal.signal(number, signal.SIG_DFL)
+        end_at_once_on(number)
         reactor.callFromThread(reactor.stop)
 
     for number in (signal.SIGTERM, signal.SIGINT):

@@ -39,7 +39,11 @@ class IncidentTypesTests(SynchronousTestCase):
 
     def test_the_messages_have_the_same_fields(self) -> None:
         messages = [("incident", IncidentUpdate, fields) for fields in self.fields]
-        messages += [("summary", Summary, self.run_.incidents.summary().fields())]
+        of_present = {
+            "stale": types.Stale(since_ms=1, duration_ms=2, reason="a reason", text="A sentence."),
+            "silences": [types.Silence(nodes=[2], about="node 2", from_ms=1, until_ms=2, reason="")],
+        }
+        messages += [("summary", Summary, self.run_.incidents.summary().fields() | of_present)]
         for name, type_, fields in messages:
             message = {"type": name, **fields}
             for received in (

@@ -22,6 +22,7 @@ from vizd.ingest.registry import Registry
 from vizd.ingest.service import IngestService
 from vizd.monitoring.health import DaemonStatus
 from vizd.schema.schema import ref
+from vizd.stream.present import Present
 from vizd.web.admission import Admission
 from vizd.web.routes import openapi
 from vizd.web.websocket.clients import Clients
@@ -43,7 +44,7 @@ class StatusTests(SynchronousTestCase):
         folds.subscribe_to(self.log)
         self.status = DaemonStatus(
             self.log, clients, coalescer, self.ingest, inbox, self.registry, self.admission, folds.insight,
-            self.clock.seconds, 0.0,
+            self.clock.seconds, 0.0, Present(folds.silences, folds.cluster),
         )  # fmt: skip
 
     def test_it_is_healthy_while_it_ticks(self) -> None:

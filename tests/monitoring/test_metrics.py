@@ -14,7 +14,7 @@ from tests.support.web.fake_sockets import FakeSocketClient, FakeSocketServer
 from tests.support.web.scrape import Scrape
 from vizd.coalescer import Coalescer
 from vizd.config.options import Config
-from vizd.eventlog.window import PublisherId, PublisherMark, Window, WindowDraft
+from vizd.eventlog.window import PublisherId, PublisherMark, SilenceRequest, Window, WindowDraft
 from vizd.eventlog.window_builder import WindowBuilder
 from vizd.folds import Folds
 from vizd.ingest.inbox import Inbox
@@ -26,6 +26,7 @@ from vizd.monitoring.metric_definitions import METRICS, MetricType
 from vizd.monitoring.metrics import MAX_REASONS, DaemonCollector, Exposition
 from vizd.monitoring.tally import Tally
 from vizd.stream.encoding import MESSAGEPACK
+from vizd.stream.present import Present
 from vizd.web.admission import Admission
 
 
@@ -47,7 +48,7 @@ class CollectorTests(SynchronousTestCase):
         folds.subscribe_to(self.log)
         status = DaemonStatus(
             self.log, self.server.clients, self.coalescer, ingest, inbox, self.registry, self.admission, folds.insight,
-            clock.seconds, 0.0,
+            clock.seconds, 0.0, Present(folds.silences, folds.cluster),
         )  # fmt: skip
         config = Config.read({"buffer-mb": "64", "buffer-minutes": "5", "max-clients": "7"}, {})
         self.incidents = folds.incidents
@@ -66,6 +67,7 @@ class CollectorTests(SynchronousTestCase):
         self.tally.lost_events["one"] = 0
         self.admission.refusals["host"] += 1
         self.publish(1_000, [window_event("Swim.Confirm", node=2), *fsyncs(1), _requests(1, 0, 0, 5.0)])
+        self.log.append(replace(draft(1_050), marks=[SilenceRequest(60_000, (1,)).to_mark()]))
         scrape = self.scrape()
         own = {name: type_ for name, type_ in scrape.types.items() if name.startswith("norikv_vizd_")}
         self.assertEqual(own, {metric.name.removesuffix("_total"): metric.kind for metric in METRICS})

@@ -15,6 +15,7 @@ from vizd.stream.filter import Filter
 from vizd.stream.frames import FrameCache
 from vizd.stream.history import ReadSlots
 from vizd.stream.live import LiveCursor
+from vizd.stream.present import Present
 from vizd.stream.session import Session
 from vizd.stream.snapshot import StateRequest
 from vizd.stream.updates import ClientUpdates, ClusterUpdates
@@ -28,7 +29,9 @@ class UpdatesCase(SynchronousTestCase):
         self.cluster.connect(1)
         self.frames = FrameCache(EPOCH)
         folds = self.cluster.folds
-        self.updates = ClusterUpdates(folds.insight, folds.incidents, self.frames)
+        self.updates = ClusterUpdates(
+            folds.insight, folds.incidents, Present(folds.silences, folds.cluster), self.frames
+        )
 
     def happen(self, kind: str, *nodes: int) -> None:
         self.cluster.happen([window_event(f"Swim.{kind}", node=node) for node in nodes])

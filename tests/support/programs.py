@@ -25,6 +25,7 @@ PACKAGES = {
     "redis-server": "redis-server",
     "setsid": "util-linux",
     "systemd-analyze": "systemd",
+    "unshare": "util-linux",
 }
 """The Debian package of each program. ``.ci/run`` installs the packages of the programs that are missing."""
 _OTHER_NAMES = {"chromium": ("chromium-browser", "google-chrome"), "firefox-esr": ("firefox",)}

@@ -1,9 +1,10 @@
-"""SIGHUP: from logrotate, and from a terminal that is closed."""
+"""SIGHUP: from logrotate, and from a terminal that is closed. SIGTERM for PID 1."""
 
 import os
 import signal
 import subprocess
 from pathlib import Path
+from unittest import SkipTest
 
 from twisted.trial.unittest import SynchronousTestCase
 
@@ -54,3 +55,31 @@ class HangupTests(SynchronousTestCase):
         self.assertEqual(process.wait(TIMEOUT_S), 0)
         self.assertTrue(any("draining" in line for line in rest), rest)
         self.assertIn("stopped", rest[-1])
+
+
+class FirstProcessTests(SynchronousTestCase):
+    """The daemon is PID 1 of a namespace, as in a container."""
+
+    def test_sigterm_during_the_start_ends_it(self) -> None:
+        unshare = [program("unshare"), "--user", "--map-root-user", "--pid", "--fork", "--kill-child"]
+        if subprocess.run([*unshare, "true"], capture_output=True, check=False).returncode != 0:
+            raise SkipTest("this user may not create namespaces")
+        # The daemon opens its log file during the start, and waits there for a reader.
+        pipe = Path(self.mktemp()).absolute()
+        os.mkfifo(pipe)
+        command = [*unshare, *TWISTD, "--logfile", str(pipe), "vizd", "--port=0", "--grpc-port=0"]
+        process = subprocess.Popen(command, env=environment())
+        self.addCleanup(process.wait)
+        self.addCleanup(process.kill)
+        children = Path(f"/proc/{process.pid}/task/{process.pid}/children")
+        Daemon.wait_until(lambda: bool(children.read_text()))
+        pid = int(children.read_text())
+        Daemon.wait_until(lambda: _has_handler(pid, signal.SIGTERM))
+        os.kill(pid, signal.SIGTERM)
+        self.assertEqual(process.wait(TIMEOUT_S), 128 + signal.SIGTERM)
+
+
+def _has_handler(pid: int, number: int) -> bool:
+    status = Path(f"/proc/{pid}/status").read_text()
+    caught = int(status.partition("SigCgt:")[2].split()[0], 16)
+    return bool(caught >> (number - 1) & 1)

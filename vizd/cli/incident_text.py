@@ -1,12 +1,21 @@
 """Incidents as text: one line with what happened, and the steps and effects below it."""
 
-from collections.abc import Iterator
+from collections.abc import Iterator, Mapping
+from typing import Any
 
 from vizd.cli.times import duration_text
 from vizd.client.incidents import Impact, Incident
 from vizd.client.timestamps import clock
 
-__all__ = ["DETAIL_INDENT", "detail_lines", "impact_texts", "title_line", "join_sentences", "FollowedIncidents"]
+__all__ = [
+    "DETAIL_INDENT",
+    "detail_lines",
+    "impact_texts",
+    "silence_text",
+    "title_line",
+    "join_sentences",
+    "FollowedIncidents",
+]
 
 
 _LABEL_WIDTH = len("12:34:56.789")
@@ -52,6 +61,14 @@ def impact_texts(impact: Impact) -> Iterator[str]:
         yield f"{shards} {duration_text(impact['no_writes_ms'])}."
     if impact["may_have_lost_data"]:
         yield "Writes may be lost."
+
+
+def silence_text(silence: Mapping[str, Any]) -> str:
+    """Return a sentence about a silence, which has the fields of those in a summary."""
+    subject = f"Notifications about {silence['about']}" if silence["about"] else "All notifications"
+    until = clock(silence["until_ms"])[:19] + "Z"
+    reason = f" ({silence['reason']})" if silence["reason"] else ""
+    return f"{subject} are silenced until {until}{reason}."
 
 
 def join_sentences(*sentences: str) -> str:

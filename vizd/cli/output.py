@@ -154,6 +154,11 @@ class Output:
         """Print to standard error why the output may not be what the user expects, also with ``--json``."""
         click.echo(_wrapped(f"vizctl: warning: {text}", sys.stderr), err=True)
 
+    def print_stale(self, answer: Mapping[str, Any]) -> None:
+        """Warn if the daemon stores no new events. Call it before anything else of the answer is printed."""
+        if stale := answer.get("stale"):
+            self.print_warning(f"nothing is known about the time after {clock(stale['since_ms'])}. {stale['text']}")
+
     def print_outside(self, answer: Mapping[str, Any]) -> None:
         """Warn if an answer is about a time range of which the daemon knows nothing."""
         if outside := answer.get("outside"):

@@ -12,10 +12,12 @@ from vizd.messages.incidents import (
     ReachabilityNode,
     Report,
     ShardCopies,
+    Silence,
+    Stale,
     Step,
 )
 
 __all__ = [
     "Advice", "Change", "ClusterSummary", "Effect", "Impact", "Incident", "Incidents", "Reachability",
-    "ReachabilityNode", "ShardCopies", "Report", "Step",
+    "ReachabilityNode", "ShardCopies", "Report", "Silence", "Stale", "Step",
 ]  # fmt: skip

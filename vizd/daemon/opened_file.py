@@ -103,7 +103,7 @@ class OpenedFile(MultiService):
         absent = cast(Any, SimpleNamespace(late_s=0.0, failures=0, hosts=(), port=0))
         status = DaemonStatus(
             log, sessions.clients, absent, absent, Inbox(), Registry(), admission, folds.insight,
-            time.monotonic, time.monotonic(),
+            time.monotonic, time.monotonic(), sessions.updates.present,
         )  # fmt: skip
         collector = _ClusterCollector(absent, status, folds, Tally())
         self.parts = DaemonParts(
@@ -113,6 +113,7 @@ class OpenedFile(MultiService):
             incidents=folds.incidents, health=lambda: (200, {"status": "ok", "version": __version__}),
             ready=lambda: (200, {"status": "ready"}), stats=status.stats, metrics=Exposition(collector).response,
             sessions=sessions, settings=loaded.settings, file=info, stored_folds=loaded.stored_folds,
+            present=sessions.updates.present,
         )  # fmt: skip
         self.root = create_root(self.parts)
         sessions.clients.setServiceParent(self)

@@ -10,6 +10,7 @@ from vizd.messages.websocket import FileInfo
 from vizd.stream.budget.conflated_stream import ConflatedStreams, ConflationSource
 from vizd.stream.frames import FrameCache
 from vizd.stream.history import ReadSlots
+from vizd.stream.present import Present
 from vizd.stream.updates import ClusterUpdates
 from vizd.web.past_states import PastStates
 from vizd.web.scheduling import ReadScheduler
@@ -32,7 +33,7 @@ def create_sessions(
 ) -> DaemonServices:
     """Return the clients, and what they share. For the parameters see ``DaemonServices`` and ``Clients``."""
     frames = FrameCache(log.epoch)
-    updates = ClusterUpdates(folds.insight, folds.incidents, frames)
+    updates = ClusterUpdates(folds.insight, folds.incidents, Present(folds.silences, folds.cluster), frames)
     clients = Clients(log, max_clients, reactor, monotonic, updates.change_count, reactor_limit)
     read_scheduler = ReadScheduler(reactor)
     past_states = PastStates(log, folds.projection, folds.new_projection, read_scheduler)

@@ -111,12 +111,14 @@ def declared_fields(declaration: type) -> Mapping[str, FieldType]:
 def sent_fields(declaration: type, source: object, position_text: Callable[[Any], str] = str) -> dict[str, Any]:
     """Return the declared fields as JSON values, each from the attribute of ``source`` with its name.
 
+    An optional field is left out if that attribute is empty or missing.
+
     :param position_text: returns a position as the text that clients use.
     """
     return {
-        name: _json_value(field, value, position_text)
+        name: _json_value(field, getattr(source, name), position_text)
         for name, field in declared_fields(declaration).items()
-        if (value := getattr(source, name)) or not field.is_optional
+        if not field.is_optional or getattr(source, name, None)
     }
 
 

@@ -7,7 +7,7 @@ from typing import Annotated, Any, NotRequired, TypedDict
 
 import msgspec
 
-from vizd.messages.fields import U32, Format, Ms, PositionText
+from vizd.messages.fields import IF_SET, U32, Format, Ms, PositionText
 
 __all__ = [
     "Advice",
@@ -23,6 +23,8 @@ __all__ = [
     "ReachabilityNode",
     "Report",
     "ShardCopies",
+    "Silence",
+    "Stale",
     "Step",
     "Summary",
 ]
@@ -152,6 +154,25 @@ class _ShardCounts(TypedDict):
     unopened: NotRequired[Annotated[int, "those that are `not-open` or `partly-open`; missing if there are none"]]
 
 
+class Stale(TypedDict):
+    """The daemon stores no new events, so what it knows about the cluster is old."""
+
+    since_ms: Annotated[Ms, "when this began; nothing is known about later times"]
+    duration_ms: Annotated[int, "for how long it has lasted"]
+    reason: Annotated[str, "why, with the solution if it is known"]
+    text: Annotated[str, "the duration and the reason as a sentence"]
+
+
+class Silence(TypedDict):
+    """A time of planned work in which no notifications are sent."""
+
+    nodes: Annotated[list[U32], "the nodes that it is for; empty: the whole cluster"]
+    about: Annotated[str, "these nodes as sentences name them; empty for the whole cluster"]
+    from_ms: Annotated[Ms, "when it began"]
+    until_ms: Annotated[Ms, "when it ends"]
+    reason: Annotated[str, "the operator's text; can be empty"]
+
+
 class Summary(msgspec.Struct, tag_field="type", tag="summary", frozen=True, kw_only=True):
     """The whole cluster in one or two sentences. A later message replaces it."""
 
@@ -168,6 +189,8 @@ class Summary(msgspec.Struct, tag_field="type", tag="summary", frozen=True, kw_o
         Ms | None,
         "it and the open incidents count the statuses that changed up to this time; `null` if it is not known",
     ] = None
+    stale: Annotated[Stale | None, IF_SET, "only while the daemon stores no new events"] = None
+    silences: Annotated[list[Silence], IF_SET, "those that hold now; missing if there are none, and for the past"] = []
 
 
 class ClusterSummary(TypedDict):
@@ -181,11 +204,14 @@ class ClusterSummary(TypedDict):
     nodes: dict[str, int]
     shards: dict[str, int]
     at_ms: int | None
+    stale: NotRequired[Stale | None]
+    silences: NotRequired[list[Silence]]
 
 
 class Incidents(TypedDict):
     """The answer of ``/api/incidents``. Open incidents are first."""
 
+    stale: NotRequired[Stale]
     summary: ClusterSummary
     incidents: list[Incident]
 
@@ -213,6 +239,7 @@ class Report(_From):
 class Reachability(TypedDict):
     """Which nodes can't reach which others."""
 
+    stale: NotRequired[Annotated[Stale, "only while the daemon stores no new events"]]
     nodes: Annotated[list[ReachabilityNode], "the nodes that have not left"]
     reports: Annotated[list[Report], "which node reports which other one as unreachable"]
     sides: _Sides
@@ -228,4 +255,5 @@ class ShardCopies(TypedDict):
 class Copies(TypedDict):
     """Which nodes have a replica of each shard."""
 
+    stale: NotRequired[Annotated[Stale, "only while the daemon stores no new events"]]
     copies: Annotated[list[ShardCopies], "the shards of which a replica is known, in order"]

@@ -7,7 +7,7 @@ from typing import Any
 from vizd import __version__
 from vizd.archive.service import Archive
 from vizd.coalescer import Coalescer
-from vizd.eventlog.interfaces import ILog, as_stalling
+from vizd.eventlog.interfaces import ILog, Stall, as_stalling
 from vizd.ingest.inbox import Inbox
 from vizd.ingest.registry import Registry, Stream, Totals
 from vizd.ingest.service import IngestService
@@ -15,6 +15,7 @@ from vizd.insight.fold import Insight
 from vizd.insight.rules.publisher_streams import DaemonLate
 from vizd.schema.daemon_stats import STATS, read_fields
 from vizd.stream.groups import Traffic
+from vizd.stream.present import Present
 from vizd.web.admission import Admission
 from vizd.web.websocket.clients import Clients
 
@@ -64,6 +65,7 @@ class DaemonStatus:
     insight: Insight
     monotonic: Callable[[], float]
     started_s: float
+    present: Present
     is_http_listening: bool = False
     is_draining: bool = False
     archive: Archive | None = None
@@ -82,9 +84,20 @@ class DaemonStatus:
             return 200, {"status": "degraded", "version": __version__, "reasons": reasons}
         return 200, {"status": "ok", "version": __version__}
 
+    @property
+    def stall(self) -> Stall | None:
+        """Why nothing is stored now; ``None`` if events are stored.
+
+        The log reports its own errors at once. All other causes are known when the daemon has become stale.
+        """
+        stale = self.present.stale
+        if stale is not None:
+            return Stall(stale["reason"], stale["duration_ms"] / 1_000)
+        return as_stalling(self.log).stall
+
     def _stall_reasons(self) -> list[str]:
         """Return the reason in a list if the log cannot store events, else an empty list."""
-        stall = as_stalling(self.log).stall
+        stall = self.stall
         return [f"nothing has been stored for {stall.duration_s:.0f} s: {stall.reason}"] if stall else []
 
     def ready(self) -> tuple[int, dict[str, Any]]:

@@ -92,9 +92,19 @@ SENT_FRAMES = _counter("sent_frames", "Messages sent to clients.", "encoding")
 SENT_BATCHES = _counter("sent_batches", "Messages with events that were sent to clients.", "encoding")
 SENT_EVENTS = _counter("sent_events", "Events sent to clients.", "encoding")
 
-NODES = _gauge("nodes", "Members of the cluster by their verdict, see docs/reference/verdicts.md.", "verdict")
+STALE = _gauge("stale", "1 while the daemon stores no new events, so that the state of the cluster is not known.")
+NODES = _gauge(
+    "nodes",
+    "Members of the cluster by their verdict, see docs/reference/verdicts.md. While the daemon is stale, those that"
+    " were `up` count as `stale`.",
+    "verdict",
+)
 SHARDS = _gauge(
-    "shards", "Shards by whether they take writes, and the reason; see docs/reference/verdicts.md.", "writes", "reason"
+    "shards",
+    "Shards by whether they take writes, and the reason; see docs/reference/verdicts.md. While the daemon is stale,"
+    " those that took writes count as `unknown`, with the reason `stale`.",
+    "writes",
+    "reason",
 )
 LED_SHARDS = _gauge("node_led_shards", "Shards that a node leads.", "node", "number")
 FSYNC = _gauge(
@@ -129,6 +139,13 @@ INCIDENT_INFO = _gauge(
     "id",
     "severity",
     "title",
+)
+SILENCE = _gauge("silence_remaining_seconds", "Time until the silence for the whole cluster ends; 0 without one.")
+NODE_SILENCE = _gauge(
+    "node_silence_remaining_seconds",
+    "Time until the last silence that names a node ends. A node without one has no series.",
+    "node",
+    "number",
 )
 NOTIFICATIONS = _counter(
     "notifications",

@@ -41,12 +41,13 @@ from vizd.state.timeline.readings import StorageReading
 from vizd.stream.encoding import JSON, MESSAGEPACK
 from vizd.stream.groups import SentCounts
 from vizd.util.duration_histogram import DurationHistogram
-from vizd.verdicts.status import TALKING, VERDICTS, WRITES_REASONS, NodeStatus, Statuses
+from vizd.verdicts.status import TALKING, UP, VERDICTS, WRITES_REASONS, NodeStatus, Statuses
 
 __all__ = ["DaemonCollector", "MAX_NODES", "Exposition"]
 
 MAX_NODES = 256
 """The number of nodes with series of their own. Each has four, and a scrape delays the reactor."""
+_STALE = "stale"
 _FSYNC_STEP_S, _FSYNC_STEPS = 10, 6
 """Fsyncs count for about a minute. The timeline has records of 10 s, so that few have to be merged."""
 
@@ -113,9 +114,11 @@ class DaemonCollector(Collector):
         yield from self._tick_metrics()
         yield from self._log_metrics()
         yield from self._client_metrics()
+        yield _family_without_labels(the.STALE, self.status.present.stale is not None)
         yield from self._cluster_metrics()
         yield from self._finding_metrics()
         yield from self._incident_metrics()
+        yield from self._silence_metrics()
         yield _family(the.NOTIFICATIONS, self.notifications)
         yield _family_by_label(the.HEARTBEATS, self.heartbeats)
         yield _family_without_labels(the.ARCHIVE_ERRORS, self.status.archive.error_count if self.status.archive else 0)
@@ -149,7 +152,7 @@ class DaemonCollector(Collector):
         yield _family_without_labels(the.LOG_AGE, log.retention_ms / 1_000)
         yield _family_without_labels(the.LOG_WANTED_AGE, self.config.buffer_minutes * 60)
         yield _family_without_labels(the.LOG_SHORTENED, log.is_trimmed_by_size)
-        stall = as_stalling(log).stall
+        stall = self.status.stall
         yield _family_without_labels(the.LOG_STALLED, stall.duration_s if stall else 0)
         yield _family_without_labels(the.LOG_WAITING, as_stalling(log).waiting_count)
 
@@ -173,10 +176,20 @@ class DaemonCollector(Collector):
     def _cluster_metrics(self) -> Iterator[Family]:
         statuses, now_ms = self.folds.cluster.statuses, self.status.log.head.end_ms or 0
         verdicts = Counter(each.verdict for each in statuses.nodes.values())
-        yield _family_by_label(the.NODES, {verdict: verdicts[verdict] for verdict in VERDICTS})
+        node_counts = {verdict: verdicts[verdict] for verdict in VERDICTS}
         by_reason = statuses.shards_by_reason
-        yield _family(the.SHARDS, {(writes, reason): by_reason[reason] for reason, writes in WRITES_REASONS.items()})
+        shard_counts: dict[tuple[str, ...], int] = {
+            (writes, reason): by_reason[reason] for reason, writes in WRITES_REASONS.items()
+        }
         nodes = dict(labelled_nodes(statuses))
+        if self.status.present.stale is not None:
+            # Only good news is withdrawn. Without the problems, alerts would resolve as if the cluster had recovered.
+            node_counts |= {UP: 0, _STALE: verdicts[UP]}
+            shard_counts |= {labels: 0 for labels in shard_counts if labels[0] == "yes"}
+            shard_counts["unknown", _STALE] = statuses.count_shards("yes")
+            nodes = {}
+        yield _family_by_label(the.NODES, node_counts)
+        yield _family(the.SHARDS, shard_counts)
         yield _family(the.LED_SHARDS, {labels: statuses.shards_by_leader[node] for node, labels in nodes.items()})
         self.folds.timeline.flush()
         fsyncs, rates, durations = (dict[tuple[str, ...], float]() for _ in range(3))
@@ -207,6 +220,21 @@ class DaemonCollector(Collector):
         yield _family_by_label(the.INCIDENTS, {name: severities[name] for name in SEVERITIES})
         shown = found[:MAX_INCIDENTS]
         yield _family(the.INCIDENT_INFO, {(each.id, each.severity, each.title): 1 for each in shown})
+
+    def _silence_metrics(self) -> Iterator[Family]:
+        present = self.status.present
+        now_ms = max(self.status.log.head.end_ms or 0, present.stale_until_ms)
+        of_cluster_s = 0.0
+        by_node_s: dict[int, float] = {}
+        for silence in present.silences:
+            remaining_s = (silence.until_ms - now_ms) / 1_000
+            if not silence.nodes:
+                of_cluster_s = remaining_s
+            for node in silence.nodes:
+                by_node_s[node] = max(remaining_s, by_node_s.get(node, 0.0))
+        yield _family_without_labels(the.SILENCE, of_cluster_s)
+        nodes = labelled_nodes(self.folds.cluster.statuses) if by_node_s else ()
+        yield _family(the.NODE_SILENCE, {labels: by_node_s[node] for node, labels in nodes if node in by_node_s})
 
 
 def _lags_by_rank_s(lags_ms: list[int]) -> dict[str, float]:

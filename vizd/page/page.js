@@ -83,9 +83,19 @@ export class Page {
   // State that the parts read.
 
   /** Whether nothing has been received from the daemon for a while. */
-  get isStale() {
+  get isDisconnected() {
     const isAnswering = this.isBlocked && performance.now() - answered.at < ANSWERED_WITHIN_MS;
     return (this.connection?.isStale ?? false) && !isAnswering;
+  }
+
+  /** Since when the daemon has stored no new events; undefined while it stores them. */
+  get daemonStaleSince() {
+    return this.store.incidents.summary?.stale?.since_ms;
+  }
+
+  /** Whether the newest data of the page is old, because it receives none or the daemon stores none. */
+  get isStale() {
+    return this.isDisconnected || this.daemonStaleSince !== undefined;
   }
 
   /** Whether a proxy does not pass WebSockets. The page requests new data then. */
@@ -119,7 +129,7 @@ export class Page {
 
   /** The label at the right end of an axis. */
   get endLabel() {
-    return this.isStale || this.time.file ? formatClock(this.receivedAt) : "now";
+    return this.time.file ? formatClock(this.time.now) : "now";
   }
 
   /** Stalls and limits at the shown time, as far as they are known. */
@@ -173,7 +183,7 @@ export class Page {
 
   /** The time up to which the page has data. */
   knownUntil() {
-    return this.isStale ? this.receivedAt : this.time.now;
+    return this.daemonStaleSince ?? (this.isDisconnected ? this.receivedAt : this.time.now);
   }
 
   /** [from, to) of the time line: an hour, or as many as the buffer has; or the time of a file. */

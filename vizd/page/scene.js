@@ -14,7 +14,7 @@ import { Share } from "./story/share.js";
 import { Story } from "./story/story.js";
 import { byId, setAttribute, setAttributes, setHidden } from "./ui/dom.js";
 import { measure } from "./ui/layout.js";
-import { watchTheme } from "./ui/theme.js";
+import { readTheme, watchTheme } from "./ui/theme.js";
 
 /** New data is drawn at this interval; user actions are drawn immediately. */
 const DATA_EVERY_MS = 200;
@@ -128,6 +128,10 @@ export class Scene {
     const { isRefused, time, isStale, isEmpty, isWall } = this.page;
     const mode = isRefused ? "refused" : !time.isLive ? "past" : isStale ? "stale" : isEmpty ? "empty" : "live";
     setAttribute(document.documentElement, "data-mode", mode);
+    if (isStale !== document.documentElement.hasAttribute("data-stale")) {
+      document.documentElement.toggleAttribute("data-stale", isStale);
+      readTheme();
+    }
     setAttributes(byId("page"), { "data-past": !time.isLive, "data-empty": isEmpty });
     setHidden(byId("missing"), true);
     setHidden(byId("page"), isWall);

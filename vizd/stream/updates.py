@@ -13,6 +13,7 @@ from vizd.incidents.incident import Summary
 from vizd.insight.fold import Insight
 from vizd.stream.frames import Frame, FrameCache
 from vizd.stream.interfaces import IEncoder
+from vizd.stream.present import Present
 
 __all__ = ["ClientUpdates", "ClusterUpdates"]
 
@@ -20,15 +21,19 @@ __all__ = ["ClientUpdates", "ClusterUpdates"]
 class LatestSummary:
     """The newest version of the summary, with its durations as of the time at which versions were last made."""
 
-    def __init__(self, incidents: Incidents) -> None:
+    def __init__(self, incidents: Incidents, present: Present) -> None:
         self._incidents = incidents
+        self._present = present
         self._summary: Summary | None = None
-        self._seen_updates = self._changes = 0
+        self._seen_inputs: object = None
+        self._changes = 0
 
     def newest(self) -> Summary:
         """Return the summary."""
-        if self._summary is None or self._seen_updates != self._incidents.update_count:
-            self._seen_updates, summary = self._incidents.update_count, self._incidents.newest_summary()
+        inputs = (self._incidents.update_count, self._present.stale, self._present.silences)
+        if self._summary is None or inputs != self._seen_inputs:
+            self._seen_inputs = inputs
+            summary = self._present.summary(self._incidents.newest_summary())
             self._changes += summary != self._summary
             self._summary = summary
         return self._summary
@@ -132,12 +137,16 @@ class ClientUpdates:
 
 
 class ClusterUpdates:
-    """The sources of the updates for all clients."""
+    """The sources of the updates for all clients.
 
-    def __init__(self, insight: Insight, incidents: Incidents, frames: FrameCache) -> None:
+    :ivar present: what the summary says beside the results of the folds.
+    """
+
+    def __init__(self, insight: Insight, incidents: Incidents, present: Present, frames: FrameCache) -> None:
+        self.present = present
         self._insight = insight
         self._incidents = incidents
-        self._summary = LatestSummary(incidents)
+        self._summary = LatestSummary(incidents, present)
         self._frames = frames
 
     def change_count(self) -> int:

@@ -14,6 +14,7 @@ from vizd.messages.websocket import FileInfo
 from vizd.state.coverage import Coverage
 from vizd.state.timeline.fold import Timeline
 from vizd.stream.history import ReadSlots
+from vizd.stream.present import Present
 from vizd.verdicts.status import Statuses
 from vizd.web.admission import Admission
 from vizd.web.past_states import PastStates
@@ -29,6 +30,7 @@ class DaemonParts:
 
     :ivar position_text: returns a position as the text that clients use.
     :ivar wall_ms: returns the wall clock, in milliseconds since the Unix epoch.
+    :ivar present: whether the results of the folds are old, and the silences.
     :ivar health: returns the HTTP status and the body of ``/health``.
     :ivar ready: the same for ``/ready``.
     :ivar metrics: returns a content type and a body: OpenMetrics if its argument is true, else Prometheus text.
@@ -50,6 +52,7 @@ class DaemonParts:
     statuses: Statuses
     insight: Insight
     incidents: Incidents
+    present: Present
     health: Callable[[], tuple[int, dict[str, Any]]]
     ready: Callable[[], tuple[int, dict[str, Any]]]
     stats: Callable[[], dict[str, Any]]
@@ -64,6 +67,10 @@ class DaemonParts:
     def now_ms(self) -> int:
         """Return the current time. That of the log can be ahead of the clock, after the clock was set back."""
         return max(self.wall_ms(), self.log.head.end_ms or 0)
+
+    def stale_field(self) -> dict[str, Any]:
+        """Return the field ``stale`` of an answer while the log stores no new events, or else no field."""
+        return {} if self.present.stale is None else {"stale": self.present.stale}
 
     def outside_field(self, from_ms: int | None, to_ms: int | None) -> dict[str, Any]:
         """Return the field ``outside`` of an answer if a time range lies wholly outside the log, or else no field."""

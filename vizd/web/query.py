@@ -8,6 +8,8 @@ from dataclasses import replace
 from typing import Any, TypeVar
 
 from vizd.events.catalogue import TYPES
+from vizd.messages.incidents import Stale
+from vizd.schema.messages import schema_of
 from vizd.schema.openapi import Parameter
 from vizd.schema.schema import (
     BOOLEAN,
@@ -28,6 +30,7 @@ __all__ = [
     "FROM",
     "NODES",
     "OUTSIDE",
+    "STALE",
     "SHARDS",
     "TO",
     "Query",
@@ -101,6 +104,8 @@ OUTSIDE = {
     )
 }
 """An optional field of each answer about a time range."""
+STALE = {"stale": schema_of(Stale, "only while the daemon stores no new events")}
+"""An optional field of each answer that is made from the folds."""
 AT = instant("at", "a time in the future means now")
 _TYPE_NAMES = [each.name for each in TYPES]
 _ACCEPTED_TYPES = list(

@@ -20,7 +20,15 @@ from vizd.web.scheduling import ReadScheduler
 from vizd.web.site import Endpoint
 from vizd.web.tcp_progress import INACTIVITY_TIMEOUT_S, acknowledged_bytes, socket_of
 
-__all__ = ["ApiEndpoint", "PacedEndpoint", "PacedResponse", "SlicedEndpoint", "json_items", "write_slices"]
+__all__ = [
+    "ApiEndpoint",
+    "PacedEndpoint",
+    "PacedResponse",
+    "SlicedEndpoint",
+    "json_items",
+    "with_fields",
+    "write_slices",
+]
 
 CHECK_EVERY_S = 10.0
 
@@ -156,14 +164,17 @@ def json_items(items: Iterable[Any], per_slice: int = 1) -> Iterator[bytes]:
         separator = b","
 
 
-def _with_fields(fields: dict[str, Any], slices: Iterator[bytes]) -> Iterator[bytes]:
-    """Yield the slices of a JSON object that is not empty, with further fields at its beginning."""
-    yield msgspec.json.encode(fields)[:-1] + b"," + next(filter(None, slices))[1:]
+def with_fields(fields: dict[str, Any], slices: Iterator[bytes]) -> Iterator[bytes]:
+    """Yield the slices of a JSON object that is not empty, with further fields at its beginning, if there are any."""
+    if fields:
+        yield msgspec.json.encode(fields)[:-1] + b"," + next(filter(None, slices))[1:]
     yield from slices
 
 
 class SlicedEndpoint(PacedEndpoint):
-    """An endpoint whose answer depends only on the query. If it has a time range, ``OUTSIDE`` is added to it."""
+    """An endpoint whose answer depends only on the query. ``STALE`` is added to it, and ``OUTSIDE`` if it has a time
+    range.
+    """
 
     def slices(self, query: Query) -> Iterator[bytes]:
         """Return the slices of the body, see ``write_slices``.
@@ -175,8 +186,10 @@ class SlicedEndpoint(PacedEndpoint):
     def get(self, request: Request) -> int:
         query = self.query(request)
         slices = self.slices(query)
-        if FROM in self.operation.parameters and (outside := self.parts.outside_field(*query.range_ms())):
-            slices = _with_fields(outside, slices)
+        further_fields = self.parts.stale_field()
+        if FROM in self.operation.parameters:
+            further_fields |= self.parts.outside_field(*query.range_ms())
+        slices = with_fields(further_fields, slices)
         if self.start_response(request):
             self.run_response(request, write_slices(PacedResponse(request, self.parts.read_scheduler), slices))
         return NOT_DONE_YET

@@ -5,6 +5,7 @@ import time
 from twisted.trial.unittest import SynchronousTestCase
 
 from tests.support.eventlog.redis import OTHER, Logs, numbered_events
+from tests.support.log_lines import logged
 from vizd.eventlog.redis.writer import RedisClock
 
 HOUR_MS = 3_600_000
@@ -26,6 +27,14 @@ class ClockTests(SynchronousTestCase):
         self.assertEqual(self.clock.ahead_ms, HOUR_MS, "the change is smaller than the time of an answer")
         self.clock.process_time(3_001, 3_000, 3_004)
         self.assertEqual(self.clock.ahead_ms, 0)
+
+    def test_a_difference_is_a_warning_and_its_end_is_not(self) -> None:
+        with logged() as lines:
+            self.clock.process_time(1_001, 6_000, 6_002)
+            self.clock.process_time(7_001, 7_000, 7_002)
+        self.assertEqual([level.name for level, _ in lines], ["warn", "info"])
+        self.assertIn("is 5.0 s ahead of that of Redis", lines[0][1])
+        self.assertIn("agrees with that of Redis again", lines[1][1])
 
     def test_a_slow_answer_does_not_change_the_difference(self) -> None:
         self.clock.process_time(1_010, 1_000, 6_000)

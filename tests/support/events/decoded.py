@@ -13,6 +13,7 @@ from vizd.events.facet import Facet, Facets
 from vizd.folds import Folds
 from vizd.state.newest.projection import Projection
 from vizd.stream.frames import FrameCache
+from vizd.stream.present import Present
 from vizd.stream.updates import ClusterUpdates
 
 WindowEvent = tuple[Facet, bytes]
@@ -89,7 +90,7 @@ def updates_of(log: MemoryLog, frames: FrameCache) -> ClusterUpdates:
     """Return the findings and incidents of ``log`` as messages for clients."""
     folds = Folds(3_600_000)
     folds.subscribe_to(log)
-    return ClusterUpdates(folds.insight, folds.incidents, frames)
+    return ClusterUpdates(folds.insight, folds.incidents, Present(folds.silences, folds.cluster), frames)
 
 
 def memory_log(max_age_ms: int = 3_600_000, max_bytes: int = 1 << 30, epoch: bytes = b"an epoch") -> MemoryLog:

@@ -4,6 +4,8 @@ from dataclasses import fields
 from typing import Any
 
 from tests.support.events.decoded import draft, memory_log
+from vizd.folds import Folds
+from vizd.stream.present import Present
 from vizd.web.admission import Admission
 from vizd.web.parts import DaemonParts
 
@@ -11,11 +13,12 @@ __all__ = ["some_parts"]
 
 
 def some_parts(admission: Admission, **parts: Any) -> DaemonParts:
-    """Return these parts. By default, the log and the clock cover all times.
+    """Return these parts. By default, the log and the clock cover all times, and the daemon is not stale.
 
     All others are ``None``, so an endpoint that reads one of them fails.
     """
     log = memory_log()
     log.append(draft(0))
-    parts = {"log": log, "wall_ms": lambda: 2**64} | parts
+    folds = Folds(3_600_000)
+    parts = {"log": log, "wall_ms": lambda: 2**64, "present": Present(folds.silences, folds.cluster)} | parts
     return DaemonParts(**{each.name: None for each in fields(DaemonParts)} | {"admission": admission} | parts)

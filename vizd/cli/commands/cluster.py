@@ -9,6 +9,7 @@ import click
 import msgspec
 
 from vizd.cli.event_text import escape_unprintable
+from vizd.cli.incident_text import join_sentences, silence_text
 from vizd.cli.lookup import read_state_without_events, resolve_time
 from vizd.cli.options import CommonOptions, with_common_options
 from vizd.cli.output import Output, run_to_end
@@ -17,6 +18,7 @@ from vizd.cli.times import INSTANT, Time
 from vizd.cli.top.model import WATCHED_NOTE, Model
 from vizd.client.api import Api
 from vizd.client.errors import DaemonError
+from vizd.client.incidents import Silence
 from vizd.client.messages import Connected, FindingUpdate, Summary
 
 __all__ = ["CANNOT_TELL", "shards", "status"]
@@ -37,18 +39,23 @@ def status(options: CommonOptions) -> None:
 
     async def work() -> None:
         nonlocal exit_status
+        silences: list[Silence] = []
         try:
             async with options.api() as api:
-                severity, sentence = await _read_verdict(api)
+                model = await _read_model(api)
+                severity, sentence = await _read_verdict(api, model)
+            silences = model.silences
         except (DaemonError, ValueError) as why:
             severity, sentence = "unknown", str(why)
         except (LookupError, TypeError, AttributeError):
             severity, sentence = "unknown", f"{options.url}: the answer is not understood; is this norikv-vizd?"
         exit_status = _EXIT_STATUSES.get(severity, CANNOT_TELL)
         if options.is_json:
-            Output(True).print_json({"status": exit_status, "severity": severity, "verdict": sentence})
+            fields = {"status": exit_status, "severity": severity, "verdict": sentence}
+            Output(True).print_json(fields | {"silences": silences} if silences else fields)
         else:
-            click.echo(f"{_WORDS[exit_status]}: {escape_unprintable(sentence)}")
+            line = join_sentences(sentence, *map(silence_text, silences))
+            click.echo(f"{_WORDS[exit_status]}: {escape_unprintable(line)}")
 
     try:
         run_to_end(work())
@@ -57,8 +64,8 @@ def status(options: CommonOptions) -> None:
     sys.exit(exit_status)
 
 
-async def _read_verdict(api: Api) -> tuple[str, str]:
-    """Return the verdict of ``top``. It is not known if the daemon itself has a problem and sees no other."""
+async def _read_model(api: Api) -> Model:
+    """Return a model with enough for its verdict."""
     model = Model()
     model.process_message(Connected(version=""), 0)
     try:
@@ -72,6 +79,11 @@ async def _read_verdict(api: Api) -> tuple[str, str]:
         for finding in (await api.insight())["findings"]:
             if finding["severity"] != "info":
                 model.process_message(msgspec.convert(finding, FindingUpdate), 0)
+    return model
+
+
+async def _read_verdict(api: Api, model: Model) -> tuple[str, str]:
+    """Return the verdict of ``top``. It is not known if the daemon itself has a problem and sees no other."""
     severity, sentence = model.verdict
     if severity == "well" and (health := await api.health())["status"] != "ok":
         return "unknown", f"The daemon is {health['status']}: {'; '.join(health['reasons'])}"
@@ -98,6 +110,7 @@ def shards(options: CommonOptions, column: str, at: Time | None) -> None:
             answer = await _read_shards(output, api, at_ms)
             nodes = (await read_state_without_events(api, at_ms)).get("nodes", ())
             incidents = (await api.incidents(at_ms=at_ms, only_open=True))["incidents"]
+        output.print_stale(answer)
         table = ShardTable(
             {each["node"]: label for each in nodes if (label := each.get("label") or each["name"])},
             {each["node"]: state_word(each.get("verdict", each["state"])) for each in nodes},

@@ -8,7 +8,7 @@ import click
 import msgspec
 
 from vizd.cli.commands.incident_files import file_text
-from vizd.cli.incident_text import FollowedIncidents, detail_lines, join_sentences, title_line
+from vizd.cli.incident_text import FollowedIncidents, detail_lines, join_sentences, silence_text, title_line
 from vizd.cli.lookup import daemon_now_ms, resolve_span, resolve_time
 from vizd.cli.options import CommonOptions, with_common_options
 from vizd.cli.output import Output, exit_with_error, run_to_end
@@ -17,7 +17,7 @@ from vizd.cli.times import INSTANT, Time, span_text
 from vizd.client.api import Api
 from vizd.client.errors import DaemonError
 from vizd.client.incidents import Incident
-from vizd.client.messages import Connected, Disconnected, IncidentUpdate
+from vizd.client.messages import Connected, Disconnected, IncidentUpdate, Summary
 from vizd.client.subscription import Subscription
 
 __all__ = ["incidents", "report"]
@@ -59,6 +59,7 @@ async def _print_incidents(
         answer = await api.incidents(from_ms=from_ms, to_ms=to_ms, at_ms=at_ms)
         now_ms = await daemon_now_ms(api)
     output.clock.set(now_ms if at_ms is None else min(at_ms, now_ms), is_running=False)
+    output.print_stale(answer)
     output.print_columns()
     for incident in answer["incidents"]:
         _print_incident(output, incident, detail_lines(incident))
@@ -70,6 +71,8 @@ async def _print_incidents(
     if from_ms is None and to_ms is None:
         summary = answer["summary"]
         output.print_message(join_sentences(summary["title"], summary["rest"], summary["also"]))
+        for silence in summary.get("silences", ()):
+            output.print_message(silence_text(silence))
 
 
 def _print_incident(output: Output, incident: Incident, details: list[str]) -> None:
@@ -84,6 +87,7 @@ def _print_incident(output: Output, incident: Incident, details: list[str]) -> N
 
 async def _follow_incidents(options: CommonOptions, output: Output) -> None:
     followed = FollowedIncidents()
+    was_stale = False
 
     def print_changes(incident: Incident) -> None:
         details = followed.new_lines(incident)
@@ -102,6 +106,12 @@ async def _follow_incidents(options: CommonOptions, output: Output) -> None:
                             print_changes(incident)
                     case IncidentUpdate():
                         print_changes(cast(Incident, msgspec.structs.asdict(message)))
+                    case Summary(stale=None) if was_stale:
+                        was_stale = False
+                        output.print_message("the daemon stores events again")
+                    case Summary(stale=stale) if stale and not was_stale:
+                        was_stale = True
+                        output.print_stale({"stale": stale})
                     case Disconnected():
                         output.print_disconnected(message)
 

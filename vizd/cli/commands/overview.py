@@ -81,6 +81,7 @@ def state(options: CommonOptions, at: Time | None, typed: Filter) -> None:
             found = await api.state(at_ms=await resolve_time(api, at), **await resolve_filter(output, api, typed))
             if not options.is_json:
                 await load_node_names(output, api)
+        output.print_stale(found)
         if options.is_json:
             for event in found.pop("events"):
                 output.print_json(event)
@@ -155,6 +156,7 @@ def findings(options: CommonOptions, follow: bool) -> None:
 
 async def _print_findings(output: Output, api: Api) -> None:
     found = await api.insight()
+    output.print_stale(found)
     output.clock.set(await daemon_now_ms(api))
     for finding in found["findings"]:
         _print_finding(output, finding)

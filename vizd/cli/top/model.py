@@ -15,7 +15,7 @@ from vizd.cli.event_text import kind_of
 from vizd.cli.incident_text import join_sentences
 from vizd.cli.lookup import distinct_labels
 from vizd.cli.table_text import state_word
-from vizd.client.incidents import Incident
+from vizd.client.incidents import Incident, Silence
 from vizd.client.messages import Batch, Connected, Disconnected, FindingUpdate, Gap, IncidentUpdate, Message, Summary
 from vizd.events.catalogue import TYPES
 
@@ -333,6 +333,11 @@ class Model:
         return {
             each.name: [by_second.get(at, empty)[each.name] for at in whole] for each in TYPES if each.name in names
         }
+
+    @property
+    def silences(self) -> list[Silence]:
+        """The silences that hold."""
+        return [] if self.summary is None else self.summary.silences
 
     @property
     def verdict(self) -> tuple[str, str]:

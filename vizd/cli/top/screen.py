@@ -6,7 +6,7 @@ from typing import NamedTuple
 from rich.text import Text
 
 from vizd.cli.event_text import SHORT_TYPES, WRITES_TEXTS, escape_unprintable, wrap
-from vizd.cli.incident_text import impact_texts
+from vizd.cli.incident_text import impact_texts, silence_text
 from vizd.cli.table_text import (
     ShardTable,
     count_text,
@@ -42,6 +42,8 @@ _STATE_RANKS = {"dead": 0, "unreachable": 1, "partitioned": 2, "left": 4}
 _FEW_SHARDS = 64
 _MAX_REASONS = 3
 """The number of reasons that are shown for each value of ``writes``."""
+_MAX_SILENCES = 2
+"""Their lines are taken from the problems of the cluster."""
 _MAX_LISTED = 100
 """More shards do not fit into a line."""
 _NODE_COLUMNS = (
@@ -89,7 +91,7 @@ def draw(
     :param has_unicode: whether characters other than ASCII can be used.
     """
     width, height = max(1, width), max(1, height)
-    lines = [*_verdict(model, width, height), _status(model, now_ms, url, is_paused)]
+    lines = [*_verdict(model, width, height), _status(model, now_ms, url, is_paused), *_silences(model, width)]
     room = height - len(lines) - (with_keys and height > 4)
     has_two_columns = width >= _WIDE and bool(model.incidents or model.findings)
     left_width = min(80, width * 2 // 5) if has_two_columns else width
@@ -179,6 +181,9 @@ def _verdict(model: Model, width: int, height: int) -> list[Text]:
 def _status(model: Model, now_ms: int, url: str, is_paused: bool) -> Text:
     if model.connection_error is not None:
         return Text(escape_unprintable(f"not connected: {model.connection_error}"), "magenta")
+    if model.summary is not None and model.summary.stale is not None:
+        as_of = clock(model.summary.stale["since_ms"])[11:19]
+        return Text(escape_unprintable(f"not live: everything below is as of {as_of}Z  {url}"), "magenta")
     parts = ["paused" if is_paused else "live", clock(now_ms)[11:19] + "Z"]
     if model.gaps:
         parts.append(f"{model.gaps} gaps")
@@ -188,6 +193,14 @@ def _status(model: Model, now_ms: int, url: str, is_paused: bool) -> Text:
     if model.is_truncated:
         parts.append("the state is not complete")
     return Text("  ".join([*parts, escape_unprintable(url)]), "dim")
+
+
+def _silences(model: Model, width: int) -> list[Text]:
+    shown = model.silences[:_MAX_SILENCES]
+    lines = [Text(line, "cyan") for each in shown for line in wrap(silence_text(each), width, 3)]
+    if len(shown) < len(model.silences):
+        lines.append(Text("   more silences: vizctl status", "dim"))
+    return lines
 
 
 def _findings(model: Model, now_ms: int, width: int) -> list[Text]:

@@ -45,7 +45,11 @@ class RedisClock:
         if least_ms - MAX_IGNORED_DIFFERENCE_MS <= self.ahead_ms <= most_ms + MAX_IGNORED_DIFFERENCE_MS:
             return
         ahead_ms = (least_ms + most_ms) // 2
-        self.ahead_ms = 0 if abs(ahead_ms) <= MAX_IGNORED_DIFFERENCE_MS else ahead_ms
+        if abs(ahead_ms) <= MAX_IGNORED_DIFFERENCE_MS:
+            self.ahead_ms = 0
+            _clock_logger.info("the clock of this machine agrees with that of Redis again")
+            return
+        self.ahead_ms = ahead_ms
         _clock_logger.warn(
             "the clock of this machine is {seconds:.1f} s {way} that of Redis, which the log uses: synchronise them",
             seconds=abs(ahead_ms) / 1000,

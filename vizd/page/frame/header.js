@@ -10,6 +10,7 @@ import {
   zone,
   zoneName,
 } from "../text/numbers.js";
+import { silenceText } from "../text/silences.js";
 import { SYMBOLS } from "../text/symbols.js";
 import { byId, onClick, setAttribute, setHidden, setPieces, setText } from "../ui/dom.js";
 
@@ -43,6 +44,7 @@ export class Header {
     const capital = (text) => text.charAt(0).toUpperCase() + text.slice(1);
     const pieces = ([what, text], index) => (index ? ["\u00a0\u00a0·\u00a0 ", [what, text]] : [[what, capital(text)]]);
     setPieces(byId("second"), ...second.flatMap(pieces));
+    setAttribute(byId("second"), "title", second.map(([, text]) => text).join("\n"));
     const announced = page.summary?.short ?? first;
     if (announced !== this.#announced) setText(byId("announce"), `${at}${first} ${rest}`);
     this.#announced = announced;
@@ -67,14 +69,17 @@ export class Header {
     });
     if (page.isRefused) return without("This daemon asks for a token.");
     if (page.before !== undefined) return without(`Nothing is stored before ${formatClock(page.before)}.`);
-    if (page.isStale && time.file) return without("This file is no longer served.", "Open it again.");
-    if (page.isStale && time.isLive) {
+    if (page.isDisconnected && time.file) return without("This file is no longer served.", "Open it again.");
+    if (page.isDisconnected && time.isLive) {
       const first = `This page has had no data for ${formatDuration(time.now - page.receivedAt)}.`;
-      const counts = summary && [["", `At ${formatClock(page.receivedAt)}`], ...countsText(summary)];
+      const counts =
+        summary && !summary.stale ? [["", `At ${formatClock(page.receivedAt)}`], ...countsText(summary)] : [];
       return without(first, summary && `Before that: ${summary.title}`, counts);
     }
     if (!summary) return without(time.isLive ? "Connecting to the daemon." : `Loading ${formatClock(time.at)}.`);
     const { severity, title, rest, also } = summary;
+    const silences = this.silenceTexts().map((each) => ["text", each]);
+    if (summary.stale) return without(title, rest, [["", also.replace(/\.$/, "")], ...silences]);
     const counts = severity ? countsText(summary) : [];
     // For how long it has lasted, and other problems; or the last incident.
     const others = also ? [[severity ? "" : "button", also.replace(/\.$/, "")]] : [];
@@ -84,17 +89,23 @@ export class Header {
     const symbol = symbolOf(summary, worst);
     const isNoticed = Boolean(severity && (summary.shards.without_writes || (worst && lossText(worst))));
     const at = time.isLive ? "" : `At ${formatClock(time.at)}: `;
-    return { symbol, at, first: title, rest, isNoticed, second: [...degraded, ...others, ...counts] };
+    return { symbol, at, first: title, rest, isNoticed, second: [...degraded, ...silences, ...others, ...counts] };
+  }
+
+  /** A sentence without a full stop for each silence that holds. */
+  silenceTexts() {
+    const { summary, time } = this.page;
+    return (summary?.silences ?? []).map((each) => silenceText(each, time.now));
   }
 
   #drawClock() {
     const { page } = this;
-    const { time, isStale } = page;
+    const { time, isStale, isDisconnected } = page;
     const { file } = time;
     const isPast = !time.isLive;
     const isWithout = page.isRefused || !time.isKnown;
     const clock = byId("clock");
-    const at = isStale && !isPast ? page.receivedAt : time.at;
+    const at = isStale && !isPast ? page.knownUntil() : time.at;
     setHidden(byId("live-dot"), isPast || isWithout || Boolean(file));
     const word = file ? `File of ${formatDate(at)}` : isPast ? "" : isStale ? "No data since" : "Live";
     setText(byId("live-word"), isWithout ? "" : word);
@@ -106,10 +117,10 @@ export class Header {
     const other = zone.isUtc ? "the browser's time zone" : "UTC";
     setAttribute(zoneButton, "title", `${longZoneName(at)}. Click for ${other}.`);
     const button = byId("header-button");
-    setHidden(button, !isPast && !isStale);
+    setHidden(button, !isPast && !isDisconnected);
     setPieces(button, isPast ? (file ? "End" : "Live") : "Try now", isPast && ["kbd", "Esc"]);
     const retryMs = Math.max(0, (page.connection?.retryAt ?? 0) - performance.now());
-    const retry = isStale && retryMs ? `tries again in ${formatDuration(retryMs + 999)}` : "";
+    const retry = isDisconnected && retryMs ? `tries again in ${formatDuration(retryMs + 999)}` : "";
     const note = isPast ? `the past, ${formatDuration(time.now - time.at)} ago` : retry;
     setText(byId("live-note"), file ? spanText(file, page.isPhone) : note);
   }

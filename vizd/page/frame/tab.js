@@ -26,7 +26,7 @@ export class Tab {
   draw() {
     const { page } = this;
     const { time, summary } = page;
-    const hasData = summary !== undefined && !(page.isStale && time.isLive) && !page.isRefused;
+    const hasData = summary !== undefined && !(page.isDisconnected && time.isLive) && !page.isRefused;
     const isLive = time.isLive && !time.file;
     const mark = isLive ? (MARKS[summary?.severity] ?? "") : `${time.file ? "File: " : ""}${formatMinute(time.at)} `;
     const title = `${hasData ? mark + summary.short : "No data"} - ${page.stats?.cluster_name ?? "NoriKV"}`;
@@ -43,8 +43,8 @@ export class Tab {
   }
 
   /** One notification for each new problem, if the user has allowed them and the page does not have the focus. */
-  #notify({ severity, short, rest }) {
-    const problem = severity ? short : undefined;
+  #notify({ severity, short, rest, stale }) {
+    const problem = severity || stale ? short : undefined;
     if (problem === this.#notified) return;
     this.#notified = problem;
     if (!problem || document.hasFocus() || globalThis.Notification?.permission !== "granted") return;

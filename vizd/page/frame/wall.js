@@ -22,6 +22,7 @@ import {
 /** More nodes leave no room for the headline: only those with a problem are shown then. */
 const MAX_NODES = 6;
 const MAX_NAMED_SHARDS = 5;
+const NOT_KNOWN = "not known";
 /** In several rows, name and status share a line, which needs wider tiles. */
 const [ONE_ROW, COLUMNS_OF_ROWS] = [5, 3];
 
@@ -41,7 +42,7 @@ export class Wall {
 
   draw(/** @type {Model} */ model) {
     const { nodes, shards } = model;
-    const { scene, stats, summary, time } = this.page;
+    const { scene, stats, summary, time, isStale } = this.page;
     if (!this.headline) this.#build();
     const { symbol, first, rest, isNoticed } = scene.header.text();
     setPieces(this.headline.children[0], ["glyph", symbol]);
@@ -54,17 +55,20 @@ export class Wall {
     setAttribute(this.tiles, "data-many", shown.length > ONE_ROW);
     showEach(this.tiles, shown, "li b span", (tile, { title, look }) => {
       setTexts(tile, title);
-      setPieces(tile.children[1], look.severity && ["glyph", look.glyph], look.word);
-      setAttribute(tile, "data-colour", look.colour ?? "");
+      // From afar, nobody would read that a word is old.
+      if (isStale) setPieces(tile.children[1], look.word && NOT_KNOWN);
+      else setPieces(tile.children[1], look.severity && ["glyph", look.glyph], look.word);
+      setAttribute(tile, "data-colour", (!isStale && look.colour) || "");
     });
     const { total, with_writes: working } = summary?.shards ?? {};
     const marked = shards.filter((each) => each.problem).map((each) => each.id);
     const named = `${marked.slice(0, MAX_NAMED_SHARDS).join(", ")}${marked.length > MAX_NAMED_SHARDS ? ", …" : ""}`;
     const writes =
       total && `${formatCount(working)} of ${formatCount(total)} ${working === 1 ? "takes" : "take"} writes`;
-    setPieces(this.note, named && ["amber", `With a problem: ${named}\u2003`], writes);
+    if (isStale) setPieces(this.note, NOT_KNOWN);
+    else setPieces(this.note, named && ["amber", `With a problem: ${named}\u2003`], writes);
     const make = () => element("li", [element("span.name"), nested("span.track i"), element("span.text")]);
-    showEach(this.bars, barsOf(model, MAX_NODES), make, (row, bar) => {
+    showEach(this.bars, isStale ? [] : barsOf(model, MAX_NODES), make, (row, bar) => {
       const { key, count, node } = bar;
       const [name, track, number] = row.children;
       setText(name, node?.title ?? barName(bar));
@@ -73,9 +77,10 @@ export class Wall {
       setAttribute(row, "data-bar", key);
     });
     const file = time.file ? `File of ${formatDate(time.at)} ` : "";
+    const silences = scene.header.silenceTexts().map((each) => `${each}.`);
     setTexts(
       this.footer,
-      summary?.also ?? "",
+      [...silences, summary?.also ?? ""].join(" "),
       time.isKnown ? `${stats?.cluster_name ?? ""}\u2003${file}${formatClock(time.at)} ${zoneName(time.at)}` : "",
     );
   }

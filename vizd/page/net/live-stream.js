@@ -1,12 +1,13 @@
 /** The live stream from the daemon: passes its messages to the store. */
 import { askForToken } from "../frame/prompt.js";
-import { readTheme } from "../ui/theme.js";
 import { answered } from "./api.js";
 import { Connection } from "./connection.js";
 
 const MAX_KBPS = "150";
 
 export class LiveStream {
+  #wasDisconnected = false;
+
   constructor(/** @type {Page} */ page) {
     this.page = page;
     this.connection = undefined;
@@ -63,7 +64,8 @@ export class LiveStream {
 
   #summary(summary) {
     const { fetches, store, scene } = this.page;
-    if (summary.severity !== null || summary.at_ms !== store.incidents.summary?.at_ms) fetches.endCalm();
+    if (summary.severity !== null || summary.stale || summary.at_ms !== store.incidents.summary?.at_ms)
+      fetches.endCalm();
     store.incidents.receive(summary);
     scene.tab.draw();
   }
@@ -77,14 +79,11 @@ export class LiveStream {
 
   #status() {
     const { page } = this;
-    const { isStale, time } = page;
+    const { isDisconnected, time } = page;
     // Without the stream, the daemon's time comes from an HTTP answer.
     if (page.isBlocked && !time.isKnown && answered.serverMs) time.synchronize(answered.serverMs, answered.at);
-    if (isStale !== document.documentElement.hasAttribute("data-stale")) {
-      document.documentElement.toggleAttribute("data-stale", isStale);
-      readTheme();
-      if (!isStale) page.fetches.soon();
-    }
+    if (this.#wasDisconnected && !isDisconnected) page.fetches.soon();
+    this.#wasDisconnected = isDisconnected;
     page.invalidate();
   }
 

@@ -151,7 +151,7 @@ export class Nodes {
     const { place } = page;
     const right = place.x + place.width;
     const spans = [[place.x, Math.min(right, scale(page.oldestAt ?? -Infinity))]];
-    if (page.isStale) spans.push([Math.max(place.x, scale(page.receivedAt)), right]);
+    if (page.isStale) spans.push([Math.max(place.x, scale(page.knownUntil())), right]);
     for (const [x, end] of spans) {
       if (end - x <= 1) continue;
       fill(context, theme.bg, x, LANE + 1, end - x, bottom - LANE - 1);
@@ -188,9 +188,11 @@ export class Nodes {
       : stopped === total
         ? ` ${plural(total, "shard")}`
         : ` of ${formatShards(total)}`;
-    setPieces(byId("stopped"), total && missing, total && place.hasReadouts && !place.isPhone && rest);
+    if (page.summary?.stale) setPieces(byId("stopped"), "not known");
+    else setPieces(byId("stopped"), total && missing, total && place.hasReadouts && !place.isPhone && rest);
     const note = this.pointer.span ? "Release to compare." : page.fetches.isLoadingPlots ? "Loading." : "";
-    setText(byId("plots-note"), note || (time.hover === undefined ? "" : `at ${formatClock(time.hover)}`));
+    const asOf = page.isStale && time.isLive ? `as of ${formatClock(page.knownUntil())}` : "";
+    setText(byId("plots-note"), note || (time.hover === undefined ? asOf : `at ${formatClock(time.hover)}`));
     this.rows.draw(layout, model.at, sides, field);
   }
 

@@ -49,6 +49,7 @@ export class Rows {
     const [symbol, name, status, value, detail] = row.children;
     const read = page.readouts.find((each) => each.id === node.id) ?? node;
     const { word, colour, glyph } = isLoading ? { colour: "", word: "loading", glyph: "connected" } : read.look;
+    const isOld = page.isStale && page.time.isLive;
     const age = colour && at - read.since >= 1_000 && [colour, `, ${formatShortDuration(at - read.since)}`];
     const sideOf = side && ["side", `, side ${side}`];
     const isOver = { p99: read.isSlow, pressure: read.isPressed }[field];
@@ -61,7 +62,7 @@ export class Rows {
     setText(name, fittedNames(page).get(node.id));
     setAttribute(name, "title", node.name);
     if (read.verdict === "up" && !place.hasReadouts && !isLoading) setPieces(status, measured, sideOf);
-    else setPieces(status, [colour || "word", word], age, sideOf);
+    else setPieces(status, [colour || "word", isOld && read.verdict === "up" ? "was up" : word], age, sideOf);
     for (const each of [value, detail]) setHidden(each, !place.hasReadouts);
     setPieces(value, read.look.sendsData ? measured : place.isPhone ? [colour, word] : "no data");
     setPieces(detail, field === "requests" && read.failed > 0 && ["amber", `${formatRate(read.failed)} fail`]);

@@ -50,7 +50,10 @@ export class CalmStory {
     setHidden(this.all, !all.length);
     setText(this.all, `Show all ${formatCount(all.length)}`);
     drawIncidentRows(this.incidentRows, ended.slice(0, MAX_INCIDENTS), page, true);
-    setText(this.none, ended.length || !page.oldestAt ? "" : `None since ${formatClock(page.oldestAt)}.`);
+    const span = page.isStale
+      ? `from ${formatClock(page.oldestAt)} to ${formatClock(model.at)}`
+      : `since ${formatClock(page.oldestAt)}`;
+    setText(this.none, ended.length || !page.oldestAt ? "" : `None ${span}.`);
     this.#drawChanges(model);
     this.#drawLimits(model);
   }
@@ -73,6 +76,7 @@ export class CalmStory {
   }
 
   #drawLimits({ nodes, shards }) {
+    const { time, isStale } = this.page;
     const { fsyncLimitMs: slowMs } = this.page.store;
     const highest = (value) => nodes.filter((each) => value(each) >= 0).sort((a, b) => value(b) - value(a))[0];
     const rows = [];
@@ -82,7 +86,7 @@ export class CalmStory {
     if (slow && slowMs < Infinity) rows.push([`fsync p99, ${slow.label}`, Math.round(slow.p99), slowMs, "ms"]);
     rows.push(...this.#replicas.get([shards], () => replicaRows(shards)));
     setHidden(this.limits.node, !rows.length);
-    setText(this.limits.note, this.page.time.isLive && !this.page.time.file ? "now" : "");
+    setText(this.limits.note, time.isLive && !time.file && !isStale ? "now" : "");
     showEach(this.limits.body, rows, "p.change span span.gauge span.value", showLimit);
   }
 }

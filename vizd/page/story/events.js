@@ -156,7 +156,7 @@ export class Events {
     if (!this.#connection && !page.isRefused && time.isKnown) this.#connect();
     const now = performance.now();
     if (this.#latest.canRetry && now - this.#askedAt > RETRY_MS) this.refill();
-    if (this.#isHeld && time.isLive && !page.isStale) return;
+    if (this.#isHeld && time.isLive && !page.isDisconnected) return;
     if (now - this.#drawnAt < REFRESH_MS && time.isLive) return page.scene.invalidateIn(REFRESH_MS);
     this.#drawnAt = now;
     if (time.isPlaying && Math.abs(time.at - this.#refilledAt) > 2_000) this.refill();

@@ -132,7 +132,7 @@ export class IncidentStory {
     const effects = then?.effects ?? [];
     const isNow = time.isLive && !isStale;
     setHidden(this.effects.node, !effects.length);
-    const at = formatClock(isStale && time.isLive ? this.page.receivedAt : time.at);
+    const at = formatClock(isStale && time.isLive ? this.page.knownUntil() : time.at);
     setText(this.effects.heading, isNow && !time.file ? "What it affects now" : `What it affected at ${at}`);
     const missing = new Set(model.shards.filter((each) => each.writes === "no").map((each) => each.id));
     showEach(this.effectList, effects, "li span span p.text", (row, { text, shards = [], nodes = [] }) => {

@@ -22,7 +22,7 @@ from vizd.stream.position import position_to_text
 from vizd.web.admission import Refused
 from vizd.web.endpoints.archive import page_path
 from vizd.web.parts import DaemonParts
-from vizd.web.query import AT, FROM, OUTSIDE, Query, flag, instant
+from vizd.web.query import AT, FROM, OUTSIDE, STALE, Query, flag, instant
 from vizd.web.responses import ApiEndpoint, SlicedEndpoint, json_items
 from vizd.web.site import send_body, send_json
 
@@ -69,7 +69,9 @@ class IncidentsEndpoint(SlicedEndpoint):
         "What has happened in the cluster: findings that belong together, and a summary",
         (FROM, instant("to"), AT, _OPEN),
         {
-            "Incidents": object_with({"summary": ref("ClusterSummary"), "incidents": array(ref("Incident"))}, OUTSIDE),
+            "Incidents": object_with(
+                {"summary": ref("ClusterSummary"), "incidents": array(ref("Incident"))}, STALE | OUTSIDE
+            ),
             "Incident": schema_of(declared.IncidentUpdate, "findings that belong together"),
             "ClusterSummary": schema_of(declared.Summary, "the cluster in one or two sentences"),
         },
@@ -89,7 +91,10 @@ class IncidentsEndpoint(SlicedEndpoint):
         fields: Iterator[dict[str, Any]] = (each.fields(self.parts.position_text) for each in found)
         if self.parts.archive is not None and from_ms is not None and at_ms is None and not only_open:
             fields = chain(fields, (_fields(*each) for each in self.parts.archive.catalog.between(from_ms, to_ms)))
-        return self._answer_slices(self.parts.incidents.summary(at_ms), fields)
+        summary = self.parts.incidents.summary(at_ms)
+        if at_ms is None:
+            summary = self.parts.present.summary(summary)
+        return self._answer_slices(summary, fields)
 
     def _answer_slices(self, summary: Summary, incidents: Iterator[dict[str, Any]]) -> Iterator[bytes]:
         yield b'{"summary":' + JSON.message(summary.fields()) + b',"incidents":['
@@ -213,7 +218,7 @@ class InsightEndpoint(SlicedEndpoint):
                         "the values in use, by enabled rule and by name",
                     ),
                 },
-                TRUNCATED,
+                STALE | TRUNCATED,
             ),
         },
     )

@@ -15,8 +15,8 @@ from vizd.verdicts.shard_table import ShardStorage, ShardTable
 from vizd.verdicts.status import ShardStatus
 from vizd.web.admission import Refused
 from vizd.web.parts import DaemonParts
-from vizd.web.query import AT, SHARDS
-from vizd.web.responses import PacedEndpoint, PacedResponse, json_items, write_slices
+from vizd.web.query import AT, SHARDS, STALE
+from vizd.web.responses import PacedEndpoint, PacedResponse, json_items, with_fields, write_slices
 
 __all__ = ["ShardsEndpoint"]
 
@@ -40,7 +40,7 @@ def _schema() -> Schema:
     pressure = with_description(nullable(NUMBER), "the highest write pressure; null: none in the span")
     replicas = array(object_with({"node": U32, **measured, "pressure": pressure}))
     shard = object_with({**schema_of(ShardStatus)["properties"], "elections": COUNT, **measured, "replicas": replicas})
-    return object_with({"from_ms": MS, "to_ms": MS, "elections_from_ms": MS, "shards": array(shard)})
+    return object_with({"from_ms": MS, "to_ms": MS, "elections_from_ms": MS, "shards": array(shard)}, STALE)
 
 
 class ShardsEndpoint(PacedEndpoint):
@@ -91,7 +91,7 @@ class ShardsEndpoint(PacedEndpoint):
                 self._lock.release()
         finally:
             self._pending_count -= not is_present
-        slices = self._slices(storage, oldest_ms, at_ms, only)
+        slices = with_fields(self.parts.stale_field(), self._slices(storage, oldest_ms, at_ms, only))
         await write_slices(PacedResponse(request, self.parts.read_scheduler), slices)
 
     async def _read(self, from_ms: int, to_ms: int) -> ShardStorage:

@@ -15,8 +15,8 @@ from vizd.stream.filter import Filter
 from vizd.stream.position import position_to_text
 from vizd.verdicts.status import NodeStatus, ShardStatus, SubjectStatus, status_fields
 from vizd.web.admission import Refused
-from vizd.web.query import AT, FILTER, FROM, OUTSIDE, TO, Query, number
-from vizd.web.responses import PacedEndpoint, PacedResponse, SlicedEndpoint, json_items, write_slices
+from vizd.web.query import AT, FILTER, FROM, OUTSIDE, STALE, TO, Query, number
+from vizd.web.responses import PacedEndpoint, PacedResponse, SlicedEndpoint, json_items, with_fields, write_slices
 
 __all__ = ["StateEndpoint", "ClusterEndpoint"]
 
@@ -41,7 +41,7 @@ class ClusterEndpoint(SlicedEndpoint):
                         "in order: a later item replaces earlier items of the same node or shard",
                     ),
                 },
-                OUTSIDE,
+                STALE | OUTSIDE,
             ),
             "NodeStatus": schema_of(NodeStatus),
             "ShardStatus": schema_of(ShardStatus),
@@ -99,6 +99,7 @@ class StateEndpoint(PacedEndpoint):
                     "unknown": with_description(array(U32), "nodes that had no open stream at that time"),
                     "truncated": BOOLEAN,
                 },
+                STALE,
                 description="the newest event of each key",
             ),
         },
@@ -147,9 +148,8 @@ class StateEndpoint(PacedEndpoint):
         text = position_to_text(self.parts.log.epoch, view.position)
         is_newest = view.position.seq == self.parts.log.head.seq
         statuses = self.parts.statuses.newest() if is_newest else self.parts.statuses.at(view.as_of_ms or 0)
-        await write_slices(
-            PacedResponse(request, self.parts.read_scheduler), _slices(view, at_ms, text, event_filter, statuses)
-        )
+        slices = with_fields(self.parts.stale_field(), _slices(view, at_ms, text, event_filter, statuses))
+        await write_slices(PacedResponse(request, self.parts.read_scheduler), slices)
 
 
 def _slices(

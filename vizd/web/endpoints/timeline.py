@@ -25,7 +25,7 @@ from vizd.schema.schema import (
 from vizd.state.coverage import COMPLETE, DISCONNECTED, LOSSY
 from vizd.state.timeline.answer import REQUEST_COLUMNS, timeline_json
 from vizd.state.timeline.fold import LIVENESS
-from vizd.web.query import FROM, NODES, OUTSIDE, TO, Query, number
+from vizd.web.query import FROM, NODES, OUTSIDE, STALE, TO, Query, number
 from vizd.web.responses import SlicedEndpoint, json_items
 
 __all__ = ["TimelineEndpoint", "CoverageEndpoint"]
@@ -56,7 +56,7 @@ def _timeline_schema() -> Schema:
             "counts": object_with({each.count_name: array(nullable(COUNT)) for each in TYPES}),
             "nodes": array(node),
         },
-        TRUNCATED | OUTSIDE,
+        STALE | TRUNCATED | OUTSIDE,
         "arrays with one value for each time step; null: no data",
     )
 
@@ -104,7 +104,7 @@ class CoverageEndpoint(SlicedEndpoint):
         "coverage",
         "When events are missing",
         (FROM, TO),
-        {"Coverage": object_with({"nodes": array(_node_coverage_schema())}, TRUNCATED | OUTSIDE)},
+        {"Coverage": object_with({"nodes": array(_node_coverage_schema())}, STALE | TRUNCATED | OUTSIDE)},
     )
 
     def slices(self, query: Query) -> Iterator[bytes]:
