@@ -47,9 +47,9 @@ from vizd.eventlog.window import PublisherId
 from vizd.eventlog.window_builder import WindowBuilder
 from vizd.folds import Folds
 from vizd.ingest.access import AccessRules
-from vizd.ingest.forget import ClusterMember
 from vizd.ingest.inbox import Inbox
 from vizd.ingest.limits import Limits
+from vizd.ingest.members import ClusterMember
 from vizd.ingest.publish_call import WindowTimes
 from vizd.ingest.refusal_log import RefusalLog
 from vizd.ingest.registry import Registry, StreamError
@@ -59,6 +59,7 @@ from vizd.monitoring.health import DaemonStatus
 from vizd.monitoring.metrics import DaemonCollector, Exposition
 from vizd.monitoring.tally import Tally
 from vizd.staleness import StalenessMonitor
+from vizd.state.silences import Silence
 from vizd.web.admission import Admission
 from vizd.web.endpoints.archive import OpenedFiles
 from vizd.web.http_channel import SPARE_CONNECTIONS
@@ -269,6 +270,7 @@ class Vizd(MultiService):
             AccessRules(credentials.publishers, credentials.grpc, trusted_proxies=config.trusted_proxies),
             RefusalLog(self._refusals, self._monotonic), node_handover,
             WindowTimes(config.coalesce_ms, lambda: self._coalescer.seconds_to_next_tick), self._list_members,
+            self._list_silences,
         )  # fmt: skip
         if shared is not None:
             shared.log.nodes.claims.on_lost = ingest.release_node
@@ -279,6 +281,10 @@ class Vizd(MultiService):
         """:raises StreamError: the log stores nothing, so the folds may be out of date."""
         if stall := self.status.stall:
             raise StreamError("UNAVAILABLE", f"the log stores nothing at the moment: {stall.reason}")
+
+    def _list_silences(self) -> tuple[Silence, ...]:
+        self._check_storing()
+        return self._storage.folds.silences.current
 
     def _list_members(self) -> list[ClusterMember]:
         self._check_storing()

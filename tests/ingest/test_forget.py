@@ -9,9 +9,11 @@ from vizd.client.connected_nodes import FORGET_METHOD
 from vizd.eventlog.redis.ownership import Claim, Claims, NodeOwners
 from vizd.eventlog.window import FORGOTTEN, PublisherId, PublisherMark, Window, WindowDraft
 from vizd.folds import Folds
-from vizd.ingest import forget
-from vizd.ingest.forget import ClusterMember, ForgetCalls, find_member
+from vizd.ingest import operator_marks
+from vizd.ingest.forget import ForgetCalls
 from vizd.ingest.inbox import Inbox
+from vizd.ingest.members import ClusterMember, find_member
+from vizd.ingest.operator_marks import OperatorMarks
 from vizd.ingest.registry import StreamError
 
 MEMBERS = [
@@ -67,7 +69,8 @@ class NotStoredTests(SynchronousTestCase):
             return MEMBERS
 
         self.inbox = Inbox()
-        self.calls = ForgetCalls(self.inbox, list_members, lambda context, name: None)
+        self.marks = OperatorMarks(self.inbox)
+        self.calls = ForgetCalls(self.marks, list_members, lambda context, name: None)
 
     def refusal(self) -> str:
         error = self.assertRaises(StreamError, asyncio.run, self.calls._forget("5", None))
@@ -75,12 +78,12 @@ class NotStoredTests(SynchronousTestCase):
         return error.details
 
     def test_a_request_during_the_shutdown_has_no_effect(self) -> None:
-        self.calls.is_draining = True
+        self.marks.is_draining = True
         self.assertIn("shutting down", self.refusal())
         self.assertEqual(self.inbox.event_count, 0)
 
     def test_a_late_request_may_take_effect_and_one_to_a_full_inbox_does_not(self) -> None:
-        self.patch(forget, "STORE_TIMEOUT_S", 0)
+        self.patch(operator_marks, "STORE_TIMEOUT_S", 0)
         self.patch(Inbox, "MAX_EVENTS", 1)
         self.assertIn("may still take effect", self.refusal())
         self.assertIn("try again later", self.refusal())

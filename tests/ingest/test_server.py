@@ -138,7 +138,7 @@ class Reflection(ServerTests):
         self.assertEqual(file.package, "norikv.viz.v1")
         self.assertEqual(
             [method.name for service in file.service for method in service.method],
-            ["Publish", "ListConnectedNodes", "ForgetNode", "DescribeNode"],
+            ["Publish", "ListConnectedNodes", "ForgetNode", "DescribeNode", "BeginSilence", "EndSilences"],
         )
 
 

@@ -14,6 +14,7 @@ from vizd.cli.commands.incident_files import export, open_command, replay
 from vizd.cli.commands.incidents import incidents, report
 from vizd.cli.commands.notify import notify_test
 from vizd.cli.commands.overview import findings, state, stats
+from vizd.cli.commands.silence import silence
 from vizd.cli.commands.simulate import simulate
 from vizd.cli.commands.watch import watch
 from vizd.cli.options import common_options, store_options
@@ -53,6 +54,7 @@ for _command in (
     simulate,
     watch,
     forget,
+    silence,
     notify_test,
 ):
     vizctl.add_command(_command)

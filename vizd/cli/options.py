@@ -12,7 +12,7 @@ from dataclasses import dataclass, replace
 from functools import partial
 from itertools import chain
 from pathlib import Path
-from typing import Any
+from typing import TYPE_CHECKING, Any
 from urllib.parse import urlsplit
 
 import click
@@ -22,11 +22,14 @@ from click.shell_completion import CompletionItem
 from vizd.cli.lookup import Filter
 from vizd.client.address import Token
 from vizd.client.api import Api
-from vizd.client.credentials import first_token
+from vizd.client.credentials import first_token, tls_credentials
 from vizd.client.errors import DaemonError
 from vizd.client.subscriber import Subscriber
 from vizd.client.subscription import Subscription
 from vizd.events.catalogue import TYPES, TYPES_BY_NAME
+
+if TYPE_CHECKING:  # gRPC loads slowly, and few commands need it.
+    import grpc
 
 __all__ = [
     "check_grpc_host",
@@ -37,6 +40,8 @@ __all__ = [
     "store_options",
     "with_filter_options",
     "connected_nodes_over_http",
+    "operator_access",
+    "with_client_certificate",
     "with_publish_token",
     "with_publishing_options",
 ]
@@ -226,6 +231,32 @@ def with_grpc_target(command: Callable[..., Any]) -> Callable[..., Any]:
         help="gRPC port of the daemon",
     )
     return target(command)
+
+
+def with_client_certificate(command: Callable[..., Any]) -> Callable[..., Any]:
+    """Add the parameters ``tls_cert`` and ``tls_key`` to ``command``."""
+    file = click.Path(path_type=Path, dir_okay=False)
+    certificate = click.option(
+        "--tls-cert", type=file, metavar="FILE", help="PEM file with a certificate for NODE, if the daemon requires one"
+    )
+    key = click.option("--tls-key", type=file, metavar="FILE", help="PEM file with the key of --tls-cert")
+    return certificate(key(command))
+
+
+def operator_access(
+    options: CommonOptions, publish_token_file: Path | None, tls_cert: Path | None, tls_key: Path | None
+) -> tuple[Token | None, "grpc.ChannelCredentials | None"]:
+    """Return the token and the credentials for an operator's call to the gRPC port.
+
+    :raises click.UsageError: the options contradict each other.
+    :raises ValueError: a file can't be used.
+    """
+    if (tls_cert or tls_key) and not options.ca:
+        raise click.UsageError("--tls-cert and --tls-key need --ca")
+    check_grpc_host(options)
+    token = partial(first_token, publish_token_file) if publish_token_file else options.token()
+    credentials = tls_credentials(options.ca, tls_cert, tls_key) if options.ca else None
+    return token, credentials
 
 
 def check_grpc_host(options: CommonOptions) -> None:

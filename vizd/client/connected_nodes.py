@@ -1,10 +1,10 @@
-"""Requests about nodes to the gRPC port of a daemon: which are connected, what it has about one, and to forget one.
+"""Requests about nodes to the gRPC port of a daemon: to list, describe, forget or silence them.
 
 If a program publishes as a node that is connected, the daemon treats it as a newer process of this node. It ends the
 stream of the running node and refuses it until that node is restarted.
 """
 
-from collections.abc import Callable, Collection, Mapping
+from collections.abc import Callable, Collection, Mapping, Sequence
 from typing import TypeVar
 
 import grpc
@@ -14,19 +14,34 @@ from google.protobuf.message import Message
 from vizd.client.address import Token
 from vizd.client.errors import DaemonError
 from vizd.wire.vizd_pb2 import (
+    BeginSilenceRequest,
+    BeginSilenceResponse,
     DescribeNodeRequest,
     DescribeNodeResponse,
+    EndSilencesRequest,
+    EndSilencesResponse,
     ForgetNodeRequest,
     ForgetNodeResponse,
     ListConnectedNodesRequest,
     ListConnectedNodesResponse,
 )
 
-__all__ = ["FORCE_ADVICE", "NotListed", "conflict_message", "request_connected_nodes", "request_forget", "request_node"]
+__all__ = [
+    "FORCE_ADVICE",
+    "NotListed",
+    "conflict_message",
+    "request_connected_nodes",
+    "request_end_of_silences",
+    "request_forget",
+    "request_node",
+    "request_silence",
+]
 
 METHOD = "/norikv.viz.v1.VizIngestService/ListConnectedNodes"
 FORGET_METHOD = "/norikv.viz.v1.VizIngestService/ForgetNode"
 DESCRIBE_METHOD = "/norikv.viz.v1.VizIngestService/DescribeNode"
+BEGIN_SILENCE_METHOD = "/norikv.viz.v1.VizIngestService/BeginSilence"
+END_SILENCES_METHOD = "/norikv.viz.v1.VizIngestService/EndSilences"
 TIMEOUT_S = 10.0
 """As long as a publisher waits for its Welcome."""
 MAX_NAMES = 5
@@ -77,14 +92,54 @@ def request_forget(
     :param node: its number, name or label.
     :raises DaemonError: no daemon has answered, or it has refused the call.
     """
-    request, metadata = ForgetNodeRequest(node=node), _metadata(token)
+    return _call_as_operator(
+        target, FORGET_METHOD, ForgetNodeRequest(node=node), ForgetNodeResponse, token, credentials
+    )
+
+
+def request_silence(
+    target: str,
+    duration_ms: int,
+    nodes: Sequence[str],
+    reason: str,
+    token: Token | None,
+    credentials: grpc.ChannelCredentials | None,
+) -> BeginSilenceResponse:
+    """Begin a silence, and return it when the daemon has stored it.
+
+    :param nodes: their numbers, names or labels; none: the whole cluster.
+    :raises DaemonError: no daemon has answered, or it has refused the call.
+    """
+    request = BeginSilenceRequest(duration_ms=duration_ms, nodes=nodes, reason=reason)
+    return _call_as_operator(target, BEGIN_SILENCE_METHOD, request, BeginSilenceResponse, token, credentials)
+
+
+def request_end_of_silences(target: str, token: Token | None, credentials: grpc.ChannelCredentials | None) -> int:
+    """End all silences, and return their number when the daemon has stored this.
+
+    :raises DaemonError: no daemon has answered, or it has refused the call.
+    """
+    request = EndSilencesRequest()
+    return _call_as_operator(target, END_SILENCES_METHOD, request, EndSilencesResponse, token, credentials).count
+
+
+def _call_as_operator(
+    target: str,
+    method: str,
+    request: Message,
+    response_type: type[_Response],
+    token: Token | None,
+    credentials: grpc.ChannelCredentials | None,
+) -> _Response:
+    metadata = _metadata(token)
     with _open_channel(target, credentials) as channel:
         try:
-            return _call(channel, FORGET_METHOD, request, ForgetNodeResponse, metadata)
+            return _call(channel, method, request, response_type, metadata)
         except grpc.RpcError as error:
             why = error.details()
             if error.code() is grpc.StatusCode.UNIMPLEMENTED:
-                why = "it has no ForgetNode: update the daemon, or let its proxy pass on this method"
+                name = method.rpartition("/")[2]
+                why = f"it has no {name}: update the daemon, or let its proxy pass on this method"
             raise DaemonError(f"{target}: {error.code().name}: {why}") from None
 
 

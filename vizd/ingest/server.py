@@ -24,12 +24,16 @@ from vizd.access.forwarded import join_address
 from vizd.eventlog.window import PublisherId, PublisherMark
 from vizd.events.watchers import is_watcher
 from vizd.ingest.access import AccessControl, AccessRules
-from vizd.ingest.forget import ClusterMember, ForgetCalls
+from vizd.ingest.forget import ForgetCalls
 from vizd.ingest.inbox import Inbox
+from vizd.ingest.members import ClusterMember
+from vizd.ingest.operator_marks import OperatorMarks
 from vizd.ingest.publish import PublishCalls
 from vizd.ingest.publish_call import WindowTimes
 from vizd.ingest.refusal_log import RefusalCounter
 from vizd.ingest.registry import KnownPublisher, Registry, StreamError
+from vizd.ingest.silence import SilenceCalls
+from vizd.state.silences import Silence
 from vizd.wire import vizd_pb2
 
 __all__ = ["SERVICE", "GrpcServer", "REFLECTION_SERVICES"]
@@ -86,7 +90,7 @@ without limit, are cut then."""
 SERVICE = vizd_pb2.DESCRIPTOR.services_by_name["VizIngestService"].full_name
 
 
-async def _no_members() -> Sequence[ClusterMember]:
+async def _list_nothing() -> tuple[()]:
     return ()
 
 
@@ -105,7 +109,8 @@ class GrpcServer:
         claim_node: Callable[[PublisherId], Awaitable[Iterable[KnownPublisher]]] | None = None,
         connected_to_log: Callable[[], Awaitable[Iterable[PublisherId]]] | None = None,
         *,
-        list_members: Callable[[], Awaitable[Sequence[ClusterMember]]] = _no_members,
+        list_members: Callable[[], Awaitable[Sequence[ClusterMember]]] = _list_nothing,
+        list_silences: Callable[[], Awaitable[Sequence[Silence]]] = _list_nothing,
     ) -> None:
         """
         :param now_ms: a wall clock, in milliseconds since the Unix epoch.
@@ -118,6 +123,7 @@ class GrpcServer:
         :param connected_to_log: returns the publishers that are connected according to a shared log; called
             and awaited in the gRPC thread.
         :param list_members: see ``ForgetCalls``; called and awaited in the gRPC thread.
+        :param list_silences: see ``SilenceCalls``; called and awaited in the gRPC thread.
         """
         self._windows = windows or WindowTimes()
         self._registry = registry
@@ -134,7 +140,10 @@ class GrpcServer:
         self._list_members = list_members
         self._refusal_counter = RefusalCounter(self._loop.call_later, on_refused)
         self._access_control = AccessControl(self._access, self._refusal_counter.count_refusal, self._loop.time)
-        self._forget_calls = ForgetCalls(inbox, list_members, self._access_control.check_node_name)
+        check_name = self._access_control.check_node_name
+        self._operator_marks = OperatorMarks(inbox)
+        self._forget_calls = ForgetCalls(self._operator_marks, list_members, check_name)
+        self._silence_calls = SilenceCalls(self._operator_marks, list_members, list_silences, check_name)
         self._server: Any = None
         self._silence_task: asyncio.Task[None] | None = None
 
@@ -194,6 +203,14 @@ class GrpcServer:
             access_control.guard_auxiliary(self._forget_calls.forget_node, needs_token=True),
             response_serializer=vizd_pb2.ForgetNodeResponse.SerializeToString,
         )
+        begin_silence = grpc.unary_unary_rpc_method_handler(
+            access_control.guard_auxiliary(self._silence_calls.begin_silence, needs_token=True),
+            response_serializer=vizd_pb2.BeginSilenceResponse.SerializeToString,
+        )
+        end_silences = grpc.unary_unary_rpc_method_handler(
+            access_control.guard_auxiliary(self._silence_calls.end_silences, needs_token=True),
+            response_serializer=vizd_pb2.EndSilencesResponse.SerializeToString,
+        )
         describe = grpc.unary_unary_rpc_method_handler(
             access_control.guard_auxiliary(self._describe_node, needs_token=True),
             vizd_pb2.DescribeNodeRequest.FromString,
@@ -218,6 +235,8 @@ class GrpcServer:
                 "ListConnectedNodes": list_nodes,
                 "ForgetNode": forget,
                 "DescribeNode": describe,
+                "BeginSilence": begin_silence,
+                "EndSilences": end_silences,
             },
             health.SERVICE_NAME: {"Check": check, "Watch": watch},
         }
@@ -258,7 +277,7 @@ class GrpcServer:
 
     def _acknowledge_marks(self, calls: PublishCalls, marks: Sequence[PublisherMark]) -> None:
         calls.acknowledge_marks(marks)
-        self._forget_calls.acknowledge_marks(marks)
+        self._operator_marks.acknowledge_marks(marks)
 
     def release_node(self, node: int) -> None:
         """See ``PublishCalls.release_node``. Called in the reactor's thread."""
@@ -277,7 +296,7 @@ class GrpcServer:
         assert self._calls is not None  # noqa: S101
         await self._health.enter_graceful_shutdown()
         self._calls.stop_reading()
-        self._forget_calls.is_draining = True
+        self._operator_marks.is_draining = True
 
     def stop(self, timeout_s: float) -> "Future[None]":
         """Send the last acks, end every stream with UNAVAILABLE, and close the port.

@@ -13,12 +13,13 @@ from twisted.internet.interfaces import IDelayedCall
 
 from vizd.eventlog.window import PublisherId, PublisherMark, Window
 from vizd.ingest.access import AccessRules
-from vizd.ingest.forget import ClusterMember
 from vizd.ingest.inbox import Inbox
+from vizd.ingest.members import ClusterMember
 from vizd.ingest.publish_call import WindowTimes
 from vizd.ingest.refusal_log import RefusalLog
 from vizd.ingest.registry import INodeOwnership, KnownPublisher, Registry
 from vizd.ingest.server import GrpcServer
+from vizd.state.silences import Silence
 
 __all__ = ["ACK_INTERVAL_S", "IngestService"]
 
@@ -55,6 +56,7 @@ class IngestService(Service):
         node_ownership: INodeOwnership | None = None,
         windows: WindowTimes | None = None,
         list_members: Callable[[], Sequence[ClusterMember]] = tuple,
+        list_silences: Callable[[], Sequence[Silence]] = tuple,
     ) -> None:
         """
         :param reactor: provides IReactorFromThreads and IReactorTime.
@@ -63,6 +65,7 @@ class IngestService(Service):
         :param node_ownership: claims nodes; ``None``: no other daemon shares the log.
         :param windows: see ``PublishCalls``.
         :param list_members: see ``ForgetCalls``; called in the reactor's thread.
+        :param list_silences: see ``SilenceCalls``; called in the reactor's thread.
         """
         self.hosts = hosts
         self._registry = registry
@@ -76,6 +79,7 @@ class IngestService(Service):
         self.port = port
         self._windows = windows
         self._list_members = list_members
+        self._list_silences = list_silences
         self._unacked_marks: list[PublisherMark] = []
         self._unacked_events = 0
         self._acked_s = float("-inf")
@@ -92,6 +96,7 @@ class IngestService(Service):
             self._registry, self._inbox, self._wall_ms, self._access, self._refused, self._windows,
             *((moves.owns_node, self._claim_node, self._connected_to_log) if moves is not None else ()),
             list_members=lambda: self._ask_reactor(self._list_members),
+            list_silences=lambda: self._ask_reactor(self._list_silences),
         )  # fmt: skip
         self.port = self._server.start(self.hosts, self.port)
         self.is_listening = True

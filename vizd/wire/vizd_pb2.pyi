@@ -44,6 +44,38 @@ SHARD_KIND_SNAPSHOT_START: ShardKind
 SHARD_KIND_SNAPSHOT_DONE: ShardKind
 SHARD_KIND_CUTOVER: ShardKind
 
+class BeginSilenceRequest(_message.Message):
+    __slots__ = ("duration_ms", "nodes", "reason")
+    DURATION_MS_FIELD_NUMBER: _ClassVar[int]
+    NODES_FIELD_NUMBER: _ClassVar[int]
+    REASON_FIELD_NUMBER: _ClassVar[int]
+    duration_ms: int
+    nodes: _containers.RepeatedScalarFieldContainer[str]
+    reason: str
+    def __init__(self, duration_ms: _Optional[int] = ..., nodes: _Optional[_Iterable[str]] = ..., reason: _Optional[str] = ...) -> None: ...
+
+class BeginSilenceResponse(_message.Message):
+    __slots__ = ("nodes", "labels", "from_ms", "until_ms")
+    NODES_FIELD_NUMBER: _ClassVar[int]
+    LABELS_FIELD_NUMBER: _ClassVar[int]
+    FROM_MS_FIELD_NUMBER: _ClassVar[int]
+    UNTIL_MS_FIELD_NUMBER: _ClassVar[int]
+    nodes: _containers.RepeatedScalarFieldContainer[int]
+    labels: _containers.RepeatedScalarFieldContainer[str]
+    from_ms: int
+    until_ms: int
+    def __init__(self, nodes: _Optional[_Iterable[int]] = ..., labels: _Optional[_Iterable[str]] = ..., from_ms: _Optional[int] = ..., until_ms: _Optional[int] = ...) -> None: ...
+
+class EndSilencesRequest(_message.Message):
+    __slots__ = ()
+    def __init__(self) -> None: ...
+
+class EndSilencesResponse(_message.Message):
+    __slots__ = ("count",)
+    COUNT_FIELD_NUMBER: _ClassVar[int]
+    count: int
+    def __init__(self, count: _Optional[int] = ...) -> None: ...
+
 class DescribeNodeRequest(_message.Message):
     __slots__ = ("node", "node_name")
     NODE_FIELD_NUMBER: _ClassVar[int]

@@ -1,28 +1,28 @@
 """The command ``forget``."""
 
-from functools import partial
 from pathlib import Path
 
 import click
 
-from vizd.cli.options import CommonOptions, check_grpc_host, with_common_options, with_grpc_target, with_publish_token
+from vizd.cli.options import (
+    CommonOptions,
+    operator_access,
+    with_client_certificate,
+    with_common_options,
+    with_grpc_target,
+    with_publish_token,
+)
 from vizd.cli.output import Output, exit_with_error
-from vizd.client.credentials import first_token, tls_credentials
 from vizd.client.errors import DaemonError
 
 __all__ = ["forget"]
-
-_FILE = click.Path(path_type=Path, dir_okay=False)
 
 
 @click.command()
 @click.argument("node")
 @with_grpc_target
 @with_publish_token
-@click.option(
-    "--tls-cert", type=_FILE, metavar="FILE", help="PEM file with a certificate for NODE, if the daemon requires one"
-)
-@click.option("--tls-key", type=_FILE, metavar="FILE", help="PEM file with the key of --tls-cert")
+@with_client_certificate
 @with_common_options
 def forget(
     options: CommonOptions,
@@ -38,12 +38,8 @@ def forget(
     """
     from vizd.client.connected_nodes import request_forget  # Imported here because it loads gRPC, which is slow.
 
-    if (tls_cert or tls_key) and not options.ca:
-        raise click.UsageError("--tls-cert and --tls-key need --ca")
-    check_grpc_host(options)
-    token = partial(first_token, publish_token_file) if publish_token_file else options.token()
     try:
-        credentials = tls_credentials(options.ca, tls_cert, tls_key) if options.ca else None
+        token, credentials = operator_access(options, publish_token_file, tls_cert, tls_key)
         forgotten = request_forget(target, node, token, credentials)
     except (DaemonError, ValueError) as why:
         exit_with_error(str(why))

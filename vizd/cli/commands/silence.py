@@ -1,0 +1,107 @@
+"""The command ``silence``."""
+
+import re
+from pathlib import Path
+
+import click
+
+from vizd.cli.event_text import escape_unprintable
+from vizd.cli.incident_text import silence_text
+from vizd.cli.options import (
+    CommonOptions,
+    operator_access,
+    with_client_certificate,
+    with_common_options,
+    with_grpc_target,
+    with_publish_token,
+)
+from vizd.cli.output import Output, exit_with_error
+from vizd.client.errors import DaemonError
+
+__all__ = ["silence"]
+
+_OFF = "off"
+_UNITS_MS = {"s": 1_000, "m": 60_000, "h": 3_600_000, "d": 86_400_000}
+_PART = re.compile(r"([0-9]{1,9}(?:\.[0-9]{1,9})?)([smhd])")
+_DURATIONS_MS = range(_UNITS_MS["s"], 7 * _UNITS_MS["d"] + 1)
+"""The daemon accepts no others."""
+
+
+@click.command()
+@click.argument("duration", metavar="DURATION|off")
+@click.argument("nodes", metavar="[NODE]...", nargs=-1)
+@click.option("--reason", default="", metavar="TEXT", help="why; everybody who looks at the cluster sees it")
+@with_grpc_target
+@with_publish_token
+@with_client_certificate
+@with_common_options
+def silence(
+    options: CommonOptions,
+    duration: str,
+    nodes: tuple[str, ...],
+    reason: str,
+    target: str,
+    publish_token_file: Path | None,
+    tls_cert: Path | None,
+    tls_key: Path | None,
+) -> None:
+    """Send no notifications during planned work, or end all silences.
+
+    DURATION is such as 30m, 2h or 1h30m, and at most 7d. NODE is a number, name or label. Without one, the silence is
+    for the whole cluster. A silence for nodes never hides a stop of writes.
+    """
+    # Imported here because it loads gRPC, which is slow.
+    from vizd.client.connected_nodes import request_end_of_silences, request_silence
+
+    if duration == _OFF and (nodes or reason):
+        raise click.UsageError("off ends all silences, and takes no NODE or --reason; to end one, replace it with 1s")
+    duration_ms = None if duration == _OFF else _parse_duration(duration)
+    output = Output(options.is_json)
+    try:
+        token, credentials = operator_access(options, publish_token_file, tls_cert, tls_key)
+        if duration_ms is None:
+            _print_ended(output, request_end_of_silences(target, token, credentials))
+            return
+        begun = request_silence(target, duration_ms, nodes, reason, token, credentials)
+    except UnicodeError:
+        exit_with_error("NODE or --reason is not valid text in the encoding of this terminal")
+    except (DaemonError, ValueError) as why:
+        exit_with_error(str(why))
+    fields = {
+        "nodes": list(begun.nodes),
+        "about": ", ".join(begun.labels),
+        "from_ms": begun.from_ms,
+        "until_ms": begun.until_ms,
+        "reason": reason.strip(),
+    }
+    if output.is_json:
+        output.print_json(fields)
+    else:
+        click.echo(escape_unprintable(silence_text(fields)))
+
+
+def _parse_duration(text: str) -> int:
+    """Return a duration such as ``1h30m`` in milliseconds.
+
+    :raises click.UsageError: it has another form, or is too short or too long.
+    """
+    shown = repr(text[:60])
+    if not text or _PART.sub("", text):
+        raise click.UsageError(
+            f"{shown} is not a duration: begin with one such as 30m, 2h or 1h30m (s, m, h, d), or off"
+        )
+    duration_ms = round(sum(float(number) * _UNITS_MS[unit] for number, unit in _PART.findall(text)))
+    if duration_ms not in _DURATIONS_MS:
+        raise click.UsageError(f"{shown}: a silence lasts from 1s to 7d")
+    return duration_ms
+
+
+def _print_ended(output: Output, count: int) -> None:
+    if output.is_json:
+        output.print_json({"ended": count})
+    elif count == 0:
+        click.echo("There was no silence.")
+    elif count == 1:
+        click.echo("The silence has ended.")
+    else:
+        click.echo(f"{count} silences have ended.")

@@ -1,0 +1,60 @@
+"""Stores the requests of operators in the log, as marks. Used in the gRPC thread.
+
+A call changes nothing itself. The folds of each daemon do that when they read its mark.
+"""
+
+import asyncio
+from collections.abc import Sequence
+
+from vizd.eventlog.window import PublisherMark
+from vizd.eventlog.window_builder import ReceivedMessage
+from vizd.ingest.inbox import Inbox
+from vizd.ingest.registry import StreamError
+
+__all__ = ["OperatorMarks"]
+
+STORE_TIMEOUT_S = 5.0
+"""Time for the log to store the mark. Half of the time that ``vizctl`` waits for the answer."""
+
+
+class OperatorMarks:
+    """The marks that wait to be stored. ``AccessControl`` limits the number of their calls.
+
+    :ivar is_draining: the daemon is shutting down, and stores no further mark.
+    """
+
+    def __init__(self, inbox: Inbox) -> None:
+        self._inbox = inbox
+        self._waiting: dict[asyncio.Event, PublisherMark] = {}
+        self.is_draining = False
+
+    async def store(self, mark: PublisherMark) -> None:
+        """Return when the log has stored ``mark``, and the folds of this daemon have read it.
+
+        :raises StreamError: it is not stored now. The text says whether it may still be stored later.
+        """
+        if self.is_draining:
+            raise StreamError("UNAVAILABLE", "the daemon is shutting down")
+        if self._inbox.is_full:
+            raise StreamError("UNAVAILABLE", "the daemon receives more than it can store: try again later")
+        stored = asyncio.Event()
+        self._waiting[stored] = mark
+        self._inbox.append_message(ReceivedMessage(mark, [], [], 0))
+        try:
+            await asyncio.wait_for(stored.wait(), STORE_TIMEOUT_S)
+        except TimeoutError:
+            raise StreamError(
+                "UNAVAILABLE",
+                f"the request was not stored within {STORE_TIMEOUT_S:g} s, and may still take effect: see /health",
+            ) from None
+        finally:
+            del self._waiting[stored]
+
+    def acknowledge_marks(self, marks: Sequence[PublisherMark]) -> None:
+        """Continue the calls whose marks the log has stored."""
+        if not self._waiting:
+            return
+        of_no_stream = {mark for mark in marks if not mark.is_of_stream}
+        for stored, mark in self._waiting.items():
+            if mark in of_no_stream:
+                stored.set()
