@@ -226,8 +226,15 @@ class TlsTests(TestCase):
         options = {"tls-cert": self.cert, "tls-key": self.key, "interface": "0.0.0.0"}
         config = Config.read(options, {})
         self.assertEqual((config.tls_cert, config.tls_key), (Path(self.cert).absolute(), Path(self.key).absolute()))
-        self.assertEqual(config.warnings(), [])
         self.assertEqual(Config.read(options | {"tls-client-ca": self.ca}, {}).tls_client_ca, Path(self.ca).absolute())
+
+    def test_tls_alone_is_no_access_control_and_a_client_ca_protects_only_publishing(self) -> None:
+        options = {"tls-cert": self.cert, "tls-key": self.key, "interface": "0.0.0.0"}
+        [warning] = Config.read(options, {}).warnings()
+        self.assertRegex(warning, "requires TLS but no token: any client can read and publish$")
+        [warning] = Config.read(options | {"tls-client-ca": self.ca}, {}).warnings()
+        self.assertRegex(warning, "any client can read$")
+        self.assertEqual(Config.read(options | {"token-file": str(TOKENS)}, {}).warnings(), [])
 
     def test_incomplete_sets_of_options_are_refused(self) -> None:
         self.assertIn("--tls-cert is given and --tls-key is not", self.refusal(tls_cert=self.cert))

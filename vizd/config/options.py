@@ -396,20 +396,13 @@ class Config:
     def warnings(self) -> list[str]:
         """Return a line for each setting that is valid but probably not intended."""
         found = []
-        if self.tls_cert is None:
-            open_for = [
-                what
-                for what, interface, token_file in (
-                    ("read", self.interface, self.token_file),
-                    ("publish", self.grpc_interface, self.publish_token_file),
-                )
-                if token_file is None and _is_exposed(interface)
-            ]
-            if open_for:
-                found.append(
-                    "this daemon can be reached from other machines, and requires neither a token nor TLS:"
-                    f" any client can {' and '.join(open_for)}"
-                )
+        if open_for := self._open_for():
+            # A certificate of the server encrypts, and keeps nobody out.
+            lacking = "neither a token nor TLS" if self.tls_cert is None else "TLS but no token"
+            found.append(
+                f"this daemon can be reached from other machines, and requires {lacking}:"
+                f" any client can {' and '.join(open_for)}"
+            )
         for path in filter(None, (self.tls_cert, self.tls_client_ca)):
             trouble = _validity_warning(path)
             if trouble:
@@ -417,6 +410,15 @@ class Config:
         if self.notify_file is not None:
             found += [f"--notify-file: {each}" for each in _receiver_warnings(self.notify_file)]
         return found
+
+    def _open_for(self) -> list[str]:
+        """Return what any client on another machine may do. ``--tls-client-ca`` applies only to the gRPC port."""
+        open_for = []
+        if _is_exposed(self.interface) and self.token_file is None:
+            open_for.append("read")
+        if _is_exposed(self.grpc_interface) and self.publish_token_file is None and self.tls_client_ca is None:
+            open_for.append("publish")
+        return open_for
 
     def grpc_problem(self) -> str | None:
         """Return why nodes cannot connect, or ``None``. The daemon can still serve HTTP, such as a shared log."""
