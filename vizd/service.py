@@ -56,6 +56,7 @@ from vizd.ingest.registry import Registry, StreamError
 from vizd.ingest.service import IngestService
 from vizd.monitoring.announcements import FindingsLogger, IncidentsLogger, ShortHistoryWarning
 from vizd.monitoring.health import DaemonStatus
+from vizd.monitoring.log_time import LogTimeCheck
 from vizd.monitoring.metrics import DaemonCollector, Exposition
 from vizd.monitoring.tally import Tally
 from vizd.staleness import StalenessMonitor
@@ -312,10 +313,12 @@ class Vizd(MultiService):
             config.interface, config.allowed_hosts, config.allowed_origins, self._credentials.viewers,
             config.trusted_proxies, self._refusals,
         )  # fmt: skip
+        log_time = LogTimeCheck(self._storage.log, self._wall_ms)
+        self._storage.log.listen(log_time.log_changes)
         return DaemonStatus(
             self._storage.log, self._sessions.clients, self._coalescer, self._ingest, self._inbox, self._registry,
             admission, self._storage.folds.insight, self._monotonic, self._monotonic(),
-            self._sessions.updates.present, cluster_name=self._config.cluster_name,
+            self._sessions.updates.present, cluster_name=self._config.cluster_name, log_time=log_time,
         )  # fmt: skip
 
     def _create_parts(self) -> DaemonParts:

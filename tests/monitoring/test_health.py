@@ -21,6 +21,7 @@ from vizd.ingest.inbox import Inbox
 from vizd.ingest.registry import Registry
 from vizd.ingest.service import IngestService
 from vizd.monitoring.health import DaemonStatus
+from vizd.monitoring.log_time import LogTimeCheck
 from vizd.schema.schema import ref
 from vizd.stream.present import Present
 from vizd.web.admission import Admission
@@ -88,6 +89,13 @@ class StatusTests(SynchronousTestCase):
         [reason] = late["reasons"]
         self.assertIn("20 s late", reason)
         self.assertEqual(read(range(10, 15), 0)["status"], "ok")
+
+    def test_it_is_degraded_while_the_log_is_far_ahead_of_the_clock(self) -> None:
+        self.status.log_time = LogTimeCheck(self.log, lambda: 0)
+        self.log.append(draft(7_200_000))
+        status, body = self.status.health()
+        self.assertEqual((status, body["status"]), (200, "degraded"))
+        self.assertIn("2 h ahead of the clock", body["reasons"][0])
 
     def test_it_is_ready_when_both_ports_listen_and_it_is_not_draining(self) -> None:
         def reasons() -> tuple[int, Any]:

@@ -13,6 +13,7 @@ from vizd.ingest.registry import Registry, Stream, Totals
 from vizd.ingest.service import IngestService
 from vizd.insight.fold import Insight
 from vizd.insight.rules.publisher_streams import DaemonLate
+from vizd.monitoring.log_time import LogTimeCheck
 from vizd.schema.daemon_stats import STATS, read_fields
 from vizd.stream.groups import Traffic
 from vizd.stream.present import Present
@@ -53,6 +54,7 @@ class DaemonStatus:
 
     :ivar started_s: when the daemon started, by ``monotonic``.
     :ivar is_http_listening: whether the HTTP port is open; ``Vizd`` sets it.
+    :ivar log_time: ``None`` for the log of a file, which follows no clock.
     """
 
     log: ILog
@@ -70,6 +72,7 @@ class DaemonStatus:
     is_draining: bool = False
     archive: Archive | None = None
     cluster_name: str | None = None
+    log_time: LogTimeCheck | None = None
 
     def health(self) -> tuple[int, dict[str, Any]]:
         """Return the HTTP status and the body of ``/health``."""
@@ -80,6 +83,8 @@ class DaemonStatus:
         failed = self.coalescer.recent_failure
         reasons = self._stall_reasons() + ([f"{failed}; its events are lost"] if failed else [])
         reasons += [each.detail for each in self.insight.open_findings() if each.rule == DaemonLate.name]
+        if self.log_time is not None and (problem := self.log_time.problem):
+            reasons.append(problem)
         if reasons:
             return 200, {"status": "degraded", "version": __version__, "reasons": reasons}
         return 200, {"status": "ok", "version": __version__}

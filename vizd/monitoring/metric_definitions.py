@@ -75,6 +75,7 @@ LOG_AGE = _gauge("log_oldest_age_seconds", "Time range of the log.")
 LOG_WANTED_AGE = _gauge("log_wanted_age_seconds", "Maximum time range of the log (--buffer-minutes).")
 LOG_SHORTENED = _gauge("log_shortened", "1 if --buffer-mb limits the log, 0 if --buffer-minutes does.")
 LOG_STALLED = _gauge("log_stalled_seconds", "Time since the daemon could last store a window; 0 if it can.")
+LOG_AHEAD = _gauge("log_ahead_seconds", "How far the time of the log is ahead of the clock, after that has gone back.")
 LOG_WAITING = _gauge("log_waiting_windows", "Windows that are waiting to be stored.")
 
 CLIENTS = _gauge("clients", "Connected WebSocket clients.", "encoding")

@@ -154,6 +154,8 @@ class DaemonCollector(Collector):
         yield _family_without_labels(the.LOG_SHORTENED, log.is_trimmed_by_size)
         stall = self.status.stall
         yield _family_without_labels(the.LOG_STALLED, stall.duration_s if stall else 0)
+        log_time = self.status.log_time
+        yield _family_without_labels(the.LOG_AHEAD, log_time.ahead_ms / 1_000 if log_time else 0)
         yield _family_without_labels(the.LOG_WAITING, as_stalling(log).waiting_count)
 
     def _client_metrics(self) -> Iterator[Family]:

@@ -1,0 +1,58 @@
+"""Reports that the time of the log is ahead of the wall clock.
+
+The time of a log can't go back. After a clock that was ahead has been corrected, all times that the daemon shows stay
+wrong until the clock has caught up, also after a restart.
+"""
+
+from collections.abc import Callable
+
+from twisted.logger import Logger
+
+from vizd.eventlog.interfaces import ILog
+from vizd.eventlog.window import Window
+from vizd.eventlog.window_builder import SLOWDOWN_DIVISOR
+from vizd.verdicts.phrases import duration_text
+
+__all__ = ["LogTimeCheck"]
+
+_logger = Logger("vizd.clock")
+
+MAX_AHEAD_MS = 60_000
+"""A smaller difference, as after a usual step by NTP, misleads nobody and is gone after eight minutes."""
+
+
+class LogTimeCheck:
+    """Compares the end of the newest window with the wall clock."""
+
+    def __init__(self, log: ILog, wall_ms: Callable[[], int]) -> None:
+        """:param wall_ms: the clock that the log follows, in milliseconds since the Unix epoch."""
+        self._log = log
+        self._wall_ms = wall_ms
+        self._is_logged = False
+
+    @property
+    def ahead_ms(self) -> int:
+        """The time of the log minus the wall clock; 0 if the log is not ahead."""
+        return max(0, (self._log.head.end_ms or 0) - self._wall_ms())
+
+    @property
+    def problem(self) -> str | None:
+        """What is wrong and what helps, if the log is too far ahead; otherwise ``None``."""
+        ahead_ms = self.ahead_ms
+        if ahead_ms <= MAX_AHEAD_MS:
+            return None
+        return (
+            f"the times that the daemon shows are {duration_text(ahead_ms)} ahead of the clock, which has gone back;"
+            f" they agree again in {duration_text(ahead_ms * SLOWDOWN_DIVISOR)}. To correct them now, see"
+            ' docs/howto/operations.md, "After a wrong clock"'
+        )
+
+    def log_changes(self, _: Window) -> None:
+        """Log when the problem begins and when it ends. A listener of the log."""
+        # Windows vary by some milliseconds, so the end has a lower limit than the beginning.
+        if self._is_logged and self.ahead_ms < MAX_AHEAD_MS // 2:
+            self._is_logged = False
+            _logger.info("the times that the daemon shows are near those of the clock again")
+        elif not self._is_logged and (problem := self.problem):
+            self._is_logged = True
+            _logger.warn("{text}", text=problem)
