@@ -142,7 +142,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: norikv-vizd on {{ $labels.instance }} has stored nothing for {{ $value | humanizeDuration }}
-          description: Dashboards receive provisional events, nothing is acked, and nodes have to wait. /health reports the reason.
+          description: The state of the cluster is not known, and no new incident can raise an alert. Nodes have to buffer their events. /health reports the reason.
           runbook: docs/howto/alerts.md#norikvvizdstoresnothing
 
       # The daemon tries again within a minute, or within 10 minutes if the receiver has sent Retry-After.

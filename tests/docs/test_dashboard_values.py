@@ -42,6 +42,8 @@ OF_THE_LOG = {
     "incidents_open",
     "incident_info",
     "rule_has_data",
+    "silence_remaining_seconds",
+    "node_silence_remaining_seconds",
 }
 """Daemons that share a log have the same values of these metrics, so only one of them counts."""
 LABEL_VALUES = {
@@ -107,6 +109,7 @@ class Truth:
 
 
 PANELS = {
+    "State of the cluster": [Truth("stale", combine=max)],
     "Ready": [Truth("ready", combine=min)],
     "Nodes that publish": [Truth("publishers", where={"state": "connected"})],
     "Events stored": [Truth("events_total")],
@@ -162,6 +165,10 @@ PANELS = {
     "Notifications": [
         Truth("notifications_total", by="line service result", seconds=RATE_INTERVAL_S),
         Truth("heartbeats_total", by="result", seconds=RATE_INTERVAL_S),
+    ],
+    "Silences": [
+        Truth("silence_remaining_seconds", by="log"),
+        Truth("node_silence_remaining_seconds", by="log node number"),
     ],
     "Memory": [Truth("process_resident_memory_bytes", by="job instance")],
     "CPU": [Truth("process_cpu_seconds_total", by="job instance")],
@@ -236,7 +243,13 @@ class DashboardValuesTests(SynchronousTestCase):
         ]
         self.check(list(all_series()), expectations)
 
-    def test_a_daemon_that_does_not_answer_is_not_ready(self) -> None:
-        [query] = queries()["Ready"]
-        input_series = [series("up", "a", {}, 1), series("norikv_vizd_ready", "a", {}, 1), series("up", "b", {}, 0)]
-        self.check(input_series, [expectation(query, [({}, 0)])])
+    def test_a_daemon_that_does_not_answer_is_not_ready_and_does_not_know_the_cluster(self) -> None:
+        [ready] = queries()["Ready"]
+        [stale] = queries()["State of the cluster"]
+        input_series = [
+            series("up", "a", {}, 1),
+            series("norikv_vizd_ready", "a", {}, 1),
+            series("norikv_vizd_stale", "a", {}, 0),
+            series("up", "b", {}, 0),
+        ]
+        self.check(input_series, [expectation(ready, [({}, 0)]), expectation(stale, [({}, 1)])])
