@@ -77,7 +77,7 @@ if TYPE_CHECKING:  # Imported only when they are used, so that a daemon without 
     from vizd.daemon.shared_log import SharedLog
     from vizd.notify.heartbeat import Heartbeat
     from vizd.notify.service import Notifier
-    from vizd.notify.stores import Store
+    from vizd.notify.stores import Memory
 
 __all__ = ["CannotStart", "Vizd"]
 
@@ -117,7 +117,7 @@ class Vizd(MultiService):
         shared: "SharedLog | None" = None,
         supervisor: SupervisorNotifier | None = None,
         credentials: Credentials | None = None,
-        stale_store: "Store | None" = None,
+        memory: "Memory | None" = None,
     ) -> None:
         """
         :param monotonic: a monotonic clock, in seconds.
@@ -126,7 +126,7 @@ class Vizd(MultiService):
         :param shared: a log that other daemons also write to; ``None``: this daemon opens its own.
         :param supervisor: the notifier of the process; ``None``: a new one.
         :param credentials: ``None``: the files that ``config`` names are read now.
-        :param stale_store: what was sent about a log that stores nothing, for the daemon that replaces this one.
+        :param memory: the notifications that earlier daemons of this process have sent; ``None``: there were none.
         :raises CannotStart: ``--data-dir`` or ``--incident-dir`` can't be used.
         """
         super().__init__()
@@ -146,7 +146,7 @@ class Vizd(MultiService):
         self._storage = self._create_log(shared)
         self._coalescer = self._create_coalescer()
         self._staleness = StalenessMonitor(self._storage.log, self._coalescer, reactor, monotonic, self._wall_ms)
-        self._notifier = self._create_notifier(shared, stale_store)
+        self._notifier = self._create_notifier(shared, memory)
         self._heartbeat = self._create_heartbeat()
         self._sessions = self._create_sessions()
         self._staleness.listen(self._show_staleness)
@@ -193,16 +193,18 @@ class Vizd(MultiService):
         log.listen(ShortHistoryWarning(log, config.buffer_minutes))
         return LogService(log, folds, is_shared=shared is not None)
 
-    def _create_notifier(self, shared: "SharedLog | None", stale_store: "Store | None") -> "Notifier | None":
+    def _create_notifier(self, shared: "SharedLog | None", memory: "Memory | None") -> "Notifier | None":
         config = self._config
         if not self._credentials.receivers:
             return None
         from vizd.notify.service import Notifier
-        from vizd.notify.stores import FileStore, RedisStore, Store
+        from vizd.notify.stores import FileStore, Memory, RedisStore
 
-        store = Store()
+        memory = memory or Memory()
+        store = memory.incidents
+        stale_store = memory.staleness
         if shared is not None:
-            store = RedisStore(shared.log.command_connection)
+            store = RedisStore(shared.log.command_connection, memory)
         elif config.data_dir is not None:
             store = FileStore(config.data_dir / "notifications.json", self._reactor)
             stale_store = FileStore(config.data_dir / "notifications-stale.json", self._reactor)
@@ -212,7 +214,7 @@ class Vizd(MultiService):
             self._storage.folds,
             staleness=lambda: self._staleness.current,
             store=store,
-            stale_store=stale_store or Store(),
+            stale_store=stale_store,
             reactor=self._reactor,
             monotonic=self._monotonic,
             wall_ms=self._wall_ms,

@@ -27,7 +27,7 @@ from vizd.monitoring.log_output import create_observer
 if TYPE_CHECKING:  # ``makeService`` imports the daemon, so that ``--check`` and ``--help`` do not have to wait for it.
     from vizd.config.credentials import Credentials
     from vizd.daemon.shared_log import SharedLog
-    from vizd.notify.stores import Store
+    from vizd.notify.stores import Memory
     from vizd.service import Vizd
 
 __all__ = ["Options", "makeService"]
@@ -133,9 +133,9 @@ def makeService(options: Options, reactor: Any = None) -> IService:
         _CreatedAtStart(partial(_create_alone, config, reactor, credentials)).setServiceParent(daemon)
     else:
         from vizd.daemon.shared_log import SharedLogDaemon  # Redis needs modules that other daemons do not.
-        from vizd.notify.stores import Store
+        from vizd.notify.stores import Memory
 
-        create_daemon = partial(_create_daemon, reactor, Store())
+        create_daemon = partial(_create_daemon, reactor, Memory())
         SharedLogDaemon(config, reactor, credentials, create_daemon, os.environ, _exit_with_error).setServiceParent(
             daemon
         )
@@ -170,7 +170,7 @@ def _create_alone(config: Config, reactor: Any, credentials: "Credentials") -> "
 
 def _create_daemon(
     reactor: Any,
-    stale_store: "Store",
+    memory: "Memory",
     config: Config,
     shared: "SharedLog",
     supervisor: SupervisorNotifier,
@@ -178,7 +178,7 @@ def _create_daemon(
 ) -> "Vizd":
     from vizd.service import Vizd
 
-    return Vizd(config, reactor, shared=shared, supervisor=supervisor, credentials=credentials, stale_store=stale_store)
+    return Vizd(config, reactor, shared=shared, supervisor=supervisor, credentials=credentials, memory=memory)
 
 
 class _CreatedAtStart(MultiService):

@@ -20,9 +20,9 @@ __all__ = ["Dispatcher"]
 
 _logger = Logger("vizd.notify")
 
-_SAVE_FIRST_S = 1
-"""The key of an alert is stored before a pager gets it, so that it is closed after a crash. A slow store delays the
-message by at most this time."""
+_SAVE_FIRST_S = 0.5
+"""A message is recorded before it is sent, so that its alert is closed even after a crash. A slow store delays it by at
+most this time."""
 _STOP_S = 0.5
 """At the stop, answers are awaited for this time. A message without one is sent again after the restart."""
 _SAVE_S = 2
@@ -147,8 +147,7 @@ class Dispatcher(Generic[R]):
             self._caught_up_s = None
 
     async def _deliver(self, schedule: Schedule, receiver: R, message: Message) -> None:
-        if receiver.is_pager and not message.closes_alert:
-            await self._wait_for(ensureDeferred(self._save()), _SAVE_FIRST_S)
+        await self._wait_for(ensureDeferred(self._save()), _SAVE_FIRST_S)
         attempt = await self._send(receiver, message)
         # Another attempt would also go to the recipients that have the message, and so flood them.
         is_sent = attempt.error is None or attempt.is_partly_sent

@@ -129,8 +129,7 @@ class Notice(msgspec.Struct):
         is_critical = incident.open and incident.severity == "critical"
         self.outage.count(impact.stopped_now + impact.at_risk_now if is_critical else 0, now_s)
         # The text has to agree with the stake, which is lowered only after a wait.
-        is_recovery_unconfirmed = incident.open and self.outage.shards > 0 and self.outage.current == 0
-        if not is_recovery_unconfirmed:
+        if not (incident.open and self.outage.has_halved):
             self.describe(incident)
 
     def describe(self, incident: Incident) -> None:

@@ -94,7 +94,7 @@ class Receiver:
         plugin._last_io_datetime = None
 
         def mark_delivered(recipient: object, per_message: bool = False) -> None:
-            attempt.is_partly_sent = True
+            attempt.is_partly_sent |= not per_message  # With it, only an image has arrived.
 
         plugin.mark_delivered = mark_delivered
         kind = message.kind

@@ -86,7 +86,7 @@ class Schedule:
         """The newest version of each open incident that has a notice."""
         self._sending: dict[str, Message] = {}
         """The message that is on its way to each receiver."""
-        self.has_changed = not stored
+        self.has_changed = True
         self.dropped = Counter[str]()
         self.now_s = max(now_s, self._state.now_s)
         for notice in self._state.notices.values():
@@ -180,6 +180,9 @@ class Schedule:
         """Let time pass. Call it before ``take``."""
         self.now_s = now_s
         self._situation = situation
+        for key, receiver in self._receivers.items():
+            if receiver.is_pager:
+                self._release_shared_alerts(key)
         for notice in list(self._state.notices.values()):
             if incident := self._versions.get(notice.id):
                 self._advance_outage(notice, incident)
@@ -218,8 +221,6 @@ class Schedule:
         for key, receiver in self._receivers.items():
             knowledge = notice.known_by(key)
             if receiver.is_pager:
-                if not notice.is_lost:
-                    self._hand_over_shared_alerts(notice, key, knowledge.alerts)
                 needs_request = bool(knowledge.alerts)
             else:
                 needs_request = knowledge.attempted != NOTHING or not knowledge.is_muted
@@ -230,12 +231,14 @@ class Schedule:
         if is_told or self.now_s - notice.ended_s >= GIVE_UP_S:
             self._drop(notice)
 
-    def _hand_over_shared_alerts(self, notice: Notice, receiver: str, alerts: Collection[str]) -> None:
-        """Take those of some alerts from a notice that another one has too. The last incident closes an alert."""
-        others = (each for each in self._state.notices.values() if each is not notice and each.level != ENDED)
-        shared = {alert for each in others for alert in each.known_by(receiver).alerts if alert in alerts}
-        knowledge = notice.known_by(receiver)
-        knowledge.alerts = [each for each in knowledge.alerts if each not in shared]
+    def _release_shared_alerts(self, receiver: str) -> None:
+        """Take an alert from a notice that does not need it any more if another one does. The last one closes it."""
+        notices = self._state.notices.values()
+        needed = {alert for each in notices for alert in _needed_alerts(each, receiver)}
+        for notice in notices:
+            knowledge = notice.known_by(receiver)
+            own = _needed_alerts(notice, receiver)
+            knowledge.alerts = [each for each in knowledge.alerts if each in own or each not in needed]
 
     def _drop(self, notice: Notice) -> None:
         self.dropped.update(key for key in self._receivers if notice.known_by(key).confirmed.level != ENDED)
@@ -295,9 +298,9 @@ class Schedule:
             return None
         for notice in due:
             knowledge = notice.known_by(receiver)
+            self.has_changed |= knowledge.attempted != notice.stake
             knowledge.attempted = notice.stake
             knowledge.is_sending = True
-        self.has_changed |= has_bad_news
         alert = self._assign_alert(receiver, due, news)
         return self._compose(due, news)._replace(alert=alert)
 
@@ -322,12 +325,9 @@ class Schedule:
         if not self._receivers[receiver].is_pager or not self._state.paces[receiver].may_request(self.now_s):
             return None
         for notice in self._state.notices.values():
-            knowledge = notice.known_by(receiver)
-            if len(knowledge.alerts) > _MAX_OPEN_ALERTS:
-                self._hand_over_shared_alerts(notice, receiver, knowledge.alerts[:-_MAX_OPEN_ALERTS])
-            kept = 0 if notice.level == ENDED else _MAX_OPEN_ALERTS
-            if len(knowledge.alerts) > kept and not notice.is_lost:
-                return self._compose([notice])._replace(alert=knowledge.alerts[0], closes_alert=True)
+            alerts = notice.known_by(receiver).alerts
+            if len(alerts) > len(_needed_alerts(notice, receiver)):
+                return self._compose([notice])._replace(alert=alerts[0], closes_alert=True)
         return None
 
     def _compose(self, due: Sequence[Notice], news: dict[str, News] | None = None) -> Message:
@@ -362,3 +362,11 @@ class Schedule:
             knowledge.is_sending = False
             if has_closed_alert and message.alert in knowledge.alerts:
                 knowledge.alerts.remove(message.alert)
+
+
+def _needed_alerts(notice: Notice, receiver: str) -> list[str]:
+    """Return the alerts of a notice that have to stay open. Nobody knows whether a lost incident is over."""
+    alerts = notice.known_by(receiver).alerts
+    if notice.is_lost:
+        return alerts
+    return [] if notice.level == ENDED else alerts[-_MAX_OPEN_ALERTS:]

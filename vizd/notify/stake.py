@@ -91,6 +91,11 @@ class Outage(msgspec.Struct):
         """Whether writes come and go, as in a restart loop."""
         return self.series >= _SEPARATE_STOPS
 
+    @property
+    def has_halved(self) -> bool:
+        """Whether the real number is at most half of what receivers are told."""
+        return self.shards > 0 and 2 * self.current <= self.shards
+
     def count(self, shards: int, now_s: float) -> None:
         """Process the number of shards that take no writes now."""
         if shards and not self.current:
@@ -133,8 +138,7 @@ class Outage(msgspec.Struct):
         :param has_evidence: ``current`` has fallen because shards take writes, and not because they are unseen.
         :param is_ending: the problems of the incident are over, so its end will bring the news.
         """
-        has_halved = self.shards > 0 and 2 * self.current <= self.shards
-        if not has_halved or not has_evidence:
+        if not self.has_halved or not has_evidence:
             self.lower_s = None
             return False
         if self.lower_s is None:

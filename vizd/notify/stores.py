@@ -3,6 +3,7 @@
 import os
 import secrets
 from collections.abc import Callable
+from dataclasses import dataclass, field
 from pathlib import Path
 from threading import Thread
 from typing import Any, TypeVar
@@ -10,7 +11,7 @@ from typing import Any, TypeVar
 from twisted.internet.defer import Deferred
 from twisted.python.failure import Failure
 
-__all__ = ["FAILING_ELSEWHERE", "FileStore", "RedisStore", "Store", "in_thread"]
+__all__ = ["FAILING_ELSEWHERE", "FileStore", "Memory", "RedisStore", "Store", "in_thread"]
 
 T = TypeVar("T")
 
@@ -80,6 +81,18 @@ class Store:
         """Let another daemon send at once."""
 
 
+@dataclass(frozen=True, slots=True)
+class Memory:
+    """What a process keeps when its daemon is replaced because Redis has lost the log.
+
+    :ivar origin: the holder of the lease. The next daemon continues it.
+    """
+
+    origin: str = field(default_factory=lambda: secrets.token_hex(8))
+    incidents: Store = field(default_factory=Store)
+    staleness: Store = field(default_factory=Store)
+
+
 class FileStore(Store):
     """A file in ``--data-dir``."""
 
@@ -108,19 +121,29 @@ class FileStore(Store):
 class RedisStore(Store):
     """A hash beside the shared log. The daemon that has its lease sends."""
 
-    def __init__(self, connection: Callable[[], Any]) -> None:
-        """:param connection: returns the ``RedisConnection`` of the log."""
+    def __init__(self, connection: Callable[[], Any], memory: Memory) -> None:
+        """
+        :param connection: returns the ``RedisConnection`` of the log.
+        :param memory: has a copy of the state while this daemon sends. So it outlasts a Redis that restarts empty.
+        """
+        self._copy = memory.incidents
         self._connection = connection
-        self._origin = secrets.token_hex(8)
+        self._origin = memory.origin
 
     async def acquire(self, *, is_failing: bool) -> int:
         arguments = [self._origin, LEASE_MS, int(is_failing)]
-        return int(await self._connection().run_script(_ACQUIRE, [_KEY], arguments))
+        term = int(await self._connection().run_script(_ACQUIRE, [_KEY], arguments))
+        if term <= 0:
+            await self._copy.save(b"")  # It is out of date from now on.
+        return term
 
     async def load(self) -> bytes:
-        return await self._connection().call("HGET", _KEY, "state") or b""
+        state = await self._connection().call("HGET", _KEY, "state") or await self._copy.load()
+        await self._copy.save(state)
+        return state
 
     async def save(self, state: bytes) -> None:
+        await self._copy.save(state)
         await self._connection().run_script(_SET, [_KEY], [self._origin, "state", state])
 
     async def release(self) -> None:
