@@ -18,6 +18,9 @@ class CellTests(SynchronousTestCase):
             self.assertEqual(csv_line([value]), f"'{value}\r\n")
         self.assertEqual(csv_line(["a;=b", "\t=a", "a\r\n=b"]), "a;'=b,\\t=a,a\\r\\n=b\r\n")
 
+    def test_a_name_from_right_to_left_loses_its_invisible_marks(self) -> None:
+        self.assertEqual(csv_line(["\u2068\u05d0\u2069 died.", "\u2068=a"]), "\u05d0 died.,'=a\r\n")
+
     def test_other_values_stay_as_they_are(self) -> None:
         values = [-1.5, 10**15 - 1, None, True, "db-1", 'a,"b', "2026-01-31T12:00:00.000Z"]
         self.assertEqual(csv_line(values), '-1.5,999999999999999,,true,db-1,"a,""b",2026-01-31T12:00:00.000Z\r\n')

@@ -1,20 +1,53 @@
-"""Files of URLs, what Apprise posts, and ``vizctl notify-test``."""
+"""Files of URLs, why a message fails, and ``vizctl notify-test``."""
 
-import json
 import logging
+import os
+import socketserver
+import ssl
+import threading
+import time
+from email.utils import formatdate
 from logging.handlers import BufferingHandler
 from pathlib import Path
-from typing import Any
+from unittest import mock
 
-import requests
-from requests.adapters import HTTPAdapter
 from twisted.trial.unittest import SynchronousTestCase
 
+from tests.support.certificates import Authority
 from tests.support.processes import preloaded
 from tests.support.processes.daemon import TIMEOUT_S, environment
 from tests.support.web.webhook import SECRET, Webhook
+from vizd.notify.attempt import Attempt
 from vizd.notify.notice import Message
 from vizd.notify.receivers import read_receivers
+
+REDIRECTED = "it redirected the message to another page, such as a login; use the final address"
+
+
+class MailSession(socketserver.StreamRequestHandler):
+    """Refuses each password, and the address ``gone``."""
+
+    def handle(self) -> None:
+        answers = {b"EHLO": b"250-hello\r\n250 AUTH PLAIN", b"AUTH": b"535 wrong", b"QUIT": b"221 bye"}
+        self.wfile.write(b"220 hello\r\n")
+        for line in self.rfile:
+            command = line[:4].upper()
+            if command == b"DATA":
+                self.wfile.write(b"354 go on\r\n")
+                while self.rfile.readline() not in (b".\r\n", b""):
+                    pass
+            self.wfile.write((b"550 unknown" if b"<gone@" in line else answers.get(command, b"250 ok")) + b"\r\n")
+
+
+class MailServer(socketserver.ThreadingTCPServer):
+    daemon_threads = True
+
+    def __init__(self, tls: ssl.SSLContext | None) -> None:
+        super().__init__(("127.0.0.1", 0), MailSession)
+        if tls is not None:
+            self.socket = tls.wrap_socket(self.socket, server_side=True)
+        self.address = f"127.0.0.1:{self.server_address[1]}"
+        threading.Thread(target=self.serve_forever, args=(0.01,), daemon=True).start()
 
 
 class ReceiverTests(SynchronousTestCase):
@@ -64,25 +97,80 @@ class ReceiverTests(SynchronousTestCase):
             self.assertIsNone(receiver.send(Message("Title", "<b>", "failure")))
         self.assertEqual([each["message"] for each in webhook.posts], ["<b>", "&lt;b&gt;"])
 
-    def posted(self, url: str, *kinds: str) -> list[Any]:
-        """Return what Apprise posts to a service with a fixed address. No request leaves the process."""
-        posts = []
+    def attempt(self, url: str) -> Attempt:
+        [receiver] = read_receivers(self.file(url))
+        return receiver.attempt(Message("Title", "Body", "failure"))
 
-        def send(_: HTTPAdapter, request: Any, **__: Any) -> requests.Response:
-            posts.append(json.loads(request.body))
-            response = requests.Response()
-            response.status_code, response._content = 200, b"ok"
-            return response
+    def test_any_line_end_and_a_comma_separate_urls(self) -> None:
+        path = self.file("# On call\rjson://a/1\rjson://a/2,json://a/3\njson://a/4?+x=y,https://b.example")
+        self.assertEqual([each.line for each in read_receivers(path)], [2, 3, 3, 4])
 
-        self.patch(HTTPAdapter, "send", send)
-        for kind in kinds:
-            [receiver] = read_receivers(self.file(url), "prod-eu")
-            self.assertIsNone(receiver.send(Message("Title", "Body", kind)))
-        return posts
+    def test_a_probable_mistake_is_a_warning(self) -> None:
+        for url, warning in (
+            (f"mailtos://user:{SECRET}@example.com", "its mail goes to the sender's address"),
+            (f"mailtos://user:{SECRET}@example.com?to=oncall", "has no valid recipient"),
+            (f"mailtos://user:{SECRET}@example.com/oncall?to=a@example.com", "that is no mail address"),
+            (f"ntfy://{SECRET}", "the public server ntfy.sh"),
+        ):
+            [receiver] = read_receivers(self.file(url))
+            self.assertIn(warning, str(receiver.warning))
+            self.assertNotIn(SECRET, str(receiver.warning))
+        meant = self.file("mailtos://u:p@example.com?to=u@example.com", "ntfy://topic?mode=cloud", "ntfy://host/topic")
+        self.assertEqual([each.warning for each in read_receivers(meant)], [None] * 3)
 
-    def test_slack_gets_text_that_it_does_not_format(self) -> None:
-        [post] = self.posted("slack://T1JJ3T3L2/A1BRTD4JD/TIiajkdnlazkcOXrIdevi7FQ", "failure")
-        self.assertEqual((post["mrkdwn"], post["attachments"][0]["text"]), (False, "Body"))
+    def test_a_redirect_is_a_failure_unless_the_message_arrives(self) -> None:
+        proxy = self.webhook()
+        target = self.webhook()
+        proxy.headers["Location"] = f"http://127.0.0.1:{target.port}/other"
+        for proxy.status, content_type, query, is_sent in (
+            (302, "text/plain", "", False),
+            (307, "text/html", "", False),
+            (307, "text/plain", "", True),
+            (302, "text/plain", "&redirect=yes", True),
+        ):
+            target.headers["Content-Type"] = content_type
+            error = self.attempt(proxy.url + query).error
+            self.assertEqual(error, None if is_sent else REDIRECTED)
+
+    def test_retry_after_is_read_as_seconds_or_as_a_date(self) -> None:
+        webhook = self.webhook(429)
+        for text, least_s, most_s in (("120", 120, 120), (formatdate(time.time() + 600), 300, 600), ("soon", 0, 0)):
+            webhook.headers["Retry-After"] = text
+            self.assertTrue(least_s <= self.attempt(webhook.url).retry_after_s <= most_s, text)
+
+    def test_a_private_ca_is_named_as_the_reason_until_it_is_trusted(self) -> None:
+        authority = Authority(Path(self.mktemp()).absolute())
+        context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
+        context.load_cert_chain(*authority.signed("127.0.0.1"))
+        webhook = Webhook(tls=context)
+        self.addCleanup(webhook.close)
+        mail = self.mail_server(context)
+        urls = (f"jsons://127.0.0.1:{webhook.port}/", f"mailtos://{mail.address}?from=a@b.example&mode=ssl")
+        for url in urls:
+            self.assertIn("its TLS certificate is not trusted (self", str(self.attempt(url).error))
+        with mock.patch.dict(os.environ, SSL_CERT_FILE=str(authority.path), REQUESTS_CA_BUNDLE=str(authority.path)):
+            self.assertEqual([self.attempt(url).error for url in urls], [None, None])
+
+    def mail_server(self, tls: ssl.SSLContext | None = None) -> MailServer:
+        server = MailServer(tls)
+        self.addCleanup(server.server_close)
+        self.addCleanup(server.shutdown)
+        return server
+
+    def test_a_wrong_password_is_named(self) -> None:
+        attempt = self.attempt(f"mailto://user:{SECRET}@{self.mail_server().address}?from=a@b.example")
+        self.assertEqual(attempt.error, "the mail server refused the user or the password with code 535")
+
+    def test_a_mail_that_one_recipient_has_got_is_partly_sent(self) -> None:
+        url = f"mailto://{self.mail_server().address}?from=a@b.example"
+        for recipients, is_partly_sent in (
+            ("to=gone@b.example", False),
+            ("to=gone@b.example,oncall@b.example", True),
+            ("to=oncall@b.example&bcc=gone@b.example", True),
+        ):
+            attempt = self.attempt(f"{url}&{recipients}")
+            self.assertEqual(attempt.error, "the mail server refused an address with code 550")
+            self.assertEqual(attempt.is_partly_sent, is_partly_sent, recipients)
 
     def test_notify_test_reports_each_receiver(self) -> None:
         good, bad = self.webhook(), self.webhook(403)

@@ -53,7 +53,9 @@ class NotifierTests(SharedCase):
         directory.mkdir()
         (directory / "notifications.json").write_text("damaged")
         options = [*self.options(hanging, failing, good), f"--data-dir={directory}"]
-        first = self.alone(*options, "--log-level=debug")
+        monitor = self.webhook()
+        first = self.alone(*options, "--log-level=debug", f"--heartbeat-url=http://127.0.0.1:{monitor.port}/{SECRET}")
+        first.wait_for("sent the heartbeat")
         first.wait_for("the record of sent notifications can't be read")
         self.kill_node(first)
         with timed("notification"):
@@ -66,6 +68,7 @@ class NotifierTests(SharedCase):
             metrics = answer.read().decode()
         self.assertEqual(Scrape(metrics).value("notifications_total", line="3", service="JSON", result="sent"), 1)
         self.assertGreater(Scrape(metrics).value("notifications_total", line="2", service="JSON", result="failed"), 0)
+        self.assertGreater(Scrape(metrics).value("heartbeats_total", result="sent"), 0)
         with timed("notifier-stop"):
             self.assertEqual(first.end(), 0)
         self.assertFalse(first.has_said("Traceback"), first.lines)
@@ -90,9 +93,26 @@ class NotifierTests(SharedCase):
         self.revive_node(second)
         self.assertEqual(webhook.titles(2), [DIED, ENDED])
 
+    def test_the_record_outlasts_a_redis_that_loses_its_data(self) -> None:
+        self.redis()
+        webhook = self.webhook()
+        daemon = self.daemon(*self.options(webhook))
+        self.kill_node(daemon)
+        daemon.wait_for("sent to line 1")
+        self.server.ask("FLUSHALL")
+        daemon.wait_for("restarting with the current log")
+        daemon.wait_until(lambda: "db-2 died." in self.server.ask("HGET", "{norikv-vizd}:notifications", "state"))
+
     def test_a_url_in_place_of_the_file_is_not_repeated(self) -> None:
         done = run_to_end("--check", f"--notify-file=json://127.0.0.1/{SECRET}")
         self.assertRegex(done.stderr, r"\Avizd: --notify-file: its value is wrong: it can't be read [^/]*\Z")
+
+    def test_check_warns_about_a_url_that_is_probably_a_mistake(self) -> None:
+        path = Path(self.mktemp()).absolute()
+        path.write_text("ntfy://shorthost")
+        done = run_to_end("--check", f"--notify-file={path}")
+        self.assertEqual(done.returncode, 0)
+        self.assertIn("warning: --notify-file: line 1 (ntfy) posts to a topic of the public server", done.stderr)
 
     def test_apprise_is_only_loaded_with_a_file(self) -> None:
         code = "import sys, vizd.tap, vizd.service, vizd.cli.main; sys.exit('apprise' in sys.modules)"

@@ -1,8 +1,43 @@
-"""Incidents and receivers for the tests of notifications."""
+"""Incidents, receivers and a clock for the tests of notifications."""
 
+import queue
+import threading
+from collections.abc import Callable
 from dataclasses import dataclass, replace
+from functools import partial
+from typing import Any
+
+from twisted.internet.task import Clock
 
 from vizd.incidents.incident import Headline, Impact, Incident
+
+
+class ThreadsClock(Clock):
+    """Simulated time that stands still while a thread of the notifier works."""
+
+    def __init__(self) -> None:
+        super().__init__()
+        self._calls = queue.SimpleQueue[Callable[[], object]]()
+        self._earlier_threads = set(threading.enumerate())
+
+    def callFromThread(self, function: Callable[..., object], *arguments: Any) -> None:
+        self._calls.put(partial(function, *arguments))
+
+    def run(self, seconds: float) -> None:
+        """Let time pass in steps of half a second."""
+        self._finish_threads()
+        for _ in range(round(seconds * 2)):
+            self.advance(0.5)
+            self._finish_threads()
+
+    def _finish_threads(self) -> None:
+        while True:
+            for thread in set(threading.enumerate()) - self._earlier_threads:
+                if thread.name == "notify":
+                    thread.join()
+            if self._calls.empty():
+                return
+            self._calls.get()()
 
 
 @dataclass(frozen=True)

@@ -1,6 +1,7 @@
 """A receiver of notifications on a free local port."""
 
 import json
+import ssl
 import threading
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from typing import Any
@@ -15,11 +16,15 @@ class Webhook:
     """Records the JSON of each request.
 
     :ivar status: that of its answers; ``None``: it does not answer until it is closed.
+    :ivar headers: those of its answers to a POST.
+    :ivar gets: the path of each GET.
     :ivar url: for a file of receivers.
     """
 
-    def __init__(self, status: int | None = 200) -> None:
+    def __init__(self, status: int | None = 200, tls: ssl.SSLContext | None = None) -> None:
         self.status = status
+        self.headers: dict[str, str] = {}
+        self.gets: list[str] = []
         self.posts: list[dict[str, Any]] = []
         self._changed, self._closed = threading.Condition(), threading.Event()
         webhook = self
@@ -34,13 +39,22 @@ class Webhook:
                     webhook._closed.wait()
                 else:
                     self.send_response(status)
+                    for name, value in webhook.headers.items():
+                        self.send_header(name, value)
                     self.end_headers()
                     self.wfile.write(self.path.encode())
+
+            def do_GET(self) -> None:
+                webhook.gets.append(self.path)
+                self.send_response(webhook.status or 200)
+                self.end_headers()
 
             def log_message(self, *_: Any) -> None:
                 pass
 
         self._server = ThreadingHTTPServer(("127.0.0.1", 0), Handler)
+        if tls is not None:
+            self._server.socket = tls.wrap_socket(self._server.socket, server_side=True)
         self.port = self._server.server_port
         self.url = f"json://user:{SECRET}@127.0.0.1:{self.port}/{SECRET}?rto=600"
         threading.Thread(target=self._server.serve_forever, args=(0.01,), daemon=True).start()

@@ -1,0 +1,162 @@
+"""The notifier with real folds and a real receiver, in simulated time."""
+
+from pathlib import Path
+
+from twisted.trial.unittest import SynchronousTestCase
+
+from tests.support.folds.scripted_cluster import START_MS, ScriptedCluster
+from tests.support.notifications import ThreadsClock
+from tests.support.web.webhook import Webhook
+from vizd.config.options import Config
+from vizd.eventlog.window import SilenceRequest
+from vizd.notify.receivers import read_receivers
+from vizd.notify.schedule import GIVE_UP_S
+from vizd.notify.service import Notifier
+from vizd.notify.stores import FAILING_ELSEWHERE, Store
+from vizd.staleness import Staleness
+
+
+class Unreachable(Store):
+    """A Redis that is away."""
+
+    async def acquire(self, *, is_failing: bool) -> int:
+        raise ConnectionError("no connection")
+
+
+class HeldByFailingDaemon(Store):
+    async def acquire(self, *, is_failing: bool) -> int:
+        return FAILING_ELSEWHERE
+
+
+class NotifierTests(SynchronousTestCase):
+    def setUp(self) -> None:
+        self.webhook = Webhook()
+        self.addCleanup(self.webhook.close)
+        path = Path(self.mktemp())
+        path.write_text(self.webhook.url)
+        self.receivers = read_receivers(path)
+        self.clock = ThreadsClock()
+        self.cluster = ScriptedCluster()
+        self.stale_since_s: float | None = None
+        self.stale_store = Store()
+
+    def staleness(self) -> Staleness | None:
+        if self.stale_since_s is None:
+            return None
+        duration_ms = round((self.clock.seconds() - self.stale_since_s) * 1_000)
+        return Staleness(START_MS + round(self.stale_since_s * 1_000), duration_ms, "the disk is full")
+
+    def start(self, store: Store | None = None) -> Notifier:
+        notifier = Notifier(
+            Config.read({}, {}),
+            self.receivers,
+            self.cluster.folds,
+            staleness=self.staleness,
+            store=store or Store(),
+            stale_store=self.stale_store,
+            reactor=self.clock,
+            monotonic=self.clock.seconds,
+            wall_ms=lambda: START_MS + round(self.clock.seconds() * 1_000),
+        )
+        notifier.startService()
+        self.addCleanup(notifier.stopService)
+        return notifier
+
+    def kinds(self, seconds: int) -> list[str]:
+        """Let time pass for the cluster and the notifier, and return the types of the new messages."""
+        count = len(self.webhook.posts)
+        for _ in range(seconds):
+            if self.stale_since_s is None:
+                self.cluster.wait(1)
+            self.clock.run(1)
+        return [each["type"] for each in self.webhook.posts[count:]]
+
+    def silence(self, seconds: int, *nodes: int) -> None:
+        self.cluster.send(marks=[SilenceRequest(seconds * 1_000, nodes, "").to_mark()])
+
+    def kill(self, node: int) -> None:
+        self.cluster.kill(node)
+        self.cluster.replace_leader(node, 1)
+
+    def test_a_death_a_stop_of_writes_and_their_return_are_three_messages(self) -> None:
+        self.start()
+        self.kill(2)
+        self.assertEqual(self.kinds(20), ["failure"])
+        self.cluster.kill(3)
+        self.assertEqual(self.kinds(20), ["failure"])
+        self.cluster.start(3)
+        self.cluster.report("Alive", [3], [1])
+        self.cluster.send(*(self.cluster.election(1, shard, 5) for shard in self.cluster.shards))
+        self.assertEqual(self.kinds(20), ["info"])
+        self.assertIn("Writes are back.", self.webhook.posts[-1]["message"])
+
+    def test_a_silence_for_a_node_holds_back_its_death_until_it_expires(self) -> None:
+        self.start()
+        self.silence(60, 2)
+        self.kill(2)
+        self.assertEqual([self.kinds(50), self.kinds(20)], [[], ["failure"]])
+
+    def test_a_silence_for_nodes_does_not_hide_that_they_stop_writes(self) -> None:
+        self.start()
+        self.silence(600, 2, 3)
+        self.cluster.kill(2, 3)
+        self.assertEqual(self.kinds(5), ["failure"])
+
+    def test_a_log_that_stores_nothing_is_sent_without_the_lease_and_so_is_the_end(self) -> None:
+        self.start(Unreachable())
+        self.stale_since_s = 0
+        self.assertEqual([self.kinds(14), self.kinds(60)], [[], ["failure"]])
+        self.assertIn("has stored no new events for 15 s: the disk is full.", self.webhook.posts[0]["message"])
+        self.stale_since_s = None
+        self.assertEqual(self.kinds(12), ["success"])
+
+    def test_the_end_of_the_staleness_is_no_success_while_an_incident_is_open(self) -> None:
+        self.start()
+        self.kill(2)
+        self.kinds(5)
+        self.stale_since_s = self.clock.seconds()
+        self.kinds(20)
+        self.stale_since_s = None
+        self.assertEqual(self.kinds(12), ["info"])
+
+    def test_the_next_daemon_does_not_repeat_the_staleness_and_sends_its_end(self) -> None:
+        first = self.start()
+        self.stale_since_s = 0
+        self.kinds(20)
+        first.stopService()
+        self.start()
+        self.stale_since_s = 20
+        self.assertEqual(self.kinds(30), [])
+        self.stale_since_s = None
+        self.assertEqual(self.kinds(12), ["success"])
+
+    def test_a_silence_expires_although_the_log_stores_nothing(self) -> None:
+        self.start()
+        self.silence(60)
+        self.stale_since_s = 0
+        self.assertEqual([self.kinds(55), self.kinds(10)], [[], ["failure"]])
+
+    def test_there_is_a_problem_while_no_receiver_works(self) -> None:
+        notifier = self.start()
+        self.webhook.status = 500
+        self.assertIsNone(notifier.problem())
+        self.kill(2)
+        self.kinds(5)
+        self.assertEqual(notifier.problem(), "no receiver accepts notifications")
+        self.webhook.status = 200
+        self.kinds(10)
+        self.assertIsNone(notifier.problem())
+
+    def test_there_is_a_problem_without_the_store_or_if_the_sending_daemon_fails(self) -> None:
+        problems = [self.start(each).problem() for each in (Unreachable(), HeldByFailingDaemon())]
+        self.assertEqual(problems, ["notifications are not being sent", "no receiver accepts notifications"])
+
+    def test_an_end_that_keeps_failing_is_dropped_and_counted(self) -> None:
+        notifier = self.start()
+        self.webhook.status = 500
+        self.kill(2)
+        self.cluster.forget(2)
+        self.cluster.wait(40)
+        self.clock.run(1)
+        self.clock.advance(GIVE_UP_S)
+        self.assertEqual((notifier.counts["1", "JSON", "sent"], notifier.counts["1", "JSON", "dropped"]), (0, 1))
