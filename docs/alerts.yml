@@ -182,6 +182,15 @@ groups:
           description: The events of an incident may be lost when the log deletes them. /api/stats has the last error.
           runbook: docs/howto/alerts.md#norikvvizdarchivefails
 
+      - alert: NorikvVizdLogAhead
+        expr: last_over_time(norikv_vizd_log_ahead_seconds[5m]) > 60
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: The time of the log on {{ $labels.instance }} is {{ $value | humanizeDuration }} ahead of the clock
+          description: The clock has gone back. The times of events and incidents differ from it by this much. Verdicts and notifications keep working.
+          runbook: docs/howto/alerts.md#norikvvizdlogahead
+
       - alert: NorikvVizdLogShortened
         expr: last_over_time(norikv_vizd_log_shortened[5m]) == 1
         for: 10m

@@ -25,7 +25,9 @@ tests:
       - {series: 'norikv_vizd_archive_errors_total{job="norikv-vizd", instance="a"}', values: 2x240}
       - {series: 'norikv_vizd_heartbeats_total{job="norikv-vizd", instance="a", result="sent"}', values: 0+0.2x240}
       - {series: 'norikv_vizd_heartbeats_total{job="norikv-vizd", instance="a", result="failed"}', values: 0+0.05x240}
+      - {series: 'norikv_vizd_log_ahead_seconds{job="norikv-vizd", instance="a"}', values: 2x240}
     alert_rule_test:
+      - {eval_time: 1h, alertname: NorikvVizdLogAhead, exp_alerts: []}
       - {eval_time: 1h, alertname: NorikvVizdHeartbeatMissing, exp_alerts: []}
       - {eval_time: 1h, alertname: NorikvVizdMissing, exp_alerts: []}
       - {eval_time: 1h, alertname: NorikvVizdNotificationsFail, exp_alerts: []}
@@ -66,6 +68,7 @@ tests:
       - {series: 'norikv_vizd_notifications_total{job="norikv-vizd", instance="a", line="1", service="Slack", result="failed"}', values: 0x20 1+1x100}
       - {series: 'norikv_vizd_archive_errors_total{job="norikv-vizd", instance="a"}', values: 0x20 1x100}
       - {series: 'norikv_vizd_heartbeats_total{job="norikv-vizd", instance="a", result="withheld"}', values: 0x20 1+0.25x100}
+      - {series: 'norikv_vizd_log_ahead_seconds{job="norikv-vizd", instance="a"}', values: 0x20 7200x100}
     promql_expr_test:
       - {expr: 'count(ALERTS{alertstate="firing"})', eval_time: 4m, exp_samples: []}
       - expr: 'count by (alertname) (ALERTS{alertstate="firing"})'
@@ -85,6 +88,7 @@ tests:
           - {labels: '{alertname="NorikvVizdNotificationsFail"}', value: 1}
           - {labels: '{alertname="NorikvVizdHeartbeatMissing"}', value: 1}
           - {labels: '{alertname="NorikvVizdArchiveFails"}', value: 1}
+          - {labels: '{alertname="NorikvVizdLogAhead"}', value: 1}
       - expr: 'count by (alertname) (ALERTS{alertname="NorikvVizdLogShortened", alertstate="firing"})'
         eval_time: 16m
         exp_samples: [{labels: '{alertname="NorikvVizdLogShortened"}', value: 1}]

@@ -170,6 +170,7 @@ PANELS = {
         Truth("silence_remaining_seconds", by="log"),
         Truth("node_silence_remaining_seconds", by="log node number"),
     ],
+    "Time of the log ahead of the clock": [Truth("log_ahead_seconds", by="job instance")],
     "Memory": [Truth("process_resident_memory_bytes", by="job instance")],
     "CPU": [Truth("process_cpu_seconds_total", by="job instance")],
     "Open files, and collections of garbage": [
