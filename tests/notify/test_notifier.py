@@ -119,6 +119,14 @@ class NotifierTests(SynchronousTestCase):
         self.stale_since_s = None
         self.assertEqual(self.kinds(12), ["info"])
 
+    def test_the_end_of_the_staleness_is_no_success_without_data_of_the_cluster(self) -> None:
+        self.cluster = ScriptedCluster(nodes=0, shards=0)
+        self.start()
+        self.stale_since_s = 0
+        self.kinds(20)
+        self.stale_since_s = None
+        self.assertEqual(self.kinds(12), ["info"])
+
     def test_the_next_daemon_does_not_repeat_the_staleness_and_sends_its_end(self) -> None:
         first = self.start()
         self.stale_since_s = 0

@@ -21,7 +21,8 @@ from vizd.notify.schedule import Settings, Situation
 from vizd.notify.stores import LEASE_MS, Store
 
 RUNS = round(8 * SEARCH)
-TROUBLE_S, CALM_S = 1_200, 300
+TROUBLE_S = 1_200
+CALM_S = 300
 MINUTE_S = 60
 SLACK_S = 5
 """For the tick, the store and the answer."""

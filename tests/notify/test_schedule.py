@@ -414,7 +414,7 @@ class RestartTests(ScheduleCase):
 
 class FirstFormatTests(ScheduleCase):
     def migrate(self, *incidents: Incident, line: str = "Its 4 shards have new leaders.") -> None:
-        notice = {"id": "x", "level": 3, "title": "x.", "lines": [line], "sent": {"chat": 3, "pager": 3}}
+        notice = {"id": "x", "level": 3, "title": "R&D.", "lines": [line], "sent": {"chat": 3, "pager": 3}}
         self.start(*incidents, stored=json.dumps({"notices": {"x": notice}, "ended": {"y": None}}).encode())
 
     def test_nothing_is_repeated_and_what_was_due_is_sent(self) -> None:
@@ -431,4 +431,4 @@ class FirstFormatTests(ScheduleCase):
         self.migrate(opened("x"))
         self.restart(ended("x"))
         message = self.message()
-        self.assertEqual((message.alert, message.closes_alert), ("key of prod-eu: CRITICAL: x.", True))
+        self.assertEqual((message.alert, message.closes_alert), ("key of prod-eu: CRITICAL: R-D.", True))

@@ -19,9 +19,11 @@ from vizd.verdicts.phrases import duration_text
 __all__ = ["CRITICAL", "ENDED", "Knowledge", "Message", "News", "Notice", "compose"]
 
 _KINDS = {CRITICAL: "failure", CRITICAL - 1: "warning"}
-_MAX_TITLE, _MAX_MESSAGE = 200, 950
+_MAX_TITLE = 200
+_MAX_MESSAGE = 950
 """Characters. ntfy accepts a title of 200, and Teams and PagerDuty a whole message of about 1,000."""
-_MAX_LISTED, _MAX_LISTED_TITLE = 5, 80
+_MAX_LISTED_TITLE = 80
+_MAX_LISTED = 5
 """A message about several incidents lists this many others, so that it stays within its size."""
 _MARKUP = re.compile(r"[@<>*`~|\\\[\]]|&(?=#?\w+;)|(?<![^\W_])_|_(?![^\W_])")
 """What begins a mention, a link, a style or an HTML entity. An underscore within a word does not."""
@@ -171,8 +173,7 @@ def _impact(incident: Incident) -> list[str]:
     had_outage = impact.shards > 0 or impact.unknown_shards > 0
     if incident.effects and (is_stopped or not had_outage):
         return [incident.effects[0].text]
-    # Without an outage they would say that none is known, even under the title "Shard 5 on node 2 took no writes".
-    return list(impact_sentences(impact)) if had_outage else []
+    return impact_sentences(impact)
 
 
 class Message(NamedTuple):

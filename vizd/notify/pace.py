@@ -7,8 +7,9 @@ import msgspec
 
 __all__ = ["MAX_RETRY_AFTER_S", "MAX_RETRY_S", "QUOTAS", "Pace", "Urgency"]
 
-_FIRST_RETRY_S, MAX_RETRY_S = 1, 50
-"""The delay after a failure doubles between these. A receiver that works again is up to date within a minute."""
+_FIRST_RETRY_S = 1
+MAX_RETRY_S = 50
+"""The delay after a failure doubles up to this. A receiver that works again is up to date within a minute."""
 MAX_RETRY_AFTER_S = 600
 """A receiver may ask for a pause of this length. A longer one may be a mistake, and would hide an outage."""
 

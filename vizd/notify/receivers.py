@@ -91,7 +91,7 @@ class Receiver:
         # transaction id, and the throttle waits for an hour after the end of summer time.
         plugin = self._logged_in_plugin or _load_plugin(self._url)
         self._logged_in_plugin = None
-        plugin._last_io_datetime = None
+        plugin._last_io_datetime = None  # The throttle of a plugin that was kept.
 
         def mark_delivered(recipient: object, per_message: bool = False) -> None:
             attempt.is_partly_sent |= not per_message  # With it, only an image has arrived.

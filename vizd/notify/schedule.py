@@ -24,9 +24,10 @@ GIVE_UP_S = 24 * 3_600
 """For how long the end of an incident is tried. An open incident is tried for as long as it lasts."""
 _MAX_INCIDENTS = 1_000
 """The number of notices, and of ids of ended incidents: twice the ended incidents that the daemon keeps."""
-_MAX_OPEN_ALERTS, _MAX_ALERTS = 10, 100
-"""The alerts of one incident in one pager. Beyond the first number the oldest is closed. If the pager fails for so long
-that the second is reached, the newest key is used again."""
+_MAX_OPEN_ALERTS = 10
+"""The open alerts of one incident in one pager. More would only fill its list, so the oldest is closed."""
+_MAX_ALERTS = 100
+"""If a pager fails for so long that an incident has this many keys, the newest one is used again."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -46,6 +47,7 @@ class Situation:
     :ivar count_unseen: returns how many of some shards are neither known to take writes nor known to take none.
     :ivar is_silenced: there is a silence for the whole cluster.
     :ivar caveat: a sentence which says that the daemon's knowledge is old; empty if it is not.
+    :ivar is_in_doubt: there is no evidence that all is well, so no end is a ``success``.
     :ivar open_elsewhere: the number of open incidents that another schedule has.
     """
 
@@ -53,6 +55,7 @@ class Situation:
     is_silenced: bool = False
     silenced_nodes: frozenset[int] = frozenset()
     caveat: str = ""
+    is_in_doubt: bool = False
     open_elsewhere: int = 0
 
 
@@ -332,7 +335,7 @@ class Schedule:
 
     def _compose(self, due: Sequence[Notice], news: dict[str, News] | None = None) -> Message:
         others = set(self.open_ids) - {each.id for each in due}
-        return compose(
+        message = compose(
             due,
             still_open=len(others) + self._situation.open_elsewhere,
             cluster_name=self._settings.cluster_name,
@@ -340,6 +343,8 @@ class Schedule:
             news=news,
             caveat=self._situation.caveat,
         )
+        is_unproven = message.kind == "success" and self._situation.is_in_doubt
+        return message._replace(kind="info") if is_unproven else message
 
     def finish(self, receiver: str, *, is_sent: bool, retry_after_s: float = 0) -> None:
         """Process the result of the message of ``take``.

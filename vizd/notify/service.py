@@ -157,8 +157,15 @@ class Notifier(Service):
         return sum(each in statuses and statuses[each].writes not in ("yes", "no") for each in shards)
 
     def _situation_of_staleness(self) -> Situation:
-        open_incidents = self._folds.incidents.newest_open()
-        return Situation(is_silenced=self._situation_of_incidents().is_silenced, open_elsewhere=len(open_incidents))
+        incidents = self._folds.incidents
+        summary = incidents.newest_summary()
+        # That the daemon stores again says nothing about the cluster. Its nodes may not even be connected.
+        is_all_well = summary.severity is None and summary.shards["with_writes"] == summary.shards["total"] > 0
+        return Situation(
+            is_silenced=self._situation_of_incidents().is_silenced,
+            is_in_doubt=not is_all_well,
+            open_elsewhere=len(incidents.newest_open()),
+        )
 
     def _resume_stale_alarm(self) -> None:
         schedule = self._of_staleness.schedule

@@ -13,11 +13,14 @@ _DIP_S = 3
 """While verdicts change, no shard may count as stopped for a second or two. A longer pause separates two stops."""
 _GROWTH_S = 5
 """The verdicts of shards follow each other within seconds. A growing outage is reported at most this often."""
-_RECOVERY_S, LONG_RECOVERY_S = 10, 45
-"""For how long writes must work before they count as back. The second is for writes that keep stopping, and for an
-incident that is about to end: by default, that takes 30 s."""
-_SEPARATE_STOPS, _SERIES_GAP_S = 4, 300
-"""So many stops in a series are reported one by one. A series ends when writes have worked for this time."""
+_RECOVERY_S = 10
+"""For how long writes must work before they count as back. The last node often follows within this time."""
+LONG_RECOVERY_S = 45
+"""The same for writes that keep stopping, and for an incident that is about to end. By default, that takes 30 s."""
+_SEPARATE_STOPS = 4
+"""So many stops of a series are reported one by one. More are a loop, and the receiver is awake by then."""
+_SERIES_GAP_S = 300
+"""A series ends when writes have worked for this time, the longest delay of a restart in Kubernetes."""
 _LONG_STOP_S = 10
 """A further stop of a series is reported if it lasts for this time, and twice as long as each earlier one."""
 

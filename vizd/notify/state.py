@@ -106,6 +106,7 @@ def _migrate(old: _NoticeV1, receivers: Iterable[Addressee], cluster_name: str |
             knowledge = Knowledge(confirmed=stake, confirmed_s=now_s, attempted=stake)
             opening = Notice(old.id, min(level, CRITICAL), old.title)
             title = compose([opening], 0, cluster_name, None, {old.id: News.NEW}).title
+            title = title.replace("&", "-")  # As that version did.
             if level != ENDED and (alert := receiver.alert_key_v1(title)):
                 knowledge.alerts.append(alert)
             notice.knowledge[receiver.key] = knowledge

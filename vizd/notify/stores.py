@@ -21,7 +21,7 @@ FAILING_ELSEWHERE = -1
 """The result of ``acquire`` if another daemon sends, and none of its receivers works."""
 _KEY = "{norikv-vizd}:notifications"
 _ACQUIRE = """
--- KEYS notifications; ARGV origin, lease in ms, 1 if all receivers fail. Return what ``Store.acquire`` does.
+-- KEYS notifications; ARGV origin, lease in ms, 1 if all receivers fail. The result is that of Store.acquire.
 local time = redis.call('TIME')
 local now = tonumber(time[1]) * 1000 + math.floor(tonumber(time[2]) / 1000)
 local held = redis.call('HMGET', KEYS[1], 'sender', 'until', 'failing')
