@@ -137,6 +137,18 @@ class ChatTests(ServiceCase):
             self.assertEqual(sum(each.endswith("/login") for each in urls), logins)
             del receiver  # Its plugin logs out now, while requests still stay in the process.
 
+    def test_a_slow_receiver_gets_more_time_and_so_no_third_copy(self) -> None:
+        timeouts_s = []
+
+        def send(_: HTTPAdapter, request: Any, timeout: tuple[float, float], **__: Any) -> None:
+            timeouts_s.append(timeout[1])
+            raise requests.ReadTimeout from TimeoutError()
+
+        self.patch(HTTPAdapter, "send", send)
+        receiver = self.receiver("json://h.invalid/")
+        self.assertEqual([receiver.send(OPENING) for _ in range(2)], ["it did not answer in time"] * 2)
+        self.assertEqual(timeouts_s, [4, 25])
+
     def test_the_throttle_of_apprise_does_not_delay_the_next_message(self) -> None:
         """It subtracts local times, and so waits for an hour after the end of summer time."""
         waits_s: list[float] = []

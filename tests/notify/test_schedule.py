@@ -334,6 +334,14 @@ class PagerTests(ScheduleCase):
         self.assertEqual([self.message(opened(name)).alert for name in "xy"], ["mine", "mine"])
         self.assertEqual([self.closed(ended("x")), self.closed(ended("y"))], [[], ["mine"]])
 
+    def test_the_key_of_the_url_stays_open_while_the_other_schedule_has_an_incident(self) -> None:
+        self.schedule = Schedule(SETTINGS, [FakeReceiver("pager", True, "mine")], b"", [], self.now_s)
+        self.tick(opened("x"))
+        self.situation = Situation(open_elsewhere=1)
+        self.assertEqual(self.closed(ended("x")), [])
+        self.situation = Situation()
+        self.assertEqual(self.closed(), ["mine"])
+
     def test_a_long_incident_keeps_ten_alerts_open(self) -> None:
         messages = []
         for _ in range(15):

@@ -4,8 +4,9 @@ import socket
 import ssl
 from collections.abc import Iterator
 
-__all__ = ["causes_of", "describe_connection_error"]
+__all__ = ["NO_ANSWER", "causes_of", "describe_connection_error"]
 
+NO_ANSWER = "it did not answer in time"
 _MAX_CAUSES = 10
 """Libraries wrap an error about four times. The limit ends a chain that is a circle."""
 _WRONG_HOST = (62, 64)
@@ -36,5 +37,5 @@ def describe_connection_error(error: BaseException) -> str:
         if isinstance(cause, ConnectionRefusedError):
             return "it refused the connection"
         if isinstance(cause, TimeoutError):
-            return "it did not answer in time"
+            return NO_ANSWER
     return "the connection failed"

@@ -14,6 +14,7 @@ from urllib.parse import parse_qsl
 import apprise
 
 from vizd.notify.attempt import Attempt, observed_attempt, watch_libraries
+from vizd.notify.errors import NO_ANSWER
 from vizd.notify.notice import Message
 from vizd.notify.pagers import PAGERS
 from vizd.util.text_file import to_utf8
@@ -25,6 +26,9 @@ MAX_RECEIVERS = 20
 _MAX_FILE_BYTES = 65_536
 _LINE_END = re.compile(r"\r\n|\r|\n")
 _BEFORE_NEXT_URL = re.compile(r"[,;]\s*(?=[a-z0-9]+://)", re.IGNORECASE)
+_SLOW_ANSWER_S = 25
+"""Apprise waits 4 s for an answer. A receiver that has once needed more gets this time, or each further attempt would
+bring it another copy."""
 _NTFY_PRIORITIES = {"failure": "max", "warning": "high"}
 """By the type of a message. Only these two make a phone vibrate for long and show a pop-up."""
 
@@ -54,6 +58,7 @@ class Receiver:
         self._parameters = {name.lower(): value for name, value in parse_qsl(url.partition("?")[2])}
         self._pager = PAGERS.get(type(plugin).__name__)
         self._logged_in_plugin: Any = None
+        self._is_slow = False
         # A URL with an action of its own says what each message does, so the end is a message like the others.
         has_own_action = self._parameters.get("action", "map").lower() != "map" or "status" in self._parameters
         self.is_pager = self._pager is not None and not has_own_action
@@ -84,29 +89,21 @@ class Receiver:
                 is_sent = False
                 attempt.error = f"Apprise failed with {type(why).__name__}"
         attempt.error = None if is_sent else attempt.error or "it did not accept the message"
+        self._is_slow |= attempt.error == NO_ANSWER
         return attempt
 
     def _notify(self, message: Message, attempt: Attempt) -> bool:
-        # Each message gets a new plugin. An old one has state that is wrong for the next message: Matrix repeats its
-        # transaction id, and the throttle waits for an hour after the end of summer time.
-        plugin = self._logged_in_plugin or _load_plugin(self._url)
-        self._logged_in_plugin = None
-        plugin._last_io_datetime = None  # The throttle of a plugin that was kept.
+        plugin = self._plugin_for(message)
 
         def mark_delivered(recipient: object, per_message: bool = False) -> None:
             attempt.is_partly_sent |= not per_message  # With it, only an image has arrived.
 
-        plugin.mark_delivered = mark_delivered
-        kind = message.kind
-        if self._pager is not None:
-            self._pager.prepare(plugin, message)
-            if self.is_pager:
-                plugin.action = "map"
-                if self._pager.alerts_table and (message.closes_alert or message.is_update):
-                    return self._pager.send_by_alias(plugin, message)
-                kind = "success" if message.closes_alert else kind
-        if type(plugin).__name__ == "NotifyNtfy" and "priority" not in self._parameters:
-            plugin.priority = _NTFY_PRIORITIES.get(kind, plugin.priority)
+        plugin.mark_delivered = mark_delivered  # A plugin calls it for each recipient that has got the message.
+        is_about_open_alert = self.is_pager and (message.closes_alert or message.is_update)
+        if is_about_open_alert and self._pager is not None and self._pager.alerts_table is not None:
+            return self._pager.send_by_alias(plugin, message)
+        # A pager closes an alert at this type, also while other incidents are open.
+        kind = "success" if self.is_pager and message.closes_alert else message.kind
         # The text has no markup, so it is valid Markdown. A conversion would put backslashes into its link.
         body_format = "markdown" if plugin.resolve_format("text") == "markdown" else "text"
         is_sent = plugin.notify(body=message.body, title=message.title, notify_type=kind, body_format=body_format)
@@ -114,6 +111,25 @@ class Receiver:
         if is_sent and type(plugin).__name__ == "NotifyMatrix" and plugin.user and plugin.password:
             self._logged_in_plugin = plugin
         return bool(is_sent)
+
+    def _plugin_for(self, message: Message) -> Any:
+        """Return a plugin for one message, normally a new one.
+
+        An old one has state that is wrong for the next message: Matrix repeats its transaction id, and the throttle
+        waits for an hour after the end of summer time.
+        """
+        plugin = self._logged_in_plugin or _load_plugin(self._url)
+        self._logged_in_plugin = None
+        plugin._last_io_datetime = None  # The throttle of a plugin that was kept.
+        if self._is_slow and "rto" not in self._parameters:
+            plugin.socket_read_timeout = _SLOW_ANSWER_S
+        if self._pager is not None:
+            self._pager.prepare(plugin, message)
+        if self.is_pager:
+            plugin.action = "map"
+        if type(plugin).__name__ == "NotifyNtfy" and "priority" not in self._parameters:
+            plugin.priority = _NTFY_PRIORITIES.get(message.kind, plugin.priority)
+        return plugin
 
 
 def read_receivers(path: Path, cluster_name: str = "") -> list[Receiver]:

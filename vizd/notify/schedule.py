@@ -327,6 +327,8 @@ class Schedule:
         """Return a request that closes an alert of a pager. It wakes nobody, so it uses no quota."""
         if not self._receivers[receiver].is_pager or not self._state.paces[receiver].may_request(self.now_s):
             return None
+        if self._receivers[receiver].fixed_alert and self._situation.open_elsewhere:
+            return None  # The other schedule uses the same key.
         for notice in self._state.notices.values():
             alerts = notice.known_by(receiver).alerts
             if len(alerts) > len(_needed_alerts(notice, receiver)):

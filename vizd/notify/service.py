@@ -19,6 +19,7 @@ from vizd.notify.dispatcher import Dispatcher
 from vizd.notify.notice import Message
 from vizd.notify.receivers import Receiver
 from vizd.notify.schedule import Settings, Situation
+from vizd.notify.stake import level_of
 from vizd.notify.stale_alarm import StaleAlarm
 from vizd.notify.stores import Store, in_thread
 from vizd.staleness import Staleness
@@ -30,7 +31,7 @@ _logger = Logger("vizd.notify")
 TICK_S = 0.5
 """Incidents that begin within this time are one message."""
 SEND_TIMEOUT_S = 30
-"""Apprise waits 4 s for each step. This limit is for a receiver that sends its answer byte by byte."""
+"""Apprise limits each step. This limit is for a receiver that sends its answer byte by byte."""
 _MAX_TICK_AGE_S = 10
 """Notifications count as stopped if the store has not been reached for this time."""
 
@@ -64,6 +65,7 @@ class Notifier(Service):
             (str(each.line), each.service, result): 0 for each in receivers for result in ("sent", "failed", "dropped")
         }
         self._receivers = receivers
+        self._severity = config.notify_severity
         self._folds = folds
         self._staleness = staleness
         self._reactor = reactor
@@ -161,10 +163,11 @@ class Notifier(Service):
         summary = incidents.newest_summary()
         # That the daemon stores again says nothing about the cluster. Its nodes may not even be connected.
         is_all_well = summary.severity is None and summary.shards["with_writes"] == summary.shards["total"] > 0
+        least_level = level_of(self._severity)
         return Situation(
             is_silenced=self._situation_of_incidents().is_silenced,
             is_in_doubt=not is_all_well,
-            open_elsewhere=len(incidents.newest_open()),
+            open_elsewhere=sum(level_of(each.severity) >= least_level for each in incidents.newest_open()),
         )
 
     def _resume_stale_alarm(self) -> None:
