@@ -121,9 +121,9 @@ class KeepingTests(ArchiveCase):
 
     def test_a_clock_that_jumps_forward_deletes_nothing_and_is_reported_once(self) -> None:
         self.outage(5)
-        self.skip_time(HOUR_MS)
         with capturedLogs() as lines:
             self.step_clock(365 * DAY_MS)
+            self.assertEqual(len(lines), 1)
             self.skip_time(29 * DAY_MS)
         self.assertEqual(self.listed(), [("Node 2 died.", True)])
         self.assertEqual([each["days"] for each in lines], [365])

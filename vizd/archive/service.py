@@ -321,9 +321,8 @@ class Archive(Service):
     def _expiry_ms(self) -> int:
         """Return the time before which incidents are too old."""
         wall_ms = self._clocks.wall_ms()  # The log's clock would stay ahead after the wall clock has been corrected.
-        now_ms = self._age_clock.read(wall_ms, self._clocks.monotonic_ms())
-        if now_ms is None:
-            return 0
+        monotonic_ms = self._clocks.monotonic_ms()
+        now_ms = self._age_clock.read(wall_ms, monotonic_ms)
         if wall_ms - now_ms >= _DAY_MS and not self._has_reported_jump:
             self._has_reported_jump = True
             _logger.warn(
@@ -331,6 +330,8 @@ class Archive(Service):
                 " Check the clock. If it is right, the jump counts for their age after a restart",
                 days=(wall_ms - now_ms) // _DAY_MS,
             )
+        if not self._age_clock.has_settled(monotonic_ms):
+            return 0
         return now_ms - self._retention.max_age_ms
 
     async def _delete_old(self) -> None:
