@@ -22,9 +22,11 @@ from vizd.daemon.log_service import open_log
 from vizd.eventlog import segment
 from vizd.eventlog.disk.log import DiskLog
 from vizd.eventlog.segment import Segment
-from vizd.eventlog.window import WindowDraft
+from vizd.eventlog.window import PublisherMark, SilenceRequest, WindowDraft
 from vizd.folds import Folds
 from vizd.ingest.registry import Registry
+
+HOUR_MS = 3_600_000
 
 
 class RestartTests(SynchronousTestCase):
@@ -41,6 +43,28 @@ class RestartTests(SynchronousTestCase):
         log = open_log(config, folds, Registry(), Clock())
         assert isinstance(log, DiskLog)
         return log, folds
+
+    def test_short_runs_after_a_stop_that_was_longer_than_the_history_lose_nothing_of_the_folds(self) -> None:
+        self.patch(segment, "PIECES_PER_APPEND", 4)
+        directory = Path(self.mktemp())
+
+        def run(from_ms: int, windows: int, *marks: PublisherMark) -> DiskLog:
+            log, folds = self.open(directory)
+            folds.subscribe_to(log)
+            log._start(InlineWorker(), [InlineWorker()])
+            for number in range(windows):
+                log.append(WindowDraft(from_ms + 50 * number, 50, [], [], marks if number == 0 else ()))
+            self.assertEqual(len(folds.silences.current), 1)
+            now(log.close())
+            return log
+
+        run(0, 100, SilenceRequest(24 * HOUR_MS).to_mark())
+        run(2 * HOUR_MS, 1)
+        run(2 * HOUR_MS + 1_000, 2)
+        run(2 * HOUR_MS + 2_000, 100)
+        log = run(4 * HOUR_MS, 100)
+        self.assertEqual(log.oldest_start_ms, 4 * HOUR_MS, "the old windows are trimmed after the next keyframe")
+        run(4 * HOUR_MS + 10_000, 1)
 
     @examples(10)
     @given(steps(LOUD, max_size=30), st.lists(SPICES, min_size=1, max_size=5), st.integers(), st.sampled_from([1, 60]))

@@ -206,7 +206,8 @@ class BaseLog:
 
     def _add_to_head(self, window: Window) -> None:
         """Make ``window`` the newest window of the log."""
-        self._boundaries.update_at_head(self.head, self._segments[-1] if self._segments else None)
+        gap_ms = window.start_ms - (self.head.end_ms or 0)
+        self._boundaries.update_at_head(self.head, self._segments[-1] if self._segments else None, gap_ms)
         self._plain.append(window)
         self._plain_bytes += window.memory_bytes
         if len(self._plain) > SEPARATE_WINDOWS:
@@ -266,7 +267,7 @@ class BaseLog:
 
     def _trim(self) -> None:
         """Trim windows that are too old, and the oldest ones while the log is too large."""
-        newest_end_ms = self.head.end_ms or 0
+        newest_end_ms = self._age_reference_ms()
         memory_bytes = self.memory_bytes
         for _ in range(MAX_TRIMMED_AT_ONCE):
             if not self._segments:
@@ -283,6 +284,10 @@ class BaseLog:
             self._trim_plain(newest_end_ms, memory_bytes)
         if self.head.total_events == self.oldest.total_events:
             self.newest_event_ms = None
+
+    def _age_reference_ms(self) -> int:
+        """Return the time from which the age of windows is counted."""
+        return self.head.end_ms or 0
 
     def _trim_segment(self) -> None:
         """Trim the oldest segment."""

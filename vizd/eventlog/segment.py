@@ -110,10 +110,11 @@ class SegmentBoundaries:
         self._ahead = deque(keyframes)
         self._newest_ms = newest_ms
 
-    def update_at_head(self, head: Position, current: Segment | None) -> None:
+    def update_at_head(self, head: Position, current: Segment | None, gap_ms: int = 0) -> None:
         """Continue unfinished keyframes, and set a boundary at ``head`` if it is time. Call this before each append.
 
         :param current: the segment that is being filled; ``None`` if there is none.
+        :param gap_ms: the time from ``head`` to the next window.
         """
         for _ in range(PIECES_PER_APPEND):
             if self._unfinished and not self._make_piece(self._unfinished[0]):
@@ -123,7 +124,9 @@ class SegmentBoundaries:
         if self._newest_ms is None:
             self._newest_ms = head.end_ms
         is_full = not self._ahead and current is not None and current.is_full(self._max_segment_bytes)
-        if is_full or head.end_ms - self._newest_ms >= Segment.MAX_AGE_MS:
+        # A segment across a long stop would keep the windows before the stop for as long as those after it.
+        is_before_gap = gap_ms >= Segment.MAX_AGE_MS and head.end_ms > self._newest_ms
+        if is_full or is_before_gap or head.end_ms - self._newest_ms >= Segment.MAX_AGE_MS:
             self._newest_ms = head.end_ms
             keyframe = self._kind(head, self._keyframe())
             self._ahead.append(keyframe)

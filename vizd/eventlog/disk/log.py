@@ -411,6 +411,21 @@ class DiskLog(BaseDiskLog):
                 found = keyframe
         return found
 
+    def _age_reference_ms(self) -> int:
+        """Keep the keyframe from which a restart would begin, until a newer one is stored.
+
+        After a long stop or a jump of the clock, all windows are too old at once. Without a keyframe, the next start
+        would lose what is known from before them, such as dead nodes and silences.
+        """
+        head_ms = super()._age_reference_ms()
+        keyframes = self._keyframes_before(self.head)
+        restartable = next((each for each in keyframes if not isinstance(each, MultipartKeyframe)), None)
+        if restartable is None:
+            return head_ms
+        keyframe_ms = restartable.position.end_ms or self.oldest_start_ms or head_ms
+        # A history that is shorter than a segment can't wait for keyframes.
+        return min(head_ms, keyframe_ms + max(self._retention.max_age_ms, Segment.MAX_AGE_MS))
+
     def _handle_result(self, batch: WriteBatch, result: WriteResult) -> None:
         self._batch = None
         if self.stall is not None:
