@@ -17,7 +17,7 @@ from vizd.client.publisher import Publisher as Client
 from vizd.config.options import Config
 from vizd.daemon import shared_log as shared_module
 from vizd.daemon.shared_log import SharedLog, open_shared_log
-from vizd.eventlog.redis import startup
+from vizd.eventlog.redis import keyframes, startup
 from vizd.eventlog.redis.scripts import KEYFRAMES
 from vizd.eventlog.window import PublisherId, PublisherMark, WindowDraft
 from vizd.service import Vizd
@@ -35,15 +35,15 @@ class LateTests(TestCase):
         self.server = RedisServer(keeps=False)
         self.addCleanup(self.server.close)
 
-    async def opened(self) -> SharedLog:
-        config = Config.read({"redis-url": self.server.url, "buffer-minutes": "2", "coalesce-ms": "10"}, {})
+    async def opened(self, minutes: str = "2") -> SharedLog:
+        config = Config.read({"redis-url": self.server.url, "buffer-minutes": minutes, "coalesce-ms": "10"}, {})
         shared = await open_shared_log(config, reactor)
         self.addCleanup(shared.log.close)
         return shared
 
-    async def written(self) -> SharedLog:
+    async def written(self, minutes: str = "2") -> SharedLog:
         """Write a log with an election in the beginning and few events in the next ten minutes."""
-        shared = await self.opened()
+        shared = await self.opened(minutes)
         await shared.log.nodes.claim(1)
         seq = 0
         for second in range(600):
@@ -92,6 +92,16 @@ class LateTests(TestCase):
         self.assertRegex(
             " ".join(text for _, text in lines), "can't read the log in Redis, trying again: .* is too old"
         )
+
+    async def test_the_first_windows_after_a_long_stop_do_not_trim_the_newest_keyframe(self) -> None:
+        self.patch(keyframes, "BYTES_PER_S", 1)  # Five minutes between keyframes, as with a large cluster.
+        await (await self.written("60")).log.close()
+        first = await self.opened("60")
+        for second in (86_400, 86_401):
+            first.log.append(WindowDraft(BEGAN_MS + 1_000 * second, 1_000, [], [], []))
+            await first.log.flush()
+        late = await self.opened("60")
+        self.assertIn("LeaderElected", repr(view_contents(late.folds.projection.view())))
 
     async def test_without_a_keyframe_the_state_is_truncated(self) -> None:
         await self.written()

@@ -83,7 +83,12 @@ async def read_parts(connection: RedisConnection, key: str, name: KeyframeName) 
 
 
 class KeyframeUploader:
-    """Store complete keyframes of this daemon in Redis. Its other keyframes have only the state and are not stored."""
+    """Store complete keyframes of this daemon in Redis. Its other keyframes have only the state and are not stored.
+
+    :ivar needed_from_ms: the stream has to keep the windows after this time: that of the newest keyframe in Redis. A
+        keyframe that could not be stored also counts, so that the stream can't grow without limit. ``None``: there is
+        no keyframe yet.
+    """
 
     def __init__(self, epoch: bytes, max_age_ms: int, newest_ms: int | None) -> None:
         """
@@ -95,6 +100,7 @@ class KeyframeUploader:
         self._interval_ms = MIN_INTERVAL_MS
         self._newest_ms = newest_ms
         self._drawn_seq: int | None = None
+        self.needed_from_ms = newest_ms
 
     def begin_if_due(self, head: Position) -> bool:
         """Return whether the keyframe at ``head`` has to be complete, because it is time to store one."""
@@ -113,16 +119,18 @@ class KeyframeUploader:
                 storing.addErrback(lambda failure: _logger.failure("can't store a keyframe", failure))
 
     async def _store(self, connection: RedisConnection, keyframe: MultipartKeyframe) -> None:
+        newest = keyframe.position
         try:
-            await self._upload(connection, keyframe, await read_first_position(connection) or START)
+            newest = await self._upload(connection, keyframe, await read_first_position(connection) or START)
         except RedisError as why:
             _logger.info("can't store a keyframe: {why}", why=why)
         finally:
+            self.needed_from_ms = newest.end_ms
             keyframe.drop_other_parts()
 
-    async def _upload(self, connection: RedisConnection, keyframe: MultipartKeyframe, first: Position) -> None:
+    async def _upload(self, connection: RedisConnection, keyframe: MultipartKeyframe, first: Position) -> Position:
         """Store ``keyframe``, unless another daemon has stored one recently, and delete the keyframes that are no
-        longer needed.
+        longer needed. Return the position of that recent keyframe, or else of ``keyframe``.
 
         :param first: the position before the oldest window.
         :raises RedisError: Redis does not answer.
@@ -137,8 +145,10 @@ class KeyframeUploader:
         )
         states = await read_names(connection, KEYFRAMES, self._epoch, first)
         since_ms = (keyframe.position.end_ms or 0) - (states[-1].position.end_ms or 0) if states else None
-        if max(map(len, blobs.values())) > MAX_BYTES or (since_ms is not None and since_ms < self._interval_ms):
-            return
+        if since_ms is not None and since_ms < self._interval_ms:
+            return states[-1].position
+        if max(map(len, blobs.values())) > MAX_BYTES:
+            return keyframe.position
         name = KeyframeName(self._epoch, keyframe.position)
         for key, blob in blobs.items():
             await connection.call("HSET", key, name.text(), blob)
@@ -148,3 +158,4 @@ class KeyframeUploader:
             useless = [text for text in await connection.call("HKEYS", key) if text not in texts]
             if useless:
                 await connection.call("HDEL", key, *useless)
+        return keyframe.position

@@ -254,7 +254,11 @@ class RedisLog(MemoryLog):
     def _stream_limits(self) -> tuple[str, int]:
         """Return the limits of the stream, see ``StreamWriter``."""
         max_age_ms = self._retention.max_age_ms + 2 * longest_interval_ms(self._retention.max_age_ms)
-        least_id = self._trim_points.last_ended_entry((self.head.end_ms or 0) - max_age_ms) or "0"
+        oldest_ms = (self.head.end_ms or 0) - max_age_ms
+        # After a long stop all windows are too old at once. A daemon that starts needs those after the newest keyframe.
+        if self._keyframe_uploader.needed_from_ms is not None:
+            oldest_ms = min(oldest_ms, self._keyframe_uploader.needed_from_ms)
+        least_id = self._trim_points.last_ended_entry(oldest_ms) or "0"
         return least_id, max(MIN_KEPT_WINDOWS, self.head.seq - self.oldest.seq) if self.is_trimmed_by_size else 0
 
     # Reading.
