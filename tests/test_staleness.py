@@ -123,6 +123,12 @@ class StalenessTests(SynchronousTestCase):
         self.pass_time(3)
         self.assertIsNone(self.monitor.current)
 
+    def test_a_stopped_monitor_reports_nothing(self) -> None:
+        self.monitor.stopService()
+        self.coalescer.stopService()
+        self.pass_time(20)
+        self.assertEqual(self.changes, [])
+
     def test_a_tick_that_does_not_run_is_reported(self) -> None:
         self.coalescer.stopService()
         self.pass_time(5)

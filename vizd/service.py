@@ -483,6 +483,7 @@ class Vizd(MultiService):
         if self._watch is not None:
             await maybeDeferred(self._watch.stopService)
         await self._ingest.stop_reading()
+        self._staleness.stopService()  # A long drain stores no windows, and is no fault.
         self._coalescer.stopService()
         await log.flush()
         self._coalescer.tick()

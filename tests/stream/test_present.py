@@ -55,6 +55,17 @@ class PresentTests(SynchronousTestCase):
             first_field = next(iter(self.served.json(f"/api/{path}").items()))
             self.assertEqual(first_field, ("stale", self.present.stale), path)
 
+    def test_an_open_incident_and_its_report_begin_with_the_staleness(self) -> None:
+        self.store(mark(1), mark(2, connected=False))
+        for _ in range(20):
+            self.store(mark(1))
+        [incident] = self.served.json("/api/incidents?open=true")["incidents"]
+        path = f"/api/incidents/{incident['id']}"
+        self.assertRegex(self.served.get(f"{path}/report").body, b"^# ")
+        self.become_stale()
+        self.assertEqual(next(iter(self.served.json(path))), "stale")
+        self.assertRegex(self.served.get(f"{path}/report").body, b"^> This may be out of date. .* since 1970-")
+
     def test_a_summary_of_the_past_has_neither_staleness_nor_silences(self) -> None:
         self.store(SilenceRequest(60_000).to_mark())
         self.store(mark(1), mark(2))

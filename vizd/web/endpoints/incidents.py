@@ -11,7 +11,7 @@ from twisted.web.server import Request
 from vizd.archive.catalog import PARTS, Entry
 from vizd.eventlog.interfaces import ILog
 from vizd.incidents.incident import Incident, Summary
-from vizd.incidents.report import report
+from vizd.incidents.report import iso_time, report
 from vizd.messages import incidents as declared
 from vizd.messages.fields import Format
 from vizd.schema.messages import FORMATS, schema_of, summary_of
@@ -112,7 +112,7 @@ class IncidentEndpoint(ApiEndpoint):
         "One incident, and the parts of it that the archive has",
         (ID,),
         {
-            "OneIncident": object_with({"incident": ref("Incident"), "parts": array(ref("ArchivedPart"))}),
+            "OneIncident": object_with({"incident": ref("Incident"), "parts": array(ref("ArchivedPart"))}, STALE),
             "ArchivedPart": object_with(
                 {
                     "part": string_enum(PARTS),
@@ -127,14 +127,16 @@ class IncidentEndpoint(ApiEndpoint):
 
     def get(self, request: Request) -> bytes:
         incident, entry = find_incident(self.parts, request)
+        stale = self.parts.stale_field()
         if entry is None:
-            return send_json(request, 200, {"incident": incident.fields(self.parts.position_text), "parts": []})
+            fields = incident.fields(self.parts.position_text)
+            return send_json(request, 200, stale | {"incident": fields, "parts": []})
         parts = []
         for part in entry.parts_in_order:
             span = entry.parts[part]
             parts.append({"part": part, "from_ms": span.from_ms, "to_ms": span.to_ms, "page": page_path(entry, part)})
         fields = _fields(incident, entry) if incident.archived else incident.fields(self.parts.position_text)
-        return send_json(request, 200, {"incident": fields, "parts": parts})
+        return send_json(request, 200, stale | {"incident": fields, "parts": parts})
 
 
 class ReportEndpoint(ApiEndpoint):
@@ -152,7 +154,13 @@ class ReportEndpoint(ApiEndpoint):
 
     def get(self, request: Request) -> bytes:
         incident, _ = find_incident(self.parts, request)
-        return send_body(request, b"text/markdown; charset=utf-8", report(incident).encode())
+        text = report(incident)
+        stale = self.parts.present.stale
+        if stale is not None and incident.open:
+            # Without the reason, which names paths and addresses: reports are passed on.
+            since = iso_time(stale["since_ms"])
+            text = f"> This may be out of date. The daemon has stored no new events since {since}.\n\n{text}"
+        return send_body(request, b"text/markdown; charset=utf-8", text.encode())
 
 
 class ReachabilityEndpoint(SlicedEndpoint):
