@@ -50,7 +50,11 @@ class NightTests(PageTestCase):
         self.assertRegex(message["message"], r"(?s)take no writes.*What to do: ")
         link, incident_id = re.search(rf"{PUBLIC_URL}(/\?incident=(\S+))", message["message"]).groups()
         nodes.join()
-        self.assertEqual(self.webhook.titles(2)[1], "production: ENDED: Nodes 2 and 3 died.")
+        # Node 2 is back 15 s before node 3, so a message that writes are back can precede the end.
+        self.daemon.wait_until(lambda: self.webhook.posts[-1]["type"] == "success")
+        titles = self.webhook.titles(2)
+        self.assertEqual(titles[-1], "production: ENDED: Nodes 2 and 3 died.")
+        self.assertIn(titles[1:-1], ([], ["production: BETTER: Node 3 died."]))
         incident, report = self.daemon.get(f"/api/incidents/{incident_id}")[1]["incident"], self.report(incident_id)
         opened = datetime.fromisoformat(self.daemon.wait_for(rf"^(\S+) .* incidents {incident_id}: ")[1])
         record_duration("night", told_s - opened.timestamp())
@@ -66,4 +70,4 @@ class NightTests(PageTestCase):
         page.wait_for("the archive", lambda: "from the archive" in page.text("#archive-note"))
         page.wait_for("its steps", lambda: all(each["text"] in page.part("story") for each in incident["steps"][:4]))
         page.wait_for("the cluster at that time", lambda: "Nodes 2 and 3 died" in page.text("#headline-text"))
-        self.assertEqual(len(self.webhook.posts), 2, "the restart has repeated a message")
+        self.assertEqual(len(self.webhook.posts), len(titles), "the restart has repeated a message")
