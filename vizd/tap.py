@@ -76,7 +76,8 @@ class Options(UsageOptions):
     def parseArgs(self, *arguments: str) -> None:
         """Refuse all positional arguments."""
         if arguments:
-            raise SystemExit(f"vizd: {arguments[0]!r} is not an option: see twistd vizd --help")
+            shown = "a URL" if "://" in arguments[0] else repr(arguments[0])  # A URL can be a secret.
+            raise SystemExit(f"vizd: {shown} is not an option: see twistd vizd --help")
 
     def postOptions(self) -> None:
         """Read the configuration."""

@@ -336,6 +336,10 @@ class CommandLineTests(SynchronousTestCase):
         options.parseOptions(["--port", "1234", "--coalesce-ms=100", "--demo"])
         self.assertEqual((options.config.port, options.config.coalesce_ms, options.config.demo), (1234, 100, True))
 
+    def test_a_url_without_its_option_is_not_repeated(self) -> None:
+        error = self.assertRaises(SystemExit, Options().parseOptions, ["https://a.example/secret"])
+        self.assertEqual(str(error), "vizd: a URL is not an option: see twistd vizd --help")
+
     def test_the_environment_is_read(self) -> None:
         self.patch(os, "environ", {**os.environ, "VIZD_PORT": "4321"})
         options = Options()
