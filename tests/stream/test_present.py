@@ -24,7 +24,7 @@ class PresentTests(SynchronousTestCase):
         self.served = serve_log(self.log, folds, NOW_MS)
         self.present = self.served.parts.present
         self.second = 0
-        self.store(*(mark(node, connected=True, name=f"db-{node}") for node in (1, 2)))
+        self.store(*(mark(node, connected=True) for node in (1, 2)))
         self.store(mark(1), mark(2))
 
     def store(self, *marks: PublisherMark) -> None:
@@ -77,7 +77,7 @@ class PresentTests(SynchronousTestCase):
     def test_a_silence_changes_nothing_else_in_the_summary(self) -> None:
         before = self.summary()
         self.store(SilenceRequest(60_000, (2,), "new disk").to_mark())
-        silence = {"nodes": [2], "about": "db-2", "from_ms": 3_050, "until_ms": 63_050, "reason": "new disk"}
+        silence = {"nodes": [2], "about": "node 2", "from_ms": 3_050, "until_ms": 63_050, "reason": "new disk"}
         self.assertEqual(self.summary(), before | {"silences": [silence]})
 
     def test_a_silence_ends_although_no_window_is_stored(self) -> None:
