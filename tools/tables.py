@@ -5,7 +5,7 @@ from functools import partial
 
 from vizd.eventlog.window import START
 from vizd.events.catalogue import TYPES, Field, Kind
-from vizd.incidents.record import ABSENCE_RULES, CAUSES, RULES_BY_NAME, Problem
+from vizd.incidents.record import CAUSES, RULES_BY_NAME, Problem
 from vizd.incidents.sentences import problem_clause
 from vizd.insight.rules import RULES
 from vizd.messages import incidents
@@ -83,7 +83,7 @@ def _sentences() -> Rows:
     for rule in CAUSES:
         wording, problem = RULES_BY_NAME[rule].wording, Problem(rule, "", 2, 7, 0, START, values=_EXAMPLE_VALUES)
         clauses = (problem_clause(each, [problem], labels) for each in (wording.title, wording.rest, wording.ended))
-        yield f"`{rule}`", *(("see below", "", "") if rule in ABSENCE_RULES else map(labels.sentence, clauses))
+        yield f"`{rule}`", *(("see below", "", "") if problem.traits.is_absence else map(labels.sentence, clauses))
 
 
 def _metrics() -> Rows:

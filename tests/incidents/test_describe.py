@@ -23,7 +23,8 @@ class DescribeTests(ScriptedTests):
             ("Shards 1, 4, 7 and 10 take writes again.", True),
         ])  # fmt: skip
         self.assertEqual(
-            cluster.one().fields(str)["impact"], {"shards": 4, "no_writes_ms": 7_150, "may_have_lost_data": False}
+            cluster.one().fields(str)["impact"],
+            {"shards": 4, "no_writes_ms": 7_150, "may_have_lost_data": False, "unknown_shards": 0, "unknown_ms": 0},
         )
 
     def test_the_order_of_the_log_decides_and_not_the_clock_of_a_node(self) -> None:
@@ -56,20 +57,6 @@ class DescribeTests(ScriptedTests):
         self.cluster.reconnect(2)
         self.assertEqual(self.cluster.one().title, "Node 2 did not answer for 2 s.")
 
-    def test_the_severity_is_that_of_what_lasts_and_after_the_end_the_worst(self) -> None:
-        cluster = self.cluster
-        cluster.kill(2)
-        cluster.replace_leader(2, 1)
-        cluster.start(2)
-        cluster.send(marks=[cluster.mark(2, skew_ms=3_000)])
-        cluster.wait(60)
-        self.assertEqual(cluster.said(), "[warning] The clock of node 2 is 3 s ahead.")
-        self.assertEqual(cluster.one().severity, "warning")
-        cluster.send(marks=[cluster.mark(2, skew_ms=0)])
-        self.assertEqual((cluster.one().open, cluster.one().severity), (True, "warning"))
-        cluster.wait(31)
-        self.assertEqual((cluster.one().title, cluster.one().severity), ("Node 2 died.", "critical"))
-
     def test_the_death_of_a_node_is_not_its_recovery(self) -> None:
         self.cluster.send(marks=[self.cluster.mark(2, skew_ms=3_000)])
         self.stall(7)
@@ -96,7 +83,7 @@ class DescribeTests(ScriptedTests):
     def test_slow_fsyncs_are_not_blamed_on_the_disk_and_end_in_the_past_tense(self) -> None:
         self.cluster.write(12, 1, 2, 3, ms=300)
         self.assertEqual(self.cluster.said(), "[warning] fsync is slow on nodes 1, 2 and 3. fsync p99 is 300 ms.")
-        self.cluster.write(3, 1, 2, 3)
+        self.cluster.write(8, 1, 2, 3)
         self.assertEqual(self.cluster.said(), "[warning] fsync was slow on nodes 1, 2 and 3.")
 
     def test_a_negative_write_pressure_hides_no_incident(self) -> None:
@@ -117,7 +104,7 @@ class DescribeTests(ScriptedTests):
         cluster = ScriptedCluster(shards=2, leaders=[1, 2])
         cluster.partition([1], [2, 3])
         self.assertEqual(cluster.effects(), [
-            "It is not known whether 1 shard takes writes.", "Side A (node 1) leads 1 shard.",
+            "1 shard probably takes no writes.", "Side A (node 1) leads 1 shard.",
             "Side B (nodes 2 and 3) leads 1 shard.",
         ])  # fmt: skip
 

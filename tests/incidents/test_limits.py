@@ -6,6 +6,7 @@ from tests.support.folds.scripted_cluster import ScriptedCluster, ScriptedTests
 from vizd.incidents import record
 from vizd.incidents.fold import Incidents
 from vizd.incidents.incident import Incident
+from vizd.insight.thresholds import Thresholds
 
 MAX_BYTES = 64 * 1024
 
@@ -104,7 +105,7 @@ class LimitTests(ScriptedTests):
 
     def test_few_ended_incidents_are_kept(self) -> None:
         self.patch(Incidents, "MAX_ENDED", 3)
-        cluster = ScriptedCluster(2, 0)
+        cluster = ScriptedCluster(2, 0, thresholds=Thresholds(disabled=frozenset({"restart-loop"})))
         for _ in range(5):
             cluster.kill(2)
             cluster.start(2)

@@ -19,22 +19,23 @@ def incidents_of(recording: RecordedLog) -> dict[str, Incident]:
 class RecordedTests(SynchronousTestCase):
     def test_three_nodes_of_which_two_are_killed_on_a_busy_machine(self) -> None:
         incidents = incidents_of(three_nodes())
+        outage = "Node 2 died; fsyncs had stopped on node 1."
         self.assertEqual(
             {title: incident.cause for title, incident in incidents.items()},
             {
-                "Shards 0 and 1 have had repeated elections.": "election-storm", "Node 2 died.": "node-dead",
-                "fsync was slow on node 0.": "fsync-slow",
+                "Shards 0 and 1 have had repeated elections.": "election-storm", outage: "node-dead",
                 "Fsyncs have stopped on node 0.": "fsync-stopped",
             },
         )  # fmt: skip
         with (REAL / "three-nodes.viz").open("rb") as file:
             [coverage] = (item for kind, item in IncidentReader(file).items() if kind == "coverage")
         away = {node["name"]: node["disconnected"][-1] for node in coverage["nodes"] if node["disconnected"]}
-        # Node 1 has no fsyncs after its restart, like node 0 ten seconds later. So both are in one incident.
-        for title, name in (("Fsyncs have stopped on node 0.", "node1"), ("Node 2 died.", "node2")):
-            steps_ms = [step.at_ms for step in incidents[title].steps if step.text.startswith("Node")]
-            self.assertLess(abs(steps_ms[0] - away[name]["from_ms"]), 1_000, title)
-            self.assertLess(abs(steps_ms[-1] - away[name]["to_ms"]), 1_000, title)
+        # Node 1 has no fsyncs after its restart, so no majority stores writes while node 2 is dead.
+        self.assertEqual(incidents[outage].impact.unknown_shards, 2)
+        for name in ("node1", "node2"):
+            steps_ms = [step.at_ms for step in incidents[outage].steps if step.text.startswith(f"Node {name[-1]}")]
+            self.assertLess(abs(steps_ms[0] - away[name]["from_ms"]), 1_000, name)
+            self.assertLess(abs(steps_ms[-1] - away[name]["to_ms"]), 1_000, name)
 
     def test_two_killed_nodes(self) -> None:
         recording = killed_nodes()

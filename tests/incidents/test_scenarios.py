@@ -268,7 +268,8 @@ class OtherScenarioTests(SynchronousTestCase):
         for node in (1, 5):
             simulation.run(10).cluster.parts.membership.suspect_temporarily(node)
         [incident] = simulation.run(10).end().incidents.between(None, None)
-        self.assertEqual((incident.title, incident.sides), ("Nodes 1 and 5 lost contact with other nodes.", ()))
+        links = "Nodes 2, 3 and 4 could not reach nodes 1 and 5; node 5 could not reach node 1."
+        self.assertEqual((incident.title, incident.sides), (links, ()))
 
     def test_a_crash_and_a_planned_restart_are_no_rolling_restart(self) -> None:
         simulation = Simulation("healthy", 50, tick_ms=250)

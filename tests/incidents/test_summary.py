@@ -31,6 +31,7 @@ class SummaryTests(ScriptedTests):
 
     def test_a_node_that_is_disconnected_is_named_before_its_finding_opens(self) -> None:
         cluster = ScriptedCluster(leaders=[1])
+        cluster.report("Alive", [2, 3], [1])
         cluster.close(2, 3)
         self.assertEqual(cluster.said(), "1 of 3 nodes is up. It is not known whether 12 of 12 shards take writes.")
         cluster.wait(2)

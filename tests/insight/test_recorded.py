@@ -21,6 +21,7 @@ class ThreeNodesTests(SynchronousTestCase):
                 ("node-suspected", "node2"), ("node-dead", "node2"),
                 # Each has no fsync for 40 s, while the two other replicas have hundreds.
                 ("fsync-stopped", "node0"), ("fsync-stopped", "node1"),
+                ("shard-at-risk", "0"), ("shard-at-risk", "1"),  # Node 2 dies in that time.
             },
         )  # fmt: skip
 

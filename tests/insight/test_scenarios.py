@@ -87,7 +87,8 @@ class RuleTests(TestCase):
             simulation = _simulated(story, as_of_today=True)
             # These terms begin at 1, so the daemon may know another leader of an old term.
             also = {"two-leaders"} if rule == "term-back" else set()
-            self.assertEqual({finding.rule for finding, _ in simulation.told} - also, {rule})
+            found = {finding.rule for finding, _ in simulation.told}
+            self.assertEqual(found - also, set(SCENARIOS[story.scenario].findings))
             opened = self.check_first(rule, story, simulation)
             if "node" in opened.subject:
                 self.assertEqual(opened.subject["name"], simulation.cluster.names[opened.subject["node"]])

@@ -163,7 +163,7 @@ class DaemonTests(ScriptedTests):
         self.assertEqual(cluster.rules(), {"daemon-late"})
         self.assertRegex(cluster.said(), r"^\[warning\] The daemon reads the events of the nodes (9|10) s late\.")
         cluster.send(marks=[cluster.mark(node, skew_ms=0) for node in cluster.nodes])
-        cluster.wait(2)
+        cluster.wait(5)  # The summary keeps a warning until it can have been read.
         self.assertEqual(cluster.said(), ALL_UP)
 
 
@@ -178,14 +178,31 @@ class MembershipTests(ScriptedTests):
         self.assertEqual(self.cluster.said(), "[critical] Node 2 died. Its 4 shards have new leaders.")
         self.assertEqual([each.severity for each in self.cluster.incidents.open_incidents()], ["critical"])
 
-    def test_a_node_that_is_away_for_the_configured_time_is_removed_and_has_not_recovered(self) -> None:
+    def test_a_dead_node_that_shards_need_stays_a_problem_until_an_operator_removes_it(self) -> None:
         cluster = ScriptedCluster(thresholds=Thresholds(forget_after_ms=HOUR_MS))
+        self.kill_and_elect(cluster)
+        cluster.wait(3_700)
+        self.assertEqual(cluster.said(), "[critical] Node 2 died. Its 4 shards have new leaders.")
+        cluster.forget(2)
+        self.assertEqual(cluster.said(), "Both nodes are up, all 12 shards take writes.")
+
+    def test_a_cluster_without_data_stays_a_problem(self) -> None:
+        for shards in (0, 12):
+            cluster = ScriptedCluster(shards=shards, thresholds=Thresholds(forget_after_ms=HOUR_MS))
+            cluster.close(1, 2, 3)
+            cluster.wait(3_800)
+            self.assertRegex(cluster.said(), r"^\[critical\] Nodes 1, 2 and 3 disconnected\.")
+            self.assertEqual(len(cluster.statuses.shards_at_risk), shards)
+
+    def test_a_node_without_replicas_is_removed_after_the_configured_time_and_has_not_recovered(self) -> None:
+        cluster = ScriptedCluster(thresholds=Thresholds(forget_after_ms=HOUR_MS), has_storage=False)
         self.kill_and_elect(cluster)
         cluster.wait(3_640)
         self.assertEqual(cluster.verdicts(), {1: "up", 3: "up"})
         self.assertIn("Node 2 has sent no data for 1 h, and is no longer counted.", cluster.incidents.summary().also)
         self.assertEqual(cluster.steps()[-1], "Node 2 had been away for too long, and was removed from the members.")
         self.assertTrue(all(step.is_over for step in cluster.one().steps))
+        self.assertTrue(cluster.one().headline.has_timed_out)
 
     def test_an_operator_can_remove_a_node_that_is_not_talking(self) -> None:
         cluster = self.cluster
@@ -207,7 +224,7 @@ class MembershipTests(ScriptedTests):
         self.assertEqual(self.cluster.incidents.summary().also, "The problem began 2 h ago.")
 
     def test_a_node_that_was_only_suspected_is_named_and_then_forgotten_like_a_dead_one(self) -> None:
-        cluster = ScriptedCluster(thresholds=Thresholds(forget_after_ms=HOUR_MS))
+        cluster = ScriptedCluster(shards=0, thresholds=Thresholds(forget_after_ms=HOUR_MS))
         cluster.close(1)
         cluster.report("Suspect", [1], [2, 3])
         cluster.close(2, 3)
@@ -220,7 +237,7 @@ class MembershipTests(ScriptedTests):
     def test_all_folds_forget_dead_nodes(self) -> None:
         cluster = ScriptedCluster(thresholds=Thresholds(forget_after_ms=HOUR_MS))
         cluster.start(*range(10, 60))
-        cluster.write(1, *range(10, 60), shards=[100])
+        cluster.send(*(cluster.event("Wal.Fsync", node, node=node, ms=1) for node in range(10, 60)))
         cluster.kill(*range(10, 60))
         cluster.wait(3 * 3_600)
         folds = cluster.folds

@@ -3,22 +3,26 @@
 import re
 from collections import Counter
 from collections.abc import Callable
+from itertools import groupby, pairwise
 
 from twisted.trial.unittest import SynchronousTestCase
 
 from tests.support.sim.recordings import NAMES, played
-from tests.support.sim.score import known_share, true_writes
+from tests.support.sim.score import SAMPLE_MS, known_share, true_writes
 from tests.support.web.served_log import serve_file, serve_log
 
 PARTITION = "The cluster was partitioned: nodes 1 and 2 could not reach nodes 3, 4 and 5."
 ISOLATED = "The cluster was partitioned: node 2 could not reach nodes 1, 3, 4 and 5."
+ALL_RESTARTED = "Nodes 1, 2, 3, 4 and 5 restarted."
 TITLES = {
+    "norikv/all-restart": ["Nodes 1, 2 and 3 restarted."],
+    "norikv/pause-then-two-killed": ["Nodes 1 and 2 died.", "Node 1 did not answer for 10 s."],
     "norikv/killed-twice": ["Node 1 disconnected.", "Node 1 died."],
     "norikv/never-elects": ["No shard has a leader."],
     "norikv/pause": ["Node 1 did not answer for 10 s."],
     "norikv/rolling-restart": ["Nodes 1, 2 and 3 restarted in turn."],
     "norikv/two-killed": ["Nodes 1 and 3 died."],
-    "raft/all-exit": ["Nodes 1, 2, 3, 4 and 5 restarted."],
+    "raft/all-exit": [ALL_RESTARTED],
     "raft/hung-disks": ["Fsyncs had stopped on nodes 2 and 3."],
     "raft/isolated": [ISOLATED],
     "raft/isolated+plain": [ISOLATED],
@@ -37,17 +41,42 @@ TITLES = {
     "raft/two-killed+plain": ["Nodes 2 and 3 died."],
     "raft/two-left+plain": ["Nodes 2 and 3 left."],
 }
-"""The titles of the incidents at the end. The other recordings have none."""
+"""The titles of the incidents at the end. The other recordings of ``raft/`` and ``norikv/`` have none."""
+CRITICAL_TITLES = {
+    "busy/all-frozen": ["Node 2 did not answer; nodes 1, 3, 4 and 5 sent no data."],
+    "busy/all-killed": [ALL_RESTARTED],
+    "busy/crash-in-rolling": ["Node 3 died; node 2 left."],
+    "busy/crash-loop": ["Node 3 is in a restart loop."],
+    "busy/each-alone": ["The cluster was partitioned: nodes 1, 2, 3, 4 and 5 could not reach each other."],
+    "busy/two-crash-loops": ["Nodes 3 and 4 are in a restart loop."],
+    "busy/two-frozen": ["Nodes 2 and 3 did not answer."],
+    "random/1": ["Nodes 1 and 2 did not answer; fsyncs had stopped on nodes 3 and 4."],
+    "random/2": ["Nodes 3 and 4 died; nodes 1 and 5 did not answer; fsyncs had stopped on node 2."],
+    "random/3": [
+        "Nodes 2, 4 and 5 died; the cluster was partitioned: nodes 1 and 5 could not reach nodes 2, 3 and 4;"
+        " fsyncs had stopped on node 3."
+    ],
+    "random/4": ["Fsyncs had stopped on nodes 1, 3 and 4.", "Nodes 1 and 3 died; node 5 did not answer."],
+}
+"""The same for the critical incidents of the other recordings, which also have warnings about their busy host."""
+WITHOUT_FAULT = ("norikv/healthy", "raft/cold-start", "raft/cold-start+plain", "raft/all-leave", "raft/rolling-planned")
+DECIDABLE = [name for name in NAMES if not name.startswith("doubt/")]
 
 
 class RecordingTests(SynchronousTestCase):
     def check(self, name: str) -> None:
         recording = played(name)
-        least, most = recording.truth["incidents"]
-        titles = [each.title for each in recording.incidents.between(None, None)]
-        self.assertEqual(recording.score.errors, [])
-        self.assertTrue(least <= len(titles) <= most, titles)
-        self.assertEqual(titles, TITLES.get(name, []))
+        incidents = recording.incidents.between(None, None)
+        if name in DECIDABLE:
+            self.assertEqual(recording.score.errors, [])
+        if recording.truth["incidents"]:
+            least, most = recording.truth["incidents"]
+            titles = [each.title for each in incidents]
+            self.assertTrue(least <= len(titles) <= most, titles)
+            self.assertEqual(titles, TITLES.get(name, []))
+        else:
+            titles = [each.title for each in incidents if each.severity == "critical"]
+            self.assertEqual(titles, CRITICAL_TITLES.get(name, []))
         self.assertTrue(all(1 <= len(each.advice) <= 3 for each in recording.incidents.between(None, None)))
         daemon = serve_log(recording.log, recording.folds)
         opened = serve_file(daemon.get("/api/export").body)
@@ -56,7 +85,9 @@ class RecordingTests(SynchronousTestCase):
 
     def test_the_advice_starts_only_nodes_that_were_stopped_and_one_is_enough_if_it_says_so(self) -> None:
         started, enough = set[str](), set[str]()
-        for name in NAMES:
+        # In the recording that is left out, the second node starts before the first one has caught up.
+        names = [name for name in NAMES if played(name).truth["incidents"] and name != "norikv/pause-then-two-killed"]
+        for name in names:
             truth = played(name).truth
             numbers = {each.label: str(node) for node, each in played(name).folds.cluster.statuses.nodes.items()}
             for at_ms, text in ((each.at_ms, text) for each in played(name).samples for text in each.advice):
@@ -72,14 +103,62 @@ class RecordingTests(SynchronousTestCase):
                     enough.add(name)
                     writes = {true_writes(each, min(starts_ms) + 14_000) for each in truth["no_writes"].values()}
                     self.assertEqual(writes, {"yes"}, (name, at_ms, text))
-        self.assertEqual(enough, {name for name in NAMES if "/two-" in name})
+        self.assertEqual(enough, {name for name in names if "/two-" in name})
         self.assertEqual([name for name in started if "pause" in name], [])  # ``running`` omits frozen processes.
 
     def test_the_daemon_knows_most_of_the_time_whether_a_shard_takes_writes(self) -> None:
-        self.assertEqual(len(NAMES), 29)
-        counts = sum((played(name).score.counts for name in NAMES), Counter[tuple[str, str]]())
-        self.assertGreaterEqual(known_share(counts, "no"), 0.80)
+        self.assertEqual(len(DECIDABLE), 43)
+        counts = sum((played(name).score.counts for name in DECIDABLE), Counter[tuple[str, str]]())
         self.assertGreaterEqual(known_share(counts, "yes"), 0.95)
+        # The other recordings have failures that leave no proof.
+        provable = [name for name in NAMES if name.startswith(("raft/", "norikv/")) and name != "norikv/all-restart"]
+        counts = sum((played(name).score.counts for name in provable), Counter[tuple[str, str]]())
+        self.assertGreaterEqual(known_share(counts, "no"), 0.80)
+
+    def test_a_shard_without_writes_is_known_to_be_so_or_at_risk_and_others_seldom_are(self) -> None:
+        counts = sum((played(name).score.counts for name in DECIDABLE), Counter[tuple[str, str]]())
+        at_risk = sum((played(name).score.at_risk_counts for name in DECIDABLE), Counter[str]())
+        without_writes = sum(count for (true, _), count in counts.items() if true == "no")
+        self.assertGreater((counts["no", "no"] + at_risk["no"]) / without_writes, 0.97)
+        self.assertLess(at_risk["yes"] / counts["yes", "yes"], 0.01)
+
+    def test_no_message_is_sent_without_a_fault(self) -> None:
+        for name in (*WITHOUT_FAULT, "raft/rolling-unplanned", "norikv/rolling-restart", "raft/no-line-to-daemon"):
+            self.assertEqual(played(name).messages.received, [], name)
+
+    def test_what_cannot_be_decided_is_described_and_wakes_nobody(self) -> None:
+        self.assertRegex(
+            self.said("doubt/all-disks-hang", 40),
+            r"^All 5 nodes are up\. No write was stored for 20 s; before, there were \d+ fsyncs a second\."
+            r" The clients may have stopped, or all disks hang\.$",
+        )
+        self.assertEqual(self.said("doubt/half-a-start", 40), "Both nodes are up, all 5 known shards take writes. ")
+        for name in ("doubt/all-disks-hang", "doubt/half-a-start"):
+            self.assertEqual(played(name).messages.received, [], name)
+
+    def test_doubt_says_in_which_direction_it_points(self) -> None:
+        self.assertEqual(
+            self.said("busy/two-frozen", 40),
+            "Nodes 2 and 3 do not answer. They are down, frozen or cut off. 6 shards probably take no writes.",
+        )
+        self.assertEqual(
+            self.said("raft/no-line-to-daemon", 35),
+            "Node 2 disconnected. The other nodes still reach it."
+            " 4 shards that the daemon can't see probably take writes.",
+        )
+
+    def test_a_killed_node_that_swim_does_not_probe_any_more_is_not_said_to_be_reached(self) -> None:
+        self.assertEqual(
+            self.said("norikv/killed-twice", 110), "Node 1 disconnected. It has not come back. All shards take writes."
+        )
+
+    def test_a_headline_about_a_measurement_stays_until_it_can_have_been_read(self) -> None:
+        for name in (name for name in NAMES if name.startswith("busy/")):
+            samples = played(name).samples
+            runs = [(title, len(list(run))) for title, run in groupby(each.summary.title for each in samples)]
+            for (title, count), (following, _) in pairwise(runs):
+                if title.startswith("fsync ") and following.startswith(("fsync ", "All 5 nodes are up, all")):
+                    self.assertGreaterEqual(count * SAMPLE_MS, 3_500, (name, title, following))
 
     def said(self, name: str, at_s: int) -> str:
         summary = next(each.summary for each in played(name).samples if each.at_ms == at_s * 1_000)

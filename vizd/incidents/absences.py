@@ -12,6 +12,7 @@ import msgspec
 
 from vizd.eventlog.window import CLOSED, INTERRUPTED, SILENT, Position
 from vizd.verdicts.cluster import Cluster
+from vizd.verdicts.members import Members
 from vizd.verdicts.reports import CONFIRMED, Link, Report
 from vizd.verdicts.status import (
     DEAD,
@@ -26,7 +27,7 @@ from vizd.verdicts.status import (
     ShardStatus,
 )
 
-__all__ = ["NOTICED_MS", "Absence", "Absences", "Handover", "Turn"]
+__all__ = ["NOTICED_MS", "Absence", "Absences", "Handover", "Turn", "current_links"]
 
 _RESTART_MS = 15_000
 """A new process that connects within this time is a restart."""
@@ -86,6 +87,11 @@ class Absence(msgspec.Struct, array_like=True, eq=False):
     def began_ms(self) -> int:
         """When what its kind says began: a partitioned node dies when it closes its connection."""
         return self.turns[CLOSED].at_ms if CLOSED in self.turns else self.since_ms
+
+    @property
+    def span(self) -> tuple[int, int | None]:
+        """Its begin, and its end; ``None`` while it lasts."""
+        return self.since_ms, self.end.at_ms if self.end else None
 
     @property
     def is_restart(self) -> bool:
@@ -187,7 +193,7 @@ class Absences:
         return "back" if absence.incarnation in (None, members.incarnation(status.node)) else "new-process"
 
     def _process_leader(self, status: ShardStatus, before: ShardStatus) -> None:
-        former = before.last_leader if before.leader is None else before.leader
+        former = before.latest_leader
         if former is not None and status.leader is not None and former != status.leader:
             self._assign([Handover(status.shard, former, status.leader, self._turn("elected"))])
 
@@ -214,6 +220,17 @@ class Absences:
             # A process that was frozen misses the others when it continues.
             if node == report.node or is_late or SILENT not in absence.turns:
                 absence.links.add((report.reporter, report.node))
+
+
+def current_links(members: Members, absences: Iterable[Absence]) -> frozenset[Link]:
+    """Return the broken links between the nodes that are partitioned now and talking ones."""
+    links: set[Link] = set()
+    for absence in absences:
+        if absence.kind == PARTITIONED and absence.end is None:
+            node = absence.node
+            links.update((other, node) for other in members.reports.about(node) if members.is_talking(other))
+            links.update((node, other) for other in members.reports.by(node) if members.is_talking(other))
+    return frozenset(links)
 
 
 def _kind_of(status: NodeStatus) -> str | None:

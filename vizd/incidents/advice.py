@@ -4,10 +4,10 @@ import shlex
 from collections.abc import Collection, Iterator, Sequence
 from typing import NamedTuple
 
-from vizd.eventlog.window import CLOSED, SILENT
+from vizd.eventlog.window import CLOSED
 from vizd.incidents.absences import Absence
 from vizd.incidents.incident import Advice
-from vizd.incidents.record import ABSENCE_RULES, CAUSES, RULES_BY_NAME, WRITES_RULES, Problem
+from vizd.incidents.record import CAUSES, RULES_BY_NAME, Problem
 from vizd.incidents.report import iso_time
 from vizd.incidents.sentences import past_kind, problem_clause
 from vizd.verdicts.cluster import Cluster
@@ -23,12 +23,8 @@ _MAX_TIMES = 3
 """A sentence lists this many times."""
 _AROUND_MS = 30_000
 """A command shows the events of this time before and after the beginning of a problem."""
-_RULES_BY_KIND = {
-    UNREACHABLE: "node-dead", "suspected": "node-dead", PARTITIONED: "node-suspected", CLOSED: "node-silent",
-    SILENT: "node-silent",
-}  # fmt: skip
-"""The rule whose advice fits a node that may be running, by the kind of its absence."""
-_REASONS = {"shard-without-majority": "no-majority", "shard-without-leader": "no-leader"}
+_RULES_BY_KIND = {kind: RULES_BY_NAME[name] for name in CAUSES for kind in RULES_BY_NAME[name].absence_kinds}
+"""The rule whose advice fits a node that may be running, by the kind of its absence; the worst first."""
 
 
 class Outage(NamedTuple):
@@ -49,11 +45,15 @@ def present_advice(
     """Return the advice while problems last: first what to do, then where to look for the cause."""
     labels = cluster.members.labels
     absences = [each for each in absences if each.kind != LEFT or outage.shards]
-    actions, checks = list(_node_actions(cluster, absences, sides, outage)), list(_node_checks(cluster, absences))
+    # Its supervisor starts a node that is in a restart loop.
+    explained = {each.node for each in lasting if each.traits.explains_absence}
+    absences = [each for each in absences if each.node not in explained]
+    actions = list(_node_actions(cluster, absences, sides, outage))
+    checks = list(_node_checks(cluster, absences))
+    has_cause = bool(actions or explained) or any(each.traits.stops_node for each in lasting)
     by_rule: dict[str, list[Problem]] = {}
     for each in lasting:
-        is_stuck = each.rule == "shard-without-leader" and _is_current(cluster, each)
-        if not actions or is_stuck or each.rule not in (*ABSENCE_RULES, *WRITES_RULES):
+        if not (has_cause and _follows_from_nodes(cluster, each)):
             by_rule.setdefault(each.rule, []).append(each)
     urgent: list[Advice] = []
     for name in sorted(by_rule, key=CAUSES.index)[:MAX_ADVICE]:
@@ -77,11 +77,20 @@ def past_advice(labels: Labels, cause: str, problems: Sequence[Problem], absence
 # The advice of rules.
 
 
+def _follows_from_nodes(cluster: Cluster, problem: Problem) -> bool:
+    """Return whether the advice about the failed nodes covers a problem."""
+    # A shard that has enough replicas and still no leader needs more than the return of a node.
+    is_stuck = problem.traits.writes_reason == "no-leader" and _is_current(cluster, problem)
+    return problem.traits.is_absence or (problem.traits.is_outage and not is_stuck)
+
+
 def _is_current(cluster: Cluster, problem: Problem) -> bool:
     """Return whether the condition of a problem holds now. That of a shard lasts until it is known to take writes."""
     status = cluster.statuses.shards.get(problem.shard) if problem.shard is not None else None
-    if status is not None and problem.rule in _REASONS:
-        return status.writes_reason == _REASONS[problem.rule]
+    if status is not None and problem.traits.writes_reason:
+        return status.writes_reason == problem.traits.writes_reason
+    if status is not None and problem.traits.is_outage:
+        return status.at_risk
     return not problem.has_ceased
 
 
@@ -126,16 +135,16 @@ def _node_actions(cluster: Cluster, absences: Sequence[Absence], sides: Sides, o
     replaced = {node for node in ended if knows_replicas and not shards.of_node(node)}
     if ended - replaced:
         yield Advice(_start_text(cluster, ended - replaced, outage))
-    for rule in ABSENCE_RULES:
-        nodes = {each.node for each in absences if _RULES_BY_KIND.get(each.kind) == rule} - ended
-        if nodes and rule == "node-suspected" and sides:
+    for rule in dict.fromkeys(_RULES_BY_KIND.values()):
+        nodes = {each.node for each in absences if each.kind in rule.absence_kinds} - ended
+        if nodes and PARTITIONED in rule.absence_kinds and sides:
             first, *others = (labels.text(side) for side in sorted(sides, key=len))
             yield Advice(
                 f"Check the network from {first} to {joined(others)}, in both directions."
                 " The nodes on each side still send data to the daemon."
             )
         elif nodes:
-            yield Advice(labels.clause(RULES_BY_NAME[rule].advice.action, nodes))
+            yield Advice(labels.clause(rule.advice.action, nodes))
     if replaced:
         text = "No shard has a replica on {node}. Start [it|them] only if you still need [it|them]."
         yield Advice(labels.clause(text, replaced))
@@ -159,7 +168,7 @@ def _start_text(cluster: Cluster, nodes: set[int], outage: Outage) -> str:
 
 
 def _logs_text(labels: Labels, absences: Sequence[Absence], *, is_network: bool) -> str:
-    template = RULES_BY_NAME["node-suspected" if is_network else "node-dead"].advice.check
+    template = _RULES_BY_KIND[PARTITIONED if is_network else UNREACHABLE].advice.check
     template = template.replace("{since}", _times_text([each.began_ms for each in absences]))
     return labels.clause(template, {each.node for each in absences})
 

@@ -7,17 +7,20 @@ A window in which nothing changes costs a few microseconds.
 
 from collections.abc import Callable, Iterable, Iterator
 from dataclasses import replace
+from itertools import islice
 
 from vizd.eventlog.window import Window
-from vizd.incidents.absences import Absences
+from vizd.incidents.absences import Absences, current_links
 from vizd.incidents.describe import describe
 from vizd.incidents.grouping import Groups
+from vizd.incidents.headlines import HeldHeadlines, Lead, early_leads, left_over_lead
+from vizd.incidents.impact import count_outages
 from vizd.incidents.incident import Incident, Summary
 from vizd.incidents.keyframe import IncidentsHeader, Stored, keyframe_pieces, read_keyframe
 from vizd.incidents.measurements import Measurements, larger_changes
 from vizd.incidents.observation import Observer
-from vizd.incidents.record import ABSENCE_RULES, WRITES_RULES, Problem, Record, worst
-from vizd.incidents.summary import early_problems, summarize, summarize_stored
+from vizd.incidents.record import Problem, Record
+from vizd.incidents.summary import summarize, summarize_stored
 from vizd.incidents.versions import History
 from vizd.insight.finding import SEVERITIES, Finding
 from vizd.insight.fold import Insight
@@ -72,6 +75,7 @@ class Incidents:
         self._described: dict[str, Incident] = {}
         """A cache of the open incidents as they are now."""
         self._summary: Summary | None = None
+        self._held = HeldHeadlines()
         self._listeners: list[Listener] = []
         self._rewound_ms: int | None = None
 
@@ -108,30 +112,9 @@ class Incidents:
         self._groups.merged.clear()
         for record in self._groups.records.values():
             record.changed_ms = now_ms
-            if record.lasting_rules:
-                record.severity, record.quiet_ms = worst(record.lasting_rules), None
-            elif record.quiet_ms is None:
-                record.quiet_ms = now_ms
-            self._count_time_without_writes(record)
-
-    def _count_time_without_writes(self, record: Record) -> None:
-        if not record.stopped_shards:
-            return
-        shards, now_ms = self._cluster.statuses.shards, self._time.now_ms
-        stopped = (
-            each.from_ms
-            for each in record.problems
-            if each.to_ms is None
-            and each.rule in WRITES_RULES
-            and each.shard in shards
-            and shards[each.shard].writes == "no"
-        )
-        if record.stopped_ms is None:
-            from_ms = min(stopped, default=None)
-            record.stopped_ms = None if from_ms is None else max(from_ms, record.resumed_ms)
-        elif next(stopped, None) is None:
-            record.no_writes_ms += now_ms - record.stopped_ms
-            record.stopped_ms, record.resumed_ms = None, now_ms
+            record.update_quiet(now_ms)
+            record.update_links(current_links(self._cluster.members, record.absences), now_ms)
+            count_outages(record, self._cluster.statuses, now_ms)
 
     def _is_update_due(self) -> bool:
         """Return whether a change within a second gets its versions at once."""
@@ -146,26 +129,33 @@ class Incidents:
     def _update(self) -> None:
         """End the incidents that are over, and make versions of the others and of the summary, all of one instant."""
         now_ms, records = self._time.now_ms, self._groups.records
-        for record in list(records.values()):
-            if self._is_over(record):
-                self._end(record, now_ms)
-            elif record.quiet_ms is None and now_ms >= record.measure_ms:
+        over = [each for each in records.values() if self._is_over(each)]
+        left_over = [problem for record in over for problem in self._end(record, now_ms)]
+        if left_over:
+            self._groups.add_problems(left_over, now_ms, are_left_over=True)
+            self._process_change()
+        for record in records.values():
+            if record.quiet_ms is None and now_ms >= record.measure_ms:
                 self._measure(record)
         at_ms = self._changed_ms or now_ms
         for record in records.values():
             if record.changed_ms is not None:
                 self._show(self._describe(record), at_ms)
                 record.shown_ms, record.changed_ms = now_ms, None
+        self._held.note_shown(self._leads(), now_ms)
+        self._summary = None
         summary = self._summarize()
         if summary != self._shown_summary:
             self._summaries.append(at_ms, summary, self._shown_summary)
         self._shown_summary, self._changed_ms = summary, None
         self.update_count += 1
 
-    def _end(self, record: Record, now_ms: int) -> None:
-        self._groups.remove_record(record)
+    def _end(self, record: Record, now_ms: int) -> list[Problem]:
+        """End an incident. Return its lesser problems that last."""
+        left_over = self._groups.remove_record(record)
         self._described.pop(record.id, None)
         self._show(self._with_observation(describe(record, self._cluster, 0, is_open=False)), now_ms)
+        return left_over
 
     def _with_observation(self, incident: Incident) -> Incident:
         return replace(incident, observation=self._observer.observation(incident.from_ms, incident.to_ms))
@@ -225,10 +215,18 @@ class Incidents:
         kept = [each for each in self._shown.values() if each.open or each.overlaps(from_ms, to_ms)]
         absences = self._absences
         header = IncidentsHeader(
-            self.change_count, list(self._groups.records.values()), absences.count, list(absences.newest.values()),
-            list(absences.handovers), self._measurements.elections, self._shown_summary, self._summaries,
-            self._changed_ms, self._observer.state,
-        )  # fmt: skip
+            changes=self.change_count,
+            records=list(self._groups.records.values()),
+            absence_count=absences.count,
+            absences=list(absences.newest.values()),
+            handovers=list(absences.handovers),
+            elections=self._measurements.elections,
+            summary=self._shown_summary,
+            summaries=self._summaries,
+            changed_ms=self._changed_ms,
+            observed=self._observer.state,
+            held=self._held,
+        )
         return keyframe_pieces(Stored(header, [(each, self._histories[each.id].copy()) for each in kept]))
 
     def restore(self, pieces: Iterable[bytes]) -> None:
@@ -248,6 +246,7 @@ class Incidents:
         self._histories = {each.id: history for each, history in stored.incidents}
         self._measurements.elections, self._observer.state = header.elections, header.observed
         absences.count, absences.newest = header.absence_count, {each.node: each for each in header.absences}
+        self._held = header.held
         absences.handovers.extend(header.handovers)
         listeners, self._listeners = self._listeners, []
         if stored.is_old:
@@ -256,6 +255,7 @@ class Incidents:
         if not pieces:
             self._restore_closed_findings()
         if self._reconcile() or stored.is_old:
+            self._held = HeldHeadlines()
             self._process_change()
             self._update()
         self._listeners = listeners
@@ -265,7 +265,7 @@ class Incidents:
         for status in self._cluster.statuses.nodes.values():
             self._absences.process_node(status)
         for record in records:
-            for node in {each.node for each in record.problems if each.rule in ABSENCE_RULES and each.to_ms is None}:
+            for node in {each.node for each in record.problems if each.traits.is_absence and each.to_ms is None}:
                 absence = None if node is None else self._absences.newest.get(node)
                 if absence is not None and absence.incident is None:
                     record.add_absence(absence)
@@ -285,7 +285,6 @@ class Incidents:
 
     def _end_quiet_records(self, now_ms: int) -> None:
         for record in list(self._groups.records.values()):
-            record.severity = worst(record.rules)
             record.quiet_ms = None if record.lasting_rules else max(each.to_ms or 0 for each in record.problems)
             if record.quiet_ms is not None and now_ms - record.quiet_ms >= self._closes_after_ms:
                 self._end(record, record.quiet_ms)
@@ -393,15 +392,28 @@ class Incidents:
 
     def _summarize(self) -> Summary:
         if self._summary is None:
-            described = [self._describe(each) for each in self._groups.records.values()]
-            lasting = [each for each in described if each.headline.ended_ms is None]
-            newest = next((each for each in reversed(self._ended.values()) if not each.part_of), None)
-            over = [each for each in (*described, newest) if each and each.headline.ended_ms is not None]
-            lasting += early_problems(self._cluster, self._absences, self._insight.rules)
-            last = max(over, key=lambda each: each.headline.ended_ms or 0, default=None)
+            leads = self._held.steadied(self._leads(), self._time.now_ms)
             at_ms = self._changed_ms or (self._shown_summary.at_ms if self._shown_summary else None)
-            self._summary = replace(summarize(self._cluster, lasting, last), at_ms=at_ms)
+            self._summary = replace(summarize(self._cluster, leads, self._last_incident()), at_ms=at_ms)
         return self._summary
+
+    def _leads(self) -> list[Lead]:
+        """Return all problems that last, whether an incident is about them or not."""
+        leads = []
+        for record in self._groups.records.values():
+            incident = self._describe(record)
+            if incident.headline.ended_ms is None:
+                leads.append(Lead.of(incident))
+            elif record.lasting_rules:
+                leads.append(left_over_lead(self._cluster, record))
+        return [*leads, *early_leads(self._cluster, self._absences, self._insight.rules)]
+
+    def _last_incident(self) -> Incident | None:
+        """Return the incident whose problems have ended last."""
+        candidates = [self._describe(each) for each in self._groups.records.values()]
+        candidates += islice((each for each in reversed(self._ended.values()) if not each.part_of), 1)
+        over = [each for each in candidates if each.headline.ended_ms is not None]
+        return max(over, key=lambda each: each.headline.ended_ms or 0, default=None)
 
     def reachability(self, at_ms: int | None = None) -> Reachability:
         """Return who can't reach whom at an instant; ``None``: now."""

@@ -3,30 +3,33 @@
 ``docs/reference/incidents.md``, "Which findings belong together", lists the rules.
 """
 
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterable, Iterator, Sequence
+
+from msgspec.structs import replace
 
 from vizd.incidents.absences import Absence, Absences
-from vizd.incidents.record import ABSENCE_RULES, WRITES_RULES, Problem, Record
+from vizd.incidents.record import CRITICAL, Problem, Record
 from vizd.insight.cases import CaseChange
 from vizd.insight.rule import Rule
 from vizd.verdicts.cluster import Cluster
-from vizd.verdicts.status import PARTITIONED, UNREACHABLE
+from vizd.verdicts.status import PARTITIONED, UNREACHABLE, ShardStatus
 
 __all__ = ["Groups"]
 
-_REQUESTS = "requests-failing"
-_EXPLAIN_SHARDS = (*ABSENCE_RULES, "swim-flapping", "two-processes", "fsync-stopped", "fsync-slow", _REQUESTS)
-"""The rules about nodes that can explain a problem of their shards, or show it."""
 _TOGETHER_MS = 30_000
 """Problems of one kind that begin within this time are one incident."""
 _NOTICED_LATE_MS = 5_000
 """A node can explain the problem of a shard that began this long before, because its failure is noticed later."""
+_LONG_WARNING_MS = 120_000
+"""A critical problem that begins this long after a warning is news, and gets an incident of its own."""
 _MAX_SUSPECTS = 16
 """The number of nodes that can explain the problem of a shard whose replicas are not known."""
 _NEVER_MS = 2**63
 
 _Key = tuple[str, int | str]
-_ABSENT, _CUT = ("kind", "absence"), ("kind", "cut")
+_ABSENT = ("kind", "absence")
+_PARTITION = ("kind", "partition")
+_OUTAGE = ("kind", "outage")
 
 
 class _Index:
@@ -44,7 +47,9 @@ class _Index:
     def add_problem(self, record: Record, problem: Problem) -> None:
         keys: list[_Key] = [_kind_key(problem), *(("suspect", node) for node in problem.suspects)]
         if problem.node is not None:
-            keys += [("node", problem.node), *[("explains", problem.node)] * (problem.rule in _EXPLAIN_SHARDS)]
+            keys.append(("node", problem.node))
+            if problem.traits.explains_shards:
+                keys.append(("explains", problem.node))
         elif problem.shard is not None:
             keys.append(("shard", problem.shard))
         self.add(record, keys, problem.from_ms)
@@ -54,7 +59,7 @@ class _Index:
         if absence.end and absence.is_restart:  # The next node of a rolling restart waits for this one.
             self.add(record, [_ABSENT], absence.end.at_ms)
         if PARTITIONED in absence.turns or UNREACHABLE in absence.turns:
-            self.add(record, [_CUT], absence.since_ms)
+            self.add(record, [_PARTITION], absence.since_ms)
 
     def find(self, wanted: Iterable[tuple[_Key, int, int]]) -> list[Record]:
         """Return the incidents that have one of these keys within its range of times, the oldest first."""
@@ -68,11 +73,35 @@ class _Index:
 
 
 def _kind_key(problem: Problem) -> _Key:
-    if problem.rule in ABSENCE_RULES:
+    if problem.traits.is_absence:
         return _ABSENT
+    if problem.traits.is_outage:
+        return _OUTAGE
     if problem.node is None and problem.shard is None:  # No sentence could list several of these, such as addresses.
         return "kind", f"{problem.rule}/{problem.key}"
-    return "kind", WRITES_RULES[0] if problem.rule in WRITES_RULES else problem.rule
+    return "kind", problem.rule
+
+
+def _fitting(related: Sequence[Record], problem: Problem, absences: Sequence[Absence]) -> list[Record]:
+    """Return those of the related incidents that a problem can join without giving them, or itself, a wrong name."""
+    related = [each for each in related if _can_continue(each, problem, absences)]
+    if problem.traits.severity != CRITICAL and all(each.severity != CRITICAL for each in related):
+        return related
+    # The warning about a node that is away becomes critical with it, however long it has lasted.
+    getting_worse = {each.incident for each in absences}
+    oldest_ms = problem.from_ms - _LONG_WARNING_MS
+    long_warnings = [each for each in related if each.severity != CRITICAL and each.from_ms < oldest_ms]
+    return [each for each in related if each not in long_warnings or each.id in getting_worse]
+
+
+def _can_continue(record: Record, problem: Problem, absences: Sequence[Absence]) -> bool:
+    """A critical incident that only waits for its end is continued by the same kind of failure, and by nothing else."""
+    if record.severity != CRITICAL or record.quiet_ms is None or record.has_worst_problem:
+        return True
+    if problem.traits.severity != CRITICAL:
+        return False  # If it becomes critical in time, its incident is merged with this one then.
+    is_of_recovery = problem.from_ms <= record.quiet_ms + _NOTICED_LATE_MS
+    return is_of_recovery or bool(absences) == bool(record.absences)
 
 
 class Groups:
@@ -110,7 +139,7 @@ class Groups:
             elif ended_ms is None:
                 problem = self._lasting[key][1]
                 problem.finding, problem.values = case.finding_id, case.values
-                problem.has_ceased = case.ceased_ms is not None
+                problem.has_ceased = case.has_ceased(self._cluster.time.now_ms)
             else:
                 self.end_problem(key, ended_ms, end)
         if new:
@@ -129,12 +158,17 @@ class Groups:
         """The rule and the key of the case of each problem that lasts."""
         return list(self._lasting)
 
-    def add_problems(self, problems: Iterable[Problem], now_ms: int) -> None:
-        """Add new problems to the incidents that they belong to, or open incidents for them."""
+    def add_problems(self, problems: Iterable[Problem], now_ms: int, *, are_left_over: bool = False) -> None:
+        """Add new problems to the incidents that they belong to, or open incidents for them.
+
+        :param are_left_over: they have outlasted their incident, whose id may be made from one of their findings.
+        """
         index = self._new_index(now_ms)
         for problem in problems:
             absences = self._prepare(problem)
-            record, *others = index.find(self._wanted_keys(problem, absences)) or [self._open_record(problem)]
+            related = index.find(self._wanted_keys(problem, absences))
+            fitting = _fitting(related, problem, absences)
+            record, *others = fitting or [self._open_record(problem, None if are_left_over else problem.finding)]
             for other in others:
                 self._merge(record, other)
             record.add_problem(problem)
@@ -149,31 +183,50 @@ class Groups:
 
     def _prepare(self, problem: Problem) -> list[Absence]:
         """Add what the verdicts know to a new problem. Return the absences that belong to it."""
+        if problem.shard is not None and problem.node is None:
+            return self._prepare_shard_problem(problem, problem.shard)
+        if not problem.traits.is_absence or problem.to_ms is not None:
+            return []
+        lasting = [each for each in self._absences_of(problem.node) if each.end is None]
+        if lasting:
+            problem.from_ms = min(problem.from_ms, max(each.since_ms for each in lasting))
+        return lasting
+
+    def _absences_of(self, node: int | None) -> list[Absence]:
+        """Return the newest absence of a node, if there is one; ``None``: of all nodes."""
         newest = self._absences.newest
-        if problem.node is not None:
-            absence = newest.get(problem.node)
-            if absence is None or absence.end or problem.to_ms is not None or problem.rule not in ABSENCE_RULES:
-                return []
-            problem.from_ms = min(problem.from_ms, absence.since_ms)
-            return [absence]
-        status = None if problem.shard is None else self._cluster.statuses.shards.get(problem.shard)
+        if node is None:
+            return list(newest.values())
+        return [newest[node]] if node in newest else []
+
+    def _prepare_shard_problem(self, problem: Problem, shard: int) -> list[Absence]:
+        status = self._cluster.statuses.shards.get(shard)
         if status is None:
             return []
-        leader = status.last_leader if status.leader is None else status.leader
-        nodes = status.replicas if problem.rule in WRITES_RULES else ()
-        if status.writes_reason == "no-majority" and status.shard in self._cluster.shards.incomplete:
-            nodes = tuple(
-                sorted({*nodes, *(node for node, each in newest.items() if each.end is None)})[:_MAX_SUSPECTS]
-            )
-        if problem.rule == "shard-without-leader" and status.writes_reason == "no-leader":
-            # A replica that has been away for long has not kept the others from an election before.
-            oldest_ms = problem.from_ms - _TOGETHER_MS
-            nodes = tuple(n for n in nodes if n not in newest or newest[n].end or newest[n].since_ms >= oldest_ms)
-        problem.suspects = nodes if leader is None or leader in nodes else (*nodes, leader)
-        if problem.rule not in WRITES_RULES:
+        leader = () if status.latest_leader is None else (status.latest_leader,)
+        if not problem.traits.is_outage:
+            problem.suspects = leader
             return []
-        absences = (newest[node] for node in problem.suspects if node in newest)
+        trouble_ms = self._cluster.shards.evidence[shard].trouble_ms
+        # A risk is seen some seconds after its cause. An earlier begin is that of an outage that was known.
+        if status.at_risk and trouble_ms is not None and 0 < problem.from_ms - trouble_ms <= 2 * _NOTICED_LATE_MS:
+            problem.from_ms = trouble_ms
+        problem.suspects = tuple(dict.fromkeys((*self._needed_nodes(problem, status), *leader)))
+        absences = (each for node in problem.suspects for each in self._absences_of(node))
         return [each for each in absences if each.end is None or each.end.at_ms >= problem.from_ms - _NOTICED_LATE_MS]
+
+    def _needed_nodes(self, problem: Problem, status: ShardStatus) -> Sequence[int]:
+        """Return the nodes whose failure can explain that a shard takes no writes."""
+        newest = self._absences.newest
+        if status.writes_reason == "no-leader":
+            # A replica that has been away for long has not kept the others from an election before.
+            absences = (each for node in status.replicas for each in self._absences_of(node) if each.end is None)
+            long_away = {each.node for each in absences if each.since_ms < problem.from_ms - _TOGETHER_MS}
+            return [node for node in status.replicas if node not in long_away]
+        if status.shard in self._cluster.shards.incomplete:
+            away = [node for node, each in newest.items() if each.end is None]
+            return sorted({*status.replicas, *away})[:_MAX_SUSPECTS]
+        return status.replicas
 
     def _wanted_keys(self, problem: Problem, absences: list[Absence]) -> Iterator[tuple[_Key, int, int]]:
         """Yield the keys of the incidents to which a problem belongs, each with a range of times."""
@@ -182,11 +235,13 @@ class Groups:
         for absence in absences:
             yield ("node", absence.node), 0, _NEVER_MS
             if absence.kind == PARTITIONED:  # Gossip spreads the suspicions of a partition to nodes that are well.
-                yield _CUT, 0, _NEVER_MS
+                yield _PARTITION, 0, _NEVER_MS
         if problem.node is not None:
             yield ("node", problem.node), 0, _NEVER_MS
-            if problem.rule in _EXPLAIN_SHARDS:
-                yield ("suspect", problem.node), 0 if problem.rule == _REQUESTS else at_ms - _NOTICED_LATE_MS, _NEVER_MS
+            if problem.traits.shows_outage:
+                yield ("suspect", problem.node), 0, _NEVER_MS
+            elif problem.traits.explains_shards:
+                yield ("suspect", problem.node), at_ms - _NOTICED_LATE_MS, _NEVER_MS
         elif problem.shard is not None:
             yield ("shard", problem.shard), 0, _NEVER_MS
             for node in problem.suspects:
@@ -203,11 +258,11 @@ class Groups:
                     index.add_absence(record, absence)
         return index
 
-    def _open_record(self, problem: Problem) -> Record:
+    def _open_record(self, problem: Problem, finding: str | None) -> Record:
         of_rule = [each for name, each in self.records.items() if name.startswith(f"{problem.rule}.")]
         if len(of_rule) >= self.MAX_OF_RULE:
             return of_rule[-1]
-        name = (problem.finding or f"{problem.rule}/{problem.key}/{self._cluster.time.position.seq}").replace("/", ".")
+        name = (finding or f"{problem.rule}/{problem.key}/{self._cluster.time.position.seq}").replace("/", ".")
         return self.records.setdefault(name, Record(name, problem.from_ms))
 
     def _merge(self, record: Record, other: Record) -> None:
@@ -228,12 +283,22 @@ class Groups:
                     record.add_absence(absence)
                 return
 
-    def remove_record(self, record: Record) -> None:
-        """Remove an incident that has ended. Its absences that last can join another one."""
+    def remove_record(self, record: Record) -> list[Problem]:
+        """Remove an incident that has ended. Return copies of its lesser problems that last, for another incident.
+
+        Its absences that last can join another one, too.
+        """
         del self.records[record.id]
+        left_over = []
+        for problem in record.lasting:
+            left_over.append(replace(problem))
+            del self._lasting[problem.rule, problem.key]
+            problem.to_ms = max(problem.from_ms, record.quiet_ms or 0)
+            record.rules[problem.rule] -= 1
         for absence in record.absences:
             if absence.end is None:
                 absence.incident = None
+        return left_over
 
     def restore(self, records: Iterable[Record]) -> None:
         """Restore the incidents of a keyframe, after the absences."""

@@ -111,6 +111,10 @@ class Headline:
     :ivar ended_ms: when the last problem ended; ``None`` while one lasts.
     :ivar lasted_ms: how long the problem in the title lasted; 0 if it has no single duration.
     :ivar is_notable: the second sentence matters even after the end.
+    :ivar severity: that of the problems that last.
+    :ivar stake: 2 if it says that shards take no writes; 1 if they probably take none; else 0.
+    :ivar hold_ms: for a lesser problem, how long the summary keeps these sentences; 0: it follows each change.
+    :ivar has_timed_out: it has ended because a node was away for too long, and not by a recovery.
     """
 
     clause: str = ""
@@ -118,6 +122,10 @@ class Headline:
     ended_ms: int | None = None
     lasted_ms: int = 0
     is_notable: bool = False
+    severity: str = ""
+    stake: int = 0
+    hold_ms: int = 0
+    has_timed_out: bool = False
 
 
 @dataclass(frozen=True, slots=True)
@@ -203,10 +211,13 @@ class Incident:
     def as_of(self, at_ms: int) -> "Incident":
         """Return this version at a later instant: the time without writes continues while shards take none."""
         impact = self.impact
-        if impact.stopped_ms is None:
-            return self
-        no_writes_ms = impact.no_writes_ms + max(0, at_ms - impact.stopped_ms)
-        return replace(self, impact=replace(impact, no_writes_ms=no_writes_ms, stopped_ms=at_ms))
+        if impact.stopped_ms is not None:
+            no_writes_ms = impact.no_writes_ms + max(0, at_ms - impact.stopped_ms)
+            impact = replace(impact, no_writes_ms=no_writes_ms, stopped_ms=at_ms)
+        if impact.at_risk_ms is not None:
+            unknown_ms = impact.unknown_ms + max(0, at_ms - impact.at_risk_ms)
+            impact = replace(impact, unknown_ms=unknown_ms, at_risk_ms=at_ms)
+        return self if impact is self.impact else replace(self, impact=impact)
 
     def fields(self, position_text: Callable[[Position], str]) -> dict[str, Any]:
         """Return the fields that clients receive."""

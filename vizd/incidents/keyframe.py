@@ -9,9 +9,10 @@ import msgspec
 
 from vizd.eventlog.window import Position
 from vizd.incidents.absences import Absence, Handover
+from vizd.incidents.headlines import HeldHeadlines
 from vizd.incidents.incident import Headline, Impact, Incident, Summary
 from vizd.incidents.observation import Observed
-from vizd.incidents.record import RULES_BY_NAME, Problem, Record
+from vizd.incidents.record import RULES_BY_NAME, Problem, Record, join_spans
 from vizd.incidents.versions import History
 from vizd.insight import keyframe_v1
 from vizd.state.codec import KeyframeCodec, batched
@@ -41,6 +42,7 @@ class IncidentsHeader(msgspec.Struct, array_like=True, tag="place"):
     summaries: History = msgspec.field(default_factory=History)
     changed_ms: int | None = None
     observed: Observed = msgspec.field(default_factory=Observed)
+    held: HeldHeadlines = msgspec.field(default_factory=HeldHeadlines)
 
 
 class _Incidents(msgspec.Struct, array_like=True, tag="incidents"):
@@ -127,13 +129,16 @@ def _convert(contents: Iterable[Any], now_ms: int) -> Stored:
         spans = [(each.from_ms, each.to_ms) for each in record.problems if each.shard in record.stopped_shards]
         if spans and all(to_ms for _, to_ms in spans):
             record.no_writes_ms = max((to_ms or 0) - from_ms for from_ms, to_ms in spans)
+        record.outages = join_spans(spans)
         may_have_lost_data = any(RULES_BY_NAME[each].may_lose_data for each in record.rules)
         is_name = incident.title[:1].islower() or not incident.title.startswith(("Node", "Shard", "The ", "A ", "Two "))
         clause = (incident.title if is_name else incident.title[0].lower() + incident.title[1:]).removesuffix(".")
         lasted_ms = (incident.to_ms or incident.from_ms) - incident.from_ms
         converted = replace(
             incident,
-            impact=Impact(len(record.stopped_shards), record.no_writes_ms, may_have_lost_data),
+            impact=Impact(
+                len(record.stopped_shards), record.no_writes_ms, may_have_lost_data, outages=tuple(record.outages)
+            ),
             headline=Headline(clause, incident.from_ms, incident.to_ms, lasted_ms),
         )
         stored.incidents.append((converted, _history_of(converted)))

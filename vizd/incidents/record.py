@@ -11,35 +11,34 @@ from vizd.insight.cases import Case
 from vizd.insight.finding import SEVERITIES
 from vizd.insight.rule import Rule
 from vizd.insight.rules import RULES
+from vizd.verdicts.reports import Link
 
 __all__ = [
-    "ABSENCE_RULES",
     "CAUSES",
+    "CRITICAL",
     "RULES_BY_NAME",
-    "WRITES_RULES",
     "Measured",
     "Problem",
     "Record",
+    "Span",
     "cause_of",
+    "join_spans",
+    "overlap",
     "worst",
 ]
 
-ABSENCE_RULES = ("node-dead", "node-suspected", "node-silent")
-"""The absences of their nodes describe the problems of these rules."""
-WRITES_RULES = ("shard-without-majority", "shard-without-leader")
+CRITICAL = SEVERITIES[0]
 RULES_BY_NAME = {rule.name: rule for rule in RULES}
-_EXPLAINING_FIRST = (
-    "two-leaders", "term-back", "cutover-without-snapshot", "node-dead", "two-processes", "swim-flapping",
-    "node-suspected", "node-silent", "fsync-stopped", "fsync-slow", "compaction-failing", "compaction-unfinished",
-    "stall-without-compaction", "write-pressure", "election-storm", *WRITES_RULES,
-)  # fmt: skip
-CAUSES = tuple(dict.fromkeys((*_EXPLAINING_FIRST, *RULES_BY_NAME)))
-"""All rules. A problem explains those that follow it in this order. The first three break a guarantee, which the
-failure of a node does not explain."""
+CAUSES = tuple(rule.name for rule in sorted(RULES, key=lambda each: each.precedence))
+"""All rules. A problem explains those that follow it in this order."""
+Span = tuple[int, int | None]
+"""A begin, and an end; ``None`` while it lasts."""
 _MAX_ENDED = 25_000
 """The number of problems that have ended, and of absences: two for each of ten times the default number of shards."""
+_MAX_SPANS = 100
+"""The number of outages of an incident. Beyond it, the oldest ones become one."""
 _KEPT_MS = 3_600_000
-"""An incident that lasts for days keeps what has ended only for this time."""
+"""An incident that lasts for days keeps what has ended only for this time, except its outages."""
 
 
 class Problem(msgspec.Struct, array_like=True, eq=False):
@@ -72,6 +71,11 @@ class Problem(msgspec.Struct, array_like=True, eq=False):
     end: str = ""
     end_position: Position | None = None
 
+    @property
+    def traits(self) -> type[Rule]:
+        """Its rule."""
+        return RULES_BY_NAME[self.rule]
+
     @classmethod
     def of_case(cls, rule: Rule, case: Case) -> "Problem":
         """Return the problem of a case."""
@@ -96,8 +100,8 @@ class Record(msgspec.Struct, array_like=True, eq=False):
 
     :ivar from_ms: when its first problem began.
     :ivar rules: the rules of all its problems so far, with the number of problems of each that last.
-    :ivar severity: the worst of the problems that last, or that lasted longest.
-    :ivar quiet_ms: since when no problem lasts; ``None`` while one does.
+    :ivar severity: the worst of all its problems so far.
+    :ivar quiet_ms: since when no problem of this severity lasts; ``None`` while one does.
     :ivar dropped: the number of problems and absences that are not kept any more.
     :ivar stopped_shards: all shards that have taken no writes in it.
     :ivar no_writes_ms: the time in which at least one of them took none, without the time since ``stopped_ms``.
@@ -111,6 +115,11 @@ class Record(msgspec.Struct, array_like=True, eq=False):
     :ivar earlier_ms: these describe all that happened until this time.
     :ivar shown_ms: when its newest version was made; 0 if the next one must not wait.
     :ivar changed_ms: when it last changed; ``None`` if its newest version has this change.
+    :ivar risk_shards: all shards that have been at risk in it; ``unknown_ms``, ``at_risk_ms`` and ``risk_resumed_ms``
+        are for them what ``no_writes_ms``, ``stopped_ms`` and ``resumed_ms`` are for ``stopped_shards``.
+    :ivar outages: the times in which shards took no writes or were at risk, in order.
+    :ivar links: the broken links of its partitioned nodes now, and since when they are the same.
+    :ivar longest_links: those that were the same for the longest time before, and that time in milliseconds.
     """
 
     id: str
@@ -133,19 +142,55 @@ class Record(msgspec.Struct, array_like=True, eq=False):
     earlier_ms: int = 0
     shown_ms: int = 0
     changed_ms: int | None = 0
+    risk_shards: set[int] = set()
+    unknown_ms: int = 0
+    at_risk_ms: int | None = None
+    risk_resumed_ms: int = 0
+    outages: list[Span] = []
+    links: tuple[frozenset[Link], int] = (frozenset(), 0)
+    longest_links: tuple[frozenset[Link], int] = (frozenset(), 0)
+
+    @property
+    def lasting(self) -> list[Problem]:
+        """The problems that last."""
+        return [each for each in self.problems if each.to_ms is None]
 
     @property
     def lasting_rules(self) -> list[str]:
         """The rules of the problems that last."""
         return [rule for rule, count in self.rules.items() if count]
 
+    @property
+    def has_worst_problem(self) -> bool:
+        """Whether a problem lasts that keeps it open. Lesser ones do not keep a critical incident open."""
+        lasting_rules = self.lasting_rules
+        return bool(lasting_rules) and (self.severity != CRITICAL or worst(lasting_rules) == CRITICAL)
+
     def add_problem(self, problem: Problem) -> None:
         """Add a problem, which may have ended."""
         self.problems.append(problem)
         self.rules[problem.rule] = self.rules.get(problem.rule, 0) + (problem.to_ms is None)
         self.from_ms = min(self.from_ms, problem.from_ms)
-        if problem.rule in WRITES_RULES and problem.shard is not None:
-            self.stopped_shards.add(problem.shard)
+        self.severity = worst(self.rules)
+        if problem.traits.is_outage and problem.shard is not None:
+            shards = self.stopped_shards if problem.traits.writes_reason else self.risk_shards
+            shards.add(problem.shard)
+
+    def update_quiet(self, now_ms: int) -> None:
+        """Note whether its worst problems are over."""
+        self.severity = worst(self.rules)
+        if self.has_worst_problem:
+            self.quiet_ms = None
+        elif self.quiet_ms is None:
+            self.quiet_ms = now_ms
+
+    def update_links(self, links: frozenset[Link], now_ms: int) -> None:
+        """Note the broken links. Gossip adds wrong ones for moments, so the past is described by those that lasted."""
+        known, since_ms = self.links
+        if links != known:
+            if known and now_ms - since_ms > self.longest_links[1]:
+                self.longest_links = known, now_ms - since_ms
+            self.links = links, now_ms
 
     def add_absence(self, absence: Absence) -> None:
         """Add an absence that belongs to no incident."""
@@ -166,18 +211,48 @@ class Record(msgspec.Struct, array_like=True, eq=False):
         self.stopped_shards |= other.stopped_shards
         self.no_writes_ms = max(self.no_writes_ms, other.no_writes_ms)
         self.stopped_ms = min((each for each in (self.stopped_ms, other.stopped_ms) if each is not None), default=None)
+        self.risk_shards |= other.risk_shards
+        self.unknown_ms = max(self.unknown_ms, other.unknown_ms)
+        self.at_risk_ms = min((each for each in (self.at_risk_ms, other.at_risk_ms) if each is not None), default=None)
+        self.outages = join_spans([*self.outages, *other.outages])
+        self.longest_links = max(self.longest_links, other.longest_links, key=lambda each: each[1])
         self.shown_ms = 0  # Its next version is not delayed, because the other one ends now.
 
     def drop_old(self, now_ms: int) -> None:
         """Drop problems and absences that ended long ago, or are too many. Call it only while a problem lasts."""
-        count, oldest_ms = len(self.problems) + len(self.absences), now_ms - _KEPT_MS
+        count = len(self.problems) + len(self.absences)
         ends_ms = [each.to_ms for each in self.problems if each.to_ms is not None]
         ends_ms += [each.end.at_ms for each in self.absences if each.end]
-        if len(ends_ms) > _MAX_ENDED:
-            oldest_ms = max(oldest_ms, sorted(ends_ms)[-_MAX_ENDED - 1] + 1)
-        self.problems = [each for each in self.problems if each.to_ms is None or each.to_ms >= oldest_ms]
-        self.absences = [each for each in self.absences if each.end is None or each.end.at_ms >= oldest_ms]
+        too_many_before_ms = sorted(ends_ms)[-_MAX_ENDED - 1] + 1 if len(ends_ms) > _MAX_ENDED else 0
+
+        def is_kept(from_ms: int, to_ms: int | None) -> bool:
+            if to_ms is None:
+                return True
+            if to_ms < too_many_before_ms:
+                return False
+            return to_ms >= now_ms - _KEPT_MS or any(overlap((from_ms, to_ms), each) for each in self.outages)
+
+        self.problems = [each for each in self.problems if is_kept(each.from_ms, each.to_ms)]
+        self.absences = [each for each in self.absences if is_kept(*each.span)]
         self.dropped += count - len(self.problems) - len(self.absences)
+
+
+def overlap(one: Span, other: Span) -> bool:
+    """Return whether two spans have an instant in common."""
+    return (one[1] is None or other[0] <= one[1]) and (other[1] is None or one[0] <= other[1])
+
+
+def join_spans(spans: Iterable[Span]) -> list[Span]:
+    """Return at most ``_MAX_SPANS`` spans that cover these and do not overlap, in order."""
+    joined: list[Span] = []
+    for span in sorted(spans, key=lambda each: each[0]):
+        if joined and overlap(joined[-1], span):
+            from_ms, to_ms = joined.pop()
+            span = from_ms, None if to_ms is None or span[1] is None else max(to_ms, span[1])
+        joined.append(span)
+    if (excess := len(joined) - _MAX_SPANS) > 0:
+        joined[: excess + 1] = [(joined[0][0], joined[excess][1])]
+    return joined
 
 
 def cause_of(rules: Iterable[str]) -> str:

@@ -8,6 +8,7 @@ import re
 from collections.abc import Iterable, Iterator, Sequence
 from datetime import UTC, datetime
 
+from vizd.incidents.impact import impact_sentences
 from vizd.incidents.incident import Incident, Observation
 from vizd.verdicts.phrases import duration_text, joined
 
@@ -56,13 +57,7 @@ def _facts(incident: Incident) -> Iterator[str]:
 
 def _impact(incident: Incident) -> Iterator[str]:
     impact = incident.impact
-    if impact.shards:
-        shards = (
-            "1 shard took no writes for" if impact.shards == 1 else f"{impact.shards:,} shards took no writes for up to"
-        )
-        yield f"{shards} {_seconds(impact.no_writes_ms)}."
-    else:
-        yield "No shard is known to have stopped taking writes."
+    yield from impact_sentences(impact, _seconds) or ["No shard is known to have stopped taking writes."]
     if impact.may_have_lost_data:
         yield "Acknowledged writes may be lost."
     yield from (f"Now: {_text(each.text)}" for each in incident.effects)

@@ -4,13 +4,13 @@ A clause has no capital letter and no full stop, so that it can follow other wor
 """
 
 import re
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Collection, Iterable, Mapping, Sequence
 from itertools import pairwise
 
 from vizd.eventlog.window import CLOSED, SILENT
 from vizd.incidents.absences import Absence
 from vizd.incidents.record import Problem
-from vizd.verdicts.phrases import Labels, inflected, joined, shards_text
+from vizd.verdicts.phrases import Labels, inflected, shards_text
 from vizd.verdicts.reports import Link, Sides, find_sides
 from vizd.verdicts.status import DEAD, LEFT, PARTITIONED, UNREACHABLE
 
@@ -27,6 +27,8 @@ _TEXTS: Mapping[str, tuple[str, str]] = {
 }
 """The present and the past tense for each kind of absence, the worst first."""
 _OPTIONAL = re.compile(r"<((?:[^<>|\[]|\[[^\]]*\])*)\|((?:[^<>\[]|\[[^\]]*\])*)>")
+_MAX_CLAUSES = 3
+"""A title lists this many sides, or groups of broken links."""
 _SHORT_SHARE = 3
 """An absence is left out if the longest one has lasted this many times as long."""
 
@@ -79,7 +81,7 @@ def sides_of(links: Iterable[Link]) -> Sides:
     return find_sides({node for link in links for node in link}, links)
 
 
-def absence_clause(absences: Sequence[Absence], links: set[Link], labels: Labels, *, is_past: bool) -> str:
+def absence_clause(absences: Sequence[Absence], links: Collection[Link], labels: Labels, *, is_past: bool) -> str:
     """Return what is, or was, the matter with some nodes, such as "node 2 died; node 3 sends no data".
 
     :param links: the broken links of the partitioned ones.
@@ -96,17 +98,40 @@ def absence_clause(absences: Sequence[Absence], links: set[Link], labels: Labels
         of_kind = {node for each, node in kinds if kind == (UNREACHABLE if each == "suspected" else each)} & nodes
         nodes -= of_kind
         if of_kind and kind == PARTITIONED:
-            clauses.append(_partition_clause(of_kind, links, labels, "could not" if is_past else "can't", is_past))
+            clauses.append(_partition_clause(of_kind, links, labels, is_past=is_past))
         elif of_kind:
             clauses.append(labels.clause(texts[is_past], of_kind))
     return "; ".join(clauses)
 
 
-def _partition_clause(nodes: set[int], links: set[Link], labels: Labels, cannot: str, is_past: bool) -> str:
-    if sides := sides_of(links):
-        first, *others = (labels.text(side) for side in sorted(sides, key=len))
-        return f"the cluster {'was' if is_past else 'is'} partitioned: {first} {cannot} reach {joined(others)}"
-    reporters, reported = {reporter for reporter, _ in links}, {node for _, node in links}
-    if links and reporters.isdisjoint(reported) and 2 * len(links) > len(reporters) * len(reported):
-        return f"{labels.text(reporters)} {cannot} reach {labels.text(reported)}"
+def _partition_clause(nodes: set[int], links: Collection[Link], labels: Labels, *, is_past: bool) -> str:
+    cannot = "could not" if is_past else "can't"
+    partitioned = f"the cluster {'was' if is_past else 'is'} partitioned"
+    sides = sorted(sides_of(links), key=len)
+    if len(sides) == 2:
+        return f"{partitioned}: {labels.text(sides[0])} {cannot} reach {labels.text(sides[1])}"
+    if sides and len(sides[-1]) == 1:
+        return f"{partitioned}: {labels.text([node for (node,) in sides])} {cannot} reach each other"
+    if sides:
+        listed = f": {'; '.join(map(labels.text, sides))}" if len(sides) <= _MAX_CLAUSES else ""
+        return f"{partitioned} into {len(sides):,} sides{listed}"
+    clauses = [f"{labels.text(some)} {cannot} reach {labels.text(others)}" for some, others in _grouped(links)]
+    if 0 < len(clauses) <= _MAX_CLAUSES:
+        return "; ".join(clauses)
     return labels.clause(f"{{node}} {'' if is_past else '[has|have] '}lost contact with other nodes", nodes)
+
+
+def _grouped(links: Collection[Link]) -> list[tuple[Collection[int], Collection[int]]]:
+    """Return broken links as groups of nodes, each with the nodes that they can't reach."""
+    reporters = {reporter for reporter, _ in links}
+    reported = {node for _, node in links}
+    # Swim needs some seconds until each node has reported each one that does not answer.
+    if reporters.isdisjoint(reported) and 2 * len(links) > len(reporters) * len(reported):
+        return [(reporters, reported)]
+    by_reporter: dict[int, list[int]] = {}
+    for reporter, node in sorted(links):
+        by_reporter.setdefault(reporter, []).append(node)
+    by_missed: dict[tuple[int, ...], list[int]] = {}
+    for reporter, missed in by_reporter.items():
+        by_missed.setdefault(tuple(missed), []).append(reporter)
+    return [(some, missed) for missed, some in by_missed.items()]

@@ -1,101 +1,138 @@
 """The sentences about the whole cluster. They lead with the worst problem that lasts, and with what users notice."""
 
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Iterator, Sequence
+from dataclasses import replace
 
 from vizd.eventlog.window import INTERRUPTED
-from vizd.incidents.absences import Absences
-from vizd.incidents.describe import AffectedShards, describe
+from vizd.incidents.effects import AT_RISK, STOPPED
+from vizd.incidents.headlines import Lead
 from vizd.incidents.incident import AGE, Incident, Summary
-from vizd.incidents.record import Problem, Record
 from vizd.insight.finding import SEVERITIES
-from vizd.insight.rule import Rule
 from vizd.verdicts.cluster import Cluster
+from vizd.verdicts.disks import IDLE, QUIET
 from vizd.verdicts.members import SEEN, VOUCHED
 from vizd.verdicts.phrases import all_of, duration_text, inflected
-from vizd.verdicts.status import LEFT, TALKING, UP, NodeStatus, ShardStatus, SubjectStatus
+from vizd.verdicts.status import LEFT, TALKING, UP, NodeStatus, ShardStatus, Statuses, SubjectStatus
 
-__all__ = ["early_problems", "summarize", "summarize_stored"]
+__all__ = ["summarize", "summarize_stored"]
 
-_NAMED_AFTER_MS = 2_000
-"""The summary names a node that has been away for this time."""
 _MAX_OTHERS = 2
 """The number of other problems that are named."""
 _LEFT_NAMED_MS = 3_600_000
 """The summary names a node that has left for this time."""
+_SEVERITY_BY_STAKE = {STOPPED: "critical", AT_RISK: "warning"}
+"""Until their rules have waited long enough, or if these are disabled."""
 
 
-def early_problems(cluster: Cluster, absences: Absences, rules: Iterable[Rule]) -> Iterator[Incident]:
-    """Yield problems that have no finding yet, described like incidents.
-
-    Rules wait so that short disturbances are no findings. The summary must not say that all is well in the meantime.
-    """
-    now_ms = cluster.time.now_ms
-    for rule in rules:
-        record = Record("", now_ms, severity=rule.severity)
-        if rule.name == "node-silent":
-            free = [each for each in absences.newest.values() if each.end is None and each.incident is None]
-            is_named = any(each.kind != LEFT and now_ms - each.since_ms >= _NAMED_AFTER_MS for each in free)
-            if free and not is_named and cluster.statuses.shards_by_reason["no-majority"]:
-                shards = cluster.shards.affected_by([each.node for each in free])
-                is_named = bool(AffectedShards(cluster, shards).stopped)
-            if is_named:
-                record.absences, record.changed_ms = free, now_ms
-                record.add_problem(Problem(rule.name, "", None, None, now_ms, cluster.time.position))
-        elif rule.named_after_ms is not None:
-            for case in rule.cases.by_key.values():
-                has_lasted = case.ceased_ms is None and case.seen_ms - case.since_ms >= rule.named_after_ms
-                if has_lasted and not rule.cases.is_problem(case.subject):
-                    record.add_problem(Problem.of_case(rule, case))
-        if record.problems:
-            yield describe(record, cluster, 0)
-
-
-def summarize(cluster: Cluster, lasting: Sequence[Incident], last: Incident | None) -> Summary:
+def summarize(cluster: Cluster, leads: Sequence[Lead], last: Incident | None) -> Summary:
     """Return the summary of the cluster now.
 
-    :param lasting: the problems that last.
+    :param leads: the problems that last.
     :param last: the last incident whose problems have ended.
     """
-    statuses, standings = cluster.statuses, cluster.members.standing_counts
-    left = [each for each in statuses.nodes.values() if each.verdict == LEFT]
+    leads = sorted(leads, key=lambda each: (SEVERITIES.index(each.severity), -each.stake, -each.since_ms))
+    if leads and _stake(cluster.statuses) and all(each.hold_ms for each in leads):
+        # Writes have stopped, and no rule has found the reason yet. A lesser problem is not the news.
+        return replace(_without_problems(cluster, None), also=_others_text(leads))
+    if leads:
+        return _with_problems(cluster, leads)
+    if not cluster.statuses.nodes and not cluster.members.former:
+        nodes = _count_nodes(cluster)
+        return Summary(None, "No node has sent data yet.", "", "", "No data", nodes, _count_shards(cluster.statuses))
+    return _without_problems(cluster, last)
+
+
+def _with_problems(cluster: Cluster, leads: Sequence[Lead]) -> Summary:
+    first, *others = leads
+    severity = first.severity
+    clauses = list(_quiet_clauses(cluster)) if cluster.statuses.shards_by_reason["quiet"] else []
+    stake = _stake(cluster.statuses)
+    if stake > first.stake:  # No incident explains these shards yet, or a worse one is about something else.
+        severity = min(severity, _SEVERITY_BY_STAKE[stake], key=SEVERITIES.index)
+        clauses = list(_stake_clauses(cluster.statuses))
+    return Summary(
+        severity=severity,
+        title=first.title,
+        rest=" ".join(filter(None, (first.rest, *map(cluster.members.labels.sentence, clauses)))),
+        also=f"The problem began {AGE} ago. {_others_text(others)}".rstrip(),
+        short=first.title.removesuffix("."),
+        nodes=_count_nodes(cluster),
+        shards=_count_shards(cluster.statuses),
+        since_ms=first.since_ms,
+    )
+
+
+def _others_text(leads: Sequence[Lead]) -> str:
+    clauses = [each.clause for each in leads[:_MAX_OTHERS]]
+    if len(leads) > _MAX_OTHERS:
+        clauses.append(f"and {len(leads) - _MAX_OTHERS:,} more")
+    return f"Also: {'; '.join(clauses)}." if clauses else ""
+
+
+def _without_problems(cluster: Cluster, last: Incident | None) -> Summary:
+    statuses = cluster.statuses
+    labels = cluster.members.labels
+    nodes = _count_nodes(cluster)
+    shards = _count_shards(statuses)
+    left = [node for node, each in statuses.nodes.items() if each.verdict == LEFT]
+    severity: str | None
+    if left and not nodes["total"]:
+        severity = "warning"
+        short = f"{all_of(len(left), 'nodes')} have left" if len(left) > 1 else f"{labels[left[0]]} has left"
+        rest = []
+    else:
+        severity = _SEVERITY_BY_STAKE.get(_stake(statuses))
+        short = _up_clause(cluster, nodes["total"], nodes["up"])
+        rest = [*_stake_clauses(statuses), *_doubt_clauses(statuses), *_quiet_clauses(cluster), *_node_clauses(cluster)]
+    title = short
+    if nodes["up"] == nodes["total"] and shards["with_writes"] == shards["total"] > 0:
+        title += f", {_all_take_writes(statuses)}"
+    return Summary(
+        severity=severity,
+        title=labels.sentence(title),
+        rest=" ".join(map(labels.sentence, rest)),
+        also=_last_text(last) if last else "",
+        short=labels.sentence(short).removesuffix("."),
+        nodes=nodes,
+        shards=shards,
+        since_ms=(last.headline.ended_ms or 0) if last else 0,
+    )
+
+
+def _count_nodes(cluster: Cluster) -> dict[str, int]:
+    standings = cluster.members.standing_counts
+    left = [each for each in cluster.statuses.nodes.values() if each.verdict == LEFT]
     talking = standings[SEEN] - sum(each.stream == TALKING for each in left)
-    nodes = {"total": len(statuses.nodes) - len(left), "up": talking and talking + standings[VOUCHED]}
-    shards = {
+    # What Swim has reported about the others counts only while a node is there to withdraw it.
+    up = talking + standings[VOUCHED] if talking else 0
+    return {"total": len(cluster.statuses.nodes) - len(left), "up": up}
+
+
+def _count_shards(statuses: Statuses) -> dict[str, int]:
+    counts = {
         "total": len(statuses.shards),
         "led": len(statuses.shards) - statuses.shards_by_leader[None],
         "with_writes": statuses.count_shards("yes"),
         "without_writes": statuses.count_shards("no"),
     }
-    if unopened := statuses.shards_by_reason["not-open"] + statuses.shards_by_reason["partly-open"]:
-        shards["unopened"] = unopened
-    labels = cluster.members.labels
-    if lasting:
-        first, *others = sorted(lasting, key=lambda each: (SEVERITIES.index(each.severity), -each.headline.since_ms))
-        also = f"The problem began {AGE} ago."
-        if others:
-            more = f"; and {len(others) - _MAX_OTHERS:,} more" if len(others) > _MAX_OTHERS else ""
-            also += f" Also: {'; '.join(each.headline.clause for each in others[:_MAX_OTHERS])}{more}."
-        short, since_ms = first.title.removesuffix("."), first.headline.since_ms
-        return Summary(first.severity, first.title, first.rest, also, short, nodes, shards, since_ms)
-    # Shards without writes have no incident if their rule is disabled, or has not waited long enough.
-    is_stopped = statuses.shards_by_reason["no-majority"] or statuses.shards_by_reason["no-leader"]
-    severity, rest = "critical" if is_stopped and talking else None, list(_shard_clauses(cluster, unopened))
-    if left and not nodes["total"]:
-        severity, rest = "warning", []
-        short = f"{all_of(len(left), 'nodes')} have left" if len(left) > 1 else f"{labels[left[0].node]} has left"
-    elif not statuses.nodes and not cluster.members.former:
-        return Summary(None, "No node has sent data yet.", "", "", "No data", nodes, shards)
-    else:
-        short = _up_clause(cluster, nodes["total"], nodes["up"])
-        rest += _node_clauses(cluster)
-    title = short
-    if nodes["up"] == nodes["total"] and shards["with_writes"] == (total := shards["total"]) > 0:
-        title += f", {all_of(total, 'shards')} take writes" if total > 1 else ", the shard takes writes"
-    also, since_ms = ("", 0) if last is None else (_last_text(last), last.headline.ended_ms or 0)
-    sentences = " ".join(map(labels.sentence, rest))
-    return Summary(
-        severity, labels.sentence(title), sentences, also, labels.sentence(short)[:-1], nodes, shards, since_ms
-    )
+    if statuses.shards_at_risk:
+        counts["at_risk"] = len(statuses.shards_at_risk)
+    if unopened := _count_unopened(statuses):
+        counts["unopened"] = unopened
+    return counts
+
+
+def _count_unopened(statuses: Statuses) -> int:
+    """Return the number of shards that are not in use, and not at risk."""
+    reasons = ("not-open", "partly-open")
+    at_risk = sum(statuses.shards[each].writes_reason in reasons for each in statuses.shards_at_risk)
+    return sum(statuses.shards_by_reason[each] for each in reasons) - at_risk
+
+
+def _stake(statuses: Statuses) -> int:
+    if statuses.stopped_count:
+        return STOPPED
+    return AT_RISK if statuses.shards_at_risk else 0
 
 
 def summarize_stored(statuses: Sequence[SubjectStatus], incidents: Sequence[Incident]) -> Summary:
@@ -127,16 +164,64 @@ def _up_clause(cluster: Cluster, total: int, up: int) -> str:
     return f"{cluster.members.labels[node]} is up"
 
 
-def _shard_clauses(cluster: Cluster, unopened: int) -> Iterator[str]:
-    statuses = cluster.statuses
-    is_in_doubt = statuses.count_shards("unknown") > unopened or not statuses.count_shards("yes")
-    for writes, template in (
-        ("no", "{} [takes|take] no writes"),
-        ("unknown", "it is not known whether {} [takes|take] writes" if is_in_doubt else "{} [is|are] not open yet"),
-    ):
-        if count := statuses.count_shards(writes):
-            shards = f"{count:,} of {len(statuses.shards):,} shards" if len(statuses.shards) > 1 else "the shard"
-            yield inflected(template, count).format(shards)
+def _all_take_writes(statuses: Statuses) -> str:
+    numbers = statuses.shards
+    if len(numbers) == 1:
+        return "the shard takes writes"
+    # Shards are numbered without gaps. The missing ones are not open yet, or on nodes that have never connected.
+    has_gaps = max(numbers) - min(numbers) >= len(numbers)
+    return f"{all_of(len(numbers), 'known shards' if has_gaps else 'shards')} take writes"
+
+
+def _share_clause(statuses: Statuses, template: str, count: int) -> str:
+    shards = f"{count:,} of {len(statuses.shards):,} shards" if len(statuses.shards) > 1 else "the shard"
+    return inflected(template, count).format(shards)
+
+
+def _stake_clauses(statuses: Statuses) -> Iterator[str]:
+    if count := statuses.count_shards("no"):
+        yield _share_clause(statuses, "{} [takes|take] no writes", count)
+    if count := len(statuses.shards_at_risk):
+        yield _share_clause(statuses, "{} probably [takes|take] no writes", count)
+
+
+def _doubt_clauses(statuses: Statuses) -> Iterator[str]:
+    """Yield what is not known about the shards that are not at risk. ``_quiet_clauses`` has the quiet ones."""
+    count = statuses.count_shards("unknown") - len(statuses.shards_at_risk) - statuses.shards_by_reason["quiet"]
+    if not count:
+        return
+    if count == _count_unopened(statuses) and statuses.count_shards("yes"):
+        yield _share_clause(statuses, "{} [is|are] not open yet", count)
+    else:
+        yield _share_clause(statuses, "it is not known whether {} [takes|take] writes", count)
+
+
+def _quiet_clauses(cluster: Cluster) -> Iterator[str]:
+    """Yield what is seen of steady writes that have ended, for a reason that nothing shows."""
+    disks = cluster.shards.disks
+    paused = {node: disk for node, disk in disks.items() if disk.pause in (QUIET, IDLE)}
+    if not paused:
+        return
+    last_ms = max(each.fsync_ms for each in paused.values())
+    duration = _rough_duration_text(cluster.time.now_ms - last_ms)
+    rate = f"before, there were {sum(each.rate or 0 for each in paused.values()):,.0f} fsyncs a second"
+    is_whole_cluster = all(each.fsync_ms <= last_ms for each in disks.values())
+    is_in_doubt = bool(cluster.statuses.shards_by_reason["quiet"])
+    if is_whole_cluster:
+        yield f"no write was stored for {duration}; {rate}"
+        if is_in_doubt:
+            yield "the clients may have stopped, or all disks hang"
+    elif is_in_doubt:
+        yield cluster.members.labels.clause(f"{{node}} stored no write for {duration}; {rate}", paused)
+        yield "the clients may have stopped, or disks hang"
+
+
+def _rough_duration_text(duration_ms: int) -> str:
+    """Return a duration that is rounded down, so that the summary does not change each second."""
+    for step_ms in (3_600_000, 600_000, 60_000, 10_000, 5_000):
+        if duration_ms >= step_ms:
+            return duration_text(duration_ms // step_ms * step_ms)
+    return duration_text(duration_ms)
 
 
 def _node_clauses(cluster: Cluster) -> Iterator[str]:

@@ -20,6 +20,8 @@ __all__ = ["LAPSED", "OVER", "CaseChange", "Cases", "Case", "Schedule"]
 
 _MAX_POSITIONS = 4
 """The number of first positions, and of last positions, that are kept as evidence."""
+_SETTLING_MS = 5_000
+"""Half the time for which the findings about measurements wait before they close."""
 
 
 class Case(msgspec.Struct, array_like=True, eq=False):
@@ -61,6 +63,10 @@ class Case(msgspec.Struct, array_like=True, eq=False):
     def finding_id(self) -> str | None:
         """The id of its finding; ``None`` if it has none yet."""
         return self.finding.id if self.finding else None
+
+    def has_ceased(self, now_ms: int) -> bool:
+        """Return whether the condition has not held for some seconds. A value near its limit crosses it often."""
+        return self.ceased_ms is not None and now_ms >= self.ceased_ms + _SETTLING_MS
 
     def add_evidence(self, position: Position) -> None:
         """Add a position to the evidence."""
@@ -355,9 +361,11 @@ class Cases:
             closes_ms = case.ceased_ms + (self._closes_after_ms if case.finding else 0)
             if now_ms >= closes_ms:
                 self._remove_case(case, case.ceased_ms, OVER)
-            else:
+            elif case.has_ceased(now_ms):
                 self._schedule_check(case, closes_ms)
                 self.of_window.append(CaseChange(case))
+            else:
+                self._schedule_check(case, min(closes_ms, case.ceased_ms + _SETTLING_MS))
         else:
             if case.lapses_ms is not None:
                 self._schedule_check(case, case.lapses_ms)

@@ -16,9 +16,9 @@ from vizd.insight.rule import Rule
 from vizd.state.codec import KeyframeCodec, batched
 from vizd.state.snapshots import Entries
 from vizd.verdicts.cluster import Cluster
+from vizd.verdicts.disks import NodeFsyncs
 from vizd.verdicts.event import LogTime
 from vizd.verdicts.members import FormerMember, Member
-from vizd.verdicts.replicas import NodeFsyncs
 from vizd.verdicts.reports import EndedReport, Report
 from vizd.verdicts.status import SubjectStatus
 

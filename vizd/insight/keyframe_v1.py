@@ -22,7 +22,7 @@ from vizd.verdicts.members import Member
 from vizd.verdicts.phrases import short_name
 from vizd.verdicts.replicas import Group, ReplicaEvidence
 from vizd.verdicts.reports import EndedReport, Report
-from vizd.verdicts.shard_verdict import Shard
+from vizd.verdicts.shard_evidence import Shard
 from vizd.verdicts.status import (
     DEAD,
     ENDED,

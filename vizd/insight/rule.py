@@ -119,6 +119,21 @@ class Rule:
     :cvar may_lose_data: acknowledged writes may be lost in its problems.
     :cvar stops_engine: while it has a finding about an engine, that replica does not count for a majority.
     :ivar subjects_by_name: what the rule stores, by name.
+
+    These decide how its problems become incidents:
+
+    :cvar precedence: its problems explain those of rules with a higher number, and so give an incident its name.
+    :cvar is_absence: its problems are nodes that are away. The verdicts about these describe the incident.
+    :cvar absence_kinds: the kinds of ``Absence`` for which its advice fits.
+    :cvar is_sign_of_partition: a partition explains its problems, whatever the precedence.
+    :cvar explains_absence: its title replaces the verdict about a node that is away.
+    :cvar is_outage: its problems are shards that take no writes, or probably none.
+    :cvar writes_reason: the ``ShardStatus.writes_reason`` of its problems, if they have only one.
+    :cvar explains_shards: a problem of a node can be the reason for problems of its shards that begin later.
+    :cvar shows_outage: a problem of a node can be the result of an earlier problem of its shards.
+    :cvar stops_node: the node of a problem stores no writes.
+    :cvar delays_engine: writes to the engine of a problem wait.
+    :cvar delays_leader: writes to the shards that the node of a problem leads may be slow.
     """
 
     name: ClassVar[str]
@@ -136,6 +151,19 @@ class Rule:
     named_after_ms: ClassVar[int | None] = None
     may_lose_data: ClassVar[bool] = False
     stops_engine: ClassVar[bool] = False
+
+    precedence: ClassVar[int] = 100
+    is_absence: ClassVar[bool] = False
+    absence_kinds: ClassVar[tuple[str, ...]] = ()
+    is_sign_of_partition: ClassVar[bool] = False
+    explains_absence: ClassVar[bool] = False
+    is_outage: ClassVar[bool] = False
+    writes_reason: ClassVar[str | None] = None
+    explains_shards: ClassVar[bool] = False
+    shows_outage: ClassVar[bool] = False
+    stops_node: ClassVar[bool] = False
+    delays_engine: ClassVar[bool] = False
+    delays_leader: ClassVar[bool] = False
 
     def __init__(self, cluster: Cluster, store: FindingStore, limits: Mapping[str, int]) -> None:
         """

@@ -8,6 +8,7 @@ also from older and newer daemons. ``Annotated`` adds what this daemon sends, wh
 - a tuple: the possible values
 - a type: the exact type, if it is narrower
 - ``IF_SET``: the field is left out if it is empty, as with ``NotRequired``
+- ``ALWAYS``: this daemon always sends the field. It is ``NotRequired`` only because older ones do not.
 """
 
 from collections.abc import Callable, Mapping
@@ -20,6 +21,7 @@ from typing import Annotated, Any, NotRequired, Union, get_args, get_origin, get
 import msgspec
 
 __all__ = [
+    "ALWAYS",
     "IF_SET",
     "U32",
     "FieldType",
@@ -52,6 +54,7 @@ class Format(Enum):
 
 
 IF_SET = object()
+ALWAYS = object()
 U32 = Annotated[int, Format.U32]
 Ms = Annotated[int, Format.MS]
 """Milliseconds since the Unix epoch."""
@@ -79,7 +82,7 @@ def field_type(hint: Any) -> FieldType:
     """Return what an annotation declares."""
     origin, arguments = get_origin(hint), get_args(hint)
     if origin is NotRequired:
-        return replace(field_type(arguments[0]), is_optional=True)
+        return replace(field_type(arguments[0]), is_optional=ALWAYS not in get_args(arguments[0]))
     if origin in (Union, UnionType):
         [other] = (each for each in arguments if each is not NoneType)
         return replace(field_type(other), is_nullable=True)
@@ -97,7 +100,7 @@ def field_type(hint: Any) -> FieldType:
             found = replace(found, choices=each)
         elif each is IF_SET:
             found = replace(found, is_optional=True, is_nullable=False)
-        else:
+        elif each is not ALWAYS:
             found = field_type(each)
     return found
 

@@ -7,7 +7,7 @@ from typing import Annotated, Any, NotRequired, TypedDict
 
 import msgspec
 
-from vizd.messages.fields import IF_SET, U32, Format, Ms, PositionText
+from vizd.messages.fields import ALWAYS, IF_SET, U32, Format, Ms, PositionText
 
 __all__ = [
     "Advice",
@@ -86,6 +86,10 @@ class Impact(TypedDict):
     shards: Annotated[int, "the number of shards that are known to have taken no writes"]
     no_writes_ms: Annotated[int, "for how long at least one of them took none"]
     may_have_lost_data: Annotated[bool, "whether acknowledged writes may be lost"]
+    unknown_shards: NotRequired[
+        Annotated[int, ALWAYS, "the number of further shards that were at risk: they probably took no writes"]
+    ]
+    unknown_ms: NotRequired[Annotated[int, ALWAYS, "for how long at least one shard was at risk"]]
 
 
 class IncidentUpdate(msgspec.Struct, tag_field="type", tag="incident", frozen=True, kw_only=True):
@@ -95,7 +99,7 @@ class IncidentUpdate(msgspec.Struct, tag_field="type", tag="incident", frozen=Tr
     """
 
     id: Annotated[str, Format.INCIDENT_ID, "identifies the incident from its beginning to its end"]
-    severity: Annotated[str, Format.SEVERITY, "that of the worst problem that lasts; after the end, the worst of all"]
+    severity: Annotated[str, Format.SEVERITY, "that of its worst problem so far"]
     title: Annotated[str, "the first sentence"]
     rest: Annotated[str, "the second sentence; can be empty"]
     cause: Annotated[str, Format.RULE, "the rule of the finding that explains the others"]
@@ -151,6 +155,7 @@ class _ShardCounts(TypedDict):
     led: Annotated[int, "those that have a leader"]
     with_writes: Annotated[int, "those whose `writes` is `yes`; missing with older daemons"]
     without_writes: Annotated[int, "those whose `writes` is `no`; missing with older daemons"]
+    at_risk: NotRequired[Annotated[int, "those that are `at_risk`; missing if there are none"]]
     unopened: NotRequired[Annotated[int, "those that are `not-open` or `partly-open`; missing if there are none"]]
 
 

@@ -107,6 +107,7 @@ SHARDS = _gauge(
     "writes",
     "reason",
 )
+SHARDS_AT_RISK = _gauge("shards_at_risk", "Shards whose `writes` is `unknown`, and that probably take no writes.")
 LED_SHARDS = _gauge("node_led_shards", "Shards that a node leads.", "node", "number")
 FSYNC = _gauge(
     "node_fsync_seconds",

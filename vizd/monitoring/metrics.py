@@ -192,6 +192,7 @@ class DaemonCollector(Collector):
             nodes = {}
         yield _family_by_label(the.NODES, node_counts)
         yield _family(the.SHARDS, shard_counts)
+        yield _family_without_labels(the.SHARDS_AT_RISK, len(statuses.shards_at_risk))
         yield _family(the.LED_SHARDS, {labels: statuses.shards_by_leader[node] for node, labels in nodes.items()})
         self.folds.timeline.flush()
         fsyncs, rates, durations = (dict[tuple[str, ...], float]() for _ in range(3))

@@ -123,6 +123,7 @@ class Notice(msgspec.Struct):
         else:
             self.level = ENDED
             self.ended_s = now_s
+            self.has_timed_out = incident.headline.has_timed_out
         self.from_ms = incident.from_ms
         self.nodes = incident.nodes
         self.may_have_lost_data |= impact.may_have_lost_data

@@ -1,7 +1,7 @@
 """The service that sends notifications about the incidents of the log, and about a log that stores nothing."""
 
 import socket
-from collections.abc import Callable, Collection, Sequence
+from collections.abc import Callable, Sequence
 from dataclasses import replace
 from threading import Thread
 from typing import Any
@@ -147,16 +147,12 @@ class Notifier(Service):
             silences = self._folds.silences.holding_at(self._folds.cluster.time.now_ms + staleness.duration_ms)
             caveat = f"{staleness.sentence} What follows may be out of date."
         return Situation(
-            count_unseen=self._count_unseen,
+            count_unseen=self._folds.cluster.statuses.count_unknown,
             is_silenced=any(not each.nodes for each in silences),
             silenced_nodes=frozenset(node for each in silences for node in each.nodes),
             caveat=caveat,
             open_elsewhere=len(self._stale_alarm.incidents),
         )
-
-    def _count_unseen(self, shards: Collection[int]) -> int:
-        statuses = self._folds.cluster.statuses.shards
-        return sum(each in statuses and statuses[each].writes not in ("yes", "no") for each in shards)
 
     def _situation_of_staleness(self) -> Situation:
         incidents = self._folds.incidents

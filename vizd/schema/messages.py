@@ -112,7 +112,10 @@ SERVER_EXAMPLES: dict[str, dict[str, Any]] = {
             }
         ],
         "findings": ["node-dead/node-2/6121"], "nodes": [2], "shards": [20, 21], "sides": [], "omitted": {},
-        "part_of": None, "impact": {"shards": 2, "no_writes_ms": 4000, "may_have_lost_data": False},
+        "part_of": None,
+        "impact": {
+            "shards": 2, "no_writes_ms": 4000, "may_have_lost_data": False, "unknown_shards": 0, "unknown_ms": 0,
+        },
     },
     "summary": {
         "severity": "critical", "title": "Node 2 died.", "rest": "2 shards take no writes.",

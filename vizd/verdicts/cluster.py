@@ -47,7 +47,7 @@ class Cluster:
         self.time = LogTime()
         self.statuses = Statuses()
         self.members = Members(self.time, self.statuses, forget_after_ms)
-        self.shards = Shards(self.time, self.statuses, self.members, replication_factor, election_ms)
+        self.shards = Shards(self.time, self.statuses, self.members, timeline, replication_factor, election_ms)
         self.events: dict[int, Event] = {}
         self.process_changes: dict[int, str] = {}
         self.replaced_marks: set[int] = set()

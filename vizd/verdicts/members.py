@@ -4,7 +4,7 @@
 """
 
 from collections import Counter
-from collections.abc import Iterable, Mapping
+from collections.abc import Callable, Iterable, Mapping
 from statistics import median_low
 
 import msgspec
@@ -48,6 +48,8 @@ _LATE_MS = 1_000
 """Messages that take longer than this are late."""
 _MAX_EVENT_AGE_MS = 10_000
 """If a node does not send its time, an older event is taken to come from a wrong clock."""
+_SWIM_NOTICES_MS = 10_000
+"""Swim suspects a node that has failed within this time. In the recordings, it took up to 6 s."""
 _STATES = {PARTITIONED: "suspect", UNREACHABLE: "dead", DEAD: "dead", LEFT: "left"}
 """The released field ``state``, for the verdicts that determine it."""
 
@@ -75,6 +77,8 @@ class Member(msgspec.Struct, array_like=True):
         alive. A node that restarts in a partition is not reported again.
     :ivar heard_ms: when its last mark arrived that is not a disconnect.
     :ivar has_contact: it is watched, and its process has led a shard or learned a commit index from a leader.
+    :ivar vouched_ms: when another node last reported it as alive or listed it; ``None``: never.
+    :ivar confirmed_ms: the nodes that have confirmed it or an earlier process and not withdrawn this, each with when.
     """
 
     stream_ms: int
@@ -96,6 +100,8 @@ class Member(msgspec.Struct, array_like=True):
     missed_by: frozenset[int] = frozenset()
     heard_ms: int = 0
     has_contact: bool = False
+    vouched_ms: int | None = None
+    confirmed_ms: dict[int, int] = {}
 
     @property
     def is_watched(self) -> bool:
@@ -135,6 +141,9 @@ class Members:
     :ivar former: the nodes that were removed within ``forget_after_ms``, the oldest first.
     :ivar standing_counts: the number of members by ``standing``.
     :ivar unpublished: the members that have never published.
+    :ivar probably_down: the members that send no data, and for which nothing speaks; as of the last ``settle``.
+    :ivar still_reached: those that send no data, and that Swim would have suspected by now if they had failed.
+    :ivar has_replicas: returns whether shards need a node. Such a node is not forgotten by time.
     :ivar have_changed: evidence about a node has changed in the current window.
     :cvar MAX_MEMBERS: as many as the ingest knows; also the size of ``former``. Beyond it, the node that has been away
         for the longest time is forgotten.
@@ -149,12 +158,17 @@ class Members:
         self.former: dict[int, FormerMember] = {}
         self.standing_counts = Counter[str]()
         self.unpublished: set[int] = set()
+        self.probably_down: set[int] = set()
+        self.still_reached: set[int] = set()
+        self.has_replicas: Callable[[int], bool] = lambda node: False
         self.have_changed = False
         self._time = time
         self._statuses = statuses
         self._members: dict[int, Member] = {}
         self._standings: dict[int, str] = {}
         self._isolated: set[int] = set()
+        self._witnessed_ms: dict[int, int] = {}
+        """The nodes that send no data and that a talking node would report if they failed, each with since when."""
         self._touched: set[int] = set()
         """The nodes whose evidence has changed in this window."""
 
@@ -217,6 +231,11 @@ class Members:
     def standing(self, node: int) -> str:
         """Return ``SEEN``, ``VOUCHED``, ``UNSEEN`` or ``GONE``, as of the last ``settle``."""
         return self._standings.get(node, UNSEEN)
+
+    @property
+    def are_all_down(self) -> bool:
+        """Whether there are members, and all are ``probably_down``. The daemon has then waited for them to connect."""
+        return len(self.probably_down) == len(self._members) > 0
 
     def last_away_ms(self, nodes: Iterable[int] | None) -> int:
         """Return when the last of these nodes went away; 0 if none is away. ``None``: of all members."""
@@ -284,6 +303,8 @@ class Members:
         member.is_restart = before.incarnation is not None and not is_same
         member.process_ms, member.is_new = now_ms, not mark.last_seq
         member.is_alive = before.is_alive
+        member.vouched_ms = before.vouched_ms
+        member.confirmed_ms = {each: at_ms for each, at_ms in before.confirmed_ms.items() if each in self._members}
         if member.is_restart or member.is_new:
             member.is_unproven = not before.is_alive and (before.is_dead or bool(self.reports.about(node)))
             confirmed = (each.reporter for each in self.reports.about(node).values() if each.state == CONFIRMED)
@@ -325,6 +346,8 @@ class Members:
             member.left_ms, member.is_alive = at_ms if member.left_ms is None else member.left_ms, False
         elif event.node != node:
             member.is_alive = False
+            if event.kind == "Confirm" and event.node in self._members:
+                member.confirmed_ms[event.node] = at_ms
             self.reports.add(Report(event.node, node, CONFIRMED if event.kind == "Confirm" else SUSPECTED, at_ms))
         if member.stream == NEVER_OPENED:
             member.away_ms = None if member.is_alive else member.away_ms or at_ms
@@ -334,6 +357,9 @@ class Members:
         node = event.data["node"]
         if event.kind == "Peer" and node not in self.former:
             member = self._members.get(node) or self._add_member(node)
+            member.vouched_ms = self._time.now_ms
+            if member.stream != TALKING:
+                self._touched.add(node)
             if member.incarnation is None:
                 member.name, member.away_ms = event.data["name"], None if member.has_left else member.away_ms
                 member.left_ms = None
@@ -368,6 +394,9 @@ class Members:
         ]
         self.reports.end(ended, at_ms)
         member.is_alive = True
+        member.confirmed_ms.pop(reporter, None)
+        if reporter != node:
+            member.vouched_ms = max(at_ms, member.vouched_ms or 0)
         member.is_unproven &= reporter == node
         member.missed_by -= {reporter}
         if reporter in self._members:
@@ -407,12 +436,31 @@ class Members:
                 if time.now_ms - waiting_ms >= _RECONNECT_MS:
                     self._set_stream(node, member, SILENT)
                     member.away_ms = waiting_ms
-            elif member.away_ms is not None and time.now_ms - member.away_ms >= self.forget_after_ms:
+            elif self._has_expired(node, member):
                 self._forget(node, by_operator=False)
+            elif (node in self.still_reached) != self._is_still_reached(node):
+                self._touched.add(node)
         lag_ms = median_low(lags_ms) if len(lags_ms) > 1 else 0
         time.late_ms = lag_ms if lag_ms > _LATE_MS else 0
         while self.former and time.now_ms - next(iter(self.former.values())).at_ms >= self.forget_after_ms:
             self._remove_former(next(iter(self.former)))
+
+    def _has_expired(self, node: int, member: Member) -> bool:
+        """Return whether a node has been away for so long that it is no member any more.
+
+        The time alone is no recovery. A node that is missed stays a problem until an operator removes it.
+        """
+        if member.away_ms is None or self._time.now_ms - member.away_ms < self.forget_after_ms:
+            return False
+        if member.has_left:
+            return True
+        return not (member.is_watched or self.has_replicas(node) or self.are_all_down)
+
+    def _is_still_reached(self, node: int) -> bool:
+        since_ms = self._witnessed_ms.get(node)
+        if since_ms is None or self.reports.about(node):  # Not even a node that is partitioned or away misses it.
+            return False
+        return self._time.now_ms - since_ms >= _SWIM_NOTICES_MS
 
     # Verdicts.
 
@@ -429,7 +477,36 @@ class Members:
             touched |= {node, *self.reports.by(node)}
         for node in sorted(touched):
             self._update_status(node)
-        return touched
+        probably_down_before = self.probably_down
+        self._judge_absent_nodes()
+        return touched | (probably_down_before ^ self.probably_down)
+
+    def _judge_absent_nodes(self) -> None:
+        """Decide for each node that sends no data whether it has probably failed, or only its line to the daemon."""
+        witnesses = [each for node, each in self._members.items() if self.is_up(node)]
+        witness = min(witnesses, key=lambda each: each.process_ms, default=None)
+        self.probably_down = set()
+        self._witnessed_ms = {}
+        for node, member in self._members.items():
+            if member.stream == TALKING:
+                continue
+            status = self._statuses.nodes.get(node)
+            is_reported = status is not None and status.state in ("suspect", "dead", "left")
+            if not is_reported and witness is not None and self._is_probed(member, witness):
+                self._witnessed_ms[node] = max(member.stream_ms, member.vouched_ms or 0, witness.stream_ms)
+            elif is_reported or member.stream != INTERRUPTED:  # A node first gets the time to connect again.
+                self.probably_down.add(node)
+        self.still_reached = set(filter(self._is_still_reached, self._witnessed_ms))
+
+    def _is_probed(self, member: Member, witness: Member) -> bool:
+        """Return whether Swim would miss a node, given the process that has been talking for the longest time."""
+        if member.vouched_ms is None:  # The nodes do not publish the events of Swim.
+            return False
+        for node, at_ms in member.confirmed_ms.items():
+            if self.is_talking(node) and self._members[node].process_ms <= at_ms:
+                return False  # The Swim of NoriKV does not probe a node again that it has confirmed.
+        # After all nodes have died, the first one that starts again knows none of the others.
+        return member.away_ms is None or max(member.away_ms, member.vouched_ms) >= witness.process_ms
 
     def _find_isolated(self) -> set[int]:
         talking = {node for node, each in self._members.items() if each.stream == TALKING and not each.has_left}
@@ -511,7 +588,10 @@ class Members:
 
     def rows(self) -> list[tuple[int, Member]]:
         """Return a copy of the evidence, for a keyframe."""
-        return [(node, msgspec.structs.replace(member)) for node, member in self._members.items()]
+        return [
+            (node, msgspec.structs.replace(member, confirmed_ms=dict(member.confirmed_ms)))
+            for node, member in self._members.items()
+        ]
 
     def restore(self, rows: Iterable[tuple[int, Member]], former: Iterable[tuple[int, FormerMember]]) -> None:
         """Restore the members from a keyframe, after the statuses and the reports."""
@@ -525,6 +605,7 @@ class Members:
             if member.incarnation is None:
                 self.unpublished.add(node)
         self._isolated = {node for node, status in self._statuses.nodes.items() if status.verdict == PARTITIONED}
+        self._judge_absent_nodes()
 
     def reconsider(self) -> None:
         """Make the next ``settle`` judge all nodes."""

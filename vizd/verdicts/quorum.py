@@ -1,15 +1,20 @@
-"""Counts the replicas of a shard for a majority: those that surely work with its leader, and those that may.
-
-Many shards have the same replicas and leader, so one count serves them all.
-"""
+"""Counts the replicas of a shard for a majority: those that surely work with its leader, and those that may."""
 
 from collections.abc import Collection
 from dataclasses import dataclass
+from typing import NamedTuple
 
+from vizd.verdicts.disks import Disks
 from vizd.verdicts.members import GONE, SEEN, UNSEEN, VOUCHED, Members
+from vizd.verdicts.replicas import USUAL_SIZE, Group
 from vizd.verdicts.reports import CONFIRMED
+from vizd.verdicts.shard_evidence import Shard
 
-__all__ = ["Quorum", "count_quorum"]
+__all__ = ["Quorum", "Quorums"]
+
+_MAX_CACHED = 65_536
+"""As ``Shards.MAX_SHARDS``."""
+_NEVER_MS = 2**63
 
 
 @dataclass(frozen=True, slots=True)
@@ -24,6 +29,7 @@ class Quorum:
     :ivar working: those that are talking, store writes, and reach the leader; also the leader itself.
     :ivar assumed: the number of replicas that are not known, and must be on nodes that are up.
     :ivar possible: the most replicas that can work with one leader, if all that can't be seen are alive.
+    :ivar probable: the most replicas that can work with one leader, without all that have probably failed.
     :ivar away_ms: when the last node went away that is, or may be, a replica; 0 if none is away.
     :ivar may_lead: the unseen nodes that may have a majority.
     :ivar may_have_unseen_leader: one of these, or a replica that is not known, may lead the shard.
@@ -37,6 +43,7 @@ class Quorum:
     working: frozenset[int]
     assumed: int
     possible: int
+    probable: int
     away_ms: int
     may_lead: tuple[int, ...]
     may_have_unseen_leader: bool
@@ -51,26 +58,105 @@ class Quorum:
         return len(nodes) + self.assumed >= self.needed and 2 * len(nodes) > len(self.voters)
 
 
-def count_quorum(
-    members: Members, voters: tuple[int, ...], size: int, forgotten: int, leader: int | None, stalled: Collection[int]
-) -> Quorum:
-    """Count the replicas of a shard.
+class _Replicas(NamedTuple):
+    """All of a shard that its quorum depends on.
 
-    :param size: less than the number of ``voters`` while it is not clear which of them was replaced.
-    :param forgotten: see ``Group``.
-    :param leader: the node that was elected last, if it has not stepped down.
-    :param stalled: the voters that store no writes.
+    :ivar size: less than the number of ``voters`` while it is not clear which of them was replaced.
+    :ivar forgotten: see ``Group``.
+    :ivar leader: the node that was elected last, if it has not stepped down.
+    :ivar stalled: the replicas that store no writes.
+    :ivar doubtful: the replicas that are no voters, because they may have moved.
     """
+
+    voters: tuple[int, ...]
+    size: int
+    forgotten: int
+    leader: int | None
+    stalled: tuple[int, ...]
+    doubtful: tuple[int, ...]
+
+
+class Quorums:
+    """Counts the replicas of shards. Many shards have the same replicas and leader, so one count serves them all.
+
+    :ivar usual_size: the size that most groups have.
+    """
+
+    def __init__(self, members: Members, disks: Disks, replication_factor: int | None) -> None:
+        """
+        :param replication_factor: the size of all groups; ``None``: it is inferred.
+        """
+        self.usual_size = 0
+        self._members = members
+        self._disks = disks
+        self._replication_factor = replication_factor
+        self._cache: dict[_Replicas, Quorum] = {}
+
+    def clear_cache(self) -> None:
+        """Call this when the evidence about a node has changed."""
+        self._cache.clear()
+
+    def size_of(self, group: Group) -> int:
+        """Return the number of replicas that a group should have."""
+        return self._replication_factor or max(group.size, self.usual_size)
+
+    def of(self, shard: Shard) -> Quorum:
+        """Return the count of the replicas of a shard."""
+        replicas = self._replicas_of(shard)
+        if replicas not in self._cache:
+            if len(self._cache) >= _MAX_CACHED:
+                self._cache.clear()
+            self._cache[replicas] = _count(self._members, replicas)
+        return self._cache[replicas]
+
+    def _replicas_of(self, shard: Shard) -> _Replicas:
+        members = self._members
+        group = shard.group
+        election = shard.leadership.election
+        leader = election.node if election and not election.is_step_down and election.node in members else None
+        voters = self._voters_of(group, leader)
+        size = self.size_of(group)
+        # A leader that reports no storage is a replica, unless others have taken its place.
+        has_room = len(voters) < max(size, USUAL_SIZE)
+        if leader is not None and leader not in voters and (has_room or members.is_up(leader)):
+            voters = tuple(sorted((*voters, leader)))
+        # A small group may have further replicas: on any member at first, later only on those that do not publish.
+        if not self._replication_factor and size < USUAL_SIZE:
+            room = len(voters) + len(members.unpublished) if group.is_formed else len(members)
+            size = max(size, min(USUAL_SIZE, room))
+        doubtful = tuple(sorted(group.replicas.keys() - voters))
+        stalled = tuple(node for node in (*voters, *doubtful) if node in shard.stalled or self._disks.has_stopped(node))
+        return _Replicas(voters, max(size, 1), group.forgotten, leader, stalled, doubtful)
+
+    def _voters_of(self, group: Group, leader: int | None) -> tuple[int, ...]:
+        """Return the replicas, without those that may have moved to a node that sends no data."""
+        members = self._members
+        voters = sorted(group.replicas)
+        for standing in (UNSEEN, GONE):
+            count = members.standing_counts[standing]
+            if count and count > sum(members.standing(node) == standing for node in group.replicas):
+                # A replica that has moved to a dead node is lost. This matters only if the old one is talking.
+                doubtful = [node for node in voters if standing == UNSEEN or members.is_talking(node)]
+                for node in doubtful:
+                    if node != leader and group.lags(node, (members.last_away_ms([node]) or _NEVER_MS) // 1_000):
+                        voters.remove(node)
+        return tuple(voters)
+
+
+def _count(members: Members, replicas: _Replicas) -> Quorum:
+    voters, size, forgotten, leader, stalled, _ = replicas
     by_standing: dict[str, list[int]] = {SEEN: [], VOUCHED: [], UNSEEN: [], GONE: []}
     for node in voters:
         by_standing[members.standing(node)].append(node)
-    seen, unseen = by_standing[SEEN], [*by_standing[VOUCHED], *by_standing[UNSEEN]]
+    seen = by_standing[SEEN]
+    unseen = [*by_standing[VOUCHED], *by_standing[UNSEEN]]
+
     # The replicas that are not known are on other members, or on nodes that nothing has been reported about.
-    others = {name: max(0, members.standing_counts[name] - len(nodes)) for name, nodes in by_standing.items()}
-    strangers = max(0, size - forgotten - len(voters) - sum(others.values()))
     missing = max(0, size - forgotten - len(voters))
+    others = {name: max(0, members.standing_counts[name] - len(nodes)) for name, nodes in by_standing.items()}
+    strangers = max(0, missing - sum(others.values()))
     unseen_others = others[VOUCHED] + others[UNSEEN] + strangers
-    maybe = min(missing, others[SEEN] + unseen_others)
+    possibly_alive = min(missing, others[SEEN] + unseen_others)
 
     def count_reached(node: int) -> int:
         """Return the most replicas that would follow a node."""
@@ -78,21 +164,22 @@ def count_quorum(
             cut = sum(_is_confirmed(members, node, other) for other in unseen)
         else:
             cut = sum(_is_confirmed(members, other, node) for other in seen)
-        return len(seen) + len(unseen) + maybe - cut
+        return len(seen) + len(unseen) + possibly_alive - cut
 
     may_lead = tuple(node for node in unseen if count_reached(node) > size // 2)
     return Quorum(
-        size,
-        voters,
-        tuple(by_standing[GONE]),
-        tuple(unseen),
-        tuple(node for node in seen if node in stalled),
-        frozenset(node for node in seen if node not in stalled and _reaches(members, node, leader)),
-        max(0, missing - strangers - others[UNSEEN] - others[GONE]),
-        max(map(count_reached, (*seen, *unseen)), default=maybe),
-        members.last_away_ms(None if missing else voters),
-        may_lead,
-        bool(may_lead or (missing and unseen_others)),
+        size=size,
+        voters=voters,
+        gone=tuple(by_standing[GONE]),
+        unseen=tuple(unseen),
+        stalled=tuple(node for node in seen if node in stalled),
+        working=frozenset(node for node in seen if node not in stalled and _reaches(members, node, leader)),
+        assumed=max(0, missing - strangers - others[UNSEEN] - others[GONE]),
+        possible=max(map(count_reached, (*seen, *unseen)), default=possibly_alive),
+        probable=_count_probable(members, replicas),
+        away_ms=members.last_away_ms(None if missing else voters),
+        may_lead=may_lead,
+        may_have_unseen_leader=bool(may_lead or (missing and unseen_others)),
     )
 
 
@@ -107,6 +194,24 @@ def _reaches(members: Members, node: int, leader: int | None) -> bool:
         return leader is not None
     if leader in members[node].missed_by or node in members[leader].missed_by:
         return False
-    return not (
-        members[node].is_unproven or node in members.reports.about(leader) or node in members.reports.by(leader)
-    )
+    return not (members[node].is_unproven or _has_report(members, node, leader))
+
+
+def _count_probable(members: Members, replicas: _Replicas) -> int:
+    """Return ``Quorum.probable``. A replica that lags has more probably failed than moved, so it counts as itself."""
+    known = (*replicas.voters, *replicas.doubtful)
+    healthy = [node for node in known if node not in members.probably_down and node not in replicas.stalled]
+    # Only current reports separate two nodes here. The Swim of NoriKV never withdraws a doubt from a restart.
+    leader = replicas.leader
+    centers = [leader] if leader is not None and members.is_talking(leader) else healthy
+    connected = max((sum(not _has_report(members, node, each) for node in healthy) for each in centers), default=0)
+    # The replicas that are not known are on other members, or on nodes that nothing has been reported about.
+    missing = max(0, replicas.size - replicas.forgotten - len(known))
+    other_count = len(members) - sum(node in members for node in known)
+    failed_count = len(members.probably_down.difference(known))
+    return connected + min(missing, max(missing, other_count) - failed_count)
+
+
+def _has_report(members: Members, one: int, other: int) -> bool:
+    """Return whether one of two nodes reports that it can't reach the other."""
+    return one in members.reports.about(other) or one in members.reports.by(other)

@@ -1,14 +1,14 @@
-"""Which nodes have a replica of a shard, how large its Raft group is, and whose fsyncs have stopped.
+"""Which nodes have a replica of a shard, and how large its Raft group is.
 
 Nodes do not report the members of a group. A replica is a node that reports storage events of the shard. A node that
 begins to do so later replaces another one, or makes the group larger: the next minute shows which.
 """
 
-from collections.abc import Collection, Iterable
+from collections.abc import Collection
 
 import msgspec
 
-__all__ = ["USUAL_SIZE", "NodeFsyncs", "Disks", "Group", "ReplicaEvidence"]
+__all__ = ["USUAL_SIZE", "Group", "ReplicaEvidence"]
 
 USUAL_SIZE = 3
 """A group is taken to have room for this many replicas, unless the replication factor is configured."""
@@ -24,8 +24,6 @@ _FOLLOWING_S = 2
 """The replicas of a group report the same writes within this time."""
 _GROWN_S = 60
 """If more replicas than before keep reporting for this time, the group has grown."""
-_MISSED_SECONDS = 4
-"""The fsyncs of a node have stopped if it has none in this many seconds in which its leaders have some."""
 
 
 class ReplicaEvidence(msgspec.Struct, array_like=True):
@@ -104,41 +102,3 @@ class Group(msgspec.Struct, array_like=True):
         """Return whether the fsyncs of a replica had stopped by ``until_s``, while those of another one continued."""
         newest_s = max(each.fsync_s for each in self.replicas.values())
         return 0 < self.replicas[node].fsync_s < min(newest_s, until_s) - _FOLLOWING_S
-
-
-class NodeFsyncs(msgspec.Struct, array_like=True):
-    """The fsyncs of one node.
-
-    :ivar fsync_ms: when it last had one.
-    :ivar counted_s: the last second in which it had one, or missed one.
-    :ivar missed: the number of seconds since then in which the leader of one of its shards had one.
-    """
-
-    fsync_ms: int
-    counted_s: int
-    missed: int = 0
-
-
-class Disks(dict[int, NodeFsyncs]):
-    """The nodes that have reported fsyncs."""
-
-    def has_stopped(self, node: int) -> bool:
-        """Return whether the fsyncs of a node have stopped while other replicas continue."""
-        return node in self and self[node].missed >= _MISSED_SECONDS
-
-    def count_fsync(self, node: int, now_ms: int, second: int) -> bool:
-        """Count an fsync. Return whether the fsyncs of the node had stopped."""
-        had_stopped = self.has_stopped(node)
-        self[node] = NodeFsyncs(now_ms, second)
-        return had_stopped
-
-    def expect_fsyncs(self, nodes: Iterable[int], second: int) -> list[int]:
-        """Expect an fsync of these followers. Return those whose fsyncs count as stopped from now on."""
-        stopped = []
-        for node in nodes:
-            disk = self.get(node)
-            if disk is not None and disk.counted_s != second:
-                disk.counted_s, disk.missed = second, disk.missed + 1
-                if disk.missed == _MISSED_SECONDS:
-                    stopped.append(node)
-        return stopped

@@ -5,19 +5,23 @@ has passed.
 """
 
 from collections import Counter
-from collections.abc import Collection, Iterable
+from collections.abc import Collection, Iterable, Sequence
 from itertools import filterfalse
 
 from vizd.eventlog.window import INTERRUPTED, Position
 from vizd.events.catalogue import KINDS, OWNER_SHARD
 from vizd.events.facet import Facet
 from vizd.state.snapshots import CopiedDict
+from vizd.state.timeline.fold import Timeline
+from vizd.verdicts.disks import Disks, NodeFsyncs, Surroundings
 from vizd.verdicts.event import Event, LogTime
 from vizd.verdicts.leaders import Election
 from vizd.verdicts.members import GONE, Members
-from vizd.verdicts.replicas import USUAL_SIZE, Disks, Group, NodeFsyncs
-from vizd.verdicts.shard_verdict import Judge, Shard
-from vizd.verdicts.status import FORGOTTEN, ShardStatus, Statuses
+from vizd.verdicts.quorum import Quorums
+from vizd.verdicts.replicas import USUAL_SIZE, Group
+from vizd.verdicts.shard_evidence import Shard
+from vizd.verdicts.shard_verdict import Judge
+from vizd.verdicts.status import FORGOTTEN, LEFT, PARTITIONED, ShardStatus, Statuses
 
 __all__ = ["Shards"]
 
@@ -28,7 +32,7 @@ _SWEEP_S = 60
 _REFRESH_S = 10
 """An engine reports at least this often. The open shards of a watched node count as reported at this interval."""
 _NEVER_MS = 2**63
-_CHANGED_BY_FSYNCS = ("majority-unseen", "stalled", "electing", "no-leader")
+_CHANGED_BY_FSYNCS = ("leader-unseen", "majority-unseen", "stalled", "electing", "no-leader")
 """The reasons that can end because replicas are seen writing."""
 _NEED_ALL_MEMBERS = ("no-majority", "majority-unseen", "leader-unseen")
 """The reasons that a node can cause which is not known as a replica."""
@@ -39,7 +43,7 @@ class Shards:
 
     :ivar evidence: by shard.
     :ivar disks: the fsyncs of each node.
-    :ivar judge: makes the verdicts.
+    :ivar quorums: counts the replicas.
     :ivar incomplete: the shards of which not all replicas may be known. Their verdicts depend on all members.
     :cvar MAX_SHARDS: 64 times the default of NoriKV. Further shards are ignored.
     """
@@ -47,17 +51,26 @@ class Shards:
     MAX_SHARDS = 65_536
 
     def __init__(
-        self, time: LogTime, statuses: Statuses, members: Members, replication_factor: int | None, election_ms: int
+        self,
+        time: LogTime,
+        statuses: Statuses,
+        members: Members,
+        timeline: Timeline,
+        replication_factor: int | None,
+        election_ms: int,
     ) -> None:
         """
-        :param replication_factor: see ``Judge``, also for ``election_ms``.
+        :param replication_factor: see ``Quorums``.
+        :param election_ms: see ``Judge``.
         """
         self.evidence: CopiedDict[int, Shard] = CopiedDict(tuple[int, Shard])
-        self.disks = Disks()
+        self.disks = Disks(time, members, timeline)
+        self.quorums = Quorums(members, self.disks, replication_factor)
+        members.has_replicas = lambda node: bool(self.of_node(node))
         self._time = time
         self._statuses = statuses
         self._members = members
-        self.judge = Judge(time, statuses, members, self.disks, replication_factor, election_ms)
+        self._judge = Judge(time, statuses, members, self.disks, self.quorums, election_ms)
         self._touched: set[int] = set()
         self._elected: set[int] = set()
         """The shards with an election in this window."""
@@ -69,6 +82,7 @@ class Shards:
         self._sizes = Counter[int]()
         self.incomplete: set[int] = set()
         self._oversized: set[int] = set()
+        self._recovering: set[int] = set()
         self._waiting: dict[int, int] = {}
         self._due_ms = _NEVER_MS
 
@@ -93,7 +107,7 @@ class Shards:
 
     # Evidence.
 
-    def process_facets(self, facets: Iterable[Facet]) -> None:
+    def process_facets(self, facets: Sequence[Facet]) -> None:
         """Process the facets of a window. Each one costs time only once in a second."""
         time = self._time
         if time.is_new_second:
@@ -108,6 +122,16 @@ class Shards:
             shard = self._get_or_add(number)
             if shard is not None and is_storage and node not in self._members.former:
                 self._process_storage(number, shard, node, is_fsync=is_fsync)
+        if self._recovering:
+            self._count_recovery_fsyncs(facets)
+
+    def _count_recovery_fsyncs(self, facets: Sequence[Facet]) -> None:
+        for facet, count in Counter(facets).items():
+            if facet.kind is _FSYNC and facet.shard in self._recovering:
+                recovery = self.evidence[facet.shard].recovery
+                node = facet.nodes[0]
+                if recovery is not None and node in self.evidence[facet.shard].group.replicas:
+                    recovery.fsyncs[node] = recovery.fsyncs.get(node, 0) + count
 
     def _get_or_add(self, number: int) -> Shard | None:
         shard: Shard | None = self.evidence.get(number)
@@ -132,10 +156,10 @@ class Shards:
             replica.fsync_s = second
             if status is not None and status.writes_reason in _CHANGED_BY_FSYNCS:
                 self._touched.add(number)
-            changed = [node] if self.disks.count_fsync(node, self._time.now_ms, second) else []
+            changed = [node] if self.disks.count_fsync(node) else []
             if status is not None and status.leader == node and number not in self._oversized and members.is_up(node):
                 opened = (other for other, each in shard.group.replicas.items() if members.has_open(other, each.seen_s))
-                changed += self.disks.expect_fsyncs(filter(members.is_up, opened), second)
+                changed += self.disks.expect_fsyncs(filter(members.is_up, opened))
             for each in changed:
                 self._touched |= self.of_node(each)
 
@@ -150,7 +174,7 @@ class Shards:
         if event.kind in ("VoteReq", "VoteGranted"):
             if not event.is_from_replaced_process:
                 candidate = event.data["from"] if event.kind == "VoteReq" else event.node
-                leadership.add_vote(candidate, at_ms, is_led=self.judge.is_led(shard))
+                leadership.add_vote(candidate, at_ms, is_led=self._judge.is_led(shard))
             return
         # Real nodes send a hash instead of the number of the leader, and only report their own elections.
         is_step_down = event.kind == "StepDown"
@@ -204,17 +228,21 @@ class Shards:
         member = self._members.get(node)
         return member is not None and member.away_ms is not None and member.stream != INTERRUPTED
 
+    def _has_failed(self, node: int) -> bool:
+        return node in self._members.probably_down and not self._members[node].has_left
+
     def _process_nodes(self, nodes: set[int]) -> None:
         """Process changed evidence about nodes."""
-        self.judge.clear_caches()
+        self._judge.clear_caches()
         self._facets_of_second.clear()
-        self._touched |= self.incomplete
+        # Whether a shard is at risk also depends on nodes that have none of its replicas.
+        self._touched |= self.incomplete | self._statuses.shards_at_risk
+        if self._members.are_all_down:
+            self._touched.update(self.evidence)
         for node in sorted(nodes):
-            if node in self.disks and not self._members.is_up(node):
-                self.disks[node].missed = 0
+            self.disks.process_node(node)
             if node not in self._members:
                 self._touched |= self.of_node(node)
-                self.disks.pop(node, None)
                 for number in sorted(self.of_node(node)):
                     shard = self.evidence[number]
                     former = self._members.former.get(node)
@@ -229,7 +257,7 @@ class Shards:
         status = self._statuses.shards[number]
         if status.writes != "yes" or status.leader in nodes or number in self._oversized or number in self._waiting:
             return False
-        quorum = self.judge.quorum_of(self.evidence[number])
+        quorum = self.quorums.of(self.evidence[number])
         return quorum.is_majority(quorum.working)
 
     def _sweep(self) -> None:
@@ -241,7 +269,9 @@ class Shards:
         oldest_s = (time.now_ms - members.forget_after_ms) // 1_000
         for number, shard in list(self.evidence.items()):
             status = self._statuses.shards.get(number)
-            if status and status.leader is None and max(shard.seen_s, time.listening_ms // 1_000) < oldest_s:
+            is_old = max(shard.seen_s, time.listening_ms // 1_000) < oldest_s
+            # A shard that waits for a failed node can't occur in the log, and has not been deleted.
+            if status and status.leader is None and is_old and not any(map(self._has_failed, shard.nodes)):
                 self._remove_shard(number)
                 continue
             replicas = shard.group.replicas
@@ -278,17 +308,18 @@ class Shards:
                 if not self._by_node[node]:
                     del self._by_node[node]
         if shard is None:
-            for index in (self._touched, self.incomplete, self._oversized):
+            for index in (self._touched, self.incomplete, self._oversized, self._recovering):
                 index.discard(number)
             self._indexed.pop(number, None)
             self._waiting.pop(number, None)
 
     def _classify(self, number: int, shard: Shard) -> None:
         """Update the indexes of a shard that depend on the usual size of groups."""
-        missing = self.judge.size_of(shard.group) - len(shard.group.replicas)
+        missing = self.quorums.size_of(shard.group) - len(shard.group.replicas)
         is_incomplete = missing > 0 or len(shard.group.replicas) < USUAL_SIZE
         (self.incomplete.add if is_incomplete else self.incomplete.discard)(number)
         (self._oversized.add if missing < 0 else self._oversized.discard)(number)
+        (self._recovering.discard if shard.recovery is None else self._recovering.add)(number)
         if shard.due_ms is None:
             self._waiting.pop(number, None)
         else:
@@ -297,19 +328,45 @@ class Shards:
 
     def _update_usual_size(self) -> None:
         _, size = max(((count, size) for size, count in self._sizes.items() if size and count), default=(0, 0))
-        if size != self.judge.usual_size:
-            self.judge.usual_size = size
+        if size != self.quorums.usual_size:
+            self.quorums.usual_size = size
             self._touched.update(self.evidence)
 
     def _remove_replaced(self, number: int) -> None:
         group: Group = self.evidence[number].group
-        size = self.judge.size_of(group)
+        size = self.quorums.size_of(group)
         if len(group.replicas) > size:
             away = [node for node in group.replicas if self._is_away(node)]
             gone = [node for node in away if self._members.standing(node) == GONE]
             for node in group.find_replaced(size, self._time.second, away, gone):
                 del group.replicas[node]
                 self._facets_of_second.clear()
+
+    # Nodes without fsyncs.
+
+    def _judge_disks(self) -> None:
+        for node in self.disks.judge_pauses(Surroundings(self._failures_ms, self._peers)):
+            self._touched |= self.of_node(node)
+
+    def _failures_ms(self) -> list[int]:
+        """Return when each failure of a node or shard began that lasts. A planned stop is none."""
+        statuses = self._statuses
+        # A node that Swim does not miss counts, too: writes that end together with its stream outweigh that.
+        away = [node for node, each in statuses.nodes.items() if self._is_away(node) and each.verdict != LEFT]
+        found = [self._members.last_away_ms([node]) for node in away]
+        found += [each.since_ms for each in statuses.nodes.values() if each.verdict == PARTITIONED]
+        if statuses.shards_by_reason["no-leader"]:
+            found += {each.since_ms for each in statuses.shards.values() if each.writes_reason == "no-leader"}
+        return found
+
+    def _peers(self, node: int, from_ms: int) -> set[int]:
+        """Return the replicas of the shards for which a node has had fsyncs since an instant."""
+        peers: set[int] = set()
+        for number in self.of_node(node):
+            replicas = self.evidence[number].group.replicas
+            if node in replicas and replicas[node].fsync_s >= from_ms // 1_000:
+                peers.update(replicas)
+        return peers
 
     # Verdicts.
 
@@ -323,6 +380,7 @@ class Shards:
             self._process_nodes(nodes)
         if time.is_new_second:
             self._touched |= self._oversized
+            self._judge_disks()
             if time.second // _REFRESH_S != time.previous_second // _REFRESH_S:
                 self._refresh_watched()
             if time.second // _SWEEP_S != time.previous_second // _SWEEP_S:
@@ -340,17 +398,15 @@ class Shards:
             for number in sorted(touched):
                 self._remove_replaced(number)
                 shard = self.evidence[number]
-                self.judge.update_status(number, shard, is_elected=number in self._elected)
+                self._judge.update_status(number, shard, is_elected=number in self._elected)
                 self._index(number, shard)
                 self._classify(number, shard)
             self._elected.clear()
             self._update_usual_size()
 
     def stopped_since(self, status: ShardStatus) -> tuple[int, Position]:
-        """Return since when a shard has taken no writes that has just got this verdict, and the position after the
-        first window that shows it.
-        """
-        return self.judge.stopped_since(status, self.evidence[status.shard])
+        """See ``Judge.stopped_since``."""
+        return self._judge.stopped_since(status, self.evidence[status.shard])
 
     # Keyframes.
 

@@ -25,6 +25,7 @@ __all__ = [
     "PARTITIONED",
     "SHARD_REASONS",
     "SHARD_STATES",
+    "STOPPED_REASONS",
     "STREAMS",
     "TALKING",
     "UNREACHABLE",
@@ -63,11 +64,15 @@ WRITES_REASONS = {
     "leader-unseen": "unknown",
     "majority-unseen": "unknown",
     "stalled": "unknown",
+    "quiet": "unknown",
+    "recovering": "unknown",
     "unreported": "unknown",
     "partly-open": "unknown",
     "not-open": "unknown",
 }
 """The reasons for ``ShardStatus.writes``, each with its value."""
+STOPPED_REASONS = ("no-majority", "no-leader")
+"""The reasons of shards that take no writes, except those whose nodes have all left in order."""
 
 
 class NodeStatus(msgspec.Struct, frozen=True, array_like=True, tag="node"):
@@ -107,11 +112,22 @@ class ShardStatus(msgspec.Struct, frozen=True, array_like=True, tag="shard"):
     writes_detail: Annotated[str, "the reason as a sentence; empty if the shard takes writes"] = ""
     replicas: Annotated[tuple[U32, ...], "the nodes that report its storage or have it open, in order"] = ()
     changed_ms: Annotated[Ms, "when the daemon came to this status"] = 0
+    at_risk: Annotated[bool, "`writes` is `unknown`, and the shard probably takes no writes"] = False
 
     @property
     def key(self) -> tuple[str, int]:
         """Identifies the subject."""
         return "shard", self.shard
+
+    @property
+    def is_stopped(self) -> bool:
+        """Whether it takes no writes, and this is a problem."""
+        return self.writes_reason in STOPPED_REASONS
+
+    @property
+    def latest_leader(self) -> int | None:
+        """Its leader, or else its last one."""
+        return self.last_leader if self.leader is None else self.leader
 
 
 SubjectStatus = NodeStatus | ShardStatus
@@ -140,6 +156,7 @@ class Statuses:
     :ivar shards: the newest status of each shard.
     :ivar shards_by_leader: the number of shards that each node leads; ``None`` counts those without a known leader.
     :ivar shards_by_reason: the number of shards by ``writes_reason``.
+    :ivar shards_at_risk: the shards that are ``at_risk``.
     :ivar of_window: the changes in the current window, each with the status before it.
     :cvar MAX_CHANGES: the number of changes that are kept. Before them only the last status of each subject is known.
     """
@@ -152,6 +169,7 @@ class Statuses:
         self.shards: dict[int, ShardStatus] = {}
         self.shards_by_leader = Counter[int | None]()
         self.shards_by_reason = Counter[str]()
+        self.shards_at_risk: set[int] = set()
         self.of_window: list[tuple[SubjectStatus, Any]] = []
         self._changes: deque[SubjectStatus] = deque()
         self._statuses_before: dict[tuple[str, int], SubjectStatus] = {}
@@ -178,6 +196,9 @@ class Statuses:
             self.shards_by_leader[before.leader] -= 1
             if not self.shards_by_leader[before.leader]:
                 self.shards_by_leader.pop(before.leader)
+        self.shards_at_risk.discard(status.shard)
+        if status.at_risk:
+            self.shards_at_risk.add(status.shard)
         if is_kept:
             self.shards[status.shard] = status
             self.shards_by_reason[status.writes_reason] += 1
@@ -192,7 +213,7 @@ class Statuses:
     def rewind(self, at_ms: int) -> None:
         """Remove the statuses after an instant."""
         before, changes = ([each for each in some if each.changed_ms <= at_ms] for some in self.stored_statuses())
-        for newest in (self.nodes, self.shards, self.shards_by_leader, self.shards_by_reason):
+        for newest in (self.nodes, self.shards, self.shards_by_leader, self.shards_by_reason, self.shards_at_risk):
             newest.clear()
         self.restore(self.change_count - len(self._changes) + len(changes), before, changes)
 
@@ -207,6 +228,15 @@ class Statuses:
     def count_shards(self, writes: str) -> int:
         """Return the number of shards with this value of ``writes``."""
         return sum(self.shards_by_reason[reason] for reason, value in WRITES_REASONS.items() if value == writes)
+
+    def count_unknown(self, shards: Iterable[int]) -> int:
+        """Return for how many of some shards it is not known whether they take writes."""
+        return sum(each in self.shards and self.shards[each].writes == "unknown" for each in shards)
+
+    @property
+    def stopped_count(self) -> int:
+        """The number of shards that are ``is_stopped``."""
+        return sum(self.shards_by_reason[reason] for reason in STOPPED_REASONS)
 
     def newest(self) -> list[SubjectStatus]:
         """Return the newest status of each node, then of each shard; both in the order in which they changed."""

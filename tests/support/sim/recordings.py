@@ -1,6 +1,7 @@
 """Plays the recordings of real clusters in ``tests/real/`` into a daemon, in simulated time.
 
-``python -m tests.support.sim.recordings [NAME]...`` prints what happened, and each sentence that the daemon said.
+``python -m tests.support.sim.recordings [NAME]...`` prints what happened, and each sentence that the daemon said. A
+name can also be the path of a recording.
 """
 
 import gzip
@@ -9,17 +10,20 @@ import re
 import sys
 from collections import deque
 from functools import cache
+from pathlib import Path
 from typing import Any
 
 from tests.support.paths import REAL
 from tests.support.sim.daemon import SimulatedDaemon
+from tests.support.sim.messages import Messages
 from tests.support.sim.node_process import Stream
 from tests.support.sim.score import SAMPLE_MS, Sample, Score
+from vizd.incidents.impact import impact_sentences
 from vizd.wire.vizd_pb2 import Events, Hello, PublishRequest
 
 NAMES = sorted(
     f"{each.parent.name}/{each.name.partition('.')[0]}"
-    for kind in ("norikv", "raft")
+    for kind in ("busy", "doubt", "norikv", "raft", "random")
     for each in (REAL / kind).glob("*.ndjson.gz")
 )
 
@@ -31,7 +35,8 @@ def _with_numbers(fields: dict[str, Any]) -> dict[str, Any]:
 
 def read_recording(name: str) -> tuple[dict[str, Any], deque[dict[str, Any]]]:
     """Return the truth of a recording and its other lines. Each event has the arguments for a ``VizEvent``."""
-    with gzip.open(REAL / f"{name}.ndjson.gz", "rt") as file:
+    path = Path(name) if name.endswith(".gz") else REAL / f"{name}.ndjson.gz"
+    with gzip.open(path, "rt") as file:
         return json.loads(next(file)), deque(map(json.JSONDecoder(object_hook=_with_numbers).decode, file))
 
 
@@ -47,6 +52,7 @@ class Recording(SimulatedDaemon):
         self.truth, self._lines = read_recording(name)
         self.samples: list[Sample] = []
         self.score = Score()
+        self.messages = Messages(self.folds)
         self._streams: dict[int, Stream] = {}
         self._next_seqs: dict[tuple[int, int], int] = {}
         self._incarnations: dict[int, int] = {}
@@ -54,9 +60,13 @@ class Recording(SimulatedDaemon):
         no_writes = {int(shard): spans for shard, spans in self.truth["no_writes"].items()}
         while (at_ms := self.now_ms - self.start_ms + SAMPLE_MS) < self.truth["length_ms"] - 1_000:
             self.run(SAMPLE_MS / 1_000)
+            self.messages.deliver(at_ms)
             self.samples.append(Sample(self.folds, at_ms))
             self.score.add(self.samples[-1], no_writes, [node for node in self._streams if self._sends(node, at_ms)])
         self.end()
+        if not self.truth.get("planned"):
+            incidents = self.incidents.between(None, None)
+            self.score.add_outages(no_writes, self.messages.alarms_ms, incidents, self.start_ms)
 
     def _sends(self, node: int, at_ms: int) -> bool:
         """Return whether a node has run, and sent messages, throughout the last 4 s."""
@@ -113,11 +123,15 @@ def played(name: str) -> Recording:
 def _print_story(name: str) -> None:
     recording = played(name)
     lines = [(each["t_ms"], f"TRUE {each['what']}") for each in recording.truth["timeline"]] + recording.said()
+    for at_ms, message in recording.messages.received:
+        lines.append((at_ms, f"SENT [{message.kind}] {message.title} {' '.join(message.body.split())}"))
     lines += [(sys.maxsize, f"ERROR {each}") for each in recording.score.errors[:3]]
     text = [f"{name}: {recording.truth['incidents']} incidents are right"]
     text += [f"  {min(at_ms / 1_000, 999):5.1f}  {line}" for at_ms, line in sorted(lines)]
     for incident in recording.incidents.between(None, None):
-        text.append(f"  INCIDENT [{incident.severity}] {incident.title} {incident.rest} {incident.impact}")
+        text.append(
+            f"  INCIDENT [{incident.severity}] {incident.title} {incident.rest} {impact_sentences(incident.impact)}"
+        )
         text += [f"    {(each.at_ms - recording.start_ms) / 1_000:5.1f}  {each.text}" for each in incident.steps]
         text += [f"    now    {each.text}" for each in incident.effects]
     sys.stdout.write("\n".join(text) + "\n")

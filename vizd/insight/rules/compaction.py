@@ -43,6 +43,7 @@ class CompactionFailing(NodeRule):
     name = "compaction-failing"
     severity = "warning"
     symbol = "limit"
+    precedence = 22
     wording = Wording(
         "compactions on {node} fail",
         "compactions on {node} failed",
@@ -105,6 +106,7 @@ class CompactionUnfinished(NodeRule):
     name = "compaction-unfinished"
     severity = "warning"
     symbol = "limit"
+    precedence = 23
     wording = Wording(
         "a compaction on {node} reports no progress",
         "a compaction on {node} reported no progress",

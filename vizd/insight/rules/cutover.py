@@ -28,6 +28,7 @@ class CutoverWithoutSnapshot(Rule):
     name = "cutover-without-snapshot"
     severity = "critical"
     symbol = "noleader"
+    precedence = 3
     may_lose_data = True
     wording = Wording(
         "{shard} moved before [its snapshot was|their snapshots were] done",

@@ -32,6 +32,7 @@ class ElectionStorm(Rule):
     name = "election-storm"
     severity = "warning"
     symbol = "suspect"
+    precedence = 30
     wording = Wording(
         "{shard} [has|have] had repeated elections",
         "{shard} had repeated elections",

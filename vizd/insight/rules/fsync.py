@@ -10,11 +10,14 @@ _MAX_SECONDS = 10
 
 
 class FsyncStopped(NodeRule):
-    """An fsync is reported when it ends, so a disk that hangs reports nothing. ``replicas.Disks`` finds this."""
+    """An fsync is reported when it ends, so a disk that hangs reports nothing. ``Disks`` finds this."""
 
     name = "fsync-stopped"
     severity = "warning"
     symbol = "limit"
+    precedence = 20
+    explains_shards = True
+    stops_node = True
     wording = Wording(
         "fsyncs have stopped on {node}",
         "fsyncs had stopped on {node}",
@@ -27,27 +30,39 @@ class FsyncStopped(NodeRule):
         "Look for I/O errors in the kernel [log|logs] of {node} around {since}.",
     )
     opens_when = (
-        "A node that is up has reported no fsync for `after_s`, while the leaders of its shards have reported some in"
-        " at least 4 seconds."
+        "A node that is up has reported no fsync for `after_s`, while other nodes go on, and its clients"
+        " [are not the reason](verdicts.md#disks)."
     )
     closes_when = "It reports an fsync; or it is not up any more."
-    limitations = (
-        "The rule finds nothing if the leaders store no writes, or if the fsyncs of all replicas have stopped."
-    )
+    limitations = "The rule finds nothing if the fsyncs of all nodes have stopped."
     inputs = ("Wal.Fsync",)
     thresholds = (after_s(7),)  # By then a node that sends nothing at all is silent.
 
     def process_second(self) -> None:
-        disks = self.cluster.shards.disks
-        for node, disk in disks.items():
-            if disks.has_stopped(node):
-                detail = f"{self.cluster.node_text(node)} reports no fsyncs, while other replicas of its shards do."
-                since_ms = max(disk.fsync_ms, self.cluster.statuses.nodes[node].changed_ms)
-                self.cases.report_condition({"node": node}, detail, witnesses=(node,), since_ms=since_ms)
-            elif self.cases and disk.fsync_ms >= self.cluster.time.previous_second * 1_000:
-                self.cases.end_condition({"node": node})
+        cluster = self.cluster
+        for node, disk in cluster.shards.disks.items():
+            subject = {"node": node}
+            if self._has_stopped(node):
+                detail = f"{cluster.node_text(node)} reports no fsyncs, while other nodes do."
+                since_ms = max(disk.fsync_ms, cluster.statuses.nodes[node].changed_ms)
+                self.cases.report_condition(subject, detail, witnesses=(node,), since_ms=since_ms)
+            elif self.cases and disk.fsync_ms >= cluster.time.previous_second * 1_000:
+                self.cases.end_condition(subject)
             elif self.cases:
-                self.cases.close_case({"node": node})
+                self.cases.close_case(subject)
+
+    def _has_stopped(self, node: int) -> bool:
+        shards = self.cluster.shards
+        if not shards.disks.has_stopped(node) or not self.cluster.members.is_up(node):
+            return False
+        if shards.disks.has_missed_writes(node) or self.cases.is_problem({"node": node}):
+            return True
+        # A node whose shards have all lost their majority has nothing to store, and its disk is not to blame.
+        return bool(shards.disks.writing_nodes()) and any(map(self._could_write, shards.of_node(node)))
+
+    def _could_write(self, number: int) -> bool:
+        quorum = self.cluster.shards.quorums.of(self.cluster.shards.evidence[number])
+        return quorum.is_majority([node for node in quorum.voters if self.cluster.members.is_up(node)])
 
 
 class SlowFsync(NodeRule):
@@ -56,6 +71,9 @@ class SlowFsync(NodeRule):
     name = "fsync-slow"
     severity = "warning"
     symbol = "limit"
+    precedence = 21
+    explains_shards = True
+    delays_leader = True
     wording = Wording(
         "fsync is slow on {node}",
         "fsync was slow on {node}",

@@ -1,15 +1,16 @@
-"""Rules about the reports of Swim: nodes that are suspected, dead, or suspected again and again."""
+"""Rules about the members: nodes that are suspected or dead, and nodes that fail again and again."""
 
 from collections.abc import Mapping
+from itertools import pairwise
 from typing import ClassVar
 
-from vizd.eventlog.window import Position
+from vizd.eventlog.window import CLOSED, Position
 from vizd.insight.rule import Guidance, Rule, Subjects, Threshold, Wording
 from vizd.verdicts.event import Event
 from vizd.verdicts.phrases import duration_text
-from vizd.verdicts.status import DEAD, NOT_REPORTING, PARTITIONED, UNREACHABLE, NodeStatus
+from vizd.verdicts.status import DEAD, FORGOTTEN, LEFT, NOT_REPORTING, PARTITIONED, UNREACHABLE, NodeStatus
 
-__all__ = ["NodeDead", "NodeSuspected", "SwimFlapping"]
+__all__ = ["NodeDead", "NodeSuspected", "SwimFlapping", "RestartLoop"]
 
 _KINDS = ("Swim.Alive", "Swim.Suspect", "Swim.Confirm", "Swim.Leave")
 _GOSSIP_MS = 2_000
@@ -47,6 +48,10 @@ class NodeSuspected(_NodeStateRule):
     name = "node-suspected"
     severity = "warning"
     symbol = "suspect"
+    precedence = 14
+    is_absence = True
+    absence_kinds = (PARTITIONED,)
+    explains_shards = True
     wording = Wording("{node} [does|do] not answer", "{node} did not answer")
     advice = Guidance(
         "Check the network between {node} and the other nodes, and whether [it is|they are] frozen or overloaded.",
@@ -65,6 +70,10 @@ class NodeDead(_NodeStateRule):
     name = "node-dead"
     severity = "critical"
     symbol = "dead"
+    precedence = 11
+    is_absence = True
+    absence_kinds = (UNREACHABLE, "suspected")
+    explains_shards = True
     wording = Wording("{node} died", "{node} died")
     advice = Guidance(
         "Check the [host|hosts] and the [process|processes] of {node}: [it|they] may be down, frozen or cut off.",
@@ -88,6 +97,9 @@ class SwimFlapping(Rule):
     name = "swim-flapping"
     severity = "warning"
     symbol = "suspect"
+    precedence = 13
+    is_sign_of_partition = True
+    explains_shards = True
     wording = Wording(
         "{node} [is|are] flapping",
         "{node} [was|were] flapping",
@@ -99,8 +111,8 @@ class SwimFlapping(Rule):
         "Look at which nodes suspected {node} around {since}.",
         event_types="swim",
     )
-    opens_when = "A node was suspected `times` times within `within_s`, and was alive in between."
-    closes_when = "The node is not suspected for `within_s`; or it leaves."
+    opens_when = "A node was suspected `times` times within `within_s`, and the same process was alive in between."
+    closes_when = "The node is not suspected for `within_s`; or it leaves or restarts."
     limitations = "Lost suspicions are not counted."
     kinds = _KINDS
     inputs = ("Swim", "Watch.Peer")
@@ -120,15 +132,26 @@ class SwimFlapping(Rule):
         node, before = event.data["node"], self._newest.get(event.data["node"])
         self._newest.set_newest(node, event.kind)
         if event.kind == "Leave":
-            self._suspected.pop(node, None)
-            self.cases.close_case({"node": node})
-        elif event.kind == "Suspect" and not event.restated:
+            self._forget_suspicions(node)
+        elif event.kind == "Suspect" and not event.restated and self._may_run(node):
             reporters, suspected = self._reporters.get(node, []), self._suspected.get(node)
             is_recent = suspected and self.cluster.time.now_ms - suspected[-1][0] < _GOSSIP_MS
             if before in (None, "Alive") and (event.node in reporters or not is_recent):
                 self._count_suspicion(node)
                 reporters = []
             self._reporters.set_newest(node, [*reporters[-_MAX_REPORTERS:], event.node])
+
+    def process_node_end(self, node: int, why: str) -> None:
+        if why == "restarted":  # The suspicions were right, and say nothing about the new process.
+            self._forget_suspicions(node)
+
+    def _may_run(self, node: int) -> bool:
+        member = self.cluster.members.get(node)
+        return member is None or member.stream != CLOSED
+
+    def _forget_suspicions(self, node: int) -> None:
+        self._suspected.pop(node, None)
+        self.cases.close_case({"node": node})
 
     def _count_suspicion(self, node: int) -> None:
         times, within_s, now_ms = (
@@ -151,3 +174,77 @@ class SwimFlapping(Rule):
                 lapses_after_ms=within_s * 1_000,
                 evidence=[position for _, position in suspected],
             )
+
+
+class RestartLoop(Rule):
+    """A node that is back within seconds is never dead for long, so no other rule shows that it crashes."""
+
+    name = "restart-loop"
+    severity = "warning"
+    symbol = "dead"
+    precedence = 10
+    explains_absence = True
+    explains_shards = True
+    wording = Wording(
+        "{node} [is|are] in a restart loop",
+        "{node} [was|were] in a restart loop",
+        rest="<[it has|they have] restarted at least {count} times|>",
+        ended_rest="<[it|they] restarted at least {count} times|>",
+        began="{node} began to restart repeatedly",
+    )
+    advice = Guidance(
+        "Find out why {node} [ends|end] after each start: read [its log|their logs], and check the memory limit and the"
+        " liveness probe.",
+        "Look at the last lines that each process of {node} logged, from {since} on.",
+    )
+    opens_when = "A node has restarted `times` times within `within_s`, without leaving first."
+    closes_when = (
+        "There is no restart for twice the longest of the last intervals, from 25 s to 10 minutes; or the node"
+        " leaves or is forgotten."
+    )
+    limitations = "A process that ends before it connects to the daemon is not counted."
+    inputs = ("Hello",)
+    thresholds = (
+        Threshold("times", 3, 2, 1_000, "number of restarts that opens a finding"),
+        Threshold("within_s", 300, 1, 86_400, "seconds in which the restarts are counted"),
+    )
+
+    MIN_LASTS_MS = 25_000
+    """Shorter than an incident waits for its end, so that a quick loop ends with the incident about its crashes."""
+    MAX_LASTS_MS = 600_000
+    """Twice the longest delay of Kubernetes."""
+
+    def prepare_subjects(self) -> None:
+        self._restarts_ms: Subjects[int, list[int]] = self.create_subjects("restarts_ms", tuple[int, list[int]])
+        self._counts: Subjects[int, int] = self.create_subjects("counts", tuple[int, int])
+        self._left: Subjects[int, bool] = self.create_subjects("left", tuple[int, bool])
+
+    def process_node_end(self, node: int, why: str) -> None:
+        if why in (LEFT, FORGOTTEN):
+            self._left.set_newest(node, True)
+            self._restarts_ms.pop(node, None)
+            self.cases.close_case({"node": node})
+        elif why == "restarted" and not self._left.pop(node, False):
+            self._count_restart(node)
+
+    def _count_restart(self, node: int) -> None:
+        times = self.threshold_values["times"]
+        now_ms = self.cluster.time.now_ms
+        restarts_ms = [*self._restarts_ms.get(node, ()), now_ms][-times:]
+        self._restarts_ms.set_newest(node, restarts_ms)
+        subject = {"node": node}
+        within_ms = self.threshold_values["within_s"] * 1_000
+        is_new_loop = len(restarts_ms) == times and now_ms - restarts_ms[0] <= within_ms
+        if not (is_new_loop or subject in self.cases):
+            return
+        count = self._counts.get(node, times) + 1 if subject in self.cases else times
+        self._counts.set_newest(node, count)
+        # Supervisors double their delay after each crash.
+        longest_ms = max(later_ms - earlier_ms for earlier_ms, later_ms in pairwise(restarts_ms))
+        self.cases.report_condition(
+            subject,
+            f"{self.cluster.node_text(node)} has restarted {count} times in a row.",
+            values={"count": str(count)},
+            since_ms=restarts_ms[0],
+            lapses_after_ms=min(max(self.MIN_LASTS_MS, 2 * longest_ms), self.MAX_LASTS_MS),
+        )

@@ -7,7 +7,7 @@ from vizd.insight.rule import Guidance, NodeRule, Rule, Subjects, Threshold, Wor
 from vizd.verdicts.phrases import duration_text
 from vizd.verdicts.status import ENDED, FORGOTTEN, LEFT, TALKING, NodeStatus
 
-__all__ = ["NodeSilent", "NodeLossy", "ClockSkew", "DaemonLate"]
+__all__ = ["NodeSilent", "ClusterSilent", "NodeLossy", "ClockSkew", "DaemonLate"]
 
 
 class NodeSilent(Rule):
@@ -16,6 +16,10 @@ class NodeSilent(Rule):
     name = "node-silent"
     severity = "warning"
     symbol = "nodata"
+    precedence = 16
+    is_absence = True
+    absence_kinds = (CLOSED, SILENT)
+    explains_shards = True
     wording = Wording("{node} [sends|send] no data", "{node} sent no data")
     advice = Guidance(
         "Check whether {node} [runs|run], and the network between [it|them] and the daemon.",
@@ -41,6 +45,36 @@ class NodeSilent(Rule):
             self.cases.end_condition(subject)
         else:
             self.cases.close_case(subject)
+
+
+class ClusterSilent(Rule):
+    """No node is left to confirm that the others are dead, so ``node-dead`` finds nothing."""
+
+    name = "cluster-silent"
+    severity = "critical"
+    symbol = "nodata"
+    precedence = 15
+    is_absence = True
+    wording = Wording("no node sends data", "no node sent data", began="the last node stopped sending data")
+    advice = Guidance(
+        "Check whether the nodes run, and the network between them and the daemon.",
+        "Look at the logs of the nodes around {since}.",
+    )
+    opens_when = "No member has sent data for `after_s`, and not all of them have left."
+    closes_when = "A node sends data; or all have left or are forgotten."
+    limitations = (
+        "The nodes may be running, and only be unable to reach the daemon. If the daemon has ended their streams or was"
+        " stopped, they first have 10 s to reconnect."
+    )
+    inputs = ("Hello",)
+    thresholds = (after_s(10),)
+
+    def process_node_status(self, status: NodeStatus) -> None:
+        nodes = self.cluster.statuses.nodes.values()
+        if self.cluster.members.are_all_down and any(each.verdict != LEFT for each in nodes):
+            self.cases.report_condition({}, "No node sends data.")
+        else:
+            self.cases.end_condition({})
 
 
 class NodeLossy(Rule):

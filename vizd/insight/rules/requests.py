@@ -12,6 +12,8 @@ class RequestsFailing(NodeRule):
     name = "requests-failing"
     severity = "warning"
     symbol = "limit"
+    explains_shards = True
+    shows_outage = True
     wording = Wording(
         "requests fail on {node}",
         "requests failed on {node}",

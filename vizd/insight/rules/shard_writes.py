@@ -1,9 +1,9 @@
-"""Rules about shards that take no writes. ``shards`` decides which these are."""
+"""Rules about shards that take no writes, or probably none. The verdicts decide which these are."""
 
 from vizd.insight.rule import Guidance, Rule, Wording, after_s
 from vizd.verdicts.status import FORGOTTEN, ShardStatus
 
-__all__ = ["ShardWithoutMajority", "ShardWithoutLeader"]
+__all__ = ["ShardWithoutMajority", "ShardWithoutLeader", "ShardAtRisk"]
 
 _REASONS = {
     "stepped-down": "{leader} stepped down from term {term}",
@@ -13,11 +13,14 @@ _REASONS = {
     "disconnected": "its leader {leader} is disconnected",
     "unreported": "no election was reported",
 }
+_NO_PROBLEM = ("left", "not-open", "unreported")
 _CLOSES_WHEN = "The shard takes writes again; or its nodes have left or are forgotten, or have not opened it again."
 
 
 class _ShardRule(Rule):
     """A problem lasts while it is not known whether the shard takes writes. Its finding is inconclusive then."""
+
+    is_outage = True
 
     def describe(self, status: ShardStatus) -> str | None:
         """Return the detail of the finding; ``None`` if the shard does not have the problem."""
@@ -32,7 +35,7 @@ class _ShardRule(Rule):
             return
         elif status.writes == "yes":
             self.cases.end_condition(subject)
-        elif status.state == FORGOTTEN or status.writes_reason in ("left", "not-open", "unreported"):
+        elif status.state == FORGOTTEN or (status.writes_reason in _NO_PROBLEM and not status.at_risk):
             self.cases.close_case(subject)
         elif self.cases.is_problem(subject):
             known = "takes no writes" if status.writes == "no" else "took no writes, and may still take none"
@@ -48,6 +51,8 @@ class ShardWithoutMajority(_ShardRule):
     name = "shard-without-majority"
     severity = "critical"
     symbol = "noleader"
+    precedence = 40
+    writes_reason = "no-majority"
     wording = Wording(
         "{shard} [has|have] lost [its|their] majority",
         "{shard} had no majority",
@@ -81,6 +86,8 @@ class ShardWithoutLeader(_ShardRule):
     name = "shard-without-leader"
     severity = "critical"
     symbol = "noleader"
+    precedence = 41
+    writes_reason = "no-leader"
     wording = Wording(
         "{shard} [has|have] no leader",
         "{shard} had no leader",
@@ -110,3 +117,46 @@ class ShardWithoutLeader(_ShardRule):
         reason = _REASONS[status.reason].format(leader=leader, term=status.term)
         votes = f"; {status.candidates} candidate{'s' if status.candidates > 1 else ''}, no majority"
         return f"Shard {status.shard} has no leader: {reason}{votes if status.candidates else ''}."
+
+
+class ShardAtRisk(Rule):
+    """The worst failures leave no proof: no node is left to confirm them, or the nodes that are left see nothing."""
+
+    name = "shard-at-risk"
+    severity = "critical"
+    symbol = "noleader"
+    precedence = 42
+    is_outage = True
+    wording = Wording(
+        "{shard} probably [takes|take] no writes",
+        "{shard} probably took no writes",
+        began="{shard} probably stopped taking writes",
+        over="{shard} [takes|take] writes again",
+    )
+    advice = Guidance(
+        "Check whether clients can write to {shard}, and the hosts and disks of [its|their] replicas.",
+        "Look at the logs of the replicas of {shard} around {since}.",
+    )
+    opens_when = "A shard is `at_risk` for `after_s`."
+    closes_when = "It takes writes again; or it is neither at risk nor known to take no writes."
+    limitations = (
+        "The shard may take writes. If the daemon alone is cut off from the nodes, it can't tell this from a failure of"
+        " all of them."
+    )
+    inputs = ("Raft", "Lsm.WritePressureUpdate", "Wal.Fsync", "Watch.Leads", "Watch.Follows")
+    thresholds = (after_s(10),)
+
+    def process_shard_status(self, status: ShardStatus) -> None:
+        subject = {"shard": status.shard}
+        if status.at_risk:
+            detail = f"Shard {status.shard} probably takes no writes. {status.writes_detail}"
+            self.cases.report_condition(subject, detail)
+        elif not self.cases:
+            return
+        elif status.writes == "yes":
+            self.cases.end_condition(subject)
+        elif status.is_stopped and self.cases.is_problem(subject):
+            # The finding of the other rule opens only after some seconds. The outage must not end in between.
+            self.cases.report_condition(subject, f"Shard {status.shard} takes no writes. {status.writes_detail}")
+        else:
+            self.cases.close_case(subject)

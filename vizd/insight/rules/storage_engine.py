@@ -20,6 +20,8 @@ class StallWithoutCompaction(NodeRule):
     name = "stall-without-compaction"
     severity = "critical"
     symbol = "limit"
+    precedence = 24
+    delays_engine = True
     wording = Wording(
         "{engine} [has|have] stopped taking writes",
         "{engine} took no writes",
@@ -137,6 +139,8 @@ class WritePressure(NodeRule):
     name = "write-pressure"
     severity = "warning"
     symbol = "limit"
+    precedence = 25
+    delays_engine = True
     wording = Wording(
         "{engine} [gets|get] more writes than [it|they] can store",
         "{engine} got more writes than [it|they] could store",

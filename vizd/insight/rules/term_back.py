@@ -46,6 +46,7 @@ class TermBack(Rule):
     name = "term-back"
     severity = "critical"
     symbol = "noleader"
+    precedence = 2
     may_lose_data = True
     wording = Wording(
         "{shard} went back to an older term",

@@ -34,6 +34,7 @@ class TwoLeaders(Rule):
     name = "two-leaders"
     severity = "critical"
     symbol = "noleader"
+    precedence = 1  # It breaks a guarantee, which the failure of a node does not explain.
     may_lose_data = True
     wording = Wording(
         "{shard} [has|have] elected two leaders<: {leaders}|>",

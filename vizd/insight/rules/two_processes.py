@@ -12,6 +12,8 @@ class TwoProcesses(Rule):
     name = "two-processes"
     severity = "warning"
     symbol = "suspect"
+    precedence = 12
+    explains_shards = True
     wording = Wording(
         "two processes publish as {node}",
         "two processes published as {node}",

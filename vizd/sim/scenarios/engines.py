@@ -76,7 +76,7 @@ SCENARIOS: Mapping[str, Scenario] = {
         "after 3 s and then every minute, one engine starts no compaction for 30 s: files accumulate in L0 and writes "
         "stall in bursts; then the engine recovers within 10 s",
         _l0_stall,
-        findings=("stall-without-compaction",),
+        findings=("stall-without-compaction", "shard-at-risk"),
     ),
     "stuck-compaction": Scenario(
         "after 3 s and then every 15 minutes, a compaction starts, makes no progress for 11 minutes, and then finishes",

@@ -12,6 +12,8 @@ __all__ = ["SCENARIOS"]
 _LARGEST_MINORITY = 20
 """The number of nodes in a rack."""
 _CATCH_UP_MS = 6_000
+_CRASHES = 5
+_CRASH_INTERVAL_MS = 6_000
 _FLAPS = 6
 _FLAP_MS = 8_000
 """Longer than one suspicion, so that the node is seen alive between two of them."""
@@ -70,6 +72,27 @@ def _isolate_minority(cluster: ScenarioCluster) -> None:
     cluster.membership.partition_network([first, *cluster.context.rng.sample(others, minority - 1)], for_ms=15_000)
 
 
+def _all_nodes_die(cluster: ScenarioCluster) -> None:
+    start_healthy_activity(cluster)
+    cluster.schedule_repeatedly(5_000, 2 * MINUTE_MS, _crash_all)
+
+
+def _crash_all(cluster: ScenarioCluster) -> None:
+    for node in cluster.nodes:
+        cluster.membership.crash(node, 20_000)
+
+
+def _restart_loop(cluster: ScenarioCluster) -> None:
+    start_healthy_activity(cluster)
+    cluster.schedule_repeatedly(5_000, 10 * MINUTE_MS, _crash_repeatedly)
+
+
+def _crash_repeatedly(cluster: ScenarioCluster) -> None:
+    crash = partial(cluster.membership.crash, cluster.busiest_leader(), 500)
+    for turn in range(_CRASHES):
+        cluster.context.scheduler.after(turn * _CRASH_INTERVAL_MS, crash)
+
+
 def _flapping(cluster: ScenarioCluster) -> None:
     start_healthy_activity(cluster)
     cluster.schedule_repeatedly(5_000, 10 * MINUTE_MS, _flap)
@@ -94,6 +117,17 @@ SCENARIOS: Mapping[str, Scenario] = {
         "their leaders do not step down",
         _lost_majority,
         findings=("shard-without-majority", "shard-without-leader", "node-dead", "node-suspected", "node-silent"),
+        min_nodes=3,
+    ),
+    "all-nodes-die": Scenario(
+        "after 5 s and then every two minutes, all nodes die for 20 s: none is left to report the others",
+        _all_nodes_die,
+        findings=("cluster-silent", "shard-at-risk", "node-silent"),
+    ),
+    "restart-loop": Scenario(
+        "after 5 s and then every ten minutes, one node crashes five times within 30 s, and is restarted at once",
+        _restart_loop,
+        findings=("restart-loop",),
         min_nodes=3,
     ),
     "node-freeze": Scenario(

@@ -1,0 +1,40 @@
+"""The notifications that a receiver gets from a simulated daemon."""
+
+from dataclasses import dataclass
+
+from vizd.folds import Folds
+from vizd.notify.notice import Message
+from vizd.notify.schedule import Schedule, Settings, Situation
+
+
+@dataclass
+class _Receiver:
+    key: str = "chat"
+    is_pager: bool = False
+    fixed_alert: str | None = None
+
+
+class Messages:
+    """One receiver that always works.
+
+    :ivar received: each message, with its time in milliseconds since the start.
+    """
+
+    def __init__(self, folds: Folds) -> None:
+        self.received: list[tuple[int, Message]] = []
+        self._statuses = folds.cluster.statuses
+        self._receiver = _Receiver()
+        self._schedule = Schedule(Settings(), [self._receiver], b"", (), 0)
+        folds.incidents.listen(lambda incident, _: self._schedule.observe(incident))
+
+    def deliver(self, at_ms: int) -> None:
+        """Send what is due. The daemon does this twice a second."""
+        self._schedule.advance(at_ms / 1_000, Situation(count_unseen=self._statuses.count_unknown))
+        if message := self._schedule.take(self._receiver.key):
+            self.received.append((at_ms, message))
+            self._schedule.finish(self._receiver.key, is_sent=True)
+
+    @property
+    def alarms_ms(self) -> list[int]:
+        """When a message of the type ``failure`` arrived."""
+        return [at_ms for at_ms, message in self.received if message.kind == "failure"]

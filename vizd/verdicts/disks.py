@@ -1,0 +1,204 @@
+"""Whether each node stores writes, judged from its fsyncs.
+
+An fsync is reported when it ends. A disk that hangs therefore reports nothing, and so does a node whose clients have
+stopped. This module tells the two apart as far as the events allow. ``docs/reference/verdicts.md`` has the table.
+"""
+
+from collections.abc import Callable, Collection, Iterable
+from typing import NamedTuple
+
+import msgspec
+
+from vizd.eventlog.window import INTERRUPTED
+from vizd.state.timeline.fold import Timeline
+from vizd.state.timeline.readings import StorageReading
+from vizd.verdicts.event import LogTime
+from vizd.verdicts.members import Member, Members
+
+__all__ = ["IDLE", "QUIET", "Disks", "NodeFsyncs", "Surroundings"]
+
+QUIET, BLOCKED, IDLE = "quiet", "blocked", "idle"
+"""The states of a node whose steady fsyncs have ended: the reason is not known; a failure began at the same time; it
+has been quiet for so long that its clients are taken to have stopped."""
+_MISSED_SECONDS = 6
+"""The fsyncs of a node have stopped if it has none in this many seconds in which its leaders have some. By then,
+a node that sends nothing at all is silent."""
+_MAX_PAUSE_MS = 4_000
+"""Fsyncs that follow each other within this time are one run."""
+_STEADY_MS = 8_000
+"""The end of a shorter run means nothing. Clients that write in bursts have many of them."""
+_QUIET_AFTER_MS = 5_500
+"""Longer than ``SILENCE_MS``, so that a node that sends nothing at all is silent first."""
+_MISSING_FSYNCS = 20
+"""A node is quiet only after the time in which it had this many fsyncs before. Writes that arrive at random leave such
+a pause once in 500 million."""
+_RATE_S = 30
+"""The earlier rate is that of this time, or of the whole run."""
+_IDLE_AFTER_MS = 60_000
+_TOGETHER_MS = 15_000
+"""A failure that begins within this time of the last fsync may be its reason. Some are noticed only after 10 s."""
+
+
+class NodeFsyncs(msgspec.Struct, array_like=True):
+    """The fsyncs of one node.
+
+    :ivar fsync_ms: when it last had one.
+    :ivar counted_s: the last second in which it had one, or missed one.
+    :ivar missed: the number of seconds since then in which the leader of one of its shards had one.
+    :ivar run_ms: when its last run of fsyncs began; ``None`` if it is not known how that run has ended.
+    :ivar rate: the fsyncs per second in that run; ``None`` until the run has ended.
+    :ivar pause: ``QUIET``, ``BLOCKED`` or ``IDLE``; empty while its fsyncs are as usual.
+    """
+
+    fsync_ms: int
+    counted_s: int
+    missed: int = 0
+    run_ms: int | None = None
+    rate: float | None = None
+    pause: str = ""
+
+
+class Surroundings(NamedTuple):
+    """What the shards know about quiet nodes. It is costly, so it is only asked for while there are some.
+
+    :ivar failures_ms: returns when each failure of a node or shard began that lasts.
+    :ivar peers: returns the nodes that had stored the same shards as a node in its run, given the start of the run.
+    """
+
+    failures_ms: Callable[[], list[int]]
+    peers: Callable[[int, int], set[int]]
+
+
+class Disks(dict[int, NodeFsyncs]):
+    """The nodes that have reported fsyncs."""
+
+    def __init__(self, time: LogTime, members: Members, timeline: Timeline) -> None:
+        super().__init__()
+        self._time = time
+        self._members = members
+        self._timeline = timeline
+
+    def has_stopped(self, node: int) -> bool:
+        """Return whether the fsyncs of a node have stopped, and something shows that its clients are not the reason."""
+        return self.has_missed_writes(node) or (node in self and self[node].pause == BLOCKED)
+
+    def has_missed_writes(self, node: int) -> bool:
+        """Return whether others have stored writes that a node should have stored, too."""
+        return node in self and self[node].missed >= _MISSED_SECONDS
+
+    def is_quiet(self, node: int, fsync_s: int) -> bool:
+        """Return whether a node is ``QUIET``, after a run in which one of its replicas had its last fsync."""
+        disk = self.get(node)
+        return disk is not None and disk.pause == QUIET and fsync_s >= (disk.run_ms or 0) // 1_000
+
+    def writing_nodes(self) -> set[int]:
+        """Return the nodes that have had fsyncs throughout the last seconds. One that has just resumed is none."""
+        recent_ms = self._time.now_ms - _MAX_PAUSE_MS
+        runs = ((node, disk.run_ms, disk.fsync_ms) for node, disk in self.items() if disk.run_ms is not None)
+        return {node for node, from_ms, to_ms in runs if from_ms <= recent_ms <= to_ms}
+
+    # Evidence.
+
+    def count_fsync(self, node: int) -> bool:
+        """Count an fsync. Return whether this changes what the shards of the node can rely on."""
+        now_ms = self._time.now_ms
+        before = self.get(node)
+        was_doubted = before is not None and (self.has_stopped(node) or before.pause == QUIET)
+        run_ms = now_ms
+        if before is not None and before.run_ms is not None and now_ms - before.fsync_ms <= _MAX_PAUSE_MS:
+            run_ms = before.run_ms
+        self[node] = NodeFsyncs(now_ms, self._time.second, run_ms=run_ms)
+        return was_doubted
+
+    def expect_fsyncs(self, nodes: Iterable[int]) -> list[int]:
+        """Expect an fsync of these followers. Return those whose fsyncs count as stopped from now on."""
+        stopped = []
+        for node in nodes:
+            disk = self.get(node)
+            if disk is not None and disk.counted_s != self._time.second:
+                disk.counted_s = self._time.second
+                disk.missed += 1
+                if disk.missed == _MISSED_SECONDS:
+                    stopped.append(node)
+        return stopped
+
+    def process_node(self, node: int) -> None:
+        """Process changed evidence about a node."""
+        disk = self.get(node)
+        member = self._members.get(node)
+        if disk is None or member is None:
+            self.pop(node, None)
+            return
+        if not self._members.is_up(node):
+            disk.missed = 0  # It may not get the writes of its leaders.
+        is_away = member.away_ms is not None and member.stream != INTERRUPTED
+        if is_away or member.process_ms > disk.fsync_ms:
+            disk.run_ms = None
+            disk.pause = ""
+
+    # Verdicts.
+
+    def judge_pauses(self, surroundings: Surroundings) -> list[int]:
+        """Judge the nodes without recent fsyncs. Call it once a second. Return those whose state has changed."""
+        paused = {node for node, disk in self.items() if disk.pause or self._has_paused(node, disk)}
+        if all(self[node].pause == IDLE for node in paused):
+            return []
+        before = {node: (self[node].pause, self.has_stopped(node)) for node in paused}
+        failures_ms = surroundings.failures_ms()
+        failures_ms += [disk.fsync_ms for node, disk in self.items() if self.has_missed_writes(node)]
+        for node in paused:
+            self[node].pause = self._judge_pause(self[node], failures_ms)
+        quiet = [node for node in paused if self[node].pause == QUIET]
+        for node in self._stopped_alone(quiet, surroundings):
+            self[node].missed = _MISSED_SECONDS
+        return sorted(node for node in paused if before[node] != (self[node].pause, self.has_stopped(node)))
+
+    def _has_paused(self, node: int, disk: NodeFsyncs) -> bool:
+        """Return whether a node had steady fsyncs, and has had none for much longer than chance explains."""
+        if disk.run_ms is None or disk.fsync_ms - disk.run_ms < _STEADY_MS or not self._members.is_talking(node):
+            return False
+        pause_ms = self._observed_pause_ms(self._members[node], disk)
+        if pause_ms < _QUIET_AFTER_MS:
+            return False
+        if disk.rate is None:
+            disk.rate = self._rate(node, disk.run_ms, disk.fsync_ms)
+        return disk.rate * pause_ms >= _MISSING_FSYNCS * 1_000
+
+    def _observed_pause_ms(self, member: Member, disk: NodeFsyncs) -> int:
+        """Return the time without fsyncs in which the daemon would have received them."""
+        observed_from_ms = max(disk.fsync_ms, member.stream_ms, member.lost_ms, self._time.listening_ms)
+        return self._time.now_ms - observed_from_ms
+
+    def _rate(self, node: int, from_ms: int, to_ms: int) -> float:
+        """Return the fsyncs per second at the end of a run."""
+        to_s = to_ms // 1_000
+        from_s = max(from_ms // 1_000, to_s - _RATE_S)
+        reading = StorageReading()
+        if node in self._timeline.nodes:
+            for _, record in self._timeline.nodes[node].readings.read(from_s, to_s, 1):
+                reading.add_packed(record)
+        return sum(reading.bins.values()) / (to_s - from_s)
+
+    def _judge_pause(self, disk: NodeFsyncs, failures_ms: Collection[int]) -> str:
+        if disk.pause == IDLE:
+            return IDLE
+        # One failure often turns into another, as when a partitioned node is killed. That is no recovery.
+        if disk.pause == BLOCKED and failures_ms:
+            return BLOCKED
+        if any(abs(each - disk.fsync_ms) <= _TOGETHER_MS for each in failures_ms):
+            return BLOCKED
+        return IDLE if self._time.now_ms - disk.fsync_ms >= _IDLE_AFTER_MS else QUIET
+
+    def _stopped_alone(self, quiet: Collection[int], surroundings: Surroundings) -> list[int]:
+        """Return the quiet nodes of a part of the cluster that has stopped while another part continues.
+
+        No leader can show that their disks hang, because they share no shard with a node that continues. If they did
+        share one, that node would have stopped its writes to the shard as well, which points to the clients.
+        """
+        writing = self.writing_nodes()
+        if not quiet or not writing:
+            return []
+        for node in quiet:
+            if not writing.isdisjoint(surroundings.peers(node, self[node].run_ms or 0)):
+                return []
+        return list(quiet)

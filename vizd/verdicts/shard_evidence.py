@@ -1,0 +1,52 @@
+"""What is stored about one shard between two verdicts."""
+
+import msgspec
+
+from vizd.eventlog.window import Position
+from vizd.verdicts.leaders import RaftEvidence
+from vizd.verdicts.replicas import Group
+
+__all__ = ["Recovery", "Shard"]
+
+
+class Recovery(msgspec.Struct, array_like=True):
+    """A shard has a leader and a majority again after an outage, and has not yet shown that it takes writes.
+
+    :ivar since_ms: when it got them.
+    :ivar counting_ms: since when ``fsyncs`` are counted.
+    :ivar fsyncs: by node.
+    """
+
+    since_ms: int
+    counting_ms: int
+    fsyncs: dict[int, int] = {}
+
+
+class Shard(msgspec.Struct, array_like=True):
+    """The evidence about one shard.
+
+    :ivar seen_s: the last second in which it occurred in the log.
+    :ivar stalled: the nodes whose engine of this shard has an open finding about a stall.
+    :ivar leaderless: the position since which no node can be leading it.
+    :ivar due_ms: when it has to be judged again without new evidence.
+    :ivar trouble_ms: since when it has taken no writes or has been at risk; ``None`` if neither holds.
+    """
+
+    seen_s: int
+    group: Group = msgspec.field(default_factory=Group)
+    leadership: RaftEvidence = msgspec.field(default_factory=RaftEvidence)
+    stalled: frozenset[int] = frozenset()
+    leaderless: Position | None = None
+    due_ms: int | None = None
+    trouble_ms: int | None = None
+    recovery: Recovery | None = None
+
+    @property
+    def nodes(self) -> set[int]:
+        """The nodes that its verdict depends on."""
+        election = self.leadership.election
+        return {*self.group.replicas, election.node} if election else set(self.group.replicas)
+
+    def judge_again(self, at_ms: int) -> None:
+        """Have it judged again at this time, or earlier."""
+        self.due_ms = at_ms if self.due_ms is None else min(self.due_ms, at_ms)

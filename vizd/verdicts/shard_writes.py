@@ -1,0 +1,224 @@
+"""Whether a shard takes writes, and why. ``docs/reference/verdicts.md`` has the table of reasons."""
+
+from typing import NamedTuple
+
+from vizd.eventlog.window import Position
+from vizd.verdicts.disks import Disks
+from vizd.verdicts.event import LogTime
+from vizd.verdicts.members import SEEN, Members
+from vizd.verdicts.quorum import Quorum
+from vizd.verdicts.shard_evidence import Recovery, Shard
+from vizd.verdicts.status import LEFT, ShardStatus, Statuses
+
+__all__ = ["Writes", "WritesJudge", "majority_lost_ms"]
+
+_FIRST_ELECTION_MS = 15_000
+"""The time for the first election of a shard. Its nodes may start in turn, or be about to connect and restate it."""
+_RESTART_ELECTION_MS = 7_000
+"""The time for an election after the leader has restarted. The others first have to miss its heartbeats."""
+_MAX_LAG_MS = 60_000
+"""These times are longer by the lag of a replica's messages, up to this limit."""
+_WRITING_S = 2
+"""A replica is seen writing for this time after an fsync."""
+_VOTING_MS = 5_000
+"""For this time after a vote, fsyncs may store votes and not writes."""
+_OPENING_S = 5
+"""For this time after an engine has opened, its fsyncs may belong to its recovery."""
+_VOTE_DELAY_MS = 2_000
+"""A node can have voted in an election that is reported this long after its end."""
+_COUNTING_MS = 2_000
+"""The fsyncs of a shard that recovers are compared over this time. A leader that was frozen claims its shards for as
+long after it continues."""
+_UNUSED_MS = 6_000
+"""A shard that has recovered, and on which no replica stores anything after this time, has no clients."""
+_MAX_RECOVERY_MS = 60_000
+"""After this time, different numbers of fsyncs are taken to be usual for the replicas."""
+_EXTRA_FSYNCS = 3
+"""A follower catches up if it has more than twice the fsyncs of its leader, and this many."""
+
+
+class Writes(NamedTuple):
+    """A value of ``ShardStatus.writes_reason``, and its sentence."""
+
+    reason: str
+    detail: str = ""
+
+
+_MAJORITY = Writes("majority")
+
+
+class WritesJudge:
+    """Decides whether shards take writes. It notes in a shard when that verdict expires."""
+
+    def __init__(self, time: LogTime, statuses: Statuses, members: Members, disks: Disks, election_ms: int) -> None:
+        """
+        :param election_ms: a shard that has had no leader for this time takes no writes.
+        """
+        self._time = time
+        self._statuses = statuses
+        self._members = members
+        self._disks = disks
+        self._election_ms = election_ms
+        self._details: dict[tuple[str, tuple[int, ...]], str] = {}
+
+    def clear_cache(self) -> None:
+        """Call this when the evidence about a node has changed."""
+        self._details.clear()
+
+    def _writes(self, reason: str, template: str, nodes: tuple[int, ...] = ()) -> Writes:
+        """Return a reason with its sentence. All shards with the same sentence share one object."""
+        if (template, nodes) not in self._details:
+            labels = self._members.labels
+            self._details[template, nodes] = labels.sentence(labels.clause(template, nodes))
+        return Writes(reason, self._details[template, nodes])
+
+    # Too few replicas.
+
+    def without_majority(self, shard: Shard, quorum: Quorum) -> Writes:
+        """Judge a shard of which too few replicas are left, even if all that can't be seen are alive."""
+        if self.was_elected_without(shard, quorum):
+            return self._writes("majority-unseen", "it has elected a leader, but too few replicas can be seen")
+        nodes = self._statuses.nodes
+        replicas = quorum.voters if shard.group.replicas else nodes  # Any member may be one that is not known.
+        if replicas and all(each in nodes and nodes[each].verdict == LEFT for each in replicas):
+            return self._writes("left", "all its replicas have left")
+        template = f"it has {quorum.possible} of {quorum.size} replicas, and needs {quorum.needed}"
+        away = (*quorum.gone, *quorum.unseen)
+        if away:
+            template += ": {node} [is|are] missing"
+        return self._writes("no-majority", template, away)
+
+    def was_elected_without(self, shard: Shard, quorum: Quorum) -> bool:
+        """Return whether the leader was elected after the replicas went away. Then it has a majority without them."""
+        election = shard.leadership.election
+        if election is None or election.is_step_down or self._members.standing(election.node) != SEEN:
+            return False
+        return election.at_ms > majority_lost_ms(shard, quorum) + _VOTE_DELAY_MS
+
+    # With a leader.
+
+    def with_leader(self, shard: Shard, quorum: Quorum, leader: int) -> Writes:
+        """Judge a shard whose last elected leader still leads it."""
+        if self._members.standing(leader) != SEEN:
+            return self._writes("leader-unseen", "its leader, {node}, sends no data", (leader,))
+        if leader in quorum.stalled:
+            return self._writes("stalled", "its leader, {node}, stores no writes", (leader,))
+        if quorum.is_majority(quorum.working):
+            return self._with_majority(shard, quorum, leader)
+        if self._is_seen_committing(shard, quorum, leader):
+            shard.judge_again(self._time.now_ms + 1_000)
+            return _MAJORITY
+        if quorum.stalled:
+            return self._writes("stalled", "{node} [stores|store] no writes", quorum.stalled)
+        if quorum.unseen:
+            template = "its majority needs {node}, which [sends|send] no data"
+            return self._writes("majority-unseen", template, quorum.unseen)
+        return self._writes("majority-unseen", "its leader, {node}, may not reach a majority", (leader,))
+
+    def _with_majority(self, shard: Shard, quorum: Quorum, leader: int) -> Writes:
+        """A leader and a majority that talk to the daemon can still store nothing."""
+        quiet = {node for node, each in shard.group.replicas.items() if self._disks.is_quiet(node, each.fsync_s)}
+        if quiet and (leader in quiet or not quorum.is_majority(quorum.working - quiet)):
+            return self._writes("quiet", "its writes have ended: its clients may have stopped, or its disks hang")
+        return _MAJORITY
+
+    def _is_seen_committing(self, shard: Shard, quorum: Quorum, leader: int) -> bool:
+        """Return whether recent writes show a majority, whatever Swim reports."""
+        if self._time.second - shard.leadership.committed_s <= _WRITING_S:
+            return True
+        writing = self.writing_replicas(shard)
+        return leader in writing and quorum.is_majority(quorum.working | writing.difference(quorum.stalled))
+
+    def writing_replicas(self, shard: Shard) -> set[int]:
+        """Return the replicas that have just stored writes."""
+        if self._time.now_ms - shard.leadership.voted_ms <= _VOTING_MS:
+            return set()
+        return {node for node, each in shard.group.replicas.items() if self._time.second - each.fsync_s <= _WRITING_S}
+
+    def after_outage(self, shard: Shard, quorum: Quorum, leader: int, recovery: Recovery | None) -> Writes:
+        """Judge a shard that has a leader and a majority again. Its replicas first have to store the same writes.
+
+        :param recovery: that of the last verdict; ``None``: it has got them just now.
+        """
+        now_ms = self._time.now_ms
+        if not any(each.fsync_s for each in shard.group.replicas.values()):
+            return _MAJORITY  # Its nodes report no fsyncs, so no better evidence will come.
+        recovery = recovery or Recovery(now_ms, now_ms)
+        if now_ms - recovery.counting_ms >= _COUNTING_MS:
+            if _has_recovered(recovery, quorum, leader, now_ms):
+                return _MAJORITY
+            recovery = Recovery(recovery.since_ms, now_ms)
+        shard.recovery = recovery
+        shard.judge_again(recovery.counting_ms + _COUNTING_MS)
+        return self._writes("recovering", "it has a leader again, but its replicas may still be catching up")
+
+    # Without a leader.
+
+    def without_leader(
+        self, shard: Shard, quorum: Quorum, state: str, leaderless: Position | None, before: ShardStatus | None
+    ) -> Writes:
+        """Judge a shard without a known leader.
+
+        :param leaderless: ``Shard.leaderless``, as of the last verdict.
+        """
+        if quorum.may_lead:
+            return self._writes("leader-unseen", "{node} [sends|send] no data, and may lead it", quorum.may_lead)
+        if quorum.may_have_unseen_leader:
+            return self._writes("leader-unseen", "a node that sends no data may lead it")
+        if state == "unknown" and (unused := self._without_need_of_leader(shard, quorum)):
+            return unused
+        shard.leaderless = leaderless or self._time.position
+        if before is None or before.writes_reason != "no-leader":
+            due_ms = self._election_due_ms(shard, quorum, state, shard.leaderless)
+            if self._time.now_ms < due_ms:
+                shard.judge_again(due_ms)
+                return self._writes("electing", "no new leader has been reported yet")
+        if shard.leadership.election is None:
+            return self._writes("no-leader", "it has never elected a leader")
+        return self._writes("no-leader", "it has no leader")
+
+    def _without_need_of_leader(self, shard: Shard, quorum: Quorum) -> Writes | None:
+        """Return why no election has to be expected, if there is a reason."""
+        opened = [
+            replica
+            for node, replica in shard.group.replicas.items()
+            if node not in quorum.gone and self._members.has_open(node, replica.seen_s)
+        ]
+        if not opened:
+            return self._writes("not-open", "no node reports that it has it open")
+        if len(opened) < quorum.needed:
+            return self._writes("partly-open", "too few nodes report that they have it open")
+        writing_count = sum(each.fsync_s >= each.first_s + _OPENING_S for each in opened)
+        if shard.leadership.election is None and writing_count >= quorum.needed:
+            return self._writes("unreported", "its replicas store writes, but no election was reported")
+        return None
+
+    def _election_due_ms(self, shard: Shard, quorum: Quorum, state: str, leaderless: Position) -> int:
+        """Return until when the report of an election may still arrive."""
+        wait_ms = self._election_ms
+        if shard.leadership.election is None:
+            wait_ms = max(wait_ms, _FIRST_ELECTION_MS)
+        elif state == "unknown":
+            wait_ms = max(wait_ms, _RESTART_ELECTION_MS)
+        seen = [self._members[node] for node in quorum.voters if self._members.standing(node) == SEEN]
+        # An election may have been lost with other events, or have happened while the daemon did not run.
+        from_ms = max(leaderless.end_ms or 0, self._time.listening_ms, *(each.lost_ms for each in seen))
+        lag_ms = max((each.lag_ms for each in seen), default=0)
+        return from_ms + wait_ms + min(lag_ms, _MAX_LAG_MS)
+
+
+def _has_recovered(recovery: Recovery, quorum: Quorum, leader: int, now_ms: int) -> bool:
+    """Return whether the counted fsyncs show that a majority stores the writes of the leader, or that none arrive."""
+    waited_ms = now_ms - recovery.since_ms
+    if waited_ms >= _MAX_RECOVERY_MS:
+        return True
+    if not recovery.fsyncs:
+        return waited_ms >= _UNUSED_MS
+    of_leader = recovery.fsyncs.get(leader, 0)
+    in_step = [node for node, count in recovery.fsyncs.items() if count <= 2 * of_leader + _EXTRA_FSYNCS]
+    return of_leader > 0 and quorum.is_majority(in_step)
+
+
+def majority_lost_ms(shard: Shard, quorum: Quorum) -> int:
+    """Return when the last replica went away, also if it has been forgotten since."""
+    return max(quorum.away_ms, shard.group.forgotten_ms if shard.group.forgotten else 0)
