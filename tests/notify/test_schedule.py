@@ -7,7 +7,7 @@ from twisted.trial.unittest import SynchronousTestCase
 
 from tests.support.folds.scripted_cluster import ScriptedCluster
 from tests.support.notifications import FakeReceiver, ended, opened, recovered
-from vizd.incidents.incident import Impact, Incident
+from vizd.incidents.incident import Headline, Impact, Incident
 from vizd.notify.notice import Message
 from vizd.notify.pace import MAX_RETRY_AFTER_S, MAX_RETRY_S
 from vizd.notify.schedule import GIVE_UP_S, Schedule, Settings, Situation
@@ -229,6 +229,11 @@ class StakeTests(ScheduleCase):
         message = self.message()
         self.assertEqual((message.title, message.kind), ("prod-eu: UNKNOWN: x.", "info"))
         self.assertIn("The daemon has lost this incident.", message.body)
+
+    def test_an_incident_that_has_timed_out_is_no_success(self) -> None:
+        self.tick(opened("x"))
+        timed_out = replace(ended("x"), headline=Headline(ended_ms=5_000, has_timed_out=True))
+        self.assertEqual(self.message(timed_out).kind, "info")
 
     def test_a_lost_incident_that_appears_again_is_sent_again(self) -> None:
         self.tick(opened("x"))
