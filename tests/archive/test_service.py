@@ -70,6 +70,19 @@ class KeepingTests(ArchiveCase):
         self.assertEqual(self.served.json(f"{prefix}/api/incidents?at={middle_ms}")["incidents"], [])
         self.assertEqual(self.served.get(f"{prefix}/api/state?at={middle_ms}").status, 410)
 
+    def test_an_outage_in_the_middle_of_a_long_incident_has_a_part_with_its_events(self) -> None:
+        path = self.outage_in_a_long_incident()
+        self.start(DAY_MS)
+        parts = self.served.json(path)["parts"]
+        self.assertEqual([each["part"] for each in parts], ["begin", "outage-1", "end"])
+        self.assertLess(parts[1]["from_ms"], self.stopped_ms - 10_000)
+        self.assertGreater(parts[1]["to_ms"], self.stopped_ms + 25_000)
+        cluster = f"/api/cluster?to={self.stopped_ms + 10_000}"
+        prefix = "/" + parts[1]["page"].partition("/?")[0]
+        for answer in (self.served.json(prefix + cluster), self.file_of(path, "?part=outage-1").json(cluster)):
+            self.assertEqual([each["writes"] for each in answer["statuses"] if "shard" in each], ["no"])
+        self.assertEqual(self.served.get(f"{path}/file?part=outage-2").status, 410)
+
     def test_an_incident_that_is_open_during_a_crash_is_kept_without_an_invented_end(self) -> None:
         path = self.outage(None)
         self.start(DAY_MS)

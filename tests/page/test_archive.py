@@ -19,7 +19,7 @@ class ArchiveTests(PageTestCase):
     def start_daemon(self, *options: str) -> Daemon:
         before = ArchiveCase()
         before.setUp()
-        self.incident_id = before.outage(200).rpartition("/")[2]
+        self.incident_id = before.outage_in_a_long_incident().rpartition("/")[2]
         self.report = before.report(f"/api/incidents/{self.incident_id}")
         before.archive.directory.release()
         self.tokens = Path(self.mktemp()).absolute()
@@ -28,7 +28,7 @@ class ArchiveTests(PageTestCase):
         options = ("--incident-dir", str(self.archive), "--keep-incidents-days", "3650")
         return super().start_daemon(*options, "--token-file", str(self.tokens))
 
-    def test_a_link_leads_to_the_end_then_to_the_begin_and_back_and_needs_the_token(self) -> None:
+    def test_a_link_leads_to_the_end_then_to_the_begin_and_the_outage_and_back_and_needs_the_token(self) -> None:
         for name in (self.incident_id, "unknown"):
             for path in (f"/archive/{name}/api/incidents", f"/archive/{name}/ws/events", f"/api/incidents/{name}/file"):
                 self.assertEqual(self.daemon.get(path)[0], 401, path)
@@ -47,7 +47,9 @@ class ArchiveTests(PageTestCase):
         page.wait_for("the begin", lambda: "This is the begin" in page.text("#archive-note"))
         page.wait_for("the first steps", lambda: "Node 2 disconnected" in page.part("story"))
         self.assertNotIn("came back", page.part("story"))
-        follow(1)
+        follow(0)
+        page.wait_for("the outage", lambda: "This is outage 1 of a long incident" in page.text("#archive-note"))
+        follow(2)
         page.wait_for("the live page", lambda: page.text("#live-word") == "Live")
         page.press("i")
         page.wait_for("it is listed", lambda: page.find("[data-part=incidents] .incident"))[0].click()

@@ -8,8 +8,9 @@ from twisted.internet.task import Clock
 from twisted.trial.unittest import SynchronousTestCase
 
 from tests.support.eventlog.disk import InlineWorker
-from tests.support.events.decoded import fsyncs
+from tests.support.events.decoded import fsyncs, window_event
 from tests.support.folds.logged_cluster import START_MS, LoggedCluster
+from tests.support.folds.windows import mark
 from tests.support.web.served_log import Served, serve_file, serve_log
 from vizd.archive.service import Archive
 from vizd.config.options import Config
@@ -95,6 +96,25 @@ class ArchiveCase(SynchronousTestCase):
             self.cluster.restart(2)
             self.pass_time(40)
         return f"/api/incidents/{incident['id']}"
+
+    def outage_in_a_long_incident(self) -> str:
+        """Let node 2 be dead for a long time, and node 3 for 15 s in the middle. Return the path of the incident."""
+        self.cluster.connect(3)
+        for node in (1, 2, 3):
+            replica = window_event("Lsm.WritePressureUpdate", node, owner=0, node=node)
+            self.cluster.happen([replica], mark(node, events=1))
+        self.cluster.happen([window_event("Raft.LeaderElected", 1, shard=0, term=1, node=1)])
+        path = self.outage(None)
+        self.pass_time(130)
+        self.stopped_ms = self.cluster.now_ms
+        self.cluster.kill(3)
+        self.pass_time(15)
+        self.cluster.restart(3)
+        self.cluster.happen([window_event("Raft.LeaderElected", 1, shard=0, term=2, node=1)])
+        self.pass_time(130)
+        self.cluster.restart(2)
+        self.pass_time(50)
+        return path
 
     def files_on_disk(self) -> list[Path]:
         return [each for each in self.path.iterdir() if each.name != ".lock"]
