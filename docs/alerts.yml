@@ -92,6 +92,15 @@ groups:
           description: They have no majority or no leader. The built-in page and `vizctl incidents` show the cause.
           runbook: docs/howto/alerts.md#norikvvizdshardswithoutwrites
 
+      - alert: NorikvVizdShardsAtRisk
+        expr: last_over_time(norikv_vizd_shards_at_risk[5m]) > 0
+        for: 30s
+        labels: {severity: critical}
+        annotations:
+          summary: "Shards that probably take no writes: {{ $value }}"
+          description: The daemon has no proof, but the evidence points to an outage. The built-in page and `vizctl incidents` show it.
+          runbook: docs/howto/alerts.md#norikvvizdshardsatrisk
+
       # The title is not a label of the alert, because it can change while the incident lasts.
       # The series of an incident ends with it, so its last value says nothing. While scrapes fail, the alert keeps itself.
       - alert: NorikvVizdCriticalIncident

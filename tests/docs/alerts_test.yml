@@ -26,7 +26,9 @@ tests:
       - {series: 'norikv_vizd_heartbeats_total{job="norikv-vizd", instance="a", result="sent"}', values: 0+0.2x240}
       - {series: 'norikv_vizd_heartbeats_total{job="norikv-vizd", instance="a", result="failed"}', values: 0+0.05x240}
       - {series: 'norikv_vizd_log_ahead_seconds{job="norikv-vizd", instance="a"}', values: 2x240}
+      - {series: 'norikv_vizd_shards_at_risk{job="norikv-vizd", instance="a"}', values: 0x238 6x1}
     alert_rule_test:
+      - {eval_time: 1h, alertname: NorikvVizdShardsAtRisk, exp_alerts: []}
       - {eval_time: 1h, alertname: NorikvVizdLogAhead, exp_alerts: []}
       - {eval_time: 1h, alertname: NorikvVizdHeartbeatMissing, exp_alerts: []}
       - {eval_time: 1h, alertname: NorikvVizdMissing, exp_alerts: []}
@@ -68,6 +70,7 @@ tests:
       - {series: 'norikv_vizd_notifications_total{job="norikv-vizd", instance="a", line="1", service="Slack", result="failed"}', values: 0x20 1+1x100}
       - {series: 'norikv_vizd_archive_errors_total{job="norikv-vizd", instance="a"}', values: 0x20 1x100}
       - {series: 'norikv_vizd_heartbeats_total{job="norikv-vizd", instance="a", result="withheld"}', values: 0x20 1+0.25x100}
+      - {series: 'norikv_vizd_shards_at_risk{job="norikv-vizd", instance="a"}', values: 0x20 6x100}
       - {series: 'norikv_vizd_log_ahead_seconds{job="norikv-vizd", instance="a"}', values: 0x20 7200x100}
     promql_expr_test:
       - {expr: 'count(ALERTS{alertstate="firing"})', eval_time: 4m, exp_samples: []}
@@ -88,6 +91,7 @@ tests:
           - {labels: '{alertname="NorikvVizdNotificationsFail"}', value: 1}
           - {labels: '{alertname="NorikvVizdHeartbeatMissing"}', value: 1}
           - {labels: '{alertname="NorikvVizdArchiveFails"}', value: 1}
+          - {labels: '{alertname="NorikvVizdShardsAtRisk"}', value: 1}
           - {labels: '{alertname="NorikvVizdLogAhead"}', value: 1}
       - expr: 'count by (alertname) (ALERTS{alertname="NorikvVizdLogShortened", alertstate="firing"})'
         eval_time: 16m
@@ -191,9 +195,10 @@ tests:
       - {series: 'process_resident_memory_bytes{job="norikv-vizd", instance="a"}', values: 960000000x47 stale _ 960000000x10}
       - {series: 'norikv_vizd_log_limit_bytes{job="norikv-vizd", instance="a"}', values: 536870912x47 stale _ 536870912x10}
       - {series: 'norikv_vizd_log_stalled_seconds{job="norikv-vizd", instance="a"}', values: 30x47 stale _ 30x10}
+      - {series: 'norikv_vizd_shards_at_risk{job="norikv-vizd", instance="a"}', values: 6x47 stale _ 6x10}
       - {series: 'norikv_vizd_log_shortened{job="norikv-vizd", instance="a"}', values: 1x47 stale _ 1x10}
     promql_expr_test:
-      - {expr: 'count(ALERTS{alertstate="firing"})', eval_time: 11m45s, exp_samples: &all [{labels: '{}', value: 10}]}
+      - {expr: 'count(ALERTS{alertstate="firing"})', eval_time: 11m45s, exp_samples: &all [{labels: '{}', value: 11}]}
       - {expr: 'count(ALERTS{alertstate="firing"})', eval_time: 12m, exp_samples: *all}
       - {expr: 'count(ALERTS{alertstate="firing"})', eval_time: 12m15s, exp_samples: *all}
       - {expr: 'count(ALERTS{alertstate="firing"})', eval_time: 12m30s, exp_samples: *all}

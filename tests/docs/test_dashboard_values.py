@@ -33,6 +33,7 @@ OF_THE_LOG = {
     "log_windows",
     "nodes",
     "shards",
+    "shards_at_risk",
     "node_led_shards",
     "node_fsync_seconds",
     "node_requests_per_second",
@@ -116,7 +117,7 @@ PANELS = {
     "Dashboards": [Truth("clients")],
     "Critical findings": [Truth("findings_open", where={"severity": "critical"})],
     "Events lost, last hour": [Truth("events_lost_total", seconds=3_600)],
-    "Shards by writes": [Truth("shards", by="writes reason")],
+    "Shards by writes": [Truth("shards", by="writes reason"), Truth("shards_at_risk")],
     "Nodes by verdict": [Truth("nodes", by="verdict")],
     "Shards led, by node": [Truth("node_led_shards", by="log node number")],
     "Fsync time, by node": [
