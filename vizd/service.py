@@ -273,7 +273,7 @@ class Vizd(MultiService):
             AccessRules(credentials.publishers, credentials.grpc, trusted_proxies=config.trusted_proxies),
             RefusalLog(self._refusals, self._monotonic), node_handover,
             WindowTimes(config.coalesce_ms, lambda: self._coalescer.seconds_to_next_tick), self._list_members,
-            self._list_silences,
+            self._list_silences, self._describe_members if shared is None else self._list_members,
         )  # fmt: skip
         if shared is not None:
             shared.log.nodes.claims.on_lost = ingest.release_node
@@ -291,6 +291,27 @@ class Vizd(MultiService):
 
     def _list_members(self) -> list[ClusterMember]:
         self._check_storing()
+        return self._stored_members()
+
+    def _describe_members(self) -> list[ClusterMember]:
+        """Return the members for watchers, also during a stall. Only for a log that no other daemon writes to.
+
+        Otherwise a watcher could publish no node during a stall, and the log would show an outage for that time.
+        """
+        if self.status.stall is None:
+            return self._stored_members()
+        unstored_ms = max(0, self._wall_ms() - self._storage.folds.cluster.time.now_ms)
+        members = []
+        for member in self._stored_members():
+            stream = self._registry.streams.get(member.publisher.node)
+            if stream is not None and not stream.silent:
+                members.append(ClusterMember(stream.known.publisher, member.label, is_talking=True, heard_ms_ago=0))
+            elif member.heard_ms_ago is not None:
+                heard_ms_ago = member.heard_ms_ago + unstored_ms
+                members.append(dataclasses.replace(member, is_talking=False, heard_ms_ago=heard_ms_ago))
+        return members
+
+    def _stored_members(self) -> list[ClusterMember]:
         cluster = self._storage.folds.cluster
         members = cluster.members
         now_ms = cluster.time.now_ms

@@ -2,6 +2,7 @@
 
 import contextlib
 import signal
+import sqlite3
 import tempfile
 from itertools import count
 from typing import Any
@@ -185,6 +186,18 @@ class WatchTests(SharedCase):
             processes.append(incarnation(daemon))
             self.assertEqual(daemon.end(), 0)
         self.assertEqual([each == processes[0] for each in processes], [True, True, False])
+
+    def test_a_node_is_published_also_while_the_log_on_disk_stores_nothing(self) -> None:
+        node = self.node()
+        place = self.enterContext(tempfile.TemporaryDirectory())
+        daemon = self.alone(f"--data-dir={place}")
+        with contextlib.closing(sqlite3.connect(f"{place}/log.sqlite3", timeout=60)) as other_writer:
+            other_writer.execute("BEGIN IMMEDIATE")
+            daemon.wait_until(lambda: daemon.get("/ready")[0] == 503)
+            watcher = RunningCommand("watch", "--grpc", f"127.0.0.1:{daemon.grpc_port}", str(node))
+            self.addCleanup(watcher.kill)
+            daemon.wait_for_stats(lambda stats: stats["connected_publishers"] == 1)
+        wait_for_stream(daemon, "talking")
 
     def test_of_two_daemons_with_one_log_one_asks_and_the_other_takes_over(self) -> None:
         node = self.node()

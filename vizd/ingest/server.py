@@ -111,6 +111,7 @@ class GrpcServer:
         *,
         list_members: Callable[[], Awaitable[Sequence[ClusterMember]]] = _list_nothing,
         list_silences: Callable[[], Awaitable[Sequence[Silence]]] = _list_nothing,
+        describe_members: Callable[[], Awaitable[Sequence[ClusterMember]]] = _list_nothing,
     ) -> None:
         """
         :param now_ms: a wall clock, in milliseconds since the Unix epoch.
@@ -124,6 +125,7 @@ class GrpcServer:
             and awaited in the gRPC thread.
         :param list_members: see ``ForgetCalls``; called and awaited in the gRPC thread.
         :param list_silences: see ``SilenceCalls``; called and awaited in the gRPC thread.
+        :param describe_members: as ``list_members``, for ``DescribeNode``. It may also answer during a stall.
         """
         self._windows = windows or WindowTimes()
         self._registry = registry
@@ -137,7 +139,7 @@ class GrpcServer:
         self._owns_node = owns_node
         self._claim_node = claim_node
         self._connected_to_log = connected_to_log
-        self._list_members = list_members
+        self._describe_members = describe_members
         self._refusal_counter = RefusalCounter(self._loop.call_later, on_refused)
         self._access_control = AccessControl(self._access, self._refusal_counter.count_refusal, self._loop.time)
         check_name = self._access_control.check_node_name
@@ -258,7 +260,7 @@ class GrpcServer:
     ) -> vizd_pb2.DescribeNodeResponse:
         """The handler of ``VizIngestService.DescribeNode``."""
         try:
-            members = [each for each in await self._list_members() if each.heard_ms_ago is not None]
+            members = [each for each in await self._describe_members() if each.heard_ms_ago is not None]
         except StreamError as why:
             await context.abort(grpc.StatusCode[why.code], why.details)
         found = [each for each in members if each.publisher.node == request.node]

@@ -57,6 +57,7 @@ class IngestService(Service):
         windows: WindowTimes | None = None,
         list_members: Callable[[], Sequence[ClusterMember]] = tuple,
         list_silences: Callable[[], Sequence[Silence]] = tuple,
+        describe_members: Callable[[], Sequence[ClusterMember]] = tuple,
     ) -> None:
         """
         :param reactor: provides IReactorFromThreads and IReactorTime.
@@ -66,6 +67,7 @@ class IngestService(Service):
         :param windows: see ``PublishCalls``.
         :param list_members: see ``ForgetCalls``; called in the reactor's thread.
         :param list_silences: see ``SilenceCalls``; called in the reactor's thread.
+        :param describe_members: see ``GrpcServer``; called in the reactor's thread.
         """
         self.hosts = hosts
         self._registry = registry
@@ -80,6 +82,7 @@ class IngestService(Service):
         self._windows = windows
         self._list_members = list_members
         self._list_silences = list_silences
+        self._describe_members = describe_members
         self._unacked_marks: list[PublisherMark] = []
         self._unacked_events = 0
         self._acked_s = float("-inf")
@@ -97,6 +100,7 @@ class IngestService(Service):
             *((moves.owns_node, self._claim_node, self._connected_to_log) if moves is not None else ()),
             list_members=lambda: self._ask_reactor(self._list_members),
             list_silences=lambda: self._ask_reactor(self._list_silences),
+            describe_members=lambda: self._ask_reactor(self._describe_members),
         )  # fmt: skip
         self.port = self._server.start(self.hosts, self.port)
         self.is_listening = True
