@@ -16,13 +16,14 @@ __all__ = [
     "subject_text",
     "with_known_nodes",
     "wrap",
+    "writes_of",
     "WRITES_TEXTS",
 ]
 
 SHORT_TYPES = {each.name: each.label for each in TYPES}
 """The labels of the types, by name."""
-WRITES_TEXTS = {"no": "no writes", "unknown": "writes not known"}
-"""The words for the values of ``writes`` other than ``yes``."""
+WRITES_TEXTS = {"no": "no writes", "at-risk": "probably no writes", "unknown": "writes not known"}
+"""The words for the results of ``writes_of`` other than ``yes``."""
 _UNITS = ("B", "KB", "MB", "GB", "TB", "PB", "EB")
 
 _SUBJECT_SHARDS = {each.name: each.subject_shard for each in TYPES if each.subject_shard}
@@ -63,6 +64,11 @@ def with_known_nodes(event: Mapping[str, Any], known: Container[int]) -> Mapping
     return {**event, "event": {**event["event"], "data": data}}
 
 
+def writes_of(status: Mapping[str, Any]) -> str | None:
+    """Return ``writes`` of a shard, but ``at-risk`` if it is; ``None`` if an older daemon does not say."""
+    return "at-risk" if status.get("at_risk") else status.get("writes")
+
+
 def shard_text(status: Mapping[str, Any], name_of: NameOf) -> str:
     """Return why a shard takes no writes, or why this is not known; an empty string if it takes writes.
 
@@ -71,7 +77,7 @@ def shard_text(status: Mapping[str, Any], name_of: NameOf) -> str:
     :param status: the status of the shard in ``/api/cluster``.
     """
     if "writes" in status:
-        words = WRITES_TEXTS.get(status["writes"], "")
+        words = WRITES_TEXTS.get(writes_of(status) or "", "")
         led = "" if status["leader"] is None else f", led by {name_of(status['leader'])}"
         return words and f"{words}{led}: {escape_unprintable(status['writes_detail'])}"
     if status["state"] == "led":

@@ -59,6 +59,12 @@ def impact_texts(impact: Impact) -> Iterator[str]:
     if count := impact["shards"]:
         shards = "1 shard took no writes for" if count == 1 else f"{count:,} shards took no writes for up to"
         yield f"{shards} {duration_text(impact['no_writes_ms'])}."
+    at_risk_duration = duration_text(impact.get("unknown_ms", 0))
+    if count := impact.get("unknown_shards"):
+        shards = "1 shard probably took" if count == 1 else f"{count:,} shards probably took"
+        yield f"{shards} no writes for {'' if count == 1 else 'up to '}{at_risk_duration}."
+    elif impact.get("unknown_ms"):
+        yield f"Writes were also at risk for {at_risk_duration}."
     if impact["may_have_lost_data"]:
         yield "Writes may be lost."
 

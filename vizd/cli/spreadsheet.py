@@ -17,7 +17,7 @@ _FIELDS = [field.name for kind in KINDS for field in (*kind.type.fields, *kind.f
 EVENT_COLUMNS = tuple(dict.fromkeys(("time", "publisher", "publisher_name", "type", "kind", "shard", "text", *_FIELDS)))
 INCIDENT_COLUMNS = (
     "id", "severity", "cause", "open", "archived", "from", "to", "duration_s", "shards_without_writes", "no_writes_s",
-    "may_have_lost_data", "title", "rest",
+    "may_have_lost_data", "title", "rest", "shards_at_risk", "at_risk_s",
 )  # fmt: skip
 _MAX_EXACT = 10**15 - 1
 """Spreadsheets round numbers with more digits."""
@@ -59,6 +59,8 @@ def incident_row(incident: Incident) -> dict[str, Any]:
     if impact := incident["impact"]:
         row |= {"shards_without_writes": impact["shards"], "no_writes_s": impact["no_writes_ms"] / 1_000}
         row["may_have_lost_data"] = impact["may_have_lost_data"]
+        if "unknown_shards" in impact:  # Older daemons do not know it.
+            row |= {"shards_at_risk": impact["unknown_shards"], "at_risk_s": impact["unknown_ms"] / 1_000}
     return row
 
 

@@ -6,7 +6,7 @@ from typing import Any
 from rich.cells import cell_len
 from rich.text import Text
 
-from vizd.cli.event_text import escape_unprintable
+from vizd.cli.event_text import escape_unprintable, writes_of
 from vizd.cli.times import duration_text
 from vizd.client.incidents import Incident
 
@@ -143,17 +143,23 @@ class ShardTable:
         if max(map(cell_len, lines)) > width:
             cells = [self._cells(row, is_short=True) for row in rows]
             lines = table_lines(SHARD_COLUMNS, cells, width, (each for each in _DROPPED_FIRST if each != kept))
-        styles = ("red", "yellow", "", "yellow", "", "")
+        styles = ("red", "red", "yellow", "", "yellow", "", "")
         return list(map(Text, lines, ["bold", *(styles[self._rank(row)] for row in rows)]))
 
     def _rank(self, row: Row) -> int:
         """Return 0 for the worst."""
-        writes = row.get("writes") or {"none": "no", "led": "yes"}.get(row["state"])
-        if row.get("writes_reason") in _UNUSED:
-            return 5
-        return [writes == "no", row["shard"] in self._problems, writes != "yes", bool(row.get("stalls")), True].index(
-            True
+        writes = writes_of(row) or {"none": "no", "led": "yes"}.get(row["state"])
+        is_unused = row.get("writes_reason") in _UNUSED
+        in_order = (
+            writes == "no",
+            writes == "at-risk",
+            row["shard"] in self._problems and not is_unused,
+            writes != "yes" and not is_unused,
+            bool(row.get("stalls")) and not is_unused,
+            not is_unused,
+            True,
         )
+        return in_order.index(True)
 
     def _label(self, node: int) -> str:
         return self._labels.get(node, f"node {node}")
@@ -185,7 +191,8 @@ class ShardTable:
             return _OLD_WRITES.get(row["state"], UNKNOWN)
         if row["writes"] == "yes":
             return self._problems.get(row["shard"], "yes")
-        return f"{'none' if row['writes'] == 'no' else 'not known'}, {row['writes_reason'].replace('-', ' ')}"
+        verdict = {"no": "none", "at-risk": "at risk"}.get(writes_of(row) or "", "not known")
+        return f"{verdict}, {row['writes_reason'].replace('-', ' ')}"
 
 
 def _replica_nodes(row: Row) -> list[int]:

@@ -271,7 +271,7 @@ OPTIONS = (
     Option("replication-factor", None, _number_parser(1, 15),
            "number of replicas of each shard [default: inferred from the nodes that report its storage]"),
     Option("forget-after-hours", "24", _number_parser(1, 8760),
-           "hours after which a node that is away is no longer a member of the cluster"),
+           "hours after which a node that is away and not missed is no longer a member of the cluster"),
     Option("incident-end-s", "30", _number_parser(1, 3600),
            "seconds after which an incident ends if none of its findings opens again"),
     Option("notify-file", None, _file_parser(_check_receivers),

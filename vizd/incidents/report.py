@@ -1,7 +1,7 @@
 """The report of an incident, in Markdown with the tables of GitHub.
 
-It depends only on the incident, so that of an ended incident never changes. Nodes choose their names and versions.
-A word that could be markup, a link or a mention is therefore written as code.
+It depends only on the incident and the name of the cluster, so that of an ended incident never changes. Nodes choose
+their names and versions. A word that could be markup, a link or a mention is therefore written as code.
 """
 
 import re
@@ -20,9 +20,10 @@ _MAX_SHARDS = 32
 """The number of shards that are listed."""
 
 
-def report(incident: Incident) -> str:
+def report(incident: Incident, cluster_name: str | None = None) -> str:
     """Return the report."""
-    blocks = [f"# {_text(incident.title)}", _text(incident.rest), _list(_facts(incident))]
+    cluster = [f"Cluster: {_code(cluster_name)}"] if cluster_name else []
+    blocks = [f"# {_text(incident.title)}", _text(incident.rest), _list([*cluster, *_facts(incident)])]
     if incident.part_of is None:
         seen = incident.observation
         for heading, content in (
@@ -57,7 +58,10 @@ def _facts(incident: Incident) -> Iterator[str]:
 
 def _impact(incident: Incident) -> Iterator[str]:
     impact = incident.impact
-    yield from impact_sentences(impact, _seconds) or ["No shard is known to have stopped taking writes."]
+    yield from impact_sentences(impact, _seconds)
+    # Shards count for the impact only after some seconds. Until then, the effects below have them.
+    if not (impact.shards or impact.unknown_shards or incident.headline.stake):
+        yield "No shard is known to have stopped taking writes."
     if impact.may_have_lost_data:
         yield "Acknowledged writes may be lost."
     yield from (f"Now: {_text(each.text)}" for each in incident.effects)

@@ -316,6 +316,11 @@ class Model:
         """Return the shards with this value of ``writes``."""
         return sorted(number for number, shard in self.shards.items() if shard.get("writes") == writes)
 
+    @property
+    def at_risk(self) -> list[int]:
+        """The shards that probably take no writes. Their ``writes`` is ``unknown``."""
+        return sorted(number for number, shard in self.shards.items() if shard.get("at_risk"))
+
     def _in_state(self, state: str) -> list[int]:
         return sorted(number for number, shard in self.shards.items() if shard["state"] == state)
 

@@ -286,6 +286,7 @@ def _to_json_map(model: Model, now_ms: int) -> dict[str, object]:
         "leader_unknown": model.unknown_leaders,
         "without_writes": model.with_writes("no"),
         "writes_unknown": model.with_writes("unknown"),
+        "at_risk": model.at_risk,
         "findings": [each.id for each in model.open_findings],
         "events_per_s": {name: counts[-1] for name, counts in model.rates(now_ms).items()},
     }

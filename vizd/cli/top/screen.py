@@ -5,7 +5,7 @@ from typing import NamedTuple
 
 from rich.text import Text
 
-from vizd.cli.event_text import SHORT_TYPES, WRITES_TEXTS, escape_unprintable, wrap
+from vizd.cli.event_text import SHORT_TYPES, WRITES_TEXTS, escape_unprintable, wrap, writes_of
 from vizd.cli.incident_text import impact_texts, silence_text
 from vizd.cli.table_text import (
     ShardTable,
@@ -152,7 +152,11 @@ def _story(model: Model, width: int) -> tuple[_Section, _Section, _Section]:
         texts = [each["text"] for each in incident["effects"]]
         if noticed := incident["impact"]:
             # While shards take no writes, the effects name them, and the duration in the impact is out of date.
-            texts += impact_texts({**noticed, "shards": 0} if model.with_writes("no") else noticed)
+            if model.with_writes("no"):
+                noticed = {**noticed, "shards": 0}
+            if model.at_risk:
+                noticed = {**noticed, "unknown_shards": 0, "unknown_ms": 0}
+            texts += impact_texts(noticed)
         impact = [line for text in texts for line in _item("-", text, width)]
         for step in incident["steps"]:
             steps += _item(clock(step["at_ms"])[11:21], step["text"], width, "dim" if step["over"] else "")
@@ -308,14 +312,14 @@ def _pack(cells: Iterable[str], width: int) -> list[str]:
 
 
 def _shard_problems(model: Model, width: int) -> Iterator[Text]:
-    """Yield the shards that take no writes, then those of which this is not known, each with the main reasons."""
+    """Yield the shards that take no writes, probably none, or of which this is not known; with the main reasons."""
     if not any("writes" in shard for shard in model.shards.values()):  # An older daemon.
         if model.leaderless:
             yield _shard_list("critical", "no leader", model.leaderless, width)
         if model.unknown_leaders:
             yield _shard_list("unknown", "leader not known", model.unknown_leaders, width)
-    for writes, severity in (("no", "critical"), ("unknown", "unknown")):
-        if shards := model.with_writes(writes):
+    for writes, severity in (("no", "critical"), ("at-risk", "critical"), ("unknown", "unknown")):
+        if shards := sorted(number for number, shard in model.shards.items() if writes_of(shard) == writes):
             yield _shard_list(severity, WRITES_TEXTS[writes], shards, width)
             by_reason: dict[str, list[int]] = {}
             for number in shards:

@@ -154,7 +154,7 @@ class ReportEndpoint(ApiEndpoint):
 
     def get(self, request: Request) -> bytes:
         incident, _ = find_incident(self.parts, request)
-        text = report(incident)
+        text = report(incident, self.parts.cluster_name)
         stale = self.parts.present.stale
         if stale is not None and incident.open:
             # Without the reason, which names paths and addresses: reports are passed on.
