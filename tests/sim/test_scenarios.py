@@ -23,6 +23,7 @@ LAWLESS_RAFT = {"split-brain", "old-term"}
 LAWLESS_COMPACTION = {"stuck-compaction", "failing-compaction"}
 LAWLESS_MOVES = {"torn-move"}
 """These scenarios break the rules on purpose. Other tests check how."""
+SECONDS_WITHOUT_NODES = {"all-nodes-die": 40}
 
 
 def breaks(scenario: str, exceptions: str) -> str:
@@ -63,7 +64,7 @@ class EveryScenarioTests(TestCase):
         for kind in ("Raft.LeaderElected", "Shard.Cutover", "Lsm.FlushComplete", "Compaction.Finish"):
             self.assertGreater(seen[kind], 2, f"normal activity continues: {kind}")
         count = len(record.entries) + record.flood
-        self.assertApproximates(count / SECONDS, RATE, 0.02 * RATE)
+        self.assertApproximates(count / (SECONDS - SECONDS_WITHOUT_NODES.get(scenario, 0)), RATE, 0.02 * RATE)
 
     def test_they_work_with_the_fewest_nodes_and_at_the_lowest_rate(self) -> None:
         for name, scenario in SCENARIOS.items():

@@ -1,4 +1,5 @@
 """Whatever fails in a simulated cluster, the verdicts do not contradict its truth for longer than ``score`` allows.
+Each long outage wakes somebody, and is on record at the end.
 
 ``python -m tests.verdicts.test_random_faults SEED`` prints the faults of one example, and its errors.
 """
@@ -13,19 +14,28 @@ from twisted.trial.unittest import SynchronousTestCase
 
 from tests.support.search import SEARCH
 from tests.support.sim.daemon import Simulation
-from tests.support.sim.score import SAMPLE_MS, Sample, Score, known_share
+from tests.support.sim.messages import Messages
+from tests.support.sim.score import SAMPLE_MS, Sample, Score, known_share, long_outages
 from vizd.verdicts.members import GONE, SEEN
 
-EXAMPLES = 8
+EXAMPLES = 12
 _TICK_MS = 250
-_FIRST_FAULT_MS, _LAST_FAULT_MS, _END_MS = 6_000, 35_000, 60_000
+_FIRST_FAULT_MS, _LAST_FAULT_MS, _END_MS = 10_000, 35_000, 65_000
 _SENDING_MS = 4_000
+_LOOP_MS = 6_000
+_STEADY_MS = 10_000
+
+
+def _for_each(fail: Callable[[int, float], None], nodes: list[int], for_ms: int) -> None:
+    for node in nodes:
+        fail(node, for_ms)
 
 
 class RandomFaults(Simulation):
     """An example that has been simulated and judged.
 
     :ivar faults: a description of each fault.
+    :ivar has_proof: it has no faults that hide themselves, as when all nodes fail or disks hang.
     :ivar seen_counts: as ``Score.counts``, of the times at which each node sends or is down, and one sends.
     """
 
@@ -38,8 +48,9 @@ class RandomFaults(Simulation):
             group.checks_quorum = checks_quorum
         self.faults = [f"seed {seed}: {nodes} nodes, checks_quorum={checks_quorum}"]
         self.score, self.seen_counts = Score(), Counter[tuple[str, str]]()
-        self._kind_count = (6, 3, 6, 1)[seed % 4]
+        self._kind_count = (6, 3, 12, 1, 12, 12)[seed % 6]
         """Some examples have only the first kinds of faults. They have more outages that the daemon can see."""
+        self.has_proof = self._kind_count <= 6
         self._after = self.cluster.parts.context.scheduler.after
         self._outages: dict[int, list[list[int]]] = {shard: [] for shard in range(nodes)}
         self._quiet_ms = dict.fromkeys(self.cluster.names, 0)
@@ -48,11 +59,14 @@ class RandomFaults(Simulation):
         """The nodes whose streams were closed since they last sent."""
         self._missed_nodes: set[int] = set()
         """The nodes that others may have missed since they last sent."""
+        self._spared_nodes: list[int] = []
         for _ in range(rng.randint(2, 9)):
             self._after(rng.uniform(_FIRST_FAULT_MS, _LAST_FAULT_MS), self._add_fault)
         samples = []
+        messages = Messages(self.folds)
         for at_ms in range(SAMPLE_MS, _END_MS, SAMPLE_MS):
             self.run(SAMPLE_MS / 1_000)
+            messages.deliver(at_ms)
             sending = [node for node, quiet_ms in self._quiet_ms.items() if at_ms - quiet_ms >= _SENDING_MS]
             lines = (uplink.is_silent or node in self.refused_nodes for node, uplink in self.cluster.uplinks.items())
             samples.append((self._sample(at_ms), sending, bool(sending) and not any(lines)))
@@ -61,6 +75,9 @@ class RandomFaults(Simulation):
             before = self.score.counts.copy()
             self.score.add(sample, self._outages, sending)
             self.seen_counts.update(self.score.counts - before if is_seen else ())
+        self.long_outage_count = len(long_outages(self._outages))
+        incidents = self.incidents.between(None, None)
+        self.score.add_outages(self._outages, messages.alarms_ms, incidents, self.start_ms)
 
     def publish(self) -> None:
         super().publish()
@@ -101,6 +118,7 @@ class RandomFaults(Simulation):
     def _add_fault(self) -> None:
         rng, membership, nodes = self._rng, self.cluster.parts.membership, list(self.cluster.names)
         node, side = rng.choice(nodes), rng.sample(nodes, rng.randint(1, len(nodes) // 2))
+        several = rng.sample(nodes, rng.randint(2, len(nodes)))
         kinds: dict[str, Callable[[int], object]] = {
             f"node {node} crashes": partial(membership.crash, node),
             f"node {node} restarts": partial(membership.crash, node),
@@ -108,12 +126,37 @@ class RandomFaults(Simulation):
             f"node {node} freezes": partial(membership.freeze, node),
             f"the line of node {node} is silent": partial(self._pause_line, node),
             f"the line of node {node} is reset": partial(self._reset_line, node),
+            f"nodes {several} crash": partial(_for_each, membership.crash, several),
+            f"nodes {several} freeze": partial(_for_each, membership.freeze, several),
+            f"the disk of node {node} hangs": partial(self._hang_disks, [node]),
+            f"the disks of nodes {several} hang": partial(self._hang_disks, several),
+            f"node {node} is in a restart loop": partial(self._restart_repeatedly, node),
+            f"node {node} leaves": lambda _: membership.leave(node),
         }
         name = rng.choice(list(kinds)[: self._kind_count])
-        for_ms = rng.randint(300, 3_000) if name.endswith("restarts") else rng.randint(2_000, 30_000)
+        if name.endswith("restarts"):
+            for_ms = rng.randint(300, 3_000)
+        elif str(several) in name:  # Mostly long outages.
+            for_ms = rng.randint(18_000, 30_000)
+        else:
+            for_ms = rng.randint(2_000, 30_000)
         now_ms = self.cluster.parts.context.scheduler.now_ms
         self.faults.append(f"at {now_ms - self.start_ms} ms, for {for_ms} ms: {name}")
         kinds[name](for_ms)
+
+    def _hang_disks(self, nodes: list[int], for_ms: int) -> None:
+        """Leave out what ``docs/reference/verdicts.md`` lists as not to be told apart from the end of a batch job.
+
+        So one shard keeps its disks, and so do nodes that have only just come back.
+        """
+        self._spared_nodes = self._spared_nodes or self.cluster.parts.groups[0].majority[:2]
+        steady = [node for node in nodes if self.now_ms - self.start_ms - self._quiet_ms[node] >= _STEADY_MS]
+        hanging = [node for node in steady if node not in self._spared_nodes]
+        _for_each(self.cluster.parts.membership.hang_disk, hanging, for_ms)
+
+    def _restart_repeatedly(self, node: int, for_ms: int) -> None:
+        for delay_ms in range(0, for_ms, _LOOP_MS):
+            self._after(delay_ms, partial(self.cluster.parts.membership.crash, node, _LOOP_MS // 2))
 
     def _pause_line(self, node: int, for_ms: int) -> None:
         self.cluster.uplinks[node].is_paused = True
@@ -128,11 +171,21 @@ class RandomFaultTests(SynchronousTestCase):
     def test_the_daemon_is_never_wrong_for_long_and_often_knows(self) -> None:
         first = randrange(2**32) if SEARCH > 1 else 0
         counts, seen_counts = Counter[tuple[str, str]](), Counter[tuple[str, str]]()
+        all_counts = Counter[tuple[str, str]]()
+        at_risk_counts = Counter[str]()
+        long_outage_count = 0
         for seed in range(first, first + max(EXAMPLES, round(EXAMPLES * SEARCH))):
             example = RandomFaults(seed)
             self.assertEqual(example.score.errors[:3], [], "\n".join(example.faults))
-            counts += example.score.counts
-            seen_counts += example.seen_counts
+            long_outage_count += example.long_outage_count
+            all_counts += example.score.counts
+            at_risk_counts += example.score.at_risk_counts
+            if example.has_proof:
+                counts += example.score.counts
+                seen_counts += example.seen_counts
+        self.assertGreater(long_outage_count, 2)
+        self.assertGreater(known_share(all_counts, "yes"), 0.8, all_counts)
+        self.assertGreater(at_risk_counts["no"] / all_counts["no", "unknown"], 0.9, (at_risk_counts, all_counts))
         self.assertGreater(known_share(seen_counts, "yes"), 0.95, seen_counts)
         self.assertGreater(known_share(seen_counts, "no"), 0.6, seen_counts)
         # A frozen node and one without a line look the same, so the daemon knows less in the rest of the time.

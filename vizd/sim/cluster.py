@@ -96,6 +96,7 @@ class SimulatedCluster:
         self.clock_errors_ms: dict[int, int] = {}
         self._as_of_today = as_of_today
         self._rate = rate
+        self._clients_write = True
         self._reported: list[tuple[int, EncodedEvent]] = []
         self._deferred: dict[int, list[VizEvent]] = {}
         """By frozen node, the events of the work that it does when it continues."""
@@ -206,6 +207,7 @@ class SimulatedCluster:
             self.uplinks,
             self.clock_errors_ms,
             self._rate,
+            self._pause_clients,
         )
 
     def _report(self, node: int, event: VizEvent) -> None:
@@ -243,12 +245,20 @@ class SimulatedCluster:
         majorities = [group.majority for group in self._groups]
         self._readings.set_sources(
             [
-                (engine, self._shard_weights[shard], node in majorities[shard])
+                (engine, self._shard_weights[shard], self._clients_write and node in majorities[shard])
                 for (node, shard), engine in self._engines.items()
                 if node not in stopped and engine.is_open
             ],
             [node for node in self.names if node not in stopped],
         )
+
+    def _pause_clients(self, for_ms: float) -> None:
+        self._set_clients_write(False)
+        self._scheduler.after(for_ms, lambda: self._set_clients_write(True))
+
+    def _set_clients_write(self, clients_write: bool) -> None:
+        self._clients_write = clients_write
+        self._update_reading_sources()
 
     def _on_nodes_changed(self) -> None:
         for node, uplink in self.uplinks.items():

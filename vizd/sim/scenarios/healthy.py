@@ -6,7 +6,7 @@ This activity also continues in all other scenarios.
 from collections.abc import Callable, Mapping
 
 from vizd.sim.model.engine import StorageEngine
-from vizd.sim.scenarios.scenario import Scenario, ScenarioCluster
+from vizd.sim.scenarios.scenario import MINUTE_MS, Scenario, ScenarioCluster
 
 __all__ = ["SCENARIOS", "start_healthy_activity"]
 
@@ -32,6 +32,11 @@ def start_healthy_activity(cluster: ScenarioCluster) -> None:
     )
 
 
+def _start_batch_jobs(cluster: ScenarioCluster) -> None:
+    start_healthy_activity(cluster)
+    cluster.schedule_repeatedly(3 * MINUTE_MS, 5 * MINUTE_MS, lambda cluster: cluster.pause_clients(2 * MINUTE_MS))
+
+
 def _start_lively_activity(cluster: ScenarioCluster) -> None:
     _start_activity(cluster)
     context, uniform = cluster.context, cluster.context.rng.uniform
@@ -50,4 +55,7 @@ SCENARIOS: Mapping[str, Scenario] = {
         _start_lively_activity,
     ),
     "healthy": Scenario("normal activity without faults", start_healthy_activity),
+    "batch-job": Scenario(
+        "normal activity without faults; the clients write for three minutes, and then not for two", _start_batch_jobs
+    ),
 }

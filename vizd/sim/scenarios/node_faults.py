@@ -1,6 +1,6 @@
 """Scenarios in which nodes fail: they crash, freeze, are partitioned, or repeatedly appear to fail."""
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from functools import partial
 
 from vizd.sim.model.raft import RaftGroup
@@ -58,6 +58,21 @@ def _node_freeze(cluster: ScenarioCluster) -> None:
     cluster.schedule_repeatedly(
         5_000, MINUTE_MS, lambda cluster: cluster.membership.freeze(cluster.busiest_leader(), 20_000)
     )
+
+
+def _stop_majority(cluster: ScenarioCluster, stop: Callable[[int, float], None]) -> None:
+    for node in cluster.groups[0].replicas[:2]:
+        stop(node, 30_000)
+
+
+def _frozen_majority(cluster: ScenarioCluster) -> None:
+    start_healthy_activity(cluster)
+    cluster.schedule_repeatedly(15_000, 2 * MINUTE_MS, partial(_stop_majority, stop=cluster.membership.freeze))
+
+
+def _hung_majority(cluster: ScenarioCluster) -> None:
+    start_healthy_activity(cluster)
+    cluster.schedule_repeatedly(15_000, 2 * MINUTE_MS, partial(_stop_majority, stop=cluster.membership.hang_disk))
 
 
 def _partition(cluster: ScenarioCluster) -> None:
@@ -134,6 +149,18 @@ SCENARIOS: Mapping[str, Scenario] = {
         "after 5 s and then every minute, the node that leads most shards is stopped for 20 s: its stream stays open, "
         "it is confirmed dead, and its shards elect other leaders; then the same process continues",
         _node_freeze,
+        min_nodes=3,
+    ),
+    "frozen-majority": Scenario(
+        "after 15 s and then every two minutes, two nodes are stopped for 30 s: the shards with replicas on both take "
+        "no writes, and nothing proves it",
+        _frozen_majority,
+        min_nodes=3,
+    ),
+    "hung-majority": Scenario(
+        "after 15 s and then every two minutes, the disks of two nodes hang for 30 s: the nodes go on answering, and "
+        "the shards with replicas on both take no writes",
+        _hung_majority,
         min_nodes=3,
     ),
     "partition": Scenario(

@@ -26,6 +26,7 @@ class ScenarioCluster:
     :ivar uplinks: by node.
     :ivar clock_errors_ms: by node, the error of its clock (its time minus the correct time), if it has one.
     :ivar rate: events per second of the whole cluster.
+    :ivar pause_clients: stops all writes for some milliseconds, although the shards would take them.
     """
 
     context: SimulationContext
@@ -38,6 +39,7 @@ class ScenarioCluster:
     uplinks: Mapping[int, Uplink]
     clock_errors_ms: dict[int, int]
     rate: int
+    pause_clients: Callable[[float], None]
 
     @property
     def has_open_engine(self) -> bool:
