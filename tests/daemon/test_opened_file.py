@@ -195,7 +195,7 @@ class ExactFileTests(SynchronousTestCase):
         browser = Browser(root, clock)
         browser.ask("/archive/x/api/incidents", Accept_Encoding="gzip")
         clock.advance(0)
-        self.assertIn(b"Node 1 did not answer.", gzip.decompress(browser.heard().body))
+        self.assertIn(b"Node 1 did not answer for 9 s.", gzip.decompress(browser.heard().body))
 
 
 class DamagedFileTests(SynchronousTestCase):
@@ -308,4 +308,4 @@ class FileWithoutFoldsTests(SynchronousTestCase):
 
     def test_the_recorded_files_have_their_incidents(self) -> None:
         found = load_path(str(REAL / "three-nodes.viz")).folds.incidents.between(None, None)
-        self.assertIn("Node 2 did not answer for 24 s.", [each.title for each in found])
+        self.assertIn("Node 2 did not answer; fsyncs had stopped on node 1.", [each.title for each in found])

@@ -22,7 +22,7 @@ class Operations(SynchronousTestCase):
 
     def test_their_options_and_metrics_exist(self) -> None:
         options = {option.name for option in OPTIONS} | {"check"}
-        ours = set(re.findall(r"`--([a-z-]+)`", PAGES)) - {"memory", "read-only", "stop-timeout"}
+        ours = set(re.findall(r"`--([a-z-]+)`", PAGES)) - {"init", "memory", "read-only", "stop-timeout"}
         self.assertLessEqual(ours, options)
         metrics = set(re.findall(r"`(norikv_vizd_\w+)`", PAGES))
         self.assertTrue(metrics)

@@ -49,8 +49,12 @@ class GroupingTests(ScriptedTests):
     def test_incidents_become_one_when_their_nodes_cost_a_shard_its_majority(self) -> None:
         cluster = self.cluster = ScriptedCluster(shards=24)
         self.kill(2)
+        cluster.report("Alive", [3], [1])
         cluster.wait(60)
-        cluster.kill(3)
+        cluster.close(3)
+        cluster.wait(6)
+        self.assertEqual(self.titles, ["Node 2 died.", "Node 3 disconnected."])
+        cluster.report("Confirm", [3], [1])
         cluster.wait(2)
         remaining = cluster.one()
         self.assertEqual((remaining.title, remaining.rest), ("Nodes 2 and 3 died.", "24 shards take no writes."))
@@ -64,6 +68,7 @@ class GroupingTests(ScriptedTests):
         self.assertEqual(self.titles, ["Nodes 1, 3 and 4 can't reach nodes 2 and 5."])
 
     def test_nodes_that_fall_silent_together_are_one_incident(self) -> None:
+        self.cluster = ScriptedCluster(5, shards=0)
         self.cluster.fall_silent(1, 2, 3)
         self.cluster.fall_silent(4)
         self.cluster.wait(40)

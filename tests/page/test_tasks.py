@@ -85,7 +85,8 @@ class HistoryTaskTests(PageTestCase):
         page, rows = self.open(), "[data-part=incidents] .incident"
         page.wait_for("some are listed", lambda: page.find(".incident"))
         page.press("i")
-        page.wait_for("all are listed", lambda: len(page.find(rows)) == 21)
+        # No node connects to this daemon, which becomes a further incident after some seconds.
+        page.wait_for("all are listed", lambda: page.part("incidents").count("did not answer for") == 21)
         Select(page.shown("[data-part=incidents] select")).select_by_visible_text("Node 3")
         page.wait_for("those of one node are listed", lambda: len(page.find(rows)) == 7)
         page.find(rows)[2].click()

@@ -70,4 +70,6 @@ class NightTests(PageTestCase):
         page.wait_for("the archive", lambda: "from the archive" in page.text("#archive-note"))
         page.wait_for("its steps", lambda: all(each["text"] in page.part("story") for each in incident["steps"][:4]))
         page.wait_for("the cluster at that time", lambda: "Nodes 2 and 3 died" in page.text("#headline-text"))
-        self.assertEqual(len(self.webhook.posts), len(titles), "the restart has repeated a message")
+        # The nodes do not connect to the new daemon, which is another incident.
+        about_it = [each for each in self.webhook.posts if incident_id in each["message"]]
+        self.assertEqual(len(about_it), len(titles), "the restart has repeated a message")

@@ -105,6 +105,7 @@ class Incidents:
         now_ms = self._changed_ms = self._time.now_ms
         self._described.clear()
         self._groups.adopt_restarts()
+        self._groups.adopt_further_failures()
         for record, whole in self._groups.merged:
             if before := self._shown.get(record.id):
                 merged = replace(before.as_of(now_ms), open=False, to_ms=now_ms, effects=(), advice=(), part_of=whole)

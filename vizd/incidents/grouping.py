@@ -85,13 +85,17 @@ def _kind_key(problem: Problem) -> _Key:
 def _fitting(related: Sequence[Record], problem: Problem, absences: Sequence[Absence]) -> list[Record]:
     """Return those of the related incidents that a problem can join without giving them, or itself, a wrong name."""
     related = [each for each in related if _can_continue(each, problem, absences)]
-    if problem.traits.severity != CRITICAL and all(each.severity != CRITICAL for each in related):
-        return related
-    # The warning about a node that is away becomes critical with it, however long it has lasted.
-    getting_worse = {each.incident for each in absences}
     oldest_ms = problem.from_ms - _LONG_WARNING_MS
     long_warnings = [each for each in related if each.severity != CRITICAL and each.from_ms < oldest_ms]
-    return [each for each in related if each not in long_warnings or each.id in getting_worse]
+    if problem.traits.severity == CRITICAL or any(each.severity == CRITICAL for each in related):
+        # The warning about a node that is away becomes critical with it, however long it has lasted.
+        getting_worse = {each.incident for each in absences}
+        left_out = [each for each in long_warnings if each.id not in getting_worse]
+    elif problem.traits.is_absence:  # It may be the first sign of an outage.
+        left_out = [each for each in long_warnings if not each.absences]
+    else:
+        left_out = []
+    return [each for each in related if each not in left_out]
 
 
 def _can_continue(record: Record, problem: Problem, absences: Sequence[Absence]) -> bool:
@@ -282,6 +286,30 @@ class Groups:
                 for absence in free:
                     record.add_absence(absence)
                 return
+
+    def adopt_further_failures(self) -> None:
+        """Add nodes that have just gone away to the incident with whose nodes they have stopped a shard.
+
+        Their own findings open only after some seconds. The message about the outage must name them already.
+        """
+        statuses = self._cluster.statuses
+        if not (statuses.shards_at_risk or statuses.stopped_count):
+            return
+        shards = self._cluster.shards
+        for absence in self._absences.newest.values():
+            if absence.end is None and absence.incident is None:
+                of_node = (statuses.shards[each] for each in shards.of_node(absence.node))
+                peers = {node for each in of_node if each.at_risk or each.is_stopped for node in each.replicas}
+                if record := self._record_with_absence_of(peers):
+                    record.add_absence(absence)
+
+    def _record_with_absence_of(self, nodes: Iterable[int]) -> Record | None:
+        for node in sorted(nodes):
+            for absence in self._absences_of(node):
+                record = self.records.get(absence.incident or "")
+                if absence.end is None and record is not None and record.has_worst_problem:
+                    return record
+        return None
 
     def remove_record(self, record: Record) -> list[Problem]:
         """Remove an incident that has ended. Return copies of its lesser problems that last, for another incident.

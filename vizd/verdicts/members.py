@@ -77,7 +77,7 @@ class Member(msgspec.Struct, array_like=True):
         alive. A node that restarts in a partition is not reported again.
     :ivar heard_ms: when its last mark arrived that is not a disconnect.
     :ivar has_contact: it is watched, and its process has led a shard or learned a commit index from a leader.
-    :ivar vouched_ms: when another node last reported it as alive or listed it; ``None``: never.
+    :ivar vouched_ms: when Swim last reported it as alive, or a watched node listed it; ``None``: never.
     :ivar confirmed_ms: the nodes that have confirmed it or an earlier process and not withdrawn this, each with when.
     """
 
@@ -395,8 +395,7 @@ class Members:
         self.reports.end(ended, at_ms)
         member.is_alive = True
         member.confirmed_ms.pop(reporter, None)
-        if reporter != node:
-            member.vouched_ms = max(at_ms, member.vouched_ms or 0)
+        member.vouched_ms = max(at_ms, member.vouched_ms or 0)
         member.is_unproven &= reporter == node
         member.missed_by -= {reporter}
         if reporter in self._members:
@@ -460,7 +459,7 @@ class Members:
         since_ms = self._witnessed_ms.get(node)
         if since_ms is None or self.reports.about(node):  # Not even a node that is partitioned or away misses it.
             return False
-        return self._time.now_ms - since_ms >= _SWIM_NOTICES_MS
+        return self._time.now_ms - max(since_ms, self._time.listening_ms) >= _SWIM_NOTICES_MS
 
     # Verdicts.
 
@@ -483,7 +482,8 @@ class Members:
 
     def _judge_absent_nodes(self) -> None:
         """Decide for each node that sends no data whether it has probably failed, or only its line to the daemon."""
-        witnesses = [each for node, each in self._members.items() if self.is_up(node)]
+        # A node whose stream the daemon has ended is expected back, with all that it has reported meanwhile.
+        witnesses = [each for node, each in self._members.items() if self.is_up(node) or each.stream == INTERRUPTED]
         witness = min(witnesses, key=lambda each: each.process_ms, default=None)
         self.probably_down = set()
         self._witnessed_ms = {}
@@ -499,14 +499,18 @@ class Members:
         self.still_reached = set(filter(self._is_still_reached, self._witnessed_ms))
 
     def _is_probed(self, member: Member, witness: Member) -> bool:
-        """Return whether Swim would miss a node, given the process that has been talking for the longest time."""
+        """Return whether Swim would miss a node, given the oldest process that can report it."""
         if member.vouched_ms is None:  # The nodes do not publish the events of Swim.
             return False
         for node, at_ms in member.confirmed_ms.items():
             if self.is_talking(node) and self._members[node].process_ms <= at_ms:
                 return False  # The Swim of NoriKV does not probe a node again that it has confirmed.
-        # After all nodes have died, the first one that starts again knows none of the others.
-        return member.away_ms is None or max(member.away_ms, member.vouched_ms) >= witness.process_ms
+        if member.away_ms is None or member.vouched_ms >= witness.process_ms:
+            return True
+        # A process that has restarted knows only the nodes that have run for some seconds since. So after all nodes
+        # have died, the first one that starts again misses none of the others.
+        joined_ms = witness.process_ms + (_SWIM_NOTICES_MS if witness.is_restart else 0)
+        return member.away_ms >= joined_ms
 
     def _find_isolated(self) -> set[int]:
         talking = {node for node, each in self._members.items() if each.stream == TALKING and not each.has_left}

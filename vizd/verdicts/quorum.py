@@ -209,7 +209,9 @@ def _count_probable(members: Members, replicas: _Replicas) -> int:
     missing = max(0, replicas.size - replicas.forgotten - len(known))
     other_count = len(members) - sum(node in members for node in known)
     failed_count = len(members.probably_down.difference(known))
-    return connected + min(missing, max(missing, other_count) - failed_count)
+    # While it is not clear which replica was replaced, it may be one of the healthy ones.
+    replaced_count = max(0, len(known) - replicas.size)
+    return connected - replaced_count + min(missing, max(missing, other_count) - failed_count)
 
 
 def _has_report(members: Members, one: int, other: int) -> bool:

@@ -215,6 +215,8 @@ class Judge:
             return False
         if reason in ("stalled", "recovering") or self._members.are_all_down:
             return True
+        if quorum.possible < quorum.needed:  # Only a later election keeps it from being `no`, and that speaks for it.
+            return False
         if reason in ("leader-unseen", "majority-unseen"):
             return self._lacks_probable_majority(shard, quorum) or self._continues_outage(shard, quorum, leader)
         if reason == "electing":  # An election is no risk by itself, and does not end one.
@@ -226,6 +228,8 @@ class Judge:
         return False
 
     def _lacks_probable_majority(self, shard: Shard, quorum: Quorum) -> bool:
+        if quorum.stalled and all(node in quorum.stalled for node in filter(self._members.is_talking, quorum.voters)):
+            return True  # All that the daemon can see of the shard has stopped.
         if quorum.probable >= quorum.needed:
             return False
         # Without Swim, nothing speaks for a node that sends no data, except a follower that still gets its writes.

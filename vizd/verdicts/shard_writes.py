@@ -30,7 +30,7 @@ _COUNTING_MS = 2_000
 """The fsyncs of a shard that recovers are compared over this time. A leader that was frozen claims its shards for as
 long after it continues."""
 _UNUSED_MS = 6_000
-"""A shard that has recovered, and on which no replica stores anything after this time, has no clients."""
+"""A shard that has recovered, and on which no replica stores anything after this time, may have no clients."""
 _MAX_RECOVERY_MS = 60_000
 """After this time, different numbers of fsyncs are taken to be usual for the replicas."""
 _EXTRA_FSYNCS = 3
@@ -145,12 +145,33 @@ class WritesJudge:
             return _MAJORITY  # Its nodes report no fsyncs, so no better evidence will come.
         recovery = recovery or Recovery(now_ms, now_ms)
         if now_ms - recovery.counting_ms >= _COUNTING_MS:
-            if _has_recovered(recovery, quorum, leader, now_ms):
+            if self._has_recovered(shard, recovery, quorum, leader):
                 return _MAJORITY
             recovery = Recovery(recovery.since_ms, now_ms)
         shard.recovery = recovery
         shard.judge_again(recovery.counting_ms + _COUNTING_MS)
         return self._writes("recovering", "it has a leader again, but its replicas may still be catching up")
+
+    def _has_recovered(self, shard: Shard, recovery: Recovery, quorum: Quorum, leader: int) -> bool:
+        """Return whether the counted fsyncs show that a majority stores the writes of the leader, or none arrive."""
+        waited_ms = self._time.now_ms - recovery.since_ms
+        if waited_ms >= _MAX_RECOVERY_MS:
+            return True
+        if not recovery.fsyncs:
+            return waited_ms >= _UNUSED_MS and self._is_unused(shard, recovery, quorum)
+        of_leader = recovery.fsyncs.get(leader, 0)
+        in_step = [node for node, count in recovery.fsyncs.items() if count <= 2 * of_leader + _EXTRA_FSYNCS]
+        return of_leader > 0 and quorum.is_majority(in_step)
+
+    def _is_unused(self, shard: Shard, recovery: Recovery, quorum: Quorum) -> bool:
+        """Return whether a shard only lacks clients: it had none before, or its disks store other writes."""
+        last_fsync_s = max(each.fsync_s for each in shard.group.replicas.values())
+        if last_fsync_s * 1_000 < (shard.trouble_ms or 0) - _MAX_RECOVERY_MS:
+            return True
+        # What a node reports first after a freeze is from before it.
+        from_ms = recovery.since_ms + _COUNTING_MS
+        storing = [node for node in quorum.voters if node in self._disks and self._disks[node].fsync_ms >= from_ms]
+        return quorum.is_majority(storing)
 
     # Without a leader.
 
@@ -205,18 +226,6 @@ class WritesJudge:
         from_ms = max(leaderless.end_ms or 0, self._time.listening_ms, *(each.lost_ms for each in seen))
         lag_ms = max((each.lag_ms for each in seen), default=0)
         return from_ms + wait_ms + min(lag_ms, _MAX_LAG_MS)
-
-
-def _has_recovered(recovery: Recovery, quorum: Quorum, leader: int, now_ms: int) -> bool:
-    """Return whether the counted fsyncs show that a majority stores the writes of the leader, or that none arrive."""
-    waited_ms = now_ms - recovery.since_ms
-    if waited_ms >= _MAX_RECOVERY_MS:
-        return True
-    if not recovery.fsyncs:
-        return waited_ms >= _UNUSED_MS
-    of_leader = recovery.fsyncs.get(leader, 0)
-    in_step = [node for node, count in recovery.fsyncs.items() if count <= 2 * of_leader + _EXTRA_FSYNCS]
-    return of_leader > 0 and quorum.is_majority(in_step)
 
 
 def majority_lost_ms(shard: Shard, quorum: Quorum) -> int:

@@ -55,7 +55,7 @@ class ClusterTests(SynchronousTestCase):
             {
                 "shard": 7, "state": "led", "reason": "elected", "since_ms": START_MS + 100, "leader": 1,
                 "last_leader": None, "term": 5, "candidates": 0, "writes": "yes", "writes_reason": "majority",
-                "writes_detail": "", "replicas": [], "changed_ms": START_MS + 100,
+                "writes_detail": "", "replicas": [], "changed_ms": START_MS + 100, "at_risk": False,
             },
         )  # fmt: skip
 

@@ -1,0 +1,141 @@
+"""Tests of ``vizd.verdicts.disks``: the verdict ``yes`` needs evidence, and the end of a batch job wakes nobody."""
+
+from collections.abc import Iterable, Mapping
+from random import Random
+
+from tests.support.folds.scripted_cluster import ScriptedCluster, ScriptedTests
+from tests.support.sim.daemon import Simulation
+from tests.support.sim.messages import Messages
+
+ALL_UP = "All 3 nodes are up, all 12 shards take writes."
+
+
+def placed(nodes: int, replicas: Mapping[int, Iterable[int]]) -> ScriptedCluster:
+    """Return a cluster with these replicas of each shard. The first one leads."""
+    cluster = ScriptedCluster(nodes, shards=0)
+    for shard, (leader, *followers) in replicas.items():
+        cluster.open_shards(leader, *followers, shards=[shard])
+        cluster.send(cluster.election(leader, shard, 1))
+    return cluster
+
+
+def write(cluster: ScriptedCluster, seconds: int, replicas: Mapping[int, Iterable[int]]) -> None:
+    """Store five writes a second on these replicas of each shard."""
+    for _ in range(seconds):
+        pairs = [(shard, node) for shard, nodes in replicas.items() for node in nodes] * 5
+        cluster.send(*(cluster.event("Wal.Fsync", node, owner=shard, node=node, ms=1) for shard, node in pairs))
+        cluster.wait(0.95)
+
+
+class BatchJobTests(ScriptedTests):
+    def test_writes_that_end_everywhere_are_not_known_until_the_cluster_counts_as_idle(self) -> None:
+        cluster = self.cluster
+        cluster.write(20, 1, 2, 3)
+        cluster.wait(20)
+        self.assertEqual(
+            cluster.said(),
+            "All 3 nodes are up. No write was stored for 20 s; before, there were 36 fsyncs a second."
+            " The clients may have stopped, or all disks hang.",
+        )
+        self.assertEqual(cluster.reasons(), {"quiet": 12})
+        cluster.wait(110)
+        idle = "No write was stored for 2 min; before, there were 36 fsyncs a second."
+        self.assertEqual((cluster.said(), cluster.rules()), (f"{ALL_UP} {idle}", set()))
+        cluster.write(1, 1, 2, 3)
+        self.assertEqual(cluster.said(), ALL_UP)
+
+    def test_a_shard_that_was_idle_before_takes_writes(self) -> None:
+        self.cluster.write(20, 1, 2, 3, shards=range(8))
+        self.cluster.wait(10)
+        self.assertEqual(self.cluster.reasons(), {"quiet": 8, "majority": 4})
+
+    def test_short_bursts_and_rare_writes_leave_no_doubt(self) -> None:
+        cluster = self.cluster
+        rng = Random(1)
+        for second in range(600):
+            is_burst = second < 200 and second % 20 < 5
+            if is_burst or (second >= 200 and rng.random() < 0.6):
+                cluster.write(1, 1, 2, 3, shards=None if is_burst else [rng.randrange(12)])
+            else:
+                cluster.wait(1)
+            self.assertEqual(cluster.said(), ALL_UP, second)
+
+    def test_a_job_on_one_shard_may_end_while_another_shard_goes_on(self) -> None:
+        replicas = {0: (1, 2, 3), 1: (4, 5, 1)}
+        cluster = placed(5, replicas)
+        write(cluster, 20, replicas)
+        write(cluster, 20, {1: replicas[1]})
+        self.assertEqual(cluster.reasons(), {"quiet": 1, "majority": 1})
+        self.assertRegex(cluster.said(), r"^All 5 nodes are up\. Nodes 2 and 3 stored no write for 20 s;")
+        write(cluster, 60, {1: replicas[1]})
+        self.assertEqual((cluster.reasons(), cluster.rules()), ({"majority": 2}, set()))
+
+    def test_a_job_may_end_just_before_a_planned_restart(self) -> None:
+        cluster = ScriptedCluster(leaders=[1])
+        cluster.write(20, 1, 2, 3)
+        cluster.wait(3)
+        cluster.leave(2)
+        cluster.wait(120)
+        self.assertEqual(cluster.rules(), set())
+
+    def test_a_job_may_end_long_after_a_death(self) -> None:
+        cluster = ScriptedCluster(leaders=[1])
+        cluster.kill(3)
+        cluster.write(30, 1, 2)
+        cluster.wait(120)
+        self.assertEqual(cluster.said(), "[critical] Node 3 died. All shards take writes.")
+        self.assertEqual(cluster.one().impact.unknown_shards, 0)
+
+    def test_fsyncs_that_the_publisher_has_dropped_are_no_pause(self) -> None:
+        cluster = self.cluster
+        cluster.write(20, 1, 2, 3)
+        for _ in range(20):
+            cluster.send(marks=[cluster.mark(node, lost=12) for node in cluster.nodes])
+            cluster.wait(0.95)
+        self.assertEqual(cluster.reasons(), {"majority": 12})
+
+    def test_the_simulated_job_sends_no_message(self) -> None:
+        simulation = Simulation("batch-job", 100, tick_ms=500, shards=6)
+        messages = Messages(simulation.folds)
+        reasons = set()
+        for second in range(260):
+            simulation.run(1)
+            messages.deliver(second * 1_000)
+            reasons.update(each.writes_reason for each in simulation.folds.cluster.statuses.shards.values())
+        simulation.end()
+        self.assertIn("quiet", reasons)
+        self.assertEqual((simulation.told, messages.received), ([], []))
+
+
+class HangingDiskTests(ScriptedTests):
+    def test_a_majority_that_stops_while_another_node_shows_a_fault_is_at_risk(self) -> None:
+        replicas = {0: (1, 2, 3), 1: (4, 5, 1), 2: (3, 4, 2)}
+        cluster = placed(5, replicas)
+        write(cluster, 20, replicas)
+        write(cluster, 20, {1: (4, 5)})  # Its leader shows that node 1 misses writes.
+        self.assertEqual(
+            cluster.said(),
+            "[critical] Fsyncs have stopped on nodes 1, 2 and 3."
+            " Their disks may hang, or they do not follow their leaders. 2 shards probably take no writes.",
+        )
+        write(cluster, 120, {1: (4, 5)})
+        self.assertEqual(cluster.statuses.shards_at_risk, {0, 2})
+        write(cluster, 4, replicas)
+        self.assertEqual(cluster.reasons(), {"majority": 3})
+
+    def test_nodes_that_share_no_shard_with_those_that_go_on_are_at_risk(self) -> None:
+        replicas = {0: (1, 2, 3), 1: (4, 5, 6)}
+        cluster = placed(6, replicas)
+        write(cluster, 20, replicas)
+        write(cluster, 120, {1: replicas[1]})
+        self.assertRegex(cluster.said(), r"^\[critical\] Fsyncs have stopped on nodes 1, 2 and 3\.")
+        self.assertEqual(cluster.statuses.shards_at_risk, {0})
+
+    def test_a_node_whose_shards_have_lost_their_majority_is_not_blamed(self) -> None:
+        replicas = {0: (1, 2, 3), 1: (4, 5, 6)}
+        cluster = placed(6, replicas)
+        write(cluster, 20, replicas)
+        cluster.kill(2, 3)
+        write(cluster, 30, {1: replicas[1]})
+        self.assertEqual(cluster.said(), "[critical] Nodes 2 and 3 died. 1 shard takes no writes.")
+        self.assertNotIn("fsync-stopped", cluster.rules())

@@ -1,0 +1,172 @@
+"""Doubt has a direction: a shard whose writes are not known is at risk, or only unseen."""
+
+from tests.support.folds.scripted_cluster import ScriptedCluster, ScriptedTests
+from vizd.eventlog.window import INTERRUPTED
+
+ALL_UP = "All 3 nodes are up, all 12 shards take writes."
+
+
+def with_swim(cluster: ScriptedCluster) -> ScriptedCluster:
+    """Let each node report all others as alive."""
+    cluster.report("Alive", cluster.nodes, cluster.nodes)
+    return cluster
+
+
+def at_risk(cluster: ScriptedCluster) -> int:
+    return len(cluster.statuses.shards_at_risk)
+
+
+class WholeClusterTests(ScriptedTests):
+    def test_the_end_of_all_nodes_is_a_warning_at_once_and_critical_after_10_s(self) -> None:
+        for nodes in (1, 3):
+            cluster = with_swim(ScriptedCluster(nodes))
+            cluster.close(*cluster.nodes)
+            self.assertEqual(cluster.said(), "[warning] No node sends data. 12 of 12 shards probably take no writes.")
+            cluster.wait(9)
+            self.assertEqual(cluster.one().severity, "warning")
+            cluster.wait(2)
+            self.assertEqual(cluster.one().severity, "critical")
+            self.assertEqual((cluster.one().impact.shards, cluster.one().impact.unknown_shards), (0, 12))
+            self.assertEqual(cluster.incidents.summary().shards["at_risk"], 12)
+
+    def test_it_is_critical_without_known_shards_too(self) -> None:
+        cluster = ScriptedCluster(shards=0)
+        cluster.fall_silent(1, 2, 3)
+        cluster.wait(11)
+        self.assertRegex(cluster.said(), r"^\[critical\] Nodes 1, 2 and 3 send no data\.")
+
+    def test_nodes_that_have_all_left_are_a_warning(self) -> None:
+        self.cluster.leave(1, 2, 3)
+        self.cluster.wait(120)
+        self.assertEqual((self.cluster.said(), self.cluster.all_incidents()), ("[warning] All 3 nodes have left.", []))
+
+    def test_after_a_restart_of_the_daemon_nodes_have_time_to_connect(self) -> None:
+        cluster = self.cluster
+        cluster.write(15, 1, 2, 3)
+        cluster.close(1, 2, 3, end=INTERRUPTED)
+        cluster.pause_daemon(600)
+        for node in cluster.nodes:
+            cluster.wait(3)
+            self.assertEqual((at_risk(cluster), cluster.incidents.summary().severity), (0, None))
+            cluster.reconnect(node)
+        cluster.write(15, 1, 2, 3)
+        self.assertEqual((cluster.said(), cluster.rules()), (ALL_UP, set()))
+
+    def test_nodes_that_do_not_publish_are_not_missed_in_that_time(self) -> None:
+        cluster = ScriptedCluster(1)
+        cluster.report("Alive", [2, 3], [1])
+        cluster.close(1, end=INTERRUPTED)
+        cluster.wait(8)
+        self.assertEqual((at_risk(cluster), cluster.incidents.summary().severity), (0, None))
+
+    def test_nodes_that_do_not_connect_after_a_restart_of_the_daemon_are_critical(self) -> None:
+        self.cluster.close(1, 2, 3, end=INTERRUPTED)
+        self.cluster.wait(22)
+        self.assertRegex(self.cluster.said(), r"^\[critical\] .* 12 shards probably take no writes\.$")
+
+    def test_the_first_node_that_starts_again_does_not_speak_for_the_others(self) -> None:
+        cluster = with_swim(self.cluster)
+        cluster.close(1, 2, 3)
+        cluster.wait(3)
+        cluster.start(1)
+        cluster.wait(60)
+        self.assertEqual((at_risk(cluster), cluster.one().severity), (12, "critical"))
+
+    def test_shards_that_the_new_processes_do_not_open_are_not_at_risk_for_long(self) -> None:
+        cluster = self.cluster
+        cluster.close(1, 2, 3)
+        cluster.wait(20)
+        cluster.start(1, 2, 3)
+        cluster.wait(5)
+        self.assertEqual((cluster.reasons(), at_risk(cluster)), ({"not-open": 12}, 12))
+        cluster.wait(6)
+        self.assertEqual((at_risk(cluster), cluster.incidents.summary().severity), (0, None))
+
+
+class MajorityTests(ScriptedTests):
+    def test_a_majority_that_the_others_still_reach_is_only_unseen(self) -> None:
+        cluster = with_swim(self.cluster)
+        cluster.fall_silent(2, 3)
+        cluster.wait(60)
+        self.assertEqual(
+            cluster.said(),
+            "[warning] Nodes 2 and 3 send no data. The other nodes still reach them."
+            " 12 shards that the daemon can't see probably take writes.",
+        )
+
+    def test_a_majority_that_the_others_miss_is_at_risk_from_its_last_message(self) -> None:
+        cluster = with_swim(self.cluster)
+        cluster.fall_silent(2, 3)
+        cluster.report("Suspect", [2, 3], [1])
+        cluster.wait(30)
+        self.assertEqual(cluster.said(), "[critical] Nodes 2 and 3 do not answer. 12 shards probably take no writes.")
+        self.assertApproximates(cluster.one().impact.unknown_ms, 35_000, 100)
+
+    def test_without_swim_only_a_follower_that_stores_writes_speaks_for_the_others(self) -> None:
+        cluster = ScriptedCluster(leaders=[2])
+        cluster.close(2, 3)
+        cluster.write(20, 1)
+        self.assertEqual((at_risk(cluster), cluster.one().severity), (0, "warning"))
+        cluster.wait(15)
+        self.assertEqual((at_risk(cluster), cluster.one().severity), (12, "critical"))
+
+    def test_a_node_that_swim_has_confirmed_before_is_not_missed_and_may_have_failed(self) -> None:
+        cluster = with_swim(ScriptedCluster(leaders=[1]))
+        for node in (2, 3):
+            cluster.kill(node)
+            cluster.start(node)
+            cluster.report("Alive", cluster.nodes, [node])
+            cluster.wait(60)
+        cluster.close(2, 3)
+        cluster.wait(11)
+        self.assertEqual(at_risk(cluster), 12)
+
+    def test_writes_that_end_with_the_streams_outweigh_the_silence_of_swim(self) -> None:
+        cluster = with_swim(self.cluster)
+        cluster.write(15, 1, 2, 3)
+        cluster.close(2, 3)
+        cluster.wait(18)
+        self.assertEqual((at_risk(cluster), cluster.one().severity), (12, "critical"))
+
+    def test_a_doubt_that_a_quick_restart_leaves_is_no_risk(self) -> None:
+        cluster = with_swim(ScriptedCluster(leaders=[1]))
+        for node in (2, 3):
+            cluster.close(node)
+            cluster.report("Suspect", [node], [1])
+            cluster.start(node)
+            cluster.wait(5)
+        cluster.wait(60)
+        self.assertEqual((cluster.reasons(), at_risk(cluster)), ({"majority-unseen": 12}, 0))
+
+
+class RecoveryTests(ScriptedTests):
+    def setUp(self) -> None:
+        """Two followers were dead for 20 s, and one of them is back."""
+        self.cluster = cluster = ScriptedCluster(leaders=[1])
+        cluster.write(5, 1, 2, 3)
+        cluster.kill(2, 3)
+        cluster.wait(20)
+        cluster.start(2)
+        cluster.report("Alive", [2], [1])
+        cluster.open_shards(2)
+
+    def test_a_shard_takes_writes_when_a_majority_stores_them(self) -> None:
+        self.assertEqual((self.cluster.reasons(), at_risk(self.cluster)), ({"recovering": 12}, 12))
+        self.cluster.write(3, 1, 2)
+        self.assertEqual(self.cluster.reasons(), {"majority": 12})
+
+    def test_a_follower_that_catches_up_is_no_majority(self) -> None:
+        self.cluster.write(15, 1, *[2] * 9)
+        self.assertEqual(self.cluster.reasons(), {"recovering": 12})
+        self.cluster.write(5, 1, 2)
+        self.assertEqual(self.cluster.reasons(), {"majority": 12})
+
+    def test_a_shard_without_clients_recovers_if_its_disks_store_other_writes(self) -> None:
+        self.cluster.write(7, 1, 2, shards=[0])
+        self.assertEqual(self.cluster.reasons(), {"majority": 12})
+
+    def test_without_any_write_it_takes_a_minute(self) -> None:
+        self.cluster.wait(55)
+        self.assertEqual(self.cluster.reasons(), {"recovering": 12})
+        self.cluster.wait(7)
+        self.assertEqual(self.cluster.reasons(), {"majority": 12})
