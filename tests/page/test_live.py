@@ -115,9 +115,9 @@ class VerdictTests(PageTestCase):
         page.wait_for("it takes no writes", lambda: page.find("[data-shard='7'][data-state=none]"))
         self.assertTrue(page.leads("node 1", shard=7))
         self.assertTrue(page.find("[data-shard='8'][data-state=unknown]"))
-        page.wait_for("it is counted", lambda: page.text("#stopped") == "1, 1 not known")
+        page.wait_for("it is counted", lambda: page.text("#stopped") == "1 no, 1 not known")
         self.assertRegex(page.text("#shards-note"), r"1 without writes\d?1 not known")
-        self.assertIn("0 of 2 shards take writes", page.part("second"))
+        self.assertIn("1 of 2 shards takes no writes, 1 is not known", page.part("second"))
         self.assertRegex(page.text("[data-node='3'] .status"), "^dead")
         page.shown("[data-shard='7']").click()
         page.wait_for("the reason is shown", lambda: len(page.find(".of-replica")) == 3)
@@ -132,7 +132,7 @@ class VerdictTests(PageTestCase):
         reload_and_hold_answers(page, "api/cluster")
         self.tell(node, elected(3, 1))
         page.wait_for("the new summary", lambda: "all 3 shards" in page.part("headline"))
-        self.assertEqual((page.text("#stopped"), page.text("#shards-note")), ("0 of 3 shards", "all 3 take writes"))
+        self.assertEqual((page.text("#stopped"), page.text("#shards-note")), ("3 yes", "all 3 take writes"))
 
     def test_the_limit_of_fsync_times_is_the_configured_one(self) -> None:
         config = Path(self.mktemp()).absolute()
@@ -192,7 +192,7 @@ class ClusterKindTests(PageTestCase):
         page.wait_for("the dead node is the first", lambda: page.text("#wall .tiles b") == "Node 120")
         cut = "return [...document.querySelectorAll('#wall .tiles b')].filter(b => b.scrollWidth > b.clientWidth)"
         self.assertEqual(page.run(cut), [])
-        page.wait_for("its shards are marked", lambda: page.find("#wall :is([data-bar=no], [data-bar=unknown])"))
+        page.wait_for("its shards are marked", lambda: page.find("#wall :is([data-bar=no], [data-bar=risk])"))
         self.assertGreater(page.shown("#wall h1").size["height"], 280, "the headline has three lines")
 
     def test_the_wall_stays_live_and_marks_a_shard_with_two_leaders(self) -> None:

@@ -4,6 +4,7 @@
  * The daemon decides all but the moves: `addStatus` takes the statuses of `/api/cluster`, in their order. Moves are folded
  * from Shard events. This module reads no clock; `at` is the daemon's time in ms.
  */
+import { stakeOf } from "./stake.js";
 
 /** Changes of the whole cluster that are kept for the list of changes. */
 const MAX_CHANGES = 10_000;
@@ -20,7 +21,7 @@ export class ClusterHistory {
   names = new Map();
   shards = new Map();
   changes = [];
-  /** `{from, to, writes}`: the times in which a shard took no writes, or this was not known. */
+  /** `{from, to, stake}`: the times in which a shard took no writes, was at risk, or was not known. */
   gaps = [];
   /** Increases with each change. */
   version = 0;
@@ -57,7 +58,7 @@ export class ClusterHistory {
     return this.shards.get(shard)?.leaders.at(at);
   }
 
-  /** `{at, value: {writes, detail, replicas, reason}}`: the verdict about a shard. */
+  /** `{at, value: {writes, isAtRisk, detail, replicas, reason}}`: the verdict about a shard. */
   writes(shard, at) {
     return this.shards.get(shard)?.writes.at(at);
   }
@@ -73,13 +74,13 @@ export class ClusterHistory {
     return phase && phase.value < PHASES.length ? phase.value : undefined;
   }
 
-  /** The number of gaps with this value of `writes` in each of `columns` equal parts of [from, to). */
-  gapColumns(writes, from, to, columns) {
+  /** The number of gaps with this stake in each of `columns` equal parts of [from, to). */
+  gapColumns(stake, from, to, columns) {
     const steps = new Float64Array(columns + 1);
     const width = (to - from) / columns;
     for (const gap of this.gaps) {
       const end = gap.to ?? Infinity;
-      if (end <= from || gap.from >= to || gap.writes !== writes) continue;
+      if (end <= from || gap.from >= to || gap.stake !== stake) continue;
       const first = Math.max(0, Math.floor((gap.from - from) / width));
       const last = Math.min(columns - 1, Math.floor((Math.min(end, to) - from) / width));
       steps[first] += 1;
@@ -126,9 +127,9 @@ export class ClusterHistory {
     }
     this.#addLeader(shard, status);
     const { writes, writes_reason: reason, writes_detail: detail, replicas } = status;
-    const now = { writes, reason, detail, replicas };
+    const now = { writes, isAtRisk: Boolean(status.at_risk), reason, detail, replicas };
     if (JSON.stringify(shard.writes.last) === JSON.stringify(now)) return;
-    this.#setGap(shard, now.writes === "yes" ? undefined : now.writes, shard.writes.push(status.changed_ms, now));
+    this.#setGap(shard, now.writes === "yes" ? undefined : stakeOf(now), shard.writes.push(status.changed_ms, now));
   }
 
   #addLeader({ leaders }, status) {
@@ -142,11 +143,11 @@ export class ClusterHistory {
     this.#note({ at, type: "Raft", shard, leader, before: now.before, lost: newest.leader, why: reason });
   }
 
-  /** End the gap of a shard, and begin another one unless `writes` is undefined. */
-  #setGap(shard, writes, at) {
-    if (shard.gap?.writes === writes) return;
+  /** End the gap of a shard, and begin another one unless `stake` is undefined. */
+  #setGap(shard, stake, at) {
+    if (shard.gap?.stake === stake) return;
     if (shard.gap) shard.gap.to = at;
-    shard.gap = writes && { from: at, to: undefined, writes };
+    shard.gap = stake && { from: at, to: undefined, stake };
     if (shard.gap) this.gaps.push(shard.gap);
     // Gaps that last are kept: each shard has at most one.
     if (this.gaps.length <= MAX_CHANGES + 2 * this.shards.size) return;

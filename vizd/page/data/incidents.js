@@ -12,6 +12,8 @@ export class Incidents {
   /** Those that only the archive has, from `archivedFrom` on; that is Infinity if they must be requested again. */
   archived = [];
   archivedFrom = Infinity;
+  /** Whether the daemon has answered which incidents its log has. */
+  isLoaded = false;
   /** For each request that waits for its answer: the incidents that were updated meanwhile, by id. */
   #updatesByRequest = new Set();
   /** The `at_ms` of the summary if it is from an answer. The stream can be a second behind the answers. */
@@ -21,6 +23,7 @@ export class Incidents {
 
   clear() {
     this.byId = new Map();
+    this.isLoaded = false;
     this.summary = this.#answeredAt = this.#behind = undefined;
     this.archivedFrom = Infinity;
   }
@@ -34,6 +37,7 @@ export class Incidents {
     this.#updatesByRequest.add(updates);
     const { summary, incidents } = await request.finally(() => this.#updatesByRequest.delete(updates));
     const before = this.byId;
+    this.isLoaded = true;
     const isStreamed = this.summary && !this.#behind && (isStreaming() || this.summary !== held);
     const kept = (each) => (isStreamed && each.open && before.get(each.id)) || each;
     this.byId = new Map(incidents.filter((each) => !each.part_of).map((each) => [each.id, kept(each)]));
@@ -113,9 +117,6 @@ export const isFine = ({ severity, nodes, shards }) =>
   nodes.up > 0 &&
   nodes.up === nodes.total &&
   (shards.with_writes && shards.with_writes + (shards.unopened ?? 0)) === shards.total;
-
-/** The number of shards of which a summary does not know whether they take writes. */
-export const unknownShards = ({ shards }) => shards.total - shards.with_writes - shards.without_writes;
 
 /** The warning that goes with the title of an incident wherever it is shown; else an empty string. */
 export const lossText = ({ impact }) => (impact.may_have_lost_data ? "Writes may be lost." : "");

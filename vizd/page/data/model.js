@@ -11,8 +11,8 @@ const VERDICTS = {
   left: { word: "left", glyph: "left", severity: 0 },
   "not-reporting": { word: "no data", glyph: "nodata", severity: 3 },
   partitioned: { word: "partitioned", glyph: "cut", colour: "amber", severity: 4, sendsData: true },
-  unreachable: { word: "unreachable", glyph: "unreachable", colour: "red", severity: 5 },
-  dead: { word: "dead", glyph: "dead", colour: "red", severity: 6 },
+  unreachable: { word: "unreachable", glyph: "unreachable", colour: "amber", severity: 5 },
+  dead: { word: "dead", glyph: "dead", colour: "amber", severity: 6 },
 };
 
 /** `{word, glyph, colour, severity, sendsData}` of a verdict. */
@@ -65,10 +65,10 @@ function shardAt(clusterHistory, id, judgedAt, at, problem) {
   if (!leadership && phase === undefined) return undefined;
   const { leader, term, before, candidates, since } = leadership ?? {};
   const verdict = clusterHistory.writes(id, judgedAt)?.value ?? {};
-  const { writes = "unknown", reason = "unreported", detail = "", replicas = [] } = verdict;
+  const { writes = "unknown", isAtRisk = false, reason = "unreported", detail = "", replicas = [] } = verdict;
   const isChange = typeof leader === "number" && before !== undefined && before !== leader;
   const changedAt = isChange ? since : undefined;
-  return { id, writes, reason, detail, replicas, leader, term, since, changedAt, candidates, phase, problem };
+  return { id, writes, isAtRisk, reason, detail, replicas, leader, term, since, changedAt, candidates, phase, problem };
 }
 
 function nodeAt(store, writePressure, label, at, leads, { value: verdict = undefined, at: since = undefined }) {

@@ -1,13 +1,18 @@
 /** The rows of the table of shards, their order, and the bars above them. Pure. */
 import { countBy, sortedBy } from "./lists.js";
+import { STAKE_WORDS, stakeOf } from "./stake.js";
 
 /** NoriKV opens a shard at its first request, so these are no problem. */
 const UNUSED = ["not-open", "partly-open", "left"];
 
 /** 0 for the worst. */
-function rankOf({ writes, reason, problem, stalls }) {
-  if (UNUSED.includes(reason)) return 5;
-  return writes === "no" ? 0 : problem ? 1 : writes !== "yes" ? 2 : stalls ? 3 : 4;
+function rankOf({ writes, isAtRisk, reason, problem, stalls }) {
+  if (isAtRisk) return 1;
+  if (UNUSED.includes(reason)) return 6;
+  if (writes === "no") return 0;
+  if (problem) return 2;
+  if (writes !== "yes") return 3;
+  return stalls ? 4 : 5;
 }
 
 const highestFirst = (field) => (row) => -(row[field] ?? -1);
@@ -25,7 +30,7 @@ const KEYS = {
 };
 export const COLUMNS = Object.keys(KEYS);
 
-const BAR_NAMES = { no: "No writes", unknown: "Not known" };
+const BAR_NAMES = { no: "No writes", risk: "At risk", unknown: "Not known" };
 
 /** The name of a bar that is not that of one node. */
 export const barName = ({ key, nodes }) => BAR_NAMES[key] ?? `${nodes} more nodes`;
@@ -33,8 +38,8 @@ export const barName = ({ key, nodes }) => BAR_NAMES[key] ?? `${nodes} more node
 /** The length of a bar of `count` shards. One shard stays visible. */
 export const barStyles = (count, total) => ({ width: `${Math.min(1, count / total) * 100}%`, minWidth: count && 3 });
 
-/** The bar that counts a shard: `no`, `unknown`, or the number of its leader if it takes writes. */
-export const barOf = ({ writes, leader }) => (writes === "yes" ? leader : writes);
+/** The bar that counts a shard: its stake, or the number of its leader if it takes writes. */
+export const barOf = (shard) => (shard.writes === "yes" ? shard.leader : stakeOf(shard));
 
 /** By shard, what the table shows of the items of `/api/shards`. */
 export function measuredOf(items) {
@@ -52,9 +57,24 @@ export function measuredOf(items) {
 export function tableRows(model, measured, { column, isReversed, bar, text }) {
   const isWanted = (each) => (bar === undefined || barOf(each) === bar) && String(each.id).startsWith(text);
   const rows = model.shards.filter(isWanted).map((shard) => {
-    const { id, writes, reason, problem, leader, replicas, phase, detail } = shard;
+    const { id, writes, isAtRisk, reason, problem, leader, replicas, phase, detail } = shard;
     const { elections, fsync, stalls, heat, stalled } = measured.get(id) ?? {};
-    return { id, writes, reason, problem, leader, replicas, phase, detail, elections, fsync, stalls, heat, stalled };
+    return {
+      id,
+      writes,
+      isAtRisk,
+      reason,
+      problem,
+      leader,
+      replicas,
+      phase,
+      detail,
+      elections,
+      fsync,
+      stalls,
+      heat,
+      stalled,
+    };
   });
   const sign = isReversed ? -1 : 1;
   // Sorting is stable, so equal rows are the slowest first, and then by number.
@@ -72,6 +92,8 @@ export function barsOf({ shards, nodes }, most) {
   const byWeight = sortedBy(all, ({ node, count }) => -(node.look.severity * shards.length + count));
   const rest = new Set(all.length > most ? byWeight.slice(most - 1) : []);
   const others = { key: "others", count: [...rest].reduce((total, each) => total + each.count, 0), nodes: rest.size };
-  const verdicts = ["no", "unknown"].filter((key) => counts.get(key)).map((key) => ({ key, count: counts.get(key) }));
+  const verdicts = Object.keys(STAKE_WORDS)
+    .filter((key) => counts.get(key))
+    .map((key) => ({ key, count: counts.get(key) }));
   return [...verdicts, ...all.filter((each) => !rest.has(each)), ...(rest.size ? [others] : [])];
 }

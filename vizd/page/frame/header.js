@@ -1,15 +1,8 @@
 /** The first lines of the page: the daemon's summary of the cluster, the time, and the state of the connection. */
-import { endOf, isFine, lossText, worstOf } from "../data/incidents.js";
-import {
-  formatClock,
-  formatCount,
-  formatDate,
-  formatDuration,
-  longZoneName,
-  plural,
-  zone,
-  zoneName,
-} from "../text/numbers.js";
+import { endOf, isFine, lasts, lossText } from "../data/incidents.js";
+import { countStakes, hasAffected, stopsWrites } from "../data/stake.js";
+import { nodesText, writesText } from "../text/counts.js";
+import { formatClock, formatDate, formatDuration, longZoneName, zone, zoneName } from "../text/numbers.js";
 import { silenceText } from "../text/silences.js";
 import { SYMBOLS } from "../text/symbols.js";
 import { byId, onClick, setAttribute, setHidden, setPieces, setText } from "../ui/dom.js";
@@ -53,8 +46,8 @@ export class Header {
   }
 
   /**
-   * `{symbol, at, first, rest, isNoticed, second}`: the sentences of the daemon, or what is wrong with the connection.
-   * `at` is the time to which they refer, if that is not the present. `isNoticed`: users of the database are affected.
+   * `{symbol, at, first, rest, isNoticed, second, outage}`: the sentences of the daemon, or what is wrong with the connection.
+   * `at` is the time to which they refer, if that is not the present. `isNoticed`: users are affected, or probably are.
    */
   text() {
     const { page } = this;
@@ -66,6 +59,7 @@ export class Header {
       rest,
       isNoticed: false,
       second,
+      outage: "",
     });
     if (page.isRefused) return without("This daemon asks for a token.");
     if (page.before !== undefined) return without(`Nothing is stored before ${formatClock(page.before)}.`);
@@ -85,11 +79,16 @@ export class Header {
     const others = also ? [[severity ? "" : "button", also.replace(/\.$/, "")]] : [];
     const warnings = time.file ? fileWarnings(time.file) : [...page.degraded, ...(page.isBlocked ? [BLOCKED] : [])];
     const degraded = warnings.map((each) => ["amber", each]);
-    const worst = worstOf(page.incidentsThen, title) ?? page.incident;
-    const symbol = symbolOf(summary, worst);
-    const isNoticed = Boolean(severity && (summary.shards.without_writes || (worst && lossText(worst))));
+    // A problem can be the headline without an incident of its own: before that opens, or after a critical one.
+    const lasting = page.incidentsThen.filter(lasts);
+    const own = lasting.find((each) => each.title === title);
+    const isNoticed = stopsWrites(summary) || Boolean(severity && own && lossText(own));
     const at = time.isLive ? "" : `At ${formatClock(time.at)}: `;
-    return { symbol, at, first: title, rest, isNoticed, second: [...degraded, ...silences, ...others, ...counts] };
+    const level = severity ? [["b", severity]] : [];
+    const outage = severity && !isNoticed ? outageBefore(page.incidentsThen, own) : "";
+    const before = outage ? [["text", outage.replace(/\.$/, "")]] : [];
+    const second = [...level, ...degraded, ...silences, ...before, ...others, ...counts];
+    return { symbol: symbolOf(summary, own), at, first: title, rest, isNoticed, second, outage };
   }
 
   /** A sentence without a full stop for each silence that holds. */
@@ -136,21 +135,25 @@ const fileWarnings = ({ exact, damage }) => [
   ...(exact ? [] : [INFERRED]),
 ];
 
-function symbolOf(summary, worst) {
+/** @param incident the one that has the title of the summary, if there is one */
+function symbolOf(summary, incident) {
   if (!summary.severity) return isFine(summary) ? "fine" : NO_DATA;
-  if (summary.shards.without_writes && summary.severity === "critical") return "noleader";
-  // The summary can be about a problem that has no incident yet.
-  const cause = worst?.severity === summary.severity ? worst.cause : undefined;
-  return worst?.sides.length ? "cut" : (SYMBOLS[cause] ?? (summary.severity === "critical" ? "noleader" : "limit"));
+  if (stopsWrites(summary)) return countStakes(summary).no ? "noleader" : "risk";
+  if (incident?.sides.length) return "cut";
+  const symbol = SYMBOLS[incident?.cause] ?? "limit";
+  // The diamond is for users who are affected.
+  return symbol === "noleader" && !lossText(incident) ? "limit" : symbol;
 }
 
-function countsText({ nodes, shards }) {
-  const counted = (count, total, noun, one, many) => {
-    const share = count === total && total > 1 ? "all" : `${formatCount(count)} of`;
-    return ["", `${share} ${formatCount(total)} ${plural(total, noun)} ${count === 1 || total === 1 ? one : many}`];
-  };
-  const writes = counted(shards.with_writes, shards.total, "shard", "takes writes", "take writes");
-  return [counted(nodes.up, nodes.total, "node", "is up", "are up"), ...(shards.total ? [writes] : [])];
+/** An outage that has just ended, while a lesser problem is the headline. */
+function outageBefore(incidents, own) {
+  const outage = incidents.find((each) => each.open && each !== own && hasAffected(each));
+  return outage ? `Just before: ${outage.title} ${outage.rest}`.trim() : "";
+}
+
+function countsText(summary) {
+  const texts = [nodesText(summary), writesText(summary)];
+  return texts.filter(Boolean).map((text) => ["", text]);
 }
 
 const lastEnded = (incidents) => incidents.newestFirst().find((each) => endOf(each) !== undefined);

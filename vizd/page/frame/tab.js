@@ -3,12 +3,14 @@
  * browsers do not draw the page.
  */
 import { isFine } from "../data/incidents.js";
+import { stopsWrites } from "../data/stake.js";
 import { formatMinute } from "../text/numbers.js";
 
 const MARKS = { critical: "✖ ", warning: "▲ " };
 /** Shapes and colours that can be read at 16 pixels on light and dark tabs. */
 const ICONS = {
-  critical: '<path d="M0 0h16v16H0z" fill="#d62b3c"/><path d="m4 4 8 8m0-8-8 8" stroke="#fff" stroke-width="2.4"/>',
+  outage: '<path d="m8 0 8 8-8 8-8-8z" fill="#d62b3c"/><path d="M8 4v5m0 1.5V12" stroke="#fff" stroke-width="2"/>',
+  critical: '<path d="M0 0h16v16H0z" fill="#e08a00"/><path d="m4 4 8 8m0-8-8 8" stroke="#fff" stroke-width="2.4"/>',
   warning: '<path d="M8 0l8 16H0z" fill="#e08a00"/><path d="M8 6v5m0 1.5V14" stroke="#fff" stroke-width="2"/>',
   fine: '<circle cx="8" cy="8" r="7" fill="none" stroke="#8a95a2" stroke-width="2"/><path d="m5 8 2 2 4-4" fill="none" stroke="#8a95a2" stroke-width="2"/>',
   nodata:
@@ -31,7 +33,7 @@ export class Tab {
     const mark = isLive ? (MARKS[summary?.severity] ?? "") : `${time.file ? "File: " : ""}${formatMinute(time.at)} `;
     const title = `${hasData ? mark + summary.short : "No data"} - ${page.stats?.cluster_name ?? "NoriKV"}`;
     if (document.title !== title) document.title = title;
-    this.#drawIcon(hasData ? (summary.severity ?? (isFine(summary) ? "fine" : "nodata")) : "nodata");
+    this.#drawIcon(hasData ? iconOf(summary) : "nodata");
     if (hasData && isLive) this.#notify(summary);
   }
 
@@ -50,6 +52,11 @@ export class Tab {
     if (!problem || document.hasFocus() || globalThis.Notification?.permission !== "granted") return;
     notify(short, { body: rest, tag: "norikv" });
   }
+}
+
+function iconOf(summary) {
+  if (stopsWrites(summary)) return "outage";
+  return summary.severity ?? (isFine(summary) ? "fine" : "nodata");
 }
 
 /** Show a notification, and return it; undefined if the browser can't, as Chrome on Android in spite of a permission. */

@@ -4,6 +4,7 @@
  */
 import { endOf, lossText } from "../data/incidents.js";
 import { clamp, sortedBy } from "../data/lists.js";
+import { hasAffected } from "../data/stake.js";
 import { formatClock, formatCount, formatMinute } from "../text/numbers.js";
 import {
   byId,
@@ -212,7 +213,7 @@ export function targetText({ blocks }) {
 
 /** The name of its colour in the theme. */
 function colourOf(incident, selected) {
-  if (lossText(incident)) return "red";
-  if (endOf(incident) === undefined) return incident.severity === "critical" ? "red" : "amber";
+  if (hasAffected(incident)) return "red";
+  if (endOf(incident) === undefined) return "amber";
   return incident.id === selected ? "text" : "base";
 }

@@ -4,6 +4,7 @@
  */
 import { severityOf, worstFirst } from "../data/model.js";
 import { barName, barStyles, barsOf } from "../data/shard-table.js";
+import { writesText } from "../text/counts.js";
 import { formatClock, formatCount, formatDate, zoneName } from "../text/numbers.js";
 import {
   add,
@@ -44,7 +45,7 @@ export class Wall {
     const { nodes, shards } = model;
     const { scene, stats, summary, time, isStale } = this.page;
     if (!this.headline) this.#build();
-    const { symbol, first, rest, isNoticed } = scene.header.text();
+    const { symbol, first, rest, isNoticed, outage } = scene.header.text();
     setPieces(this.headline.children[0], ["glyph", symbol]);
     setTexts(this.headline.children[1], first, rest ?? "");
     setAttribute(this.headline, "data-noticed", isNoticed);
@@ -59,12 +60,11 @@ export class Wall {
       if (isStale) setPieces(tile.children[1], look.word && NOT_KNOWN);
       else setPieces(tile.children[1], look.severity && ["glyph", look.glyph], look.word);
       setAttribute(tile, "data-colour", (!isStale && look.colour) || "");
+      setAttribute(tile, "data-down", !isStale && Boolean(look.colour) && !look.sendsData);
     });
-    const { total, with_writes: working } = summary?.shards ?? {};
     const marked = shards.filter((each) => each.problem).map((each) => each.id);
     const named = `${marked.slice(0, MAX_NAMED_SHARDS).join(", ")}${marked.length > MAX_NAMED_SHARDS ? ", …" : ""}`;
-    const writes =
-      total && `${formatCount(working)} of ${formatCount(total)} ${working === 1 ? "takes" : "take"} writes`;
+    const writes = summary && writesText(summary);
     if (isStale) setPieces(this.note, NOT_KNOWN);
     else setPieces(this.note, named && ["amber", `With a problem: ${named}\u2003`], writes);
     const make = () => element("li", [element("span.name"), nested("span.track i"), element("span.text")]);
@@ -80,7 +80,7 @@ export class Wall {
     const silences = scene.header.silenceTexts().map((each) => `${each}.`);
     setTexts(
       this.footer,
-      [...silences, summary?.also ?? ""].join(" "),
+      [...silences, outage, summary?.also ?? ""].join(" "),
       time.isKnown ? `${stats?.cluster_name ?? ""}\u2003${file}${formatClock(time.at)} ${zoneName(time.at)}` : "",
     );
   }

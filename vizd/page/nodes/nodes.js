@@ -2,9 +2,11 @@
  * The plots of the nodes over the window, below a lane of shards without writes. All of them have the same time
  * axis.
  */
-import { cutLine, endOf, sidesOf, unknownShards } from "../data/incidents.js";
+import { cutLine, endOf, sidesOf } from "../data/incidents.js";
 import { MEASURES, shownMeasure } from "../data/measures.js";
-import { formatClock, formatCount, formatShards, plural } from "../text/numbers.js";
+import { STAKE_WORDS } from "../data/stake.js";
+import { shortWritesPieces } from "../text/counts.js";
+import { formatClock } from "../text/numbers.js";
 import {
   add,
   byId,
@@ -17,7 +19,17 @@ import {
   setStyles,
   setText,
 } from "../ui/dom.js";
-import { faintly, fill, hatch, paintPartition, paintRowGround, prepareOutset, scaleOf, ticks } from "../ui/draw.js";
+import {
+  faintly,
+  fill,
+  hatch,
+  paintPartition,
+  paintRowGround,
+  paintStake,
+  prepareOutset,
+  scaleOf,
+  ticks,
+} from "../ui/draw.js";
 import { MAX_ROWS } from "../ui/layout.js";
 import { notAvailable } from "../ui/manual.js";
 import { theme } from "../ui/theme.js";
@@ -28,7 +40,9 @@ import { Rows } from "./rows.js";
 import { StepMarks } from "./step-marks.js";
 
 const LANE = 28;
-const LANE_PLOT = 18;
+const LANE_PLOT = 22;
+/** One shard of many stays visible. */
+const LEAST_STAKE = 5;
 const LANE_COLUMN = 3;
 /** The row height of nodes with a problem, if there is a raster. */
 const PROBLEM_ROW = 44;
@@ -127,22 +141,22 @@ export class Nodes {
     const { place } = page;
     const columns = Math.max(1, Math.floor(place.width / LANE_COLUMN));
     const { clusterHistory } = page.store;
-    const [stopped, unknown] = ["no", "unknown"].map((writes) => clusterHistory.gapColumns(writes, from, to, columns));
-    // A column in which a verdict changes counts the shard twice.
-    const total = clusterHistory.shards.size;
-    const both = stopped.map((count, column) => Math.min(total, count + unknown[column]));
-    const most = Math.max(4, ...both);
+    const stakes = Object.keys(STAKE_WORDS);
+    const counts = stakes.map((stake) => clusterHistory.gapColumns(stake, from, to, columns));
     const step = place.width / columns;
-    both.forEach((count, column) => {
-      if (!count || from + ((to - from) * column) / columns >= until) return;
+    for (let column = 0; column < columns && from + ((to - from) * column) / columns < until; column++) {
       const x = Math.round(place.x + column * step);
       const width = Math.round(place.x + (column + 1) * step) - x;
-      const [all, red] = [count, Math.min(count, stopped[column])].map(
-        (each) => each && Math.max(3, Math.round((each / most) * LANE_PLOT)),
-      );
-      if (all > red) hatch(context, x, LANE - 1 - all, width, all - red, theme.mark, 4, 1.2);
-      fill(context, theme.red, x, LANE - 1 - red, width, red);
-    });
+      // The worst stake is lowest. In a column in which a verdict changes, a shard has two, and the lesser one is cut.
+      let free = LANE_PLOT;
+      stakes.forEach((stake, index) => {
+        const share = counts[index][column] / clusterHistory.shards.size;
+        if (!share || !free) return;
+        const height = Math.min(free, Math.max(LEAST_STAKE, Math.round(share * LANE_PLOT)));
+        free -= height;
+        paintStake(context, stake, x, LANE - 1 - LANE_PLOT + free, width, height);
+      });
+    }
   }
 
   /** There is no data before the buffer and after the last message. */
@@ -179,17 +193,9 @@ export class Nodes {
 
   #drawText(model, layout, sides, field) {
     const { page } = this;
-    const { place, time } = page;
-    const { total, without_writes: stopped = 0 } = page.summary?.shards ?? {};
-    const unknown = total ? unknownShards(page.summary) : 0;
-    const missing = [stopped ? "red" : "text", formatCount(stopped)];
-    const rest = unknown
-      ? `, ${formatCount(unknown)} not known`
-      : stopped === total
-        ? ` ${plural(total, "shard")}`
-        : ` of ${formatShards(total)}`;
-    if (page.summary?.stale) setPieces(byId("stopped"), "not known");
-    else setPieces(byId("stopped"), total && missing, total && place.hasReadouts && !place.isPhone && rest);
+    const { summary, time } = page;
+    if (page.isStale && time.isLive) setPieces(byId("stopped"), "not known");
+    else setPieces(byId("stopped"), ...(summary ? shortWritesPieces(summary) : []));
     const note = this.pointer.span ? "Release to compare." : page.fetches.isLoadingPlots ? "Loading." : "";
     const asOf = page.isStale && time.isLive ? `as of ${formatClock(page.knownUntil())}` : "";
     setText(byId("plots-note"), note || (time.hover === undefined ? asOf : `at ${formatClock(time.hover)}`));

@@ -1,5 +1,6 @@
 /** One node over time: one measure with its axis, its verdict at the upper edge, and hatches where there is no data. */
 import { MEASURES } from "../data/measures.js";
+import { lookOf } from "../data/model.js";
 import { setHidden } from "../ui/dom.js";
 import { clipped, dotted, faintly, fill, hatch, prepare, stroke } from "../ui/draw.js";
 import { theme } from "../ui/theme.js";
@@ -43,7 +44,7 @@ export function paintRow(context, place, node, page, { field, shareOf, ticks }) 
     for (const { status, from, to } of spans) paintStatus(context, place, status, scale(from), scale(to));
     for (const { from_ms: from, to_ms: to } of coverage.losses(node.id)) {
       const end = Math.max(scale(to), scale(from) + 3);
-      for (let x = Math.floor(scale(from)); x < end; x += 4) fill(context, theme.mark, x, place.y + 1, 2, 3);
+      hatch(context, scale(from), place.y + 1, end - scale(from), 5, theme.mark, 4);
     }
   });
 }
@@ -97,9 +98,7 @@ function paintHole(context, { y, height }, from, to, isCovering) {
 function paintStatus(context, place, status, from, to) {
   const width = Math.max(3, to - from);
   if (status === "dead" || status === "unreachable") paintHole(context, place, from, to, false);
-  if (status === "dead") fill(context, theme.red, from, place.y + 1, width, 4);
-  else if (status === "unreachable") hatch(context, from, place.y + 1, width, 5, theme.red, 6, 2);
-  else if (status === "partitioned") hatch(context, from, place.y + 1, width, 5, theme.amber, 6, 2);
+  if (lookOf(status).colour) fill(context, theme.amber, from, place.y + 1, width, 4);
   else if (status === "left") dotted(context, from, to, place.y + 3, theme.faint);
 }
 

@@ -1,6 +1,7 @@
 /**
  * The numbers of an incident's steps, in the plots: at their time, in the row of the node or in the lane of the shards.
  */
+import { colourOf } from "../data/stake.js";
 import { byId, setAttributes, setStyles, setText, showEach } from "../ui/dom.js";
 import { moveApart } from "../ui/layout.js";
 
@@ -27,7 +28,10 @@ export class StepMarks {
     const marks = [...byY.values()].flatMap((row) => apart(beside(row), place.x, place.x + place.width));
     showEach(this.box, marks, "span.number", (span, { step, number, x, y }) => {
       setText(span, String(number));
-      setAttributes(span, { "data-pointed": step === pointedStep, "data-open": !step.over && incident.open });
+      setAttributes(span, {
+        "data-pointed": step === pointedStep,
+        "data-open": !step.over && incident.open && colourOf(incident),
+      });
       setStyles(span, { transform: `translate(${Math.round(x)}px, ${Math.round(y)}px)` });
     });
   }

@@ -1,8 +1,9 @@
 /** The shards as a grid: a column for each shard, a row for each node. A column is a button that opens its shard. */
 import { cutLine, sidesOf } from "../data/incidents.js";
+import { stakeOf } from "../data/stake.js";
 import { formatShards } from "../text/numbers.js";
 import { DECORATION, add, setAttribute, setAttributes, setStyles, setText, setTexts, showEach } from "../ui/dom.js";
-import { faintly, fill, hatch, paintPartition, paintRowGround, prepareOutset, stroke } from "../ui/draw.js";
+import { faintly, fill, hatch, paintPartition, paintRowGround, prepareOutset, stripes, stroke } from "../ui/draw.js";
 import { fittedNames } from "../ui/layout.js";
 import { theme } from "../ui/theme.js";
 import { shardState, shardsOf, showShards } from "./label.js";
@@ -40,11 +41,11 @@ export class ShardGrid {
     });
     showEach(this.rows, nodes, "p span span", (row, node) => {
       setStyles(row, { height: place.cell, lineHeight: place.cell });
-      setTexts(row, fittedNames(page).get(node.id), place.hasReadouts ? `leads ${formatShards(node.leads)}` : "");
+      setTexts(row, fittedNames(page).get(node.id), place.hasReadouts ? leadsText(node) : "");
       setAttribute(row.children[0], "title", node.name);
     });
     const sides = sidesOf(page);
-    const marks = shards.map(({ id, leader, writes, replicas, problem }) => [id, leader, writes, replicas, problem]);
+    const marks = shards.map((each) => [each.id, each.leader, stakeOf(each), each.replicas, each.problem]);
     const rows = nodes.map(({ id, verdict }) => [id, verdict, page.isOpen(id)]);
     const key = JSON.stringify([marks, rows, [...changes.before], place, theme.version, page.pointedNode, [...sides]]);
     if (key === this.#painted) return;
@@ -68,11 +69,7 @@ export class ShardGrid {
     shards.forEach((shard, index) => {
       const x = place.x + (index + 0.5) * column;
       const box = /** @type {const} */ ([x - column / 2 + 2, 0.75, column - 4, height - 1.5]);
-      if (shard.writes === "no") roundFrame(context, box, theme.red, 1.5, [], theme["red-wash"]);
-      else if (shard.writes !== "yes") {
-        hatch(context, ...box, theme.line2);
-        roundFrame(context, box, theme.mark, 1, DASHES);
-      } else if (shard.problem) roundFrame(context, box, theme.amber, 2.5);
+      paintColumn(context, shard, box);
       nodes.forEach((node, row) => {
         const y = NUMBERS + (row + 0.5) * cell + 0.5;
         const square = (side) => /** @type {const} */ ([x - side / 2, y - side / 2, side, side]);
@@ -91,6 +88,29 @@ export class ShardGrid {
     });
     if (cutAfter !== undefined) paintPartition(context, 0, place.total, NUMBERS + cutAfter * cell);
   }
+}
+
+/** A node without data may lead shards that the daemon does not know of. */
+function leadsText({ leads, look, verdict }) {
+  const isUnseen = !look.sendsData && !leads && verdict !== "dead" && verdict !== "left";
+  return isUnseen ? "not known" : `leads ${formatShards(leads)}`;
+}
+
+function paintColumn(context, shard, box) {
+  const stake = stakeOf(shard);
+  const [x, y, width, height] = box;
+  // The number of the shard is above the pattern.
+  const body = /** @type {const} */ ([x, y + NUMBERS, width, height - NUMBERS]);
+  if (stake === "no") {
+    faintly(context, 0.4, () => fill(context, theme.red, ...body));
+    roundFrame(context, box, theme.red, 1.5);
+  } else if (stake === "risk") {
+    faintly(context, 0.4, () => stripes(context, ...body));
+    roundFrame(context, box, theme.red, 1.5);
+  } else if (stake === "unknown") {
+    hatch(context, ...body, theme.line2);
+    roundFrame(context, box, theme.base, 1);
+  } else if (shard.problem) roundFrame(context, box, theme.amber, 2.5);
 }
 
 function roundFrame(context, box, colour, lineWidth, dashes = [], ground = "transparent") {

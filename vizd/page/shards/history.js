@@ -2,9 +2,10 @@
  * The leader of each shard over the window, on large screens: a row for each shard. Only here each node has a colour.
  */
 import { clamp } from "../data/lists.js";
+import { STAKE_WORDS, isRed, stakeOf } from "../data/stake.js";
 import { formatDuration } from "../text/numbers.js";
 import { add, setAttribute, setPieces, setStyles, setTexts } from "../ui/dom.js";
-import { faintly, fill, hatch, prepareOutset, scaleOf } from "../ui/draw.js";
+import { faintly, fill, paintStake, prepareOutset, scaleOf } from "../ui/draw.js";
 import { theme } from "../ui/theme.js";
 import { showShards } from "./label.js";
 
@@ -45,7 +46,7 @@ export class ShardHistory {
       const age = hasChanged && ` for ${formatDuration(at - shard.since)}`;
       if (shard.writes === "yes" && shard.problem) setPieces(row.children[1], ["amber", "in an incident"]);
       else if (shard.writes === "yes") setPieces(row.children[1], ["text", byNode.get(shard.leader)?.label ?? ""], age);
-      else setPieces(row.children[1], shard.writes === "no" ? ["red", "no writes"] : "writes not known");
+      else setPieces(row.children[1], [isRed(stakeOf(shard)) ? "red" : "", STAKE_WORDS[stakeOf(shard)]]);
       this.#paint(context, shard.id, { y: index * height, height, from, until, scale, byNode, hasChanged });
     });
   }
@@ -69,11 +70,10 @@ export class ShardHistory {
   }
 }
 
-/** Mark the times in which a shard took no writes in red, and hatch those of which this is not known. */
+/** Mark the times in which a shard took no writes, was at risk, or was not known. */
 export function paintWrites(context, changes, from, until, scale, y, height) {
-  changes?.between(from, until, (begin, end, { writes }) => {
-    const [x, width] = [scale(begin), Math.max(3, scale(end) - scale(begin))];
-    if (writes === "no") fill(context, theme.red, x, y, width, height);
-    else if (writes !== "yes") hatch(context, x, y, width, height, theme.hatch, 4);
+  changes?.between(from, until, (begin, end, verdict) => {
+    if (verdict.writes === "yes") return;
+    paintStake(context, stakeOf(verdict), scale(begin), y, Math.max(3, scale(end) - scale(begin)), height);
   });
 }

@@ -1,21 +1,32 @@
 /** The words and the style of a shard, for all views of the shards. */
+import { STAKE_WORDS, stakeOf } from "../data/stake.js";
 import { nested, onClick, setAttributes, showEach } from "../ui/dom.js";
 
 const PHASES = ["", "planned", "copying", "copied", "cut over"];
-const WRITES = { no: "It takes no writes.", unknown: "It is not known whether it takes writes." };
-/** The keys of the legend, by `writes`. */
-const KEYS = { no: ["none", "no writes"], unknown: ["unknown", "not known"] };
+const WRITES = {
+  no: "It takes no writes.",
+  risk: "It probably takes no writes.",
+  unknown: "It is not known whether it takes writes.",
+};
+/** The names of the styles, by stake. */
+const STYLES = { no: "none", risk: "risk", unknown: "unknown" };
 
 /** Why a shard takes no writes, or why this is not known; an empty string if it takes writes. */
-export const writesText = ({ writes, detail }) => (writes === "yes" ? "" : `${WRITES[writes]} ${detail}`.trim());
+export const writesText = (shard) => (shard.writes === "yes" ? "" : `${WRITES[stakeOf(shard)]} ${shard.detail}`.trim());
 
-/** The name of its style: `none` if it takes no writes, `unknown`, `problem`, `moved` or `calm`. */
-export const shardState = ({ writes, problem }, hasMoved = false) =>
-  KEYS[writes]?.[0] ?? (problem ? "problem" : hasMoved ? "moved" : "calm");
+/** The name of its style: `none` if it takes no writes, `risk`, `unknown`, `problem`, `moved` or `calm`. */
+export function shardState(shard, hasMoved = false) {
+  if (shard.writes !== "yes") return STYLES[stakeOf(shard)];
+  if (shard.problem) return "problem";
+  return hasMoved ? "moved" : "calm";
+}
 
-/** The keys of the legend for the verdicts that are in use. */
-export const writesKeys = (shards) =>
-  Object.keys(KEYS).flatMap((writes) => (shards.some((each) => each.writes === writes) ? [KEYS[writes]] : []));
+/** The keys of the legend for the stakes that are in use. */
+export function writesKeys(shards) {
+  const used = new Set(shards.map(stakeOf));
+  const stakes = Object.keys(STYLES).filter((stake) => used.has(stake));
+  return stakes.map((stake) => [STYLES[stake], STAKE_WORDS[stake]]);
+}
 
 /** For screen readers and tooltips, such as `Shard 7, led by node 2`. */
 export function shardLabel(shard, { byNode }) {

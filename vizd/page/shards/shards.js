@@ -2,8 +2,8 @@
  * The verdict and the leader of each shard. The available space decides the view: a grid, a history or a table.
  * The user can always choose the table.
  */
-import { unknownShards } from "../data/incidents.js";
 import { Memo, countBy } from "../data/lists.js";
+import { countStakes, stakeOf } from "../data/stake.js";
 import { formatCount } from "../text/numbers.js";
 import { byId, element, onClick, rebuild, setAttribute, setHidden, setPieces } from "../ui/dom.js";
 import { MAX_ROWS } from "../ui/layout.js";
@@ -69,14 +69,15 @@ export class Shards {
       pieces.push([className, text]);
     };
     const { summary } = page;
-    const { total, with_writes: working, without_writes: stopped } = summary?.shards ?? {};
-    const idsOf = (writes) => new Set(shards.filter((each) => each.writes === writes).map((each) => each.id));
+    const total = summary?.shards.total;
+    const counts = summary && countStakes(summary);
+    const idsOf = (stake) => new Set(shards.filter((each) => stakeOf(each) === stake).map((each) => each.id));
     if (total === 0) pieces.push(["count", "no node has reported a shard"]);
     const all = total === 1 ? "it takes writes" : `all ${formatCount(total)} take writes`;
-    if (total && working === total) pieces.push(["count", all]);
-    if (stopped) note(idsOf("no"), `${formatCount(stopped)} without writes`, "red");
-    const unknown = total && unknownShards(summary);
-    if (unknown) note(idsOf("unknown"), `${formatCount(unknown)} not known`, "count");
+    if (total && counts.yes === total) pieces.push(["count", all]);
+    if (counts?.no) note(idsOf("no"), `${formatCount(counts.no)} without writes`, "red");
+    if (counts?.risk) note(idsOf("risk"), `${formatCount(counts.risk)} at risk`, "red");
+    if (counts?.unknown) note(idsOf("unknown"), `${formatCount(counts.unknown)} not known`, "count");
     if (moved.size) note(new Set(moved.keys()), "new leaders", "count");
     setPieces(byId("shards-note"), ...pieces);
     const keys = kind === "table" ? [] : [...this.views[kind].legend, ...writesKeys(shards)].reverse();

@@ -174,9 +174,10 @@ export class ShardTable {
 
 const sortOf = (isRising) => (isRising ? "ascending" : "descending");
 
-function writesPieces({ writes, reason, problem }) {
+function writesPieces({ writes, isAtRisk, reason, problem }) {
   const why = `, ${reason.replaceAll("-", " ")}`;
   if (writes === "no") return [["red", "none"], why];
+  if (isAtRisk) return [["red", "at risk"], why];
   if (writes !== "yes") return [["text", "not known"], why];
   return problem ? [["amber", problem]] : ["yes"];
 }

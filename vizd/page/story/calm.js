@@ -50,12 +50,20 @@ export class CalmStory {
     setHidden(this.all, !all.length);
     setText(this.all, `Show all ${formatCount(all.length)}`);
     drawIncidentRows(this.incidentRows, ended.slice(0, MAX_INCIDENTS), page, true);
-    const span = page.isStale
-      ? `from ${formatClock(page.oldestAt)} to ${formatClock(model.at)}`
-      : `since ${formatClock(page.oldestAt)}`;
-    setText(this.none, ended.length || !page.oldestAt ? "" : `None ${span}.`);
+    setText(this.none, this.#noneText(model.at, ended.length > 0));
     this.#drawChanges(model);
     this.#drawLimits(model);
+  }
+
+  /** That there was no incident is said only with the daemon's answers, and not during a problem. */
+  #noneText(at, hasEnded) {
+    const { isStale, oldestAt, store, summary } = this.page;
+    if (!summary || !store.incidents.isLoaded) return "Loading.";
+    if (summary.severity) return "The problem above has no incident yet. One opens if it lasts.";
+    if (hasEnded || !oldestAt) return "";
+    return isStale
+      ? `None from ${formatClock(oldestAt)} to ${formatClock(at)}.`
+      : `None since ${formatClock(oldestAt)}.`;
   }
 
   /** Leaders that changed, shards that moved and nodes that came back, outside of incidents. */

@@ -1,5 +1,6 @@
 /** Lists of incidents: the rows that several parts of the story have, and the list of all incidents with its filter. */
 import { endOf, filtered, lossText } from "../data/incidents.js";
+import { hasAffected } from "../data/stake.js";
 import { formatCount, formatDay, formatDuration, formatMinute, plural, zoneName } from "../text/numbers.js";
 import {
   add,
@@ -90,12 +91,17 @@ export function drawIncidentRows(list, incidents, /** @type {Page} */ page, isFu
     const [symbol, time, title, lasted, rest] = row.children;
     const [end, loss] = [endOf(incident), lossText(incident)];
     setText(day, isFull && dayOf(incident) !== dayOf(incidents[index - 1]) ? dayOf(incident) : "");
-    const glyph = { critical: "noleader", warning: "limit" }[incident.severity] ?? "alive";
-    setPieces(symbol, ["glyph", glyph], ["unseen", incident.severity]);
+    setPieces(symbol, ["glyph", glyphOf(incident)], ["unseen", incident.severity]);
     setText(time, formatMinute(incident.from_ms));
     setPieces(title, incident.title, loss && " ", loss && ["red", loss]);
     setText(lasted, end === undefined ? "not over" : formatDuration(end - incident.from_ms));
     setText(rest, isFull ? incident.rest : "");
     setAttributes(row, { "data-incident": incident.id, "data-open": end === undefined });
   });
+}
+
+function glyphOf(incident) {
+  const { impact, severity } = incident;
+  if (hasAffected(incident)) return impact.shards || impact.may_have_lost_data ? "noleader" : "risk";
+  return { critical: "dead", warning: "limit" }[severity] ?? "alive";
 }

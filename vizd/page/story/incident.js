@@ -2,7 +2,8 @@
  * One incident: what to do, what it affects, its steps, what has changed, and the incidents before it. All sentences
  * are the daemon's.
  */
-import { endOf, lasts, lossText } from "../data/incidents.js";
+import { endOf, lasts } from "../data/incidents.js";
+import { colourOf, hasAffected, stakeOf } from "../data/stake.js";
 import { paintSpark } from "../nodes/row-plot.js";
 import { formatClock, formatExactDuration, formatTenths, zoneName } from "../text/numbers.js";
 import {
@@ -71,7 +72,7 @@ export class IncidentStory {
     setText(this.steps.note, this.#isNarrow ? span : `${span} ${zoneName(incident.from_ms)}`);
     // The headline describes the shown time, and not how the incident has ended.
     setHidden(this.outcome, end === undefined);
-    const rest = [lossText(incident) && "red", ` ${incident.rest}`];
+    const rest = [hasAffected(incident) && "red", ` ${incident.rest}`];
     setPieces(this.outcome, ...(end === undefined ? [] : [["b", incident.title], rest]));
     this.#drawSteps(incident);
     const others = page.incidentsThen.filter((each) => lasts(each) && each.id !== incident.id);
@@ -111,7 +112,7 @@ export class IncidentStory {
       setText(badge, String(number));
       setTexts(button, isNarrow ? formatExactDuration(step.at_ms - incident.from_ms) : formatTenths(step.at_ms));
       setText(text, step.text);
-      setAttributes(row, { "data-narrow": isNarrow, "data-open": !step.over && incident.open });
+      setAttributes(row, { "data-narrow": isNarrow, "data-open": !step.over && incident.open && colourOf(incident) });
       setAttributes(row, { "data-pointed": step === page.pointedStep, "data-later": step.at_ms > instant });
       setAttribute(row, "aria-current", step === current ? "time" : undefined);
     });
@@ -134,13 +135,13 @@ export class IncidentStory {
     setHidden(this.effects.node, !effects.length);
     const at = formatClock(isStale && time.isLive ? this.page.knownUntil() : time.at);
     setText(this.effects.heading, isNow && !time.file ? "What it affects now" : `What it affected at ${at}`);
-    const missing = new Set(model.shards.filter((each) => each.writes === "no").map((each) => each.id));
+    const stakes = new Map(model.shards.map((each) => [each.id, stakeOf(each)]));
     showEach(this.effectList, effects, "li span span p.text", (row, { text, shards = [], nodes = [] }) => {
       // The shards of a side are below its sentence.
       const isSide = then.sides.some((side) => side.join() === nodes.join());
       const [symbol, sentence, ofSide] = row.children;
       setAttribute(row, "class", isSide && "side");
-      setPieces(symbol, !isSide && ["glyph", shards.some((each) => missing.has(each)) ? "noleader" : "affected"]);
+      setPieces(symbol, !isSide && ["glyph", glyphOf(shards.map((each) => stakes.get(each)))]);
       setPieces(sentence, [isSide ? "b" : "text", text]);
       setText(ofSide, isSide ? shards.join("\u2002") : "");
     });
@@ -174,4 +175,10 @@ export class IncidentStory {
       paintSpark(canvas, SPARK_WIDTH, points, isOver);
     });
   }
+}
+
+/** The symbol of an effect, by the stakes of its shards. */
+function glyphOf(stakes) {
+  if (stakes.includes("no")) return "noleader";
+  return stakes.includes("risk") ? "risk" : "affected";
 }

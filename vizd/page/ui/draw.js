@@ -78,6 +78,22 @@ export function hatch(context, x, y, width, height, colour, every = 6, lineWidth
   if (width > 0 && height > 0) fill(context, pattern(context, colour, every, lineWidth), x, y, width, height);
 }
 
+/** The pattern of a stake other than `yes`: solid red, red stripes for a risk, and a grey hatch for what is not known. */
+export function paintStake(context, stake, x, y, width, height) {
+  if (stake === "no") fill(context, theme.red, x, y, width, height);
+  else if (stake === "risk") stripes(context, x, y, width, height);
+  else hatch(context, x, y, width, height, theme.hatch, 4);
+}
+
+/** Upright red lines, at multiples of their distance, so that neighbours continue them. */
+export function stripes(context, x, y, width, height) {
+  fill(context, theme["red-wash"], x, y, width, height);
+  for (let left = Math.floor(x / 4) * 4; left < x + width; left += 4) {
+    const begin = Math.max(x, left);
+    fill(context, theme.red, begin, y, Math.max(0, Math.min(left + 2, x + width) - begin), height);
+  }
+}
+
 /** Pattern tiles are in device pixels. There are only a few, because there are few colours. */
 function pattern(context, colour, every, lineWidth) {
   const { a: ratio } = context.getTransform();

@@ -1,0 +1,31 @@
+/**
+ * What is at stake: whether users can write. It decides the colour of all parts. Red means that users are affected, or
+ * probably are; any other fault is amber. Pure.
+ */
+
+/** The stake of a shard: `yes`, `no`, `risk` if it probably takes no writes, or `unknown` if nothing shows this. */
+export const stakeOf = ({ writes, isAtRisk }) => (isAtRisk ? "risk" : writes);
+
+/** The word for each stake, the worst first. */
+export const STAKE_WORDS = { no: "no writes", risk: "at risk", unknown: "not known" };
+
+export const isRed = (stake) => stake === "no" || stake === "risk";
+
+/** The number of shards with each stake in a summary. */
+export function countStakes({ shards }) {
+  const { total, with_writes: yes, without_writes: no, at_risk: risk = 0 } = shards;
+  return { yes, no, risk, unknown: total - yes - no - risk };
+}
+
+/** Whether a summary has shards that take no writes, or probably none. Shards whose nodes have all left are no problem. */
+export function stopsWrites(summary) {
+  const { no, risk } = countStakes(summary);
+  return Boolean(summary.severity) && no + risk > 0;
+}
+
+/** Whether users were affected by an incident at any time, or probably were. */
+export const hasAffected = ({ impact }) =>
+  Boolean(impact.shards || impact.unknown_shards || impact.unknown_ms || impact.may_have_lost_data);
+
+/** The colour of an incident, as a class and as a name in the theme. */
+export const colourOf = (incident) => (hasAffected(incident) ? "red" : "amber");
