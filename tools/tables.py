@@ -21,6 +21,7 @@ Rows = Iterator[Sequence[object]]
 """The first row has the headings."""
 
 _EXAMPLE_VALUES = {
+    "outcome": "get no answer",
     "percent": "at least 30 %", "address": "10.0.1.10:7447", "trouble": "refuses connections",
     "leaders": "nodes 1 and 4", "count": "6", "time": "25 s", "p99": "197 ms", "reason": "no compaction runs",
     "pressure": "92 %", "skew": "3 s ahead", "late": "12 s",

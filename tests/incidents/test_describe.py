@@ -24,7 +24,14 @@ class DescribeTests(ScriptedTests):
         ])  # fmt: skip
         self.assertEqual(
             cluster.one().fields(str)["impact"],
-            {"shards": 4, "no_writes_ms": 7_150, "may_have_lost_data": False, "unknown_shards": 0, "unknown_ms": 0},
+            {
+                "shards": 4,
+                "no_writes_ms": 7_150,
+                "may_have_lost_data": False,
+                "unknown_shards": 0,
+                "unknown_ms": 0,
+                "has_failed_writes": False,
+            },
         )
 
     def test_the_order_of_the_log_decides_and_not_the_clock_of_a_node(self) -> None:

@@ -17,7 +17,7 @@ HEALTHY_S = 3_600 if SEARCH > 1 else 1_200
 """How long nothing may be found in a healthy cluster."""
 MAX_SECONDS = 300
 """The longest simulation for a rule without a story."""
-OF_WATCHERS = ["requests-failing"]
+OF_WATCHERS = ["writes-failing", "requests-failing"]
 """The rules whose inputs only a watcher sends."""
 INPUTS_TODAY = EMITTED | {kind.partition(".")[0] for kind in EMITTED} | {"Hello", "sent_ms"}
 """The inputs of rules that real nodes send already."""

@@ -3,6 +3,7 @@
 import time
 from collections.abc import Sequence
 from dataclasses import replace
+from functools import partial
 
 from twisted.internet.task import Clock
 from twisted.trial.unittest import SynchronousTestCase
@@ -10,6 +11,7 @@ from twisted.trial.unittest import SynchronousTestCase
 from tests.support.durations import timed
 from tests.support.events.decoded import WindowEvent, draft, fsyncs, memory_log, window_event
 from tests.support.folds.windows import mark
+from tests.support.watch.requests import requests_event
 from tests.support.web.fake_sockets import FakeSocketClient, FakeSocketServer
 from tests.support.web.scrape import Scrape
 from vizd.coalescer import Coalescer
@@ -66,7 +68,7 @@ class CollectorTests(SynchronousTestCase):
     def test_it_has_each_metric_of_the_catalogue_with_its_type_and_labels_and_no_other(self) -> None:
         self.tally.lost_events["one"] = 0
         self.admission.refusals["host"] += 1
-        self.publish(1_000, [window_event("Swim.Confirm", node=2), *fsyncs(1), _requests(1, 0, 0, 5.0)])
+        self.publish(1_000, [window_event("Swim.Confirm", node=2), *fsyncs(1), requests_event(1, reads_succeeded=1)])
         self.log.append(replace(draft(1_050), marks=[SilenceRequest(60_000, (1,)).to_mark()]))
         scrape = self.scrape()
         own = {name: type_ for name, type_ in scrape.types.items() if name.startswith("norikv_vizd_")}
@@ -76,6 +78,14 @@ class CollectorTests(SynchronousTestCase):
             labels = {frozenset(dict(pairs)) for each, pairs in scrape.series if each == name}
             self.assertEqual(labels, {frozenset(metric.labels)}, metric.name)
             self.assertEqual(scrape.help[metric.name.removesuffix("_total")], metric.meaning)
+
+    def test_writes_and_reads_have_rates_of_their_own(self) -> None:
+        self.publish(1_000, [requests_event(1, writes_succeeded=3, writes_unanswered=2, reads_failed=7)])
+        self.publish(2_000, [_requests(10, 4, 2, 32.0)])  # An earlier watcher.
+        rate = partial(self.scrape().value, "node_operations_per_second", node="node-1", number="1")
+        self.assertEqual(rate(operation="write", status="success"), 3)
+        self.assertEqual(rate(operation="write", status="unanswered"), 2)
+        self.assertEqual((rate(operation="write", status="error"), rate(operation="read", status="error")), (0, 7))
 
     def test_requests_are_rates_over_the_time_that_was_measured(self) -> None:
         self.publish(1_000, [_requests(10, 4, 2, 32.0)])

@@ -17,11 +17,13 @@ class WatchedTests(PageTestCase):
         page.wait_for("the line is shown", lambda: page.part("headline").startswith(line))
         self.node.start()
         page.wait_for("its requests are shown", lambda: page.text("[data-node] .value") == "0/s")
-        self.assertEqual([each.text for each in page.find("#measures button") if each.is_displayed()], ["requests"])
+        offered = [each.text for each in page.find("#measures button") if each.is_displayed()]
+        self.assertEqual(offered, ["writes", "reads", "requests"])
         page.shown("[data-node] .name").click()
         page.wait_for("the node is open", lambda: page.find("[data-part=node]:not([hidden]) a"))
         shown = page.shown("[data-part=node]").text
         self.assertIn("Fsyncs, flushes and compactions are not available for watched nodes.", shown)
+        self.assertRegex(shown, r"writes unanswered\s+0/s\s+reads succeeded")
         self.assertNotRegex(shown, "fsync p|stall|pressure")
         page.visit(page.shown(".not-available a").get_attribute("href"))
         self.assertIn("Publisher::start", page.text("main"))

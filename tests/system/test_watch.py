@@ -13,6 +13,7 @@ from tests.support.grpc.channels import close_channel
 from tests.support.processes.daemon import Daemon
 from tests.support.processes.shared_case import SharedCase
 from tests.support.processes.vizctl import RunningCommand
+from tests.support.watch.answers import events, open_findings, open_troubles, statuses, wait_for_stream
 from tests.support.watch.server import NodeServer, metrics_text
 from vizd.client.connected_nodes import DESCRIBE_METHOD
 from vizd.watch.node_number import node_number
@@ -22,21 +23,6 @@ VIEW = "/norikv.v1.Meta/WatchCluster"
 DB_1 = node_number("db-1")
 
 
-def statuses(daemon: Daemon, subject: str) -> dict[Any, Any]:
-    """Return the statuses of the nodes by ``name``, or those of the shards by ``shard``."""
-    return {each[subject]: each for each in daemon.get("/api/cluster")[1]["statuses"] if subject in each}
-
-
-def wait_for_stream(daemon: Daemon, stream: str, name: str = "db-1", *, watched: bool = True) -> None:
-    wanted = {"stream": stream, "watched": watched}
-    daemon.wait_until(lambda: statuses(daemon, "name").get(name, {}).items() >= wanted.items())
-
-
-def events(daemon: Daemon, types: str) -> list[Any]:
-    batches = daemon.get(f"/api/history?types={types}")[1]["batches"]
-    return [event for batch in batches for event in batch["events"]]
-
-
 def incarnation(daemon: Daemon) -> int:
     channel = grpc.insecure_channel(f"127.0.0.1:{daemon.grpc_port}")
     try:
@@ -44,14 +30,6 @@ def incarnation(daemon: Daemon) -> int:
     finally:
         close_channel(channel)
     return DescribeNodeResponse.FromString(answer).incarnation
-
-
-def open_findings(daemon: Daemon) -> list[str]:
-    return sorted(each["detail"] for each in daemon.get("/api/insight")[1]["findings"] if each["open"])
-
-
-def open_troubles(daemon: Daemon) -> list[str]:
-    return [each.partition(": ")[0].rstrip(".") for each in open_findings(daemon)]
 
 
 class WatchTests(SharedCase):

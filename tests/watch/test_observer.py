@@ -3,10 +3,11 @@
 from twisted.trial.unittest import SynchronousTestCase
 
 from vizd.events.decode import kind_of
-from vizd.watch.answers import Health, RequestTotals, ShardSample, View
+from vizd.watch.address_watcher import pause_s
+from vizd.watch.answers import Health, Outcomes, RequestTotals, ShardSample, View
+from vizd.watch.clusters import is_foreign
 from vizd.watch.node_number import node_number
 from vizd.watch.observer import Changes, Process, RequestCounter
-from vizd.watch.watcher import pause_s
 from vizd.wire.vizd_pb2 import VizEvent
 
 
@@ -72,14 +73,48 @@ class ChangesTests(SynchronousTestCase):
         self.assertEqual(self.of(_view(shards={0: False, 50: False})), ["StepDown", "Follows", "Follows"])
 
 
+def _writes(succeeded: int, open_count: int = 0) -> RequestTotals:
+    return RequestTotals(Outcomes(succeeded, open=open_count))
+
+
 class RequestCounterTests(SynchronousTestCase):
     def test_an_event_has_the_difference_of_two_recent_totals_of_one_process(self) -> None:
         counter = RequestCounter(1)
-        self.assertEqual(counter.of_totals(RequestTotals(500, 1, 1, 9.0), 0), [])
-        [event] = counter.of_totals(RequestTotals(510, 3, 4, 39.0), 1_200)
-        self.assertEqual([value for _, value in event.requests.ListFields()], [1, 1_200, 10, 2, 3, 30.0])
-        self.assertEqual(counter.of_totals(RequestTotals(5, 3, 4, 50.0), 2_000), [])
-        self.assertEqual(counter.of_totals(RequestTotals(900, 3, 4, 60.0), 200_000), [])
+        self.assertEqual(counter.of_totals(RequestTotals(Outcomes(500, 1, 1), Outcomes(7), 9.0), 0), [])
+        [event] = counter.of_totals(RequestTotals(Outcomes(506, 3, 4), Outcomes(11), 39.0), 1_200)
+        self.assertEqual([value for _, value in event.requests.ListFields()], [1, 1_200, 10, 2, 3, 30.0, 6, 2, 3, 4])
+        self.assertEqual(counter.of_totals(_writes(5), 2_000), [])
+        self.assertEqual(counter.of_totals(_writes(900), 200_000), [])
+
+    def unanswered(self, *open_counts: int) -> list[int]:
+        counter = RequestCounter(1)
+        readings = (counter.of_totals(_writes(second, each), second * 1_000) for second, each in enumerate(open_counts))
+        return [event.requests.writes_unanswered for events in readings for event in events]
+
+    def test_writes_that_stay_open_are_unanswered_once(self) -> None:
+        self.assertEqual(self.unanswered(50, 52, 52, 52, 55, 55, 55, 55), [0, 0, 2, 0, 0, 3, 0])
+
+    def test_writes_in_progress_are_not(self) -> None:
+        self.assertEqual(sum(self.unanswered(0, 9, 30, 0, 4, 7, 0)), 0)
+
+    def test_a_level_that_was_reached_shortly_before_does_not_count_again(self) -> None:
+        self.assertEqual(sum(self.unanswered(*[0, 6, 6, 6] * 5)), 6)
+
+
+class ForeignTests(SynchronousTestCase):
+    def test_a_node_is_foreign_if_the_nodes_that_are_meant_do_not_know_it(self) -> None:
+        ours = {"a", "b", "c"}
+        stranger = _view(x="follower")
+        for view, former_name, others, expected in (
+            (stranger, None, [ours, ours], True),
+            (stranger, "b", [ours], True),
+            (stranger, None, [ours], False),  # Nothing shows which of the two clusters is meant.
+            (stranger, None, [ours, ours, {"db-1", "x"}, {"db-1", "x"}], False),
+            (stranger, "b", [], False),
+            (_view(a="follower"), "b", [ours, ours], False),  # A new member.
+            (_view(), "b", [ours, ours], False),  # It has not joined yet.
+        ):
+            self.assertEqual(is_foreign(view, former_name, others), expected, (view, former_name, others))
 
 
 class PauseTests(SynchronousTestCase):

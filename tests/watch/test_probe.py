@@ -1,18 +1,21 @@
 """Questions to servers that answer correctly, wrongly, or not at all."""
 
 import asyncio
+import socket
 import time
 from collections.abc import Awaitable, Callable
 from dataclasses import replace
 from http.server import BaseHTTPRequestHandler
+from pathlib import Path
 from typing import Any
 
 from twisted.trial.unittest import SynchronousTestCase
 
+from tests.support.ports import reserved_port
 from tests.support.processes.daemon import TIMEOUT_S, Daemon
 from tests.support.watch.server import NodeServer, encode_view, metrics_text
 from vizd.client.thread import PublisherThread
-from vizd.watch.answers import RequestTotals, View, WrongAnswer
+from vizd.watch.answers import Outcomes, RequestTotals, View, WrongAnswer
 from vizd.watch.probe import NoAnswer, Probe, Refused
 
 
@@ -48,7 +51,7 @@ class ProbeTests(SynchronousTestCase):
     def fails(self, question: Callable[[Probe], Awaitable[Any]], error: type[Exception], text: str) -> None:
         self.assertIn(text, str(self.assertRaises(error, self.ask, question)))
 
-    def test_the_call_is_cancelled_after_the_first_view_while_the_connection_stays(self) -> None:
+    def test_the_call_is_cancelled_after_the_first_view(self) -> None:
         async def ask(probe: Probe) -> View:
             view = await probe.view()
             await asyncio.to_thread(Daemon.wait_until, lambda: not self.node.open_calls)
@@ -57,10 +60,36 @@ class ProbeTests(SynchronousTestCase):
         self.node.describe({3: True, 4: False}, 17, {"db-2": "suspect"})
         self.assertEqual(self.ask(ask), View("db-1", 17, {"db-2": "suspect"}, {3: True, 4: False}))
 
-    def test_requests_are_summed_over_operations_and_results(self) -> None:
-        gets = b'kv_request_duration_ms_count{operation="get",status="success",result="found"} 5\n'
-        self.node.bodies["/metrics"] = gets + metrics_text(success=10, not_leader=2, error=1)
-        self.assertEqual(self.ask(Probe.requests), RequestTotals(15, 2, 1, 26.0))
+    def test_writes_and_reads_are_counted_apart_and_a_failed_comparison_is_an_answer(self) -> None:
+        others = (
+            b'kv_requests_total_total{operation="get"} 6\n'
+            b'kv_request_duration_ms_count{operation="get",status="success",result="found"} 5\n'
+            b'kv_requests_total_total{operation="delete"} 1\n'
+            b'kv_request_duration_ms_count{operation="delete",status="success"} 1\n'
+            b'kv_requests_total_total{operation="put",status="cas_failed"} 3\n'
+        )
+        self.node.bodies["/metrics"] = others + metrics_text(success=10, not_leader=2, error=1, unanswered=7)
+        self.assertEqual(self.ask(Probe.requests), RequestTotals(Outcomes(11, 2, 1, 4), Outcomes(5, 0, 0, 1), 26.0))
+
+    def test_no_grpc_connection_stays_open_after_a_question(self) -> None:
+        def is_connected() -> bool:
+            port = f":{self.address.grpc_port:04X}"
+            lines = [line for name in ("tcp", "tcp6") for line in Path("/proc/net", name).read_text().splitlines()]
+            return any(row[1].endswith(port) and row[3] == "01" for row in map(str.split, lines))
+
+        async def ask(probe: Probe) -> None:
+            await probe.view()
+            await asyncio.to_thread(Daemon.wait_until, lambda: not is_connected())
+
+        with socket.create_connection((self.address.host, self.address.grpc_port)):
+            self.assertTrue(is_connected())
+        self.ask(ask)
+
+    def test_a_closed_http_port_is_named_and_is_no_evidence_about_the_node(self) -> None:
+        self.address = replace(self.address, http_port=reserved_port())
+        why = self.assertRaises(Refused, self.ask, Probe.health)
+        self.assertIn("open the HTTP port of the node", str(why))
+        self.assertEqual(why.cause, "")
 
     def test_a_stopped_node_refuses_and_a_frozen_one_does_not_answer(self) -> None:
         self.node.running.clear()

@@ -1,5 +1,7 @@
 """What the daemon says about real servers that were watched from outside."""
 
+from itertools import pairwise
+
 from twisted.trial.unittest import SynchronousTestCase
 
 from tests.support.sim.score import true_writes
@@ -14,14 +16,104 @@ def _outages(recording: WatchedRecording, shard: int) -> list[list[int]]:
     for line in recording.truth:
         if line["node"] == f"shard{shard}" and line["body"] == "fails":
             spans.append([line["t_ms"], 2**53])
-        elif line["node"] == f"shard{shard}":
+        elif line["node"] == f"shard{shard}" and spans:
             spans[-1][1] = line["t_ms"]
     return spans
 
 
+def _failing_spans(recording: WatchedRecording) -> list[list[int]]:
+    """Return the spans in which writes of the client failed, with pauses of at most 2 s."""
+    shards = {int(each["node"].removeprefix("shard")) for each in recording.truth if each["source"] == "writes"}
+    joined: list[list[int]] = []
+    for begin_ms, end_ms in sorted(span for shard in shards for span in _outages(recording, shard)):
+        if joined and begin_ms - joined[-1][1] <= 2_000:
+            joined[-1][1] = max(joined[-1][1], end_ms)
+        else:
+            joined.append([begin_ms, end_ms])
+    return joined
+
+
+def _watched_since_ms(recording: WatchedRecording) -> int:
+    return next((each["t_ms"] for each in recording.truth if each["body"].startswith("daemon started")), 0)
+
+
+def _sentences(name: str, second: int) -> str:
+    summary = played(name).samples[second].summary
+    return f"{summary.title} {summary.rest}"
+
+
 class RecordingTests(SynchronousTestCase):
-    def test_there_are_five_recordings(self) -> None:
-        self.assertEqual(NAMES, ["1024-shards", "one-node", "repaired-cluster", "starved-node", "three-nodes"])
+    def test_there_are_twelve_recordings(self) -> None:
+        self.assertEqual(len(NAMES), 12)
+
+    def test_writes_never_fail_for_20_s_without_a_critical_summary(self) -> None:
+        for name in NAMES:
+            recording = played(name)
+            for begin_ms, end_ms in _failing_spans(recording):
+                due_ms = max(begin_ms, _watched_since_ms(recording)) + 20_000
+                late = [each for each in recording.samples if due_ms <= each.at_ms <= end_ms]
+                self.assertEqual([each.at_ms for each in late if each.summary.severity != "critical"], [], name)
+                self.assertEqual([each.at_ms for each in late if "ll shards take" in each.summary.rest], [], name)
+
+    def test_a_stretch_in_which_nodes_run_and_writes_succeed_has_no_problem(self) -> None:
+        for name, from_s, to_s in (
+            ("1024-shards", 0, 51),
+            ("one-node", 0, 40),
+            ("repaired-all-die", 0, 29),
+            ("repaired-client-uses-one-node", 0, 8),
+            ("repaired-cluster", 0, 16),
+            ("repaired-cluster", 29, 61),
+            ("repaired-cluster", 116, 124),
+            ("repaired-followers-restart", 0, 50),
+            ("single-cannot-open-shards", 0, 21),
+            ("single-dies", 0, 69),
+            ("single-dies", 174, 217),
+            ("single-disk-full", 0, 24),
+        ):
+            samples = played(name).samples[from_s:to_s]
+            self.assertEqual([each.at_ms for each in samples if each.summary.severity], [], name)
+
+    def test_nodes_whose_ports_stay_closed_are_dead_without_swim(self) -> None:
+        for name, second, title in (
+            ("single-dies", 80, "Node 0 died."),
+            ("repaired-all-die", 40, "Nodes 0, 1 and 2 died."),
+            ("repaired-down-at-start", 80, "Nodes 1 and 2 died."),
+        ):
+            self.assertEqual(_sentences(name, second), f"{title} 4 shards take no writes.")
+
+    def test_a_new_watcher_reports_no_address_of_a_known_node(self) -> None:
+        for name in ("single-dies", "repaired-down-at-start"):
+            self.assertNotIn("watch-failing", {finding.rule for finding, _ in played(name).told})
+
+    def test_a_restarted_node_is_no_replica_of_the_shards_that_it_has_not_opened(self) -> None:
+        recording = played("repaired-followers-restart")
+        for shard in (2, 3):
+            status = recording.folds.cluster.statuses.shards[shard]
+            self.assertEqual((status.replicas, status.at_risk), ((node_number("node2"),), True))
+            self.assertIn("nodes 0 and 1, which have restarted and not opened it again", status.writes_detail)
+        self.assertIn("Send nodes 0 and 1 a request for a key of each shard.", recording.samples[-1].advice[0])
+
+    def test_the_summary_says_how_writes_fail(self) -> None:
+        refused = 'are answered with "not leader", and no other node serves them.'
+        for name, text in (
+            ("repaired-followers-restart", "Writes fail on node 2. At least 10 % of them get no answer."),
+            ("single-disk-full", "Writes fail on node 0. At least 40 % of them end with an error."),
+            ("single-cannot-open-shards", f"Writes fail on node 0. At least 70 % of them {refused}"),
+            ("repaired-client-uses-one-node", f"Writes fail on node 0. At least 90 % of them {refused}"),
+        ):
+            self.assertIn(text, _sentences(name, -1))
+
+    def test_many_reads_do_not_hide_failing_writes_and_the_sentences_are_steady(self) -> None:
+        recording = played("single-disk-full")
+        [incident] = recording.incidents.between(None, None)
+        self.assertNotIn("succeed again", " ".join(each.text for each in incident.steps))
+        sentences = [_sentences("single-disk-full", second) for second in range(40, 144)]
+        self.assertLessEqual(sum(one != other for one, other in pairwise(sentences)), 4)
+
+    def test_the_advice_for_three_nodes_as_shipped_names_the_cause_and_no_votes(self) -> None:
+        advice = played("three-nodes").samples[33].advice
+        self.assertIn("addresses it as node0-shard0", advice[0])
+        self.assertNotIn("votes", " ".join(advice))
 
     def test_three_nodes_as_shipped_are_one_critical_incident_without_leaders(self) -> None:
         recording = played("three-nodes")
@@ -32,7 +124,7 @@ class RecordingTests(SynchronousTestCase):
     def test_a_node_that_swim_keeps_as_failed_after_its_restart_is_up(self) -> None:
         samples = played("three-nodes").samples
         dead = [each.at_ms // 1_000 for each in samples if node_number("node3") in each.dead]
-        self.assertEqual(dead, [*range(74, 92), *range(113, 158)])
+        self.assertEqual(dead, [*range(73, 92), *range(113, 158)])
 
     def test_a_starved_node_is_never_dead_and_keeps_its_process(self) -> None:
         recording = played("starved-node")
@@ -48,7 +140,11 @@ class RecordingTests(SynchronousTestCase):
             outages = _outages(recording, shard)
             pairs = [(true_writes(outages, each.at_ms), each.writes.get(shard)) for each in recording.samples]
             self.assertEqual({("yes", "no"), ("no", "yes")}.intersection(pairs), set(), shard)
-            self.assertLess(pairs.count(("yes", "unknown")), 3, shard)  # During a change of the leader.
+            # The counters do not show for which shard writes still hang, until some seconds after the last one.
+            last_outage_s = _failing_spans(recording)[-1][0] // 1_000
+            recovered_s = _failing_spans(recording)[-1][1] // 1_000 + 8
+            clear = [*pairs[:last_outage_s], *pairs[recovered_s:]]
+            self.assertLess(clear.count(("yes", "unknown")), 3, shard)  # During a change of the leader.
             self.assertGreater(pairs.count(("no", "no")), 15, shard)
             self.assertGreater(pairs.count(("yes", "yes")), 45, shard)
 

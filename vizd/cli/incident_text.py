@@ -60,7 +60,11 @@ def impact_texts(impact: Impact) -> Iterator[str]:
         shards = "1 shard took no writes for" if count == 1 else f"{count:,} shards took no writes for up to"
         yield f"{shards} {duration_text(impact['no_writes_ms'])}."
     at_risk_duration = duration_text(impact.get("unknown_ms", 0))
-    if count := impact.get("unknown_shards"):
+    count = impact.get("unknown_shards", 0)
+    if count and impact.get("has_failed_writes"):
+        shards = "1 shard may have failed for" if count == 1 else f"{count:,} shards may have failed for up to"
+        yield f"Writes to {shards} {at_risk_duration}."
+    elif count:
         shards = "1 shard probably took" if count == 1 else f"{count:,} shards probably took"
         yield f"{shards} no writes for {'' if count == 1 else 'up to '}{at_risk_duration}."
     elif impact.get("unknown_ms"):

@@ -124,7 +124,9 @@ TYPES = (
         _kind("", "", GAUGE, "node shard level slot", "heat", text="L{level} slot {slot} heat [{heat}]"),
     )),
     EventType("Requests", "requests",
-              parse_fields("node u32, interval_ms u32, succeeded u32, not_leader u32, failed u32, total_ms f64"),
+              parse_fields("node u32, interval_ms u32, succeeded u32, not_leader u32, failed u32, total_ms f64,"
+                           " writes_succeeded u32?, writes_not_leader u32?, writes_failed u32?, writes_unanswered u32?,"
+                           " reads_succeeded u32?, reads_not_leader u32?, reads_failed u32?, reads_unanswered u32?"),
               subject="node", label="Req", kinds=(
         _kind("", "", GAUGE, "node", "requests", expires_after_ms=60_000,
               text="requests: {succeeded} succeeded, {not_leader} not leader, [{failed} failed]"),
@@ -136,10 +138,11 @@ TYPES = (
               text="commit index {commit_index}, [term {term}]"),
         _kind("Peer", "name string", TRANSITION, "node", expires_after_ms=LOG_AGE,
               text="listed as a member by {publisher:node}"),
-        _kind("Trouble", "address string, reason string", PHASE, "address", "trouble", expires_after_ms=60_000,
-              text="{address} {reason}"),
+        _kind("Trouble", "address string, reason string, cause string?", PHASE, "address", "trouble",
+              expires_after_ms=60_000, text="{address} {reason}"),
         _kind("TroubleOver", "address string", PHASE, "address", "trouble", expires_after_ms=60_000,
               text="{address} can be watched"),
+        _kind("Located", "address string", TRANSITION, "node", expires_after_ms=LOG_AGE, text="watched at {address}"),
     )),
 )  # fmt: skip
 """All types, in the order of the counts in a summary and in stored data. Add a new type at the end."""

@@ -40,15 +40,17 @@ class Field:
     :ivar name: the key in JSON.
     :ivar value_type: ``u8``, ``u32``, ``u64``, ``f32``, ``f64``, ``bool``, ``string`` or ``reason``.
     :ivar proto_name: the name in the proto; it differs from ``name`` if that is a Python keyword.
+    :ivar is_optional: it was added later, so events that earlier versions have stored do not have it.
     """
 
     name: str
     value_type: str
     proto_name: str
+    is_optional: bool = False
 
 
 def parse_fields(text: str) -> tuple[Field, ...]:
-    """Parse a text such as ``"seg u64, from u32 = from_node"``.
+    """Parse a text such as ``"seg u64, from u32 = from_node"``. A ``?`` after the type marks an optional field.
 
     :raises ValueError: the text is invalid. The message says what would be valid.
     """
@@ -56,13 +58,15 @@ def parse_fields(text: str) -> tuple[Field, ...]:
     for spec in filter(None, text.split(", ")):
         declared, _, proto_name = spec.partition(" = ")
         name, _, value_type = declared.partition(" ")
+        is_optional = value_type.endswith("?")
+        value_type = value_type.removesuffix("?")
         if value_type not in _VALUE_TYPES:
             raise ValueError(f"field {spec!r}: write its name and its type, which is one of {', '.join(_VALUE_TYPES)}")
         if name in _RESERVED_NAMES or not name.isidentifier():
             raise ValueError(f"field {spec!r}: {name!r} cannot be the name of a field: use another one")
         if keyword.iskeyword(proto_name or name):
             raise ValueError(f"field {spec!r}: Python needs another name in the proto: '{declared} = {name}_node'")
-        found.append(Field(name, value_type, proto_name or name))
+        found.append(Field(name, value_type, proto_name or name, is_optional))
     return tuple(found)
 
 

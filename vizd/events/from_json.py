@@ -61,6 +61,8 @@ def _kind_of(type_name: str, data: Mapping[str, Any]) -> Kind:
 def _fill(message: Any, fields: tuple[Field, ...], data: Mapping[str, Any], where: str) -> None:
     for field in fields:
         if field.name not in data:
+            if field.is_optional:
+                continue
             raise ValueError(f"{where}: {field.name} is missing")
         value = data[field.name]
         if field.value_type in ("f32", "f64") and value is None:

@@ -7,11 +7,15 @@ The incarnation is part of every mark, so logs, keyframes and incident files nee
 incarnation of a node has one of the two prefixes with a probability of 2 ** -39.
 """
 
-__all__ = ["FREE_BITS", "STAND_IN", "WATCHER", "is_stand_in", "is_watcher"]
+__all__ = ["FREE_BITS", "REFUSED", "STAND_IN", "UNANSWERED", "WATCHER", "is_stand_in", "is_watcher"]
 
 FREE_BITS = 24
 WATCHER = int.from_bytes(b"WATCH") << FREE_BITS
 STAND_IN = int.from_bytes(b"STAND") << FREE_BITS
+REFUSED = "refused"
+"""The ``cause`` of a ``Watch.Trouble``: no process listens on the gRPC port."""
+UNANSWERED = "unanswered"
+"""The same if the port can't be reached, or does not answer in time."""
 
 
 def is_watcher(incarnation: int | None) -> bool:

@@ -12,7 +12,7 @@ import msgspec
 
 from vizd.eventlog.window import CLOSED, INTERRUPTED, SILENT, Position
 from vizd.verdicts.cluster import Cluster
-from vizd.verdicts.members import Members
+from vizd.verdicts.members import GONE, Members
 from vizd.verdicts.reports import CONFIRMED, Link, Report
 from vizd.verdicts.status import (
     DEAD,
@@ -27,8 +27,10 @@ from vizd.verdicts.status import (
     ShardStatus,
 )
 
-__all__ = ["NOTICED_MS", "Absence", "Absences", "Handover", "Turn", "current_links"]
+__all__ = ["NOTICED_MS", "REFUSING", "Absence", "Absences", "Handover", "Turn", "current_links"]
 
+REFUSING = "refusing"
+"""The kind of the turn in which a node is dead by its watched port alone."""
 _RESTART_MS = 15_000
 """A new process that connects within this time is a restart."""
 _KEPT_MS = 30_000
@@ -164,8 +166,7 @@ class Absences:
         away_ms = status.changed_ms if member.away_ms is None or status.stream == INTERRUPTED else member.away_ms
         if absence is None:
             absence = self.begin(status.node, kind, away_ms)
-            for report in [*members.reports.about(status.node).values(), *members.reports.by(status.node).values()]:
-                absence.links.update([report[:2]] if len(absence.links) < _MAX_LINKS else ())
+            absence.links.update(self._earlier_links(status.node))
         elif absence.incarnation not in (None, member.incarnation):  # The new process is not up, either.
             absence.end = self._turn("new-process")
             absence = self.begin(status.node, kind, away_ms)
@@ -175,7 +176,17 @@ class Absences:
         if kind not in absence.turns and not (kind == "suspected" and PARTITIONED in absence.turns):
             reports = members.reports.about(status.node).values() if kind in (DEAD, UNREACHABLE) else ()
             at_ms = min((each.since_ms for each in reports if each.state == CONFIRMED), default=status.changed_ms)
-            absence.turns[kind] = self._turn(kind, max(at_ms, absence.since_ms) if absence.turns else away_ms)
+            is_refusing = kind == DEAD and not any(each.state == CONFIRMED for each in reports)
+            turn_kind = REFUSING if is_refusing and member.is_seen_from_outside else kind
+            absence.turns[kind] = self._turn(turn_kind, max(at_ms, absence.since_ms) if absence.turns else away_ms)
+
+    def _earlier_links(self, node: int) -> list[Link]:
+        """Return the reports about a node that has just gone away, and its own ones about nodes that may run."""
+        members = self._cluster.members
+        reports = list(members.reports.about(node).values())
+        # That it still misses a node that has ended or left long ago shows no partition.
+        reports += [each for each in members.reports.by(node).values() if members.standing(each.node) != GONE]
+        return [(each.reporter, each.node) for each in reports[:_MAX_LINKS]]
 
     def begin(self, node: int, kind: str, since_ms: int) -> Absence:
         """Begin an absence of a node."""

@@ -1,6 +1,6 @@
 """What an incident affects now: shards without writes or at risk, lost replicas, slow writes, sides of a partition."""
 
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Callable, Collection, Iterable, Iterator, Sequence
 from typing import NamedTuple
 
 from vizd.incidents.absences import Absence
@@ -11,9 +11,9 @@ from vizd.verdicts.cluster import Cluster
 from vizd.verdicts.members import SILENCE_MS
 from vizd.verdicts.phrases import MAX_LISTED, shard_count, shards_text
 from vizd.verdicts.reports import Sides
-from vizd.verdicts.status import STOPPED_REASONS, UNREACHABLE
+from vizd.verdicts.status import STOPPED_REASONS, UNREACHABLE, Statuses
 
-__all__ = ["AT_RISK", "MAX_NUMBERS", "STOPPED", "AffectedShards", "other_effects"]
+__all__ = ["AT_RISK", "MAX_NUMBERS", "STOPPED", "AffectedShards", "other_effects", "risk_clause"]
 
 MAX_NUMBERS = 1_000
 """The number of nodes or shards in a list. Sentences count all."""
@@ -25,6 +25,18 @@ _SIDE_NAMES = "ABCDEFGHIJKLMNOPQRSTUVWXYZ"
 
 def _effect(text: str, shards: Iterable[int], nodes: Iterable[int] = ()) -> Effect:
     return Effect(text, tuple(sorted(shards)[:MAX_NUMBERS]), tuple(sorted(nodes)[:MAX_NUMBERS]))
+
+
+def risk_clause(statuses: Statuses, at_risk: Collection[int], clause: Callable[[str, int], str] = shard_count) -> str:
+    """Return the clause about some shards at risk. If only counters show it, some of their writes may succeed.
+
+    :param clause: puts a number of shards into a template.
+    """
+    failing_count = sum(statuses.shards[each].writes_reason == "failing" for each in at_risk)
+    if failing_count == len(at_risk):
+        return clause("writes to {shards} may fail", failing_count)
+    more = f", and writes to {failing_count:,} more may fail" if failing_count else ""
+    return clause("{shards} probably [takes|take] no writes", len(at_risk) - failing_count) + more
 
 
 class _ReplicaCount(NamedTuple):
@@ -62,7 +74,8 @@ class AffectedShards:
     @classmethod
     def by(cls, cluster: Cluster, lasting: Sequence[Problem], absences: Sequence[Absence]) -> "AffectedShards":
         """Return the shards whose writes some problems and absences can stop."""
-        nodes = {each.node for each in lasting if each.traits.stops_node and each.node is not None}
+        of_writes = [each for each in lasting if each.traits.stops_node or each.traits.fails_writes]
+        nodes = {each.node for each in of_writes if each.node is not None}
         nodes.update(each.node for each in absences)
         shards = {each.shard for each in lasting if each.shard is not None}
         return cls(cluster, shards | cluster.shards.affected_by(nodes))
@@ -92,7 +105,7 @@ class AffectedShards:
             more = f", and {len(self.at_risk):,} more probably none" if self.at_risk else ""
             return shard_count("{shards} [takes|take] no writes", len(self.stopped)) + more
         if self.at_risk:
-            return shard_count("{shards} probably [takes|take] no writes", len(self.at_risk))
+            return risk_clause(self._cluster.statuses, self.at_risk)
         if self.unseen:
             count = len(self.unseen) + len(self.electing)
             return shard_count("it is not known whether {shards} [takes|take] writes", count)
@@ -105,9 +118,10 @@ class AffectedShards:
             if reason == "no-majority":
                 text = f"{{shards}} [has|have] {left} of {size} replicas and [takes|take] no writes."
                 yield _effect(shard_count(text, len(shards)), shards, down)
+        risk = risk_clause(self._cluster.statuses, self.at_risk)
         for text, shards in (
             ("{shards} [has|have] no leader and [takes|take] no writes.", self._with_reason("no-leader")),
-            ("{shards} probably [takes|take] no writes.", self.at_risk),
+            (f"{risk[0].upper()}{risk[1:]}.", self.at_risk),
             ("It is not known whether {shards} [takes|take] writes.", self.unseen + self.electing),
         ):
             if shards:
@@ -145,7 +159,7 @@ class AffectedShards:
             shard = cluster.shards.evidence[shards[0]]
             quorum = cluster.shards.quorums.of(shard)
             unreachable = [each for each in quorum.unseen if each in nodes and nodes[each].verdict == UNREACHABLE]
-            down = [*quorum.gone, *unreachable]
+            down = [*quorum.gone, *unreachable, *quorum.unopened]
             left = quorum.possible if reason == "no-majority" else quorum.size - shard.group.forgotten - len(down)
             all_shards, all_down = found.setdefault(_ReplicaCount(reason, left, quorum.size), ([], set()))
             all_shards += shards

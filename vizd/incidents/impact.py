@@ -72,6 +72,7 @@ def impact_of(record: Record, statuses: Statuses) -> Impact:
         stopped_now=sum(each.is_stopped for each in current),
         at_risk_now=sum(each.at_risk for each in current),
         outages=tuple(record.outages),
+        has_failed_writes=any(RULES_BY_NAME[each].fails_writes for each in record.rules),
     )
 
 
@@ -83,7 +84,9 @@ def impact_clauses(impact: Impact, as_text: Callable[[int], str] = duration_text
     if impact.shards:
         yield shard_count(f"{{shards}} took no writes for [|up to ]{as_text(impact.no_writes_ms)}", impact.shards)
     duration = as_text(impact.unknown_ms)
-    if impact.unknown_shards:
+    if impact.unknown_shards and impact.has_failed_writes:
+        yield shard_count(f"writes to {{shards}} may have failed for [|up to ]{duration}", impact.unknown_shards)
+    elif impact.unknown_shards:
         template = f"{{shards}} probably took no writes for [|up to ]{duration}"
         yield shard_count(template, impact.unknown_shards)
     elif impact.unknown_ms:

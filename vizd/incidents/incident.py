@@ -88,6 +88,7 @@ class Impact:
     :ivar at_risk_now: the number of shards that are at risk at this instant.
     :ivar outages: the begin and the end of each time in which shards took no writes or were at risk. The end is
         ``None`` while it lasts.
+    :ivar has_failed_writes: nodes have counted many failed writes. Other writes to the shards at risk may have worked.
     """
 
     shards: int = 0
@@ -100,6 +101,7 @@ class Impact:
     stopped_now: int = 0
     at_risk_now: int = 0
     outages: tuple[tuple[int, int | None], ...] = ()
+    has_failed_writes: bool = False
 
 
 @dataclass(frozen=True, slots=True)

@@ -4,7 +4,7 @@ from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, S
 from typing import Any, TypeVar
 
 from vizd.eventlog.window import CLOSED, SILENT, Position
-from vizd.incidents.absences import Absence, Turn
+from vizd.incidents.absences import REFUSING, Absence, Turn
 from vizd.incidents.incident import Step
 from vizd.incidents.record import Problem, Record, overlap
 from vizd.incidents.sentences import problem_clause
@@ -29,6 +29,7 @@ _TURN_TEXTS: Mapping[str, str] = {
     PARTITIONED: "{node} lost contact with other nodes",
     UNREACHABLE: "Swim confirmed that {node} did not answer",
     DEAD: "Swim confirmed {node} as dead",
+    REFUSING: "the [port|ports] of {node} stayed closed",
     LEFT: "{node} left",
     "back": "{node} came back",
     "new-process": "{node} came back with [a new process|new processes]",
@@ -53,7 +54,10 @@ def steps_of(record: Record, absences: Sequence[Absence], labels: Labels) -> tup
         for each in record.problems
         if not each.traits.is_outage and not (each.traits.is_absence and each.node in described_subjects)
     ]
-    of_outages = _new_steps(record, _problem_steps(_first_explanations(record.problems), labels))
+    outages = _first_explanations(record.problems)
+    if any(each.traits.fails_writes for each in record.problems):  # Its steps say more exactly what the risk was.
+        outages = [each for each in outages if each.traits.writes_reason]
+    of_outages = _new_steps(record, _problem_steps(outages, labels))
     of_others = [*_absence_steps(absences, labels), *_election_steps(absences, labels), *_problem_steps(others, labels)]
     of_others = sorted([*record.earlier_steps, *_new_steps(record, of_others)], key=lambda each: each.at_ms)
     count = len(of_outages) + len(of_others)

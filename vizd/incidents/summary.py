@@ -2,9 +2,10 @@
 
 from collections.abc import Iterator, Sequence
 from dataclasses import replace
+from functools import partial
 
 from vizd.eventlog.window import INTERRUPTED
-from vizd.incidents.effects import AT_RISK, STOPPED
+from vizd.incidents.effects import AT_RISK, STOPPED, risk_clause
 from vizd.incidents.headlines import Lead
 from vizd.incidents.incident import AGE, Incident, Summary
 from vizd.insight.finding import SEVERITIES
@@ -175,14 +176,14 @@ def _all_take_writes(statuses: Statuses) -> str:
 
 def _share_clause(statuses: Statuses, template: str, count: int) -> str:
     shards = f"{count:,} of {len(statuses.shards):,} shards" if len(statuses.shards) > 1 else "the shard"
-    return inflected(template, count).format(shards)
+    return inflected(template, count).format(shards=shards)
 
 
 def _stake_clauses(statuses: Statuses) -> Iterator[str]:
     if count := statuses.count_shards("no"):
-        yield _share_clause(statuses, "{} [takes|take] no writes", count)
-    if count := len(statuses.shards_at_risk):
-        yield _share_clause(statuses, "{} probably [takes|take] no writes", count)
+        yield _share_clause(statuses, "{shards} [takes|take] no writes", count)
+    if statuses.shards_at_risk:
+        yield risk_clause(statuses, statuses.shards_at_risk, partial(_share_clause, statuses))
 
 
 def _doubt_clauses(statuses: Statuses) -> Iterator[str]:
@@ -191,9 +192,9 @@ def _doubt_clauses(statuses: Statuses) -> Iterator[str]:
     if not count:
         return
     if count == _count_unopened(statuses) and statuses.count_shards("yes"):
-        yield _share_clause(statuses, "{} [is|are] not open yet", count)
+        yield _share_clause(statuses, "{shards} [is|are] not open yet", count)
     else:
-        yield _share_clause(statuses, "it is not known whether {} [takes|take] writes", count)
+        yield _share_clause(statuses, "it is not known whether {shards} [takes|take] writes", count)
 
 
 def _quiet_clauses(cluster: Cluster) -> Iterator[str]:
@@ -228,12 +229,15 @@ def _node_clauses(cluster: Cluster) -> Iterator[str]:
     """Yield what is not usual about nodes, but no problem."""
     members, statuses = cluster.members, cluster.statuses.nodes.values()
     recent_ms = cluster.time.now_ms - _LEFT_NAMED_MS
+    only_listed = {each for each in members.unpublished if not members[each].has_left}
+    unwatched = members.unwatched
     for template, nodes in (
         (
             "the daemon waits for {node} to reconnect",
             [each.node for each in statuses if each.stream == INTERRUPTED and each.verdict != LEFT],
         ),
-        ("{node} [is|are] known only from Swim", [each for each in members.unpublished if not members[each].has_left]),
+        ("{node} [is|are] known only from Swim", only_listed - unwatched),
+        ("{node} [is|are] not watched: check that --watch has [its address|their addresses]", only_listed & unwatched),
         (
             "{node} [has|have] left",
             [each.node for each in statuses if each.verdict == LEFT and each.since_ms >= recent_ms],

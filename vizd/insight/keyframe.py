@@ -15,6 +15,7 @@ from vizd.insight.finding import Finding, FindingStore
 from vizd.insight.rule import Rule
 from vizd.state.codec import KeyframeCodec, batched
 from vizd.state.snapshots import Entries
+from vizd.verdicts.client_writes import NodeWrites
 from vizd.verdicts.cluster import Cluster
 from vizd.verdicts.disks import NodeFsyncs
 from vizd.verdicts.event import LogTime
@@ -55,6 +56,7 @@ class _Evidence(msgspec.Struct, omit_defaults=True):
     shards: Entries = []
     statuses_before: list[SubjectStatus] = []
     statuses: list[SubjectStatus] = []
+    client_writes: list[tuple[int, NodeWrites]] = []
 
 
 class _Rows(msgspec.Struct, array_like=True, tag="rows"):
@@ -103,6 +105,7 @@ def keyframe_pieces(cluster: Cluster, store: FindingStore, rules: Sequence[Rule]
         "members": members.rows(),
         "former": list(members.former.items()),
         "disks": [(node, replace(disk)) for node, disk in cluster.shards.disks.items()],
+        "client_writes": cluster.client_writes.rows(),
     }
     tables["reports"], tables["ended_reports"] = members.reports.contents()
     tables["statuses_before"], tables["statuses"] = statuses.stored_statuses()
@@ -166,6 +169,7 @@ def restore_keyframe(
     cluster.statuses.restore(header.statuses, rows.statuses_before, rows.statuses)
     cluster.members.reports.restore(rows.reports, rows.ended_reports)
     cluster.members.restore(rows.members, rows.former)
+    cluster.client_writes.restore(rows.client_writes)
     cluster.shards.restore(shards, rows.disks)
     if is_old:
         cluster.members.reconsider()

@@ -132,6 +132,7 @@ class Rule:
     :cvar explains_shards: a problem of a node can be the reason for problems of its shards that begin later.
     :cvar shows_outage: a problem of a node can be the result of an earlier problem of its shards.
     :cvar stops_node: the node of a problem stores no writes.
+    :cvar fails_writes: writes to the shards of the node of a problem fail.
     :cvar delays_engine: writes to the engine of a problem wait.
     :cvar delays_leader: writes to the shards that the node of a problem leads may be slow.
     """
@@ -162,6 +163,7 @@ class Rule:
     explains_shards: ClassVar[bool] = False
     shows_outage: ClassVar[bool] = False
     stops_node: ClassVar[bool] = False
+    fails_writes: ClassVar[bool] = False
     delays_engine: ClassVar[bool] = False
     delays_leader: ClassVar[bool] = False
 

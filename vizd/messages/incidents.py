@@ -90,6 +90,9 @@ class Impact(TypedDict):
         Annotated[int, ALWAYS, "the number of further shards that were at risk: they probably took no writes"]
     ]
     unknown_ms: NotRequired[Annotated[int, ALWAYS, "for how long at least one shard was at risk"]]
+    has_failed_writes: NotRequired[
+        Annotated[bool, ALWAYS, "nodes counted many failed writes; other writes to the shards at risk may have worked"]
+    ]
 
 
 class IncidentUpdate(msgspec.Struct, tag_field="type", tag="incident", frozen=True, kw_only=True):

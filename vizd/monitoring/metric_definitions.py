@@ -125,6 +125,15 @@ REQUESTS = _gauge(
     "number",
     "status",
 )
+OPERATIONS = _gauge(
+    "node_operations_per_second",
+    "The same requests by `operation`: `write` or `read`. `status` can also be `unanswered`: they hang, were cancelled"
+    " or were invalid.",
+    "node",
+    "number",
+    "operation",
+    "status",
+)
 REQUEST_DURATION = _gauge(
     "node_request_mean_seconds",
     "Mean duration of these requests. A node without requests has no series.",

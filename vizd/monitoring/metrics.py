@@ -47,6 +47,16 @@ __all__ = ["DaemonCollector", "MAX_NODES", "Exposition"]
 
 MAX_NODES = 256
 """The number of nodes with series of their own. Each has four, and a scrape delays the reactor."""
+_OPERATION_LABELS = {
+    "writes_succeeded": ("write", "success"),
+    "writes_not_leader": ("write", "not_leader"),
+    "writes_failed": ("write", "error"),
+    "writes_unanswered": ("write", "unanswered"),
+    "reads_succeeded": ("read", "success"),
+    "reads_not_leader": ("read", "not_leader"),
+    "reads_failed": ("read", "error"),
+    "reads_unanswered": ("read", "unanswered"),
+}
 _STALE = "stale"
 _FSYNC_STEP_S, _FSYNC_STEPS = 10, 6
 """Fsyncs count for about a minute. The timeline has records of 10 s, so that few have to be merged."""
@@ -196,6 +206,7 @@ class DaemonCollector(Collector):
         yield _family(the.LED_SHARDS, {labels: statuses.shards_by_leader[node] for node, labels in nodes.items()})
         self.folds.timeline.flush()
         fsyncs, rates, durations = (dict[tuple[str, ...], float]() for _ in range(3))
+        operations: dict[tuple[str, ...], float] = {}
         for node, labels in nodes.items():
             reading = recent_reading(self.folds.timeline, node, now_ms)
             fsyncs |= {(*labels, rank): seconds for rank, seconds in fsync_seconds(reading).items()}
@@ -204,8 +215,12 @@ class DaemonCollector(Collector):
                 rates |= {(*labels, status): requests.per_second(count) for status, count in counts.items()}
                 if requests.mean_ms is not None:
                     durations[labels] = requests.mean_ms / 1_000
+            if reading.operations:
+                by_field = reading.operations.rates()
+                operations |= {(*labels, *_OPERATION_LABELS[field]): rate for field, rate in by_field.items()}
         yield _family(the.FSYNC, fsyncs)
         yield _family(the.REQUESTS, rates)
+        yield _family(the.OPERATIONS, operations)
         yield _family(the.REQUEST_DURATION, durations)
 
     def _finding_metrics(self) -> Iterator[Family]:

@@ -52,7 +52,8 @@ def _event_schema() -> Schema:
 
 
 def _event_type_schema(event_type: EventType) -> Schema:
-    properties = _field_schemas(event_type.fields)
+    properties = _field_schemas(event_type.fields, are_optional=False)
+    optional = _field_schemas(event_type.fields, are_optional=True)
     if event_type.has_enum_kind:
         properties["kind"] = string_enum([kind.name for kind in event_type.kinds])
     elif event_type.kinds[0].name:
@@ -62,7 +63,7 @@ def _event_type_schema(event_type: EventType) -> Schema:
         if event_type.shard == OWNER_SHARD
         else {}
     )
-    event = object_with({"type": {"const": event_type.name}, "data": object_with(properties)})
+    event = object_with({"type": {"const": event_type.name}, "data": object_with(properties, optional)})
     return object_with(
         {
             "ts": with_description(MS, "the clock of the node, in milliseconds since the Unix epoch"),
@@ -74,8 +75,9 @@ def _event_type_schema(event_type: EventType) -> Schema:
 
 
 def _kind_schema(kind: Kind) -> Schema:
-    return object_with({"kind": {"const": kind.name}, **_field_schemas(kind.fields)})
+    required = {"kind": {"const": kind.name}, **_field_schemas(kind.fields, are_optional=False)}
+    return object_with(required, _field_schemas(kind.fields, are_optional=True))
 
 
-def _field_schemas(fields: Iterable[Field]) -> dict[str, Schema]:
-    return {each.name: _SCHEMAS_BY_WIDTH[each.value_type] for each in fields}
+def _field_schemas(fields: Iterable[Field], *, are_optional: bool) -> dict[str, Schema]:
+    return {each.name: _SCHEMAS_BY_WIDTH[each.value_type] for each in fields if each.is_optional == are_optional}

@@ -115,6 +115,7 @@ SERVER_EXAMPLES: dict[str, dict[str, Any]] = {
         "part_of": None,
         "impact": {
             "shards": 2, "no_writes_ms": 4000, "may_have_lost_data": False, "unknown_shards": 0, "unknown_ms": 0,
+            "has_failed_writes": False,
         },
     },
     "summary": {

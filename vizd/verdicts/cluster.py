@@ -7,6 +7,7 @@ from vizd.eventlog.window import Position, Window
 from vizd.events.catalogue import KINDS
 from vizd.state.coverage import COMPLETE, Coverage
 from vizd.state.timeline.fold import Timeline
+from vizd.verdicts.client_writes import ClientWrites
 from vizd.verdicts.event import Event, LogTime, group_by_mark, read_event
 from vizd.verdicts.members import Members
 from vizd.verdicts.shards import Shards
@@ -14,8 +15,9 @@ from vizd.verdicts.status import Statuses
 
 __all__ = ["Cluster"]
 
-_IS_DECODED = bytes(kind.type.name in ("Swim", "Raft", "Watch") for kind in KINDS).ljust(256, b"\0")
+_IS_DECODED = bytes(kind.type.name in ("Swim", "Raft", "Requests", "Watch") for kind in KINDS).ljust(256, b"\0")
 """By the index of a kind. Of all other events the verdicts need only the node and the shard."""
+_ROLE_CHANGES = ("Leads", "Follows", "LeaderElected", "StepDown")
 
 
 class Cluster:
@@ -47,7 +49,10 @@ class Cluster:
         self.time = LogTime()
         self.statuses = Statuses()
         self.members = Members(self.time, self.statuses, forget_after_ms)
-        self.shards = Shards(self.time, self.statuses, self.members, timeline, replication_factor, election_ms)
+        self.client_writes = ClientWrites(self.time, self.members)
+        self.shards = Shards(
+            self.time, self.statuses, self.members, self.client_writes, timeline, replication_factor, election_ms
+        )
         self.events: dict[int, Event] = {}
         self.process_changes: dict[int, str] = {}
         self.replaced_marks: set[int] = set()
@@ -59,7 +64,9 @@ class Cluster:
         for mark_index, mark, event_indexes in group_by_mark(window, window.indexes_of(_IS_DECODED)):
             if mark is not None and mark.is_of_node and (change := self.members.process_mark(mark)):
                 self.process_changes[mark_index] = change
-            is_replaced = mark is not None and self.members.is_replaced(mark.publisher)
+                if change == "restarted":
+                    self.client_writes.forget_node(mark.publisher.node)
+            is_replaced = mark is not None and mark.is_of_node and self.members.is_replaced(mark.publisher)
             if is_replaced:
                 self.replaced_marks.add(mark_index)
             for index in event_indexes:
@@ -74,13 +81,21 @@ class Cluster:
             self.members.process_swim_event(event)
         elif type_name == "Raft":
             self.shards.process_raft_event(event)
-        elif not event.is_from_replaced_process:
+        elif event.is_from_replaced_process:
+            return
+        elif type_name == "Requests":
+            self.client_writes.process_requests(event)
+        else:
             self.members.process_watch_event(event)
             self.shards.process_watch_event(event)
+        if event.kind in _ROLE_CHANGES:
+            self.client_writes.process_role_change(event.node)
 
     def settle(self) -> None:
         """Judge the nodes whose evidence has changed, and then the shards, whose verdicts depend on the nodes."""
         changed_nodes = self.members.settle()
+        for node in self.client_writes.settle():
+            self.shards.reconsider_node(node)
         self.shards.settle(changed_nodes)
 
     def clear_changes(self) -> None:

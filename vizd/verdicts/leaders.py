@@ -34,6 +34,11 @@ class Election(msgspec.Struct, array_like=True, frozen=True):
     reporter: int
     is_step_down: bool = False
 
+    def is_same_leadership(self, node: int, incarnation: int | None, term: int) -> bool:
+        """Return whether this election has made a process the leader, in that term or in one that is not known."""
+        is_same_process = (self.node, self.incarnation) == (node, incarnation)
+        return is_same_process and not self.is_step_down and self.term in (None, term)
+
 
 class RaftEvidence(msgspec.Struct, array_like=True):
     """The Raft events of one shard.

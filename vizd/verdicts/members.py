@@ -10,7 +10,7 @@ from statistics import median_low
 import msgspec
 
 from vizd.eventlog.window import CLOSED, FORGOTTEN, INTERRUPTED, SILENT, PublisherId, PublisherMark
-from vizd.events.watchers import is_stand_in
+from vizd.events.watchers import REFUSED, is_stand_in
 from vizd.verdicts.event import Event, LogTime
 from vizd.verdicts.phrases import Labels
 from vizd.verdicts.reports import CONFIRMED, SUSPECTED, Reachability, Report, Reports, find_isolated, find_sides
@@ -50,6 +50,9 @@ _MAX_EVENT_AGE_MS = 10_000
 """If a node does not send its time, an older event is taken to come from a wrong clock."""
 _SWIM_NOTICES_MS = 10_000
 """Swim suspects a node that has failed within this time. In the recordings, it took up to 6 s."""
+_REFUSING_MS = 5_000
+"""A watched node whose port has been closed for this time is dead. Swim takes as long, but a single node has no Swim,
+and the last nodes have no other one to confirm them."""
 _STATES = {PARTITIONED: "suspect", UNREACHABLE: "dead", DEAD: "dead", LEFT: "left"}
 """The released field ``state``, for the verdicts that determine it."""
 
@@ -66,7 +69,8 @@ class Member(msgspec.Struct, array_like=True):
     :ivar is_new: this process had never published before ``process_ms``.
     :ivar away_ms: since when the node is away; ``None``: it is talking, or only known from others and not as away.
     :ivar is_alive: Swim has reported it as alive, and nothing else since.
-    :ivar is_dead: Swim has confirmed it after its stream was closed. This outlasts the process of the reporter.
+    :ivar is_dead: Swim has confirmed it after its stream was closed, or its watched port stays closed. This outlasts
+        the process of the reporter.
     :ivar left_ms: when it was reported to leave; ``None`` if it has not left.
     :ivar is_unproven: it was reported as unreachable before its restart, and not as alive since.
     :ivar skew_ms: its clock minus the daemon's, less the time that its last message took.
@@ -79,6 +83,7 @@ class Member(msgspec.Struct, array_like=True):
     :ivar has_contact: it is watched, and its process has led a shard or learned a commit index from a leader.
     :ivar vouched_ms: when Swim last reported it as alive, or a watched node listed it; ``None``: never.
     :ivar confirmed_ms: the nodes that have confirmed it or an earlier process and not withdrawn this, each with when.
+    :ivar address: where it was last watched; ``None`` if it never was, or another node has that address now.
     """
 
     stream_ms: int
@@ -102,11 +107,17 @@ class Member(msgspec.Struct, array_like=True):
     has_contact: bool = False
     vouched_ms: int | None = None
     confirmed_ms: dict[int, int] = {}
+    address: str | None = None
 
     @property
     def is_watched(self) -> bool:
         """Whether a watcher publishes for it."""
         return is_stand_in(self.incarnation)
+
+    @property
+    def is_seen_from_outside(self) -> bool:
+        """Whether it does not publish itself."""
+        return self.incarnation is None or self.is_watched
 
     @property
     def has_left(self) -> bool:
@@ -209,8 +220,20 @@ class Members:
         member = self._members.get(node)
         return member is not None and member.stream == TALKING
 
-    def _is_watched(self, node: int) -> bool:
-        return node in self._members and self._members[node].is_watched
+    def is_watched(self, node: int) -> bool:
+        """Return whether a watcher publishes for a node."""
+        member = self._members.get(node)
+        return member is not None and member.is_watched
+
+    @property
+    def unwatched(self) -> set[int]:
+        """The members that watched nodes list, and that no watcher is known to have an address of."""
+        listed = (node for node in self.unpublished if self._members[node].name is not None)
+        return {node for node in listed if self._members[node].address is None}
+
+    def at_address(self, address: str) -> int | None:
+        """Return the member that was last watched at an address; ``None`` if there is none."""
+        return next((node for node, each in self._members.items() if each.address == address), None)
 
     def have_ended(self, processes: Mapping[int, int | None]) -> bool:
         """Return whether all these processes may have ended, so that their terms prove nothing about new ones.
@@ -282,7 +305,7 @@ class Members:
             self._set_stream(node, member, TALKING)
             member.is_dead, member.left_ms = False, None
             # The Swim of a watched node does not always withdraw its report. The node's own answer overrules it.
-            overruled = [each for each in self.reports.about(node).values() if self._is_watched(each.reporter)]
+            overruled = [each for each in self.reports.about(node).values() if self.is_watched(each.reporter)]
             self.reports.end(overruled, self._time.now_ms)
         if mark.connected is not False:
             member.heard_ms = self._time.now_ms
@@ -304,6 +327,7 @@ class Members:
         member.process_ms, member.is_new = now_ms, not mark.last_seq
         member.is_alive = before.is_alive
         member.vouched_ms = before.vouched_ms
+        member.address = before.address
         member.confirmed_ms = {each: at_ms for each, at_ms in before.confirmed_ms.items() if each in self._members}
         if member.is_restart or member.is_new:
             member.is_unproven = not before.is_alive and (before.is_dead or bool(self.reports.about(node)))
@@ -338,6 +362,8 @@ class Members:
         node, at_ms = event.data["node"], self.event_time_ms(event)
         if event.is_from_replaced_process or node in self.former or self._is_outdated(event, at_ms):
             return
+        if node == event.node and event.kind == "Alive" and self.is_watched(node):
+            return  # It only says that the node answers its watcher, which its stream shows.
         member = self._members.get(node) or self._add_member(node)
         self._touched.add(node)
         if event.kind == "Alive":
@@ -353,9 +379,13 @@ class Members:
             member.away_ms = None if member.is_alive else member.away_ms or at_ms
 
     def process_watch_event(self, event: Event) -> None:
-        """Process a Watch event of a stand-in."""
+        """Process a Watch event."""
         node = event.data["node"]
-        if event.kind == "Peer" and node not in self.former:
+        if event.kind == "Located":
+            self._process_location(node, event.data["address"], is_own=node == event.node)
+        elif event.kind == "Trouble" and event.data.get("cause") == REFUSED:
+            self._process_refusal(event.data["address"])
+        elif event.kind == "Peer" and node not in self.former:
             member = self._members.get(node) or self._add_member(node)
             member.vouched_ms = self._time.now_ms
             if member.stream != TALKING:
@@ -367,6 +397,37 @@ class Members:
         elif node in self._members and (event.kind == "Leads" or event.data.get("commit_index")):
             self._members[node].has_contact = True
 
+    def _process_location(self, node: int, address: str, *, is_own: bool) -> None:
+        """Remember the address of a node, so that a later watcher's trouble with it is evidence about the node.
+
+        :param is_own: the node has answered there. Otherwise only another node lists it with this address.
+        """
+        member = self._members.get(node)
+        former = self.at_address(address)
+        if member is None or not (is_own or (member.address is None and former is None)):
+            return
+        if former is not None:
+            self._members[former].address = None
+        member.address = address
+        self._touched.add(node)
+
+    def _process_refusal(self, address: str) -> None:
+        """Process that an address refuses connections to a watcher that has not seen the end of its node."""
+        node = self.at_address(address)
+        if node is None:
+            return
+        member = self._members[node]
+        if member.is_seen_from_outside and member.stream not in (TALKING, CLOSED):
+            away_ms = member.away_ms
+            self._set_stream(node, member, CLOSED)
+            member.away_ms = away_ms or member.away_ms
+
+    def _keeps_refusing(self, member: Member) -> bool:
+        """Return whether the watched port of a node has been closed for so long that its process has ended."""
+        if member.stream != CLOSED or not member.is_seen_from_outside:
+            return False
+        return self._time.now_ms - member.stream_ms >= _REFUSING_MS
+
     def _is_outdated(self, event: Event, at_ms: int) -> bool:
         """Return whether a report is about an earlier process of a node, or about a node that is long forgotten."""
         member = self._members.get(event.data["node"])
@@ -374,7 +435,7 @@ class Members:
             return False
         if member is None or member.incarnation is None:
             return at_ms < self._time.now_ms - self.forget_after_ms
-        if event.kind == "Confirm" and member.stream == TALKING and self._is_watched(event.node):
+        if event.kind == "Confirm" and member.stream == TALKING and self.is_watched(event.node):
             return event.node not in self.reports.about(event.data["node"])  # Its suspicion was overruled.
         if member.is_restart and event.node != event.data["node"]:
             return at_ms < member.process_ms + _OLD_SUSPICION_MS * (event.kind == "Suspect")
@@ -402,7 +463,7 @@ class Members:
             self._members[reporter].missed_by -= {node}
         member.left_ms = None if may_run else member.left_ms
         if own is not None and own.state == CONFIRMED:
-            member.is_dead = False  # ``settle`` looks for other confirmations.
+            member.is_dead = self._keeps_refusing(member)  # ``settle`` looks for other confirmations.
             member.healed_ms = self._time.now_ms if member.stream == TALKING else None
 
     def _forget(self, node: int, *, by_operator: bool) -> None:
@@ -427,6 +488,10 @@ class Members:
             is_doubted = member.is_unproven or member.missed_by
             if is_doubted and member.has_contact and time.now_ms - member.process_ms >= _CATCHING_UP_MS:
                 member.is_unproven, member.missed_by = False, frozenset()  # Swim would never report it as alive.
+                self._touched.add(node)
+            if not member.is_dead and self._keeps_refusing(member):
+                member.is_dead = True
+                member.is_alive = False
                 self._touched.add(node)
             if member.stream == TALKING:
                 lags_ms.append(member.lag_ms)
@@ -453,7 +518,7 @@ class Members:
             return False
         if member.has_left:
             return True
-        return not (member.is_watched or self.has_replicas(node) or self.are_all_down)
+        return not (member.is_watched or member.address or self.has_replicas(node) or self.are_all_down)
 
     def _is_still_reached(self, node: int) -> bool:
         since_ms = self._witnessed_ms.get(node)

@@ -26,6 +26,7 @@ class Quorum:
     :ivar gone: those whose processes have ended.
     :ivar unseen: those that are not talking, and may run.
     :ivar stalled: those that are talking, and store no writes.
+    :ivar unopened: those that are watched, have restarted, and have not opened the shard again.
     :ivar working: those that are talking, store writes, and reach the leader; also the leader itself.
     :ivar assumed: the number of replicas that are not known, and must be on nodes that are up.
     :ivar possible: the most replicas that can work with one leader, if all that can't be seen are alive.
@@ -40,6 +41,7 @@ class Quorum:
     gone: tuple[int, ...]
     unseen: tuple[int, ...]
     stalled: tuple[int, ...]
+    unopened: tuple[int, ...]
     working: frozenset[int]
     assumed: int
     possible: int
@@ -66,6 +68,7 @@ class _Replicas(NamedTuple):
     :ivar leader: the node that was elected last, if it has not stepped down.
     :ivar stalled: the replicas that store no writes.
     :ivar doubtful: the replicas that are no voters, because they may have moved.
+    :ivar unopened: see ``Quorum``.
     """
 
     voters: tuple[int, ...]
@@ -74,6 +77,7 @@ class _Replicas(NamedTuple):
     leader: int | None
     stalled: tuple[int, ...]
     doubtful: tuple[int, ...]
+    unopened: tuple[int, ...]
 
 
 class Quorums:
@@ -126,7 +130,15 @@ class Quorums:
             size = max(size, min(USUAL_SIZE, room))
         doubtful = tuple(sorted(group.replicas.keys() - voters))
         stalled = tuple(node for node in (*voters, *doubtful) if node in shard.stalled or self._disks.has_stopped(node))
-        return _Replicas(voters, max(size, 1), group.forgotten, leader, stalled, doubtful)
+        unopened = tuple(node for node in voters if self._has_not_reopened(group, node))
+        return _Replicas(voters, max(size, 1), group.forgotten, leader, stalled, doubtful, unopened)
+
+    def _has_not_reopened(self, group: Group, node: int) -> bool:
+        """NoriKV opens a shard for a client, and not for its leader. Only a watcher lists all shards that are open."""
+        members = self._members
+        if node not in group.replicas or members.has_open(node, group.replicas[node].seen_s):
+            return False
+        return members.is_watched(node) and members.is_talking(node)
 
     def _voters_of(self, group: Group, leader: int | None) -> tuple[int, ...]:
         """Return the replicas, without those that may have moved to a node that sends no data."""
@@ -144,7 +156,7 @@ class Quorums:
 
 
 def _count(members: Members, replicas: _Replicas) -> Quorum:
-    voters, size, forgotten, leader, stalled, _ = replicas
+    voters, size, forgotten, leader, stalled, _, unopened = replicas
     by_standing: dict[str, list[int]] = {SEEN: [], VOUCHED: [], UNSEEN: [], GONE: []}
     for node in voters:
         by_standing[members.standing(node)].append(node)
@@ -167,13 +179,15 @@ def _count(members: Members, replicas: _Replicas) -> Quorum:
         return len(seen) + len(unseen) + possibly_alive - cut
 
     may_lead = tuple(node for node in unseen if count_reached(node) > size // 2)
+    storing = [node for node in seen if node not in stalled and node not in unopened]
     return Quorum(
         size=size,
         voters=voters,
         gone=tuple(by_standing[GONE]),
         unseen=tuple(unseen),
         stalled=tuple(node for node in seen if node in stalled),
-        working=frozenset(node for node in seen if node not in stalled and _reaches(members, node, leader)),
+        unopened=unopened,
+        working=frozenset(node for node in storing if _reaches(members, node, leader)),
         assumed=max(0, missing - strangers - others[UNSEEN] - others[GONE]),
         possible=max(map(count_reached, (*seen, *unseen)), default=possibly_alive),
         probable=_count_probable(members, replicas),
@@ -200,7 +214,8 @@ def _reaches(members: Members, node: int, leader: int | None) -> bool:
 def _count_probable(members: Members, replicas: _Replicas) -> int:
     """Return ``Quorum.probable``. A replica that lags has more probably failed than moved, so it counts as itself."""
     known = (*replicas.voters, *replicas.doubtful)
-    healthy = [node for node in known if node not in members.probably_down and node not in replicas.stalled]
+    not_storing = (*replicas.stalled, *replicas.unopened)
+    healthy = [node for node in known if node not in members.probably_down and node not in not_storing]
     # Only current reports separate two nodes here. The Swim of NoriKV never withdraws a doubt from a restart.
     leader = replicas.leader
     centers = [leader] if leader is not None and members.is_talking(leader) else healthy

@@ -8,6 +8,7 @@ from typing import NamedTuple
 import msgspec
 
 from vizd.eventlog.window import Position
+from vizd.verdicts.client_writes import NOT_LEADER, ClientWrites
 from vizd.verdicts.disks import Disks
 from vizd.verdicts.event import LogTime
 from vizd.verdicts.leaders import Election
@@ -42,7 +43,14 @@ class Judge:
     """Makes the statuses of shards."""
 
     def __init__(
-        self, time: LogTime, statuses: Statuses, members: Members, disks: Disks, quorums: Quorums, election_ms: int
+        self,
+        time: LogTime,
+        statuses: Statuses,
+        members: Members,
+        client_writes: ClientWrites,
+        disks: Disks,
+        quorums: Quorums,
+        election_ms: int,
     ) -> None:
         """
         :param election_ms: a shard that has had no leader for this time takes no writes.
@@ -50,6 +58,7 @@ class Judge:
         self._time = time
         self._statuses = statuses
         self._members = members
+        self._client_writes = client_writes
         self._disks = disks
         self._quorums = quorums
         self._writes = WritesJudge(time, statuses, members, disks, election_ms)
@@ -88,7 +97,7 @@ class Judge:
             writes=WRITES_REASONS[writes.reason],
             writes_reason=writes.reason,
             writes_detail=writes.detail,
-            replicas=tuple(sorted(shard.group.replicas)),
+            replicas=tuple(sorted(shard.group.replicas.keys() - quorum.unopened)),
             changed_ms=before.changed_ms if before else self._time.now_ms,
             at_risk=self._is_at_risk(shard, quorum, leadership.leader, writes.reason),
         )
@@ -184,9 +193,25 @@ class Judge:
         if leadership.leader is None:
             return self._writes.without_leader(shard, quorum, leadership.state, leaderless, before)
         writes = self._writes.with_leader(shard, quorum, leadership.leader)
+        failing = self._failing_nodes(shard, leadership.leader)
+        if failing and self._says_less_than_failures(writes, quorum):
+            return self._writes.failing(failing)
         if writes.reason == "majority" and self._has_outage(shard):
             return self._writes.after_outage(shard, quorum, leadership.leader, recovery)
         return writes
+
+    def _failing_nodes(self, shard: Shard, leader: int) -> tuple[int, ...]:
+        """Return the nodes whose failing writes may be those to a shard. Only its leader can fail to store them."""
+        failing = self._client_writes.failing
+        if not failing:
+            return ()
+        nodes = sorted(shard.nodes.intersection(failing))
+        return tuple(node for node in nodes if node == leader or failing[node].outcome == NOT_LEADER)
+
+    def _says_less_than_failures(self, writes: Writes, quorum: Quorum) -> bool:
+        if writes.reason == "majority-unseen":  # Replicas that have probably failed are the better explanation.
+            return quorum.probable >= quorum.needed
+        return writes.reason in ("majority", "quiet")
 
     def stopped_since(self, status: ShardStatus, shard: Shard) -> tuple[int, Position]:
         """Return since when a shard has taken no writes that has just got this verdict, and the position after the
@@ -213,7 +238,7 @@ class Judge:
         """Return whether a shard probably takes no writes, although this is not known."""
         if WRITES_REASONS[reason] != "unknown":
             return False
-        if reason in ("stalled", "recovering") or self._members.are_all_down:
+        if reason in ("stalled", "failing", "recovering") or self._members.are_all_down:
             return True
         if quorum.possible < quorum.needed:  # Only a later election keeps it from being `no`, and that speaks for it.
             return False
@@ -267,6 +292,8 @@ class Judge:
         elif shard.trouble_ms is None:
             causes_ms = [quorum.away_ms]
             causes_ms += [self._disks[node].fsync_ms for node in quorum.stalled if self._disks.has_stopped(node)]
+            failing = self._client_writes.failing
+            causes_ms += [failing[node].since_ms for node in quorum.voters if node in failing]
             # A node that went away long before has not stopped the shard.
             recent_ms = [each for each in causes_ms if self._time.now_ms - each < _OUTAGE_MS]
             shard.trouble_ms = max(recent_ms, default=self._time.now_ms)

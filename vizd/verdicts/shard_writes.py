@@ -110,10 +110,17 @@ class WritesJudge:
             return _MAJORITY
         if quorum.stalled:
             return self._writes("stalled", "{node} [stores|store] no writes", quorum.stalled)
+        if quorum.unopened:
+            template = "its majority needs {node}, which [has|have] restarted and not opened it again"
+            return self._writes("majority-unseen", template, quorum.unopened)
         if quorum.unseen:
             template = "its majority needs {node}, which [sends|send] no data"
             return self._writes("majority-unseen", template, quorum.unseen)
         return self._writes("majority-unseen", "its leader, {node}, may not reach a majority", (leader,))
+
+    def failing(self, nodes: tuple[int, ...]) -> Writes:
+        """Judge a shard that has a leader, while many writes to some of its nodes do not succeed."""
+        return self._writes("failing", "many writes to {node} fail, and it is not known for which shards", nodes)
 
     def _with_majority(self, shard: Shard, quorum: Quorum, leader: int) -> Writes:
         """A leader and a majority that talk to the daemon can still store nothing."""

@@ -13,6 +13,7 @@ from vizd.events.catalogue import KINDS, OWNER_SHARD
 from vizd.events.facet import Facet
 from vizd.state.snapshots import CopiedDict
 from vizd.state.timeline.fold import Timeline
+from vizd.verdicts.client_writes import ClientWrites
 from vizd.verdicts.disks import Disks, NodeFsyncs, Surroundings
 from vizd.verdicts.event import Event, LogTime
 from vizd.verdicts.leaders import Election
@@ -55,6 +56,7 @@ class Shards:
         time: LogTime,
         statuses: Statuses,
         members: Members,
+        client_writes: ClientWrites,
         timeline: Timeline,
         replication_factor: int | None,
         election_ms: int,
@@ -70,7 +72,7 @@ class Shards:
         self._time = time
         self._statuses = statuses
         self._members = members
-        self._judge = Judge(time, statuses, members, self.disks, self.quorums, election_ms)
+        self._judge = Judge(time, statuses, members, client_writes, self.disks, self.quorums, election_ms)
         self._touched: set[int] = set()
         self._elected: set[int] = set()
         """The shards with an election in this window."""
@@ -181,6 +183,10 @@ class Shards:
         node = event.node if is_step_down or event.data["node"] not in members else event.data["node"]
         is_of_old_process = event.is_from_replaced_process and node == event.node
         incarnation = -1 if is_of_old_process else members.incarnation(node)
+        known = leadership.election
+        is_known = known is not None and known.is_same_leadership(node, incarnation, event.data["term"])
+        if known is not None and is_known and not is_step_down and members.is_watched(node):
+            at_ms = known.at_ms  # A watcher sees a term some time after the claim, and each new watcher sees it again.
         election = Election(event.data["term"], at_ms, node, incarnation, event.node, is_step_down)
         leadership.add_election(election)
         if leadership.election is election:
@@ -420,6 +426,10 @@ class Shards:
         self._touched.clear()
         for number, shard in self.evidence.items():
             self._classify(number, shard)
+
+    def reconsider_node(self, node: int) -> None:
+        """Make the next ``settle`` judge the shards of a node."""
+        self._touched |= self.of_node(node)
 
     def reconsider(self) -> None:
         """Make the next ``settle`` judge all shards."""

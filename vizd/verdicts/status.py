@@ -64,6 +64,7 @@ WRITES_REASONS = {
     "leader-unseen": "unknown",
     "majority-unseen": "unknown",
     "stalled": "unknown",
+    "failing": "unknown",
     "quiet": "unknown",
     "recovering": "unknown",
     "unreported": "unknown",

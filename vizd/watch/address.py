@@ -4,13 +4,15 @@ import ipaddress
 import re
 from dataclasses import dataclass
 
-__all__ = ["MAX_ADDRESSES", "NodeAddress", "parse_addresses"]
+__all__ = ["MAX_ADDRESSES", "NodeAddress", "is_ipv6", "parse_addresses"]
 
 GRPC_PORT, HTTP_PORT = 7447, 8080
 """The defaults of norikv-server."""
 MAX_ADDRESSES = 100
 """Each one takes four connections. With 1,024 shards on each node, this many need most of a core."""
 
+_SWIM_OFFSET = 1_000
+"""NoriKV adds this to its gRPC port."""
 _LABEL = r"[a-z0-9_][a-z0-9_-]{0,62}"
 _ADDRESS = re.compile(
     rf"(?:\[(?P<ipv6>[^]]+)\]|(?P<name>{_LABEL}(?:\.{_LABEL})*\.?))(?::(?P<grpc>\d{{1,5}})(?::(?P<http>\d{{1,5}}))?)?",
@@ -41,8 +43,18 @@ class NodeAddress:
         """Host and port for HTTP."""
         return self._with_port(self.http_port)
 
+    @property
+    def swim(self) -> str:
+        """Host and port for Swim, as other nodes list them if the host is an IP address."""
+        return self._with_port(self.grpc_port + _SWIM_OFFSET)
+
     def _with_port(self, port: int) -> str:
-        return f"[{self.host}]:{port}" if ":" in self.host else f"{self.host}:{port}"
+        return f"[{self.host}]:{port}" if is_ipv6(self.host) else f"{self.host}:{port}"
+
+
+def is_ipv6(host: str) -> bool:
+    """Return whether a host is an IPv6 address."""
+    return ":" in host
 
 
 def parse_addresses(text: str) -> tuple[NodeAddress, ...]:

@@ -12,7 +12,7 @@ from google.protobuf.message import DecodeError
 from vizd.events.to_json import MAX_STRING_BYTES
 from vizd.wire.cluster_view_pb2 import ClusterView
 
-__all__ = ["Health", "RequestTotals", "View", "WrongAnswer", "parse_health", "parse_metrics", "parse_view"]
+__all__ = ["Health", "Outcomes", "RequestTotals", "View", "WrongAnswer", "parse_health", "parse_metrics", "parse_view"]
 
 MAX_SHARDS = 65_536
 """As many as the verdicts know."""
@@ -21,9 +21,13 @@ MAX_PEERS = 1_000
 _MAX_SAMPLES = 1_000
 """NoriKV describes ten shards."""
 
-_DURATION = re.compile(rb'kv_request_duration_ms_(sum|count)\{[^}]*?\bstatus="(\w*)"[^}]*\} (\S+)')
-_MAX_LINE = 500
-"""The lines about requests have up to 110 bytes. The time of the pattern grows faster than a line."""
+_SAMPLE = re.compile(
+    rb"^(kv_requests_total(?:_total)?|kv_request_duration_ms_(?:sum|count))\{([^}\n]{0,500})\} (\S+)\r?$", re.MULTILINE
+)
+"""The labels of NoriKV have up to 60 bytes."""
+_LABEL = re.compile(rb'\b(operation|status)="(\w*)"')
+_WRITE_OPERATIONS = (b"put", b"delete")
+_WRONG_METRICS = "does not answer /metrics as a NoriKV node does"
 _Count = Annotated[int, msgspec.Meta(ge=0, lt=2**63 - 1)]
 
 
@@ -37,12 +41,19 @@ class View(NamedTuple):
     :ivar epoch: see ``cluster_view.proto``.
     :ivar peers: the state in Swim of each other node, by name.
     :ivar shards: whether the node leads it, for each shard that it has open.
+    :ivar swim_addresses: where each other node listens for Swim, such as ``10.0.1.11:8447``, by name.
     """
 
     name: str
     epoch: int
     peers: Mapping[str, str]
     shards: Mapping[int, bool]
+    swim_addresses: Mapping[str, str] = {}
+
+    @property
+    def names(self) -> set[str]:
+        """The nodes of its cluster, as far as it knows them."""
+        return {self.name, *self.peers}
 
 
 class ShardSample(msgspec.Struct, frozen=True):
@@ -61,12 +72,23 @@ class Health(msgspec.Struct, frozen=True):
     shard_samples: Annotated[list[ShardSample], msgspec.Meta(max_length=_MAX_SAMPLES)]
 
 
-class RequestTotals(NamedTuple):
-    """The gRPC requests that a process has answered since its start, and the sum of their durations."""
+class Outcomes(NamedTuple):
+    """The writes, or the reads, that a process has begun since its start.
+
+    :ivar open: those without a counted outcome. They are in progress, hang, were cancelled, or were invalid.
+    """
 
     succeeded: int = 0
     not_leader: int = 0
     failed: int = 0
+    open: int = 0
+
+
+class RequestTotals(NamedTuple):
+    """The gRPC requests of a process since its start, and the sum of the durations of the answered ones."""
+
+    writes: Outcomes = Outcomes()
+    reads: Outcomes = Outcomes()
     total_ms: float = 0.0
 
 
@@ -87,7 +109,8 @@ def parse_view(message: bytes) -> View:
     peers = {each.id: each.role for each in view.nodes if each.id != name}
     if not all(0 < len(each.encode()) <= MAX_STRING_BYTES for each in (name, *peers)):
         raise WrongAnswer(f"lists a node whose name is empty or over {MAX_STRING_BYTES} bytes long")
-    return View(name, view.epoch, peers, shards)
+    swim_addresses = {each.id: each.addr for each in view.nodes if each.id != name and each.addr}
+    return View(name, view.epoch, peers, shards, swim_addresses)
 
 
 def parse_health(body: bytes) -> Health:
@@ -102,21 +125,42 @@ def parse_health(body: bytes) -> Health:
 
 
 def parse_metrics(body: bytes) -> RequestTotals:
-    """Parse the answer to ``/metrics``. Only its histogram has the status of each request.
+    """Parse the answer to ``/metrics``. Its counter has the begun requests, and its histogram the answered ones.
 
     :raises WrongAnswer: it is not that of a NoriKV node, or it is not complete.
     """
-    counts, total_ms = Counter[bytes](), 0.0
+    if not body.rstrip().endswith(b"# EOF"):
+        raise WrongAnswer(_WRONG_METRICS)
+    writes = Counter[bytes]()
+    reads = Counter[bytes]()
+    total_ms = 0.0
+    for name, label_text, value_text in _SAMPLE.findall(body):
+        value = _parse_value(value_text)
+        labels = dict(_LABEL.findall(label_text))
+        counts = writes if labels.get(b"operation") in _WRITE_OPERATIONS else reads
+        if name.endswith(b"_sum"):
+            total_ms += value
+        elif name.endswith(b"_count"):
+            counts[labels.get(b"status", b"")] += int(value)
+            counts[b"open"] -= int(value)
+        elif b"status" in labels:  # A compare-and-swap that has found another version. That is a correct answer.
+            counts[b"open"] -= int(value)
+        else:
+            counts[b"open"] += int(value)
+    return RequestTotals(_outcomes(writes), _outcomes(reads), total_ms)
+
+
+def _parse_value(text: bytes) -> float:
     try:
-        if not body.rstrip().endswith(b"# EOF"):
-            raise ValueError
-        for found in filter(None, (_DURATION.fullmatch(line) for line in body.splitlines() if len(line) <= _MAX_LINE)):
-            if not 0 <= (value := float(found[3])) < math.inf:
-                raise ValueError
-            if found[1] == b"sum":
-                total_ms += value
-            else:
-                counts[found[2]] += int(value)
+        value = float(text)
     except ValueError:
-        raise WrongAnswer("does not answer /metrics as a NoriKV node does") from None
-    return RequestTotals(counts[b"success"], counts[b"not_leader"], counts[b"error"], total_ms)
+        raise WrongAnswer(_WRONG_METRICS) from None
+    if not 0 <= value < math.inf:
+        raise WrongAnswer(_WRONG_METRICS)
+    return value
+
+
+def _outcomes(counts: Counter[bytes]) -> Outcomes:
+    # The node does not read its counter and its histogram at the same instant.
+    open_count = max(0, counts[b"open"])
+    return Outcomes(counts[b"success"], counts[b"not_leader"], counts[b"error"], open_count)

@@ -3,9 +3,10 @@
 ``docs/reference/watching.md`` lists what each answer shows, and what it does not.
 """
 
+from collections import deque
 from collections.abc import Container, Iterator
 
-from vizd.watch.answers import Health, RequestTotals, View
+from vizd.watch.answers import Health, Outcomes, RequestTotals, View
 from vizd.watch.node_number import node_number
 from vizd.wire import vizd_pb2
 from vizd.wire.vizd_pb2 import RaftEvt, RequestsEvt, SwimEvt, VizEvent, WatchEvt
@@ -22,7 +23,12 @@ _EXTRA_EPOCHS = 3
 """The epoch rises by up to this number for each node that joins."""
 _MAX_INTERVAL_MS = 15_000
 """Longer than any pause between two questions. The requests of a longer interval would be shown at a wrong time."""
-_MAX_U32 = 2**32 - 1
+_MAX_COUNT = 2**31 - 1
+"""The sum of the writes and the reads has to fit into a u32."""
+_OPEN_READINGS = 3
+"""Requests count as unanswered when that many were open in this number of readings in a row."""
+_LEVEL_READINGS = 30
+"""A number of open requests that was reached within this many readings is usual, and does not count again."""
 
 
 def _has_begun_within(view: View, time_ms: int) -> bool:
@@ -68,8 +74,24 @@ class Changes:
         """The terms of the elections that were reported, while the node leads these shards."""
         self._positions: dict[int, tuple[int, int]] = {}
         self._peers: dict[str, str] = {}
+        self._locations: dict[str, int] = {}
         self._repeated: set[str] = set()
         """The peers whose unchanged state was reported since they refuse connections."""
+
+    def of_first_answer(self) -> list[VizEvent]:
+        """Return the event for a node that answers for the first time, or after a silence.
+
+        NoriKV's dashboard learns of nodes only from Swim.
+        """
+        return [VizEvent(swim=SwimEvt(node=self._node, kind=vizd_pb2.SWIM_KIND_ALIVE))]
+
+    def of_location(self, node: int, address: str) -> list[VizEvent]:
+        """Return the event that a node is watched at an address, unless this stream has reported that."""
+        if self._locations.get(address) == node:
+            return []
+        self._locations = {each: other for each, other in self._locations.items() if other != node}
+        self._locations[address] = node
+        return [VizEvent(watch=WatchEvt(node=node, located=WatchEvt.Located(address=address)))]
 
     def of_view(self, view: View, refusing: Container[str]) -> list[VizEvent]:
         """Return the events for the next view.
@@ -124,23 +146,70 @@ class Changes:
         return events
 
 
+class _OutcomeCounter:
+    """The differences between the totals of the writes, or of the reads, of one process."""
+
+    def __init__(self, first: Outcomes) -> None:
+        self._last = first
+        self._open_counts = deque([first.open], maxlen=_OPEN_READINGS)
+        self._levels = deque([first.open], maxlen=_LEVEL_READINGS)
+
+    def difference(self, totals: Outcomes) -> Outcomes | None:
+        """Return what the next totals add; ``None`` if they can't be of the same process.
+
+        A busy node always has some open requests. Those that hang show as a lowest number that rises.
+        """
+        self._open_counts.append(totals.open)
+        level = min(self._open_counts)
+        added = Outcomes(
+            succeeded=totals.succeeded - self._last.succeeded,
+            not_leader=totals.not_leader - self._last.not_leader,
+            failed=totals.failed - self._last.failed,
+            open=max(0, level - max(self._levels)),
+        )
+        self._levels.append(level)
+        self._last = totals
+        return added if all(0 <= each <= _MAX_COUNT for each in added) else None
+
+
 class RequestCounter:
     """Makes the events about the requests of one process, from the differences of its totals."""
 
     def __init__(self, node: int) -> None:
         self._node = node
-        self._last: tuple[RequestTotals, int] | None = None
+        self._begin(RequestTotals(), now_ms=None)
+
+    def _begin(self, totals: RequestTotals, now_ms: int | None) -> None:
+        self._writes = _OutcomeCounter(totals.writes)
+        self._reads = _OutcomeCounter(totals.reads)
+        self._total_ms = totals.total_ms
+        self._last_ms = now_ms
 
     def of_totals(self, totals: RequestTotals, now_ms: int) -> list[VizEvent]:
         """Return the event for the time since the last totals; none if these are too old, or from another process."""
-        last, self._last = self._last, (totals, now_ms)
-        if last is None or not 0 < now_ms - last[1] <= _MAX_INTERVAL_MS:
+        interval_ms = 0 if self._last_ms is None else now_ms - self._last_ms
+        writes = self._writes.difference(totals.writes)
+        reads = self._reads.difference(totals.reads)
+        if writes is None or reads is None or not 0 < interval_ms <= _MAX_INTERVAL_MS:
+            self._begin(totals, now_ms)
             return []
-        succeeded, not_leader, failed, total_ms = (now - before for now, before in zip(totals, last[0], strict=True))
-        if not all(0 <= each <= _MAX_U32 for each in (succeeded, not_leader, failed)):
-            return []
+        total_ms = totals.total_ms - self._total_ms
+        self._total_ms = totals.total_ms
+        self._last_ms = now_ms
         requests = RequestsEvt(
-            node=self._node, interval_ms=now_ms - last[1], succeeded=int(succeeded), not_leader=int(not_leader),
-            failed=int(failed), total_ms=round(max(0.0, total_ms), 3),
-        )  # fmt: skip
+            node=self._node,
+            interval_ms=interval_ms,
+            succeeded=writes.succeeded + reads.succeeded,
+            not_leader=writes.not_leader + reads.not_leader,
+            failed=writes.failed + reads.failed,
+            total_ms=round(max(0.0, total_ms), 3),
+            writes_succeeded=writes.succeeded,
+            writes_not_leader=writes.not_leader,
+            writes_failed=writes.failed,
+            writes_unanswered=writes.open,
+            reads_succeeded=reads.succeeded,
+            reads_not_leader=reads.not_leader,
+            reads_failed=reads.failed,
+            reads_unanswered=reads.open,
+        )
         return [VizEvent(requests=requests)]

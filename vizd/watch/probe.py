@@ -6,18 +6,21 @@ It calls nothing but ``WatchCluster``, ``/health`` and ``/metrics``: a request f
 
 import asyncio
 import errno
+import ipaddress
 import socket
-from typing import Any
+from contextlib import aclosing
+from dataclasses import replace
 
 import anyio._backends._asyncio  # noqa: F401 -- httpx would import it after twistd has dropped its privileges
 import grpc.aio
 import httpx
 
 from vizd import __version__
-from vizd.watch.address import NodeAddress
+from vizd.events.watchers import REFUSED, UNANSWERED
+from vizd.watch.address import NodeAddress, is_ipv6
 from vizd.watch.answers import Health, RequestTotals, View, WrongAnswer, parse_health, parse_metrics, parse_view
 
-__all__ = ["NoAnswer", "Probe", "Refused"]
+__all__ = ["NoAnswer", "Probe", "Refused", "resolve_host"]
 
 WATCH_CLUSTER = "/norikv.v1.Meta/WatchCluster"
 TIMEOUT_S = 10.0
@@ -27,12 +30,14 @@ MAX_VIEW_BYTES = 4 << 20
 MAX_BODY_BYTES = 1 << 20
 """The metrics have up to 10 kB."""
 
+_HTTP_ADVICE = "open the HTTP port of the node (http_addr). Its gRPC port answers, but does not show failing writes"
 _USER_AGENT = f"norikv-vizd/{__version__}"
 _CHANNEL_OPTIONS = (
     ("grpc.enable_http_proxy", 0),
     ("grpc.enable_retries", 0),
     ("grpc.service_config_disable_resolution", 1),
     ("grpc.use_local_subchannel_pool", 1),
+    ("grpc.enable_channelz", 0),
     ("grpc.http2.bdp_probe", 0),  # It would add a ping to each question.
     ("grpc.max_receive_message_length", MAX_VIEW_BYTES),
     ("grpc.primary_user_agent", _USER_AGENT),
@@ -40,91 +45,120 @@ _CHANNEL_OPTIONS = (
 
 
 class NoAnswer(Exception):
-    """The node may be frozen, overloaded or cut off. The text is a clause that follows the address."""
+    """The node may be frozen, overloaded or cut off. The text is a clause that follows the address.
+
+    :ivar cause: as in ``Watch.Trouble``.
+    """
+
+    def __init__(self, text: str, cause: str = "") -> None:
+        super().__init__(text)
+        self.cause = cause
 
 
 class Refused(NoAnswer):
     """No process listens on the port."""
 
-    def __init__(self) -> None:
-        super().__init__("refuses connections: start the node, or check the port")
+
+async def resolve_host(host: str) -> set[str]:
+    """Return the IP addresses of a name or an address; none if it does not resolve."""
+    try:
+        return {str(ipaddress.ip_address(host))}
+    except ValueError:
+        pass
+    try:
+        found = await asyncio.get_running_loop().getaddrinfo(host, None, type=socket.SOCK_STREAM)
+    except (OSError, UnicodeError):
+        return set()
+    return {str(address[0]) for *_, address in found}
 
 
 class Probe:
-    """The connections to the two ports of one node. Ask each port one question at a time.
+    """Asks the two ports of one node. Ask each port one question at a time.
 
     The methods raise ``NoAnswer`` or ``WrongAnswer``.
 
     :ivar timeout_s: for each answer.
     """
 
-    def __init__(self, address: NodeAddress, timeout_s: float = TIMEOUT_S) -> None:
+    def __init__(self, address: NodeAddress, timeout_s: float = TIMEOUT_S, name: str | None = None) -> None:
+        """
+        :param address: its host is an IP address.
+        :param name: the host in the requests, which a proxy may need; default: the IP address.
+        """
         self.timeout_s = timeout_s
         self._address = address
-        self._channel: Any = None
-        self._http = httpx.AsyncClient(
-            headers={"User-Agent": _USER_AGENT, "Accept-Encoding": "identity"},
-            timeout=None,  # noqa: S113 -- ``_get`` limits the whole answer
-            verify=False,  # noqa: S501 -- the port has no TLS, and loading the certificates takes 20 ms
+        named = replace(address, host=name or address.host)
+        self._target = f"{'ipv6' if is_ipv6(address.host) else 'ipv4'}:{address.grpc}"
+        self._options = (*_CHANNEL_OPTIONS, ("grpc.default_authority", named.grpc))
+        headers = {"Host": named.http, "User-Agent": _USER_AGENT, "Accept-Encoding": "identity"}
+        self._requests = {
+            path: httpx.Request("GET", f"http://{address.http}{path}", headers=headers)
+            for path in ("/health", "/metrics")
+        }
+        # Without a client there are no proxies, redirects or cookies, and a request takes less time.
+        self._http = httpx.AsyncHTTPTransport(
+            verify=False,  # The port has no TLS, and loading the certificates takes 20 ms.
             trust_env=False,
         )
 
     async def close(self) -> None:
-        """Close the connections."""
-        await self._close_channel()
+        """Close the HTTP connection."""
         await self._http.aclose()
 
-    async def _close_channel(self) -> None:
-        channel, self._channel = self._channel, None
-        if channel is not None:
-            await channel.close()
-
     async def view(self) -> View:
-        """Return the node's view of the cluster."""
-        self._channel = self._channel or grpc.aio.insecure_channel(f"dns:///{self._address.grpc}", _CHANNEL_OPTIONS)
-        call = self._channel.unary_stream(WATCH_CLUSTER)(b"", timeout=self.timeout_s)
-        try:
-            message = await call.read()
-        except grpc.aio.AioRpcError as error:
-            raise await self._explain(error.code()) from None
-        finally:
-            call.cancel()  # An open stream blocks the orderly shutdown of the node.
+        """Return the node's view of the cluster.
+
+        Each question has its own connection. A node that shuts down waits until its gRPC clients confirm this, which a
+        watcher that is frozen or cut off never does.
+        """
+        async with grpc.aio.insecure_channel(self._target, self._options) as channel:
+            call = channel.unary_stream(WATCH_CLUSTER)(b"", timeout=self.timeout_s)
+            try:
+                message = await call.read()
+            except grpc.aio.AioRpcError as error:
+                raise await self._explain(error.code()) from None
+            finally:
+                call.cancel()
         return parse_view(b"" if message is grpc.aio.EOF else message)
 
     async def _explain(self, code: grpc.StatusCode) -> Exception:
+        port = self._address.grpc_port
         if code is grpc.StatusCode.DEADLINE_EXCEEDED:
-            return self._timed_out()  # The connection stays: new ones would fill the backlog of a frozen process.
+            return self._timed_out(port)
         if code is grpc.StatusCode.RESOURCE_EXHAUSTED:
             return WrongAnswer(f"answers with more than {MAX_VIEW_BYTES >> 20} MiB: check that it is a NoriKV node")
         if code not in (grpc.StatusCode.UNAVAILABLE, grpc.StatusCode.CANCELLED):
             return WrongAnswer(f"answers WatchCluster with {code.name}: use the gRPC port of a NoriKV node")
-        await self._close_channel()  # It would delay the next attempt by itself.
-        closed = await self._explain_connection(self._address.grpc_port)
+        closed = await self._explain_connection(port)
         return closed or NoAnswer("does not answer with gRPC: use the gRPC port of a NoriKV node")
 
-    def _timed_out(self) -> NoAnswer:
-        return NoAnswer(f"does not answer within {self.timeout_s:g} s: check the node, the port and the network")
+    def _timed_out(self, port: int) -> NoAnswer:
+        text = f"does not answer within {self.timeout_s:g} s"
+        return self._unanswered(port, text, "check the node, the port and the network")
+
+    def _unanswered(self, port: int, text: str, advice: str) -> NoAnswer:
+        if port == self._address.grpc_port:
+            return NoAnswer(f"{text}: {advice}", UNANSWERED)
+        return NoAnswer(f"{text}: {_HTTP_ADVICE}")
 
     async def _explain_connection(self, port: int) -> NoAnswer | None:
         """Return why no connection can be made; ``None`` if one can. The libraries have the cause only as text."""
-        loop, errors = asyncio.get_running_loop(), list[OSError]()
+        loop = asyncio.get_running_loop()
         try:
             async with asyncio.timeout(self.timeout_s):
-                for *_, address in await loop.getaddrinfo(self._address.host, port, type=socket.SOCK_STREAM):
-                    try:
-                        transport, _ = await loop.create_connection(asyncio.Protocol, str(address[0]), port)
-                    except OSError as why:
-                        errors.append(why)
-                    else:
-                        transport.close()
-                        return None
+                transport, _ = await loop.create_connection(asyncio.Protocol, self._address.host, port)
         except TimeoutError:
-            return self._timed_out()
-        except socket.gaierror:
-            return NoAnswer("has a name that does not resolve: check the name")
-        if any(isinstance(each, ConnectionRefusedError) for each in errors):
-            return Refused()
-        return NoAnswer(f"can't be reached ({errno.errorcode.get(errors[0].errno or 0)}): check the network")
+            return self._timed_out(port)
+        except ConnectionRefusedError:
+            if port == self._address.grpc_port:
+                return Refused("refuses connections: start the node, or check its gRPC port", REFUSED)
+            return Refused(f"refuses connections: {_HTTP_ADVICE}")
+        except OSError as why:
+            return self._unanswered(
+                port, f"can't be reached ({errno.errorcode.get(why.errno or 0)})", "check the network"
+            )
+        transport.close()
+        return None
 
     async def health(self) -> Health:
         """Return the node's answer to ``/health``."""
@@ -139,7 +173,7 @@ class Probe:
         try:
             async with (
                 asyncio.timeout(self.timeout_s),
-                self._http.stream("GET", f"http://{self._address.http}{path}") as response,
+                aclosing(await self._http.handle_async_request(self._requests[path])) as response,
             ):
                 if response.status_code != httpx.codes.OK:
                     raise WrongAnswer(f"answers {path} with {response.status_code}: use the HTTP port of a NoriKV node")
@@ -150,8 +184,8 @@ class Probe:
         except TimeoutError:
             if body:
                 raise WrongAnswer(f"does not end its answer to {path} within {self.timeout_s:g} s") from None
-            raise self._timed_out() from None
-        except (httpx.HTTPError, httpx.InvalidURL):
+            raise self._timed_out(self._address.http_port) from None
+        except httpx.HTTPError:
             closed = await self._explain_connection(self._address.http_port)
             raise closed or NoAnswer("does not answer with HTTP: use the HTTP port of a NoriKV node") from None
         return bytes(body)

@@ -24,7 +24,7 @@ _sym_db = _symbol_database.Default()
 
 
 
-DESCRIPTOR = _descriptor_pool.Default().AddSerializedFile(b'\n#norikv/viz/watch/cluster_view.proto\x12\x10norikv.viz.watch\"\xa0\x02\n\x0b\x43lusterView\x12\r\n\x05\x65poch\x18\x01 \x01(\x04\x12\x31\n\x05nodes\x18\x02 \x03(\x0b\x32\".norikv.viz.watch.ClusterView.Node\x12\x33\n\x06shards\x18\x03 \x03(\x0b\x32#.norikv.viz.watch.ClusterView.Shard\x1a \n\x04Node\x12\n\n\x02id\x18\x01 \x01(\t\x12\x0c\n\x04role\x18\x03 \x01(\t\x1a*\n\x07Replica\x12\x0f\n\x07node_id\x18\x01 \x01(\t\x12\x0e\n\x06leader\x18\x02 \x01(\x08\x1aL\n\x05Shard\x12\n\n\x02id\x18\x01 \x01(\r\x12\x37\n\x08replicas\x18\x02 \x03(\x0b\x32%.norikv.viz.watch.ClusterView.Replicab\x06proto3')
+DESCRIPTOR = _descriptor_pool.Default().AddSerializedFile(b'\n#norikv/viz/watch/cluster_view.proto\x12\x10norikv.viz.watch\"\xae\x02\n\x0b\x43lusterView\x12\r\n\x05\x65poch\x18\x01 \x01(\x04\x12\x31\n\x05nodes\x18\x02 \x03(\x0b\x32\".norikv.viz.watch.ClusterView.Node\x12\x33\n\x06shards\x18\x03 \x03(\x0b\x32#.norikv.viz.watch.ClusterView.Shard\x1a.\n\x04Node\x12\n\n\x02id\x18\x01 \x01(\t\x12\x0c\n\x04\x61\x64\x64r\x18\x02 \x01(\t\x12\x0c\n\x04role\x18\x03 \x01(\t\x1a*\n\x07Replica\x12\x0f\n\x07node_id\x18\x01 \x01(\t\x12\x0e\n\x06leader\x18\x02 \x01(\x08\x1aL\n\x05Shard\x12\n\n\x02id\x18\x01 \x01(\r\x12\x37\n\x08replicas\x18\x02 \x03(\x0b\x32%.norikv.viz.watch.ClusterView.Replicab\x06proto3')
 
 _globals = globals()
 _builder.BuildMessageAndEnumDescriptors(DESCRIPTOR, _globals)
@@ -32,11 +32,11 @@ _builder.BuildTopDescriptorsAndMessages(DESCRIPTOR, 'norikv.viz.watch.cluster_vi
 if not _descriptor._USE_C_DESCRIPTORS:
   DESCRIPTOR._loaded_options = None
   _globals['_CLUSTERVIEW']._serialized_start=58
-  _globals['_CLUSTERVIEW']._serialized_end=346
+  _globals['_CLUSTERVIEW']._serialized_end=360
   _globals['_CLUSTERVIEW_NODE']._serialized_start=192
-  _globals['_CLUSTERVIEW_NODE']._serialized_end=224
-  _globals['_CLUSTERVIEW_REPLICA']._serialized_start=226
-  _globals['_CLUSTERVIEW_REPLICA']._serialized_end=268
-  _globals['_CLUSTERVIEW_SHARD']._serialized_start=270
-  _globals['_CLUSTERVIEW_SHARD']._serialized_end=346
+  _globals['_CLUSTERVIEW_NODE']._serialized_end=238
+  _globals['_CLUSTERVIEW_REPLICA']._serialized_start=240
+  _globals['_CLUSTERVIEW_REPLICA']._serialized_end=282
+  _globals['_CLUSTERVIEW_SHARD']._serialized_start=284
+  _globals['_CLUSTERVIEW_SHARD']._serialized_end=360
 # @@protoc_insertion_point(module_scope)

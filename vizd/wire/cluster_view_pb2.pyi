@@ -9,12 +9,14 @@ DESCRIPTOR: _descriptor.FileDescriptor
 class ClusterView(_message.Message):
     __slots__ = ("epoch", "nodes", "shards")
     class Node(_message.Message):
-        __slots__ = ("id", "role")
+        __slots__ = ("id", "addr", "role")
         ID_FIELD_NUMBER: _ClassVar[int]
+        ADDR_FIELD_NUMBER: _ClassVar[int]
         ROLE_FIELD_NUMBER: _ClassVar[int]
         id: str
+        addr: str
         role: str
-        def __init__(self, id: _Optional[str] = ..., role: _Optional[str] = ...) -> None: ...
+        def __init__(self, id: _Optional[str] = ..., addr: _Optional[str] = ..., role: _Optional[str] = ...) -> None: ...
     class Replica(_message.Message):
         __slots__ = ("node_id", "leader")
         NODE_ID_FIELD_NUMBER: _ClassVar[int]

@@ -511,23 +511,39 @@ class SlotHeatEvt(_message.Message):
     def __init__(self, node: _Optional[int] = ..., level: _Optional[int] = ..., slot: _Optional[int] = ..., heat: _Optional[float] = ..., k: _Optional[int] = ...) -> None: ...
 
 class RequestsEvt(_message.Message):
-    __slots__ = ("node", "interval_ms", "succeeded", "not_leader", "failed", "total_ms")
+    __slots__ = ("node", "interval_ms", "succeeded", "not_leader", "failed", "total_ms", "writes_succeeded", "writes_not_leader", "writes_failed", "writes_unanswered", "reads_succeeded", "reads_not_leader", "reads_failed", "reads_unanswered")
     NODE_FIELD_NUMBER: _ClassVar[int]
     INTERVAL_MS_FIELD_NUMBER: _ClassVar[int]
     SUCCEEDED_FIELD_NUMBER: _ClassVar[int]
     NOT_LEADER_FIELD_NUMBER: _ClassVar[int]
     FAILED_FIELD_NUMBER: _ClassVar[int]
     TOTAL_MS_FIELD_NUMBER: _ClassVar[int]
+    WRITES_SUCCEEDED_FIELD_NUMBER: _ClassVar[int]
+    WRITES_NOT_LEADER_FIELD_NUMBER: _ClassVar[int]
+    WRITES_FAILED_FIELD_NUMBER: _ClassVar[int]
+    WRITES_UNANSWERED_FIELD_NUMBER: _ClassVar[int]
+    READS_SUCCEEDED_FIELD_NUMBER: _ClassVar[int]
+    READS_NOT_LEADER_FIELD_NUMBER: _ClassVar[int]
+    READS_FAILED_FIELD_NUMBER: _ClassVar[int]
+    READS_UNANSWERED_FIELD_NUMBER: _ClassVar[int]
     node: int
     interval_ms: int
     succeeded: int
     not_leader: int
     failed: int
     total_ms: float
-    def __init__(self, node: _Optional[int] = ..., interval_ms: _Optional[int] = ..., succeeded: _Optional[int] = ..., not_leader: _Optional[int] = ..., failed: _Optional[int] = ..., total_ms: _Optional[float] = ...) -> None: ...
+    writes_succeeded: int
+    writes_not_leader: int
+    writes_failed: int
+    writes_unanswered: int
+    reads_succeeded: int
+    reads_not_leader: int
+    reads_failed: int
+    reads_unanswered: int
+    def __init__(self, node: _Optional[int] = ..., interval_ms: _Optional[int] = ..., succeeded: _Optional[int] = ..., not_leader: _Optional[int] = ..., failed: _Optional[int] = ..., total_ms: _Optional[float] = ..., writes_succeeded: _Optional[int] = ..., writes_not_leader: _Optional[int] = ..., writes_failed: _Optional[int] = ..., writes_unanswered: _Optional[int] = ..., reads_succeeded: _Optional[int] = ..., reads_not_leader: _Optional[int] = ..., reads_failed: _Optional[int] = ..., reads_unanswered: _Optional[int] = ...) -> None: ...
 
 class WatchEvt(_message.Message):
-    __slots__ = ("node", "leads", "follows", "position", "peer", "trouble", "trouble_over")
+    __slots__ = ("node", "leads", "follows", "position", "peer", "trouble", "trouble_over", "located")
     class Leads(_message.Message):
         __slots__ = ()
         def __init__(self) -> None: ...
@@ -547,13 +563,20 @@ class WatchEvt(_message.Message):
         name: str
         def __init__(self, name: _Optional[str] = ...) -> None: ...
     class Trouble(_message.Message):
-        __slots__ = ("address", "reason")
+        __slots__ = ("address", "reason", "cause")
         ADDRESS_FIELD_NUMBER: _ClassVar[int]
         REASON_FIELD_NUMBER: _ClassVar[int]
+        CAUSE_FIELD_NUMBER: _ClassVar[int]
         address: str
         reason: str
-        def __init__(self, address: _Optional[str] = ..., reason: _Optional[str] = ...) -> None: ...
+        cause: str
+        def __init__(self, address: _Optional[str] = ..., reason: _Optional[str] = ..., cause: _Optional[str] = ...) -> None: ...
     class TroubleOver(_message.Message):
+        __slots__ = ("address",)
+        ADDRESS_FIELD_NUMBER: _ClassVar[int]
+        address: str
+        def __init__(self, address: _Optional[str] = ...) -> None: ...
+    class Located(_message.Message):
         __slots__ = ("address",)
         ADDRESS_FIELD_NUMBER: _ClassVar[int]
         address: str
@@ -565,6 +588,7 @@ class WatchEvt(_message.Message):
     PEER_FIELD_NUMBER: _ClassVar[int]
     TROUBLE_FIELD_NUMBER: _ClassVar[int]
     TROUBLE_OVER_FIELD_NUMBER: _ClassVar[int]
+    LOCATED_FIELD_NUMBER: _ClassVar[int]
     node: int
     leads: WatchEvt.Leads
     follows: WatchEvt.Follows
@@ -572,4 +596,5 @@ class WatchEvt(_message.Message):
     peer: WatchEvt.Peer
     trouble: WatchEvt.Trouble
     trouble_over: WatchEvt.TroubleOver
-    def __init__(self, node: _Optional[int] = ..., leads: _Optional[_Union[WatchEvt.Leads, _Mapping]] = ..., follows: _Optional[_Union[WatchEvt.Follows, _Mapping]] = ..., position: _Optional[_Union[WatchEvt.Position, _Mapping]] = ..., peer: _Optional[_Union[WatchEvt.Peer, _Mapping]] = ..., trouble: _Optional[_Union[WatchEvt.Trouble, _Mapping]] = ..., trouble_over: _Optional[_Union[WatchEvt.TroubleOver, _Mapping]] = ...) -> None: ...
+    located: WatchEvt.Located
+    def __init__(self, node: _Optional[int] = ..., leads: _Optional[_Union[WatchEvt.Leads, _Mapping]] = ..., follows: _Optional[_Union[WatchEvt.Follows, _Mapping]] = ..., position: _Optional[_Union[WatchEvt.Position, _Mapping]] = ..., peer: _Optional[_Union[WatchEvt.Peer, _Mapping]] = ..., trouble: _Optional[_Union[WatchEvt.Trouble, _Mapping]] = ..., trouble_over: _Optional[_Union[WatchEvt.TroubleOver, _Mapping]] = ..., located: _Optional[_Union[WatchEvt.Located, _Mapping]] = ...) -> None: ...

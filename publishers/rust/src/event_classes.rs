@@ -14,6 +14,7 @@ pub(crate) enum Key {
     ShardMove(u32),
     WatchRole(u32, Option<u32>),
     WatchPeer(u32),
+    WatchLocated(u32),
 }
 
 /// An event without a kind is a log event: the daemon rejects it and reports the reason.
@@ -80,6 +81,7 @@ pub(crate) fn class_of(event: &VizEvent) -> Class {
             Some(watch_evt::Kind::Peer(_)) => Class::Transition(Key::WatchPeer(watch.node)),
             Some(watch_evt::Kind::Trouble(_)) => Class::Phase,
             Some(watch_evt::Kind::TroubleOver(_)) => Class::Phase,
+            Some(watch_evt::Kind::Located(_)) => Class::Transition(Key::WatchLocated(watch.node)),
             None => Class::Log,
         },
         None => Class::Log,

@@ -8,7 +8,7 @@ import gzip
 import json
 import re
 import sys
-from collections import deque
+from collections import Counter, deque
 from functools import cache
 from typing import Any
 
@@ -17,11 +17,12 @@ from tests.support.sim.daemon import SimulatedDaemon
 from tests.support.sim.node_process import Stream
 from tests.support.sim.score import Sample
 from tests.support.watch.server import NodeServer, encode_view
-from vizd.events.watchers import STAND_IN
+from vizd.events.watchers import STAND_IN, WATCHER
+from vizd.watch.answers import View
 from vizd.watch.node_number import node_number
 from vizd.watch.observer import Changes, Process, RequestCounter
 from vizd.watch.probe import NoAnswer, Probe, Refused
-from vizd.wire.vizd_pb2 import Events, Hello, NodeEnded, PublishRequest
+from vizd.wire.vizd_pb2 import Events, Hello, NodeEnded, PublishRequest, VizEvent, WatchEvt
 
 NAMES = sorted(each.name.partition(".")[0] for each in (REAL / "outside").glob("*.ndjson.gz"))
 
@@ -54,57 +55,118 @@ def act_out(server: NodeServer, line: dict[str, Any]) -> None:
         server.running.set()
 
 
+class _SimulatedStream:
+    """A stream to the simulated daemon. It continues the seqs of its incarnation."""
+
+    def __init__(self, daemon: "WatchedRecording", name: str) -> None:
+        self.is_open = False
+        self._daemon = daemon
+        self._name = name
+        self._stream = Stream()
+        self._seqs = Counter[int]()
+        self._incarnation = 0
+
+    @property
+    def unread(self) -> bool:
+        return bool(self._stream.unread)
+
+    def open(self, incarnation: int) -> None:
+        self.is_open = True
+        self._incarnation = incarnation
+        self._stream = Stream()
+        self._stream.task = self._daemon.loop.create_task(self._stream.converse(self._daemon.calls))
+        next_seq = self._seqs[incarnation] + 1
+        hello = Hello(node=node_number(self._name), node_name=self._name, incarnation=incarnation, next_seq=next_seq)
+        self._stream.send(PublishRequest(hello=hello).SerializeToString())
+
+    def send(self, events: list[VizEvent]) -> None:
+        message = Events(first_seq=self._seqs[self._incarnation] + 1, events=events)
+        self._stream.send(PublishRequest(events=message).SerializeToString())
+        self._seqs[self._incarnation] += len(events)
+
+    def end_node(self) -> None:
+        if self.is_open:
+            self._stream.send(PublishRequest(node_ended=NodeEnded()).SerializeToString())
+        self.is_open = False
+
+    def cancel(self) -> None:
+        if self.is_open and self._stream.task is not None:
+            self._stream.task.cancel()
+        self.is_open = False
+
+
 class _WatchedNode:
-    """A server, and the parts of the watcher that ask it. Its stream is that of the simulated daemon."""
+    """A server, and the parts of the watcher that ask it. Its streams are those of the simulated daemon."""
 
     def __init__(self, name: str, daemon: "WatchedRecording") -> None:
-        self.server, self.stream = NodeServer(name), Stream()
+        self.server = NodeServer(name)
         self.probe = Probe(self.server.address)
+        self.stand_in = _SimulatedStream(daemon, name)
+        self.own = _SimulatedStream(daemon, f"watcher of {name}")
+        self.own.open(WATCHER)
+        self.has_answered = False
+        """Since the watcher has started."""
         self._daemon = daemon
         self._process: Process | None = None
-        self._processes = self._seq = 0
-        self._is_open = self._has_timed_out = False
+        self._processes = 0
+        self._has_timed_out = False
+
+    def stop_watching(self) -> None:
+        self.stand_in.cancel()
+        self.has_answered = False
+        self._daemon.refusing.discard(self.server.name)
 
     async def ask(self) -> None:
         """Ask once. A question to a frozen node is open until the node continues, so it is asked only once."""
-        is_frozen, name, now_ms = not self.server.running.is_set(), self.server.name, self._daemon.now_ms
+        is_frozen = not self.server.running.is_set()
         if is_frozen and self._has_timed_out:
             return
-        self._has_timed_out, self.probe.timeout_s = is_frozen, 0.02 if is_frozen else 60
+        self._has_timed_out = is_frozen
+        self.probe.timeout_s = 0.02 if is_frozen else 60
         try:
             view = await self.probe.view()
-        except Refused:
-            if self._process is not None:
-                self._process.has_refused = True
-                self._daemon.refusing.add(name)
-            self._close()
-            return
+        except Refused as why:
+            self._process_refusal(why)
         except NoAnswer:
             assert is_frozen
-            return
+        else:
+            await self._publish(view)
+
+    def _process_refusal(self, why: Refused) -> None:
+        if self._process is not None:
+            self._process.has_refused = True
+        if self.has_answered:
+            self._daemon.refusing.add(self.server.name)
+            self.stand_in.end_node()
+        elif self._daemon.has_started_nodes:
+            trouble = WatchEvt.Trouble(address=self.server.name, reason=str(why), cause=why.cause)
+            self.own.send([VizEvent(watch=WatchEvt(trouble=trouble))])
+
+    async def _publish(self, view: View) -> None:
+        name = self.server.name
+        node = node_number(name)
+        now_ms = self._daemon.now_ms
         self._daemon.refusing.discard(name)
-        if self._process is None or not self._process.continue_with(view, now_ms):
+        is_restart = self._process is None or not self._process.continue_with(view, now_ms)
+        if is_restart:
             self._process = Process(view, now_ms)
-            self._open(name)
-        events = self._changes.of_view(view, self._daemon.refusing)
+            self._processes += 1
+            self.stand_in.end_node()
+        events = []
+        if is_restart or not self.has_answered:
+            self.stand_in.open(STAND_IN | self._processes)
+            self._changes = Changes(node)
+            self._requests = RequestCounter(node)
+            events += self._changes.of_first_answer()
+        assert self.stand_in.is_open, f"the restart of {name} was not noticed"
+        self.has_answered = True
+        events += self._changes.of_view(view, self._daemon.refusing)
+        # The name of a node serves as its address.
+        for each in [name, *(peer for peer in view.peers if not self._daemon.nodes[peer].has_answered)]:
+            events += self._changes.of_location(node_number(each), each)
         events += self._changes.of_health(await self.probe.health())
         events += self._requests.of_totals(await self.probe.requests(), now_ms)
-        assert self._is_open, f"the restart of {name} was not noticed"
-        self.stream.send(PublishRequest(events=Events(first_seq=self._seq + 1, events=events)).SerializeToString())
-        self._seq += len(events)
-
-    def _open(self, name: str) -> None:
-        self._close()
-        node, self._processes, self._seq, self._is_open = node_number(name), self._processes + 1, 0, True
-        self._changes, self._requests, self.stream = Changes(node), RequestCounter(node), Stream()
-        self.stream.task = self._daemon.loop.create_task(self.stream.converse(self._daemon.calls))
-        hello = Hello(node=node, node_name=name, incarnation=STAND_IN | self._processes, next_seq=1)
-        self.stream.send(PublishRequest(hello=hello).SerializeToString())
-
-    def _close(self) -> None:
-        if self._is_open:
-            self._is_open = False
-            self.stream.send(PublishRequest(node_ended=NodeEnded()).SerializeToString())
+        self.stand_in.send(events)
 
 
 class WatchedRecording(SimulatedDaemon):
@@ -120,6 +182,7 @@ class WatchedRecording(SimulatedDaemon):
         self.truth = [each for each in self._lines if each["source"] in ("truth", "writes")]
         self.refusing: set[str] = set()
         self.samples: list[Sample] = []
+        self._is_watching = not any(str(each["body"]).startswith("daemon started") for each in self.truth)
         names = sorted({each["node"] for each in self._lines if each["source"] == "watch"})
         self.nodes = {each: _WatchedNode(each, self) for each in names}
         with asyncio.Runner() as self._runner:
@@ -134,15 +197,25 @@ class WatchedRecording(SimulatedDaemon):
         self.end()
 
     def has_unread(self) -> bool:
-        return any(each.stream.unread for each in self.nodes.values())
+        return any(each.stand_in.unread or each.own.unread for each in self.nodes.values())
+
+    @property
+    def has_started_nodes(self) -> bool:
+        """Whether the first seconds are over, in which the recorder starts the nodes."""
+        return self.now_ms - self.start_ms > 10_000
 
     def publish(self) -> None:
         while self._lines and self.start_ms + self._lines[0]["t_ms"] <= self.now_ms:
             line = self._lines.popleft()
             if line.get("node") in self.nodes:
                 act_out(self.nodes[line["node"]].server, line)
-        for node in self.nodes.values() if self.now_ms % 1_000 else ():
-            self._runner.run(node.ask())
+            elif str(line.get("body")).startswith("daemon "):
+                self._is_watching = line["body"].startswith("daemon started")
+                for node in self.nodes.values():
+                    node.stop_watching()
+        if self._is_watching and self.now_ms % 1_000:
+            for node in self.nodes.values():
+                self._runner.run(node.ask())
 
 
 @cache
@@ -154,6 +227,7 @@ def played(name: str) -> WatchedRecording:
 def _print_story(name: str) -> None:
     recording, last = played(name), None
     lines = [(each["t_ms"], f"TRUE {each['node']} {each['body'][:80]}") for each in recording.truth]
+    lines = lines if len(lines) < 100 else [each for each in lines if "TRUE shard" not in each[1]]
     for sample in recording.samples:
         summary = sample.summary
         text = f"[{summary.severity}] {summary.title} {summary.rest} {summary.also}"
@@ -163,7 +237,7 @@ def _print_story(name: str) -> None:
     for incident in recording.incidents.between(None, None):
         shown.append(f"  INCIDENT [{incident.severity}] {incident.title} {incident.rest} {incident.impact}")
         shown += [f"    {(each.at_ms - recording.start_ms) / 1_000:6.1f}  {each.text}" for each in incident.steps]
-        shown += [f"    {each.text}" for each in incident.changes]
+        shown += [f"    {each.text}" for each in (*incident.changes, *incident.advice)]
     sys.stdout.write("\n".join(shown) + "\n")
 
 

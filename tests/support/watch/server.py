@@ -40,14 +40,15 @@ def encode_view(view: Mapping[str, Any]) -> bytes:
     return _field(1, view["epoch"]) + b"".join([*(_field(2, x) for x in nodes), *(_field(3, x) for x in shards)])
 
 
-def metrics_text(**counts: int) -> bytes:
-    """Return metrics with this many puts of each status. Each took 2 ms."""
+def metrics_text(unanswered: int = 0, **counts: int) -> bytes:
+    """Return metrics with this many puts of each status, and without one. Each took 2 ms."""
     lines = [
         f'kv_request_duration_ms_{part}{{operation="put",status="{status}"}} {value}\n'
         for status, count in counts.items()
         for part, value in (("sum", 2.0 * count), ("count", count))
     ]
-    return "".join([*lines, "# EOF\n"]).encode()
+    begun = f'kv_requests_total_total{{operation="put"}} {unanswered + sum(counts.values())}\n'
+    return "".join([begun, *lines, "# EOF\n"]).encode()
 
 
 class _HttpServer(ThreadingHTTPServer):
@@ -59,6 +60,7 @@ class NodeServer:
     """A node on two ports of its own, which refuse connections while it is stopped.
 
     :ivar view: the answer to ``WatchCluster``, or a function that returns it.
+    :ivar swim_addresses: those that ``describe`` lists for other nodes, by name.
     :ivar bodies: by path: the body, or a function that writes the whole answer.
     :ivar running: cleared while the node is frozen.
     :ivar asked: how often each method and path was requested.
@@ -71,6 +73,7 @@ class NodeServer:
         :param shards: whether the node leads each of its open shards; default: it leads shard 0.
         """
         self.name = name
+        self.swim_addresses: dict[str, str] = {}
         self.view: bytes | Callable[[], bytes] = b""
         self.bodies: dict[str, bytes | Callable[[BaseHTTPRequestHandler], object]] = {"/metrics": metrics_text()}
         self.describe({0: True} if shards is None else shards, epoch)
@@ -89,9 +92,8 @@ class NodeServer:
 
     def describe(self, shards: Mapping[int, bool], epoch: int, peers: Mapping[str, str] | None = None) -> None:
         """Set the view, and the answer to ``/health``. All shards are in term 7."""
-        nodes = [
-            {"id": name, "addr": "", "role": role} for name, role in {self.name: "unknown", **(peers or {})}.items()
-        ]
+        roles = {self.name: "unknown", **(peers or {})}
+        nodes = [{"id": name, "addr": self.swim_addresses.get(name, ""), "role": role} for name, role in roles.items()]
         replicas = [{"id": n, "replicas": [{"node_id": self.name, "leader": leads}]} for n, leads in shards.items()]
         self.view = encode_view({"epoch": epoch, "nodes": nodes, "shards": replicas})
         self.describe_health(shards)
@@ -110,7 +112,7 @@ class NodeServer:
         if self._servers is None:
             server = grpc.server(ThreadPoolExecutor(8), handlers=[_AnyMethod(self)])
             server.add_insecure_port(self.address.grpc)
-            http = _HttpServer(("127.0.0.1", self.address.http_port), self._handler())
+            http = _HttpServer((self.address.host, self.address.http_port), self._handler())
             threading.Thread(target=http.serve_forever, args=(0.02,), daemon=True).start()
             server.start()
             self._servers = server, http

@@ -79,7 +79,10 @@ class NodeDead(_NodeStateRule):
         "Check the [host|hosts] and the [process|processes] of {node}: [it|they] may be down, frozen or cut off.",
         "Look at the [log|logs] of {node} around {since}.",
     )
-    opens_when = "A node is `dead` or `unreachable`: it sends no data, and Swim has confirmed that it does not answer."
+    opens_when = (
+        "A node is `dead` or `unreachable`: it sends no data, and Swim has confirmed that it does not answer;"
+        " or it is watched, and its port has been closed for 5 s."
+    )
     closes_when = "It sends data again, has left, or is forgotten; or the nodes that confirmed it withdraw this."
     limitations = "An unreachable node may still run, in a part of the network that reaches neither side."
     state = "dead"

@@ -125,7 +125,7 @@ class ShardAtRisk(Rule):
     name = "shard-at-risk"
     severity = "critical"
     symbol = "noleader"
-    precedence = 42
+    precedence = 43
     is_outage = True
     wording = Wording(
         "{shard} probably [takes|take] no writes",
@@ -149,8 +149,8 @@ class ShardAtRisk(Rule):
     def process_shard_status(self, status: ShardStatus) -> None:
         subject = {"shard": status.shard}
         if status.at_risk:
-            detail = f"Shard {status.shard} probably takes no writes. {status.writes_detail}"
-            self.cases.report_condition(subject, detail)
+            risk = "may fail to take writes" if status.writes_reason == "failing" else "probably takes no writes"
+            self.cases.report_condition(subject, f"Shard {status.shard} {risk}. {status.writes_detail}")
         elif not self.cases:
             return
         elif status.writes == "yes":

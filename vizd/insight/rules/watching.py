@@ -5,6 +5,7 @@ from zlib import crc32
 
 from vizd.insight.rule import Guidance, Rule, Wording, after_s
 from vizd.verdicts.event import Event
+from vizd.verdicts.status import NEVER_OPENED, TALKING
 
 __all__ = ["WatchFailing"]
 
@@ -26,15 +27,15 @@ class WatchFailing(Rule):
         over="the watcher gets answers from <{address}|several addresses>",
     )
     advice = Guidance(
-        "Check <that a NoriKV node runs at {address}|that nodes run at the watched addresses>, or correct --watch.",
+        "Check <what listens at {address}|what listens at the watched addresses>, or correct --watch.",
         "Look at what the watcher reported around {since}.",
         event_types="watch",
     )
     opens_when = "An address of `--watch` has not answered as a NoriKV node does, for `after_s`."
     closes_when = "It answers; or its watcher has not reported it for 45 s."
     limitations = (
-        "Until a node has answered once, the watcher can't tell a node that is down from a wrong address. Afterwards"
-        " the verdict about the node says that it does not answer."
+        "Until a node has answered once, the watcher can't tell a node that is down from a wrong address. Afterwards,"
+        " or if another node lists the address, the verdict about the node says that it does not answer."
     )
     kinds = ("Watch.Trouble", "Watch.TroubleOver")
     inputs = ("Hello", "Watch")
@@ -46,7 +47,9 @@ class WatchFailing(Rule):
     def process_event(self, event: Event) -> None:
         address = _UNUSUAL.sub("_", event.data["address"])
         subject = {"address": crc32(address.encode())}
-        if event.kind == "Trouble":
+        if event.kind == "Trouble" and self._is_about_node(event):
+            self.cases.close_case(subject)
+        elif event.kind == "Trouble":
             reason = _UNUSUAL.sub("_", event.data["reason"])
             self.cases.report_condition(
                 subject,
@@ -56,3 +59,9 @@ class WatchFailing(Rule):
             )
         else:
             self.cases.end_condition(subject)
+
+    def _is_about_node(self, event: Event) -> bool:
+        """Return whether the verdict about the node of an address already says that it does not answer."""
+        members = self.cluster.members
+        node = members.at_address(event.data["address"]) if event.data.get("cause") else None
+        return node is not None and members[node].stream not in (TALKING, NEVER_OPENED)

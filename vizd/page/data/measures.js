@@ -16,6 +16,23 @@ const linear = (most, text) => ({
   ],
 });
 
+/** A number per second. `others` are the fields that its plot and its row also show, each with its words. */
+const rate = (title, others) => ({
+  title,
+  format: formatRate,
+  scale: (highest) => linear(roundUp(highest), formatRate(roundUp(highest))),
+  joinMs: 8_000,
+  others,
+});
+
+/** The successful writes or reads. A redirect is usual, so it is no failure. */
+const operation = (field) =>
+  rate(field, [
+    { field: `${field}Failed`, words: "fail", isFailure: true },
+    { field: `${field}Unanswered`, words: "hang", isFailure: true },
+    { field: `${field}NotLeader`, words: "not leader", isFailure: false },
+  ]);
+
 /**
  * By the field in `series.js`. `scale(highest, limit)` returns the share of the height for a value, and the ticks. A curve
  * continues over `joinMs` without a value. Only nodes that publish themselves report those that are `isOfStorage`.
@@ -35,14 +52,17 @@ export const MEASURES = {
     joinMs: 20_000,
     isOfStorage: true,
   },
-  requests: {
-    title: "requests",
-    format: formatRate,
-    scale: (highest) => linear(roundUp(highest), formatRate(roundUp(highest))),
-    joinMs: 8_000,
-  },
+  writes: operation("writes"),
+  reads: operation("reads"),
+  requests: rate("requests", [{ field: "failed", words: "fail", isFailure: true }]),
   latency: { title: "mean latency", format: formatMs, scale: () => logarithmic(4, 1_000), joinMs: 8_000 },
 };
+
+/** The fields of a measure that is a rate: its own, and the others that are shown with it. */
+export const rateFields = (field) =>
+  MEASURES[field].others ? [field, ...MEASURES[field].others.map((each) => each.field)] : [];
+
+export const RATE_FIELDS = Object.keys(MEASURES).flatMap(rateFields);
 
 /** The next of 10, 20, 50, 100 and so on. */
 function roundUp(value) {
@@ -56,6 +76,7 @@ const BY_CAUSE = {
   "fsync-stopped": "p99",
   "write-pressure": "pressure",
   "stall-without-compaction": "pressure",
+  "writes-failing": "writes",
   "requests-failing": "requests",
 };
 
@@ -64,6 +85,6 @@ const BY_CAUSE = {
  * @param {string[]} offered those with data @param {boolean} isWatched all nodes are
  */
 export function shownMeasure(offered, chosen, incident, isWatched) {
-  const wanted = [chosen, BY_CAUSE[incident?.cause], "p99", "requests", ...offered];
+  const wanted = [chosen, BY_CAUSE[incident?.cause], "p99", "writes", "requests", ...offered];
   return wanted.find((each) => offered.includes(each)) ?? (isWatched ? "requests" : "p99");
 }

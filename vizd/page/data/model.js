@@ -1,6 +1,7 @@
 /**
  * The cluster at one instant, from the daemon's verdicts in the store. Rows, cells and plots are drawn from it. Pure.
  */
+import { RATE_FIELDS } from "./measures.js";
 import { FORGOTTEN } from "./cluster-history.js";
 import { lasts } from "./incidents.js";
 import { Memo, countBy, sortedBy } from "./lists.js";
@@ -77,12 +78,12 @@ function nodeAt(store, writePressure, label, at, leads, { value: verdict = undef
   const look = lookOf(verdict);
   const last = (field, backMs) => (look.sendsData ? series.lastValue(id, field, at, backMs) : NaN);
   const [pressure, p99, latency] = [last("pressure", 30_000), last("p99"), last("latency", 5_000)];
-  const [requests, failed] = [last("requests"), last("failed")];
+  const rates = Object.fromEntries(RATE_FIELDS.map((field) => [field, last(field)]));
   const stall = look.sendsData ? writePressure.stall(id, at) : undefined;
   const limit = writePressure.limit(id);
   // Real nodes report high pressure all the time. It is a problem only while writes stall.
   const [isSlow, isPressed] = [p99 > fsyncLimitMs, stall !== undefined && pressure > limit];
-  const measures = { pressure, p99, requests, failed, latency };
+  const measures = { pressure, p99, latency, ...rates };
   return { ...label, verdict, look, since, leads, limit, stall, isSlow, isPressed, ...measures };
 }
 

@@ -12,6 +12,14 @@ const REQUEST_FIELDS = {
   failed: "requests_failed",
   notLeader: "requests_not_leader",
   latency: "request_mean_ms",
+  writes: "writes_succeeded",
+  writesNotLeader: "writes_not_leader",
+  writesFailed: "writes_failed",
+  writesUnanswered: "writes_unanswered",
+  reads: "reads_succeeded",
+  readsNotLeader: "reads_not_leader",
+  readsFailed: "reads_failed",
+  readsUnanswered: "reads_unanswered",
 };
 const FIELDS = { ...STORAGE_FIELDS, ...REQUEST_FIELDS };
 export const TYPES = ["wal", "compaction", "lsm", "raft", "swim", "shard", "cache", "heat", "requests", "watch"];

@@ -3,7 +3,7 @@
  * axis.
  */
 import { cutLine, endOf, sidesOf } from "../data/incidents.js";
-import { MEASURES, shownMeasure } from "../data/measures.js";
+import { MEASURES, rateFields, shownMeasure } from "../data/measures.js";
 import { STAKE_WORDS } from "../data/stake.js";
 import { shortWritesPieces } from "../text/counts.js";
 import { formatClock } from "../text/numbers.js";
@@ -75,7 +75,7 @@ export class Nodes {
       setAttribute(this.measures.children[index], "aria-pressed", each === field);
     });
     setHidden(this.blind, !watched.length);
-    const highest = field === "requests" ? store.series.highest(field, from, to) : NaN;
+    const highest = Math.max(0, ...rateFields(field).map((each) => store.series.highest(each, from, to)));
     return { field, ...MEASURES[field].scale(highest, store.fsyncLimitMs) };
   }
 

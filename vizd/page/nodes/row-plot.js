@@ -30,7 +30,10 @@ export function paintRow(context, place, node, page, { field, shareOf, ticks }) 
   if (hasAxis) paintAxis(context, place, ticks, toY);
   clipped(context, place.x, place.y, place.width, place.height, () => {
     context.lineJoin = "round";
-    if (field === "requests") for (const points of curve("failed")) paintArea(context, points, stepPx, toY(0));
+    for (const other of [...(MEASURES[field].others ?? [])].reverse()) {
+      const colour = other.isFailure ? theme.amber : theme.line2;
+      for (const points of curve(other.field)) paintArea(context, points, stepPx, toY(0), colour);
+    }
     for (const points of curve(field)) {
       trace(context, points, stepPx);
       stroke(context, theme.mark, 1.2);
@@ -132,11 +135,11 @@ function paintOver(context, points, stepPx) {
   stroke(context, theme.amber, 2.4);
 }
 
-function paintArea(context, points, stepPx, bottom) {
+function paintArea(context, points, stepPx, bottom, colour) {
   trace(context, points, stepPx);
   context.lineTo(points.at(-1)[0] + stepPx / 2, bottom);
   context.lineTo(points[0][0] - stepPx / 2, bottom);
-  context.fillStyle = theme.amber;
+  context.fillStyle = colour;
   context.fill();
 }
 

@@ -65,6 +65,14 @@ export class Rows {
     else setPieces(status, [colour || "word", isOld && read.verdict === "up" ? "was up" : word], age, sideOf);
     for (const each of [value, detail]) setHidden(each, !place.hasReadouts);
     setPieces(value, read.look.sendsData ? measured : place.isPhone ? [colour, word] : "no data");
-    setPieces(detail, field === "requests" && read.failed > 0 && ["amber", `${formatRate(read.failed)} fail`]);
+    setPieces(detail, mostFrequentOther(read, field));
   }
+}
+
+/** The piece of text about the requests that have not succeeded: the most frequent failure, or else the redirects. */
+function mostFrequentOther(read, field) {
+  const seen = (MEASURES[field].others ?? []).filter((each) => read[each.field] > 0);
+  const failures = seen.filter((each) => each.isFailure).sort((one, other) => read[other.field] - read[one.field]);
+  const shown = failures[0] ?? seen[0];
+  return shown && [shown.isFailure ? "amber" : "word", `${formatRate(read[shown.field])} ${shown.words}`];
 }

@@ -122,10 +122,23 @@ class OneNode {
       ["slowest fsync", formatMs(Math.max(...of("max")))],
       ["write pressure", formatPercent(node.pressure * 100) + limit, node.isPressed],
     ]);
+    const rateRow = (words, field, isFailure = false) => {
+      const rate = mean(of(field));
+      return [words, formatRate(rate), isFailure && rate > 0];
+    };
+    const operationRows = (field) => [
+      rateRow(`${field} succeeded`, field),
+      rateRow(`${field} refused as not leader`, `${field}NotLeader`),
+      rateRow(`${field} failed`, `${field}Failed`, true),
+      rateRow(`${field} unanswered`, `${field}Unanswered`, true),
+    ];
+    // Earlier watchers do not count writes and reads apart.
+    const outcomes = of("writes").length
+      ? ["writes", "reads"].flatMap(operationRows)
+      : [rateRow("refused as not leader", "notLeader"), rateRow("failed", "failed", true)];
     drawRows(this.requests.body, [
-      ["answered", formatRate(mean(of("requests")))],
-      ["refused as not leader", formatRate(mean(of("notLeader")))],
-      ["failed", formatRate(mean(of("failed"))), mean(of("failed")) > 0],
+      rateRow("answered", "requests"),
+      ...outcomes,
       ["mean latency, median over time", formatMs(median(of("latency")))],
     ]);
     for (const { note } of [this.requests, this.disk]) setText(note, `last ${formatDuration(at - from + 500)}`);

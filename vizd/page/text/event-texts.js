@@ -65,6 +65,7 @@ export const EVENT_TYPES = {
     "Peer": [["listed as a member by ", ["node", "publisher"]]],
     "Trouble": [[["plain", "address"], " ", ["plain", "reason"]]],
     "TroubleOver": [[["plain", "address"], " can be watched"]],
+    "Located": [["watched at ", ["plain", "address"]]],
   } },
 };
 

@@ -27,6 +27,7 @@ export const SYMBOLS = {
   "fsync-slow": "limit",
   "compaction-unfinished": "limit",
   "compaction-failing": "limit",
+  "writes-failing": "limit",
   "requests-failing": "limit",
   "watch-failing": "nodata",
 };

@@ -34,6 +34,36 @@ def _failing_requests(cluster: ScenarioCluster) -> None:
     cluster.schedule_repeatedly(5_000, MINUTE_MS, fail)
 
 
+def _hanging_writes(cluster: ScenarioCluster) -> None:
+    start_healthy_activity(cluster)
+    context = cluster.context
+    hanging: set[int] = set()
+
+    def report(_: ScenarioCluster) -> None:
+        for node in cluster.nodes:
+            writes = context.rng.randint(40, 60)
+            reads = context.rng.randint(900, 1_100)
+            unanswered = writes // 2 if node in hanging else 0
+            succeeded = writes - unanswered + reads
+            requests = RequestsEvt(
+                node=node,
+                interval_ms=1_000,
+                succeeded=succeeded,
+                total_ms=succeeded * 2.0,
+                writes_succeeded=writes - unanswered,
+                writes_unanswered=unanswered,
+                reads_succeeded=reads,
+            )
+            context.report(node, VizEvent(requests=requests))
+
+    def hang(_: ScenarioCluster) -> None:
+        hanging.add(cluster.busiest_leader())
+        context.scheduler.after(_FAULT_MS, hanging.clear)
+
+    cluster.schedule_repeatedly(1_000, 1_000, report)
+    cluster.schedule_repeatedly(5_000, MINUTE_MS, hang)
+
+
 def _wrong_address(cluster: ScenarioCluster) -> None:
     start_healthy_activity(cluster)
     report = partial(cluster.context.report, cluster.nodes[0])
@@ -51,6 +81,12 @@ SCENARIOS: Mapping[str, Scenario] = {
         "all nodes report their requests; after 5 s and then every minute, a third of those of one node fail for 20 s",
         _failing_requests,
         findings=("requests-failing",),
+        needs_planned_nodes=True,
+    ),
+    "hanging-writes": Scenario(
+        "all nodes report their requests; after 5 s and then every minute, half the writes to one node hang for 20 s",
+        _hanging_writes,
+        findings=("writes-failing", "shard-at-risk"),
         needs_planned_nodes=True,
     ),
     "wrong-address": Scenario(

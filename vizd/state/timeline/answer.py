@@ -8,6 +8,7 @@ Each array has one value per step, and ``null`` where there is no data.
 - ``pressure``: the highest ratio of all WritePressureUpdates in the step.
 - ``requests``, ``requests_not_leader``, ``requests_failed``: per second; ``request_mean_ms``. A node has these
   four only if it has reported requests in the range.
+- ``writes_succeeded`` and the other fields of ``Operations``: per second, if they were counted apart.
 - ``liveness``: as reported by Swim at the end of the step: ``alive``, ``suspect``, ``confirm`` or ``leave``. Before
   the first report: ``connected`` or ``unknown``, depending on the stream of the node.
 - ``coverage``: the worst in the step, see ``RangeCoverage.status``.
@@ -24,7 +25,7 @@ from typing import Any
 from vizd.events.catalogue import TYPES
 from vizd.events.to_json import f32_text
 from vizd.state.timeline.fold import LIVENESS, Timeline, TimelineNode, unpack_counts
-from vizd.state.timeline.readings import StorageReading
+from vizd.state.timeline.readings import Operations, StorageReading
 from vizd.state.timeline.series import Steps
 
 __all__ = ["REQUEST_COLUMNS", "timeline_json"]
@@ -35,7 +36,8 @@ _RECORDS_PER_PART = 25
 _VALUES_PER_RECORD = 25
 """Formatting this many values as JSON takes as long as reading a record."""
 _EMPTY_LOG_STEP_S = 1
-REQUEST_COLUMNS = ("requests", "requests_not_leader", "requests_failed", "request_mean_ms")
+_TOTAL_COLUMNS = ("requests", "requests_not_leader", "requests_failed", "request_mean_ms")
+REQUEST_COLUMNS = (*_TOTAL_COLUMNS, *Operations._fields[1:])
 _NOTHING = (0,) * len(TYPES)
 
 _Part = tuple[int, bytes]
@@ -135,12 +137,10 @@ class _TimelineJson:
                 longest[index] = reading.longest_ms
             if reading.pressure is not None:
                 pressure[index] = float(f32_text(reading.pressure))
-            if requests := reading.requests:
-                rates = map(requests.per_second, (requests.answered, requests.not_leader, requests.failed))
-                for name, value in zip(REQUEST_COLUMNS, (*rates, requests.mean_ms), strict=True):
-                    if name not in columns:
-                        columns[name] = [None] * steps.count
-                    columns[name][index] = value
+            for name, value in _request_values(reading).items():
+                if name not in columns:
+                    columns[name] = [None] * steps.count
+                columns[name][index] = value
             if cost >= _RECORDS_PER_PART:
                 yield cost
                 cost = 0
@@ -167,3 +167,14 @@ class _TimelineJson:
 
 def _json(value: Any) -> bytes:
     return json.dumps(value, ensure_ascii=False, separators=(",", ":")).encode()
+
+
+def _request_values(reading: StorageReading) -> dict[str, float | None]:
+    """Return the values of those of ``REQUEST_COLUMNS`` that a reading has."""
+    values: dict[str, float | None] = {}
+    if requests := reading.requests:
+        rates = map(requests.per_second, (requests.answered, requests.not_leader, requests.failed))
+        values.update(zip(_TOTAL_COLUMNS, (*rates, requests.mean_ms), strict=True))
+    if reading.operations:
+        values.update(reading.operations.rates())
+    return values

@@ -16,7 +16,7 @@ from vizd.events.facet import kind_table
 from vizd.state.coverage import Coverage
 from vizd.state.timeline.keyframe import COUNTS_INDEX, TimelineHeader, decode_timeline, encode_parts, restore_records
 from vizd.state.timeline.node import LIVENESS, TimelineNode
-from vizd.state.timeline.readings import FsyncTally, Requests, StorageReading
+from vizd.state.timeline.readings import FsyncTally, Operations, Requests, StorageReading
 from vizd.state.timeline.series import Series, Steps, finest_width_s, steps_of
 
 __all__ = ["LIVENESS", "TimelineNode", "Timeline", "unpack_counts"]
@@ -32,7 +32,9 @@ _PRESSURE = re.compile(rb'"data":\{"node":(\d+),"kind":\{"kind":"WritePressureUp
 _SWIM = re.compile(rb'"type":"Swim","data":\{"node":(\d+),"kind":"(\w+)"\}')
 _REQUESTS = re.compile(
     rb'"type":"Requests","data":\{"node":(\d+),"interval_ms":([1-9]\d*),"succeeded":(\d+),"not_leader":(\d+),'
-    rb'"failed":(\d+),"total_ms":(\d{1,15}\.\d+|\d[.\d]*e-\d+)\}'
+    rb'"failed":(\d+),"total_ms":(\d{1,15}\.\d+|\d[.\d]*e-\d+)'
+    rb'(?:,"writes_succeeded":(\d+),"writes_not_leader":(\d+),"writes_failed":(\d+),"writes_unanswered":(\d+),'
+    rb'"reads_succeeded":(\d+),"reads_not_leader":(\d+),"reads_failed":(\d+),"reads_unanswered":(\d+))?\}'
 )
 """An event without an interval, or with an impossible duration, does not count."""
 _FSYNCS = kind_table(lambda kind: str(kind) == "Wal.Fsync")
@@ -176,12 +178,7 @@ class Timeline:
             if subject:
                 subject.liveness.record_state(second, LIVENESS.index(found[2].decode().lower()))
         elif (found := _REQUESTS.search(text)) and (subject := self._get_or_add_node(int(found[1]))):
-            reading, (_, interval_ms, succeeded, not_leader, failed, total_ms) = (
-                self._open_readings[subject.index],
-                found.groups(),
-            )
-            requests = Requests(int(interval_ms), int(succeeded), int(not_leader), int(failed), float(total_ms))
-            reading.requests = requests.plus(reading.requests)
+            _add_requests(self._open_readings[subject.index], found)
 
     # Nodes.
 
@@ -293,3 +290,15 @@ class Timeline:
         to_ms = self._newest_ms if to_ms is None else min(to_ms, self._newest_ms)
         from_ms = self._oldest_ms if from_ms is None else max(from_ms, self._oldest_ms)
         return steps_of(min(from_ms, to_ms), to_ms, step_ms, lambda second: finest_width_s(newest_s - second))
+
+
+def _add_requests(reading: StorageReading, found: re.Match[bytes]) -> None:
+    """Add an event that ``_REQUESTS`` has matched."""
+    _, interval_ms, succeeded, not_leader, failed, total_ms, *apart = found.groups()
+    requests = Requests(int(interval_ms), int(succeeded), int(not_leader), int(failed), float(total_ms))
+    reading.requests = requests.plus(reading.requests)
+    if apart[0] is None:  # An earlier version of the daemon has stored it.
+        return
+    operations = Operations(requests.interval_ms, *map(int, apart))
+    if any(operations[1:]) or not requests.answered:  # An earlier version of the watcher leaves all of them 0.
+        reading.operations = operations.plus(reading.operations)

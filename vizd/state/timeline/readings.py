@@ -21,6 +21,7 @@ from typing import NamedTuple
 from vizd.events.facet import Facet
 
 __all__ = [
+    "Operations",
     "Requests",
     "StorageReading",
     "merge_readings",
@@ -80,6 +81,31 @@ _WIDTHS = ((2**8, b"B"), (2**16, b"H"), (2**32, b"I"), (2**64, b"Q"))
 
 _REQUESTS = struct.Struct("<4Qd")
 """``Requests``. It follows the counts of the bins, if the node has reported requests."""
+_OPERATIONS = struct.Struct("<9Q")
+"""``Operations``. It follows ``Requests``, if these were counted apart."""
+
+
+class Operations(NamedTuple):
+    """The sums of the Requests events that count writes and reads apart."""
+
+    interval_ms: int
+    writes_succeeded: int
+    writes_not_leader: int
+    writes_failed: int
+    writes_unanswered: int
+    reads_succeeded: int
+    reads_not_leader: int
+    reads_failed: int
+    reads_unanswered: int
+
+    def plus(self, other: "Operations | None") -> "Operations":
+        """Return the sums of both."""
+        return self if other is None else Operations(*map(add, self, other))
+
+    def rates(self) -> dict[str, float]:
+        """Return each count as a number per second, by its name."""
+        counts = zip(self._fields[1:], self[1:], strict=True)
+        return {name: round(count * 1_000 / self.interval_ms, 2) for name, count in counts}
 
 
 class Requests(NamedTuple):
@@ -118,12 +144,14 @@ class StorageReading:
     :ivar longest_ms: 0 if there was no fsync.
     :ivar pressure: the highest ratio of a WritePressureUpdate, an f32; ``None`` if there was none.
     :ivar requests: ``None`` if none were reported.
+    :ivar operations: ``None`` if none of them were counted apart.
     """
 
     bins: dict[int, int] = field(default_factory=dict)
     longest_ms: int = 0
     pressure: float | None = None
     requests: Requests | None = None
+    operations: Operations | None = None
 
     def add_packed(self, packed: bytes) -> None:
         """Add another reading, as returned by ``to_bytes``."""
@@ -140,6 +168,8 @@ class StorageReading:
             counts = struct.unpack(f"<{size}{width.decode()}", packed[begin + size : end])
         if end < len(packed):
             self.requests = Requests(*_REQUESTS.unpack_from(packed, end)).plus(self.requests)
+        if end + _REQUESTS.size < len(packed):
+            self.operations = Operations(*_OPERATIONS.unpack_from(packed, end + _REQUESTS.size)).plus(self.operations)
         bins = self.bins
         if bins:
             for number, count in zip(numbers, counts, strict=True):
@@ -154,7 +184,9 @@ class StorageReading:
         pressure = math.nan if self.pressure is None else self.pressure
         head = _HEAD.pack(self.longest_ms, pressure, len(self.bins), width)
         counts = struct.pack(f"<{len(self.bins)}{width.decode()}", *self.bins.values())
-        return head + bytes(self.bins) + counts + (_REQUESTS.pack(*self.requests) if self.requests else b"")
+        requests = _REQUESTS.pack(*self.requests) if self.requests else b""
+        operations = _OPERATIONS.pack(*self.operations) if self.operations else b""
+        return head + bytes(self.bins) + counts + requests + operations
 
     def percentiles(self, *percents: int) -> list[int]:
         """Return percentiles of the fsyncs in ms, with a relative error of at most ``histogram.ERROR``.

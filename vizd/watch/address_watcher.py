@@ -1,0 +1,373 @@
+"""Watches the node at one IP address: asks its two ports, and publishes for it."""
+
+import asyncio
+import contextlib
+import logging
+import secrets
+import time
+from collections.abc import Awaitable, Callable
+from dataclasses import dataclass, field, replace
+from typing import NamedTuple
+
+from vizd.client.errors import DaemonError
+from vizd.client.publisher import Publisher
+from vizd.events.watchers import FREE_BITS, STAND_IN, is_stand_in
+from vizd.watch.address import NodeAddress
+from vizd.watch.answers import View, WrongAnswer
+from vizd.watch.clusters import is_foreign
+from vizd.watch.daemon_link import DaemonLink
+from vizd.watch.node_number import node_number
+from vizd.watch.observer import Changes, Process, RequestCounter
+from vizd.watch.probe import NoAnswer, Probe, Refused
+from vizd.watch.trouble import TroubleReporter
+
+__all__ = ["AddressWatcher", "Roster", "pause_s"]
+
+INTERVAL_S = 1.0
+"""A node updates its view at this interval."""
+MAX_PAUSE_S = 5.0
+"""After a slow or a wrong answer."""
+_PAUSE_FACTOR = 3
+"""The pause after a slow answer is this many times as long, so that the node mostly has no question to answer."""
+_DESCRIBE_S = 30.0
+"""How often the daemon is asked whether a node that publishes itself still does."""
+_CONNECTED_CHECK_S = 0.1
+_CONFIRMATIONS = 4
+"""A new name is asked for this many more times. A load balancer that chooses among three nodes at random passes this
+once in 81 times."""
+_BALANCED_S = 60.0
+"""An address counts as a load balancer for this time after it has answered with two names."""
+_SILENT_S = 3.0
+"""Swim can have suspected a node that has not answered for this time."""
+
+_log = logging.getLogger("vizd.watch")
+
+
+def pause_s(took_s: float) -> float:
+    """Return the time from an answer that took this long to the next question."""
+    return max(INTERVAL_S - took_s, min(_PAUSE_FACTOR * took_s, MAX_PAUSE_S))
+
+
+def _now_ms() -> int:
+    return time.monotonic_ns() // 1_000_000
+
+
+@dataclass(slots=True)
+class Roster:
+    """What the addresses of one watcher know of each other.
+
+    :ivar watchers: those that run.
+    :ivar owners: the one that watches each node, by name.
+    :ivar refusing: the names of the nodes that refuse connections.
+    """
+
+    watchers: set["AddressWatcher"] = field(default_factory=set)
+    owners: dict[str, "AddressWatcher"] = field(default_factory=dict)
+    refusing: set[str] = field(default_factory=set)
+
+
+class _StandIn(NamedTuple):
+    """The stream with the name of a node."""
+
+    node: int
+    publisher: Publisher
+    changes: Changes
+
+
+class _OtherAddress(Exception):
+    """A name has several addresses of one node, and another one of them is watched."""
+
+
+class AddressWatcher:
+    """Watches one IP address of an entry of ``--watch``.
+
+    :ivar address: the IP address, with the ports.
+    :ivar shown: the address in events and messages: the entry itself, unless that has several nodes.
+    :ivar is_listed: the entry still resolves to this address. Otherwise only its present node is watched.
+    :ivar is_spare: another address of the entry is shown in the same way, and reports the trouble of both.
+    :ivar answered_s: when its node last answered; at first, when the watch began.
+    """
+
+    def __init__(self, entry: NodeAddress, ip: str, stream: Publisher, link: DaemonLink, roster: Roster) -> None:
+        """
+        :param stream: the own stream of the entry. The address is asked only while it is open.
+        """
+        self.address = replace(entry, host=ip)
+        self.shown = entry
+        self.is_listed = True
+        self.is_spare = False
+        self.answered_s = time.monotonic()
+        self._entry = entry
+        self._stream = stream
+        self._link = link
+        self._roster = roster
+        self._probe = Probe(self.address, name=entry.host)
+        self._answering = asyncio.Event()
+        """Set while the gRPC port answers. Otherwise the stand-in sends nothing, not even heartbeats."""
+        self._was_asked = asyncio.Event()
+        self._names: set[str] = set()
+        """Those in the newest view, also if its node is not accepted."""
+        self._former_name: str | None = None
+        """That of the last node that was accepted, also if it has moved."""
+        self._balanced_until_s = 0.0
+        self._process: Process | None = None
+        self._is_known_to_daemon = False
+        """The daemon has seen the node answer, and so sees by the node's stream when it does not."""
+        self._requests: RequestCounter | None = None
+        self._stand_in: _StandIn | None = None
+        self._incarnation: int | None = None
+        """That of the last stand-in."""
+        self._has_restarted = False
+        """The process has changed since the daemon was last asked about the node."""
+        self._describe_s = 0.0
+
+    @property
+    def has_node(self) -> bool:
+        """Whether a node has answered here, and has not answered at another address since."""
+        return self._process is not None
+
+    async def run(self) -> None:
+        """Watch until the task is cancelled."""
+        try:
+            await asyncio.gather(
+                self._repeat(self._wait_for_stream, self._ask_grpc, lambda: self.shown.grpc),
+                self._repeat(self._answering.wait, self._ask_http, lambda: self.shown.http),
+            )
+        finally:
+            self._forget_process()
+            await self._probe.close()
+
+    async def _repeat(
+        self, wait: Callable[[], Awaitable[object]], ask: Callable[[], Awaitable[bool]], shown: Callable[[], str]
+    ) -> None:
+        """Ask one port again and again.
+
+        :param ask: returns whether the port has answered. If it raises an error, that is a trouble.
+        :param shown: returns the address of the port for a trouble.
+        """
+        trouble = TroubleReporter(self._stream)
+        try:
+            while True:
+                await wait()
+                await asyncio.sleep(await self._ask_once(ask, trouble, shown))
+        finally:
+            trouble.end()
+
+    async def _ask_once(
+        self, ask: Callable[[], Awaitable[bool]], trouble: TroubleReporter, shown: Callable[[], str]
+    ) -> float:
+        """Return the seconds until the next question."""
+        asked_s = time.monotonic()
+        try:
+            has_answered = await ask()
+        except NoAnswer as why:
+            if self.is_listed and not self.is_spare:
+                trouble.report_if_lasting(shown(), str(why), why.cause, asked_s)
+            return INTERVAL_S
+        except WrongAnswer as why:
+            if self.is_listed and not self.is_spare:
+                trouble.report(shown(), str(why))
+            return MAX_PAUSE_S
+        except _OtherAddress:
+            trouble.end()
+            return MAX_PAUSE_S
+        except Exception:  # It must not end the watch of this address, or of the others.
+            _log.exception("%s could not be watched", shown())
+            return _DESCRIBE_S
+        if not has_answered:
+            return INTERVAL_S
+        trouble.report_answer()
+        return pause_s(time.monotonic() - asked_s)
+
+    async def _wait_for_stream(self) -> None:
+        while not self._stream.connected:
+            self._answering.clear()
+            self._is_known_to_daemon = False
+            self._cancel_stand_in()
+            await asyncio.sleep(_CONNECTED_CHECK_S)
+
+    # The gRPC port.
+
+    async def _ask_grpc(self) -> bool:
+        overdue = asyncio.get_running_loop().call_later(INTERVAL_S, self._answering.clear)
+        try:
+            view = await self._ask_view()
+            if self._process is None or self._process.view.name != view.name or self._is_balanced:
+                await self._check_new_node(view)
+                self._take_node(view.name)
+        except (NoAnswer, WrongAnswer) as why:
+            self._answering.clear()
+            if isinstance(why, Refused) and self._process is not None:
+                await self._process_refusal(self._process)
+            if isinstance(why, WrongAnswer) or not self._is_known_to_daemon:
+                raise
+            return False  # The verdict about the node says this.
+        finally:
+            overdue.cancel()
+        await self._process_view(view)
+        return True
+
+    async def _ask_view(self) -> View:
+        try:
+            view = await self._probe.view()
+        finally:
+            self._was_asked.set()
+        self._names = view.names
+        return view
+
+    @property
+    def _is_balanced(self) -> bool:
+        return time.monotonic() < self._balanced_until_s
+
+    async def _check_new_node(self, view: View) -> None:
+        """:raises WrongAnswer: the node that answers must not be taken for a member at this address."""
+        if not self.is_listed:
+            raise WrongAnswer(f"is no longer an address of {self._entry.host}")
+        self._check_name_is_free(view.name)
+        await self._check_one_node(view.name)
+        others = [each for each in self._roster.watchers if each is not self]
+        # At the start, the first answer must not decide which cluster is meant.
+        with contextlib.suppress(TimeoutError):
+            async with asyncio.timeout(INTERVAL_S):
+                for each in others:
+                    await each._was_asked.wait()
+        if is_foreign(view, self._former_name, [each._names for each in others if each._names]):
+            raise WrongAnswer("has a node of another cluster: none of the watched nodes knows it")
+        self._check_name_is_free(view.name)  # Another address can have taken it during the waits.
+
+    async def _check_one_node(self, name: str) -> None:
+        for _ in range(_CONFIRMATIONS):
+            if (await self._probe.view()).name != name:
+                self._balanced_until_s = time.monotonic() + _BALANCED_S
+                break
+        if self._is_balanced:
+            raise WrongAnswer("leads to several nodes, as a load balancer does: list each node, or a name that has all")
+
+    def _check_name_is_free(self, name: str) -> None:
+        owner = self._roster.owners.get(name, self)
+        if owner is self or not owner._answering.is_set():
+            return
+        if owner._entry == self._entry:
+            raise _OtherAddress
+        raise WrongAnswer("has the name of a node at another address: list each node once, each with its own name")
+
+    def _take_node(self, name: str) -> None:
+        owner = self._roster.owners.get(name)
+        if owner is not self:
+            self._forget_process()
+        if owner is not None and owner is not self:
+            owner._forget_process()
+        self._roster.owners[name] = self
+        self._former_name = name
+
+    def _forget_process(self) -> None:
+        if self._process is not None:
+            self._roster.owners.pop(self._process.view.name, None)
+            self._roster.refusing.discard(self._process.view.name)
+        self._answering.clear()
+        self._cancel_stand_in()
+        self._is_known_to_daemon = False
+        self._process = None
+        self._incarnation = None
+        self._requests = None
+
+    async def _process_refusal(self, process: Process) -> None:
+        process.has_refused = True
+        self._roster.refusing.add(process.view.name)
+        await self._close_stand_in()
+
+    async def _process_view(self, view: View) -> None:
+        was_silent = time.monotonic() - self.answered_s >= _SILENT_S
+        self.answered_s = time.monotonic()
+        self._roster.refusing.discard(view.name)
+        if self._process is None or not self._process.continue_with(view, _now_ms()):
+            if self._process is None:
+                _log.info("watching %a at %s", view.name, self.shown.grpc)
+            self._has_restarted = self._process is not None
+            self._process = Process(view, _now_ms())
+            self._requests = None
+            await self._close_stand_in()
+        if self._stand_in is not None and self._stand_in.publisher.stats.last_error:
+            self._cancel_stand_in()  # The node may have begun to publish itself.
+        self._answering.set()
+        is_new_stream = self._stand_in is None
+        if is_new_stream and time.monotonic() >= self._describe_s:
+            await self._open_stand_in(view)
+        self._is_known_to_daemon = True
+        if self._stand_in is not None:
+            self._publish_view(self._stand_in, view, is_first=is_new_stream or was_silent)
+
+    def _publish_view(self, stand_in: _StandIn, view: View, *, is_first: bool) -> None:
+        changes = stand_in.changes
+        events = changes.of_first_answer() if is_first else []
+        events += changes.of_view(view, self._roster.refusing)
+        events += changes.of_location(stand_in.node, self.shown.grpc)
+        # A node that has never answered is known only by the address with which the others list it.
+        vacant = {each.address.swim: each for each in self._roster.watchers if not each.has_node}
+        for name, swim_address in view.swim_addresses.items() if vacant else ():
+            if swim_address in vacant and name not in self._roster.owners:
+                events += changes.of_location(node_number(name), vacant[swim_address].shown.grpc)
+        stand_in.publisher.emit_all(events)
+
+    # The stand-in.
+
+    async def _open_stand_in(self, view: View) -> None:
+        """Open a stream for the node, unless it publishes itself. Only a restart is a new incarnation."""
+        try:
+            known = await self._link.describe_node(view.name)
+        except DaemonError as why:
+            self._answering.clear()
+            raise NoAnswer(f"is not published, because the daemon says {str(why)[:150]!a}") from None
+        incarnation = known.incarnation if known.HasField("incarnation") else None
+        if incarnation is not None and incarnation == self._incarnation:
+            is_same = not self._has_restarted
+        elif known.is_sending and is_stand_in(incarnation):
+            self._answering.clear()
+            raise NoAnswer("has the name of a node that another watcher publishes: watch each node at one address")
+        else:
+            is_older = not self._has_restarted and view.epoch * 1_000 >= known.heard_ms_ago
+            is_same = incarnation is not None and (known.is_sending or is_older)
+        self._has_restarted = False
+        self._requests = self._requests or RequestCounter(known.node)
+        if is_same and not is_stand_in(incarnation):
+            self._describe_s = time.monotonic() + _DESCRIBE_S
+            return
+        self._incarnation = known.incarnation if is_same else STAND_IN | secrets.randbits(FREE_BITS)
+        publisher = await self._link.open_stream(known.node, view.name, self._incarnation, self._answering.wait)
+        self._stand_in = _StandIn(known.node, publisher, Changes(known.node))
+
+    def _remove_stand_in(self) -> Publisher | None:
+        stand_in = self._stand_in
+        self._stand_in = None
+        self._describe_s = 0.0
+        return stand_in.publisher if stand_in else None
+
+    async def _close_stand_in(self) -> None:
+        """End the stream as the end of a process does."""
+        if publisher := self._remove_stand_in():
+            await publisher.wait_closed(0)
+
+    def _cancel_stand_in(self) -> None:
+        """End the stream without a statement about the node."""
+        if publisher := self._remove_stand_in():
+            publisher.cancel()
+
+    # The HTTP port.
+
+    async def _ask_http(self) -> bool:
+        process = self._process
+        try:
+            health = await self._probe.health()
+            if process is not None and health.node_id != process.view.name:
+                raise WrongAnswer(f"is the HTTP port of another node than {self.shown.grpc}: check the ports")
+            if self._stand_in is not None and process is self._process:
+                self._stand_in.publisher.emit_all(self._stand_in.changes.of_health(health))
+            totals = await self._probe.requests()
+        except NoAnswer:
+            if self._answering.is_set():
+                raise
+            return False
+        if self._requests is not None and process is self._process:
+            stream = self._stand_in.publisher if self._stand_in else self._stream
+            stream.emit_all(self._requests.of_totals(totals, _now_ms()))
+        return True
