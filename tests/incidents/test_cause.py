@@ -45,6 +45,7 @@ class NameTests(ScriptedTests):
             [("warning", "The clock of node 3 is 3 s ahead.", True), ("critical", "Nodes 2 and 3 died.", False)],
         )
         self.assertApproximates(cluster.all_incidents()[1].to_ms, ended_ms, 200)
+        self.assertRegex(cluster.all_incidents()[1].rest, r"A lesser problem goes on as another incident\.$")
 
     def test_the_warning_that_has_opened_an_incident_gets_another_id_when_it_outlasts_it(self) -> None:
         cluster = self.cluster
@@ -107,6 +108,19 @@ class NameTests(ScriptedTests):
         [(from_ms, to_ms)] = cluster.one().impact.outages
         self.assertApproximates(to_ms - from_ms, 62_000, 1_000)
 
+    def test_time_without_writes_is_not_also_time_at_risk(self) -> None:
+        cluster = self.cluster
+        cluster.write(5, 1, 2, 3)
+        cluster.close(2, 3)
+        cluster.wait(15)
+        cluster.report("Confirm", [2, 3], [1])
+        cluster.wait(600)
+        self.revive(2, 3)
+        cluster.write(5, 1, 2, 3)
+        impact = cluster.one().impact
+        self.assertApproximates(impact.no_writes_ms, 615_000, 1_000)
+        self.assertApproximates(impact.unknown_ms, 17_000, 1_000)
+
     def test_no_report_implies_that_nothing_happened_to_shards_at_risk(self) -> None:
         cluster = self.cluster
         cluster.close(1, 2, 3)
@@ -141,6 +155,13 @@ class RestartLoopTests(ScriptedTests):
         self.assertNotIn("swim-flapping", cluster.rules())
         cluster.wait(60)
         self.assertEqual(titles(cluster), [("warning", "Node 3 was in a restart loop.", False)])
+
+    def test_the_crashes_of_a_loop_stay_in_its_incident_after_one_was_a_death(self) -> None:
+        cluster = ScriptedCluster(leaders=[1])
+        cluster.kill(3)
+        cluster.start(3)
+        self.restart(cluster, 4)
+        self.assertEqual(titles(cluster), [("critical", "Node 3 is in a restart loop.", True)])
 
     def test_planned_restarts_are_no_loop(self) -> None:
         cluster = ScriptedCluster(leaders=[1])

@@ -36,6 +36,7 @@ class DescribeTests(ScriptedTests):
 
     def test_the_order_of_the_log_decides_and_not_the_clock_of_a_node(self) -> None:
         cluster = self.cluster
+        cluster.report("Alive", [1], [3])  # So the short disconnect of node 1 below puts no shard at risk.
         cluster.close(2)
         cluster.replace_leader(2, 1, age_ms=400)
         cluster.report("Confirm", [2], [1, 3])

@@ -43,6 +43,7 @@ class KilledNodesTests(SynchronousTestCase):
             {
                 ("node-suspected", "node2"), ("node-silent", "node2"), ("node-dead", "node2"), ("node-dead", "node1"),
                 ("shard-without-leader", "0"),  # Its leader was killed, and the sample lacks the next elections.
+                ("shard-at-risk", "0"),  # It also lacks the fsyncs that would show the recovery.
             },
         )  # fmt: skip
         self.assertEqual(recording.folds.insight.open_findings(), [])

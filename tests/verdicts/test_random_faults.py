@@ -77,7 +77,10 @@ class RandomFaults(Simulation):
             self.seen_counts.update(self.score.counts - before if is_seen else ())
         self.long_outage_count = len(long_outages(self._outages))
         incidents = self.incidents.between(None, None)
-        self.score.add_outages(self._outages, messages.alarms_ms, incidents, self.start_ms)
+        # An outage that follows another one closely needs no message if none has said that writes are back.
+        begins_ms = [each.from_ms for each in long_outages(self._outages)]
+        alarms_ms = [*messages.alarms_ms, *filter(messages.tells_of_outage, begins_ms)]
+        self.score.add_outages(self._outages, alarms_ms, incidents, self.start_ms)
 
     def publish(self) -> None:
         super().publish()
@@ -185,7 +188,8 @@ class RandomFaultTests(SynchronousTestCase):
                 seen_counts += example.seen_counts
         self.assertGreater(long_outage_count, 2)
         self.assertGreater(known_share(all_counts, "yes"), 0.8, all_counts)
-        self.assertGreater(at_risk_counts["no"] / all_counts["no", "unknown"], 0.9, (at_risk_counts, all_counts))
+        without_writes = all_counts["no", "no"] + all_counts["no", "unknown"]
+        self.assertGreater((all_counts["no", "no"] + at_risk_counts["no"]) / without_writes, 0.9, at_risk_counts)
         self.assertGreater(known_share(seen_counts, "yes"), 0.95, seen_counts)
         self.assertGreater(known_share(seen_counts, "no"), 0.6, seen_counts)
         # A frozen node and one without a line look the same, so the daemon knows less in the rest of the time.

@@ -29,6 +29,22 @@ class WholeClusterTests(ScriptedTests):
             self.assertEqual((cluster.one().impact.shards, cluster.one().impact.unknown_shards), (0, 12))
             self.assertEqual(cluster.incidents.summary().shards["at_risk"], 12)
 
+    def test_a_node_that_ends_after_each_start_is_critical_although_it_is_never_away_for_long(self) -> None:
+        cluster = ScriptedCluster(1)
+        severities = []
+        for _ in range(3):
+            cluster.close(1)
+            cluster.wait(6)
+            severities.append(cluster.incidents.summary().severity)
+            cluster.start(1)
+            cluster.wait(2)
+        self.assertEqual(severities[:2], ["warning", "critical"])
+        cluster.close(1)
+        cluster.wait(6)
+        self.assertEqual(
+            (cluster.one().title, cluster.one().impact.unknown_shards), ("Node 1 is in a restart loop.", 12)
+        )
+
     def test_it_is_critical_without_known_shards_too(self) -> None:
         cluster = ScriptedCluster(shards=0)
         cluster.fall_silent(1, 2, 3)
@@ -81,6 +97,24 @@ class WholeClusterTests(ScriptedTests):
         self.assertEqual((cluster.reasons(), at_risk(cluster)), ({"not-open": 12}, 12))
         cluster.wait(6)
         self.assertEqual((at_risk(cluster), cluster.incidents.summary().severity), (0, None))
+
+    def test_a_shard_that_only_one_node_has_open_is_not_at_risk_for_long(self) -> None:
+        cluster = self.cluster
+        cluster.close(1, 2, 3)
+        cluster.wait(20)
+        cluster.start(1, 2, 3)
+        cluster.open_shards(1)
+        cluster.wait(11)
+        self.assertEqual((cluster.reasons(), cluster.incidents.summary().severity), ({"partly-open": 12}, None))
+
+    def test_a_short_gap_in_the_network_of_the_daemon_does_not_become_an_alarm_afterwards(self) -> None:
+        cluster = self.cluster
+        cluster.write(5, 1, 2, 3)
+        cluster.fall_silent(1, 2, 3)
+        cluster.wait(6)
+        cluster.reconnect(1, 2, 3)
+        cluster.wait(30)
+        self.assertEqual(cluster.rules(), {"node-silent"})
 
 
 class MajorityTests(ScriptedTests):
@@ -136,6 +170,16 @@ class MajorityTests(ScriptedTests):
             cluster.start(node)
             cluster.wait(5)
         cluster.wait(60)
+        self.assertEqual((cluster.reasons(), at_risk(cluster)), ({"majority-unseen": 12}, 0))
+
+    def test_the_doubt_after_an_outage_is_a_risk_for_a_minute_if_swim_never_withdraws_it(self) -> None:
+        cluster = ScriptedCluster(leaders=[1])
+        cluster.kill(2, 3)
+        cluster.wait(30)
+        cluster.start(2, 3)
+        cluster.wait(55)
+        self.assertEqual(at_risk(cluster), 12)
+        cluster.wait(6)
         self.assertEqual((cluster.reasons(), at_risk(cluster)), ({"majority-unseen": 12}, 0))
 
 

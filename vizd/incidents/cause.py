@@ -42,12 +42,14 @@ def past_cause(record: Record, absences: Sequence[Absence], now_ms: int) -> Caus
     def is_cause(span: Span, *, is_severe: bool) -> bool:
         return any(overlap(span, each) for each in (during if is_severe else before_recovery))
 
-    problems = [
-        each
-        for each in record.problems
-        # A loss of data is worse than any outage, whenever it has happened.
-        if each.traits.may_lose_data or is_cause((each.from_ms, each.to_ms), is_severe=each.traits.severity == CRITICAL)
-    ]
+    def counts(problem: Problem) -> bool:
+        rule = problem.traits
+        # A loss of data is worse than any outage, whenever it has happened. A loop shows only after its first crashes.
+        if rule.may_lose_data or rule.explains_absence:
+            return True
+        return is_cause((problem.from_ms, problem.to_ms), is_severe=rule.severity == CRITICAL)
+
+    problems = list(filter(counts, record.problems))
     problems = problems or record.problems  # The critical ones may be too old to be kept.
     if record.outages:
         absences = [each for each in absences if is_cause(each.span, is_severe=each.turns.keys() != {PARTITIONED})]

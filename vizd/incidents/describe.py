@@ -16,6 +16,7 @@ from vizd.incidents.sentences import main_absences
 from vizd.incidents.steps import steps_of
 from vizd.incidents.titles import Text, past_text, present_text, recovery_text
 from vizd.verdicts.cluster import Cluster
+from vizd.verdicts.shard_writes import MAX_RECOVERY_MS
 from vizd.verdicts.status import LEFT, PARTITIONED
 
 __all__ = ["describe"]
@@ -113,7 +114,7 @@ def _present(
     if RULES_BY_NAME[cause.rule].is_outage and not text.absences and affected.clause() and not affected.stopped:
         # The shards take some seconds longer than their nodes. The incident must not get another name for that time.
         original = past_cause(record, absences, cluster.time.now_ms)
-        if not RULES_BY_NAME[original.rule].is_outage or original.absences:
+        if _has_just_ended(original, cluster.time.now_ms):
             text = recovery_text(past_text(cluster, record, original, (), cluster.time.now_ms), affected)
             cause = cause._replace(rule=original.rule)
     severity = CRITICAL if affected.stopped else worst(record.lasting_rules)
@@ -132,6 +133,13 @@ def _present(
         measured=current_changes(record.measured, cluster),
         effects=[*affected.effects(), *other_effects(cluster, lasting, text.sides)],
     )
+
+
+def _has_just_ended(cause: Cause, now_ms: int) -> bool:
+    """Return whether an outage had a cause that ended so recently that the shards may still be recovering."""
+    ends_ms = [each.end.at_ms for each in cause.absences if each.end]
+    ends_ms += [each.to_ms for each in cause.problems if each.to_ms is not None and not each.traits.is_outage]
+    return bool(ends_ms) and now_ms - max(ends_ms) <= MAX_RECOVERY_MS
 
 
 def _current_outage_rule(cluster: Cluster, cause: Cause, affected: AffectedShards) -> str:

@@ -155,7 +155,10 @@ class Incidents:
         """End an incident. Return its lesser problems that last."""
         left_over = self._groups.remove_record(record)
         self._described.pop(record.id, None)
-        self._show(self._with_observation(describe(record, self._cluster, 0, is_open=False)), now_ms)
+        incident = describe(record, self._cluster, 0, is_open=False)
+        if left_over:  # Otherwise its end would read as if all were well.
+            incident = replace(incident, rest=f"{incident.rest} A lesser problem goes on as another incident.".lstrip())
+        self._show(self._with_observation(incident), now_ms)
         return left_over
 
     def _with_observation(self, incident: Incident) -> Incident:

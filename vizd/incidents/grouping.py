@@ -103,9 +103,18 @@ def _can_continue(record: Record, problem: Problem, absences: Sequence[Absence])
     if record.severity != CRITICAL or record.quiet_ms is None or record.has_worst_problem:
         return True
     if problem.traits.severity != CRITICAL:
-        return False  # If it becomes critical in time, its incident is merged with this one then.
+        # If another warning becomes critical in time, its incident is merged with this one then.
+        return _is_part_of_loop(record, problem)
     is_of_recovery = problem.from_ms <= record.quiet_ms + _NOTICED_LATE_MS
     return is_of_recovery or bool(absences) == bool(record.absences)
+
+
+def _is_part_of_loop(record: Record, problem: Problem) -> bool:
+    """Return whether a problem explains the absences in an incident, or is one more that is explained."""
+    if problem.traits.explains_absence:
+        return any(each.node == problem.node for each in record.absences)
+    is_explained = any(each.traits.explains_absence and each.node == problem.node for each in record.lasting)
+    return problem.traits.is_absence and is_explained
 
 
 class Groups:
@@ -168,8 +177,9 @@ class Groups:
         :param are_left_over: they have outlasted their incident, whose id may be made from one of their findings.
         """
         index = self._new_index(now_ms)
+        away = sorted(node for node, each in self._absences.newest.items() if each.end is None)[:_MAX_SUSPECTS]
         for problem in problems:
-            absences = self._prepare(problem)
+            absences = self._prepare(problem, away)
             related = index.find(self._wanted_keys(problem, absences))
             fitting = _fitting(related, problem, absences)
             record, *others = fitting or [self._open_record(problem, None if are_left_over else problem.finding)]
@@ -185,10 +195,13 @@ class Groups:
                     record.add_absence(absence)
                     index.add_absence(record, absence)
 
-    def _prepare(self, problem: Problem) -> list[Absence]:
-        """Add what the verdicts know to a new problem. Return the absences that belong to it."""
+    def _prepare(self, problem: Problem, away: Sequence[int]) -> list[Absence]:
+        """Add what the verdicts know to a new problem. Return the absences that belong to it.
+
+        :param away: the first nodes that are away. They may have the replicas that are not known.
+        """
         if problem.shard is not None and problem.node is None:
-            return self._prepare_shard_problem(problem, problem.shard)
+            return self._prepare_shard_problem(problem, problem.shard, away)
         if not problem.traits.is_absence or problem.to_ms is not None:
             return []
         lasting = [each for each in self._absences_of(problem.node) if each.end is None]
@@ -203,7 +216,7 @@ class Groups:
             return list(newest.values())
         return [newest[node]] if node in newest else []
 
-    def _prepare_shard_problem(self, problem: Problem, shard: int) -> list[Absence]:
+    def _prepare_shard_problem(self, problem: Problem, shard: int, away: Sequence[int]) -> list[Absence]:
         status = self._cluster.statuses.shards.get(shard)
         if status is None:
             return []
@@ -215,20 +228,18 @@ class Groups:
         # A risk is seen some seconds after its cause. An earlier begin is that of an outage that was known.
         if status.at_risk and trouble_ms is not None and 0 < problem.from_ms - trouble_ms <= 2 * _NOTICED_LATE_MS:
             problem.from_ms = trouble_ms
-        problem.suspects = tuple(dict.fromkeys((*self._needed_nodes(problem, status), *leader)))
+        problem.suspects = tuple(dict.fromkeys((*self._needed_nodes(problem, status, away), *leader)))
         absences = (each for node in problem.suspects for each in self._absences_of(node))
         return [each for each in absences if each.end is None or each.end.at_ms >= problem.from_ms - _NOTICED_LATE_MS]
 
-    def _needed_nodes(self, problem: Problem, status: ShardStatus) -> Sequence[int]:
+    def _needed_nodes(self, problem: Problem, status: ShardStatus, away: Sequence[int]) -> Sequence[int]:
         """Return the nodes whose failure can explain that a shard takes no writes."""
-        newest = self._absences.newest
         if status.writes_reason == "no-leader":
             # A replica that has been away for long has not kept the others from an election before.
             absences = (each for node in status.replicas for each in self._absences_of(node) if each.end is None)
             long_away = {each.node for each in absences if each.since_ms < problem.from_ms - _TOGETHER_MS}
             return [node for node in status.replicas if node not in long_away]
         if status.shard in self._cluster.shards.incomplete:
-            away = [node for node, each in newest.items() if each.end is None]
             return sorted({*status.replicas, *away})[:_MAX_SUSPECTS]
         return status.replicas
 

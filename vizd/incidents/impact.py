@@ -26,9 +26,9 @@ class _Stopwatch(NamedTuple):
     def follow(self, problems: Sequence[Problem], now_ms: int) -> "_Stopwatch":
         """Return it after a change. It runs while there are problems."""
         if problems and self.running_ms is None:
-            # A problem is found after its begin, and a part of that time may be counted already.
-            from_ms = min(each.from_ms for each in problems)
-            return self._replace(running_ms=max(from_ms, self.stopped_ms))
+            # A new problem is found some time after its begin. An older one has lasted through another verdict.
+            new_ms = (each.from_ms for each in problems if each.from_ms >= self.stopped_ms)
+            return self._replace(running_ms=min(new_ms, default=now_ms))
         if not problems and self.running_ms is not None:
             return _Stopwatch(self.total_ms + now_ms - self.running_ms, None, now_ms)
         return self

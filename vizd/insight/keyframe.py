@@ -171,7 +171,9 @@ def restore_keyframe(
     cluster.members.restore(rows.members, rows.former)
     cluster.client_writes.restore(rows.client_writes)
     cluster.shards.restore(shards, rows.disks)
-    if is_old:
+    # A keyframe without a rule may be from a version that judged in another way. The next window judges again.
+    stored_rules = {each.rule for each in contents if isinstance(each, _Queues)}
+    if is_old or not stored_rules.issuperset(restored):
         cluster.members.reconsider()
         cluster.shards.reconsider()
     findings = chain.from_iterable(each.newest for each in contents if isinstance(each, _Findings))

@@ -129,9 +129,12 @@ class Quorums:
             room = len(voters) + len(members.unpublished) if group.is_formed else len(members)
             size = max(size, min(USUAL_SIZE, room))
         doubtful = tuple(sorted(group.replicas.keys() - voters))
-        stalled = tuple(node for node in (*voters, *doubtful) if node in shard.stalled or self._disks.has_stopped(node))
+        stalled = tuple(node for node in (*voters, *doubtful) if self._stores_nothing(shard, node))
         unopened = tuple(node for node in voters if self._has_not_reopened(group, node))
         return _Replicas(voters, max(size, 1), group.forgotten, leader, stalled, doubtful, unopened)
+
+    def _stores_nothing(self, shard: Shard, node: int) -> bool:
+        return node in shard.stalled or self._disks.has_stopped(node) or shard.group.has_missed_writes(node)
 
     def _has_not_reopened(self, group: Group, node: int) -> bool:
         """NoriKV opens a shard for a client, and not for its leader. Only a watcher lists all shards that are open."""
@@ -223,7 +226,7 @@ def _count_probable(members: Members, replicas: _Replicas) -> int:
     # The replicas that are not known are on other members, or on nodes that nothing has been reported about.
     missing = max(0, replicas.size - replicas.forgotten - len(known))
     other_count = len(members) - sum(node in members for node in known)
-    failed_count = len(members.probably_down.difference(known))
+    failed_count = len(members.probably_down) - sum(node in members.probably_down for node in known)
     # While it is not clear which replica was replaced, it may be one of the healthy ones.
     replaced_count = max(0, len(known) - replicas.size)
     return connected - replaced_count + min(missing, max(missing, other_count) - failed_count)

@@ -4,7 +4,7 @@ Nodes do not report the members of a group. A replica is a node that reports sto
 begins to do so later replaces another one, or makes the group larger: the next minute shows which.
 """
 
-from collections.abc import Collection
+from collections.abc import Collection, Iterable
 
 import msgspec
 
@@ -22,16 +22,23 @@ _STOPPED_S = 15
 """In a group with too many replicas, one that reports nothing for this time has been replaced."""
 _FOLLOWING_S = 2
 """The replicas of a group report the same writes within this time."""
+_MISSED_SECONDS = 10
+"""A replica stores no writes if it has no fsync in this many seconds in which its leader has some. More than for a
+whole node, because the few events of one shard are weaker evidence."""
 _GROWN_S = 60
 """If more replicas than before keep reporting for this time, the group has grown."""
 
 
 class ReplicaEvidence(msgspec.Struct, array_like=True):
-    """The seconds in which a node first and last reported the storage of a shard, and its last fsync."""
+    """The seconds in which a node first and last reported the storage of a shard, and its last fsync.
+
+    :ivar missed: the number of seconds since then in which the leader has had one.
+    """
 
     first_s: int
     seen_s: int
     fsync_s: int = 0
+    missed: int = 0
 
 
 class Group(msgspec.Struct, array_like=True):
@@ -97,6 +104,20 @@ class Group(msgspec.Struct, array_like=True):
             first = away if len(stopped) > excess else stopped
             return sorted((*stopped, *away), key=lambda node: (node not in first, replicas[node].seen_s, node))[:excess]
         return sorted(stopped, key=lambda node: (replicas[node].seen_s, node))[:excess]
+
+    def expect_fsyncs(self, followers: Iterable[int]) -> bool:
+        """Count a second in which the leader has had an fsync. Return whether a follower has just missed too many."""
+        has_stopped = False
+        for node in followers:
+            replica = self.replicas[node]
+            if replica.fsync_s:  # Some publishers report no fsyncs.
+                replica.missed += 1
+                has_stopped |= replica.missed == _MISSED_SECONDS
+        return has_stopped
+
+    def has_missed_writes(self, node: int) -> bool:
+        """Return whether the leader stores writes, and a replica does not. Its node may go on with other shards."""
+        return node in self.replicas and self.replicas[node].missed >= _MISSED_SECONDS
 
     def lags(self, node: int, until_s: int) -> bool:
         """Return whether the fsyncs of a replica had stopped by ``until_s``, while those of another one continued."""

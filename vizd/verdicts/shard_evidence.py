@@ -30,6 +30,7 @@ class Shard(msgspec.Struct, array_like=True):
     :ivar leaderless: the position since which no node can be leading it.
     :ivar due_ms: when it has to be judged again without new evidence.
     :ivar trouble_ms: since when it has taken no writes or has been at risk; ``None`` if neither holds.
+    :ivar noticed_ms: when the daemon noticed that. It can be some seconds later.
     """
 
     seen_s: int
@@ -40,6 +41,7 @@ class Shard(msgspec.Struct, array_like=True):
     due_ms: int | None = None
     trouble_ms: int | None = None
     recovery: Recovery | None = None
+    noticed_ms: int = 0
 
     @property
     def nodes(self) -> set[int]:

@@ -15,7 +15,7 @@ from vizd.verdicts.leaders import Election
 from vizd.verdicts.members import GONE, VOUCHED, Members
 from vizd.verdicts.quorum import Quorum, Quorums
 from vizd.verdicts.shard_evidence import Shard
-from vizd.verdicts.shard_writes import Writes, WritesJudge, majority_lost_ms
+from vizd.verdicts.shard_writes import MAX_RECOVERY_MS, Writes, WritesJudge, majority_lost_ms
 from vizd.verdicts.status import WRITES_REASONS, ShardStatus, Statuses
 
 __all__ = ["Judge"]
@@ -232,7 +232,8 @@ class Judge:
     # The risk.
 
     def _has_outage(self, shard: Shard) -> bool:
-        return shard.trouble_ms is not None and self._time.now_ms - shard.trouble_ms >= _OUTAGE_MS
+        """Counted as the rule counts it, so that the wait for evidence of a recovery never causes an alarm itself."""
+        return shard.trouble_ms is not None and self._time.now_ms - shard.noticed_ms >= _OUTAGE_MS
 
     def _is_at_risk(self, shard: Shard, quorum: Quorum, leader: int | None, reason: str) -> bool:
         """Return whether a shard probably takes no writes, although this is not known."""
@@ -246,10 +247,8 @@ class Judge:
             return self._lacks_probable_majority(shard, quorum) or self._continues_outage(shard, quorum, leader)
         if reason == "electing":  # An election is no risk by itself, and does not end one.
             return shard.trouble_ms is not None
-        if reason == "partly-open":
-            return self._has_outage(shard)
-        if reason == "not-open":
-            return self._has_outage(shard) and self._may_still_open(shard, quorum)
+        if reason in ("not-open", "partly-open"):
+            return self._has_outage(shard) and self._is_soon_after_return(shard, quorum, _REOPENING_MS)
         return False
 
     def _lacks_probable_majority(self, shard: Shard, quorum: Quorum) -> bool:
@@ -272,17 +271,22 @@ class Judge:
             return False
         members = self._members
         vouched = members.still_reached.intersection(quorum.unseen)
-        if leader is not None and members.is_talking(leader):
-            return not quorum.is_majority(quorum.working | vouched)
-        # Without a known leader, only a replica that the daemon can't see may have a majority.
         storing = {node for node in quorum.voters if members.is_talking(node)}.difference(quorum.stalled)
-        return not (vouched and quorum.is_majority(storing | vouched))
-
-    def _may_still_open(self, shard: Shard, quorum: Quorum) -> bool:
-        started_ms = max((self._members[node].process_ms for node in quorum.voters if node in self._members), default=0)
-        if self._time.now_ms >= started_ms + _REOPENING_MS:
+        if leader is None or not members.is_talking(leader):
+            # Without a known leader, only a replica that the daemon can't see may have a majority.
+            return not (vouched and quorum.is_majority(storing | vouched))
+        if quorum.is_majority(quorum.working | vouched):
             return False
-        shard.judge_again(started_ms + _REOPENING_MS)
+        # If only doubts from restarts are left, they may never end: the Swim of NoriKV does not withdraw them.
+        return not quorum.is_majority(storing | vouched) or self._is_soon_after_return(shard, quorum, MAX_RECOVERY_MS)
+
+    def _is_soon_after_return(self, shard: Shard, quorum: Quorum, within_ms: int) -> bool:
+        """Return whether the last replica has come back within a time. If so, the verdict expires after that time."""
+        members = self._members
+        back_ms = max((members[node].stream_ms for node in quorum.voters if members.is_talking(node)), default=0)
+        if self._time.now_ms >= back_ms + within_ms:
+            return False
+        shard.judge_again(back_ms + within_ms)
         return True
 
     def _note_trouble(self, shard: Shard, quorum: Quorum, status: ShardStatus) -> None:
@@ -297,3 +301,4 @@ class Judge:
             # A node that went away long before has not stopped the shard.
             recent_ms = [each for each in causes_ms if self._time.now_ms - each < _OUTAGE_MS]
             shard.trouble_ms = max(recent_ms, default=self._time.now_ms)
+            shard.noticed_ms = self._time.now_ms

@@ -10,7 +10,7 @@ from vizd.verdicts.quorum import Quorum
 from vizd.verdicts.shard_evidence import Recovery, Shard
 from vizd.verdicts.status import LEFT, ShardStatus, Statuses
 
-__all__ = ["Writes", "WritesJudge", "majority_lost_ms"]
+__all__ = ["MAX_RECOVERY_MS", "Writes", "WritesJudge", "majority_lost_ms"]
 
 _FIRST_ELECTION_MS = 15_000
 """The time for the first election of a shard. Its nodes may start in turn, or be about to connect and restate it."""
@@ -31,7 +31,7 @@ _COUNTING_MS = 2_000
 long after it continues."""
 _UNUSED_MS = 6_000
 """A shard that has recovered, and on which no replica stores anything after this time, may have no clients."""
-_MAX_RECOVERY_MS = 60_000
+MAX_RECOVERY_MS = 60_000
 """After this time, different numbers of fsyncs are taken to be usual for the replicas."""
 _EXTRA_FSYNCS = 3
 """A follower catches up if it has more than twice the fsyncs of its leader, and this many."""
@@ -162,7 +162,7 @@ class WritesJudge:
     def _has_recovered(self, shard: Shard, recovery: Recovery, quorum: Quorum, leader: int) -> bool:
         """Return whether the counted fsyncs show that a majority stores the writes of the leader, or none arrive."""
         waited_ms = self._time.now_ms - recovery.since_ms
-        if waited_ms >= _MAX_RECOVERY_MS:
+        if waited_ms >= MAX_RECOVERY_MS:
             return True
         if not recovery.fsyncs:
             return waited_ms >= _UNUSED_MS and self._is_unused(shard, recovery, quorum)
@@ -173,7 +173,7 @@ class WritesJudge:
     def _is_unused(self, shard: Shard, recovery: Recovery, quorum: Quorum) -> bool:
         """Return whether a shard only lacks clients: it had none before, or its disks store other writes."""
         last_fsync_s = max(each.fsync_s for each in shard.group.replicas.values())
-        if last_fsync_s * 1_000 < (shard.trouble_ms or 0) - _MAX_RECOVERY_MS:
+        if last_fsync_s * 1_000 < (shard.trouble_ms or 0) - MAX_RECOVERY_MS:
             return True
         # What a node reports first after a freeze is from before it.
         from_ms = recovery.since_ms + _COUNTING_MS

@@ -38,3 +38,8 @@ class Messages:
     def alarms_ms(self) -> list[int]:
         """When a message of the type ``failure`` arrived."""
         return [at_ms for at_ms, message in self.received if message.kind == "failure"]
+
+    def tells_of_outage(self, at_ms: int) -> bool:
+        """Return whether the last message before an instant is an alarm about shards without writes."""
+        earlier = [message for received_ms, message in self.received if received_ms <= at_ms]
+        return bool(earlier) and earlier[-1].kind == "failure" and "no writes" in earlier[-1].body

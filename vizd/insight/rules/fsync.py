@@ -40,9 +40,10 @@ class FsyncStopped(NodeRule):
 
     def process_second(self) -> None:
         cluster = self.cluster
+        do_others_write = bool(cluster.shards.disks.writing_nodes())
         for node, disk in cluster.shards.disks.items():
             subject = {"node": node}
-            if self._has_stopped(node):
+            if self._has_stopped(node, do_others_write=do_others_write):
                 detail = f"{cluster.node_text(node)} reports no fsyncs, while other nodes do."
                 since_ms = max(disk.fsync_ms, cluster.statuses.nodes[node].changed_ms)
                 self.cases.report_condition(subject, detail, witnesses=(node,), since_ms=since_ms)
@@ -51,14 +52,14 @@ class FsyncStopped(NodeRule):
             elif self.cases:
                 self.cases.close_case(subject)
 
-    def _has_stopped(self, node: int) -> bool:
+    def _has_stopped(self, node: int, *, do_others_write: bool) -> bool:
         shards = self.cluster.shards
         if not shards.disks.has_stopped(node) or not self.cluster.members.is_up(node):
             return False
         if shards.disks.has_missed_writes(node) or self.cases.is_problem({"node": node}):
             return True
         # A node whose shards have all lost their majority has nothing to store, and its disk is not to blame.
-        return bool(shards.disks.writing_nodes()) and any(map(self._could_write, shards.of_node(node)))
+        return do_others_write and any(map(self._could_write, shards.of_node(node)))
 
     def _could_write(self, number: int) -> bool:
         quorum = self.cluster.shards.quorums.of(self.cluster.shards.evidence[number])

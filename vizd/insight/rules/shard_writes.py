@@ -1,6 +1,8 @@
 """Rules about shards that take no writes, or probably none. The verdicts decide which these are."""
 
-from vizd.insight.rule import Guidance, Rule, Wording, after_s
+from typing import NamedTuple
+
+from vizd.insight.rule import Guidance, Rule, Subjects, Wording, after_s
 from vizd.verdicts.status import FORGOTTEN, ShardStatus
 
 __all__ = ["ShardWithoutMajority", "ShardWithoutLeader", "ShardAtRisk"]
@@ -119,6 +121,19 @@ class ShardWithoutLeader(_ShardRule):
         return f"Shard {status.shard} has no leader: {reason}{votes if status.candidates else ''}."
 
 
+class _TimeAtRisk(NamedTuple):
+    """How much of the wait of a shard had passed when it last began or ceased to be at risk."""
+
+    waited_ms: int
+    changed_ms: int
+    is_at_risk: bool
+
+    def waited_until(self, now_ms: int) -> int:
+        """Return it for a later instant. Time without a risk takes back half as much."""
+        passed_ms = now_ms - self.changed_ms
+        return self.waited_ms + passed_ms if self.is_at_risk else max(0, self.waited_ms - passed_ms // 2)
+
+
 class ShardAtRisk(Rule):
     """The worst failures leave no proof: no node is left to confirm them, or the nodes that are left see nothing."""
 
@@ -137,7 +152,9 @@ class ShardAtRisk(Rule):
         "Check whether clients can write to {shard}, and the hosts and disks of [its|their] replicas.",
         "Look at the logs of the replicas of {shard} around {since}.",
     )
-    opens_when = "A shard is `at_risk` for `after_s`."
+    opens_when = (
+        "A shard is `at_risk` for `after_s`. Short times add up; the time between them takes back half as much."
+    )
     closes_when = "It takes writes again; or it is neither at risk nor known to take no writes."
     limitations = (
         "The shard may take writes. If the daemon alone is cut off from the nodes, it can't tell this from a failure of"
@@ -146,11 +163,31 @@ class ShardAtRisk(Rule):
     inputs = ("Raft", "Lsm.WritePressureUpdate", "Wal.Fsync", "Watch.Leads", "Watch.Follows")
     thresholds = (after_s(10),)
 
+    def prepare_subjects(self) -> None:
+        self._times: Subjects[int, _TimeAtRisk] = self.create_subjects("times", tuple[int, _TimeAtRisk])
+
+    def _count_time(self, status: ShardStatus) -> int:
+        """Return for how long a shard counts as at risk. Nodes that crash after each start never fail for long."""
+        now_ms = self.cluster.time.now_ms
+        before = self._times.get(status.shard)
+        if before is None and not status.at_risk:
+            return 0
+        waited_ms = before.waited_until(now_ms) if before else 0
+        if not status.at_risk and self.cases.is_problem({"shard": status.shard}):
+            waited_ms = 0  # The suspicions that gossip spreads after an outage must not begin another one.
+        if waited_ms or status.at_risk:
+            self._times.set_newest(status.shard, _TimeAtRisk(waited_ms, now_ms, status.at_risk))
+        else:
+            del self._times[status.shard]
+        return waited_ms
+
     def process_shard_status(self, status: ShardStatus) -> None:
         subject = {"shard": status.shard}
+        waited_ms = self._count_time(status)
         if status.at_risk:
             risk = "may fail to take writes" if status.writes_reason == "failing" else "probably takes no writes"
-            self.cases.report_condition(subject, f"Shard {status.shard} {risk}. {status.writes_detail}")
+            detail = f"Shard {status.shard} {risk}. {status.writes_detail}"
+            self.cases.report_condition(subject, detail, since_ms=self.cluster.time.now_ms - waited_ms)
         elif not self.cases:
             return
         elif status.writes == "yes":
