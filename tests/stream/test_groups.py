@@ -6,6 +6,7 @@ from twisted.trial.unittest import SynchronousTestCase
 
 from tests.support.events.decoded import draft, followed, memory_log, window_event
 from tests.support.stream.conversation import Listener
+from tests.support.stream.groups import serve_groups
 from vizd.messages.websocket import Pong
 from vizd.stream import groups
 from vizd.stream.budget.conflated_stream import ConflatedStreams, ConflationSource
@@ -35,7 +36,7 @@ class ClientGroupTests(SynchronousTestCase):
 
     def tell(self, ms: float = 50) -> None:
         self.now_ms += ms
-        self.audiences.send_frames(self.now_ms)
+        serve_groups(self.audiences, self.now_ms)
 
     def test_equal_clients_receive_one_frame(self) -> None:
         two = [self.listener(), self.listener()]
@@ -198,10 +199,10 @@ class BudgetGroupTests(SynchronousTestCase):
             for at, each in enumerate(two):
                 each.now_ms = now_ms
                 seated[at] = seated[at] or each.sit_down()
-            audiences.send_frames(now_ms)
+            serve_groups(audiences, now_ms)
         before = [len(each.given) for each in two]
         log.append(draft(90_000, [window_event("Raft.StepDown", shard=2, term=2, ts=90_000)]))
-        audiences.send_frames(90_000)
+        serve_groups(audiences, 90_000)
         self.assertEqual([len(each.given) - was for each, was in zip(two, before, strict=True)], [1, 1])
         self.assertIs(two[0].given[-1], two[1].given[-1])
         self.assertEqual(two[0].heard[-1]["of"], 1)

@@ -12,6 +12,7 @@ from tests.support.eventlog.redis import Logs
 from tests.support.events.decoded import draft, followed, fsyncs
 from tests.support.stream.budget_case import heats, swims
 from tests.support.stream.conversation import Conversation, Listener, now
+from tests.support.stream.groups import serve_groups
 from tests.support.tcp_proxy import Proxy
 from vizd.eventlog.disk.log import DiskLog
 from vizd.stream.budget.conflated_stream import ConflatedStreams, ConflationSource
@@ -134,14 +135,14 @@ class LiveTests(ProvisionalCase):
         early = [Listener(audiences, self.log, frames=self.frames) for _ in range(2)]
         self.assertTrue(all(each.sit_down() for each in early))
         self.windows(4)
-        audiences.send_frames(self.clock.seconds() * 1000)
+        serve_groups(audiences, self.clock.seconds() * 1000)
         self.assertEqual([times(each.heard) for each in early], [[1, 2, 3, 4]] * 2)
         self.assertEqual(len({id(frame) for each in early for frame in each.given}), 1)
         late = Listener(audiences, self.log, frames=self.frames)
         self.assertTrue(late.sit_down())
         self.assertEqual(times(late.alone), [1, 2, 3, 4], "alone, and then it is at the position of the others")
         self.window()
-        audiences.send_frames(self.clock.seconds() * 1000)
+        serve_groups(audiences, self.clock.seconds() * 1000)
         self.assertEqual(times(late.heard), [5])
         early[0].session.leave_group()
         self.assertEqual(self.hear(early[0]), [], "it does not receive the provisional event again")
@@ -201,18 +202,18 @@ class SharedLogTests(Logs):
         server.kill()
         await self.until(lambda: log.stall is not None)
         log.append(draft(1_000, swims(1, 0)))
-        audiences.send_frames(0)
+        serve_groups(audiences, 0)
         self.assertEqual(times(early.heard), [1])
         server.start()
         await log.flush()
         await self.until(lambda: not log.waiting_count)
-        audiences.send_frames(50)
+        serve_groups(audiences, 50)
         self.assertEqual(times(early.heard), [1, 1])
         late = Listener(audiences, log, frames=frames)
         self.assertTrue(late.sit_down())
         log.append(draft(2_000, swims(1, 1)))
         await log.flush()
-        audiences.send_frames(100)
+        serve_groups(audiences, 100)
         self.assertIs(early.given[-1], late.given[-1])
 
     async def test_a_slow_connection_to_redis_does_not_count_as_lag_of_a_client(self) -> None:

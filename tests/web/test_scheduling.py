@@ -5,7 +5,7 @@ from twisted.internet.task import Clock
 from twisted.trial.unittest import SynchronousTestCase
 
 from tests.support.web.memory_http import step
-from vizd.web.scheduling import ReadScheduler
+from vizd.web.scheduling import MAX_OVERTAKES, OVERLOADED_SHARE, ReadScheduler, Urgency
 
 
 class ReadSchedulerTests(SynchronousTestCase):
@@ -55,3 +55,46 @@ class ReadSchedulerTests(SynchronousTestCase):
         self.take("b")
         step(self.clock)
         self.assertEqual(self.came, ["b"])
+
+
+class OrderOfServiceTests(SynchronousTestCase):
+    TURN_S = 0.004
+
+    def setUp(self) -> None:
+        self.clock = Clock()
+        self.came: list[Urgency] = []
+        self.turns = ReadScheduler(self.clock, thread_time=lambda: len(self.came) * self.TURN_S)
+
+    def take(self, urgency: Urgency, count: int = 1) -> None:
+        for _ in range(count):
+            self.turns.schedule_read(urgency).addCallback(lambda _: self.came.append(urgency))
+
+    def test_an_answer_is_first_and_the_past_is_last(self) -> None:
+        for urgency in reversed(Urgency):
+            self.take(urgency)
+        self.clock.advance(0)
+        self.assertEqual(self.came, [Urgency.ANSWER, Urgency.STATE, Urgency.START, Urgency.PAST])
+
+    def test_a_flood_of_requests_does_not_stop_other_readers(self) -> None:
+        self.take(Urgency.ANSWER, 100)
+        self.take(Urgency.PAST)
+        self.clock.advance(0)
+        self.assertEqual(self.came.index(Urgency.PAST), MAX_OVERTAKES)
+
+    def test_in_an_overload_other_readers_get_a_share_of_the_time_and_answers_do_not_wait(self) -> None:
+        self.turns.is_overloaded = lambda: True
+        self.take(Urgency.PAST, 1_000)
+        self.clock.pump([0.001] * 5_000)
+        used_s = len(self.came) * self.TURN_S
+        self.assertApproximates(used_s / (used_s + self.clock.seconds()), OVERLOADED_SHARE, 0.01)
+        self.take(Urgency.ANSWER)
+        step(self.clock)
+        self.assertEqual(self.came[-1], Urgency.ANSWER)
+
+    def test_after_an_overload_all_readers_continue(self) -> None:
+        self.turns.is_overloaded = lambda: True
+        self.take(Urgency.PAST, 100)
+        self.clock.advance(0)
+        self.turns.is_overloaded = lambda: False
+        self.clock.advance(0.25)
+        self.assertEqual((len(self.came), self.clock.getDelayedCalls()), (100, []))

@@ -1,7 +1,7 @@
 """Groups of clients that receive the same frames: each frame is made once and sent to all members.
 
     join_group     a client needs no messages of its own: it becomes a member
-    send_frames    the log has grown: each frame is sent to all members
+    wake           the log has grown: each group in turn sends its frames to all members
     leave_group    a client sends a message, its socket is full, or it disconnects: it continues alone, from the same
                    position
 
@@ -10,7 +10,7 @@ it would do so twenty times a second for each of a thousand clients. What a clie
 the totals of the group when the client leaves and when it joined.
 """
 
-from collections import Counter
+from collections import Counter, OrderedDict
 from collections.abc import Callable, Hashable
 from copy import deepcopy
 from dataclasses import dataclass, field, replace
@@ -207,6 +207,7 @@ class ClientGroups:
 
     def __init__(self) -> None:
         self._groups: dict[Hashable, ClientGroup] = {}
+        self._due: OrderedDict[ClientGroup, None] = OrderedDict()
 
     def join_group(
         self, reader: Any, sent: SentCounts, send: Callable[[Frame], None], client: GroupClient
@@ -226,13 +227,24 @@ class ClientGroups:
             return None
         return group.add_member(reader, sent, send, client)
 
-    def send_frames(self, now_ms: float) -> float | None:
-        """Send all available frames: the log has grown, or a budget or an interval may allow more.
+    def wake(self) -> None:
+        """Make all groups due: the log has grown, or a budget or an interval may allow more.
 
-        :returns: in how many milliseconds to call this again if the log does not grow; ``None``: no group needs it.
+        A group that is still due keeps its place, so each is served in turn however often this is called.
         """
-        groups = list(self._groups.values())
-        for group in groups:
-            group.send_frames(now_ms)
-        dues_ms = [group.reader.due_in_ms(now_ms) for group in groups if len(group)]
+        self._due.update(dict.fromkeys(self._groups.values()))
+
+    @property
+    def has_due_group(self) -> bool:
+        """Whether ``serve_next_group`` has something to do."""
+        return bool(self._due)
+
+    def serve_next_group(self, now_ms: float) -> None:
+        """Send all available frames to the group that has been due for the longest time."""
+        group, _ = self._due.popitem(last=False)
+        group.send_frames(now_ms)
+
+    def due_in_ms(self, now_ms: float) -> float | None:
+        """Return in how many milliseconds to call ``wake`` if the log does not grow; ``None``: no group needs it."""
+        dues_ms = [group.reader.due_in_ms(now_ms) for group in self._groups.values() if len(group)]
         return min((each for each in dues_ms if each is not None), default=None)

@@ -16,7 +16,7 @@ from vizd.schema.openapi import Operation
 from vizd.web.http_channel import HttpConnection
 from vizd.web.parts import DaemonParts
 from vizd.web.query import FROM, Query
-from vizd.web.scheduling import ReadScheduler
+from vizd.web.scheduling import ReadScheduler, Urgency
 from vizd.web.site import Endpoint
 from vizd.web.tcp_progress import INACTIVITY_TIMEOUT_S, acknowledged_bytes, socket_of
 
@@ -37,7 +37,8 @@ CHECK_EVERY_S = 10.0
 class PacedResponse:
     """The body of one answer. Nothing is created while the socket is full, so memory does not grow with the answer."""
 
-    def __init__(self, request: Request, read_scheduler: ReadScheduler) -> None:
+    def __init__(self, request: Request, read_scheduler: ReadScheduler, urgency: Urgency = Urgency.PAST) -> None:
+        self._urgency = urgency
         self._request = request
         self._read_scheduler = read_scheduler
         self._resumed: Deferred[None] | None = None
@@ -88,7 +89,7 @@ class PacedResponse:
         """Wait until the socket accepts data and the scheduler allows the next part."""
         if self._resumed is not None:
             await self._resumed
-        await self._read_scheduler.schedule_read()
+        await self._read_scheduler.schedule_read(self._urgency)
 
     def write(self, data: bytes) -> None:
         """Write the next part; an empty one is ignored."""
@@ -191,5 +192,6 @@ class SlicedEndpoint(PacedEndpoint):
             further_fields |= self.parts.outside_field(*query.range_ms())
         slices = with_fields(further_fields, slices)
         if self.start_response(request):
-            self.run_response(request, write_slices(PacedResponse(request, self.parts.read_scheduler), slices))
+            paced = PacedResponse(request, self.parts.read_scheduler, Urgency.ANSWER)
+            self.run_response(request, write_slices(paced, slices))
         return NOT_DONE_YET

@@ -1,45 +1,116 @@
 """Divides long work among the iterations of the reactor, so that it does not delay live windows.
 
 However many clients read data behind the head, everything else (live batches, the tick, sockets) waits for at most one
-page, and each reader waits for at most one page of each other reader.
+page. Readers of the same urgency take turns, and a reader waits for few pages of less urgent ones.
 """
 
+import time
 from collections import deque
 from collections.abc import Callable
+from enum import IntEnum
 
 from twisted.internet.defer import Deferred
 from twisted.internet.interfaces import IDelayedCall, IReactorTime
 
-__all__ = ["ReadScheduler", "IterationLimit"]
+__all__ = ["ReadScheduler", "IterationLimit", "Urgency"]
+
+MAX_OVERTAKES = 7
+"""After this many turns of more urgent readers, a waiting reader has one. So no flood of requests stops the others."""
+OVERLOADED_SHARE = 0.15
+"""While nodes have to wait, all turns but those of answers use at most this share of the time."""
+OVERLOADED_BURST_S = 0.03
+"""While nodes have to wait, an iteration has turns for this time. The reactor then has few iterations, and turns that
+follow each other share a view of the state, which can take longer than any of them."""
+MAX_PAUSE_S = 0.25
+"""After one very long turn, the others must not wait for seconds."""
+
+
+class Urgency(IntEnum):
+    """Who gets the next turn: the lowest value.
+
+    :cvar ANSWER: an HTTP answer from the folds, such as the summary.
+    :cvar STATE: the state that a dashboard needs for its live stream.
+    :cvar START: a new dashboard of an overloaded daemon. Those that have started are completed first.
+    :cvar PAST: whatever reads the log: a dashboard that catches up, a history, an export.
+    """
+
+    ANSWER = 0
+    STATE = 1
+    START = 2
+    PAST = 3
 
 
 class ReadScheduler:
-    """The queue of readers. Each connection has at most two.
+    """The queues of readers. Each connection has at most two readers.
 
     :ivar reactor: the reactor whose iterations are used.
+    :ivar is_overloaded: returns whether nodes have to wait.
+    :ivar cpu_s: the CPU time of all turns so far.
     """
 
-    def __init__(self, reactor: IReactorTime) -> None:
+    def __init__(self, reactor: IReactorTime, thread_time: Callable[[], float] = time.thread_time) -> None:
+        """:param thread_time: the CPU time of the reactor's thread, in seconds."""
         self.reactor = reactor
-        self._waiting: deque[Deferred[None]] = deque()
-        self._scheduled_call: IDelayedCall | None = None
+        self.is_overloaded: Callable[[], bool] = lambda: False
+        self.cpu_s = 0.0
+        self._thread_time = thread_time
+        self._waiting: dict[Urgency, deque[Deferred[None]]] = {each: deque() for each in Urgency}
+        self._overtakes = dict.fromkeys(Urgency, 0)
+        self._next_turn: IDelayedCall | None = None
+        self._pause: IDelayedCall | None = None
 
-    def schedule_read(self) -> Deferred[None]:
+    def schedule_read(self, urgency: Urgency = Urgency.PAST) -> Deferred[None]:
         """Return a Deferred that fires when the caller may read one page. It can be cancelled."""
-        turn: Deferred[None] = Deferred(self._waiting.remove)
-        self._waiting.append(turn)
-        self._schedule_next_call()
+        waiting = self._waiting[urgency]
+        turn: Deferred[None] = Deferred(waiting.remove)
+        waiting.append(turn)
+        self._schedule_next_turn()
         return turn
 
-    def _schedule_next_call(self) -> None:
-        if self._waiting and self._scheduled_call is None:
-            self._scheduled_call = self.reactor.callLater(0, self._start_next_read)
+    def _ready_urgencies(self) -> list[Urgency]:
+        is_paused = self._pause is not None and self._pause.active()
+        allowed = [Urgency.ANSWER] if is_paused else Urgency
+        return [each for each in allowed if self._waiting[each]]
 
-    def _start_next_read(self) -> None:
-        self._scheduled_call = None
-        if self._waiting:
-            self._waiting.popleft().callback(None)
-        self._schedule_next_call()
+    def _schedule_next_turn(self) -> None:
+        if self._next_turn is None and self._ready_urgencies():
+            self._next_turn = self.reactor.callLater(0, self._run_turns)
+
+    def _run_turns(self) -> None:
+        self._next_turn = None
+        if self.is_overloaded():
+            self._run_burst()
+        elif ready := self._ready_urgencies():
+            self._run_turn(self._choose(ready))
+        self._schedule_next_turn()
+
+    def _run_burst(self) -> None:
+        until_s = self.cpu_s + OVERLOADED_BURST_S
+        limited_s = 0.0
+        while self.cpu_s < until_s and (ready := self._ready_urgencies()):
+            urgency = self._choose(ready)
+            used_s = self._run_turn(urgency)
+            if urgency is not Urgency.ANSWER:
+                limited_s += used_s
+        if limited_s:
+            pause_s = min(limited_s / OVERLOADED_SHARE - limited_s, MAX_PAUSE_S)
+            self._pause = self.reactor.callLater(pause_s, self._schedule_next_turn)
+
+    def _choose(self, ready: list[Urgency]) -> Urgency:
+        overdue = [each for each in ready if self._overtakes[each] >= MAX_OVERTAKES]
+        chosen = (overdue or ready)[0]
+        for each in ready:
+            self._overtakes[each] += 1
+        self._overtakes[chosen] = 0
+        return chosen
+
+    def _run_turn(self, urgency: Urgency) -> float:
+        """Run the next turn of this urgency, and return its CPU time."""
+        began_s = self._thread_time()
+        self._waiting[urgency].popleft().callback(None)
+        used_s = self._thread_time() - began_s
+        self.cpu_s += used_s
+        return used_s
 
 
 class IterationLimit:

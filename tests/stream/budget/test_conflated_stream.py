@@ -298,6 +298,20 @@ class SharingTests(StreamCase):
         found = [(client.hear_all(), self.source.get_digest(window, Filter.of()))[1] for client in clients]
         self.assertEqual((len(self.streams), len(set(map(id, found)))), (200, 1))
 
+    def test_a_client_catches_up_without_a_read_over_the_windows_that_a_stream_has_read(self) -> None:
+        live = self.client(100)
+        self.window(*swims(1))
+        position = live.hear_all()[-1]["position"]
+        for number in range(1, 60):
+            self.window(*fsyncs(3), *swims(1, first=number))
+            live.hear_all()
+        late = self.reconnect_at(position, 100)
+        self.assertIsNone(late.cursor.next_request())
+        heard = [each for each in batches(late.hear_all()) if not each.get("snapshot")]
+        self.assertEqual(sum(each["of"] for each in heard), 59 * 4)
+        transitions = [each["ts"] for each in events_of(heard) if each["event"]["type"] == "Swim"]
+        self.assertEqual(transitions, list(range(2, 61)))
+
     def test_an_empty_digest_is_cached_too(self) -> None:
         self.window(*fsyncs(3))
         window = self.log.window_after(self.log.oldest)

@@ -19,6 +19,7 @@ from tests.support.eventlog.small_blocks import seal_early
 from tests.support.events.decoded import WindowEvent, draft, followed, memory_log, window_event
 from tests.support.search import examples
 from tests.support.stream.conversation import Conversation
+from tests.support.stream.groups import serve_groups
 from tests.support.stream.reference_filter import passes
 from vizd.eventlog.segment import Segment
 from vizd.events.catalogue import TYPES, EventClass
@@ -323,7 +324,7 @@ class BudgetClients(RuleBasedStateMachine):
     # What the clients receive.
 
     def hear_all(self) -> None:
-        self.audiences.send_frames(self.now_ms)
+        serve_groups(self.audiences, self.now_ms)
         for client in self.clients:
             if not client.stalls and not client.is_seated:
                 self.hear(client)

@@ -6,9 +6,10 @@ from twisted.internet.defer import ensureDeferred
 from twisted.trial.unittest import SynchronousTestCase
 
 from tests.support.web.fake_sockets import FakeSocketClient, FakeSocketServer
+from tests.support.web.memory_http import step
 from vizd.stream.groups import Traffic
 from vizd.web.admission import Refused
-from vizd.web.websocket.clients import DRAIN_TIMEOUT_S
+from vizd.web.websocket.clients import DRAIN_TIMEOUT_S, SLICE_S, Clients
 
 
 class _Faulty:
@@ -135,3 +136,57 @@ class DrainTests(SynchronousTestCase):
         done = self.drain(server)
         server.clock.advance(0)
         self.assertEqual((done, server.clients.closes), ([None], {1001: 3}))
+
+
+class _Slow:
+    """A client that takes a whole slice."""
+
+    def __init__(self, now_s: list[float], woken: list["_Slow"]) -> None:
+        self._now_s = now_s
+        self._woken = woken
+
+    def wake(self) -> None:
+        self._now_s[0] += SLICE_S
+        self._woken.append(self)
+
+
+class OverloadTests(SynchronousTestCase):
+    def test_clients_that_take_too_long_are_served_in_turn_and_less_often(self) -> None:
+        server = FakeSocketServer()
+        now_s = [0.0]
+        woken: list[_Slow] = []
+        clients = Clients(server.log, 100, server.clock, lambda: now_s[0])
+        slow = [_Slow(now_s, woken) for _ in range(10)]
+        for each in slow:
+            clients.add_client(each)
+        for _ in range(20):
+            before = len(woken)
+            server.append(turn=False)
+            step(server.clock)
+            self.assertLessEqual(len(woken) - before, 2, "the next tick waits for no more")
+        self.assertEqual(woken[:20], slow * 2)
+
+    def overloaded(self) -> FakeSocketServer:
+        server = FakeSocketServer()
+        server.append()
+        server.turns.is_overloaded = lambda: True
+        return server
+
+    def test_a_new_client_is_greeted_at_once_and_misses_nothing_until_its_turn(self) -> None:
+        server = self.overloaded()
+        client = FakeSocketClient(server)
+        server.append(2, turn=False)
+        self.assertEqual([each["type"] for each in client.heard()], ["connected"])
+        server.clock.advance(0)
+        self.assertEqual(client.numbers(), [1, 2])
+
+    def test_a_message_of_a_new_client_is_answered_before_its_turn(self) -> None:
+        client = FakeSocketClient(self.overloaded())
+        client.tell(type="ping")
+        self.assertEqual([each["type"] for each in client.heard()], ["connected", "pong"])
+
+    def test_a_client_that_disconnects_gives_up_its_turn(self) -> None:
+        server = self.overloaded()
+        FakeSocketClient(server).dashboard.on_disconnected(1000, "")
+        server.clock.advance(0)
+        self.assertEqual(server.turns.cpu_s, 0)

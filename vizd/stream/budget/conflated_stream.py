@@ -159,6 +159,7 @@ class ConflationSource:
     :cvar MAX_DIGESTS: how many are cached, with ``MAX_DIGEST_BYTES``; 200 different filters fit for two ticks.
     :cvar MAX_WINDOWS: how many are cached by class, with ``MAX_WINDOW_BYTES``: those of a tick with a full inbox.
     :cvar MAX_STEPS: how many of ``CatchUpStep`` are cached, with ``MAX_STEP_BYTES``: a minute for 20 filters, in 15 MB.
+    :cvar MAX_LIVE_STEPS: how many of those are kept that streams leave behind: 10 s for 20 filters, in 2.5 MB.
     """
 
     MAX_DIGESTS = 512
@@ -167,6 +168,7 @@ class ConflationSource:
     MAX_WINDOW_BYTES = 48 << 20
     MAX_STEPS = 24_000
     MAX_STEP_BYTES = 4 << 20
+    MAX_LIVE_STEPS = 4_000
 
     def __init__(
         self,
@@ -183,6 +185,7 @@ class ConflationSource:
         self._keys = Keys()
         self._classes = BoundedCache[int, WindowClasses](self.MAX_WINDOWS, self.MAX_WINDOW_BYTES)
         self._steps = BoundedCache[tuple[Filter, int], CatchUpStep](self.MAX_STEPS, self.MAX_STEP_BYTES)
+        self._live_steps = BoundedCache[tuple[Filter, int], CatchUpStep](self.MAX_LIVE_STEPS, self.MAX_STEP_BYTES)
         self._digests = BoundedCache[tuple[Filter, int], WindowDigest | None](self.MAX_DIGESTS, self.MAX_DIGEST_BYTES)
 
     def get_digest(self, window: Window, event_filter: Filter) -> WindowDigest | None:
@@ -205,7 +208,19 @@ class ConflationSource:
         Clients that connect at the same time catch up over the same windows. If each had to read them, the log of a
         busy cluster would grow faster than they advance.
         """
-        return self._steps.get((event_filter, start.seq))
+        key = event_filter, start.seq
+        return self._steps.get(key) or self._live_steps.get(key)
+
+    def leave_step(self, window: Window, event_filter: Filter, digest: WindowDigest | None) -> None:
+        """Keep the step over a window that a stream has read.
+
+        A new client is behind by the time it has its state. With these steps it joins the stream without a read, for
+        which an overloaded daemon has little time.
+        """
+        step = CatchUpStep(window.position)
+        if digest is not None:
+            step = CatchUpStep(window.position, window.start_ms, digest.counts, digest.transitions)
+        self._live_steps.store((event_filter, window.seq - 1), step, sum(map(len, step.transitions)))
 
     def make_steps(self, start: Position, page: Page, event_filter: Filter) -> list[CatchUpStep]:
         """Return the steps from ``start`` to the end of a page, and cache them."""
@@ -481,6 +496,8 @@ class ConflatedStream:
     def _add_window(self, unsent: _UnsentEvents, window: Window, now_ms: float) -> None:
         unsent.move_to(window.position)
         found = self._source.get_digest(window, self._filter)
+        if not unsent.is_provisional:
+            self._source.leave_step(window, self._filter, found)
         if found is None:
             return
         if unsent.start_ms is None:

@@ -114,6 +114,8 @@ class UnsentState:
 
 PREPARED_EVENTS = 200
 """How many events are prepared: more than most budgets allow at once."""
+MAX_SCANS_PER_STEP = 8
+"""Each finds about 500 events in a busy cluster. All together take about 2 ms."""
 
 
 def _make_state_batch(
@@ -250,8 +252,17 @@ class RemainingState:
         return None if self._scan.is_complete or len(self._scan) >= PREPARED_EVENTS else ScanStep(self)
 
     def scan_entries(self) -> None:
-        """Scan the next entries of the state."""
-        self._scan.scan_entries(PREPARED_EVENTS)
+        """Scan the next entries of the state.
+
+        In a busy cluster most of them are outdated. Dropping them here saves a turn for each few hundred.
+        """
+        for _ in range(MAX_SCANS_PER_STEP):
+            count_before = len(self._scan)
+            self._scan.scan_entries(PREPARED_EVENTS)
+            has_found = len(self._scan) > count_before
+            self._drop_outdated()
+            if not has_found or self.next_request() is None:
+                return
 
     def pull(self, position: Position, waiting_since: Position | None, now_ms: float) -> Frame | None:
         """Return a batch of the events that the budget allows; ``None``: none now.

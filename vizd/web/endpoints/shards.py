@@ -17,6 +17,7 @@ from vizd.web.admission import Refused
 from vizd.web.parts import DaemonParts
 from vizd.web.query import AT, SHARDS, STALE
 from vizd.web.responses import PacedEndpoint, PacedResponse, json_items, with_fields, write_slices
+from vizd.web.scheduling import Urgency
 
 __all__ = ["ShardsEndpoint"]
 
@@ -86,22 +87,23 @@ class ShardsEndpoint(PacedEndpoint):
             try:
                 storage = self._kept.get(is_present)
                 if storage is None or abs(at_ms - storage.to_ms) > (SHARED_MS if is_present else 0):
-                    storage = self._kept[is_present] = await self._read(max(oldest_ms, at_ms - SPAN_MS), at_ms)
+                    urgency = Urgency.ANSWER if is_present else Urgency.PAST
+                    storage = self._kept[is_present] = await self._read(max(oldest_ms, at_ms - SPAN_MS), at_ms, urgency)
             finally:
                 self._lock.release()
         finally:
             self._pending_count -= not is_present
         slices = with_fields(self.parts.stale_field(), self._slices(storage, oldest_ms, at_ms, only))
-        await write_slices(PacedResponse(request, self.parts.read_scheduler), slices)
+        await write_slices(PacedResponse(request, self.parts.read_scheduler, Urgency.ANSWER), slices)
 
-    async def _read(self, from_ms: int, to_ms: int) -> ShardStorage:
+    async def _read(self, from_ms: int, to_ms: int, urgency: Urgency) -> ShardStorage:
         log = self.parts.log
         stop = log.position_before_ms(to_ms)
         least = stop.total_events - MAX_EVENTS
         from_ms += bisect_left(range(from_ms, to_ms), least, key=lambda ms: log.position_before_ms(ms).total_events)
         storage, position = ShardStorage(from_ms, to_ms), log.position_before_ms(from_ms)
         while position.seq < stop.seq:
-            await self.parts.read_scheduler.schedule_read()
+            await self.parts.read_scheduler.schedule_read(urgency)
             page = await log.read_page(position, stop, lambda contents: bool(contents.types), _PAGE_LIMITS)
             position = page.position
             for window in page.windows:

@@ -17,6 +17,7 @@ from vizd.verdicts.status import NodeStatus, ShardStatus, SubjectStatus, status_
 from vizd.web.admission import Refused
 from vizd.web.query import AT, FILTER, FROM, OUTSIDE, STALE, TO, Query, number
 from vizd.web.responses import PacedEndpoint, PacedResponse, SlicedEndpoint, json_items, with_fields, write_slices
+from vizd.web.scheduling import Urgency
 
 __all__ = ["StateEndpoint", "ClusterEndpoint"]
 
@@ -149,7 +150,7 @@ class StateEndpoint(PacedEndpoint):
         is_newest = view.position.seq == self.parts.log.head.seq
         statuses = self.parts.statuses.newest() if is_newest else self.parts.statuses.at(view.as_of_ms or 0)
         slices = with_fields(self.parts.stale_field(), _slices(view, at_ms, text, event_filter, statuses))
-        await write_slices(PacedResponse(request, self.parts.read_scheduler), slices)
+        await write_slices(PacedResponse(request, self.parts.read_scheduler, Urgency.ANSWER), slices)
 
 
 def _slices(

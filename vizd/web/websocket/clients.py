@@ -5,7 +5,8 @@ wait for the budget.
 """
 
 import math
-from collections import Counter
+import time
+from collections import Counter, OrderedDict
 from collections.abc import Callable, Iterable, Iterator
 from typing import Any, Protocol
 
@@ -28,6 +29,8 @@ _logger = Logger("vizd.clients")
 DRAIN_TIMEOUT_S = 5.0
 """For all clients together to receive the remaining events and answer the close. Then the connections are cut."""
 RETRY_AFTER_S = 5
+SLICE_S = 0.025
+"""Groups, and then single clients, are served for this time before the tick and the answers have their turn."""
 
 
 class ConnectedClient(Protocol):
@@ -65,8 +68,10 @@ class ConnectedClient(Protocol):
 class Clients(Service):
     """All connected clients.
 
-    Clients that receive the same frames are served together by ``client_groups``. The others are woken one by one.
+    Clients that receive the same frames are served together by ``client_groups``. The others are woken one by one. If
+    that takes longer than a window, each is served less often, with the events of several windows.
 
+    :ivar cpu_s: the CPU time that serving them after appends has taken so far.
     :ivar closes: closed connections by close code.
     :ivar client_groups: the groups of clients that receive the same frames.
     """
@@ -94,6 +99,9 @@ class Clients(Service):
         self._clients: dict[ConnectedClient, None] = {}
         self._woken_individually: dict[ConnectedClient, None] = {}
         self._woken_by_updates: dict[ConnectedClient, None] = {}
+        self._due: OrderedDict[ConnectedClient, None] = OrderedDict()
+        self._next_slice: IDelayedCall | None = None
+        self.cpu_s = 0.0
         self._count_updates = count_updates
         self._update_count = 0
         self.client_groups = ClientGroups()
@@ -159,6 +167,7 @@ class Clients(Service):
         :param until_update: call its ``leave_group`` when there is a new finding, incident or summary.
         """
         self._woken_individually.pop(client, None)
+        self._due.pop(client, None)
         if until_update:
             self._woken_by_updates[client] = None
 
@@ -174,6 +183,7 @@ class Clients(Service):
             del self._clients[client]
             self._woken_individually.pop(client, None)
             self._woken_by_updates.pop(client, None)
+            self._due.pop(client, None)
             self.closes[code] += 1
             client.add_traffic_to(self._disconnected_traffic)
 
@@ -191,18 +201,47 @@ class Clients(Service):
         if self._woken_by_updates and (count := self._count_updates()) != self._update_count:
             self._update_count = count
             self._call_each(self._woken_by_updates, lambda client: client.leave_group())
-        awake = list(
-            self._woken_individually
-        )  # Clients that leave a group below have already been served in this iteration.
+        self._due.update(self._woken_individually)  # One that is still due keeps its place.
         self._wake_groups()
-        self._call_each(awake, lambda client: client.wake())
 
     def _wake_groups(self) -> None:
-        """Send new events to the groups, and call this again when those are due that an ``interval_ms`` holds back."""
         self._cancel_group_wake()
-        due_ms = self.client_groups.send_frames(self._monotonic() * 1000)
+        self.client_groups.wake()
+        if self._next_slice is None:
+            self._serve_slice()
+
+    def _serve_slice(self) -> None:
+        """Serve the groups and the clients that are due, or as many as ``SLICE_S`` allows."""
+        self._next_slice = None
+        began_s = time.thread_time()
+        self._serve_groups()
+        self._serve_single_clients()
+        self.cpu_s += time.thread_time() - began_s
+        if self.client_groups.has_due_group or self._due:
+            self._next_slice = self._reactor.callLater(0, self._serve_slice)
+
+    def _serve_groups(self) -> None:
+        groups = self.client_groups
+        if not groups.has_due_group:
+            return
+        now_s = self._monotonic()
+        until_s = now_s + SLICE_S
+        while groups.has_due_group and now_s < until_s:
+            groups.serve_next_group(now_s * 1000)
+            now_s = self._monotonic()
+        if groups.has_due_group:
+            return
+        due_ms = groups.due_in_ms(now_s * 1000)  # An ``interval_ms`` may hold events back.
         if due_ms is not None:
             self._scheduled_group_wake = self._reactor.callLater(due_ms / 1000, self._wake_groups)
+
+    def _serve_single_clients(self) -> None:
+        until_s = math.inf
+        while self._due and self._monotonic() < until_s:
+            client, _ = self._due.popitem(last=False)
+            self._call_each([client], lambda each: each.wake())
+            # The first client does not count, because it reads the new windows for all others.
+            until_s = min(until_s, self._monotonic() + SLICE_S)
 
     def _cancel_group_wake(self) -> None:
         if self._scheduled_group_wake is not None and self._scheduled_group_wake.active():
@@ -244,6 +283,9 @@ class Clients(Service):
         if self._scheduled_wake is not None:
             self._scheduled_wake.cancel()
             self._scheduled_wake = None
+        if self._next_slice is not None:
+            self._next_slice.cancel()
+            self._next_slice = None
         if self._liveness_loop.running:
             self._liveness_loop.stop()
 

@@ -26,7 +26,7 @@ from vizd.stream.budget.cursor import BudgetCursor
 from vizd.stream.filter import Filter
 from vizd.stream.frames import Frame, FrameCache
 from vizd.stream.groups import MAX_BYTES_PER_ITERATION, Traffic
-from vizd.stream.history import PageRequest, ReadSlots
+from vizd.stream.history import HistoryCursor, PageRequest, ReadSlots
 from vizd.stream.interfaces import ICursor, IEncoder
 from vizd.stream.live import MAX_LAG_MS, LiveCursor
 from vizd.stream.position import is_after_head
@@ -34,7 +34,7 @@ from vizd.stream.session import Cursor, Session
 from vizd.stream.snapshot import ScanStep, StateRequest, ViewRequest
 from vizd.stream.updates import ClusterUpdates
 from vizd.web.past_states import PastStates
-from vizd.web.scheduling import ReadScheduler
+from vizd.web.scheduling import ReadScheduler, Urgency
 from vizd.web.tcp_progress import INACTIVITY_TIMEOUT_S
 from vizd.web.websocket.clients import Clients
 
@@ -88,7 +88,8 @@ class ClientReads:
     async def _read_for_cursor(self, cursor: Cursor) -> None:
         """Read what ``cursor`` needs when the scheduler allows it."""
         try:
-            await self._read_scheduler.schedule_read()
+            is_state = isinstance(cursor.next_request(), ScanStep) and not isinstance(cursor, HistoryCursor)
+            await self._read_scheduler.schedule_read(Urgency.STATE if is_state else Urgency.PAST)
             if not cursor.next_request():
                 self._on_read()  # Other clients have read for it meanwhile. It uses its turn for what follows.
             wanted = cursor.next_request()
@@ -252,6 +253,7 @@ class Dashboard:
         self._scheduled_call: IDelayedCall | None = None
         self._has_started = self._is_waiting_for_log = False
         self._start_deadline_s = 0.0
+        self._start_turn: Deferred[None] | None = None
         self._early_messages: list[
             tuple[bytes, bool]
         ] = []  # Received before the start. Reading has stopped, so they are few.
@@ -297,7 +299,29 @@ class Dashboard:
             file=services.file,
         )
         self._session.start_stream(greeting, self._position, services.monotonic() * 1000, is_paused=self._starts_paused)
-        self._send_frames()
+        if services.read_scheduler.is_overloaded():
+            self._wait_for_start_turn()
+        else:
+            self._send_frames()
+
+    def _wait_for_start_turn(self) -> None:
+        """Send only ``connected`` for now. If a thousand clients began their states at once, none would finish."""
+        greeting = self._session.pull(self._services.monotonic() * 1000)
+        assert greeting is not None  # noqa: S101
+        self._socket.send(greeting)
+        self._services.clients.stop_waking(self)
+        self._start_turn = self._services.read_scheduler.schedule_read(Urgency.START)
+        self._start_turn.addCallbacks(self._on_start_turn, lambda failure: failure.trap(CancelledError))
+
+    def _on_start_turn(self, _: None) -> None:
+        self._start_turn = None
+        self._on_read()
+
+    def _cancel_start_turn(self) -> None:
+        turn = self._start_turn
+        self._start_turn = None
+        if turn is not None:
+            turn.cancel()
 
     # Called by the socket.
 
@@ -335,6 +359,7 @@ class Dashboard:
         """A close frame was sent. Nothing may follow it."""
         self._is_closing = True
         self._cancel_scheduled_call()
+        self._cancel_start_turn()
         self._reads.cancel()
         self.leave_group()
 
@@ -359,6 +384,7 @@ class Dashboard:
         """Send the available frames until the socket is full, then schedule the next call."""
         if self._is_closing or not self._has_started:
             return
+        self._cancel_start_turn()  # The client has sent a message, or the daemon is shutting down.
         session = self._session
         monotonic_ms = self._services.monotonic() * 1000
         room = MAX_BYTES_PER_ITERATION
