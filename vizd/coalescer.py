@@ -10,6 +10,7 @@ from twisted.internet.task import LoopingCall
 from twisted.logger import Logger
 
 from vizd.eventlog.window_builder import WindowBuilder
+from vizd.ingest.allowance import Allowance, CpuTimes
 from vizd.ingest.inbox import Inbox
 from vizd.util.duration_histogram import DurationHistogram
 
@@ -29,8 +30,9 @@ class Coalescer(Service):
     """Moves events from the inbox to the log with a ``LoopingCall``.
 
     While no messages arrive, the loop sleeps: it is stopped until the coalescer needs an empty window, or until a
-    message arrives.
+    message arrives. After each tick it renews the allowance of the nodes.
 
+    :ivar is_overloaded: nodes had to wait for the last tick.
     :ivar loop: calls ``tick`` every ``coalesce_ms``.
     :ivar failures: the number of ticks that raised an exception. Their events are lost, and the cause is logged.
     :ivar lateness: how long after its time each tick began.
@@ -49,6 +51,7 @@ class Coalescer(Service):
         wall_ms: Callable[[], int],
         can_append: Callable[[], bool] = lambda: True,
         call_from_thread: Callable[[Callable[[], object]], object] | None = None,
+        cpu_times: Callable[[], CpuTimes] = CpuTimes,
     ) -> None:
         """
         :param monotonic: a monotonic clock, in seconds.
@@ -56,6 +59,7 @@ class Coalescer(Service):
         :param can_append: see ``ILog``. While it is false, received events stay in the inbox, and nodes have to wait.
         :param call_from_thread: calls a function in the reactor's thread, from any thread; ``None``: the loop never
             sleeps.
+        :param cpu_times: measures what the daemon has used, for the allowance.
         """
         self._inbox = inbox
         self._builder = builder
@@ -66,6 +70,9 @@ class Coalescer(Service):
         self._can_append = can_append
         self._reactor = reactor
         self._call_from_thread = call_from_thread
+        self._cpu_times = cpu_times
+        self._allowance = Allowance(coalesce_ms)
+        self.is_overloaded = False
         self._grid_s = monotonic()
         self._due_s = self._grid_s + self._coalesce_s
         self.loop = LoopingCall(self._run)
@@ -85,6 +92,7 @@ class Coalescer(Service):
         them reads all new windows at once.
         """
         super().startService()
+        self._inbox.renew_allowance(self._allowance.events)
         self._grid_s = self._monotonic() - self._wall_ms() % self._coalesce_ms / 1000
         self._start_loop_after(self.seconds_to_next_tick)
 
@@ -113,6 +121,7 @@ class Coalescer(Service):
 
     def _run(self) -> None:
         self.tick()
+        self._renew_allowance()
         if not self.running:
             return
         after_s = self.seconds_to_next_tick
@@ -126,6 +135,12 @@ class Coalescer(Service):
                 return
             quiet_s = self._builder.quiet_until_ms / 1000 - self._monotonic()
             self._start_loop_after(after_s + max(0, ceil((quiet_s - after_s) / self._coalesce_s)) * self._coalesce_s)
+
+    def _renew_allowance(self) -> None:
+        # A full inbox waits for the log, not for the CPU.
+        self.is_overloaded = self._inbox.is_awaited and not self._inbox.is_full
+        self._allowance.adjust(self._cpu_times(), was_used_up=self.is_overloaded)
+        self._inbox.renew_allowance(self._allowance.events)
 
     def _wake(self) -> None:
         """Start the loop at the end of the current window, since a message has arrived."""

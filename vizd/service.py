@@ -47,6 +47,7 @@ from vizd.eventlog.window import PublisherId
 from vizd.eventlog.window_builder import WindowBuilder
 from vizd.folds import Folds
 from vizd.ingest.access import AccessRules
+from vizd.ingest.allowance import CpuTimes
 from vizd.ingest.inbox import Inbox
 from vizd.ingest.limits import Limits
 from vizd.ingest.members import ClusterMember
@@ -149,6 +150,7 @@ class Vizd(MultiService):
         self._notifier = self._create_notifier(shared, memory)
         self._heartbeat = self._create_heartbeat()
         self._sessions = self._create_sessions()
+        self._sessions.read_scheduler.is_overloaded = lambda: self._coalescer.is_overloaded
         self._staleness.listen(self._show_staleness)
         self._ingest = self._create_ingest(shared)
         self.status = self._create_status()
@@ -258,8 +260,16 @@ class Vizd(MultiService):
         builder = WindowBuilder(log, self._wall_ms(), int(self._monotonic() * 1000))
         return Coalescer(
             self._inbox, builder, self._config.coalesce_ms, self._reactor, self._monotonic, self._wall_ms,
-            lambda: log.can_append, self._reactor.callFromThread,
+            lambda: log.can_append, self._reactor.callFromThread, self._cpu_times,
         )  # fmt: skip
+
+    def _cpu_times(self) -> CpuTimes:
+        return CpuTimes(
+            process_s=time.process_time(),
+            reading_s=self._inbox.reading_s,
+            live_s=self._sessions.clients.cpu_s,
+            scheduled_s=self._sessions.read_scheduler.cpu_s,
+        )
 
     def _create_ingest(self, shared: "SharedLog | None") -> IngestService:
         config, credentials = self._config, self._credentials

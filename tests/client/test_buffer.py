@@ -36,6 +36,33 @@ class SendBufferTests(TestCase):
         batch = filled(*DROP_ORDER, *reversed(DROP_ORDER)).take(100, 1_000)
         self.assertEqual(batch.events, [b"%d" % number for number in range(8)])
 
+    def test_while_the_daemon_is_backed_up_other_events_overtake_gauges(self) -> None:
+        gauge, log, _, transition = DROP_ORDER
+        buffer = filled(gauge, gauge, log, transition, gauge, transition)
+        buffer.follow_advice(0, is_backed_up=True)
+        self.assertEqual(buffer.take(2, 1_000).events, [b"2", b"3"])
+        buffer.follow_advice(0, is_backed_up=False)
+        self.assertEqual(buffer.take(9, 1_000).events, [b"0", b"1", b"4", b"5"])
+
+    def test_an_overtaken_gauge_remains_the_oldest_event_until_it_is_stored(self) -> None:
+        buffer = filled(EventClass.GAUGE, EventClass.TRANSITION)
+        buffer.follow_advice(0, is_backed_up=True)
+        self.assertEqual(buffer.take(9, 1_000).events, [b"1", b"0"])
+        oldest = []
+        for stored_through in range(3):
+            buffer.acked(stored_through)
+            oldest.append(buffer.oldest)
+        self.assertEqual(oldest, [1, 1, 3])
+
+    def test_no_more_is_in_flight_than_the_daemon_advises(self) -> None:
+        buffer = filled(*DROP_ORDER)
+        buffer.follow_advice(2, is_backed_up=False)
+        self.assertEqual(buffer.take(9, 1_000).events, [b"0", b"1"])
+        buffer.follow_advice(1, is_backed_up=False)
+        self.assertEqual((buffer.sendable, buffer.take(9, 1_000).events), (0, []))
+        buffer.received(2)
+        self.assertEqual(buffer.take(9, 1_000).events, [b"2"])
+
     def test_events_that_are_not_stored_are_sent_again_with_the_same_numbers(self) -> None:
         buffer = filled(*DROP_ORDER)
         buffer.take(3, 1_000)

@@ -3,7 +3,7 @@
 Events wait without a sequence number until ``take`` assigns one. From then on they are kept until the daemon has
 stored them, and after ``rewind`` they are returned again. If the buffer is full, waiting events are dropped and
 counted, the least important class first. Events that the daemon requests again wait in front of all others, and are
-marked as restated. See ``docs/reference/grpc.md``.
+marked as restated. While the daemon is backed up, gauges wait behind all others. See ``docs/reference/grpc.md``.
 
 Events are opaque bytes. The buffer uses no clock, lock, thread or gRPC; callers in several threads need a lock.
 """
@@ -80,6 +80,8 @@ class SendBuffer:
         self._sent: deque[_Entry] = deque()
         self._to_resend: deque[_Entry] = deque()
         self._max_in_flight = 0
+        self._advised_in_flight = 0
+        self._is_backed_up = False
         self._sent_through = 0
         self._received_through = 0
 
@@ -97,7 +99,7 @@ class SendBuffer:
     def sendable(self) -> int:
         """The number of events that ``take`` can return now. Limits in bytes can reduce this number, but not to 0."""
         ready = len(self._to_resend)
-        if self.waiting and self._fits_in_flight(min(entries[0] for entries in self._waiting.values() if entries)[1]):
+        if self.waiting and self._fits_in_flight(min(entries[0] for entries in self._next_queues())[1]):
             ready += max(0, min(self.waiting, self._max_unacked_events - self.unacked))
         return max(0, min(ready, self._free_in_flight))
 
@@ -110,7 +112,7 @@ class SendBuffer:
     def oldest(self) -> int:
         """The number, from 1, of the oldest event that is neither acked nor dropped; ``emitted + 1`` if there is none.
 
-        0 if the oldest event is a restated one.
+        0 if the oldest event is a restated one. An event that has overtaken gauges counts as the first of them.
         """
         for entries in (self._sent, self._to_resend):
             if entries:
@@ -120,7 +122,15 @@ class SendBuffer:
     @property
     def _free_in_flight(self) -> int:
         """How many more events can be in flight, as allowed by the daemon."""
-        return self._max_in_flight - (self._sent_through - self._received_through)
+        limit = min(self._max_in_flight, self._advised_in_flight or self._max_in_flight)
+        return max(0, limit - (self._sent_through - self._received_through))
+
+    def _next_queues(self) -> list[deque[_Entry]]:
+        """Return the queues of waiting events among which the oldest event is sent next."""
+        queues = [entries for entries in self._waiting.values() if entries]
+        if self._is_backed_up and len(queues) > 1:
+            return [entries for entries in queues if entries is not self._waiting[EventClass.GAUGE]]
+        return queues
 
     def _fits_in_flight(self, event: bytes) -> bool:
         """Whether ``event`` can be in flight in addition to the others, within the limit in bytes."""
@@ -242,10 +252,15 @@ class SendBuffer:
         """Process ``Ack.received_through``, which allows more events in flight. A lower value is ignored."""
         self._received_through = max(self._received_through, min(received_through, self._sent_through))
 
+    def follow_advice(self, advised_in_flight: int, *, is_backed_up: bool) -> None:
+        """Process these fields of a ``Welcome`` or an ``Ack``. They hold until the next call."""
+        self._advised_in_flight = advised_in_flight
+        self._is_backed_up = is_backed_up
+
     def take(self, max_events: int, max_bytes: int) -> Batch:
         """Return the next events to send, in the order in which they were added, within the limit of the daemon.
 
-        Restated events are in separate batches.
+        Restated events are in separate batches. While the daemon is backed up, other events overtake gauges.
 
         :param max_events: the maximum number of events in the batch.
         :param max_bytes: the maximum size of the batch. A first event that is larger is returned alone.
@@ -275,10 +290,10 @@ class SendBuffer:
 
     def _move_waiting(self, into: list[bytes], until_length: int, max_bytes: int, restated: bool) -> None:
         """Merge the classes by event number, a run of one class at a time, because gauges form long runs."""
-        queues = [entries for entries in self._waiting.values() if entries]
         sent = self._sent
+        gauges = self._waiting[EventClass.GAUGE]
         left_unacked_bytes = self._max_unacked_bytes - self._unacked_bytes
-        while queues and len(into) < until_length:
+        while len(into) < until_length and (queues := self._next_queues()):
             queues.sort(key=_first_number)
             run = queues[0]
             if (run[0][0] == _RESTATED) is not restated:
@@ -291,12 +306,12 @@ class SendBuffer:
                 if (into and size > max_bytes) or (sent and size > left_unacked_bytes):
                     return
                 entry = run.popleft()
+                if run is not gauges and gauges and gauges[0][0] < entry[0]:
+                    entry = (gauges[0][0], entry[1])  # So that ``oldest`` does not pass the overtaken gauges.
                 sent.append(entry)
                 into.append(entry[1])
                 max_bytes -= size
                 left_unacked_bytes -= size
-            if not run:
-                queues.pop(0)
 
 
 def _first_number(entries: deque[_Entry]) -> int:

@@ -177,6 +177,7 @@ class Outbox:
         max_message_bytes = welcome.max_message_bytes or DEFAULT_MAX_MESSAGE_BYTES
         with self._lock:
             self._buffer.rewind(welcome.stored_through, welcome.max_in_flight)
+            self._buffer.follow_advice(welcome.advised_in_flight, is_backed_up=False)
             self._buffer.limit_event_bytes(max_message_bytes - ENVELOPE_BYTES, EMPTY_EVENT)
             if welcome.restate:
                 self._buffer.restate(self._newest)
@@ -195,6 +196,11 @@ class Outbox:
             self._buffer.acked(stored_through)
             self._buffer.received(received_through)
         self._notify_progress()
+
+    def follow_advice(self, advised_in_flight: int, *, is_backed_up: bool) -> None:
+        """See ``SendBuffer.follow_advice``. Call it before ``acknowledge``."""
+        with self._lock:
+            self._buffer.follow_advice(advised_in_flight, is_backed_up=is_backed_up)
 
     def _notify_progress(self) -> None:
         self.wake.set()

@@ -224,6 +224,7 @@ class PublishStream:
             self._windows.synchronize(ack.window_left_ms, loop.time())
             if ack.rejected_count:
                 self._count_rejected(ack)
+            self._outbox.follow_advice(ack.advised_in_flight, is_backed_up=ack.backed_up)
             try:
                 self._outbox.acknowledge(ack.stored_through, ack.received_through)
             except ValueError as error:

@@ -123,6 +123,8 @@ class PublisherMark:
         that earlier versions stored.
     :ivar version: ``Hello.node_version``, in the first mark of a stream; else ``None``.
     :ivar silence: if it is not ``None``, the mark only stores this request, and is about no publisher.
+    :ivar is_waiting: the daemon makes the node wait. Its events may be old, and ``skew_ms`` includes the wait. This
+        holds until the node has a mark without it.
     """
 
     publisher: PublisherId
@@ -140,6 +142,7 @@ class PublisherMark:
     end: str = ""
     version: str | None = None
     silence: SilenceRequest | None = None
+    is_waiting: bool = False
 
     @property
     def is_of_stream(self) -> bool:

@@ -17,8 +17,13 @@ class Inbox:
     ``append_message`` accepts every message. Callers check ``is_full`` first and read nothing from their streams while
     it is true, so the queue exceeds its limits by at most one message per stream.
 
-    :ivar on_drained: called after a drain if a caller has set ``is_awaited``.
-    :ivar is_awaited: whether a caller waits until the queue is not full. It is set before ``is_full`` is read.
+    These limits matter while the log stores nothing. Otherwise the queue holds little more than ``allowance``.
+
+    :ivar allowance: how many events the streams may append until the next tick, see ``Turns``; ``None``: no limit.
+    :ivar tick_count: how often the allowance was renewed.
+    :ivar reading_s: the CPU time of the gRPC thread when it last had events.
+    :ivar on_drained: called after a drain or a renewal if a caller has set ``is_awaited``.
+    :ivar is_awaited: whether a caller waits for one of these. It is set before ``is_full`` or ``tick_count`` is read.
     :ivar on_appended: called once, in the gRPC thread, after the next message; ``None``: no callback is set.
     :cvar MAX_EVENTS: twenty ticks at 100,000 events/s.
     :cvar MAX_BYTES: size of the JSON of all events.
@@ -32,6 +37,9 @@ class Inbox:
         # Each counter is written by one thread only. The differences are the size of the queue.
         self._appended_events = self._appended_bytes = 0
         self._drained_events = self._drained_bytes = 0
+        self.allowance: int | None = None
+        self.tick_count = 0
+        self.reading_s = 0.0
         self.on_drained: Callable[[], None] = lambda: None
         self.is_awaited = False
         self.on_appended: Callable[[], object] | None = None
@@ -62,7 +70,17 @@ class Inbox:
         if drained:
             self._drained_events += sum(max(1, len(message.fragments)) for message in drained)
             self._drained_bytes += sum(message.size_bytes for message in drained)
-            if self.is_awaited:
-                self.is_awaited = False
-                self.on_drained()
+            if self.allowance is None:  # Otherwise the streams continue after the tick, and do not compete with it.
+                self._wake_streams()
         return drained
+
+    def renew_allowance(self, events: int) -> None:
+        """Let the streams append this many events from now on. Called in the reactor's thread, after each tick."""
+        self.allowance = events
+        self.tick_count += 1
+        self._wake_streams()
+
+    def _wake_streams(self) -> None:
+        if self.is_awaited:
+            self.is_awaited = False
+            self.on_drained()

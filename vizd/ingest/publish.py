@@ -9,7 +9,8 @@ again repeatedly, and an attacker as often as the network allows.
 
 import asyncio
 import contextlib
-from collections.abc import Awaitable, Callable, Iterable, Sequence
+import time
+from collections.abc import Awaitable, Callable, Iterable, Iterator, Sequence
 from dataclasses import replace
 from typing import Any
 
@@ -25,6 +26,7 @@ from vizd.events.watchers import is_watcher
 from vizd.ingest.inbox import Inbox
 from vizd.ingest.publish_call import PublishCall, WindowTimes
 from vizd.ingest.registry import NODE_MOVED, IdentityTaken, KnownPublisher, Registry, Stream, StreamError
+from vizd.ingest.turns import PIECE_EVENTS, Turns
 from vizd.util.listening_time import ListeningTime
 from vizd.wire.vizd_pb2 import Events, Hello, PublishRequest
 
@@ -109,6 +111,7 @@ class PublishCalls:
         self._claimed_nodes: set[int] = set()
         self._registry = registry
         self._inbox = inbox
+        self._turns = Turns(inbox)
         self._now_ms = now_ms
         self._facets = Facets()
         self._templates = FsyncTemplates()
@@ -127,7 +130,7 @@ class PublishCalls:
         """The handler of ``VizIngestService.Publish``."""
         if self._draining:
             await context.abort(grpc.StatusCode.UNAVAILABLE, "the daemon is shutting down")
-        call = PublishCall(context, self._windows)
+        call = PublishCall(context, self._windows, self._turns)
         self._calls.add(call)
         self._all_ended.clear()
         call.task = asyncio.create_task(self._handle_stream(call))
@@ -150,6 +153,7 @@ class PublishCalls:
                 self._all_ended.set()
             if call.stream is not None:
                 del self._by_stream[call.stream]
+                self._turns.stream_count = len(self._by_stream)
                 if call.stream.has_node_ended:
                     why, end = "its process has ended", CLOSED
                 elif end == CLOSED and call.stream.known.publisher.is_of_watcher:
@@ -180,6 +184,7 @@ class PublishCalls:
             raise
         call.stream = stream
         self._by_stream[stream] = call
+        self._turns.stream_count = len(self._by_stream)
         self._has_streams.set()
         self._append_marks([*marks[:-1], replace(marks[-1], version=hello.node_version[:MAX_VERSION])])
         await call.send_welcome(stream.known)
@@ -225,12 +230,8 @@ class PublishCalls:
     async def _read_messages(self, call: PublishCall, stream: Stream, decoder: Decoder) -> None:
         """Process messages until the node closes the stream."""
         while True:
-            while self._inbox.is_full:
-                call.last_message_s = None
-                self._inbox_drained.clear()
-                self._inbox.is_awaited = True
-                if self._inbox.is_full:  # It may have been drained just before the clear.
-                    await self._inbox_drained.wait()
+            if self._inbox.is_full:
+                await self._wait_for_inbox(call)
             call.last_message_s = call.last_message_s or self._listening_time.seconds
             raw = await call.context.read()
             if raw is grpc.aio.EOF:
@@ -243,17 +244,55 @@ class PublishCalls:
             self._append_marks(self._registry.mark_active(stream))
             match request.WhichOneof("message"):
                 case "events":
-                    self._process_events(call, stream, request.events, decoder)
+                    await self._take_message(call, stream, request.events, decoder)
                 case "hello":
                     raise StreamError("INVALID_ARGUMENT", "a second Hello: a new incarnation needs a new stream")
 
-    def _process_events(self, call: PublishCall, stream: Stream, message: Events, decoder: Decoder) -> None:
+    async def _wait_for_inbox(self, call: PublishCall) -> None:
+        began_tick = self._inbox.tick_count
+        call.last_message_s = None
+        while self._inbox.is_full:
+            self._inbox_drained.clear()
+            self._inbox.is_awaited = True
+            if self._inbox.is_full:  # It may have been drained just before the clear.
+                await self._inbox_drained.wait()
+        self._turns.record_wait(call.usage, began_tick)
+
+    async def _take_message(self, call: PublishCall, stream: Stream, message: Events, decoder: Decoder) -> None:
+        """Process a message piece by piece, each in its turn."""
+        count = len(message.events)
+        if count > MAX_MESSAGE_EVENTS:
+            raise StreamError("RESOURCE_EXHAUSTED", f"{count} events in a message: at most {MAX_MESSAGE_EVENTS}")
+        self._registry.check_message(stream, message.first_seq, count, message.dropped)
+        skew_ms = message.sent_ms - self._now_ms() if message.sent_ms else None
+        for number, piece in enumerate(_pieces_of(message)):
+            if number:
+                await asyncio.sleep(0)  # Other streams get their part of what is left of the allowance.
+            await self._take_turn(call, stream, piece)
+            self._process_events(call, stream, piece, decoder, skew_ms)
+            call.keep_sending(stream.known)
+        if count:
+            self._inbox.reading_s = time.thread_time()
+
+    async def _take_turn(self, call: PublishCall, stream: Stream, piece: Events) -> None:
+        count = len(piece.events)
+        # Duplicates are not decoded. They would not reach the inbox either, so no tick might follow.
+        is_new = count > 0 and piece.first_seq + count - 1 > stream.known.received_through
+        if not is_new or self._turns.take_now(call.usage, count):
+            return
+        call.last_message_s = None
+        if not call.is_marked_waiting:  # Among many loud nodes, its next events can be seconds away.
+            call.is_marked_waiting = True
+            self._append_marks(self._registry.mark_waiting(stream))
+        await self._turns.wait_for_turn(call.usage, count)
+
+    def _process_events(
+        self, call: PublishCall, stream: Stream, message: Events, decoder: Decoder, skew_ms: int | None
+    ) -> None:
         known = stream.known
         count = len(message.events)
         if not count:
             call.ack_needed.set()  # A heartbeat is answered immediately with what has been received.
-        if count > MAX_MESSAGE_EVENTS:
-            raise StreamError("RESOURCE_EXHAUSTED", f"{count} events in a message: at most {MAX_MESSAGE_EVENTS}")
         intake = self._registry.account_message(stream, message.first_seq, count, message.dropped)
         first_seq = message.first_seq + intake.duplicates
         now_ms = self._now_ms()
@@ -266,11 +305,14 @@ class PublishCalls:
         received, invalid = len(decoded.fragments), len(decoded.rejections)
         self._registry.add_event_counts(known, received, invalid, decoded.unknown)
 
-        skew_ms = message.sent_ms - now_ms if message.sent_ms else None
+        is_waiting = self._turns.is_behind(call.usage)
         moved = skew_ms is not None and (known.skew_ms is None or abs(skew_ms - known.skew_ms) >= SKEW_STEP_MS)
-        if not (count > intake.duplicates or intake.lost or moved):
+        if not (count > intake.duplicates or intake.lost or moved or is_waiting != call.is_marked_waiting):
             return
-        if moved:
+        call.is_marked_waiting = is_waiting
+        if is_waiting:
+            known.skew_ms = None  # The difference says nothing about the node's clock.
+        elif moved:
             known.skew_ms = skew_ms
         mark = PublisherMark(
             known.publisher,
@@ -283,6 +325,7 @@ class PublishCalls:
             skew_ms=skew_ms,
             restated=message.restated,
             given_up=known.given_up,
+            is_waiting=is_waiting,
         )
         self._inbox.append_message(
             ReceivedMessage(mark, decoded.facets, decoded.fragments, sum(map(len, decoded.fragments)))
@@ -312,7 +355,8 @@ class PublishCalls:
                 call.ack_needed.set()
 
     def resume_reading(self) -> None:
-        """Continue to read from the streams, since the inbox has been drained."""
+        """Continue to read from the streams, since a tick has made room."""
+        self._turns.serve_waiters()
         self._inbox_drained.set()
 
     async def mark_silent_nodes(self) -> None:
@@ -345,6 +389,20 @@ class PublishCalls:
         self._all_stored.set()
         with contextlib.suppress(TimeoutError):
             await asyncio.wait_for(self._all_ended.wait(), timeout_s)
+
+
+def _pieces_of(message: Events) -> Iterator[Events]:
+    """Yield the message as messages of at most ``PIECE_EVENTS``."""
+    if len(message.events) <= PIECE_EVENTS:
+        yield message
+        return
+    for start in range(0, len(message.events), PIECE_EVENTS):
+        yield Events(
+            first_seq=message.first_seq + start,
+            events=message.events[start : start + PIECE_EVENTS],
+            restated=message.restated,
+            dropped=message.dropped,
+        )
 
 
 def _parse_request(raw: bytes) -> PublishRequest:

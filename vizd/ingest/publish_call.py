@@ -7,6 +7,7 @@ from typing import Any
 
 from vizd import __version__
 from vizd.ingest.registry import KnownPublisher, Stream, StreamError
+from vizd.ingest.turns import StreamUsage, Turns
 from vizd.wire.vizd_pb2 import Ack, PublishResponse, Rejected, Welcome
 
 __all__ = ["MAX_IN_FLIGHT", "MAX_MESSAGE_BYTES", "PublishCall", "WindowTimes"]
@@ -42,10 +43,16 @@ class PublishCall:
     :ivar last_message_s: when the last message arrived, in ``ListeningTime``; ``None`` while the daemon does not read
         the stream.
     :ivar ack_needed: set when events were stored or rejected, and when the node sent a heartbeat.
+    :ivar usage: its part of the allowance.
+    :ivar is_marked_waiting: ``is_waiting`` of its last mark.
     """
 
-    def __init__(self, context: Any, windows: WindowTimes) -> None:
+    def __init__(self, context: Any, windows: WindowTimes, turns: Turns) -> None:
         self.context = context
+        self.usage = StreamUsage()
+        self.is_marked_waiting = False
+        self._turns = turns
+        self._advised_in_flight = 0
         self._windows = windows
         self.stream: Stream | None = None
         self.task: asyncio.Task[None] | None = None
@@ -68,6 +75,16 @@ class PublishCall:
         if len(self._rejected) < MAX_REJECTED_LISTED:
             self._rejected.append(Rejected(seq=seq, field=path, reason=reason))
 
+    def keep_sending(self, known: KnownPublisher) -> None:
+        """Send an ack before the node has used up what it was advised, also if the log is slow to store its events."""
+        unconfirmed_events = known.received_through - self._last_acked[1]
+        if 0 < self._advised_in_flight <= 2 * unconfirmed_events:
+            self.ack_needed.set()
+
+    def _advise_in_flight(self) -> int:
+        self._advised_in_flight = min(self._turns.advised_in_flight(self.usage), MAX_IN_FLIGHT)
+        return self._advised_in_flight
+
     async def send_welcome(self, known: KnownPublisher) -> None:
         """Answer the Hello."""
         self._last_acked = (known.stored_through, known.received_through)
@@ -79,6 +96,7 @@ class PublishCall:
             restate=known.restate,
             window_ms=self._windows.length_ms,
             window_left_ms=self._windows.left_ms,
+            advised_in_flight=self._advise_in_flight(),
         )
         await self.context.write(PublishResponse(welcome=welcome))
 
@@ -93,6 +111,9 @@ class PublishCall:
             rejected=self._rejected,
             rejected_count=min(self._rejected_count, 2**32 - 1),
             window_left_ms=self._windows.left_ms,
+            advised_in_flight=self._advise_in_flight(),
+            # The gauges of a watcher are evidence that belongs to its transitions, so they keep their order.
+            backed_up=self._turns.is_backed_up(self.usage) and not known.publisher.is_of_watcher,
         )
         self._last_acked, self._rejected, self._rejected_count = standing, [], 0
         await self.context.write(PublishResponse(ack=ack))

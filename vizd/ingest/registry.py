@@ -304,8 +304,14 @@ class Registry:
         stream.known.skew_ms = None
         return [self._mark(stream.known)]
 
-    def account_message(self, stream: Stream, first_seq: int, count: int, dropped: int) -> MessageAccount:
-        """Account for a message of ``count`` events.
+    def mark_waiting(self, stream: Stream) -> list[PublisherMark]:
+        """Mark that the daemon begins to make a node wait."""
+        known = stream.known
+        through = known.received_through
+        return [PublisherMark(known.publisher, through + 1, through, given_up=known.given_up, is_waiting=True)]
+
+    def check_message(self, stream: Stream, first_seq: int, count: int, dropped: int) -> None:
+        """Check the numbers of a message of ``count`` events.
 
         :param first_seq: ``Events.first_seq``.
         :param dropped: ``Events.dropped``.
@@ -321,6 +327,11 @@ class Registry:
             )
         check_number("the last seq of Events", last_seq, "seqs that begin at 1 and increase by 1 with each event")
         check_number("Events.dropped", dropped, "the number of events that this incarnation dropped")
+
+    def account_message(self, stream: Stream, first_seq: int, count: int, dropped: int) -> MessageAccount:
+        """Check a message as ``check_message`` does, and account for it."""
+        self.check_message(stream, first_seq, count, dropped)
+        last_seq = first_seq + count - 1
         stream.next_seq = last_seq + 1
         known = stream.known
         known.restate = False  # The node has received the Welcome that requested the state.

@@ -168,7 +168,7 @@ class Hello(_message.Message):
     def __init__(self, node: _Optional[int] = ..., node_name: _Optional[str] = ..., incarnation: _Optional[int] = ..., next_seq: _Optional[int] = ..., acked_through: _Optional[int] = ..., node_version: _Optional[str] = ...) -> None: ...
 
 class Welcome(_message.Message):
-    __slots__ = ("stored_through", "max_in_flight", "max_message_bytes", "daemon_version", "restate", "window_ms", "window_left_ms")
+    __slots__ = ("stored_through", "max_in_flight", "max_message_bytes", "daemon_version", "restate", "window_ms", "window_left_ms", "advised_in_flight")
     STORED_THROUGH_FIELD_NUMBER: _ClassVar[int]
     MAX_IN_FLIGHT_FIELD_NUMBER: _ClassVar[int]
     MAX_MESSAGE_BYTES_FIELD_NUMBER: _ClassVar[int]
@@ -176,6 +176,7 @@ class Welcome(_message.Message):
     RESTATE_FIELD_NUMBER: _ClassVar[int]
     WINDOW_MS_FIELD_NUMBER: _ClassVar[int]
     WINDOW_LEFT_MS_FIELD_NUMBER: _ClassVar[int]
+    ADVISED_IN_FLIGHT_FIELD_NUMBER: _ClassVar[int]
     stored_through: int
     max_in_flight: int
     max_message_bytes: int
@@ -183,7 +184,8 @@ class Welcome(_message.Message):
     restate: bool
     window_ms: int
     window_left_ms: int
-    def __init__(self, stored_through: _Optional[int] = ..., max_in_flight: _Optional[int] = ..., max_message_bytes: _Optional[int] = ..., daemon_version: _Optional[str] = ..., restate: _Optional[bool] = ..., window_ms: _Optional[int] = ..., window_left_ms: _Optional[int] = ...) -> None: ...
+    advised_in_flight: int
+    def __init__(self, stored_through: _Optional[int] = ..., max_in_flight: _Optional[int] = ..., max_message_bytes: _Optional[int] = ..., daemon_version: _Optional[str] = ..., restate: _Optional[bool] = ..., window_ms: _Optional[int] = ..., window_left_ms: _Optional[int] = ..., advised_in_flight: _Optional[int] = ...) -> None: ...
 
 class Events(_message.Message):
     __slots__ = ("first_seq", "sent_ms", "events", "restated", "dropped")
@@ -200,18 +202,22 @@ class Events(_message.Message):
     def __init__(self, first_seq: _Optional[int] = ..., sent_ms: _Optional[int] = ..., events: _Optional[_Iterable[_Union[VizEvent, _Mapping]]] = ..., restated: _Optional[bool] = ..., dropped: _Optional[int] = ...) -> None: ...
 
 class Ack(_message.Message):
-    __slots__ = ("stored_through", "received_through", "rejected", "rejected_count", "window_left_ms")
+    __slots__ = ("stored_through", "received_through", "rejected", "rejected_count", "window_left_ms", "advised_in_flight", "backed_up")
     STORED_THROUGH_FIELD_NUMBER: _ClassVar[int]
     RECEIVED_THROUGH_FIELD_NUMBER: _ClassVar[int]
     REJECTED_FIELD_NUMBER: _ClassVar[int]
     REJECTED_COUNT_FIELD_NUMBER: _ClassVar[int]
     WINDOW_LEFT_MS_FIELD_NUMBER: _ClassVar[int]
+    ADVISED_IN_FLIGHT_FIELD_NUMBER: _ClassVar[int]
+    BACKED_UP_FIELD_NUMBER: _ClassVar[int]
     stored_through: int
     received_through: int
     rejected: _containers.RepeatedCompositeFieldContainer[Rejected]
     rejected_count: int
     window_left_ms: int
-    def __init__(self, stored_through: _Optional[int] = ..., received_through: _Optional[int] = ..., rejected: _Optional[_Iterable[_Union[Rejected, _Mapping]]] = ..., rejected_count: _Optional[int] = ..., window_left_ms: _Optional[int] = ...) -> None: ...
+    advised_in_flight: int
+    backed_up: bool
+    def __init__(self, stored_through: _Optional[int] = ..., received_through: _Optional[int] = ..., rejected: _Optional[_Iterable[_Union[Rejected, _Mapping]]] = ..., rejected_count: _Optional[int] = ..., window_left_ms: _Optional[int] = ..., advised_in_flight: _Optional[int] = ..., backed_up: _Optional[bool] = ...) -> None: ...
 
 class Rejected(_message.Message):
     __slots__ = ("seq", "field", "reason")

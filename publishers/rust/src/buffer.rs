@@ -39,6 +39,8 @@ pub(crate) struct Buffer {
     sent_through: u64,
     received_through: u64,
     max_in_flight: u64,
+    advised_in_flight: u64,
+    is_backed_up: bool,
 }
 
 #[derive(Debug)]
@@ -63,6 +65,8 @@ impl Buffer {
             sent_through: 0,
             received_through: 0,
             max_in_flight: 0,
+            advised_in_flight: u64::MAX,
+            is_backed_up: false,
         }
     }
 
@@ -147,13 +151,24 @@ impl Buffer {
         Ok(())
     }
 
+    /// Handle these fields of a Welcome or an Ack. An `advised_in_flight` of 0 is no advice. While the daemon is
+    /// backed up, other events overtake the waiting gauges.
+    pub fn follow_advice(&mut self, advised_in_flight: u32, is_backed_up: bool) {
+        self.advised_in_flight = match advised_in_flight {
+            0 => u64::MAX,
+            bound => bound.into(),
+        };
+        self.is_backed_up = is_backed_up;
+    }
+
     /// The next events that flow control allows, possibly none: first those sent on an earlier stream, then
     /// restated ones, then waiting ones, in the order of emission. Restated events have messages of
     /// their own.
     pub fn take(&mut self, max_events: usize, max_bytes: usize) -> Events {
         let mut message = Events { first_seq: self.sent_through + 1, dropped: self.dropped, ..Events::default() };
         let mut bytes = MESSAGE_BYTES;
-        while message.events.len() < max_events && self.sent_through - self.received_through < self.max_in_flight {
+        let max_in_flight = self.max_in_flight.min(self.advised_in_flight);
+        while message.events.len() < max_events && self.sent_through - self.received_through < max_in_flight {
             let next = (self.sent_through - self.acked_through) as usize;
             if next == self.unacked.len() && !self.give_seq() {
                 break;
@@ -186,7 +201,10 @@ impl Buffer {
 
     fn next_waiting(&mut self) -> Option<(u64, VizEvent)> {
         let place = |queue: &VecDeque<(u64, VizEvent)>| queue.front().map_or(u64::MAX, |entry| entry.0);
-        self.waiting.iter_mut().min_by_key(|queue| place(queue))?.pop_front()
+        let others = Class::Gauge.rank() + 1;
+        let skips_gauges = self.is_backed_up && self.waiting[others..].iter().any(|queue| !queue.is_empty());
+        let queues = if skips_gauges { &mut self.waiting[others..] } else { &mut self.waiting[..] };
+        queues.iter_mut().min_by_key(|queue| place(queue))?.pop_front()
     }
 
     fn last_seq(&self) -> u64 {
@@ -278,6 +296,28 @@ mod tests {
         assert_eq!(taken(&mut buffer, 9), (3, vec![]));
         buffer.acknowledge(0, 1).unwrap();
         assert_eq!(taken(&mut buffer, 9), (3, vec![3]));
+    }
+
+    #[test]
+    fn no_more_is_on_its_way_than_the_daemon_advises() {
+        let mut buffer = streaming(100, 4);
+        (1..=9).for_each(|number| buffer.add(gauge(number)));
+        buffer.follow_advice(2, false);
+        assert_eq!(taken(&mut buffer, 9), (1, vec![1, 2]));
+        buffer.follow_advice(0, false);
+        assert_eq!(taken(&mut buffer, 9), (3, vec![3, 4]));
+    }
+
+    #[test]
+    fn while_the_daemon_is_backed_up_other_events_overtake_gauges() {
+        let mut buffer = streaming(100, 0);
+        for event in [gauge(1), gauge(2), log(3), transition(4), gauge(5), transition(6)] {
+            buffer.add(event);
+        }
+        buffer.follow_advice(0, true);
+        assert_eq!(taken(&mut buffer, 2), (1, vec![3, 4]));
+        buffer.follow_advice(0, false);
+        assert_eq!(taken(&mut buffer, 9), (3, vec![1, 2, 5, 6]));
     }
 
     #[test]

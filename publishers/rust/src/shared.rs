@@ -96,6 +96,7 @@ impl Shared {
         let Welcome { stored_through, max_in_flight, restate, .. } = *welcome;
         let mut state = self.state();
         state.buffer.begin_stream(stored_through, max_in_flight, restate).map_err(Status::internal)?;
+        state.buffer.follow_advice(welcome.advised_in_flight, false);
         state.stats.connected = true;
         state.stats.streams += 1;
         Ok(())
@@ -105,7 +106,9 @@ impl Shared {
         if let Some(rejection) = Rejection::of(ack) {
             self.rejected(&rejection);
         }
-        self.state().buffer.acknowledge(ack.stored_through, ack.received_through).map_err(Status::internal)
+        let mut state = self.state();
+        state.buffer.follow_advice(ack.advised_in_flight, ack.backed_up);
+        state.buffer.acknowledge(ack.stored_through, ack.received_through).map_err(Status::internal)
     }
 
     fn rejected(&self, rejection: &Rejection) {

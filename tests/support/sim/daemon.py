@@ -44,9 +44,10 @@ class SimulatedDaemon:
     """The ingest, the log and the folds of a daemon. A subclass publishes to ``calls`` in ``publish``.
 
     :ivar told: each version of each finding in order, with ``opened``, ``updated`` or ``closed``.
+    :ivar allowance: the events that the nodes may deliver in a tick; ``None``: no limit.
     """
 
-    def __init__(self, tick_ms: int = 100, start_ms: int = START_MS) -> None:
+    def __init__(self, tick_ms: int = 100, start_ms: int = START_MS, allowance: int | None = None) -> None:
         """
         :param tick_ms: the interval at which nodes send and the daemon writes a window.
         """
@@ -60,6 +61,7 @@ class SimulatedDaemon:
         self.loop = _SimulatedLoop()
         self._tick_ms = tick_ms
         self._inbox = Inbox()
+        self._inbox.allowance = self.allowance = allowance
         self._builder = WindowBuilder(self.log, start_ms, 0)
         self.calls = self.loop.run_until_complete(self._made_calls())
         self._inbox.on_drained = self.calls.resume_reading
@@ -84,6 +86,8 @@ class SimulatedDaemon:
             self.publish()
             self.loop.settle(self.has_unread)
             self._builder.tick(self._inbox.drain_messages(), self.now_ms, self.now_ms - self.start_ms)
+            if self.allowance is not None:
+                self._inbox.renew_allowance(self.allowance)
         return self
 
     def end(self) -> Self:

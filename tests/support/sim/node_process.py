@@ -84,7 +84,9 @@ class Process:
             if answer.HasField("welcome"):
                 stream.is_welcome = True
                 self._buffer.rewind(answer.welcome.stored_through, answer.welcome.max_in_flight)
+                self._buffer.follow_advice(answer.welcome.advised_in_flight, is_backed_up=False)
             else:
+                self._buffer.follow_advice(answer.ack.advised_in_flight, is_backed_up=answer.ack.backed_up)
                 self._buffer.acked(answer.ack.stored_through)
                 self._buffer.received(answer.ack.received_through)
         if stream.ended is grpc.StatusCode.ABORTED or self._is_disconnected:

@@ -1,0 +1,73 @@
+"""How many events the daemon takes from the nodes in one tick: as many as it can process until the next.
+
+The cost of an event depends on its kind, the log, the dashboards and the machine. So it is not estimated. The allowance
+follows the CPU time that the last ticks have really used.
+"""
+
+from typing import NamedTuple
+
+__all__ = ["Allowance", "CpuTimes"]
+
+BUSY_SHARE = 0.88
+"""The share of a window for events and live dashboards. The rest is for answers and for clients that catch up."""
+LIVE_SHARE = 0.45
+"""Live dashboards count up to this share. If they need more, they are served less often, and the nodes lose nothing."""
+MIN_READING_SHARE = 0.1
+"""Reading keeps this share whatever else uses the CPU, such as a flood of requests. With the later steps of the events,
+that is about a quarter of a core."""
+MAX_STEP = 0.15
+"""The allowance changes by at most this share in a tick, so that one long step, such as a keyframe, has little effect.
+"""
+FIRST_EVENTS_PER_MS = 100
+MIN_EVENTS_PER_MS = 5
+MAX_EVENTS_PER_MS = 1_000
+"""The limits are far from what a core takes. They keep a wrong measurement from having a lasting effect."""
+
+
+class CpuTimes(NamedTuple):
+    """Times since the start, in seconds.
+
+    :ivar process_s: the CPU time of all threads.
+    :ivar reading_s: the part of it in the gRPC thread.
+    :ivar live_s: the part for live dashboards.
+    :ivar scheduled_s: the part for the turns of ``ReadScheduler``, which give way to the nodes.
+    """
+
+    process_s: float = 0.0
+    reading_s: float = 0.0
+    live_s: float = 0.0
+    scheduled_s: float = 0.0
+
+
+class Allowance:
+    """:ivar events: the number of events for the next tick."""
+
+    def __init__(self, window_ms: int) -> None:
+        self.events = FIRST_EVENTS_PER_MS * window_ms
+        self._window_ms = window_ms
+        self._previous: CpuTimes | None = None
+
+    def adjust(self, times: CpuTimes, *, was_used_up: bool) -> None:
+        """Adjust the allowance at the end of a tick.
+
+        :param was_used_up: a node had to wait since the previous tick.
+        """
+        previous = self._previous or times
+        self._previous = times
+        spent = CpuTimes(*(now_s - before_s for now_s, before_s in zip(times, previous, strict=True)))
+        factor = self._fitting_factor(spent)
+        if factor > 1 and not was_used_up:
+            return  # Nothing shows that more events would fit than the allowance has.
+        step = min(max(factor, 1 - MAX_STEP), 1 + MAX_STEP)
+        least = MIN_EVENTS_PER_MS * self._window_ms
+        most = MAX_EVENTS_PER_MS * self._window_ms
+        self.events = min(max(round(self.events * step), least), most)
+
+    def _fitting_factor(self, spent: CpuTimes) -> float:
+        """Return how many times the work of the last tick fits into a window."""
+        window_s = self._window_ms / 1000
+        excess_live_s = max(0.0, spent.live_s - LIVE_SHARE * window_s)
+        busy_s = spent.process_s - spent.scheduled_s - excess_live_s
+        if busy_s <= 0 or spent.reading_s <= 0:
+            return 1 + MAX_STEP
+        return max(BUSY_SHARE * window_s / busy_s, MIN_READING_SHARE * window_s / spent.reading_s)

@@ -1,0 +1,154 @@
+"""Shares the allowance of a tick among the streams, so that a quiet node never waits behind a loud one.
+
+A stream takes a turn for each piece of a message. It gets the turn at once while the allowance lasts, or if it stays
+within an equal share of it. Otherwise it waits for a later tick. Waiting streams are served by fair queuing: each gets
+the same number of events, whatever the size of its messages.
+
+All of this runs in the gRPC thread.
+"""
+
+import asyncio
+from collections import deque
+from dataclasses import dataclass, field
+from heapq import heappop, heappush
+from itertools import count
+
+from vizd.ingest.inbox import Inbox
+
+__all__ = ["PIECE_EVENTS", "StreamUsage", "Turns"]
+
+PIECE_EVENTS = 500
+"""A larger message is divided. The largest has 10,000 events, which can be the work of several ticks."""
+BEHIND_TICKS = 2
+"""After a wait, the messages of a stream may be old for this many ticks. With a longer backlog it would wait again."""
+BACKED_UP_TICKS = 10
+"""A node that has waited for this many ticks has more than a burst to deliver."""
+IN_FLIGHT_TICKS = 8
+"""A node should have in flight what the daemon takes from it in this many ticks. That covers the time until an ack, and
+an election that follows these events is not late."""
+MIN_IN_FLIGHT = 250
+"""Smaller messages would cost more for each event."""
+MAX_UNUSED_IN_FLIGHT = 5_000
+"""For a node that has sent little. If all nodes become loud at once, each has this many events on their way."""
+
+
+@dataclass(slots=True, eq=False)
+class StreamUsage:
+    """What one stream has taken, and when it has waited. Times are numbers of ticks.
+
+    :ivar taken: the tick and the number of events, for its last ticks with events.
+    :ivar finish: its place in the fair queue, in events.
+    :ivar waited_tick: when it last waited; ``None``: never.
+    :ivar waiting_since_tick: the start of the waits that followed each other closely until then.
+    """
+
+    taken: deque[tuple[int, int]] = field(default_factory=lambda: deque(maxlen=IN_FLIGHT_TICKS))
+    finish: int = 0
+    waited_tick: int | None = None
+    waiting_since_tick: int = 0
+
+    def taken_since(self, first_tick: int) -> int:
+        """Return the number of events that it has taken in this tick and later ones."""
+        return sum(events for tick, events in self.taken if tick >= first_tick)
+
+    def add_taken(self, tick: int, events: int) -> None:
+        """Record a turn."""
+        if self.taken and self.taken[-1][0] == tick:
+            events += self.taken.pop()[1]
+        self.taken.append((tick, events))
+
+
+@dataclass(order=True, slots=True)
+class _Waiter:
+    finish: int
+    arrival: int
+    events: int = field(compare=False)
+    usage: StreamUsage = field(compare=False)
+    turn: "asyncio.Future[None]" = field(compare=False)
+
+
+class Turns:
+    """The turns of all streams. The queue has at most one entry for each.
+
+    :ivar stream_count: the number of open streams; set by the owner.
+    """
+
+    def __init__(self, inbox: Inbox) -> None:
+        self.stream_count = 0
+        self._inbox = inbox
+        self._tick = inbox.tick_count
+        self._taken_events = 0
+        self._waiters: list[_Waiter] = []
+        self._arrivals = count()
+        self._served_finish = 0
+
+    def take_now(self, usage: StreamUsage, events: int) -> bool:
+        """Take a turn for this many events if that is possible without waiting. Return whether it was."""
+        self._notice_tick()
+        has_room = self._has_room and not self._waiters
+        if not has_room and usage.taken_since(self._tick) + events > self._equal_share:
+            return False
+        self._charge(usage, events)
+        return True
+
+    async def wait_for_turn(self, usage: StreamUsage, events: int) -> None:
+        """Wait for a turn that ``take_now`` has refused, and take it."""
+        usage.finish = max(usage.finish, self._served_finish) + events
+        turn = asyncio.get_running_loop().create_future()
+        heappush(self._waiters, _Waiter(usage.finish, next(self._arrivals), events, usage, turn))
+        began_tick = self._tick
+        self.serve_waiters()
+        await turn
+        self.record_wait(usage, began_tick)
+
+    def serve_waiters(self) -> None:
+        """Give turns to waiting streams while the allowance lasts. Call it after a tick."""
+        if self._waiters:
+            self._inbox.is_awaited = True  # Before the tick is read, so that the next one is not missed.
+        self._notice_tick()
+        while self._waiters and self._has_room:
+            waiter = heappop(self._waiters)
+            if not waiter.turn.cancelled():
+                self._served_finish = waiter.finish
+                self._charge(waiter.usage, waiter.events)
+                waiter.turn.set_result(None)
+
+    def record_wait(self, usage: StreamUsage, began_tick: int) -> None:
+        """Record that a stream has waited from this tick until now."""
+        if usage.waited_tick is None or began_tick - usage.waited_tick > BEHIND_TICKS:
+            usage.waiting_since_tick = began_tick
+        usage.waited_tick = self._inbox.tick_count
+
+    def is_behind(self, usage: StreamUsage) -> bool:
+        """Return whether the next message of a stream may be old because the stream had to wait."""
+        return usage.waited_tick is not None and self._inbox.tick_count - usage.waited_tick <= BEHIND_TICKS
+
+    def is_backed_up(self, usage: StreamUsage) -> bool:
+        """Return whether a stream has been waiting for longer than a burst explains."""
+        return self.is_behind(usage) and self._inbox.tick_count - usage.waiting_since_tick >= BACKED_UP_TICKS
+
+    def advised_in_flight(self, usage: StreamUsage) -> int:
+        """Return ``Ack.advised_in_flight`` for a stream; 0 if ticks have no allowance."""
+        if self._inbox.allowance is None:
+            return 0
+        recently_taken = usage.taken_since(self._inbox.tick_count - IN_FLIGHT_TICKS)
+        unused_share = min(self._equal_share * IN_FLIGHT_TICKS, MAX_UNUSED_IN_FLIGHT)
+        return max(recently_taken, unused_share, MIN_IN_FLIGHT)
+
+    @property
+    def _has_room(self) -> bool:
+        return self._inbox.allowance is None or self._taken_events < self._inbox.allowance
+
+    @property
+    def _equal_share(self) -> int:
+        return max(1, (self._inbox.allowance or 0) // max(1, self.stream_count))
+
+    def _notice_tick(self) -> None:
+        tick = self._inbox.tick_count
+        if tick != self._tick:
+            self._tick = tick
+            self._taken_events = 0
+
+    def _charge(self, usage: StreamUsage, events: int) -> None:
+        self._taken_events += events
+        usage.add_taken(self._tick, events)
