@@ -139,3 +139,88 @@ class HangingDiskTests(ScriptedTests):
         write(cluster, 30, {1: replicas[1]})
         self.assertEqual(cluster.said(), "[critical] Nodes 2 and 3 died. 1 shard takes no writes.")
         self.assertNotIn("fsync-stopped", cluster.rules())
+
+
+class OverloadTests(ScriptedTests):
+    """Fsyncs that wait or are dropped at a node say nothing about its disk."""
+
+    def setUp(self) -> None:
+        super().setUp()
+        self.cluster.write(20, 1, 2, 3)
+
+    def assert_only_overload(self) -> None:
+        self.assertEqual(self.cluster.reasons(), {"majority": 12})
+        self.assertEqual(self.cluster.rules(), {"daemon-late"})
+        self.assertRegex(self.cluster.said(), r"^\[warning\] The daemon is overloaded\.")
+
+    def test_nodes_whose_fsyncs_wait_are_not_stalled(self) -> None:
+        cluster = self.cluster
+        cluster.send(marks=[cluster.mark(node, is_waiting=True) for node in (2, 3)])
+        cluster.write(30, 1)
+        self.assert_only_overload()
+
+    def test_a_cluster_that_waits_is_not_quiet_and_its_clocks_are_not_wrong(self) -> None:
+        cluster = self.cluster
+        for _ in range(30):
+            cluster.send(marks=[cluster.mark(1, is_waiting=True, skew_ms=-4_000, lost=1_000)])
+            cluster.send(marks=[cluster.mark(node, is_waiting=True) for node in (2, 3)])
+            cluster.wait(0.9)
+        self.assert_only_overload()
+
+    def test_the_old_fsyncs_of_a_waiting_leader_are_not_expected_of_its_followers(self) -> None:
+        cluster = self.cluster
+        for _ in range(15):
+            fsyncs = [cluster.event("Wal.Fsync", 1, owner=shard, node=1, ms=1) for shard in cluster.shards]
+            cluster.send(*fsyncs, is_waiting=True)
+            cluster.wait(0.95)
+        self.assertNotIn("stalled", cluster.reasons())
+
+    def test_nodes_that_drop_their_fsyncs_are_not_stalled(self) -> None:
+        cluster = self.cluster
+        for _ in range(30):
+            cluster.send(marks=[cluster.mark(node, lost=12) for node in (2, 3)])
+            cluster.write(1, 1)
+        self.assertEqual((cluster.reasons(), cluster.rules()), ({"majority": 12}, {"node-lossy"}))
+
+    def test_followers_that_lag_have_that_much_longer_to_report_fsyncs(self) -> None:
+        cluster = self.cluster
+        cluster.wait(130)
+        cluster.send(marks=[cluster.mark(node, skew_ms=skew_ms) for node in (2, 3) for skew_ms in (0, -10_000)])
+        cluster.write(12, 1)
+        self.assertNotIn("stalled", cluster.reasons())
+        cluster.write(6, 1)
+        self.assertEqual(cluster.reasons(), {"stalled": 12})
+
+    def test_a_disk_that_hangs_is_noticed_after_the_wait(self) -> None:
+        cluster = self.cluster
+        cluster.send(marks=[cluster.mark(node, is_waiting=True) for node in (2, 3)])
+        cluster.write(10, 1)
+        cluster.send(marks=[cluster.mark(node) for node in (2, 3)])
+        cluster.write(9, 1)
+        self.assertEqual(cluster.reasons(), {"stalled": 12})
+
+    def test_a_daemon_that_was_late_and_then_makes_nodes_wait_is_overloaded(self) -> None:
+        cluster = self.cluster
+        cluster.send(marks=[cluster.mark(node, skew_ms=skew_ms) for node in (1, 2, 3) for skew_ms in (0, -4_000)])
+        cluster.write(6, 1, 2, 3)
+        self.assertIn("4 s late", cluster.said())
+        cluster.send(marks=[cluster.mark(node, is_waiting=True) for node in (1, 2, 3)])
+        cluster.wait(12)
+        self.assert_only_overload()
+
+    def test_a_short_pause_does_not_end_an_overload_and_bursts_begin_none(self) -> None:
+        cluster = self.cluster
+        for waiting_s, rules in ((1, set()), (1, set()), (1, set()), (6, {"daemon-late"})):
+            cluster.send(marks=[cluster.mark(1, is_waiting=True)])
+            cluster.wait(waiting_s)
+            cluster.send(marks=[cluster.mark(1)])
+            cluster.wait(1.9)
+            self.assertEqual(cluster.rules(), rules)
+
+    def test_a_loss_in_a_short_overload_is_reported(self) -> None:
+        cluster = self.cluster
+        cluster.send(marks=[cluster.mark(1, is_waiting=True, lost=5)])
+        cluster.write(4, 1, 2, 3)
+        self.assert_only_overload()
+        cluster.write(10, 1, 2, 3)
+        self.assertEqual(cluster.said(), ALL_UP)

@@ -382,7 +382,7 @@ class Coverage:
             if not mark.connected:
                 return
             node.publisher = mark.publisher
-        if mark.skew_ms is not None:
+        if mark.skew_ms is not None and not mark.is_waiting:
             node.skew_ms = mark.skew_ms
         if mark.connected is False:
             if node.disconnected_ms is None:

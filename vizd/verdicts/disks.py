@@ -13,7 +13,7 @@ from vizd.eventlog.window import INTERRUPTED
 from vizd.state.timeline.fold import Timeline
 from vizd.state.timeline.readings import StorageReading
 from vizd.verdicts.event import LogTime
-from vizd.verdicts.members import Member, Members
+from vizd.verdicts.members import Members
 
 __all__ = ["IDLE", "QUIET", "Disks", "NodeFsyncs", "Surroundings"]
 
@@ -34,6 +34,8 @@ _MISSING_FSYNCS = 20
 a pause once in 500 million."""
 _RATE_S = 30
 """The earlier rate is that of this time, or of the whole run."""
+_MAX_LAG_MS = 30_000
+"""A longer lag is taken to be a clock that was set back."""
 _IDLE_AFTER_MS = 60_000
 _TOGETHER_MS = 15_000
 """A failure that begins within this time of the last fsync may be its reason. Some are noticed only after 10 s."""
@@ -110,17 +112,34 @@ class Disks(dict[int, NodeFsyncs]):
         self[node] = NodeFsyncs(now_ms, self._time.second, run_ms=run_ms)
         return was_doubted
 
-    def expect_fsyncs(self, nodes: Iterable[int]) -> list[int]:
-        """Expect an fsync of these followers. Return those whose fsyncs count as stopped from now on."""
+    def expect_fsyncs(self, leader: int, nodes: Iterable[int]) -> list[int]:
+        """Expect an fsync of these followers, since their leader has had one. Return those whose fsyncs count as
+        stopped from now on.
+        """
         stopped = []
         for node in nodes:
             disk = self.get(node)
-            if disk is not None and disk.counted_s != self._time.second:
+            if disk is not None and disk.counted_s != self._time.second and self.can_compare(leader, node):
                 disk.counted_s = self._time.second
                 disk.missed += 1
                 if disk.missed == _MISSED_SECONDS:
                     stopped.append(node)
         return stopped
+
+    def can_compare(self, leader: int, follower: int) -> bool:
+        """Return whether the follower's fsync would have arrived by now, if it had stored what the leader just has.
+
+        Both must have reported fsyncs.
+        """
+        members = self._members
+        if not (members.is_in_step(leader) and members.is_in_step(follower)):
+            return False
+        now_ms = self._time.now_ms
+        leader_lag_ms = min(members[leader].lag_ms, _MAX_LAG_MS)
+        follower_lag_ms = min(members[follower].lag_ms, _MAX_LAG_MS)
+        may_have_stored_it = now_ms - self[follower].fsync_ms < leader_lag_ms
+        may_be_on_its_way = now_ms - (self[leader].run_ms or 0) < follower_lag_ms
+        return not (may_have_stored_it or may_be_on_its_way)
 
     def process_node(self, node: int) -> None:
         """Process changed evidence about a node."""
@@ -157,16 +176,17 @@ class Disks(dict[int, NodeFsyncs]):
         """Return whether a node had steady fsyncs, and has had none for much longer than chance explains."""
         if disk.run_ms is None or disk.fsync_ms - disk.run_ms < _STEADY_MS or not self._members.is_talking(node):
             return False
-        pause_ms = self._observed_pause_ms(self._members[node], disk)
+        pause_ms = self._observed_pause_ms(node, disk)
         if pause_ms < _QUIET_AFTER_MS:
             return False
         if disk.rate is None:
             disk.rate = self._rate(node, disk.run_ms, disk.fsync_ms)
         return disk.rate * pause_ms >= _MISSING_FSYNCS * 1_000
 
-    def _observed_pause_ms(self, member: Member, disk: NodeFsyncs) -> int:
+    def _observed_pause_ms(self, node: int, disk: NodeFsyncs) -> int:
         """Return the time without fsyncs in which the daemon would have received them."""
-        observed_from_ms = max(disk.fsync_ms, member.stream_ms, member.lost_ms, self._time.listening_ms)
+        complete_ms = self._members.complete_since_ms(node)
+        observed_from_ms = max(disk.fsync_ms, self._members[node].stream_ms, complete_ms, self._time.listening_ms)
         return self._time.now_ms - observed_from_ms
 
     def _rate(self, node: int, from_ms: int, to_ms: int) -> float:
@@ -196,7 +216,7 @@ class Disks(dict[int, NodeFsyncs]):
         share one, that node would have stopped its writes to the shard as well, which points to the clients.
         """
         writing = self.writing_nodes()
-        if not quiet or not writing:
+        if not quiet or not any(map(self._members.is_in_step, writing)):  # Old fsyncs show nothing about now.
             return []
         for node in quiet:
             if not writing.isdisjoint(surroundings.peers(node, self[node].run_ms or 0)):

@@ -26,6 +26,7 @@ class LogTime(msgspec.Struct, array_like=True):
     :ivar previous_second: that of the previous window.
     :ivar listening_ms: since when the daemon has run without a pause. Earlier time is not evidence about the cluster.
     :ivar late_ms: how late the daemon reads the messages of most nodes; 0 if it is in time.
+    :ivar overload: above 0 while the daemon makes nodes wait, and briefly after it has done so for several seconds.
     """
 
     now_ms: int = 0
@@ -35,6 +36,7 @@ class LogTime(msgspec.Struct, array_like=True):
     previous_second: int = 0
     listening_ms: int = 0
     late_ms: int = 0
+    overload: int = 0
 
     @property
     def is_new_second(self) -> bool:

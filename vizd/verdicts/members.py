@@ -46,6 +46,12 @@ _CATCHING_UP_MS = 20_000
 after up to 15 s."""
 _LATE_MS = 1_000
 """Messages that take longer than this are late."""
+_IN_STEP_AFTER_MS = 2_000
+"""After a loss or a wait, the events of a node count as complete again after this time. A node reports further losses
+within a second."""
+_MAX_OVERLOAD = 5
+"""``LogTime.overload`` rises by 1 and falls by 2 in a second. So a long overload continues over a pause of 2 s, and
+single bursts do not add up."""
 _MAX_EVENT_AGE_MS = 10_000
 """If a node does not send its time, an older event is taken to come from a wrong clock."""
 _SWIM_NOTICES_MS = 10_000
@@ -84,6 +90,8 @@ class Member(msgspec.Struct, array_like=True):
     :ivar vouched_ms: when Swim last reported it as alive, or a watched node listed it; ``None``: never.
     :ivar confirmed_ms: the nodes that have confirmed it or an earlier process and not withdrawn this, each with when.
     :ivar address: where it was last watched; ``None`` if it never was, or another node has that address now.
+    :ivar is_waiting: the daemon makes it wait, so its events may be old, and its gauges held back.
+    :ivar waited_ms: when it last stopped waiting.
     """
 
     stream_ms: int
@@ -108,6 +116,8 @@ class Member(msgspec.Struct, array_like=True):
     vouched_ms: int | None = None
     confirmed_ms: dict[int, int] = {}
     address: str | None = None
+    is_waiting: bool = False
+    waited_ms: int = 0
 
     @property
     def is_watched(self) -> bool:
@@ -235,6 +245,18 @@ class Members:
         """Return the member that was last watched at an address; ``None`` if there is none."""
         return next((node for node, each in self._members.items() if each.address == address), None)
 
+    def complete_since_ms(self, node: int) -> int:
+        """Return since when a member has lost no events and has not had to wait; now, if it waits."""
+        member = self._members[node]
+        return self._time.now_ms if member.is_waiting else max(member.lost_ms, member.waited_ms)
+
+    def is_in_step(self, node: int) -> bool:
+        """Return whether the fsyncs of a node show what it does now, so that they can be compared with others.
+
+        Those of a node that waits may be old. A node that loses events drops its fsyncs first.
+        """
+        return node in self._members and self._time.now_ms - self.complete_since_ms(node) >= _IN_STEP_AFTER_MS
+
     def have_ended(self, processes: Mapping[int, int | None]) -> bool:
         """Return whether all these processes may have ended, so that their terms prove nothing about new ones.
 
@@ -315,6 +337,9 @@ class Members:
                 member.max_skew_ms = mark.skew_ms
         if mark.lost:
             member.lost_ms = self._time.now_ms
+        if member.is_waiting and not mark.is_waiting:
+            member.waited_ms = self._time.now_ms
+        member.is_waiting = mark.is_waiting
         return change
 
     def _start_process(self, mark: PublisherMark) -> Member:
@@ -505,6 +530,10 @@ class Members:
             elif (node in self.still_reached) != self._is_still_reached(node):
                 self._touched.add(node)
         lag_ms = median_low(lags_ms) if len(lags_ms) > 1 else 0
+        if any(each.is_waiting for each in self._members.values()):
+            time.overload = min(time.overload + 1, _MAX_OVERLOAD)
+        else:
+            time.overload = max(time.overload - 2, 0)
         time.late_ms = lag_ms if lag_ms > _LATE_MS else 0
         while self.former and time.now_ms - next(iter(self.former.values())).at_ms >= self.forget_after_ms:
             self._remove_former(next(iter(self.former)))

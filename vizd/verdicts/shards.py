@@ -161,7 +161,7 @@ class Shards:
             changed = [node] if self.disks.count_fsync(node) else []
             if status is not None and status.leader == node and number not in self._oversized and members.is_up(node):
                 opened = (other for other, each in shard.group.replicas.items() if members.has_open(other, each.seen_s))
-                changed += self.disks.expect_fsyncs(filter(members.is_up, opened))
+                changed += self.disks.expect_fsyncs(node, filter(members.is_up, opened))
             for each in changed:
                 self._touched |= self.of_node(each)
 

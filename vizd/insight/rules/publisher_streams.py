@@ -1,5 +1,5 @@
 """Rules about the streams of nodes: nodes that are disconnected, lose events or have a wrong clock, and a daemon
-that reads them late.
+that is overloaded or reads them late.
 """
 
 from vizd.eventlog.window import CLOSED, SILENT, PublisherMark
@@ -95,7 +95,7 @@ class NodeLossy(Rule):
         " buffers].",
         "Look at the [log|logs] of {node} before {since} for what the daemon has missed.",
     )
-    opens_when = "Events of a node were lost."
+    opens_when = "Events of a node were lost, unless the daemon made the node wait: `daemon-late` reports that."
     closes_when = "No more events are lost for `quiet_s`."
     limitations = "The content of the lost events is not known."
     inputs = ("Hello",)
@@ -105,7 +105,7 @@ class NodeLossy(Rule):
         self._lost: Subjects[int, int] = self.create_subjects("lost", tuple[int, int])
 
     def process_mark(self, mark: PublisherMark) -> None:
-        if not mark.lost:
+        if not mark.lost or mark.is_waiting:
             return
         node = mark.publisher.node
         lost = mark.lost + (self._lost.get(node, 0) if {"node": node} in self.cases else 0)
@@ -154,8 +154,10 @@ class ClockSkew(NodeRule):
             return
         node, limit_ms = mark.publisher.node, self.threshold_values["limit_ms"]
         subject = {"node": node}
-        if mark.skew_ms < 0 and self.cluster.time.late_ms:
+        if mark.skew_ms < 0 and (self.cluster.time.late_ms or mark.is_waiting):
             self.cases.close_case(subject)
+        elif mark.is_waiting:
+            return  # The wait hides some of a clock that is ahead.
         elif abs(mark.skew_ms) > limit_ms:
             told_ms = self._reported_skews_ms.get(node)
             if subject not in self.cases or told_ms is None or abs(mark.skew_ms - told_ms) >= self._MIN_CHANGE_MS:
@@ -175,27 +177,32 @@ class ClockSkew(NodeRule):
 
 
 class DaemonLate(Rule):
-    """The clocks of most nodes do not fall behind at the same time, so the delay is that of the daemon."""
+    """The daemon marks when it makes a node wait. Other delays show in the times of the messages: the clocks of most
+    nodes do not fall behind together.
+    """
 
     name = "daemon-late"
     severity = "warning"
     symbol = "nodata"
     wording = Wording(
-        "the daemon reads the events of the nodes <{late} |>late",
+        "the daemon <reads the events of the nodes {late} late|is overloaded>",
         "the daemon read the events of the nodes late",
         rest="what it says about the cluster may be outdated",
         began="the daemon began to read events late",
         over="the daemon reads events in time again",
     )
     advice = Guidance(
-        "Give the daemon more CPU time, or check its network.",
+        "Give the daemon more CPU time or let the nodes publish fewer events, and check its network.",
         "Look at the load and the clock of the daemon's host around {since}.",
     )
-    opens_when = "For `after_s`, the messages of most nodes arrive more than `limit_ms` later than their fastest ones."
-    closes_when = "They arrive earlier again."
+    opens_when = (
+        "For `after_s`, nodes have to wait because the daemon is overloaded, or the messages of most nodes arrive more"
+        " than `limit_ms` later than their fastest ones. Also if a node that has to wait drops events."
+    )
+    closes_when = "No node has to wait, and the messages arrive earlier again."
     limitations = (
-        "A slow network to the daemon has the same effect, and so has a clock of the daemon that is set forward. With"
-        " only one node, `clock-skew` reports the delay."
+        "A slow network to the daemon also makes messages late, and so does a clock of the daemon that is set forward."
+        " With only one node, `clock-skew` reports these."
     )
     inputs = ("sent_ms",)
     thresholds = (
@@ -203,9 +210,27 @@ class DaemonLate(Rule):
         after_s(3),
     )
 
+    def prepare_subjects(self) -> None:
+        self._dropped_ms: Subjects[int, int] = self.create_subjects("dropped_ms", tuple[int, int])
+
+    def process_mark(self, mark: PublisherMark) -> None:
+        if mark.lost and mark.is_waiting:
+            self._dropped_ms.set_newest(mark.publisher.node, self.cluster.time.now_ms)
+
+    def _have_nodes_dropped(self) -> bool:
+        """Return whether a waiting node has just dropped events. That lasts long enough to open the finding."""
+        since_ms = self.cluster.time.now_ms - (self.threshold_values["after_s"] + 2) * 1_000
+        return any(at_ms >= since_ms for _, at_ms in self._dropped_ms.items())
+
     def process_second(self) -> None:
         late_ms = self.cluster.time.late_ms
-        if late_ms > self.threshold_values["limit_ms"]:
+        have_dropped = self._have_nodes_dropped()
+        if self.cluster.time.overload or have_dropped:
+            detail = "The daemon is overloaded: nodes send more events than it can take, and have to wait."
+            if have_dropped:
+                detail += " They have dropped some, the least important first, so findings may be incomplete."
+            self.cases.report_condition({}, detail, values={})
+        elif late_ms > self.threshold_values["limit_ms"]:
             late = duration_text(late_ms)
             detail = f"The daemon reads the messages of most nodes {late} late. It may have too little CPU time."
             self.cases.report_condition({}, detail, values={"late": late})
