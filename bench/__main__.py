@@ -1,6 +1,6 @@
 """``python -m bench``: compare the daemon with reference servers that do the same work in the same run.
 
-Print each row of the table when it is measured, and update ``docs/reference/performance.md``. ``--guard`` compares some
+Print each row of the table when it is measured, and update ``RESULTS.md`` and the manual. ``--guard`` compares some
 ratios with limits, and ``--durations`` the durations of steps in tests. They write nothing, and exit with status 1 if a
 limit is exceeded.
 """
@@ -14,15 +14,17 @@ from pathlib import Path
 
 from bench.harness.machine import machine, versions
 from bench.speed import fanout, guard, record
-from bench.speed.document import with_measured
+from bench.speed.document import manual_text, results_text, with_generated
 from bench.speed.durations import check_durations
 from bench.speed.measurements import MEASUREMENTS, Extent
+from bench.speed.plot import draw_curve
 from bench.speed.record import Measured
 from bench.speed.table import Row
 
 __all__ = ["main"]
 
-_DOCS = Path(__file__).parents[1] / "docs" / "reference"
+_BENCH = Path(__file__).parent
+_DOCS = _BENCH.parent / "docs"
 
 
 def _parsed(arguments: Sequence[str] | None) -> argparse.Namespace:
@@ -59,12 +61,15 @@ def _measured(name: str, extent: Extent) -> Measured:
 
 
 def _write(measured: dict[str, Measured]) -> None:
-    path = _DOCS / "performance" / "measured.json"
+    path = _BENCH / "measured.json"
     known = record.read(path) | measured
     known = {name: known[name] for name in MEASUREMENTS if name in known and known[name].rows}
     record.write(path, known)
-    document = _DOCS / "performance.md"
-    document.write_text(with_measured(document.read_text(), known))
+    texts = {_BENCH / "RESULTS.md": results_text(known), _DOCS / "reference" / "performance.md": manual_text(known)}
+    for document, text in texts.items():
+        document.write_text(with_generated(document.read_text(), text))
+    if "flood-curve" in known:
+        (_DOCS / "pictures" / "accepted-events.svg").write_text(draw_curve(known["flood-curve"].rows[0].points))
 
 
 def _checked(options: argparse.Namespace) -> Iterator[tuple[str, bool]]:

@@ -1,18 +1,21 @@
-"""Generates the table of ``docs/reference/performance.md`` between two marks. Other text is not changed."""
+"""Generates the tables of results between two marks of a document. Other text is not changed.
+
+``bench/RESULTS.md`` has all rows with their targets. The manual has those that users need, without targets.
+"""
 
 from collections.abc import Iterator
 
 from bench.speed.record import Record
 from bench.speed.table import TARGETS, Row
 
-__all__ = ["BEGIN", "END", "measured_text", "with_measured"]
+__all__ = ["BEGIN", "END", "manual_text", "results_text", "with_generated"]
 
 BEGIN = "<!-- generated: written by python -m bench -->"
 END = "<!-- end of the generated part -->"
 
 
-def with_measured(document: str, record: Record) -> str:
-    """Return the document with a new part between the marks.
+def with_generated(document: str, text: str) -> str:
+    """Return the document with ``text`` between the marks.
 
     :raises ValueError: if the marks are missing.
     """
@@ -20,51 +23,51 @@ def with_measured(document: str, record: Record) -> str:
     _, end, after = rest.partition(END)
     if not begin or not end:
         raise ValueError(f"the document has no part to replace: {BEGIN!r} and {END!r} have to be in it, in this order")
-    return f"{before}{BEGIN}\n\n{measured_text(record)}\n{END}{after}"
+    return f"{before}{BEGIN}\n\n{text}\n{END}{after}"
 
 
-def measured_text(record: Record) -> str:
-    """Return the generated part as Markdown."""
-    parts = ["\n".join(_table(record)), "\n".join(_circumstances(record))]
-    return "\n\n".join(parts) + "\n"
-
-
-def _table(record: Record) -> Iterator[str]:
-    rows = {row.key: row for measured in record.values() for row in measured.rows if row.target.is_documented}
-    yield "| what | measured | reference | ratio | target | |"
-    yield "|---|---|---|---|---|---|"
+def results_text(record: Record) -> str:
+    """Return the generated part of ``bench/RESULTS.md``."""
+    rows = _rows_by_key(record)
+    lines = ["| what | measured | reference | ratio | target | | notes |", "|---|---|---|---|---|---|---|"]
     for key, target in TARGETS.items():
-        if not target.is_documented:
-            continue
         row = rows.get(key)
         if row is None:
-            yield f"| {target.what} | | {target.reference} | | {target.words} | not measured |"
+            lines.append(f"| {target.what} | | {target.reference} | | {target.words} | not measured | |")
             continue
-        ratio = "" if row.ratio is None else f"{row.ratio:.2f}"
-        yield (
-            f"| {target.what} | {row.measured} | {target.reference}: {row.reference} | {ratio} | {target.words}"
-            f" | {_verdict(row)} |"
-        )
-    notes = [f"- {TARGETS[key].what}: {_note(rows[key])}" for key in TARGETS if key in rows]
-    said = [note for note in notes if not note.endswith(": ")]
-    if said:
-        yield ""
-        yield from said
+        verdict = row.verdict if row.is_met else f"**{row.verdict}**"
+        notes = "; ".join(filter(None, (row.note, *row.faults)))
+        lines.append(f"{_figures(row)} {target.words} | {verdict} | {notes} |")
+    return "\n".join([*lines, "", *_circumstances(record)]) + "\n"
 
 
-def _verdict(row: Row) -> str:
-    return row.verdict if row.is_met else f"**{row.verdict}**"
+def manual_text(record: Record) -> str:
+    """Return the generated part of ``docs/reference/performance.md``: a table for each machine."""
+    tables = []
+    for machine in dict.fromkeys(each.machine for each in record.values()):
+        rows = _rows_by_key({name: each for name, each in record.items() if each.machine == machine})
+        lines = [f"On {machine}:", "", "| what | measured | reference | ratio | notes |", "|---|---|---|---|---|"]
+        for key, target in TARGETS.items():
+            row = rows.get(key)
+            if row is not None and row.ratio is not None and target.is_documented:
+                lines.append(f"{_figures(row)} {row.note} |")
+        tables.append("\n".join(lines) + "\n")
+    return "\n".join(tables)
 
 
-def _note(row: Row) -> str:
-    return "; ".join(filter(None, (row.note, *row.faults)))
+def _rows_by_key(record: Record) -> dict[str, Row]:
+    return {row.key: row for measured in record.values() for row in measured.rows}
+
+
+def _figures(row: Row) -> str:
+    ratio = "" if row.ratio is None else f"{row.ratio:.2f}"
+    return f"| {row.target.what} | {row.measured} | {row.target.reference}: {row.reference} | {ratio} |"
 
 
 def _circumstances(record: Record) -> Iterator[str]:
-    """Yield one line for each combination of date, machine and versions."""
+    """Yield one item for each combination of date, machine and versions."""
     together: dict[tuple[str, str, str], list[str]] = {}
     for name, measured in record.items():
-        if any(row.target.is_documented for row in measured.rows):
-            together.setdefault((measured.when, measured.machine, measured.versions), []).append(name)
+        together.setdefault((measured.when, measured.machine, measured.versions), []).append(name)
     for (when, machine, versions), names in together.items():
-        yield f"Measured on {when}: {', '.join(names)}. {machine}. {versions}."
+        yield f"- Measured on {when}: {', '.join(names)}. {machine}. {versions}."

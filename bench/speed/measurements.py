@@ -4,7 +4,7 @@ from collections.abc import Callable, Iterator
 from dataclasses import dataclass
 from pathlib import Path
 
-from bench.speed import curves, dashboards, day, fanout, history, ingest, memory, past, quiet
+from bench.speed import curves, dashboards, day, fanout, history, ingest, memory, overload, past, quiet
 from bench.speed.checked import check
 from bench.speed.curves import Curve
 from bench.speed.table import Row
@@ -67,6 +67,17 @@ def _dashboards(_: Extent, tell: Tell) -> Iterator[Row]:
     yield dashboards.row(tell)
 
 
+def _flood(crowd: str) -> Callable[[Extent, Tell], Iterator[Row]]:
+    def measured(_extent: Extent, _tell: Tell) -> Iterator[Row]:
+        yield overload.flood_row(crowd)
+
+    return measured
+
+
+def _flood_curve(_: Extent, tell: Tell) -> Iterator[Row]:
+    yield overload.curve_row(tell)
+
+
 def _day(extent: Extent, tell: Tell) -> Iterator[Row]:
     yield from day.measure(extent.rounds, extent.day_directory, tell)
 
@@ -88,6 +99,8 @@ MEASUREMENTS: dict[str, Callable[[Extent, Tell], Iterator[Row | Curve]]] = {
     "history": _history,
     "past": _past,
     "dashboards": _dashboards,
+    **{f"flood-{crowd}": _flood(crowd) for crowd in overload.CROWDS},
+    "flood-curve": _flood_curve,
     "day": _day,
     **{f"curve-{measure.__name__}": _curve(measure) for measure in curves.CURVES},
 }

@@ -140,7 +140,8 @@ class _Node:
 
         hello = Hello(node=self._number, node_name=f"bench-{self._number}", incarnation=time.time_ns(), next_seq=1)
         await self._call.write(PublishRequest(hello=hello).SerializeToString())
-        self._max_in_flight = PublishResponse.FromString(await self._call.read()).welcome.max_in_flight
+        welcome = PublishResponse.FromString(await self._call.read()).welcome
+        self._max_in_flight = welcome.advised_in_flight or welcome.max_in_flight
 
     async def hear(self) -> None:
         from vizd.wire.vizd_pb2 import PublishResponse
@@ -150,6 +151,7 @@ class _Node:
             if ack.rejected_count:
                 raise RuntimeError(f"events were rejected: {ack.rejected}")
             self.received, self.stored = ack.received_through, ack.stored_through
+            self._max_in_flight = ack.advised_in_flight or self._max_in_flight
             self._changed.set()
         raise RuntimeError(f"the stream of node {self._number} has ended: {await self._call.details()}")
 
@@ -160,7 +162,7 @@ class _Node:
             message = self._messages[at % len(self._messages)]
             following = self.sent + message.events
             began_s, before = self._began
-            may = self.received + self._max_in_flight
+            may = self.received + max(self._max_in_flight, message.events)
             due = before + (now_s - began_s) * self._rate
             if following <= min(may, due):
                 await self._call.write(request(message, self.sent + 1, now_ms))

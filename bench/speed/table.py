@@ -52,6 +52,7 @@ class Row:
     :ivar ratio: ``None`` if the reference is not available; ``note`` then has the reason.
     :ivar faults: other conditions of this row that were violated.
     :ivar score: the result divided by its limit, if the target does not depend on the reference.
+    :ivar points: of the curve that the row summarizes.
     """
 
     key: str
@@ -61,6 +62,7 @@ class Row:
     note: str = ""
     faults: tuple[str, ...] = ()
     score: float | None = None
+    points: tuple[tuple[int, int], ...] = ()
 
     @property
     def target(self) -> Target:
@@ -112,7 +114,7 @@ TARGETS = {
                guard=4.5),
         Target("quiet", "quiet", "CPU with 3 nodes and 25 events/s", "gRPC handler that drops", 2.0, guard=2.6),
         Target("saturated", "ingest", "events/s of one saturated core, 200 dashboards at 150 kbit/s",
-               "gRPC handler that drops", 0.45, is_least=True),
+               "gRPC handler that drops", 0.45, is_least=True, is_documented=False),
         Target("memory", "memory", "RSS per buffered event", "the same event as a Rust struct", 0.3, guard=0.4,
                exactly="20 B"),
         Target("history-read", "history", "full history read, JSON", "zstd alone, the same blocks", 0.8, is_least=True,
@@ -123,7 +125,20 @@ TARGETS = {
         Target("past-lateness", "past", "the same: p99 lateness of live windows meanwhile", "without the read", 1.3),
         Target("dashboards", "dashboards",
                "1,000 dashboards at 150 kbit/s, 20 filters, 100,000 events/s, one core: p99 beyond the window",
-               "raw loop", 1.0, exactly="50 ms"),
+               "raw loop", 1.0, exactly="50 ms", is_documented=False),
+        *(
+            Target(f"flood-{key}", f"flood-{key}", f"in a flood, {crowd}: an election reaches a dashboard, p95",
+                   "before the flood", 1.0, exactly="200 ms")
+            for key, crowd in (
+                ("1", "1 dashboard"),
+                ("200", "200 dashboards"),
+                ("900", "900 dashboards"),
+                ("filters", "900 dashboards with 20 filters"),
+            )
+        ),
+        # Two measurements of the same rate differ by up to 15%.
+        Target("flood-curve", "flood-curve", "accepted events beyond the peak, 200 dashboards: the lowest rate",
+               "the peak", 0.85, is_least=True),
         Target("day-start", "day", "a day at 1,000 events/s on disk: start", "4 minutes", 1.0, exactly="3 s"),
         Target("day-page", "day", "the same: first data of the page", "4 minutes", 1.0, exactly="1 s"),
         Target("day-state", "day", "the same: the state at any instant", "4 minutes", 1.0, exactly="0.5 s"),

@@ -5,7 +5,8 @@ from pathlib import Path
 from twisted.trial.unittest import SynchronousTestCase
 
 from bench.speed.curves import BENDS_BY, Curve
-from bench.speed.document import BEGIN, END, measured_text, with_measured
+from bench.speed.document import BEGIN, END, manual_text, results_text, with_generated
+from bench.speed.plot import draw_curve
 from bench.speed.record import Measured, Record, read, write
 from bench.speed.table import TARGETS, Row
 
@@ -19,29 +20,42 @@ RECORD: Record = {
 
 
 class DocumentTests(SynchronousTestCase):
-    """``with_measured`` and ``measured_text``."""
+    """The generated parts."""
 
     def test_other_text_is_not_changed(self) -> None:
-        document = with_measured(f"before\n{BEGIN}\nold\n{END}\nafter\n", RECORD)
+        document = with_generated(f"before\n{BEGIN}\nold\n{END}\nafter\n", "new")
         self.assertTrue(document.startswith("before\n"))
         self.assertTrue(document.endswith("after\n"))
         self.assertNotIn("old", document)
-        self.assertEqual(with_measured(document, RECORD), document)
+        self.assertEqual(with_generated(document, "new"), document)
 
     def test_a_document_without_marks_is_rejected(self) -> None:
         for document in ("", BEGIN, f"{END}\n{BEGIN}"):
-            self.assertRaises(ValueError, with_measured, document, RECORD)
+            self.assertRaises(ValueError, with_generated, document, "new")
 
-    def test_every_documented_target_has_a_row(self) -> None:
-        text = measured_text(RECORD)
+    def test_every_target_has_a_row_in_the_results(self) -> None:
+        text = results_text(RECORD)
         for target in TARGETS.values():
-            self.assertEqual(f"| {target.what} |" in text, target.is_documented)
+            self.assertIn(f"| {target.what} |", text)
         self.assertIn("| 9 us | gRPC handler that drops: 3 us | 3.00 | ≤ 2 | **not met** |", text)
         self.assertIn("| 2.7 s | 4 minutes: 1.35 s | 2.00 | ≤ 3 s | met |", text)
         self.assertIn("not measured", text)
 
+    def test_the_manual_has_the_figures_of_each_machine_and_no_targets(self) -> None:
+        hidden = Row("one-type", "1 s", "20 s", 20.0)
+        other = Measured("2026-01-04", "another machine", "Python 3.11", 1.0, [Row("quiet", "4%", "2%", 2.0), hidden])
+        first, second = manual_text(RECORD | {"quiet": other}).split("On another machine:")
+        self.assertIn("| 9 us | gRPC handler that drops: 3 us | 3.00 | so |\n", first)
+        self.assertIn("| 4% | gRPC handler that drops: 2% | 2.00 |  |\n", second)
+        self.assertNotIn(hidden.target.what, second)
+        self.assertNotRegex(first + second, "≤|met")
+
+    def test_the_plot_rises_with_the_accepted_events(self) -> None:
+        picture = draw_curve([(50_000, 50_000), (100_000, 50_000)])
+        self.assertIn('points="80,270 345,30 610,30"', picture)
+
     def test_dates_and_machines_are_listed(self) -> None:
-        text = measured_text(RECORD)
+        text = results_text(RECORD)
         self.assertIn("Measured on 2026-01-02: ingest. a machine. Python 3.11.", text)
         self.assertIn("Measured on 2026-01-03: day.", text)
 
@@ -49,7 +63,7 @@ class DocumentTests(SynchronousTestCase):
         path = Path(self.mktemp()) / "measured.json"
         self.assertEqual(read(path), {})
         write(path, RECORD)
-        self.assertEqual(measured_text(read(path)), measured_text(RECORD))
+        self.assertEqual(results_text(read(path)), results_text(RECORD))
 
 
 class CurveTests(SynchronousTestCase):
