@@ -62,7 +62,7 @@ class AddressTests(SharedCase):
         daemon = self.alone()
         self.watch(daemon, replace(first.address, host="kv.test"), names)
         daemon.wait_until(lambda: verdicts(daemon) == {"db-1": "up", "db-2": "up", "db-3": "not-reporting"})
-        self.assertIn("db-3 is not watched: check that --watch", daemon.get("/api/incidents")[1]["summary"]["rest"])
+        daemon.wait_until(lambda: "Check that --watch has its" in daemon.get("/api/incidents")[1]["summary"]["rest"])
 
         second.running.clear()  # Its host vanishes.
         moved = self.node("db-2", address=replace(first.address, host="127.0.0.4"))

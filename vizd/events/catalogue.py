@@ -129,7 +129,9 @@ TYPES = (
                            " reads_succeeded u32?, reads_not_leader u32?, reads_failed u32?, reads_unanswered u32?"),
               subject="node", label="Req", kinds=(
         _kind("", "", GAUGE, "node", "requests", expires_after_ms=60_000,
-              text="requests: {succeeded} succeeded, {not_leader} not leader, [{failed} failed]"),
+              text="requests: {succeeded} succeeded, {not_leader} not leader, {failed} failed; writes:"
+                   " {writes_succeeded} succeeded, {writes_failed} failed, [{writes_unanswered} unanswered]",
+              page_text="requests: {succeeded} succeeded, {not_leader} not leader, [{failed} failed]"),
     )),
     EventType("Watch", "watch", parse_fields("node u32"), subject="node", shard=OWNER_SHARD, kinds=(
         _kind("Leads", "", TRANSITION, "node shard", "role", text="seen as leader"),

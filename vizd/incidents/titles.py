@@ -117,6 +117,8 @@ def _absence_rest(
     # Nodes that only seem partitioned may be frozen, and their shards about to notice it.
     if not shards and not links and cluster.statuses.count_shards("yes") == len(cluster.statuses.shards) > 0:
         shards = "all shards take writes"
+    if {each.node for each in absences} <= cluster.members.unwatched and all(each.kind == SILENT for each in absences):
+        return [inflected("check that --watch has [its address|their addresses]", len(absences)), shards]
     if not all(each.node in cluster.members.still_reached for each in absences):
         return [_doubt(absences), shards]
     if affected.unseen:

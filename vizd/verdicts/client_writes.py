@@ -90,12 +90,21 @@ class Failures(msgspec.Struct, array_like=True, frozen=True):
     @property
     def outcome(self) -> str:
         """What has happened to most of these: ``FAILED``, ``UNANSWERED`` or ``NOT_LEADER``."""
-        counts = {
+        counts = self._count_outcomes()
+        return max(counts, key=counts.__getitem__)
+
+    @property
+    def outcome_percent(self) -> int:
+        """The share of the recent writes with that outcome."""
+        total = sum(each.lost + each.succeeded for each in self.reports)
+        return 100 * max(self._count_outcomes().values()) // max(1, total)
+
+    def _count_outcomes(self) -> dict[str, int]:
+        return {
             FAILED: sum(each.failed for each in self.reports),
             UNANSWERED: sum(each.unanswered for each in self.reports),
             NOT_LEADER: sum(each.not_leader for each in self.reports),
         }
-        return max(counts, key=counts.__getitem__)
 
     @property
     def recovery_ms(self) -> int:

@@ -37,6 +37,8 @@ _CONFIRMATIONS = 4
 once in 81 times."""
 _BALANCED_S = 60.0
 """An address counts as a load balancer for this time after it has answered with two names."""
+_SETTLED_EPOCH = 60
+"""A process with this epoch has run for about a minute, and the verdicts no longer doubt it because of its start."""
 _SILENT_S = 3.0
 """Swim can have suspected a node that has not answered for this time."""
 
@@ -120,6 +122,8 @@ class AddressWatcher:
         self._has_restarted = False
         """The process has changed since the daemon was last asked about the node."""
         self._describe_s = 0.0
+        self._health_view: View | None = None
+        """The view at the last correct answer to ``/health``; ``None``: the next question must ask for it."""
 
     @property
     def has_node(self) -> bool:
@@ -357,11 +361,8 @@ class AddressWatcher:
     async def _ask_http(self) -> bool:
         process = self._process
         try:
-            health = await self._probe.health()
-            if process is not None and health.node_id != process.view.name:
-                raise WrongAnswer(f"is the HTTP port of another node than {self.shown.grpc}: check the ports")
-            if self._stand_in is not None and process is self._process:
-                self._stand_in.publisher.emit_all(self._stand_in.changes.of_health(health))
+            if process is not None and self._needs_health(process.view):
+                await self._ask_health(process)
             totals = await self._probe.requests()
         except NoAnswer:
             if self._answering.is_set():
@@ -371,3 +372,25 @@ class AddressWatcher:
             stream = self._stand_in.publisher if self._stand_in else self._stream
             stream.emit_all(self._requests.of_totals(totals, _now_ms()))
         return True
+
+    def _needs_health(self, view: View) -> bool:
+        """Every second question omits ``/health`` while nothing happens. Its commit indexes matter only in doubt."""
+        before = self._health_view
+        self._health_view = None
+        if before is None or before.name != view.name or before.shards != view.shards or not view.are_peers_alive:
+            return True
+        owners = map(self._roster.owners.get, view.names)
+        return not all(each is not None and each._is_settled for each in owners)
+
+    @property
+    def _is_settled(self) -> bool:
+        return self._answering.is_set() and self._process is not None and self._process.view.epoch >= _SETTLED_EPOCH
+
+    async def _ask_health(self, process: Process) -> None:
+        health = await self._probe.health()
+        if health.node_id != process.view.name:
+            raise WrongAnswer(f"is the HTTP port of another node than {self.shown.grpc}: check the ports")
+        if process is self._process:
+            self._health_view = process.view
+            if self._stand_in is not None:
+                self._stand_in.publisher.emit_all(self._stand_in.changes.of_health(health))

@@ -12,8 +12,20 @@ from google.protobuf.message import DecodeError
 from vizd.events.to_json import MAX_STRING_BYTES
 from vizd.wire.cluster_view_pb2 import ClusterView
 
-__all__ = ["Health", "Outcomes", "RequestTotals", "View", "WrongAnswer", "parse_health", "parse_metrics", "parse_view"]
+__all__ = [
+    "ALIVE",
+    "Health",
+    "Outcomes",
+    "RequestTotals",
+    "View",
+    "WrongAnswer",
+    "parse_health",
+    "parse_metrics",
+    "parse_view",
+]
 
+ALIVE = "follower"
+"""The state of a node that Swim takes to be alive."""
 MAX_SHARDS = 65_536
 """As many as the verdicts know."""
 MAX_PEERS = 1_000
@@ -49,6 +61,11 @@ class View(NamedTuple):
     peers: Mapping[str, str]
     shards: Mapping[int, bool]
     swim_addresses: Mapping[str, str] = {}
+
+    @property
+    def are_peers_alive(self) -> bool:
+        """Whether its Swim misses no node."""
+        return all(state == ALIVE for state in self.peers.values())
 
     @property
     def names(self) -> set[str]:

@@ -6,16 +6,15 @@
 from collections import deque
 from collections.abc import Container, Iterator
 
-from vizd.watch.answers import Health, Outcomes, RequestTotals, View
+from vizd.watch.answers import ALIVE, Health, Outcomes, RequestTotals, View
 from vizd.watch.node_number import node_number
 from vizd.wire import vizd_pb2
 from vizd.wire.vizd_pb2 import RaftEvt, RequestsEvt, SwimEvt, VizEvent, WatchEvt
 
 __all__ = ["Changes", "Process", "RequestCounter"]
 
-_ALIVE = "follower"
 _SWIM_KINDS = {
-    _ALIVE: vizd_pb2.SWIM_KIND_ALIVE,
+    ALIVE: vizd_pb2.SWIM_KIND_ALIVE,
     "suspect": vizd_pb2.SWIM_KIND_SUSPECT,
     "failed": vizd_pb2.SWIM_KIND_CONFIRM,
 }
@@ -110,7 +109,7 @@ class Changes:
             node = node_number(name)
             if name not in before:
                 yield VizEvent(watch=WatchEvt(node=node, peer=WatchEvt.Peer(name=name)))
-            is_confirmed = state != _ALIVE and name in refusing
+            is_confirmed = state != ALIVE and name in refusing
             has_changed = before.get(name, state) != state
             if state in _SWIM_KINDS and (has_changed or (is_confirmed and name not in self._repeated)):
                 yield VizEvent(swim=SwimEvt(node=node, kind=_SWIM_KINDS[state]))

@@ -98,7 +98,7 @@ class WritesFailing(Rule):
                 self._report(node, failures)
 
     def _report(self, node: int, failures: Failures) -> None:
-        share = self._shares.text(node, failures.percent)
+        share = self._shares.text(node, failures.outcome_percent)
         outcome = _OUTCOME_TEXTS[failures.outcome]
         self.cases.report_condition(
             {"node": node},
