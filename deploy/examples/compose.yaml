@@ -1,4 +1,5 @@
-# norikv-vizd with Docker Compose or Podman Compose, in a clone of the repository:
+# norikv-vizd with Docker Compose or Podman Compose, in a clone of the repository. It watches the nodes of NoriKV's own
+# compose file, which has to run first (docs/howto/watching.md):
 #
 #     docker compose -f deploy/examples/compose.yaml up --build --detach
 #
@@ -16,12 +17,15 @@ services:
       - "127.0.0.1:9190:9090"
       - "127.0.0.1:9191:9091"
     environment:
+      # As --watch: the services of NoriKV's compose file.
+      VIZD_WATCH: node1,node2,node3
       VIZD_DATA_DIR: /var/lib/norikv-vizd
       VIZD_BUFFER_MB: "512"
       # The name of this service, for HTTP clients in other containers.
       VIZD_ALLOWED_HOSTS: vizd
     volumes:
       - history:/var/lib/norikv-vizd
+    networks: [default, norikv]
     read_only: true
     # VIZD_BUFFER_MB and 512 MiB.
     mem_limit: 1g
@@ -33,7 +37,11 @@ volumes:
   # The log and the archive of incidents need up to 2.4 GiB.
   history:
 
-# Containers of another compose project reach the daemon as vizd:9091 in this network.
 networks:
+  # Containers of another compose project reach the daemon as vizd:9091 in this network.
   default:
     name: norikv-vizd
+  # The network of the nodes. Compose puts the name of their directory before "norikv-cluster".
+  norikv:
+    external: true
+    name: ${NORIKV_NETWORK:-nori_norikv-cluster}

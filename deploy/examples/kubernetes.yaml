@@ -58,6 +58,9 @@ spec:
           # Built from deploy/Containerfile, and pushed to a registry that the cluster can read.
           image: registry.example/norikv-vizd:0.1.0
           env:
+            # As --watch: a headless Service of the nodes. See docs/howto/watching.md.
+            - name: VIZD_WATCH
+              value: norikv-nodes.norikv.svc.cluster.local
             - name: VIZD_DATA_DIR
               value: /var/lib/norikv-vizd
             - name: VIZD_BUFFER_MB
