@@ -58,11 +58,11 @@ class WritesFailingTests(RuleTests):
             self.happen(events, after_ms=950)
 
     def reason(self) -> str:
-        return self.cluster.statuses.shards[0].writes_reason
+        return self.folded.cluster.statuses.shards[0].writes_reason
 
     def test_hanging_writes_outrank_the_leader_after_5_s_and_are_critical_after_10_s(self) -> None:
         self.report(8, writes_succeeded=5, writes_unanswered=5)
-        self.assertEqual((self.reason(), self.cluster.statuses.shards_at_risk), ("failing", {0}))
+        self.assertEqual((self.reason(), self.folded.cluster.statuses.shards_at_risk), ("failing", {0}))
         self.assertNothing()
         self.report(4, writes_succeeded=5, writes_unanswered=5)
         self.assertEqual(self.one().detail, "Writes fail on node-1: at least 50 % of them get no answer.")
@@ -108,6 +108,6 @@ class WritesFailingTests(RuleTests):
         for _ in range(15):
             self.happen([window_event("Wal.Fsync", owner=0, node=1)] * 30, after_ms=950)
         self.report(12)
-        self.assertEqual((self.reason(), self.cluster.statuses.shards_at_risk), ("quiet", set()))
+        self.assertEqual((self.reason(), self.folded.cluster.statuses.shards_at_risk), ("quiet", set()))
         self.report(12, writes_unanswered=3)
         self.assertEqual((self.reason(), self.one().severity), ("failing", "critical"))
