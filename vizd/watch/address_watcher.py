@@ -240,10 +240,14 @@ class AddressWatcher:
         self._check_name_is_free(view.name)  # Another address can have taken it during the waits.
 
     async def _check_one_node(self, name: str) -> None:
-        for _ in range(_CONFIRMATIONS):
-            if (await self._probe.view()).name != name:
-                self._balanced_until_s = time.monotonic() + _BALANCED_S
-                break
+        deadline_s = time.monotonic() + INTERVAL_S  # An overloaded node must be shown, and get no more questions.
+        with contextlib.suppress(NoAnswer):
+            for _ in range(_CONFIRMATIONS):
+                if (await self._probe.view()).name != name:
+                    self._balanced_until_s = time.monotonic() + _BALANCED_S
+                    break
+                if time.monotonic() >= deadline_s:
+                    break
         if self._is_balanced:
             raise WrongAnswer("leads to several nodes, as a load balancer does: list each node, or a name that has all")
 
