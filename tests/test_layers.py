@@ -29,14 +29,16 @@ ALLOWED_PACKAGES = {
     "verdicts": ("events", "messages", "eventlog.window", "state"),
     "insight": ("events", "messages", "eventlog.window", "state", "verdicts"),
     "incidents": ("events", "messages", "eventlog.window", "state", "verdicts", "insight"),
+    "availability": ("messages", "eventlog.window", "state.codec", "verdicts.status", "incidents.incident"),
     "stream": ("events", "messages", "eventlog", "state", "verdicts", "insight", "incidents", "util.bounded"),
     "schema": ("events", "messages", "state", "verdicts", "insight", "stream"),
     "access": ("util",),
     "ingest": ("access", "events", "wire", "eventlog.window", "eventlog.window_builder", "state.silences",
                "util"),
-    "archive": ("eventlog", "incidents"),
+    "archive": ("availability", "eventlog", "incidents"),
     "web": ("access", "archive", "stream", "incidents", "insight", "verdicts", "state", "eventlog", "events",
-            "incident_file.chunks", "incident_file.stored", "incident_file.writer", "messages", "schema"),
+            "incident_file.chunks", "incident_file.stored", "incident_file.writer", "messages", "schema",
+            "availability"),
     "config": ("access", "eventlog.redis.url", "incident_file", "ingest", "insight.thresholds", "util",
                "notify.receivers", "watch.address", "web"),
     "notify": ("config.options", "folds", "incidents", "insight.finding", "staleness", "util.text_file",
@@ -66,6 +68,7 @@ ALLOWED_DEPENDENCIES = {
     "insight": ("msgspec",),
     "verdicts": ("msgspec",),
     "incidents": ("msgspec",),
+    "availability": ("msgspec",),
     "stream": ("zope.interface", "msgpack", "msgspec"),
     "schema": ("msgspec",),
     "access": ("cryptography", "twisted"),
@@ -84,7 +87,18 @@ ALLOWED_DEPENDENCIES = {
 }
 """What each package may import besides ``vizd`` and the standard library."""
 
-PURE = ("events", "messages", "eventlog", "state", "verdicts", "insight", "incidents", "stream", "schema")
+PURE = (
+    "events",
+    "messages",
+    "eventlog",
+    "state",
+    "verdicts",
+    "insight",
+    "incidents",
+    "availability",
+    "stream",
+    "schema",
+)
 FORBIDDEN_IN_PURE = {"asyncio", "datetime", "selectors", "socket", "sqlite3", "subprocess", "threading", "time"}
 """Modules of the standard library. Clocks, threads and sockets are passed to pure packages as arguments."""
 EXCEPTIONS = {"vizd.eventlog.zstd": {"threading"}, "vizd.incidents.report": {"datetime"}}

@@ -1,4 +1,4 @@
-"""The folds over the log: state, coverage, timeline, verdicts, findings, incidents, publishers and silences.
+"""The folds over the log, such as the state, the verdicts and the incidents. ``Folds`` lists all of them.
 
 A keyframe contains them in named parts. After it has been restored, only the windows after it have to be folded.
 """
@@ -9,6 +9,7 @@ from typing import Protocol, TypeVar
 
 from twisted.logger import Logger
 
+from vizd.availability.fold import Availability
 from vizd.eventlog.interfaces import ILog
 from vizd.eventlog.keyframe import STATE
 from vizd.eventlog.window import Position, Window
@@ -35,9 +36,10 @@ T = TypeVar("T")
 _COVERAGE, _TIMELINE, _INSIGHT, _POSITIONS = "coverage", timeline_keyframe.TIMELINE_PART, "insight", "positions"
 _INCIDENTS = "incidents"
 _SILENCES = "silences"
+_AVAILABILITY = "availability"
 PART_RETENTION_MS: Mapping[str, int | None] = {
     STATE: None,
-    **dict.fromkeys((_COVERAGE, _TIMELINE, _INSIGHT, _INCIDENTS, _POSITIONS, _SILENCES), 0),
+    **dict.fromkeys((_COVERAGE, _TIMELINE, _INSIGHT, _INCIDENTS, _POSITIONS, _SILENCES, _AVAILABILITY), 0),
     **timeline_keyframe.RECORD_PARTS,
 }
 """How long the log keeps each part of a keyframe. ``None``: as long as it has the windows after the keyframe. 0: until
@@ -62,6 +64,7 @@ class Folds:
     :ivar cluster: the verdicts about nodes and shards.
     :ivar insight: the findings.
     :ivar incidents: the findings that belong together, as incidents.
+    :ivar availability: when all shards took writes.
     :ivar positions: what is stored of each publisher.
     :ivar silences: the silences of operators.
     :ivar failed_ms: the end of the last window that a fold could not process; ``None``: there was none.
@@ -91,6 +94,7 @@ class Folds:
         self.insight = Insight(self.cluster, thresholds)
         self.incidents = Incidents(self.cluster, self.insight, incident_end_ms)
         self.timeline.members = self.cluster.members
+        self.availability = Availability(self.cluster.statuses)
         self.positions = StoredPublishers()
         self.silences = Silences()
 
@@ -109,6 +113,7 @@ class Folds:
             self.cluster,
             self.insight,
             self.incidents,
+            self.availability,
             self.positions,
         )
 
@@ -138,6 +143,7 @@ class Folds:
         self.cluster.trim(oldest_ms)
         self.insight.trim(oldest_ms)
         self.incidents.trim(oldest_ms)
+        self.availability.record.trim(oldest_ms)
 
     def subscribe_to(self, log: ILog) -> None:
         """Fold each window that is appended to ``log`` from now on."""
@@ -164,6 +170,7 @@ class Folds:
             _INCIDENTS: self.incidents.keyframe(),
             _POSITIONS: self.positions.keyframe(),
             _SILENCES: self.silences.keyframe(),
+            _AVAILABILITY: self.availability.keyframe(),
             **self.timeline.keyframe(whole=whole),
         }
         return self._log_errors((part, piece) for part, of_part in made.items() for piece in of_part)
@@ -201,6 +208,7 @@ class Folds:
         self._restore_part(_INSIGHT, position, lambda: self.insight.restore(newest(_INSIGHT), of_incidents))
         self._restore_part(_POSITIONS, position, lambda: self.positions.restore(newest(_POSITIONS)))
         self._restore_part(_SILENCES, position, lambda: self.silences.restore(_optional(newest, _SILENCES)))
+        self._restore_part(_AVAILABILITY, position, lambda: self.availability.restore(_optional(newest, _AVAILABILITY)))
         for part in timeline_keyframe.RECORD_PARTS:
             for of_keyframe in history(part):
                 self._restore_part(part, position, partial(self.timeline.restore_history, part, of_keyframe))

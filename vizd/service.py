@@ -369,7 +369,7 @@ class Vizd(MultiService):
             incidents=folds.incidents, health=status.health, ready=status.ready, stats=status.stats,
             metrics=Exposition(collector).response, sessions=sessions, present=status.present,
             settings=replace(folds.settings, coalesce_ms=self._config.coalesce_ms),
-            cluster_name=self._config.cluster_name,
+            cluster_name=self._config.cluster_name, availability=folds.availability,
         )  # fmt: skip
 
     def _create_archive(self, parts: DaemonParts) -> OpenedFiles | None:

@@ -4,6 +4,7 @@
     NAME.begin.vizd      the incident file of the begin, or of a whole short incident
     NAME.outage-N.vizd   that of an outage in the middle
     NAME.end.vizd        that of the end
+    availability.json.gz the periods of the ``Record``
     .lock                locked by the daemon that writes
 
 A file is written under a temporary name, and renamed when it is on disk. Files with other names are left alone.
@@ -17,6 +18,7 @@ import shutil
 import tempfile
 import zlib
 from collections import deque
+from collections.abc import Sequence
 from contextlib import suppress
 from functools import partial
 from io import BufferedReader, RawIOBase
@@ -27,16 +29,18 @@ import msgspec
 
 from vizd.archive.catalog import NAME, PARTS, Entry
 from vizd.archive.lock import Lock
+from vizd.availability.record import Period
 
 __all__ = ["Directory"]
 
 _ENTRY = "entry.json.gz"
 _SUFFIXES = (_ENTRY, *(f"{part}.vizd" for part in PARTS))
 _FILE = re.compile(rf"({NAME})\.(?:{'|'.join(map(re.escape, _SUFFIXES))})")
+_AVAILABILITY = "availability.json.gz"
 _TEMPORARY = ".saving"
 """One is enough: only one file is written at a time."""
 _MAX_ENTRY_BYTES = 4 << 20
-"""Far more than an incident with the longest lists."""
+"""Far more than an incident with the longest lists, and than the longest record of availability."""
 _PIECE_BYTES = 64 * 1024
 
 
@@ -111,6 +115,24 @@ class Directory:
                 usage[name] = (entry.saved_ms, size_bytes)
         return entries, usage, problems
 
+    def read_availability(self) -> list[Period]:
+        """Return the record of availability. An archive of an earlier version has none.
+
+        :raises ValueError: the file is damaged.
+        """
+        path = self.path / _AVAILABILITY
+        try:
+            with gzip.open(path) as file:
+                return msgspec.json.decode(file.read(_MAX_ENTRY_BYTES), type=list[Period])
+        except FileNotFoundError:
+            return []
+        except (gzip.BadGzipFile, EOFError, zlib.error, ValueError, msgspec.DecodeError) as why:
+            raise ValueError(f"{path} is damaged, so the availability of earlier days is not known: {why}") from None
+
+    def write_availability(self, periods: Sequence[Period]) -> None:
+        """Replace the record of availability."""
+        self._write_json(self.path / _AVAILABILITY, periods)
+
     def _stats_by_name(self) -> dict[str, list[os.stat_result]]:
         stats: dict[str, list[os.stat_result]] = {}
         for path in self.path.iterdir():
@@ -142,13 +164,16 @@ class Directory:
 
     def write_entry(self, entry: Entry) -> None:
         """Write an entry, and delete the files of parts that it does not have."""
-        try:
-            self._begin().write(gzip.compress(msgspec.json.encode(entry)))
-            self.commit(self.path / f"{entry.name}.{_ENTRY}")
-        finally:
-            self.discard()
+        self._write_json(self.path / f"{entry.name}.{_ENTRY}", entry)
         for part in PARTS - entry.parts.keys():
             self.part_path(entry.name, part).unlink(missing_ok=True)
+
+    def _write_json(self, path: Path, content: object) -> None:
+        try:
+            self._begin().write(gzip.compress(msgspec.json.encode(content)))
+            self.commit(path)
+        finally:
+            self.discard()
 
     def delete(self, name: str) -> None:
         """Delete the files of an entry."""

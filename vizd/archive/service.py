@@ -1,4 +1,7 @@
-"""The archive as a service: saves the incidents as ``plan`` decides, one at a time, and deletes old ones."""
+"""The archive as a service: saves the incidents as ``plan`` decides, one at a time, and deletes old ones.
+
+It also keeps the record of availability for longer than the log does.
+"""
 
 from collections.abc import Awaitable, Callable
 from contextlib import suppress
@@ -16,6 +19,8 @@ from vizd.archive.age_clock import AgeClock
 from vizd.archive.catalog import END, Catalog, Entry, Span, new_entry
 from vizd.archive.directory import Directory
 from vizd.archive.plan import MAX_EVENTS, Available, is_due, is_final, parts_to_keep, spans_to_write
+from vizd.availability.fold import Availability
+from vizd.availability.record import Record
 from vizd.eventlog.disk.worker_thread import IWorkerThread
 from vizd.eventlog.interfaces import ILog
 from vizd.eventlog.window import Window
@@ -39,6 +44,11 @@ _MAX_FAILURES = 20
 _STANDBY_INTERVAL_MS = 10_000
 """While another daemon writes, the lock is tried and the directory is read this often. Even the shortest history has
 the events of this time."""
+_AVAILABILITY_INTERVAL_MS = 300_000
+"""The record of availability is saved this often, and when the daemon stops. After a kill, a stored log has the rest.
+Each save makes a daemon that stands by read the directory."""
+_COPY_INTERVAL_MS = 10_000
+"""The record of the log is copied this often. Even the shortest history has this time."""
 _STOP_TIMEOUT_S = 8.0
 """For saving the open incidents when the daemon stops; a part of ``DRAIN_TIMEOUT_S``."""
 
@@ -90,6 +100,7 @@ class Archive(Service):
 
     If another daemon writes to the directory, this one stands by: it only reads, until the other one stops.
 
+    :ivar availability: the saved record, and that of the log up to some seconds ago.
     :ivar error_count: the number of failures to write, read or delete since the start.
     """
 
@@ -101,6 +112,7 @@ class Archive(Service):
         retention: Retention,
         log: ILog,
         incidents: Incidents,
+        availability: Availability,
         write_file: WriteFile,
         reactor: Any,
         clocks: Clocks,
@@ -109,11 +121,15 @@ class Archive(Service):
         """:param start_thread: returns the thread for all work on the disk."""
         self.directory = directory
         self.catalog = Catalog(incidents)
+        self.availability = Record()
         self.error_count = 0
         self.last_error: str | None = None
         self._retention = retention
         self._log = log
         self._incidents = incidents
+        self._availability_of_log = availability
+        self._availability_copied_ms = 0
+        self._availability_saved_ms: int | None = None
         self._write_file = write_file
         self._reactor = reactor
         self._clocks = clocks
@@ -145,8 +161,12 @@ class Archive(Service):
             self.directory.delete_leftover()
         try:
             self.catalog.entries, self.catalog.usage, problems = self.directory.read()
+            self.availability = Record(self.directory.read_availability())
         except OSError as why:
             problems = [f"the incidents in {self.directory.path} can't be read: {why.strerror or why}"]
+        except ValueError as why:
+            problems.append(str(why))
+        self._copy_availability()
         for each in problems:
             self.report_error(each)
         for incident in self._incidents.between(None, None):
@@ -190,6 +210,9 @@ class Archive(Service):
     def _check(self, window: Window) -> None:
         """Once a second, begin the work that is due."""
         now_ms = window.end_ms
+        if now_ms - self._availability_copied_ms >= _COPY_INTERVAL_MS:
+            self._availability_copied_ms = now_ms
+            self._copy_availability()
         interval_ms = _STANDBY_INTERVAL_MS if self._is_standby else 1_000
         if now_ms - self._checked_ms < interval_ms or not self.running or (self._working and not self._working.called):
             return
@@ -216,6 +239,27 @@ class Archive(Service):
             self._drop_final()
         else:
             await self._save_all(due)
+            await self._save_availability()
+
+    def _copy_availability(self) -> None:
+        """Take over what the log knows about availability, before the log deletes it."""
+        for period in self._availability_of_log.record.periods:
+            self.availability.add(period)
+
+    async def _save_availability(self) -> None:
+        now_ms = self._log.head.end_ms or 0
+        saved_ms = self._availability_saved_ms
+        if self.running and saved_ms is not None and now_ms - saved_ms < _AVAILABILITY_INTERVAL_MS:
+            return
+        self._availability_saved_ms = now_ms
+        self._copy_availability()
+        self.availability.trim(self._expiry_ms())
+        if not self.availability.periods:
+            return
+        try:
+            await self.on_disk(partial(self.directory.write_availability, list(self.availability.periods)))
+        except OSError as why:
+            self.report_error(f"the availability can't be saved in {self.directory.path}: {why.strerror or why}")
 
     def _set_standby(self, is_standby: bool) -> None:
         if is_standby and not self._is_standby:
@@ -230,11 +274,13 @@ class Archive(Service):
 
     async def _read_again(self) -> None:
         """Read what the other daemon has saved. It reports the errors of the directory."""
-        with suppress(OSError):
+        with suppress(OSError, ValueError):
             changed_ns = await self.on_disk(self.directory.changed_ns)
             if changed_ns != self._read_changed_ns:
                 self.catalog.entries, self.catalog.usage, _ = await self.on_disk(self.directory.read)
                 self._read_changed_ns = changed_ns
+                for period in await self.on_disk(self.directory.read_availability):
+                    self.availability.add(period)
         for pending in self._pending.values():
             pending.entry = self.catalog.entry_of(pending.incident)
 

@@ -61,6 +61,7 @@ def create_archive(
         retention=retention,
         log=parts.log,
         incidents=parts.incidents,
+        availability=parts.availability,
         write_file=write,
         reactor=reactor,
         clocks=Clocks(parts.wall_ms, monotonic),

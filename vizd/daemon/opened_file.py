@@ -113,7 +113,7 @@ class OpenedFile(MultiService):
             incidents=folds.incidents, health=lambda: (200, {"status": "ok", "version": __version__}),
             ready=lambda: (200, {"status": "ready"}), stats=status.stats, metrics=Exposition(collector).response,
             sessions=sessions, settings=loaded.settings, file=info, stored_folds=loaded.stored_folds,
-            present=sessions.updates.present,
+            present=sessions.updates.present, availability=folds.availability,
         )  # fmt: skip
         self.root = create_root(self.parts)
         sessions.clients.setServiceParent(self)

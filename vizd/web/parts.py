@@ -5,6 +5,7 @@ from dataclasses import dataclass
 from typing import Any
 
 from vizd.archive.service import Archive
+from vizd.availability.fold import Availability
 from vizd.eventlog.interfaces import ILog
 from vizd.eventlog.window import Position
 from vizd.incident_file.stored import Settings, StoredFolds
@@ -52,6 +53,7 @@ class DaemonParts:
     statuses: Statuses
     insight: Insight
     incidents: Incidents
+    availability: Availability
     present: Present
     health: Callable[[], tuple[int, dict[str, Any]]]
     ready: Callable[[], tuple[int, dict[str, Any]]]

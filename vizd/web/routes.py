@@ -9,7 +9,17 @@ from twisted.web.server import Request
 from vizd.schema.asyncapi import asyncapi_document
 from vizd.schema.openapi import Operation, openapi_document
 from vizd.schema.schema import STRING
-from vizd.web.endpoints import archive, history, incident_file, incidents, monitoring, shards, state, timeline
+from vizd.web.endpoints import (
+    archive,
+    availability,
+    history,
+    incident_file,
+    incidents,
+    monitoring,
+    shards,
+    state,
+    timeline,
+)
 from vizd.web.endpoints.static_files import page_files
 from vizd.web.parts import DaemonParts
 from vizd.web.responses import ApiEndpoint
@@ -72,6 +82,7 @@ ENDPOINTS: tuple[type[ApiEndpoint], ...] = (
     incidents.ReportEndpoint,
     incidents.ReachabilityEndpoint,
     incidents.CopiesEndpoint,
+    availability.AvailabilityEndpoint,
     _OpenApiEndpoint,
     _AsyncApiEndpoint,
     monitoring.MetricsEndpoint,

@@ -109,6 +109,7 @@ class SimulatedDaemon:
         # Not with ``Folds.fold``, which only logs an error.
         for each in (self.folds.coverage, self.folds.timeline, self.folds.cluster, self.insight, self.incidents):
             each.fold(window)
+        self.folds.availability.fold(window)
         self.calls.acknowledge_marks(window.marks)
 
 

@@ -117,7 +117,7 @@ class ArchiveCase(SynchronousTestCase):
         return path
 
     def files_on_disk(self) -> list[Path]:
-        return [each for each in self.path.iterdir() if each.name != ".lock"]
+        return [each for each in self.path.iterdir() if each.name not in (".lock", "availability.json.gz")]
 
     def listed(self, target: str = ALL) -> list[tuple[str, bool]]:
         return [(each["title"], each["archived"]) for each in self.served.json(target)["incidents"]]

@@ -55,7 +55,7 @@ def serve_log(log: ILog, folds: Folds, wall_ms: int = 0, cluster_name: str | Non
         past_states=sessions.past_states, position_text=sessions.frames.position_text, wall_ms=sessions.wall_ms,
         coverage=folds.coverage, timeline=folds.timeline, statuses=folds.cluster.statuses, insight=folds.insight,
         incidents=folds.incidents, sessions=sessions, settings=folds.settings, cluster_name=cluster_name,
-        present=sessions.updates.present,
+        present=sessions.updates.present, availability=folds.availability,
     )  # fmt: skip
     return Served(parts, create_root(parts), clock)
 

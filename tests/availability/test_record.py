@@ -1,0 +1,52 @@
+"""Tests of ``vizd.availability.record`` and ``days``, and of the fold with recordings of real clusters."""
+
+from twisted.trial.unittest import SynchronousTestCase
+
+from tests.support.sim.recordings import played
+from vizd.availability.days import DAY_MS, Totals, split_into_days
+from vizd.availability.record import Period, Record
+from vizd.messages.availability import Times
+
+
+class RecordTests(SynchronousTestCase):
+    def test_adjacent_periods_of_one_state_are_joined_and_a_gap_stays(self) -> None:
+        record = Record([Period(0, 1, "yes"), Period(1, 2, "yes"), Period(3, 4, "yes")])
+        self.assertEqual(record.periods, [(0, 2, "yes"), (3, 4, "yes")])
+
+    def test_a_period_replaces_only_its_own_time(self) -> None:
+        record = Record([Period(0, 10, "yes"), Period(20, 30, "no"), Period(4, 6, "risk")])
+        self.assertEqual(record.periods, [(0, 4, "yes"), (4, 6, "risk"), (6, 10, "yes"), (20, 30, "no")])
+
+    def test_the_oldest_periods_are_dropped_beyond_the_limit(self) -> None:
+        record = Record(Period(2 * each, 2 * each + 1, "yes") for each in range(Record.MAX_PERIODS + 1))
+        self.assertEqual((len(record.periods), record.periods[0].from_ms), (Record.MAX_PERIODS, 2))
+
+
+class DayTests(SynchronousTestCase):
+    def test_days_begin_at_the_given_midnight_and_are_cut_to_the_range(self) -> None:
+        days = split_into_days(10, 2 * DAY_MS, midnight_ms=7 * DAY_MS + 100)
+        self.assertEqual(list(days), [(10, 100), (100, DAY_MS + 100), (DAY_MS + 100, 2 * DAY_MS)])
+
+    def test_the_shortest_risk_keeps_the_share_below_1(self) -> None:
+        totals = Totals([Period(0, 30 * DAY_MS, "yes"), Period(5, 6, "risk")], [], 0)
+        self.assertEqual(totals.times(0, 30 * DAY_MS)["share"], 0.999999)
+
+
+class RecordingTests(SynchronousTestCase):
+    def times(self, name: str) -> Times:
+        recording = played(name)
+        periods = recording.folds.availability.record.periods
+        totals = Totals(periods, recording.incidents.between(None, None), recording.now_ms)
+        return totals.times(recording.start_ms, recording.now_ms)
+
+    def test_a_real_outage_is_not_counted_as_time_with_writes(self) -> None:
+        for name in ("busy/all-killed", "busy/two-frozen", "raft/hung-disks", "raft/two-killed"):
+            spans = (span for of_shard in played(name).truth["no_writes"].values() for span in of_shard)
+            longest_ms = max(span[1] - span[0] for span in spans)
+            times = self.times(name)
+            self.assertGreater(times["no_writes_ms"] + times["at_risk_ms"], longest_ms - 5_000, name)
+
+    def test_a_lost_line_to_the_daemon_is_not_known_and_no_outage(self) -> None:
+        times = self.times("raft/no-line-to-daemon")
+        self.assertEqual(times["share"], 1)
+        self.assertGreater(times["not_known_ms"], 15_000)

@@ -1,0 +1,1 @@
+"""When all shards took writes, when some did not, and when this is not known."""

@@ -1,0 +1,84 @@
+"""Adds up the record and the outages of incidents, for a time range and for each of its days."""
+
+from collections import Counter
+from collections.abc import Iterable, Iterator
+
+from vizd.availability.record import Period, Record, State
+from vizd.incidents.incident import Incident
+from vizd.messages.availability import Times
+
+__all__ = ["DAY_MS", "Totals", "split_into_days"]
+
+DAY_MS = 86_400_000
+_SHARE_STEPS = 1_000_000
+"""A share has six decimals, and is rounded down: only a time without any outage has the share 1."""
+
+
+class Totals:
+    """All that is known about writes in a time range."""
+
+    def __init__(self, periods: Iterable[Period], incidents: Iterable[Incident], now_ms: int) -> None:
+        """
+        :param periods: the record. Of two that overlap, the later one counts.
+        :param now_ms: the end of outages that last.
+        """
+        self._recorded = Record(periods)
+        self._unrecorded = Record()
+        for incident in incidents:
+            end_ms = now_ms if incident.to_ms is None else incident.to_ms
+            self._correct_begins(incident, end_ms)
+            self._add_unrecorded(incident, end_ms)
+
+    def _correct_begins(self, incident: Incident, end_ms: int) -> None:
+        """Count each outage from its begin. The record has it only from the verdict, which can be seconds later."""
+        state: State = "risk" if incident.impact.unknown_ms or incident.impact.at_risk_ms is not None else "no"
+        for from_ms, to_ms in incident.impact.outages:
+            for period in self._recorded.between(from_ms, end_ms if to_ms is None else to_ms):
+                if period.state in ("yes", "unknown"):
+                    self._recorded.add(period._replace(state=state))
+
+    def _add_unrecorded(self, incident: Incident, end_ms: int) -> None:
+        """Add the outage of an incident from before the record. Only its length is known, so it is put at the begin."""
+        if self._recorded.between(incident.from_ms, end_ms):
+            return
+        impact = incident.impact
+        stopped_to_ms = incident.from_ms + impact.no_writes_ms
+        # Shards can be at risk while others take no writes, so the sum can be longer than the incident.
+        risk_to_ms = min(end_ms, stopped_to_ms + impact.unknown_ms)
+        self._unrecorded.add(Period(stopped_to_ms, risk_to_ms, "risk"))
+        self._unrecorded.add(Period(incident.from_ms, min(end_ms, stopped_to_ms), "no"))
+
+    def times(self, from_ms: int, to_ms: int) -> Times:
+        """Return the sums of a part of the range."""
+        recorded = _sum_by_state(self._recorded.between(from_ms, to_ms))
+        unrecorded = _sum_by_state(self._unrecorded.between(from_ms, to_ms))
+        # Of the time before the record, only the outages are known. They would make the share far too low.
+        judged_ms = recorded["yes"] + recorded["no"] + recorded["risk"]
+        return Times(
+            from_ms=from_ms,
+            to_ms=to_ms,
+            with_writes_ms=recorded["yes"],
+            no_writes_ms=recorded["no"] + unrecorded["no"],
+            at_risk_ms=recorded["risk"] + unrecorded["risk"],
+            not_known_ms=to_ms - from_ms - judged_ms - unrecorded.total(),
+            judged_ms=judged_ms,
+            share=recorded["yes"] * _SHARE_STEPS // judged_ms / _SHARE_STEPS if judged_ms else None,
+        )
+
+
+def _sum_by_state(periods: Iterable[Period]) -> Counter[State]:
+    sums = Counter[State]()
+    for period in periods:
+        sums[period.state] += period.to_ms - period.from_ms
+    return sums
+
+
+def split_into_days(from_ms: int, to_ms: int, midnight_ms: int) -> Iterator[tuple[int, int]]:
+    """Yield the begin and the end of each day of a range, cut to it.
+
+    :param midnight_ms: the begin of any day.
+    """
+    while from_ms < to_ms:
+        next_day_ms = from_ms - (from_ms - midnight_ms) % DAY_MS + DAY_MS
+        yield from_ms, min(next_day_ms, to_ms)
+        from_ms = next_day_ms

@@ -1,0 +1,71 @@
+"""The fold that records, after each window, whether all shards take writes."""
+
+from collections.abc import Iterable, Iterator
+
+import msgspec
+
+from vizd.availability.record import Period, Record, State
+from vizd.eventlog.window import Window
+from vizd.state.codec import KeyframeCodec
+from vizd.verdicts.status import Statuses
+
+__all__ = ["Availability"]
+
+_MAX_STEP_MS = 5_000
+"""A working daemon stores a window each second. After a longer time than this, it was stopped, paused or stale."""
+_UNUSED_REASONS = ("not-open", "partly-open", "left")
+"""No client uses these shards."""
+
+
+class _Stored(msgspec.Struct, array_like=True):
+    """The content of a keyframe."""
+
+    newest_ms: int | None
+    periods: list[Period]
+
+
+_codec: KeyframeCodec[_Stored] = KeyframeCodec(1, _Stored)
+
+
+class Availability:
+    """Follows the verdicts about the shards. It has to be folded after them.
+
+    :ivar record: the time of the log.
+    """
+
+    def __init__(self, statuses: Statuses) -> None:
+        self.record = Record()
+        self._statuses = statuses
+        self._newest_ms: int | None = None
+
+    def fold(self, window: Window) -> None:
+        """Process the next window of the log."""
+        from_ms = self._newest_ms
+        self._newest_ms = window.end_ms
+        if from_ms is not None and window.end_ms - from_ms <= _MAX_STEP_MS:
+            self.record.add(Period(from_ms, window.end_ms, _state_of(self._statuses)))
+
+    def keyframe(self) -> Iterator[bytes]:
+        """Return the pieces of a keyframe with the current content. Windows can be folded while they are read."""
+        return _codec.encode_contents([_Stored(self._newest_ms, list(self.record.periods))])
+
+    def restore(self, pieces: Iterable[bytes]) -> None:
+        """Restore the content from a keyframe, before the first window is folded.
+
+        :param pieces: none if an earlier version has stored the keyframe.
+        :raises ValueError: the keyframe is invalid; then nothing changes.
+        """
+        if stored_pieces := list(pieces):
+            (stored,) = _codec.decode_pieces(stored_pieces)
+            self._newest_ms = stored.newest_ms
+            self.record = Record(stored.periods)
+
+
+def _state_of(statuses: Statuses) -> State:
+    if statuses.stopped_count:
+        return "no"
+    if statuses.shards_at_risk:
+        return "risk"
+    working = statuses.shards_by_reason["majority"]
+    unused = sum(statuses.shards_by_reason[reason] for reason in _UNUSED_REASONS)
+    return "yes" if working and working + unused == len(statuses.shards) else "unknown"

@@ -1,0 +1,76 @@
+"""What the daemon has seen of writes over time, as periods with one state each."""
+
+from bisect import bisect_left, bisect_right
+from collections.abc import Iterable, Sequence
+from typing import Literal, NamedTuple
+
+__all__ = ["Period", "Record", "State"]
+
+State = Literal["yes", "no", "risk", "unknown"]
+"""``yes``: all shards that are in use take writes. ``no``: at least one takes none. ``risk``: at least one is at risk.
+``unknown``: the daemon runs, but lacks the evidence for any of these."""
+
+
+class Period(NamedTuple):
+    """A time of the log with one state. ``to_ms`` is not a part of it."""
+
+    from_ms: int
+    to_ms: int
+    state: State
+
+
+class Record:
+    """Periods in the order of time, which do not overlap. Between them, the daemon saw nothing.
+
+    :cvar MAX_PERIODS: about 1.5 MB of memory, and enough for 150 outages a day in 30 days. Beyond it the oldest are
+        dropped, and their time is no longer known.
+    """
+
+    MAX_PERIODS = 10_000
+
+    def __init__(self, periods: Iterable[Period] = ()) -> None:
+        self.periods: list[Period] = []
+        for period in periods:
+            self.add(period)
+
+    def add(self, period: Period) -> None:
+        """Add a period. It replaces what was known about its time."""
+        if period.to_ms <= period.from_ms:
+            return
+        # Periods that only touch the new one are included, so that they are joined with it.
+        first = bisect_left(self.periods, period.from_ms, key=lambda each: each.to_ms)
+        end = bisect_right(self.periods, period.to_ms, key=lambda each: each.from_ms)
+        touched = self.periods[first:end]
+        before = _cut(touched, 0, period.from_ms)
+        after = _cut(touched, period.to_ms, touched[-1].to_ms) if touched else []
+        self.periods[first:end] = _joined([*before, period, *after])
+        del self.periods[: -self.MAX_PERIODS]
+
+    def trim(self, before_ms: int) -> None:
+        """Forget the time before ``before_ms``."""
+        count = bisect_right(self.periods, before_ms, key=lambda each: each.to_ms)
+        del self.periods[:count]
+        if self.periods and self.periods[0].from_ms < before_ms:
+            self.periods[0] = self.periods[0]._replace(from_ms=before_ms)
+
+    def between(self, from_ms: int, to_ms: int) -> list[Period]:
+        """Return the periods of a time, cut to it."""
+        first = bisect_right(self.periods, from_ms, key=lambda each: each.to_ms)
+        end = bisect_left(self.periods, to_ms, key=lambda each: each.from_ms)
+        return _cut(self.periods[first:end], from_ms, to_ms)
+
+
+def _cut(periods: Sequence[Period], from_ms: int, to_ms: int) -> list[Period]:
+    parts = (Period(max(each.from_ms, from_ms), min(each.to_ms, to_ms), each.state) for each in periods)
+    return [each for each in parts if each.from_ms < each.to_ms]
+
+
+def _joined(periods: Sequence[Period]) -> list[Period]:
+    """Return adjacent periods, with those of the same state as one."""
+    joined = [periods[0]]
+    for period in periods[1:]:
+        if period.state == joined[-1].state:
+            joined[-1] = joined[-1]._replace(to_ms=period.to_ms)
+        else:
+            joined.append(period)
+    return joined
