@@ -30,9 +30,10 @@ class NodeTests(ScriptedTests):
         self.assertEqual(cluster.one().fields(str)["advice"], [
             {"text": "Start db-2 or db-3. One of them is enough for all 12 shards to take writes again."},
             {"text": f"{logs} They closed their connections, so their hosts were still running then."},
-            {"text": "If db-2 is gone for good, tell the daemon. This does not change the cluster.",
-             "command": "vizctl forget db-2"},
         ])  # fmt: skip
+        cluster.wait(300)
+        forget = "If db-2 is gone for good, tell the daemon. This does not change the cluster."
+        self.assertEqual(cluster.one().fields(str)["advice"][2], {"text": forget, "command": "vizctl forget db-2"})
         cluster.start(2, 3)
         cluster.report("Alive", [2, 3], [1])
         cluster.send(*(cluster.election(1, shard, 5) for shard in cluster.shards))
@@ -87,6 +88,9 @@ class NodeTests(ScriptedTests):
         for name, label in (("node-2", "node 2"), ("--x; rm $(ls) 'a'\n", "x_rm_ls_a")):
             cluster = ScriptedCluster(names={2: name})
             cluster.kill(2)
+            cluster.wait(20)
+            cluster.kill(3)
+            cluster.wait(300)
             self.assertEqual(shlex.split(cluster.one().advice[-1].command), ["vizctl", "forget", label])
 
     def test_an_incident_that_was_stored_without_advice_can_be_read(self) -> None:

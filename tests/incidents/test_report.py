@@ -42,7 +42,7 @@ class ReportTests(SynchronousTestCase):
             "- 6 shards took no writes for up to 35.0 s.",
             "- Shards involved: 0, 1, 2, 3, 4 and 5.",
             "| 2025-12-06 05:47:12.9 | 6.9 s | Swim confirmed node 1 as dead. |",
-            "- elections: 4 a minute, 0 before",
+            "- elections: 0 → 4 a minute",
             "- Look at the logs of nodes 1 and 3 around 05:47:06 UTC.",
             "- nodes 1, 2 and 3: not reported",
             "| 2025-12-06 05:47:06.0 | 2025-12-06 05:47:41.0 | Node 1 had closed its stream. |",

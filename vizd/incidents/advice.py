@@ -24,6 +24,8 @@ _MAX_TIMES = 3
 """A sentence lists this many times."""
 _AROUND_MS = 30_000
 """A command shows the events of this time before and after the beginning of a problem."""
+_LONG_ABSENCE_MS = 240_000
+"""Before this, a node is more likely to come back than to be gone for good. A host needs minutes to restart."""
 _RULES_BY_KIND = {kind: RULES_BY_NAME[name] for name in CAUSES for kind in RULES_BY_NAME[name].absence_kinds}
 """The rule whose advice fits a node that may be running, by the kind of its absence; the worst first."""
 
@@ -224,7 +226,8 @@ def _node_checks(cluster: Cluster, absences: Sequence[Absence]) -> Iterator[Advi
             closed = " [It closed its connection, so its host was|They closed their connections, so their hosts were]"
             text += inflected(f"{closed} still running then.", len(failed))
         yield Advice(text)
-    if confirmed := [(each.since_ms, labels[each.node]) for each in absences if each.kind in (DEAD, UNREACHABLE)]:
+    long_gone = [each for each in absences if cluster.time.now_ms - each.since_ms >= _LONG_ABSENCE_MS]
+    if confirmed := [(each.since_ms, labels[each.node]) for each in long_gone if each.kind in (DEAD, UNREACHABLE)]:
         _, label = min(confirmed)
         text = f"If {label} is gone for good, tell the daemon. This does not change the cluster."
         yield Advice(text, shlex.join(("vizctl", "forget", label)))

@@ -31,7 +31,7 @@ _TEXTS = {
     FAILURES: "failed requests of {node}: {before:,.0f} → {now:,.0f} %",
     LATENCY: "mean request time of {node}: {before:,.0f} → {now:,.0f} ms",
     SHARDS_LED: "shards led by {node}: {before:,.0f} → {now:,.0f}",
-    ELECTIONS: "elections: {now:,.0f} a minute, {before:,.0f} before",
+    ELECTIONS: "elections: {before:,.0f} → {now:,.0f} a minute",
 }
 _NOISE = {FSYNC: 100, PRESSURE: 30, REQUESTS: 10, FAILURES: 10, LATENCY: 100, SHARDS_LED: 4, ELECTIONS: 4}
 """Is added to both values before they are compared, so that small differences of small values do not count."""

@@ -22,6 +22,8 @@ _TOGETHER_MS = 5_000
 """Changes of one kind that follow each other within this time are one step."""
 _NODES_TOGETHER_MS = 2_000
 """The same for the changes of nodes, whose order often shows the cause."""
+_MIN_REPEATS = 2
+"""From this number on, the restarts of a node after its first one are one step."""
 _TURN_TEXTS: Mapping[str, str] = {
     CLOSED: "{node} disconnected",
     SILENT: "{node} stopped sending data",
@@ -58,7 +60,14 @@ def steps_of(record: Record, absences: Sequence[Absence], labels: Labels) -> tup
     if any(each.traits.fails_writes for each in record.problems):  # Its steps say more exactly what the risk was.
         outages = [each for each in outages if each.traits.writes_reason]
     of_outages = _new_steps(record, _problem_steps(outages, labels))
-    of_others = [*_absence_steps(absences, labels), *_election_steps(absences, labels), *_problem_steps(others, labels)]
+    repeats = _repeated_restarts(absences)
+    single = [each for each in absences if each not in repeats.get(each.node, ())]
+    of_others = [
+        *_absence_steps(single, labels),
+        *(_restarts_step(each, labels) for each in repeats.values()),
+        *_election_steps(absences, labels),
+        *_problem_steps(others, labels),
+    ]
     of_others = sorted([*record.earlier_steps, *_new_steps(record, of_others)], key=lambda each: each.at_ms)
     count = len(of_outages) + len(of_others)
     # Many outages leave half of the room to their causes.
@@ -113,6 +122,23 @@ def _subject(kind: str, numbers: Collection[int]) -> dict[str, Any]:
     """Return ``{"node": 2}`` for one node, and ``{"nodes": [2, 5]}`` for several; the same for shards."""
     listed = sorted(numbers)[:_MAX_NUMBERS]
     return {kind: listed[0]} if len(listed) == 1 else {f"{kind}s": listed} if listed else {}
+
+
+def _repeated_restarts(absences: Sequence[Absence]) -> dict[int, list[Absence]]:
+    """Return, by node, the restarts after its first one, if there are several."""
+    restarts: dict[int, list[Absence]] = {}
+    for absence in sorted(absences, key=lambda each: each.since_ms):
+        if absence.end is not None and absence.end.kind == "new-process":
+            restarts.setdefault(absence.node, []).append(absence)
+    return {node: of_node[1:] for node, of_node in restarts.items() if len(of_node) > _MIN_REPEATS}
+
+
+def _restarts_step(restarts: Sequence[Absence], labels: Labels) -> Step:
+    first = restarts[0]
+    # The record of a long incident drops old absences.
+    text = labels.clause(f"{{node}} restarted at least {len(restarts):,} more times", [first.node])
+    position = next((turn.position for turn in first.turns.values()), None)
+    return Step(first.since_ms, labels.sentence(text), position, {"node": first.node})
 
 
 def _absence_steps(absences: Sequence[Absence], labels: Labels) -> Iterator[Step]:
