@@ -174,6 +174,13 @@ class ModelTests(SynchronousTestCase):
         self.model.process_message(batch(over, event("Shard", {"shard": 2, "kind": "Cutover"})), NOW_MS)
         self.assertEqual((node.compactions, self.model.moves), (set(), {}))
 
+    def test_moves_and_compactions_are_not_kept_over_a_lost_connection(self) -> None:
+        moving = event("Shard", {"shard": 2, "kind": "SnapshotStart"})
+        running = event("Compaction", {"node": 2, "level": 1, "kind": {"kind": "Start"}}, 2, shard=2)
+        self.model.process_message(batch(moving, running), NOW_MS)
+        self.model.process_message(Disconnected(reason="closed", retry_s=1), NOW_MS)
+        self.assertEqual((self.model.nodes[2].compactions, self.model.moves), (set(), {}))
+
     def test_rates_are_for_complete_seconds_and_exclude_the_state(self) -> None:
         self.model.process_message(batch(fsync(1, 1), snapshot=True), NOW_MS)
         self.assertEqual(self.model.rates(NOW_MS), {})

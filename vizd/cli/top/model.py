@@ -137,6 +137,10 @@ class Model:
                 self.incidents.clear()
                 self._waiting.clear()
                 self.update_measures({"nodes": []})
+                # They can end meanwhile. The state of the next connection has those that still run.
+                self.moves.clear()
+                for node in self.nodes.values():
+                    node.compactions.clear()
             case Gap():
                 self.gaps += 1
             case Summary() | IncidentUpdate():
