@@ -1,30 +1,17 @@
 """The page checked with axe-core, in all sizes and colour schemes."""
 
-from pathlib import Path
-
+from tests.support.page.axe import violations
 from tests.support.page.case import DeadNodeCase
 from tests.support.page.chromium import Page
-from tests.support.programs import installed_file
 
-AXE = Path(__file__).parent / "node_modules/axe-core/axe.min.js"
 SIZES = ((1440, 900), (1024, 768), (390, 844), (2560, 1440))
-
-_CHECK = """
-const done = arguments[0]
-axe.run(document, {resultTypes: ['violations']}).then(({violations}) => done(violations.flatMap(({id, help, nodes}) =>
-    nodes.slice(0, 3).map(each => `${id}: ${help}: ${each.html.slice(0, 200)} ${each.any[0]?.message ?? ''}`))))
-"""
 
 
 class AccessibilityTests(DeadNodeCase):
     timeout = 120
 
     def assert_accessible(self, page: Page, what: str) -> None:
-        """Run axe-core in the page."""
-        axe = installed_file(AXE, "axe-core", "npm ci --prefix tests/page")
-        if not page.run("return 'axe' in window"):
-            page.command("Runtime.evaluate", expression=axe.read_text())
-        self.assertEqual(page.driver.execute_async_script(_CHECK), [], what)
+        self.assertEqual(violations(page), [], what)
 
     def check_sizes(self, scheme: str) -> None:
         page = self.open_incident(scheme=scheme)

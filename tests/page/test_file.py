@@ -40,7 +40,7 @@ class FileTests(PageTestCase):
         self.assertIn("Node 2 died.", page.part("headline"))
         shown = [page.text(each) for each in ("#live-word", "#clock", "#live-note")]
         self.assertEqual(shown, ["File of 2025-12-06", "05:47:20", "05:46:40 to 05:47:20, 40 s"])
-        self.assertEqual(page.text('#windows [aria-pressed="true"]'), "1 min")
+        self.assertEqual(page.text('#windows [aria-pressed="true"]'), "40 s of 1 min")
         self.assertNotRegex(page.run("return document.body.innerText"), r"\b(Live|now|Pause)\b")
         page.press(" ")
         page.wait_for("the beginning is shown", lambda: page.text("#clock").startswith("05:46:4"))

@@ -36,7 +36,7 @@ class FirefoxTests(PageTestCase):
         page.press("e")
         page.wait_for("the death is listed", lambda: "Node 3: confirmed dead" in page.part("events"))
         page.press(Keys.ESCAPE, "[")
-        page.wait_for("the window is shorter", lambda: page.text("#windows [aria-pressed=true]") == "1 min")
+        page.wait_for("the window is shorter", lambda: page.text("#windows [aria-pressed=true]").endswith("1 min"))
         page.press("c")
         page.wait_for("the link is copied", lambda: page.text("#notice") == "The link is copied.")
         page.press("s")

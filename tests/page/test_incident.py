@@ -6,7 +6,7 @@ from selenium.webdriver import ActionChains
 from selenium.webdriver.common.keys import Keys
 
 from tests.support.events.decoded import event_json
-from tests.support.page.case import SHARDS, DeadNodeCase, PageTestCase, alive
+from tests.support.page.case import SHARDS, DeadNodeCase, PageTestCase, alive, elected
 from tests.support.page.chromium import Page
 from tests.support.tcp_proxy import Proxy
 
@@ -16,7 +16,7 @@ return top >= 0 && left >= 0 && bottom <= innerHeight && right <= innerWidth
 """
 
 _SELECT_BEGIN = """
-const text = document.querySelector(arguments[0]).firstChild
+const text = [...document.querySelector(arguments[0]).childNodes].find(each => each.data?.startsWith('The'))
 getSelection().setBaseAndExtent(text, 0, text, 11)
 """
 _FASTER_TIMEOUT = """
@@ -60,15 +60,13 @@ class WindowSizeTests(DeadNodeCase):
 
 class AdviceTests(PageTestCase):
     def test_the_story_says_what_to_do_and_a_click_selects_a_command(self) -> None:
-        first, second = self.connect(), self.connect(2, "db-2")
-        self.tell(second, alive(2))
-        second.close(0)
-        self.tell(first, alive(1), event_json("Swim.Confirm", node=2))
+        self.tell(self.connect(), elected(7, 1), elected(7, 2))
         page, command = self.open(), ".advice code:not(:empty)"
-        page.wait_for("there is advice", lambda: "Start db-2." in page.part("incident") and page.find(command))
+        page.wait_for("there is advice", lambda: page.find(command))
         self.assertIn("What to do", page.part("incident"))
         page.shown(command).click()
-        self.assertEqual(page.run("return getSelection().toString().trim()"), "vizctl forget db-2")
+        self.assertEqual(page.run("return getSelection().toString().trim()"), page.text(command))
+        self.assertIn("vizctl history", page.text(command))
 
 
 class EventTests(DeadNodeCase):

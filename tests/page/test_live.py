@@ -49,6 +49,14 @@ def first_data_s(page: Page) -> float:
     return min(took_ms) / 1_000
 
 
+_ANOTHER_VERSION = """
+const plainFetch = fetch
+window.isOld = true
+window.fetch = async (url, options) =>
+    options.method === 'HEAD' ? new Response(null, {headers: {ETag: 'new'}}) : plainFetch(url, options)
+"""
+
+
 class OpeningTests(PageTestCase):
     """The first data on the page."""
 
@@ -96,7 +104,7 @@ class OpeningTests(PageTestCase):
         page.wait_for("it is the title", lambda: page.driver.title == "✖ Node 3 died - NoriKV")
         page.wait_for("it is the first step", lambda: "disconnected." in page.text("[data-part=incident] .step"))
         page.wait_for("the steps have their numbers in the plots", lambda: page.find("#marks .number"))
-        page.wait_for("its row shows it as dead", lambda: "dead, " in page.part("nodes"))
+        page.wait_for("its row shows it as dead", lambda: page.text("[data-node='3'] .status") == "dead")
 
 
 class VerdictTests(PageTestCase):
@@ -316,12 +324,22 @@ class ConnectionTests(PageTestCase):
 
         self.assertNotRegex(self.page.wait_for("it is stale", stale_headline), "^This page has had no data for 0 s")
 
+    def test_when_the_daemon_is_back_with_another_page_that_one_is_loaded(self) -> None:
+        asked = "return performance.getEntriesByType('resource').filter(each => each.name.endsWith('.min.js')).length"
+        self.page.wait_for("the version is noted", lambda: self.page.run(asked) > 1)
+        self.page.run(_ANOTHER_VERSION)
+        self.daemon.process.send_signal(signal.SIGSTOP)
+        self.page.wait_for("it is stale", lambda: self.page.mode == "stale")
+        self.daemon.process.send_signal(signal.SIGCONT)
+        self.page.wait_for("it is loaded again", lambda: self.page.run("return !window.isOld"))
+
     def test_while_the_daemon_sends_nothing_the_page_is_stale(self) -> None:
         self.daemon.process.send_signal(signal.SIGSTOP)
         self.page.wait_for("it is stale", lambda: self.page.mode == "stale")
         self.page.wait_for(
             "the headline is shown", lambda: "This page has had no data for" in self.page.part("headline")
         )
+        self.assertIn("This page has had no data for", self.page.text("#announce"))
         self.daemon.process.send_signal(signal.SIGCONT)
         self.page.wait_for("it is live again", lambda: self.page.mode == "live")
         self.page.wait_for("the headline is of the cluster", lambda: "This page" not in self.page.part("headline"))

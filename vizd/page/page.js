@@ -12,12 +12,14 @@ import { Fetches } from "./net/fetches.js";
 import { LiveStream } from "./net/live-stream.js";
 import { Scene } from "./scene.js";
 import { Events } from "./story/events.js";
-import { HOUR_MS, formatClock, zone } from "./text/numbers.js";
+import { HOUR_MS, MINUTE_MS, formatClock, zone } from "./text/numbers.js";
 import { Time, WINDOWS_S } from "./time.js";
 import { readUrl, writeUrl } from "./url.js";
 
 /** The buffer is trimmed in pieces, so it may exceed whole hours by this share before the time line grows. */
 const PART_OF_HOUR = 0.1;
+/** The time line of a younger log has the first of these lengths that holds it. So its scale rarely changes. */
+const SHORT_LINES_MS = [1, 2, 5, 15, 30].map((minutes) => minutes * MINUTE_MS);
 const PHONE_WIDTH = 720;
 /** Requests to the daemon wait until the user has stopped moving. */
 const SETTLES_MS = 120;
@@ -186,13 +188,15 @@ export class Page {
     return this.daemonStaleSince ?? (this.isDisconnected ? this.receivedAt : this.time.now);
   }
 
-  /** [from, to) of the time line: an hour, or as many as the buffer has; or the time of a file. */
+  /** [from, to) of the time line: whole minutes or hours that hold the buffer; or the time of a file. */
   bufferRange() {
     const { now, file } = this.time;
     if (file) return [Math.min(file.from_ms, now - 1_000), now];
-    const hours = Math.max(1, Math.ceil((now - (this.oldestAt ?? now)) / HOUR_MS - PART_OF_HOUR));
+    const storedMs = now - (this.oldestAt ?? now - HOUR_MS);
+    const hours = Math.max(1, Math.ceil(storedMs / HOUR_MS - PART_OF_HOUR));
+    const lengthMs = SHORT_LINES_MS.find((each) => storedMs + 1_000 <= each) ?? hours * HOUR_MS;
     const to = Math.ceil(now / 1_000) * 1_000;
-    return [to - hours * HOUR_MS, to];
+    return [to - lengthMs, to];
   }
 
   /** Show a file instead of the log of a daemon, or the other way round. @param {FileInfo} [file] */
@@ -223,8 +227,9 @@ export class Page {
     this.#open(isOpen ? { hasEvents: true } : {});
   }
 
-  openIncidents() {
-    this.#open(this.selection.hasIncidents ? {} : { hasIncidents: true });
+  /** Open the list of all incidents, or close it. @param {Selected["day"]} [day] open those of this day */
+  openIncidents(day) {
+    this.#open(this.selection.hasIncidents && !day ? {} : { hasIncidents: true, day });
   }
 
   /** Compare [from, to] with the time before it, or with an hour earlier. */

@@ -17,6 +17,8 @@ type Selected = {
   isHourly?: boolean;
   hasEvents?: boolean;
   hasIncidents?: boolean;
+  /** The day of `/api/availability` to which the list of incidents is limited. */
+  day?: { from_ms: number; to_ms: number };
 };
 
 // The fields of the daemon's answers that the page reads.

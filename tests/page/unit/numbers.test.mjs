@@ -83,7 +83,7 @@ test("all clocks are in UTC if the user wants it", () => {
 
 table("the latency", numbers.formatMs, [
   [328, "328 ms"],
-  [0, "0 ms"],
+  [0, "< 1 ms"],
   [2.6, "3 ms"],
   [1_240, "1,240 ms"],
   [12_000, "12 s"],

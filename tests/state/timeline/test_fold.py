@@ -19,7 +19,7 @@ from vizd.state.timeline.fold import Timeline
 from vizd.state.timeline.readings import ERROR
 
 NAMES = ["wal", "compaction", "lsm", "raft", "swim", "shard", "cache", "heat", "requests", "watch"]
-OF_A_NODE = ["node", "name", "fsync_p50", "fsync_p99", "fsync_max", "pressure", "liveness", "coverage"]
+OF_A_NODE = ["node", "name", "fsync_p50", "fsync_p99", "fsync_max", "pressure", "fsyncs", "liveness", "coverage"]
 SWIM = ("Alive", "Suspect", "Confirm", "Leave")
 
 
@@ -184,6 +184,7 @@ class ModelTests(Case):
         told = {name: found[0][name][step] if found else None for name in OF_A_NODE[2:]}
         took = [kind["ms"] for kind in self.model.kinds(node, "Wal", "Fsync", from_ms, to_ms)]
         self.assertEqual(told["fsync_max"], max(took, default=None))
+        self.assertEqual(told["fsyncs"], round(len(took) / ((to_ms - from_ms) // 1_000), 2) if took else None)
         for name, percent in (("fsync_p50", 50), ("fsync_p99", 99)):
             if took:
                 right = nearest_rank(took, percent)
@@ -225,6 +226,7 @@ class TimelineTests(Case):
                         "fsync_p99": [None, 2, None, None],
                         "fsync_max": [None, 2, None, None],
                         "pressure": [None, None, None, 0.9],
+                        "fsyncs": [None, 3, None, None],
                         "liveness": ["connected", "connected", "connected", "unknown"],
                         "coverage": ["complete", "complete", None, "disconnected"],
                     },
@@ -235,6 +237,7 @@ class TimelineTests(Case):
                         "fsync_p99": [None] * 4,
                         "fsync_max": [None] * 4,
                         "pressure": [None] * 4,
+                        "fsyncs": [None] * 4,
                         "liveness": [None, "alive", "alive", "alive"],
                         "coverage": [None] * 4,
                     },

@@ -75,6 +75,7 @@ class TimelineEndpointTests(SynchronousTestCase):
                 "fsync_p99": [2, 2],
                 "fsync_max": [2, 2],
                 "pressure": [None, None],
+                "fsyncs": [1, 1],
                 "liveness": ["connected", "connected"],
                 "coverage": ["complete", "complete"],
             },

@@ -88,8 +88,8 @@ export class Incidents {
   }
 }
 
-/** Those that have the severity, are about the node, and have each word of the text in one of their sentences. */
-export function filtered(incidents, { severity, node, text }) {
+/** Those that have the severity, are about the node, last on the day, and have each word of the text in a sentence. */
+export function filtered(incidents, { severity, node, text, day = undefined }) {
   const words = text.toLowerCase().match(/\S+/g) ?? [];
   const hasWords = ({ title, rest, steps }) => {
     const all = [title, rest, ...steps.map((each) => each.text)].join(" ").toLowerCase();
@@ -97,6 +97,7 @@ export function filtered(incidents, { severity, node, text }) {
   };
   return incidents
     .filter((each) => (!severity || each.severity === severity) && (node === undefined || each.nodes.includes(node)))
+    .filter((each) => !day || (each.from_ms < day.to_ms && (each.to_ms ?? Infinity) >= day.from_ms))
     .filter((each) => !words.length || hasWords(each));
 }
 

@@ -40,6 +40,7 @@ const operation = (field) =>
 export const MEASURES = {
   p99: {
     title: "fsync p99",
+    meaning: "fsync p99: 99 of 100 fsyncs take at most this long.",
     format: formatMs,
     scale: (_, limit) => logarithmic(3, limit > 1 && limit < 1_000 ? limit : 100),
     joinMs: 6_000,
@@ -47,6 +48,7 @@ export const MEASURES = {
   },
   pressure: {
     title: "write pressure",
+    meaning: "Write pressure: how near a storage engine says it is to delaying writes.",
     format: (ratio) => formatPercent(ratio * 100),
     scale: () => linear(1, "100 %"),
     joinMs: 20_000,

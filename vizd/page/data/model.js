@@ -3,6 +3,7 @@
  */
 import { RATE_FIELDS } from "./measures.js";
 import { FORGOTTEN } from "./cluster-history.js";
+import { faultsOf } from "./faults.js";
 import { lasts } from "./incidents.js";
 import { Memo, countBy, sortedBy } from "./lists.js";
 
@@ -29,6 +30,11 @@ export function modelAt(store, nodeLabels, writePressure, at, oldest = -Infinity
   const { incidents = [], judgedAt = at, isLive } = told;
   const { shards, leads } = shardsAt(store.clusterHistory, judgedAt, isLive ? Infinity : at, problemsOf(incidents));
   const known = nodesAt(store, nodeLabels, writePressure, at, oldest, judgedAt, leads);
+  const faults = faultsOf(incidents);
+  for (const node of known) {
+    const fault = faults.get(node.id);
+    if (node.verdict !== "up" || fault?.word) node.fault = fault;
+  }
   const byNode = new Map(known.map((each) => [each.id, each]));
   const name = (node) => byNode.get(node)?.label ?? `node ${node}`;
   return { at, nodes: known.filter((each) => each.verdict !== FORGOTTEN), byNode, shards, name };
@@ -84,10 +90,16 @@ function nodeAt(store, writePressure, label, at, leads, { value: verdict = undef
   // Real nodes report high pressure all the time. It is a problem only while writes stall.
   const [isSlow, isPressed] = [p99 > fsyncLimitMs, stall !== undefined && pressure > limit];
   const measures = { pressure, p99, latency, ...rates };
-  return { ...label, verdict, look, since, leads, limit, stall, isSlow, isPressed, ...measures };
+  return { ...label, verdict, look, since, leads, limit, stall, isSlow, isPressed, fault: undefined, ...measures };
+}
+
+/** The look of a node's verdict, or of its fault while it is up. */
+export function lookWithFault({ look, verdict, fault }) {
+  return verdict === "up" && fault ? { ...look, word: fault.word, glyph: "limit", colour: "amber" } : look;
 }
 
 /** The severity of a node's state; 0: no problem. */
-export const severityOf = ({ look, isPressed, isSlow }) => look.severity || (isPressed ? 2 : Number(isSlow));
+export const severityOf = ({ look, fault, isPressed, isSlow }) =>
+  look.severity || (fault || isPressed ? 2 : Number(isSlow));
 
 export const worstFirst = (nodes) => sortedBy(nodes, (each) => -severityOf(each));

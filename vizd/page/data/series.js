@@ -6,7 +6,7 @@
 
 /** The 360 steps of the longest window, plus space for later steps. */
 const STEPS = 512;
-const STORAGE_FIELDS = { p50: "fsync_p50", p99: "fsync_p99", max: "fsync_max", pressure: "pressure" };
+const STORAGE_FIELDS = { fsyncs: "fsyncs", p50: "fsync_p50", p99: "fsync_p99", max: "fsync_max", pressure: "pressure" };
 const REQUEST_FIELDS = {
   requests: "requests",
   failed: "requests_failed",
@@ -105,6 +105,16 @@ export class Series {
     return values.filter((value) => !Number.isNaN(value));
   }
 
+  /** The mean of a rate in the whole steps of [from, to), summed over the nodes; NaN if there is no such step. */
+  totalRate(field, from, to) {
+    const steps = this.steps(Math.ceil(from / this.stepMs), to - this.stepMs).filter((step) => this.count(step) >= 0);
+    let total = 0;
+    for (const node of this.nodes.keys()) {
+      for (const step of steps) total += this.value(node, field, step) || 0;
+    }
+    return total / steps.length;
+  }
+
   /** The highest value of all nodes in [from, to); 0: none. */
   highest(field, from, to) {
     return Math.max(0, ...[...this.nodes.keys()].map((node) => Math.max(...this.values(node, field, from, to))));
@@ -157,10 +167,11 @@ export function fineTimeline(batches, coarse, stepMs) {
   const every = coarse.step_ms / stepMs;
   const share = (count) => (count === null ? null : count / every);
   const spread = (values) => Array.from({ length }, (_, step) => values[Math.floor(step / every)]);
-  const requestsOf = (node) => Object.values(REQUEST_FIELDS).map((name) => [name, node[name] && spread(node[name])]);
+  const rates = [STORAGE_FIELDS.fsyncs, ...Object.values(REQUEST_FIELDS)];
+  const ratesOf = (node) => rates.map((name) => [name, node[name] && spread(node[name])]);
   const fine = (node) => {
     const { samples, pressure } = nodes.get(node.node);
-    return { node: node.node, ...percentiles(samples, length), pressure, ...Object.fromEntries(requestsOf(node)) };
+    return { node: node.node, ...percentiles(samples, length), pressure, ...Object.fromEntries(ratesOf(node)) };
   };
   return {
     from,

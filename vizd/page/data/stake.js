@@ -27,5 +27,9 @@ export function stopsWrites(summary) {
 export const hasAffected = ({ impact }) =>
   Boolean(impact.shards || impact.unknown_shards || impact.unknown_ms || impact.may_have_lost_data);
 
+/** Whether users were only probably affected by an incident. */
+export const wasOnlyAtRisk = (incident) =>
+  hasAffected(incident) && !incident.impact.shards && !incident.impact.may_have_lost_data;
+
 /** The colour of an incident, as a class and as a name in the theme. */
 export const colourOf = (incident) => (hasAffected(incident) ? "red" : "amber");

@@ -4,7 +4,7 @@
 import { ClusterHistory } from "./cluster-history.js";
 import { Coverage } from "./coverage.js";
 import { Incidents } from "./incidents.js";
-import { mean } from "./lists.js";
+import { mean, sum } from "./lists.js";
 import { Series } from "./series.js";
 import { WritePressure } from "./write-pressure.js";
 
@@ -12,6 +12,9 @@ import { WritePressure } from "./write-pressure.js";
 const MAX_RECENT = 5_000;
 /** If an event's timestamp is further than this from its window, the node's clock differs: the window's time is used. */
 const TRUSTED_MS = 10_000;
+
+/** The rate of fsyncs is the mean of this time, so that it can be read. */
+const STORED_MS = 10_000;
 
 export class Store {
   constructor() {
@@ -85,6 +88,21 @@ export class Store {
     const { series } = this;
     const counts = Array.from({ length: steps }, (_, index) => series.count(series.newest(at) - 1 - index));
     return (mean(counts.filter((each) => !Number.isNaN(each))) / series.stepMs) * 1_000;
+  }
+
+  /**
+   * `{fsyncs, writes}`: what the cluster stores a second before `at`. A rate is NaN if no node has reported it.
+   * A watched node reports its requests every few seconds, so its newest report counts.
+   */
+  storedRates(at) {
+    const { series } = this;
+    // The newest step is not complete yet.
+    const to = Math.min(at, series.range[1] - series.stepMs);
+    const from = to - Math.max(STORED_MS, 2 * series.stepMs);
+    const fsyncs = series.reported.has("fsyncs") ? series.totalRate("fsyncs", from, to) : NaN;
+    const reports = [...series.nodes.keys()].map((node) => series.lastValue(node, "writes", at));
+    const writes = reports.filter((each) => !Number.isNaN(each));
+    return { fsyncs, writes: writes.length ? sum(writes) : NaN };
   }
 
   #fold(event, at, isSnapshot) {

@@ -1,4 +1,5 @@
 /** The buttons for time: previous and next incident, pause, the window of the plots; and what the keys do. */
+import { formatShortDuration } from "../text/numbers.js";
 import { WINDOWS_S } from "../time.js";
 import { add, byId, definitions, element, onClick, setAttribute, setText } from "../ui/dom.js";
 import { notify } from "./tab.js";
@@ -31,8 +32,7 @@ export class Controls {
   constructor(/** @type {Page} */ page) {
     this.page = page;
     for (const seconds of WINDOWS_S) {
-      const text = seconds < 60 ? `${seconds} s` : `${seconds / 60} min`;
-      onClick(add(byId("windows"), "button", text, { "data-seconds": seconds }), () => page.setWindow(seconds));
+      onClick(add(byId("windows"), "button", undefined, { "data-seconds": seconds }), () => page.setWindow(seconds));
     }
     onClick(byId("previous"), () => page.toIncident(-1));
     onClick(byId("next"), () => page.toIncident(1));
@@ -44,7 +44,15 @@ export class Controls {
     const { page } = this;
     const { time } = page;
     const buttons = byId("windows").children;
-    WINDOWS_S.forEach((seconds, index) => setAttribute(buttons[index], "aria-pressed", seconds === time.seconds));
+    const [from, to] = time.range(page.plotWidth);
+    WINDOWS_S.forEach((seconds, index) => {
+      const isChosen = seconds === time.seconds;
+      const text = seconds < 60 ? `${seconds} s` : `${seconds / 60} min`;
+      // A young log has less than the window.
+      const isCut = isChosen && to - from < time.widthMs - 1_000;
+      setText(buttons[index], isCut ? `${formatShortDuration(to - from)} of ${text}` : text);
+      setAttribute(buttons[index], "aria-pressed", isChosen);
+    });
     setAttribute(byId("previous"), "disabled", !page.incidentBeside(-1));
     setAttribute(byId("next"), "disabled", time.isLive && !page.incidentBeside(1));
     setText(byId("play-word"), (time.isLive && !time.file) || time.isPlaying ? "Pause" : "Play");

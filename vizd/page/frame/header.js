@@ -38,11 +38,18 @@ export class Header {
     const pieces = ([what, text], index) => (index ? ["\u00a0\u00a0·\u00a0 ", [what, text]] : [[what, capital(text)]]);
     setPieces(byId("second"), ...second.flatMap(pieces));
     setAttribute(byId("second"), "title", second.map(([, text]) => text).join("\n"));
-    const announced = page.summary?.short ?? first;
+    const announced = this.#subject(first);
     if (announced !== this.#announced) setText(byId("announce"), `${at}${first} ${rest}`);
     this.#announced = announced;
     this.#drawClock();
     setText(byId("cluster-name"), page.stats?.cluster_name ?? "");
+  }
+
+  /** What the headline is about, without its durations and counts. A screen reader is told each change of it. */
+  #subject(first) {
+    const { isDisconnected, isRefused, summary, time } = this.page;
+    if (isDisconnected && time.isLive && !isRefused) return "disconnected";
+    return summary ? `${summary.short}/${stopsWrites(summary)}` : first;
   }
 
   /**
@@ -102,7 +109,8 @@ export class Header {
     const { time, isStale, isDisconnected } = page;
     const { file } = time;
     const isPast = !time.isLive;
-    const isWithout = page.isRefused || !time.isKnown;
+    const isConnecting = !isPast && !isStale && !page.summary;
+    const isWithout = page.isRefused || !time.isKnown || isConnecting;
     const clock = byId("clock");
     const at = isStale && !isPast ? page.knownUntil() : time.at;
     setHidden(byId("live-dot"), isPast || isWithout || Boolean(file));

@@ -4,7 +4,7 @@
  */
 import { endOf, lossText } from "../data/incidents.js";
 import { clamp, sortedBy } from "../data/lists.js";
-import { hasAffected } from "../data/stake.js";
+import { hasAffected, wasOnlyAtRisk } from "../data/stake.js";
 import { formatClock, formatCount, formatMinute } from "../text/numbers.js";
 import {
   byId,
@@ -18,7 +18,7 @@ import {
   setText,
   showEach,
 } from "../ui/dom.js";
-import { faintly, fill, frame, hatch, prepare, scaleOf, ticks } from "../ui/draw.js";
+import { faintly, fill, frame, hatch, prepare, scaleOf, stripes, ticks } from "../ui/draw.js";
 import { theme } from "../ui/theme.js";
 
 /** `[height, top and bottom of the events, top and height of the blocks]`. */
@@ -102,7 +102,8 @@ export class Timeline {
     for (const { incident, x, end } of sortedBy(blocks, (each) =>
       Number(colourOf(each.incident, selected) !== "base"),
     )) {
-      fill(context, theme[colourOf(incident, selected)], x, top + 2, end - x, height - 4);
+      if (wasOnlyAtRisk(incident)) stripes(context, x, top + 2, end - x, height - 4);
+      else fill(context, theme[colourOf(incident, selected)], x, top + 2, end - x, height - 4);
     }
     const make = (target) => onClick(nested("button span"), (event) => this.#open(target(), event));
     showEach(byId("blocks"), targetsOf(blocks, width), make, (button, target) => {
@@ -130,7 +131,7 @@ export class Timeline {
     const rate = page.isEmpty ? 0 : page.store.rate(time.at);
     if (!Number.isNaN(rate)) this.#lastRate = rate;
     const hasRate = page.place.total > page.place.x + width && !Number.isNaN(this.#lastRate);
-    setText(byId("rate"), hasRate ? `${formatCount(Math.round(this.#lastRate))} a second` : "");
+    setText(byId("rate"), hasRate ? `${formatCount(Math.round(this.#lastRate))} events/s` : "");
     setStyles(byId("rate"), { left: this.left + width + 8 });
     const seconds = (at) => Math.round((at - from) / 1_000);
     setSlider(

@@ -2,7 +2,7 @@
  * The page on a screen on the wall (`?wall`): the summary, the nodes and the bars of the shards, large enough to read from
  * afar. It is always live.
  */
-import { severityOf, worstFirst } from "../data/model.js";
+import { lookWithFault, worstFirst } from "../data/model.js";
 import { barName, barStyles, barsOf } from "../data/shard-table.js";
 import { writesText } from "../text/counts.js";
 import { formatClock, formatCount, formatDate, zoneName } from "../text/numbers.js";
@@ -49,16 +49,18 @@ export class Wall {
     setPieces(this.headline.children[0], ["glyph", symbol]);
     setTexts(this.headline.children[1], first, rest ?? "");
     setAttribute(this.headline, "data-noticed", isNoticed);
-    const wanted = nodes.length > MAX_NODES ? worstFirst(nodes.filter((each) => severityOf(each) > 2)) : nodes;
+    const wanted =
+      nodes.length > MAX_NODES ? worstFirst(nodes.filter((each) => each.look.severity || each.fault)) : nodes;
     const more = { title: `and ${formatCount(wanted.length - MAX_NODES + 1)} more`, look: { word: "" } };
     const shown = wanted.length > MAX_NODES ? [...wanted.slice(0, MAX_NODES - 1), more] : wanted;
     this.tiles.style.setProperty("--columns", shown.length > ONE_ROW ? COLUMNS_OF_ROWS : Math.max(1, shown.length));
     setAttribute(this.tiles, "data-many", shown.length > ONE_ROW);
-    showEach(this.tiles, shown, "li b span", (tile, { title, look }) => {
-      setTexts(tile, title);
+    showEach(this.tiles, shown, "li b span", (tile, node) => {
+      const look = lookWithFault(node);
+      setTexts(tile, node.title);
       // From afar, nobody would read that a word is old.
       if (isStale) setPieces(tile.children[1], look.word && NOT_KNOWN);
-      else setPieces(tile.children[1], look.severity && ["glyph", look.glyph], look.word);
+      else setPieces(tile.children[1], (look.severity || look.colour) && ["glyph", look.glyph], look.word);
       setAttribute(tile, "data-colour", (!isStale && look.colour) || "");
       setAttribute(tile, "data-down", !isStale && Boolean(look.colour) && !look.sendsData);
     });

@@ -8,6 +8,7 @@ import { Storage } from "../data/storage.js";
 import { LIVE_PAGE, describeArchive } from "../frame/archive.js";
 import { ApiError, Latest, get, whole } from "./api.js";
 import { HistoryFetch } from "./history-fetch.js";
+import { reloadIfUpgraded } from "./upgrade.js";
 
 const TIMELINE_EVERY_MS = 1_000;
 const OVERVIEW_EVERY_MS = 5_000;
@@ -27,7 +28,7 @@ const RECENT_MS = 7 * 86_400_000;
 /** How often it is checked whether they are needed. */
 const ARCHIVED_CHECK_MS = 1_000;
 const REACHABILITY_EVERY_MS = 2_000;
-/** They change only with a restart of the daemon, after which everything is requested again. */
+/** They and the version change only with a restart of the daemon, after which everything is requested again. */
 const THRESHOLDS_EVERY_MS = 600_000;
 /** A daemon without such an endpoint may be replaced by a newer one. */
 const MISSING_RETRY_MS = 3_600_000;
@@ -131,6 +132,7 @@ export class Fetches {
     if (LIVE_PAGE) this.#every("archive", INCIDENTS_EVERY_MS, describeArchive);
     this.#every("overview", unlessCalm(OVERVIEW_EVERY_MS), () => this.#overview());
     this.#every("thresholds", THRESHOLDS_EVERY_MS, () => this.#thresholds());
+    if (page.summary) this.#every("version", THRESHOLDS_EVERY_MS, reloadIfUpgraded);
     this.#every("stats", unlessCalm(STATS_EVERY_MS), () => this.#stats());
     this.#every("storage", STORAGE_EVERY_MS, () => time.isLive && this.details());
     const isPartitioned = time.isLive && page.incident?.sides.length;

@@ -58,8 +58,10 @@ export class Nodes {
     this.rows = new Rows(page, this.pointer);
     this.measures = element("div.choices", undefined, { id: "measures", role: "group", "aria-label": "Measure" });
     byId("plots-note").after(this.measures);
-    for (const [field, { title }] of Object.entries(MEASURES)) {
-      onClick(add(this.measures, "button", title, { "data-measure": field }), () => page.setMeasure(field));
+    for (const [field, { title, meaning }] of Object.entries(MEASURES)) {
+      onClick(add(this.measures, "button", title, { "data-measure": field, title: meaning }), () =>
+        page.setMeasure(field),
+      );
     }
     this.blind = add(byId("nodes"), "p.not-available", notAvailable("Fsyncs, write pressure and compactions"));
   }

@@ -2,7 +2,7 @@
  * The view for many nodes: rows for a few nodes with problems, and a raster of all nodes in order, two pixels per node.
  */
 import { clamp, sortedBy } from "../data/lists.js";
-import { lookOf, severityOf, worstFirst } from "../data/model.js";
+import { lookOf, lookWithFault, severityOf, worstFirst } from "../data/model.js";
 import {
   DECORATION,
   add,
@@ -162,7 +162,8 @@ export class Raster {
     const button = () => element("button.callout", undefined, { tabindex: -1 });
     const make = (callout) => onClick(button(), () => this.page.openNode(callout().node.id));
     showEach(this.callouts, shown, make, (callout, { node, y }) => {
-      const word = severityOf(node) > 2 ? node.look.word : node.isPressed ? "pressure" : "fsync";
+      const measure = node.isPressed ? "pressure" : "fsync";
+      const word = node.look.severity || node.fault ? lookWithFault(node).word : measure;
       setPieces(callout, "– ", ["text", names.get(node.id)], ` ${word}`);
       setStyles(callout, { top: y, left: x + width + 4 });
     });

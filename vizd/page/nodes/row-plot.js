@@ -31,7 +31,7 @@ export function paintRow(context, place, node, page, { field, shareOf, ticks }) 
   clipped(context, place.x, place.y, place.width, place.height, () => {
     context.lineJoin = "round";
     for (const other of [...(MEASURES[field].others ?? [])].reverse()) {
-      const colour = other.isFailure ? theme.amber : theme.line2;
+      const colour = other.isFailure ? theme.red : theme.line2;
       for (const points of curve(other.field)) paintArea(context, points, stepPx, toY(0), colour);
     }
     for (const points of curve(field)) {

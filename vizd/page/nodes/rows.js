@@ -2,6 +2,7 @@
  * The words beside the plots of the nodes: name, status and newest value. Each row is a button that opens its node.
  */
 import { MEASURES } from "../data/measures.js";
+import { lookWithFault } from "../data/model.js";
 import { formatRate, formatShortDuration } from "../text/numbers.js";
 import {
   byId,
@@ -48,9 +49,12 @@ export class Rows {
     const isLoading = page.isLoading || (node.verdict === undefined && !page.hasHistory);
     const [symbol, name, status, value, detail] = row.children;
     const read = page.readouts.find((each) => each.id === node.id) ?? node;
-    const { word, colour, glyph } = isLoading ? { colour: "", word: "loading", glyph: "connected" } : read.look;
+    const { word, colour, glyph } = isLoading
+      ? { colour: "", word: "loading", glyph: "connected" }
+      : lookWithFault(read);
     const isOld = page.isStale && page.time.isLive;
-    const age = colour && at - read.since >= 1_000 && [colour, `, ${formatShortDuration(at - read.since)}`];
+    const since = read.fault?.since ?? (colour ? read.since : NaN);
+    const age = at - since >= 1_000 && formatShortDuration(at - since);
     const sideOf = side && ["side", `, side ${side}`];
     const isOver = { p99: read.isSlow, pressure: read.isPressed }[field];
     const isBlind = read.isWatched && MEASURES[field].isOfStorage;
@@ -61,11 +65,17 @@ export class Rows {
     setPieces(symbol, ["glyph", glyph]);
     setText(name, fittedNames(page).get(node.id));
     setAttribute(name, "title", node.name);
-    if (read.verdict === "up" && !place.hasReadouts && !isLoading) setPieces(status, measured, sideOf);
-    else setPieces(status, [colour || "word", isOld && read.verdict === "up" ? "was up" : word], age, sideOf);
+    setAttribute(status, "title", read.fault?.text);
+    const isWell = read.verdict === "up" && !read.fault;
+    const stated = [colour || "word", isOld && isWell ? "was up" : word];
+    if (place.hasReadouts) setPieces(status, stated, sideOf);
+    else if (isWell && !isLoading) setPieces(status, measured, sideOf);
+    else setPieces(status, stated, age && [colour || "word", `, ${age}`], sideOf);
     for (const each of [value, detail]) setHidden(each, !place.hasReadouts);
-    setPieces(value, read.look.sendsData ? measured : place.isPhone ? [colour, word] : "no data");
-    setPieces(detail, mostFrequentOther(read, field));
+    // A phone has no room for the status.
+    if (place.isPhone && !isWell) setPieces(value, stated);
+    else setPieces(value, read.look.sendsData ? measured : "no data");
+    setPieces(detail, mostFrequentOther(read, field) || (age && [colour || "word", `for ${age}`]));
   }
 }
 
@@ -74,5 +84,5 @@ function mostFrequentOther(read, field) {
   const seen = (MEASURES[field].others ?? []).filter((each) => read[each.field] > 0);
   const failures = seen.filter((each) => each.isFailure).sort((one, other) => read[other.field] - read[one.field]);
   const shown = failures[0] ?? seen[0];
-  return shown && [shown.isFailure ? "amber" : "word", `${formatRate(read[shown.field])} ${shown.words}`];
+  return shown && [shown.isFailure ? "red" : "word", `${formatRate(read[shown.field])} ${shown.words}`];
 }

@@ -7,6 +7,8 @@ import { moveApart } from "../ui/layout.js";
 
 const SIZE = 18;
 const GAP = 1;
+/** More numbers would hide the plot of a row. It then has only its first and its last one. */
+const MAX_IN_ROW = 4;
 
 export class StepMarks {
   constructor(/** @type {Page} */ page) {
@@ -48,6 +50,7 @@ function rowOf(subject, { rows, height }, lane, cutAfter) {
 /** The first number is left of its time and the last one right of it, so that they do not hide the span between. */
 function beside(row) {
   row.sort((one, other) => one.x - other.x);
+  if (row.length > MAX_IN_ROW) row.splice(1, row.length - 2);
   row[0].x -= SIZE / 2;
   if (row.length > 1) row.at(-1).x += SIZE / 2;
   return row;

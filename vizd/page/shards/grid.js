@@ -1,5 +1,7 @@
 /** The shards as a grid: a column for each shard, a row for each node. A column is a button that opens its shard. */
+import { lacksSpare } from "../data/faults.js";
 import { cutLine, sidesOf } from "../data/incidents.js";
+import { lookWithFault } from "../data/model.js";
 import { stakeOf } from "../data/stake.js";
 import { formatShards } from "../text/numbers.js";
 import { DECORATION, add, setAttribute, setAttributes, setStyles, setText, setTexts, showEach } from "../ui/dom.js";
@@ -31,18 +33,23 @@ export class ShardGrid {
     const column = place.width / Math.max(1, shards.length);
     const pointed = new Set(shardsOf(page.pointedStep));
     const height = NUMBERS + nodes.length * place.cell;
-    this.legend = legendOf(shards, changes);
+    const withoutSpare = shards.filter((each) => lacksSpare(each, model.byNode));
+    this.legend = legendOf(shards, changes, withoutSpare.length > 0);
     setStyles(this.node, { height });
     showShards(this.columns, page, model, "button", (button, shard, index) => {
       setText(button, String(shard.id));
       setStyles(button, { left: place.x + index * column, width: column });
       setAttribute(button, "data-state", shardState(shard, changes.moved.has(shard.id)));
-      setAttributes(button, { "data-pointed": pointed.has(shard.id), "aria-label": button.title });
+      setAttributes(button, {
+        "data-no-spare": withoutSpare.includes(shard),
+        "data-pointed": pointed.has(shard.id),
+        "aria-label": button.title,
+      });
     });
     showEach(this.rows, nodes, "p span span", (row, node) => {
       setStyles(row, { height: place.cell, lineHeight: place.cell });
       setTexts(row, fittedNames(page).get(node.id), place.hasReadouts ? leadsText(node) : "");
-      setAttribute(row.children[0], "title", node.name);
+      setAttributes(row.children[0], { title: node.name, class: lookWithFault(node).colour });
     });
     const sides = sidesOf(page);
     const marks = shards.map((each) => [each.id, each.leader, stakeOf(each), each.replicas, each.problem]);
@@ -58,12 +65,7 @@ export class ShardGrid {
     const { place } = page;
     const { cell } = place;
     const context = prepareOutset(this.canvas, place.total, height + 1);
-    nodes.forEach((node, index) => {
-      const y = NUMBERS + index * cell;
-      paintRowGround(context, page, node.id, y, cell);
-      if (node.look.sendsData) return;
-      faintly(context, 0.35, () => hatch(context, place.x, y + 1, place.width, cell - 1, theme.hatch, 7, 1.2));
-    });
+    nodes.forEach((node, index) => paintRowGround(context, page, node.id, NUMBERS + index * cell, cell));
     fill(context, theme.line, 0, height, place.total, 1);
     const size = Math.min(MOST_MARK, cell - 10);
     shards.forEach((shard, index) => {
@@ -122,11 +124,12 @@ function roundFrame(context, box, colour, lineWidth, dashes = [], ground = "tran
 }
 
 /** The legend lists only the marks that are in use. */
-function legendOf(shards, { before, moved }) {
+function legendOf(shards, { before, moved }, hasNoSpare) {
   const keys = [["leads", "leads"]];
   if (shards.some((each) => each.replicas.length)) keys.push(["replica", "replica"]);
   if (shards.some((each) => each.problem && each.writes === "yes")) keys.push(["problem", "in an incident"]);
   if (moved.size) keys.push(["new", "new leader"]);
   if (before.size) keys.push(["before", "led by it before"]);
+  if (hasNoSpare) keys.push(["no-spare", "no spare replica"]);
   return keys;
 }

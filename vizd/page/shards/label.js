@@ -1,4 +1,5 @@
 /** The words and the style of a shard, for all views of the shards. */
+import { lacksSpare } from "../data/faults.js";
 import { STAKE_WORDS, stakeOf } from "../data/stake.js";
 import { nested, onClick, setAttributes, showEach } from "../ui/dom.js";
 
@@ -12,7 +13,12 @@ const WRITES = {
 const STYLES = { no: "none", risk: "risk", unknown: "unknown" };
 
 /** Why a shard takes no writes, or why this is not known; an empty string if it takes writes. */
-export const writesText = (shard) => (shard.writes === "yes" ? "" : `${WRITES[stakeOf(shard)]} ${shard.detail}`.trim());
+export function writesText(shard) {
+  if (shard.writes === "yes") return "";
+  // Only counters show this risk, and some writes may succeed.
+  const verdict = shard.reason === "failing" ? "Writes to it may fail." : WRITES[stakeOf(shard)];
+  return `${verdict} ${shard.detail}`.trim();
+}
 
 /** The name of its style: `none` if it takes no writes, `risk`, `unknown`, `problem`, `moved` or `calm`. */
 export function shardState(shard, hasMoved = false) {
@@ -34,7 +40,8 @@ export function shardLabel(shard, { byNode }) {
   const name = byNode.get(leader)?.label ?? `node ${leader}`;
   const led = leader === null ? "no leader" : leader === undefined ? "leader not known" : `led by ${name}`;
   const moving = phase === undefined ? "" : `, moving: ${PHASES[phase]}`;
-  return [`Shard ${id}, ${led}${moving}`, writesText(shard), shard.problem].filter(Boolean).join(". ");
+  const spare = lacksSpare(shard, byNode) && "It has no spare replica";
+  return [`Shard ${id}, ${led}${moving}`, writesText(shard), spare, shard.problem].filter(Boolean).join(". ");
 }
 
 /** The shards that a step of an incident is about. */

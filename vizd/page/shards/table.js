@@ -1,4 +1,5 @@
 /** The shards as a bar for each leader, and a table with the worst first. It sorts by any column, and a bar filters it. */
+import { lacksSpare } from "../data/faults.js";
 import { Memo, clamp } from "../data/lists.js";
 import { COLUMNS, barName, barStyles, barsOf, measuredOf, tableRows } from "../data/shard-table.js";
 import { Latest, Refresh } from "../net/api.js";
@@ -79,7 +80,8 @@ export class ShardTable {
     this.#bars.get([...inputs, place.x, place.hasReadouts], () => this.#drawBars(model, changes));
     const inView = this.#hasScrolled ? MAX_ROWS : Math.ceil(place.shardsHeight / ROW_PX) - this.bars.children.length;
     const count = place.isPhone ? PHONE_ROWS : clamp(inView, PHONE_ROWS, MAX_ROWS);
-    const shown = [count, this.#measured, selection.shard, pointedStep, store.fsyncLimitMs];
+    const faults = model.nodes.map((each) => `${each.verdict}/${each.fault?.word}`).join();
+    const shown = [count, faults, this.#measured, selection.shard, pointedStep, store.fsyncLimitMs];
     // The first frame with data does not wait for the rows.
     if (this.#hasBars) this.#rows.get([...inputs, ...shown], () => this.#drawRows(model, changes, count));
     else if (model.nodes.length) page.changed();
@@ -139,7 +141,7 @@ export class ShardTable {
     setText(number.firstChild, String(id));
     setAttributes(number.firstChild, { "data-shard": id, "data-state": shardState(row, moved.has(id)), title: label });
     setAttributes(number.firstChild, { "aria-label": label, "aria-pressed": this.page.selection.shard === id });
-    setPieces(writes, ...writesPieces(row));
+    setPieces(writes, ...writesPieces(row, model));
     setPieces(led, [moved.has(id) ? "b" : "", leader === null ? "none" : leader === undefined ? "?" : name(leader)]);
     const replica = (node) => [node.look.sendsData ? "" : "away", node.label];
     setPieces(
@@ -174,10 +176,12 @@ export class ShardTable {
 
 const sortOf = (isRising) => (isRising ? "ascending" : "descending");
 
-function writesPieces({ writes, isAtRisk, reason, problem }) {
+function writesPieces(shard, { byNode }) {
+  const { writes, isAtRisk, reason, problem } = shard;
   const why = `, ${reason.replaceAll("-", " ")}`;
   if (writes === "no") return [["red", "none"], why];
   if (isAtRisk) return [["red", "at risk"], why];
   if (writes !== "yes") return [["text", "not known"], why];
-  return problem ? [["amber", problem]] : ["yes"];
+  if (problem) return [["amber", problem]];
+  return lacksSpare(shard, byNode) ? ["yes, ", ["amber", "no spare replica"]] : ["yes"];
 }

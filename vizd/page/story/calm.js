@@ -1,8 +1,18 @@
-/** While nothing is wrong: the newest incidents, other changes, and the measurements nearest to a limit. */
+/** While nothing is wrong: what the cluster stores, the last days, the newest incidents, other changes, and the measurements nearest to a limit. */
+import { MEASURES } from "../data/measures.js";
 import { endOf } from "../data/incidents.js";
 import { Memo, median, sortedBy } from "../data/lists.js";
 import { atBeginning } from "../text/names.js";
-import { HOUR_MS, formatClock, formatCount, formatDuration, formatShards } from "../text/numbers.js";
+import {
+  HOUR_MS,
+  formatClock,
+  formatCount,
+  formatDuration,
+  formatMs,
+  formatPercent,
+  formatRate,
+  formatShards,
+} from "../text/numbers.js";
 import {
   add,
   element,
@@ -15,6 +25,7 @@ import {
   setTexts,
   showEach,
 } from "../ui/dom.js";
+import { Days } from "./days.js";
 import { drawIncidentRows } from "./incident-list.js";
 
 const MAX_INCIDENTS = 5;
@@ -24,6 +35,12 @@ const TOGETHER_MS = 2_000;
 /** A large cluster has thousands of changes to look through. */
 const CHANGES_EVERY_MS = 1_000;
 
+/** By rate, what it counts. Events do not show how many writes an fsync stores. */
+const STORED = {
+  writes: "successful writes on the watched nodes",
+  fsyncs: "fsyncs of all replicas. One can store many writes.",
+};
+
 export class CalmStory {
   #changesDrawnAt = -Infinity;
   #replicas = new Memo();
@@ -31,6 +48,8 @@ export class CalmStory {
   constructor(/** @type {Page} */ page) {
     this.page = page;
     this.node = element("div");
+    this.stored = part(this.node, "What the cluster stores");
+    this.days = new Days(page, this.node);
     this.incidents = part(this.node, "Incidents");
     this.all = onClick(add(this.incidents.note, "button.more"), () => page.openIncidents());
     this.incidentRows = add(this.incidents.body, "ul.incidents");
@@ -38,9 +57,10 @@ export class CalmStory {
     this.changes = part(this.node, "Other changes", "last 60 min");
     this.changeRows = add(this.changes.body, "ol.rows.wrapped");
     this.limits = part(this.node, "Nearest to a limit");
-    this.limits.body.classList.add("limits");
+    this.limitRows = add(this.limits.body, "div.limits");
+    this.terms = add(this.limits.body, "div");
     /** The parts that are left out in small windows. */
-    this.optional = [...this.node.children];
+    this.optional = [this.incidents.node, this.changes.node, this.limits.node];
   }
 
   draw(/** @type {Model} */ model) {
@@ -51,8 +71,20 @@ export class CalmStory {
     setText(this.all, `Show all ${formatCount(all.length)}`);
     drawIncidentRows(this.incidentRows, ended.slice(0, MAX_INCIDENTS), page, true);
     setText(this.none, this.#noneText(model.at, ended.length > 0));
+    this.#drawStored(model.at);
+    this.days.draw();
     this.#drawChanges(model);
     this.#drawLimits(model);
+  }
+
+  #drawStored(at) {
+    const { store, isStale, summary } = this.page;
+    const rates = store.storedRates(at);
+    const known = isStale || !summary ? [] : Object.keys(STORED).filter((field) => !Number.isNaN(rates[field]));
+    setHidden(this.stored.node, !known.length);
+    showEach(this.stored.body, known, "p.stored b span", (row, field) =>
+      setTexts(row, formatRate(rates[field]), STORED[field]),
+    );
   }
 
   /** That there was no incident is said only with the daemon's answers, and not during a problem. */
@@ -88,14 +120,16 @@ export class CalmStory {
     const { fsyncLimitMs: slowMs } = this.page.store;
     const highest = (value) => nodes.filter((each) => value(each) >= 0).sort((a, b) => value(b) - value(a))[0];
     const rows = [];
-    const { label, pressure, limit } = highest((node) => node.pressure / node.limit) ?? {};
-    if (label) rows.push([`write pressure, ${label}`, Math.round(pressure * 100), Math.round(limit * 100), "%"]);
-    const slow = highest((node) => node.p99);
-    if (slow && slowMs < Infinity) rows.push([`fsync p99, ${slow.label}`, Math.round(slow.p99), slowMs, "ms"]);
+    const pressed = highest((node) => node.pressure / node.limit);
+    if (pressed) rows.push(pressureRow(pressed));
+    const slow = slowMs < Infinity && highest((node) => node.p99);
+    if (slow) rows.push([`fsync p99, ${slow.label}`, formatMs(slow.p99), `, limit ${slowMs} ms`, slow.p99 / slowMs]);
     rows.push(...this.#replicas.get([shards], () => replicaRows(shards)));
     setHidden(this.limits.node, !rows.length);
     setText(this.limits.note, time.isLive && !time.file && !isStale ? "now" : "");
-    showEach(this.limits.body, rows, "p.change span span.gauge span.value", showLimit);
+    showEach(this.limitRows, rows, "p.change span span.gauge span.value", showLimit);
+    const terms = [pressed && MEASURES.pressure, slow && MEASURES.p99].filter(Boolean);
+    showEach(this.terms, terms, "p.explained", (row, { meaning }) => setText(row, meaning));
   }
 }
 
@@ -126,13 +160,21 @@ export function changeText({ type, node, awayMs, leader, before, shards }, name)
 function replicaRows(shards) {
   const counts = shards.map((each) => each.replicas.length).filter(Boolean);
   // While a shard moves, it has more replicas than usual.
-  return counts.length ? [["replicas of a shard, fewest", Math.min(...counts), median(counts)]] : [];
+  return counts.length ? [["replicas of a shard, fewest", String(Math.min(...counts)), ` of ${median(counts)}`]] : [];
 }
 
-function showLimit(row, [name, value, limit, unit]) {
+/** Real nodes report high pressure all the time. Its limit matters only while writes stall. */
+function pressureRow({ label, pressure, limit, stall }) {
+  const isHarmless = pressure >= limit && stall === undefined;
+  const rest = isHarmless ? ", no stalls" : `, limit ${formatPercent(limit * 100)}`;
+  return [`write pressure, ${label}`, formatPercent(pressure * 100), rest, isHarmless ? undefined : pressure / limit];
+}
+
+/** `share` is that of the limit; undefined: the row has no gauge. */
+function showLimit(row, [name, value, rest, share]) {
   const [, gauge, text] = row.children;
   setTexts(row, name);
-  setHidden(gauge, !unit);
-  setStyles(gauge.firstChild ?? add(gauge, "i"), { width: `${Math.min(1, value / limit) * 100}%` });
-  setPieces(text, ["b", `${value} ${unit ?? ""}`.trim()], unit ? `, limit ${limit} ${unit}` : ` of ${limit}`);
+  setHidden(gauge, share === undefined);
+  setStyles(gauge.firstChild ?? add(gauge, "i"), { width: `${Math.min(1, share ?? 0) * 100}%` });
+  setPieces(text, ["b", value], rest);
 }

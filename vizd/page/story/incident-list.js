@@ -1,6 +1,7 @@
 /** Lists of incidents: the rows that several parts of the story have, and the list of all incidents with its filter. */
 import { endOf, filtered, lossText } from "../data/incidents.js";
-import { hasAffected } from "../data/stake.js";
+import { hasAffected, wasOnlyAtRisk } from "../data/stake.js";
+import { dayText } from "../text/availability.js";
 import { formatCount, formatDay, formatDuration, formatMinute, plural, zoneName } from "../text/numbers.js";
 import {
   add,
@@ -15,6 +16,7 @@ import {
   setText,
   showEach,
 } from "../ui/dom.js";
+import { middleOf } from "./days.js";
 
 /** The rows that are shown at first, and that each click on `more` adds. */
 const ROWS = 100;
@@ -28,7 +30,7 @@ export class IncidentList {
     this.page = page;
     this.node = element("div");
     const { title, second } = panelHeading(this.node, page);
-    setText(title, "Incidents");
+    this.title = title;
     this.count = second;
     const bar = add(this.node, "div.incident-filter");
     this.severities = add(bar, "div.choices", undefined, { role: "group", "aria-label": "Severity" });
@@ -65,10 +67,13 @@ export class IncidentList {
     const selected = String(this.#filter.node ?? "");
     if (this.nodes.value !== selected) this.nodes.value = selected;
     const all = page.store.incidents.withArchived();
-    const found = filtered(all, this.#filter);
+    const { day } = page.selection;
+    setText(this.title, day ? formatDay(middleOf(day), page.time.now) : "Incidents");
+    const found = filtered(all, { ...this.#filter, day });
     const share = found.length < all.length ? `${formatCount(found.length)} of ` : "";
     const count = `${share}${formatCount(all.length)} ${plural(all.length, "incident")}`;
-    setText(this.count, `${count} ${placeText(page)}, ${zoneName(at)}`);
+    const listed = `${count} ${placeText(page)}, ${zoneName(at)}`;
+    setText(this.count, day ? `${dayText(day)} ${listed}` : listed);
     drawIncidentRows(this.list, found.slice(0, this.#most), page, true);
     setHidden(this.more, found.length <= this.#most);
   }
@@ -101,7 +106,6 @@ export function drawIncidentRows(list, incidents, /** @type {Page} */ page, isFu
 }
 
 function glyphOf(incident) {
-  const { impact, severity } = incident;
-  if (hasAffected(incident)) return impact.shards || impact.may_have_lost_data ? "noleader" : "risk";
-  return { critical: "dead", warning: "limit" }[severity] ?? "alive";
+  if (hasAffected(incident)) return wasOnlyAtRisk(incident) ? "risk" : "noleader";
+  return { critical: "dead", warning: "limit" }[incident.severity] ?? "alive";
 }

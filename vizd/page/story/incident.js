@@ -53,6 +53,7 @@ export class IncidentStory {
       this.#allStepsOf = page.incident?.id;
       page.invalidate();
     });
+    this.swim = add(this.steps.body, "p.explained", "Swim is the protocol by which the nodes check each other.");
     this.others = add(this.steps.body, "ul.incidents");
     this.reachability = part(this.node, "Who can’t reach whom", "✕ no answer");
     this.changes = part(this.node, "What changed");
@@ -104,6 +105,7 @@ export class IncidentStory {
     this.more.disabled = !hidden;
     const notKept = left ? `${left} more steps were not kept` : "";
     setText(this.more, hidden ? `Show ${hidden} more steps after step ${FIRST_STEPS}` : notKept);
+    setHidden(this.swim, !shown.some(({ step }) => step.text.includes("Swim")));
     const isNarrow = this.#isNarrow;
     const { instant } = page.time;
     const current = incident.steps.findLast((step) => step.at_ms <= instant);
@@ -164,7 +166,7 @@ export class IncidentStory {
     // While it lasts, the shards show how many each node leads.
     const changes = all.filter((each) => end !== undefined || each.measure !== "shards_led");
     setHidden(this.changes.node, !changes.length);
-    setText(this.changes.note, end === undefined ? "before → during it" : "before → highest");
+    setText(this.changes.note, end === undefined ? "before → last measured" : "before → highest");
     showEach(this.changes.body, changes, "p.change span canvas", (row, { measure, node, now, text }) => {
       const [name, canvas] = row.children;
       const isOver = measure === "fsync_p99_ms" && now > page.store.fsyncLimitMs;

@@ -80,9 +80,11 @@ export class Story {
     const end = body.getBoundingClientRect().bottom - padding + body.scrollTop;
     // Read all positions first: each change would make the browser compute the layout again.
     const leftOut = parts.flatMap((part) => {
-      const rows = [...part.querySelectorAll("li, .change")];
+      const rows = [...part.querySelectorAll("li, .change, .explained")];
       const out = rows.filter((row) => row.getBoundingClientRect().bottom > end);
-      return part.hidden ? [] : out.length === rows.length ? [...out, part] : out;
+      if (part.hidden) return [];
+      const isOut = rows.length ? out.length === rows.length : part.getBoundingClientRect().bottom > end;
+      return isOut ? [...out, part] : out;
     });
     for (const each of leftOut) setAttribute(each, LEFT_OUT, true);
   }

@@ -64,6 +64,11 @@ export function formatDate(ms) {
   return new Date(ms - offsetMs).toISOString().slice(0, 10);
 }
 
+/** The begin of the day of an instant, in the page's time zone. */
+export function midnightBefore(ms) {
+  return zone.isUtc ? new Date(ms).setUTCHours(0, 0, 0, 0) : new Date(ms).setHours(0, 0, 0, 0);
+}
+
 let days;
 
 /** `Today` or `Tuesday 22 December`, in the page's time zone. */
@@ -76,9 +81,10 @@ export function formatDay(ms, nowMs) {
 
 const padded = (value) => String(value).padStart(2, "0");
 
-/** `328 ms`, `1,240 ms`, and `12 s` from 10 s on. @param {?number} ms a latency */
+/** `< 1 ms`, `328 ms`, `1,240 ms`, and `12 s` from 10 s on. @param {?number} ms a latency */
 export function formatMs(ms) {
   if (!isKnown(ms)) return UNKNOWN;
+  if (ms < 1) return "< 1 ms";
   return ms < 10 * SECOND_MS ? `${grouped(ms)} ms` : formatDuration(ms);
 }
 

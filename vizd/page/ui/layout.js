@@ -12,13 +12,17 @@ export const MAX_ROWS = 8;
 const SHARD_COLUMN = 23;
 /** Headings, the lane of shards without writes, the axis, the numbers of the shards, and margins. */
 const FIXED_HEIGHT = 12 + 24 + 4 + 28 + 26 + 12 + 24 + 6 + 20 + 14;
+/** The line about what a watcher cannot see. */
+const WATCHED_NOTE = 28;
 const PADDING = 44;
 const LARGE = { gutter: 180, readouts: 176, row: 88, cell: 27 };
-const USUAL = { gutter: 144, readouts: 128, row: 74, cell: 33 };
-const SMALL = { gutter: 132, readouts: 0, row: 54, cell: 30 };
-const PHONE = { gutter: 124, readouts: 80, row: 40, cell: 44 };
+const USUAL = { gutter: 156, readouts: 128, row: 74, cell: 33 };
+const SMALL = { gutter: 152, readouts: 0, row: 54, cell: 30 };
+const PHONE = { gutter: 124, readouts: 92, row: 40, cell: 44 };
 /** The symbol of a node, and the axis between its name and the plot. */
 const NAME_INSET = 18 + 44;
+/** Few nodes use the free height for their plots, up to this. */
+const MOST_ROW = 140;
 const [LEAST_ROW, LEAST_CELL] = [44, 24];
 /** The bar of a node; and two further bars, five rows of the table and its note. */
 const [BAR, LEAST_TABLE] = [24, 2 * 24 + 5 * 25 + 36];
@@ -51,11 +55,11 @@ export function measure(isPhone, nodes, shardCount) {
     shardsHeight,
   };
   if (isPhone || isLarge || !nodes.length) return place;
-  const free = place.height - FIXED_HEIGHT;
+  const free = place.height - FIXED_HEIGHT - (nodes.some((each) => each.isWatched) ? WATCHED_NOTE : 0);
   const count = Math.min(MAX_ROWS, nodes.length);
   place.cell = Math.max(LEAST_CELL, Math.min(cell, Math.floor((free * cell) / (row + cell) / count)));
   const shards = hasGrid ? count * place.cell : count * BAR + LEAST_TABLE;
-  place.row = Math.max(LEAST_ROW, Math.min(row, Math.floor((free - shards) / count)));
+  place.row = Math.max(LEAST_ROW, Math.min(hasGrid ? MOST_ROW : row, Math.floor((free - shards) / count)));
   return place;
 }
 

@@ -3,6 +3,7 @@
 Each array has one value per step, and ``null`` where there is no data.
 
 - ``counts``: events by type. If the log has no window in a step, ``counts`` and ``coverage`` are ``null``.
+- ``fsyncs``: per second.
 - ``fsync_p50``, ``fsync_p99``: milliseconds, with a relative error of at most ``histogram.ERROR``.
 - ``fsync_max``: milliseconds, exact below ``readings.EXACT_MS``.
 - ``pressure``: the highest ratio of all WritePressureUpdates in the step.
@@ -103,7 +104,7 @@ class _TimelineJson:
     def _node_parts(self, node: int) -> Iterator[_Part]:
         """Yield the object of a node, or nothing if it has no values."""
         columns: dict[str, list[Any]] = {
-            name: [None] * self._steps.count for name in ("fsync_p50", "fsync_p99", "fsync_max", "pressure")
+            name: [None] * self._steps.count for name in ("fsync_p50", "fsync_p99", "fsync_max", "pressure", "fsyncs")
         }
         subject = self._timeline.nodes.get(node)
         is_heard_of = False
@@ -123,7 +124,7 @@ class _TimelineJson:
 
     def _read_storage(self, subject: TimelineNode, columns: dict[str, list[Any]]) -> Iterator[int]:
         steps = self._steps
-        p50, p99, longest, pressure = columns.values()
+        p50, p99, longest, pressure, fsyncs = columns.values()
         cost = 0
         records = subject.readings.read(steps.from_s, steps.to_s, steps.step_s)
         for index, group in groupby(records, key=lambda each: steps.index(each[0])):
@@ -135,6 +136,7 @@ class _TimelineJson:
             if reading.bins:
                 p50[index], p99[index] = reading.percentiles(50, 99)
                 longest[index] = reading.longest_ms
+                fsyncs[index] = round(sum(reading.bins.values()) / steps.step_s, 2)
             if reading.pressure is not None:
                 pressure[index] = float(f32_text(reading.pressure))
             for name, value in _request_values(reading).items():

@@ -44,6 +44,7 @@ def _timeline_schema() -> Schema:
             "fsync_p99": array(nullable(NUMBER)),
             "fsync_max": array(nullable(NUMBER)),
             "pressure": array(nullable(NUMBER)),
+            "fsyncs": with_description(array(nullable(NUMBER)), "per second"),
             "liveness": array(nullable(string_enum(liveness))),
             "coverage": array(nullable(string_enum((COMPLETE, LOSSY, DISCONNECTED)))),
         },

@@ -1,0 +1,43 @@
+"""The page of a healthy cluster: what it stores, and its last 30 days."""
+
+import time
+from pathlib import Path
+
+from tests.support.events.decoded import event_json
+from tests.support.page.axe import violations
+from tests.support.page.case import PageTestCase, alive, elected
+from tests.support.processes.daemon import Daemon
+from vizd.archive.directory import Directory
+from vizd.availability.record import Period
+
+DAY_MS = 86_400_000
+_MARKS = "return [...document.querySelectorAll('.days button')].map(each => each.dataset.day)"
+
+
+class DayTests(PageTestCase):
+    def start_daemon(self, *options: str) -> Daemon:
+        midnight_ms = time.time_ns() // 1_000_000 // DAY_MS * DAY_MS
+        outage_ms = midnight_ms - 2 * DAY_MS
+        directory = Directory(Path(self.mktemp()).absolute())
+        directory.write_availability(
+            [
+                Period(outage_ms - DAY_MS, outage_ms, "yes"),
+                Period(outage_ms, outage_ms + 40_000, "no"),
+                Period(midnight_ms - 5_000, midnight_ms, "risk"),
+            ]
+        )
+        return super().start_daemon("--incident-dir", str(directory.path))
+
+    def test_each_day_has_a_mark_that_opens_its_incidents(self) -> None:
+        node = self.connect()
+        self.tell(node, alive(1), elected(0, 1), event_json("Wal.Fsync", 1, 0, node=1, ms=2))
+        page = self.open()
+        page.wait_for("there are 30 days", lambda: len(page.run(_MARKS)) == 30)
+        marks = page.run(_MARKS)
+        outage = marks.index("no")
+        self.assertEqual(marks[outage - 2 : outage + 2], ["unknown", "yes", "no", "risk"])
+        self.assertRegex(page.part("calm"), r"writes in 99\.94 % of the 1 d .*No writes40 sAt risk5 sNot known2\d d")
+        page.wait_for("the fsync is counted", lambda: "fsyncs of all replicas" in page.text(".stored"))
+        self.assertEqual(violations(page), [])
+        page.shown(".days [data-day=no]").click()
+        page.wait_for("the day is open", lambda: "No writes 40 s. Not known 23 h 59 min. 0 " in page.part("incidents"))

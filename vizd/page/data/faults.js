@@ -1,0 +1,59 @@
+/** The faults of nodes in the incidents that last, and the shards that have no replica to spare. Pure. */
+import { lasts } from "./incidents.js";
+import { sortedBy } from "./lists.js";
+
+/** By rule, a fault of a node that is up. A row has room for about 11 characters. */
+const WORDS = {
+  "restart-loop": "restarts",
+  "fsync-stopped": "no fsyncs",
+  "fsync-slow": "slow fsyncs",
+  "writes-failing": "writes fail",
+  "requests-failing": "errors",
+  "stall-without-compaction": "stalls",
+  "write-pressure": "stalls",
+  "swim-flapping": "flaps",
+};
+
+/**
+ * By node, `{since, word, text}` of its earliest step that is not over. So a row has the clock of the story. `word` is
+ * undefined if the node is away, or if it is not clear which of its faults lasts.
+ */
+export function faultsOf(incidents) {
+  const faults = incidents.filter(lasts).flatMap((incident) => [...faultsIn(incident)]);
+  // Of several faults of a node, the last one stays in the map.
+  return new Map(sortedBy(faults, ([, fault]) => -fault.since));
+}
+
+function faultsIn(incident) {
+  const faults = new Map();
+  for (const { over, subject, at_ms: since, text } of incident.steps) {
+    const nodes = subject.nodes ?? [subject.node].filter(Number.isFinite);
+    for (const node of nodes) {
+      // A step about several nodes lasts until all have recovered. A later step tells that one of them has.
+      if (over && faults.get(node)?.isShared) faults.delete(node);
+      if (over || faults.has(node)) continue;
+      faults.set(node, { since, text, word: wordOf(incident, node), isShared: nodes.length > 1 });
+    }
+  }
+  return faults;
+}
+
+/** Steps do not name their rule, but the id of a finding does, as in `fsync-slow.node-2.7310`. */
+function wordOf({ findings = [], cause }, node) {
+  const ids = findings.map((id) => id.split("."));
+  const rules = new Set(ids.filter((parts) => parts.includes(`node-${node}`)).map(([rule]) => rule));
+  // Of several findings, some may be over. The cause of an incident is not.
+  const rule = rules.size === 1 ? [...rules][0] : rules.has(cause) && cause;
+  return WORDS[rule];
+}
+
+const LOST_VERDICTS = ["dead", "unreachable", "partitioned", "left"];
+
+/** Whether a node of the model is known to be of no use as a replica. */
+const isLost = (node) => LOST_VERDICTS.includes(node?.verdict) || node?.fault?.word === WORDS["fsync-stopped"];
+
+/** Whether a shard takes writes, has lost a replica, and would lose its majority with one more. */
+export function lacksSpare({ writes, replicas }, byNode) {
+  const left = replicas.filter((node) => !isLost(byNode.get(node))).length;
+  return writes === "yes" && left < replicas.length && left === Math.floor(replicas.length / 2) + 1;
+}

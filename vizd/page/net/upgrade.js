@@ -1,0 +1,26 @@
+/** Loads the page again when the daemon serves another version of it. A wall would otherwise keep its old one. */
+import { urlOf } from "./api.js";
+
+const FILES = ["static/main.min.js", "static/main.min.css"];
+const TIMEOUT_MS = 15_000;
+
+let loaded;
+
+/** The first call notes the version. The URL has the view, so the new page shows the same. */
+export async function reloadIfUpgraded() {
+  const tags = await Promise.all(FILES.map(tagOf));
+  if (!tags.every(Boolean)) return;
+  loaded ??= tags.join();
+  if (tags.join() !== loaded) location.reload();
+}
+
+/** The ETag of a file, which is a hash of its content; nothing if the daemon does not answer. */
+async function tagOf(path) {
+  try {
+    const options = { method: "HEAD", signal: AbortSignal.timeout(TIMEOUT_MS) };
+    const response = await fetch(urlOf(path, ""), { ...options, cache: "no-store" });
+    return response.ok && response.headers.get("ETag");
+  } catch {
+    return undefined;
+  }
+}

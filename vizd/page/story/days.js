@@ -1,0 +1,63 @@
+/** The last 30 days, as on a status page: a mark for each day, which opens its incidents, and the time without writes. */
+import { Latest, Refresh } from "../net/api.js";
+import { badTimes, dayText, markOf, shareText } from "../text/availability.js";
+import { formatDate, formatDay, midnightBefore, zone } from "../text/numbers.js";
+import { add, element, onClick, part, setAttributes, setHidden, setText, setTexts, showEach } from "../ui/dom.js";
+
+const DAYS = 30;
+const DAY_MS = 86_400_000;
+const REFRESH_MS = 30_000;
+
+export class Days {
+  #latest = new Latest();
+  #refresh = new Refresh(REFRESH_MS, this.#latest);
+  #answer;
+  #drawn;
+
+  constructor(/** @type {Page} */ page, parent) {
+    this.page = page;
+    const { node, note, body } = part(parent, `Last ${DAYS} days`);
+    this.note = note;
+    this.node = node;
+    this.share = add(body, "p.text");
+    this.marks = add(body, "ol.days");
+    this.times = add(body, "div");
+    this.kept = add(body, "p.explained", "Without --data-dir or --incident-dir, the daemon keeps only its history.");
+  }
+
+  draw() {
+    const { page } = this;
+    const { time, stats } = page;
+    // The days end with the present.
+    const isWanted = time.isLive && time.isKnown && !time.file && page.summary !== undefined;
+    if (isWanted) this.#request();
+    setHidden(this.node, !isWanted || !this.#answer);
+    setHidden(this.kept, !stats || Boolean(stats.archive));
+    if (this.#drawn === this.#answer) return;
+    this.#drawn = this.#answer;
+    const { total, days } = this.#answer;
+    setText(this.note, `${formatDate(days[0]?.from_ms + DAY_MS / 2)} to today`);
+    setText(this.share, shareText(total));
+    const make = (day) => element("li", [onClick(element("button"), () => page.openIncidents(day()))]);
+    showEach(this.marks, days, make, ({ firstChild: button }, day) => {
+      const label = `${formatDay(middleOf(day), time.now)}: ${dayText(day)}`;
+      setAttributes(button, { "data-day": markOf(day), title: label, "aria-label": label });
+    });
+    showEach(this.times, badTimes(total), "p.change span b.value", (row, texts) => setTexts(row, ...texts));
+  }
+
+  async #request() {
+    const { page } = this;
+    // Each new headline can be the begin or the end of an outage.
+    const key = this.#refresh.due(`${zone.isUtc}/${page.summary.severity}/${page.summary.short}`, page.time);
+    if (!key) return;
+    const midnight = midnightBefore(page.time.now);
+    const answer = await this.#latest.ask("api/availability", { from: midnight - (DAYS - 1) * DAY_MS, midnight });
+    if (!answer) return;
+    this.#answer = answer;
+    page.changed();
+  }
+}
+
+/** A time that has the date of a day, also if the clocks were changed since. */
+export const middleOf = (day) => (day.from_ms + day.to_ms) / 2;
