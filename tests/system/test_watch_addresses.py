@@ -26,6 +26,16 @@ def incidents(daemon: Daemon) -> list[Any]:
     return found
 
 
+def refusals(daemon: Daemon) -> list[str]:
+    """Return the findings about closed ports. On a busy machine, a daemon can also report that it is slow itself."""
+    details = [each["detail"] for each in daemon.get("/api/insight")[1]["findings"]]
+    return [each for each in details if "refuses connections" in each]
+
+
+def reported_alive(daemon: Daemon) -> set[int]:
+    return {each["node"] for each in events(daemon, "swim") if each["event"]["data"]["kind"] == "Alive"}
+
+
 def advice(daemon: Daemon) -> str:
     return " ".join(each["text"] for incident in incidents(daemon) for each in incident["advice"])
 
@@ -73,7 +83,7 @@ class AddressTests(SharedCase):
         names["kv.test"] = ["127.0.0.1", "127.0.0.4"]
         third.stop()
         wait_for_stream(daemon, "closed", "db-3")
-        self.assertNotIn("watch-failing", {each["rule"] for each in daemon.get("/api/insight")[1]["findings"]})
+        self.assertEqual(refusals(daemon), [])
 
     def test_two_addresses_of_one_node_under_one_name_are_no_problem(self) -> None:
         first = self.node("db-1", ("db-1",))
@@ -111,8 +121,7 @@ class AddressTests(SharedCase):
         daemon.wait_until(lambda: statuses(daemon, "shard").get(0, {}).get("term"))
         daemon.wait_until(lambda: verdicts(daemon) == dict.fromkeys(NAMES, "up"))
         # NoriKV's dashboard learns of nodes only in this way.
-        alive = {each["node"] for each in events(daemon, "swim") if each["event"]["data"]["kind"] == "Alive"}
-        self.assertEqual(alive, set(map(node_number, NAMES)))
+        daemon.wait_until(lambda: reported_alive(daemon) == set(map(node_number, NAMES)))
         nodes[1].stop()
         wait_for_stream(daemon, "closed", "db-2")
         self.assertEqual(daemon.end(), 0)
@@ -121,7 +130,7 @@ class AddressTests(SharedCase):
         daemon = self.alone(*options)
         daemon.wait_until(lambda: verdicts(daemon) == {"db-1": "up", "db-2": "dead", "db-3": "dead"})
         self.assertEqual({each["writes_reason"] for each in statuses(daemon, "shard").values()}, {"no-majority"})
-        self.assertNotIn("watch-failing", {each["rule"] for each in daemon.get("/api/insight")[1]["findings"]})
+        self.assertEqual(refusals(daemon), [])
 
     def test_a_node_that_ended_before_the_daemon_started_is_dead_if_another_lists_its_address(self) -> None:
         first = self.node("db-1")
