@@ -13,6 +13,7 @@
     ├─ ingest          the gRPC port, in a thread
     ├─ opened files    the files of the archive that are being looked at
     ├─ http            the HTTP port: twisted.web and Autobahn
+    ├─ certificate     only with TLS: loads a renewed certificate
     ├─ watch           only with --watch: asks nodes, and publishes to the gRPC port
     └─ heartbeat       only with --heartbeat-url: requests it each minute while the daemon works
 
@@ -37,6 +38,7 @@ from vizd.coalescer import Coalescer
 from vizd.config.credentials import Credentials
 from vizd.config.options import Config, has_ipv6_loopback
 from vizd.daemon.archive import create_archive
+from vizd.daemon.certificate_renewal import CertificateRenewal
 from vizd.daemon.log_service import LogService, open_log
 from vizd.daemon.memory_release import MemoryRelease, free_memory_trimmer
 from vizd.daemon.process import SELECT_CLIENTS, SELECT_CONNECTIONS, raise_file_limit, uses_select
@@ -159,6 +161,7 @@ class Vizd(MultiService):
         self._http = self._create_http(dataclasses.replace(parts, archive=self.status.archive), archived)
         self._demo = self._create_demo()
         self._watch = self._create_watch()
+        renewal = self._create_renewal()
         log, sessions = self._storage.log, self._sessions
         for service in (
             self._storage,
@@ -173,6 +176,7 @@ class Vizd(MultiService):
             self._ingest,
             *([archived] if archived is not None else []),
             self._http,
+            *([renewal] if renewal is not None else []),
             *([self._watch] if self._watch is not None else []),
             *([self._heartbeat] if self._heartbeat is not None else []),
         ):
@@ -284,6 +288,7 @@ class Vizd(MultiService):
             RefusalLog(self._refusals, self._monotonic), node_handover,
             WindowTimes(config.coalesce_ms, lambda: self._coalescer.seconds_to_next_tick), self._list_members,
             self._list_silences, self._describe_members if shared is None else self._list_members,
+            has_local_port=bool(config.watch and credentials.grpc),
         )  # fmt: skip
         if shared is not None:
             shared.log.nodes.claims.on_lost = ingest.release_node
@@ -414,7 +419,24 @@ class Vizd(MultiService):
             return None
         from vizd.daemon.watch_service import WatchService
 
-        return WatchService(self._config.watch, self._grpc_target, self._credentials.publisher_access(), self._reactor)
+        return WatchService(self._config.watch, self._watch_target, self._credentials.publishers, self._reactor)
+
+    def _watch_target(self) -> str:
+        """With TLS, the watcher has a port of its own. It must work when the certificate has expired."""
+        return self._ingest.local_target or self._grpc_target()
+
+    def _create_renewal(self) -> CertificateRenewal | None:
+        config = self._config
+        credentials = self._credentials
+        if not (config.tls_cert and config.tls_key and credentials.grpc and credentials.http):
+            return None
+        if self._demo is not None:  # Its nodes trust only the first certificate.
+            return None
+        renewal = CertificateRenewal(
+            config.tls_cert, config.tls_key, credentials.grpc, credentials.http, self._reactor, self._wall_ms
+        )
+        self.status.certificate_problem = lambda: renewal.problem
+        return renewal
 
     def _grpc_target(self) -> str:
         """Return the address at which this process reaches its own gRPC port."""

@@ -46,8 +46,8 @@ class Credentials:
     """The credentials of a process until it ends.
 
     A daemon that is created anew in this process (see ``daemon.shared_log``) uses them again: by then the files may be
-    partly changed, or the process may have lost the right to read them. Only token files are read again when they
-    change.
+    partly changed, or the process may have lost the right to read them. Only token files and the daemon's certificate
+    are read again when they change.
 
     :ivar viewers: the tokens for HTTP; ``None``: no token is needed.
     :ivar publishers: the tokens for gRPC; ``None``: no token is needed.

@@ -386,7 +386,7 @@ class Config:
         publisher = demos[0] if demos else "--watch" if values["watch"] else None
         if publisher and values["tls_client_ca"]:
             raise ConfigError(f"{publisher} has no certificate for --tls-client-ca: use only one of these options")
-        if publisher and values["tls_cert"] and not _has_host_name(values["tls_cert"]):
+        if demos and values["tls_cert"] and not _has_host_name(values["tls_cert"]):
             raise ConfigError(
                 f"{publisher}: the certificate in {str(values['tls_cert'])!r} has no DNS name, address or"
                 " common name to connect to: use a certificate with one of them"

@@ -8,7 +8,7 @@ from twisted.application.service import Service
 from twisted.internet.defer import Deferred, succeed
 from twisted.internet.threads import deferToThreadPool
 
-from vizd.config.credentials import PublisherAccess
+from vizd.access.tokens import TokenFile
 from vizd.watch.address import NodeAddress
 from vizd.watch.watcher import Watcher
 
@@ -21,14 +21,15 @@ class WatchService(Service):
     name = "watch"
 
     def __init__(
-        self, addresses: Sequence[NodeAddress], target: Callable[[], str], access: PublisherAccess, reactor: Any
+        self, addresses: Sequence[NodeAddress], target: Callable[[], str], tokens: TokenFile | None, reactor: Any
     ) -> None:
         """
-        :param target: returns the gRPC port of this daemon, such as ``127.0.0.1:9091``.
+        :param target: returns a gRPC port of this daemon without TLS, such as ``127.0.0.1:9091``.
+        :param tokens: those for publishers.
         """
         self._addresses = addresses
         self._target = target
-        self._access = access
+        self._tokens = tokens
         self._reactor = reactor
         self._watcher: Watcher | None = None
 
@@ -36,7 +37,8 @@ class WatchService(Service):
         super().startService()
         logging.getLogger("vizd.watch").setLevel(logging.INFO)
         logging.getLogger("vizd.watch.trouble").setLevel(logging.ERROR)  # The daemon logs the findings about them.
-        self._watcher = Watcher(self._addresses, self._target(), **self._access.publisher_arguments())
+        token = self._tokens.issue_token() if self._tokens else None
+        self._watcher = Watcher(self._addresses, self._target(), token)
         self._watcher.start()
 
     def stopService(self) -> Deferred[None]:

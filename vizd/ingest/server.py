@@ -36,7 +36,7 @@ from vizd.ingest.silence import SilenceCalls
 from vizd.state.silences import Silence
 from vizd.wire import vizd_pb2
 
-__all__ = ["SERVICE", "GrpcServer", "REFLECTION_SERVICES"]
+__all__ = ["LOCAL_HOST", "SERVICE", "GrpcServer", "REFLECTION_SERVICES"]
 
 _V1 = "grpc.reflection.v1"
 _V1ALPHA = "grpc.reflection.v1alpha"
@@ -82,6 +82,7 @@ def _v1_type_name(type_name: str) -> str:
     return type_name.replace(f".{_V1ALPHA}.", f".{_V1}.")
 
 
+LOCAL_HOST = "127.0.0.1"
 START_TIMEOUT_S = 10.0
 LINGER_S = 0.2
 """Time to send the last messages after every stream has ended. Calls of health and reflection, which can stay open
@@ -147,18 +148,22 @@ class GrpcServer:
         self._forget_calls = ForgetCalls(self._operator_marks, list_members, check_name)
         self._silence_calls = SilenceCalls(self._operator_marks, list_members, list_silences, check_name)
         self._server: Any = None
+        self.local_port: int | None = None
+        """A further port on ``LOCAL_HOST``, without TLS, for a publisher in this process."""
         self._silence_task: asyncio.Task[None] | None = None
 
-    def start(self, hosts: Sequence[str], port: int) -> int:
+    def start(self, hosts: Sequence[str], port: int, *, with_local_port: bool = False) -> int:
         """Listen, and return the port. Blocks until the port is open or an error is known.
 
         :param port: 0: any free port.
+        :param with_local_port: also open ``local_port``.
         :raises OSError: the port cannot be opened; the message names it.
         """
         logging.getLogger("grpc._cython.cygrpc").addFilter(_should_log)
         self._thread.start()
         try:
-            return asyncio.run_coroutine_threadsafe(self._start(hosts, port), self._loop).result(START_TIMEOUT_S)
+            starting = self._start(hosts, port, with_local_port=with_local_port)
+            return asyncio.run_coroutine_threadsafe(starting, self._loop).result(START_TIMEOUT_S)
         except BaseException:
             self._loop.call_soon_threadsafe(self._loop.stop)
             raise
@@ -171,7 +176,7 @@ class GrpcServer:
             self._loop.run_until_complete(asyncio.wait(left, timeout=1.0))
         self._loop.close()
 
-    async def _start(self, hosts: Sequence[str], port: int) -> int:
+    async def _start(self, hosts: Sequence[str], port: int, *, with_local_port: bool) -> int:
         limits, tls = self._access.limits, self._access.tls
         access_control = self._access_control
         calls = self._calls = PublishCalls(
@@ -182,9 +187,11 @@ class GrpcServer:
             maximum_concurrent_rpcs=limits.calls, options=limits.channel_options(len(hosts))
         )
         server.add_generic_rpc_handlers(self._handlers(access_control, calls))
-        credentials = tls.server_credentials() if tls else None
         for host in hosts:
+            credentials = tls.server_credentials() if tls else None
             port = _bind(server, host, port, credentials)
+        if with_local_port and (tls is None or tls.client_ca is None):  # It must not bypass client certificates.
+            self.local_port = _bind(server, LOCAL_HOST, 0, None)
         await server.start()
         for name in ("", SERVICE):
             await self._health.set(name, health_pb2.HealthCheckResponse.SERVING)

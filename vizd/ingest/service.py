@@ -18,7 +18,7 @@ from vizd.ingest.members import ClusterMember
 from vizd.ingest.publish_call import WindowTimes
 from vizd.ingest.refusal_log import RefusalLog
 from vizd.ingest.registry import INodeOwnership, KnownPublisher, Registry
-from vizd.ingest.server import GrpcServer
+from vizd.ingest.server import LOCAL_HOST, GrpcServer
 from vizd.state.silences import Silence
 
 __all__ = ["ACK_INTERVAL_S", "IngestService"]
@@ -38,6 +38,7 @@ class IngestService(Service):
 
     :ivar hosts: the addresses to listen on.
     :ivar port: the configured port; after the start, the actual one.
+    :ivar local_target: after the start, the address of a further port on loopback, without TLS; or ``None``.
     :ivar is_listening: whether the port is open and messages are read.
     """
 
@@ -58,6 +59,7 @@ class IngestService(Service):
         list_members: Callable[[], Sequence[ClusterMember]] = tuple,
         list_silences: Callable[[], Sequence[Silence]] = tuple,
         describe_members: Callable[[], Sequence[ClusterMember]] = tuple,
+        has_local_port: bool = False,
     ) -> None:
         """
         :param reactor: provides IReactorFromThreads and IReactorTime.
@@ -67,9 +69,12 @@ class IngestService(Service):
         :param windows: see ``PublishCalls``.
         :param list_members: see ``ForgetCalls``; called in the reactor's thread.
         :param list_silences: see ``SilenceCalls``; called in the reactor's thread.
+        :param has_local_port: also listen on ``local_target``.
         :param describe_members: see ``GrpcServer``; called in the reactor's thread.
         """
         self.hosts = hosts
+        self.local_target: str | None = None
+        self._has_local_port = has_local_port
         self._registry = registry
         self._inbox = inbox
         self._wall_ms = wall_ms
@@ -102,7 +107,9 @@ class IngestService(Service):
             list_silences=lambda: self._ask_reactor(self._list_silences),
             describe_members=lambda: self._ask_reactor(self._describe_members),
         )  # fmt: skip
-        self.port = self._server.start(self.hosts, self.port)
+        self.port = self._server.start(self.hosts, self.port, with_local_port=self._has_local_port)
+        if self._server.local_port is not None:
+            self.local_target = f"{LOCAL_HOST}:{self._server.local_port}"
         self.is_listening = True
         super().startService()
 

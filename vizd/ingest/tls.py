@@ -1,7 +1,6 @@
 """TLS settings of the gRPC port, and the check of the name in a node's certificate."""
 
 from collections.abc import Mapping, Sequence
-from dataclasses import dataclass, field
 from pathlib import Path
 
 import grpc
@@ -12,16 +11,21 @@ from vizd.ingest.registry import StreamError
 __all__ = ["ServerTls", "check_certificate_name"]
 
 
-@dataclass(frozen=True, slots=True)
 class ServerTls:
-    """Certificates and key in PEM, read when the daemon starts. New files need a restart.
+    """Certificates and key in PEM.
 
+    :ivar cert: the certificates in use, the daemon's own one first.
     :ivar client_ca: nodes must send a certificate that one of these CAs has signed; ``None``: they need no certificate.
     """
 
-    cert: bytes
-    key: bytes = field(repr=False)
-    client_ca: bytes | None = None
+    def __init__(self, cert: bytes, key: bytes, client_ca: bytes | None = None) -> None:
+        self.client_ca = client_ca
+        self.renew(cert, key)
+
+    def renew(self, cert: bytes, key: bytes) -> None:
+        """Use another certificate for all later connections."""
+        self.cert = cert
+        self._key_and_cert = (key, cert)  # One value, because threads of gRPC read it.
 
     @classmethod
     def read(cls, cert: Path, key: Path, client_ca: Path | None) -> "ServerTls":
@@ -36,8 +40,18 @@ class ServerTls:
         return grpc.ssl_channel_credentials(self.cert)
 
     def server_credentials(self) -> grpc.ServerCredentials:
-        """Return credentials for a port. gRPC accepts TLS 1.2 and 1.3 only."""
-        return grpc.ssl_server_credentials([(self.key, self.cert)], self.client_ca, self.client_ca is not None)
+        """Return credentials for one address; they can't be shared. gRPC accepts TLS 1.2 and 1.3 only."""
+        served = self._key_and_cert
+
+        def fetch_renewed() -> grpc.ServerCertificateConfiguration | None:
+            nonlocal served
+            if served is self._key_and_cert:
+                return None
+            served = self._key_and_cert
+            return grpc.ssl_server_certificate_configuration([served], self.client_ca)
+
+        first = grpc.ssl_server_certificate_configuration([served], self.client_ca)
+        return grpc.dynamic_ssl_server_credentials(first, fetch_renewed, self.client_ca is not None)
 
 
 def check_certificate_name(auth_context: Mapping[str, Sequence[bytes]], node_name: str) -> None:

@@ -55,6 +55,7 @@ class DaemonStatus:
     :ivar started_s: when the daemon started, by ``monotonic``.
     :ivar is_http_listening: whether the HTTP port is open; ``Vizd`` sets it.
     :ivar log_time: ``None`` for the log of a file, which follows no clock.
+    :ivar certificate_problem: returns that the daemon's certificate expires soon, if it does.
     """
 
     log: ILog
@@ -73,6 +74,7 @@ class DaemonStatus:
     archive: Archive | None = None
     cluster_name: str | None = None
     log_time: LogTimeCheck | None = None
+    certificate_problem: Callable[[], str | None] = lambda: None
 
     def health(self) -> tuple[int, dict[str, Any]]:
         """Return the HTTP status and the body of ``/health``."""
@@ -84,6 +86,8 @@ class DaemonStatus:
         reasons = self._stall_reasons() + ([f"{failed}; its events are lost"] if failed else [])
         reasons += [each.detail for each in self.insight.open_findings() if each.rule == DaemonLate.name]
         if self.log_time is not None and (problem := self.log_time.problem):
+            reasons.append(problem)
+        if problem := self.certificate_problem():
             reasons.append(problem)
         if reasons:
             return 200, {"status": "degraded", "version": __version__, "reasons": reasons}

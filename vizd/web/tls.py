@@ -1,4 +1,4 @@
-"""TLS for the HTTP port. The certificate files are read at startup only."""
+"""TLS for the HTTP port."""
 
 from collections import Counter
 from pathlib import Path
@@ -35,8 +35,13 @@ class TlsConnectionCreator:
     """
 
     def __init__(self, cert: Path, key: Path) -> None:
-        """
-        :param cert: the daemon's certificate, followed by those of the CAs, in PEM format. Both files are read now.
+        """See ``load``."""
+        self.load(cert, key)
+
+    def load(self, cert: Path, key: Path) -> None:
+        """Read both files, and use them for all later connections.
+
+        :param cert: the daemon's certificate, followed by those of the CAs, in PEM format.
         :raises ValueError: a file cannot be used.
         """
         context = SSL.Context(SSL.TLS_SERVER_METHOD)

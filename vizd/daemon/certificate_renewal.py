@@ -1,0 +1,89 @@
+"""Loads the daemon's certificate when its files have changed, and warns before it expires."""
+
+from collections.abc import Callable
+from datetime import UTC, datetime, timedelta
+from pathlib import Path
+from typing import Any
+
+from cryptography import x509
+from twisted.application.internet import TimerService
+from twisted.logger import Logger
+
+from vizd.access.certificates import certificates_pem, check_key_matches, grpc_key_problem, key_pem
+from vizd.ingest.tls import ServerTls
+from vizd.web.tls import TlsConnectionCreator
+
+__all__ = ["CHECK_S", "CertificateRenewal"]
+
+CHECK_S = 10.0
+"""A check reads one small file."""
+_WARNING_TIME = timedelta(days=14)
+_WARNING_SHARE = 5
+"""A short certificate gets its warning in the last fifth of its time. Tools renew it when a third is left."""
+
+_logger = Logger()
+
+
+class CertificateRenewal(TimerService):
+    """Gives both ports a renewed certificate for their new connections.
+
+    :ivar problem: that the certificate in use expires soon, or has expired; otherwise ``None``.
+    """
+
+    name = "certificate renewal"
+
+    def __init__(
+        self,
+        cert: Path,
+        key: Path,
+        grpc: ServerTls,
+        http: TlsConnectionCreator,
+        reactor: Any,
+        wall_ms: Callable[[], int],
+    ) -> None:
+        super().__init__(CHECK_S, self._check)
+        self.clock = reactor
+        self.problem: str | None = None
+        self._wall_ms = wall_ms
+        self._cert = cert
+        self._key = key
+        self._grpc = grpc
+        self._http = http
+        self._load_error: str | None = None
+
+    def _check(self) -> None:
+        try:
+            self._load_if_changed()
+        except ValueError as why:
+            # The two files are not replaced at the same instant, and the daemon may have lost the right to read them.
+            if str(why) != self._load_error:
+                _logger.warn("{path}: the certificate in use stays, because {why}", path=self._cert, why=str(why))
+            self._load_error = str(why)
+        else:
+            self._load_error = None
+        problem = self._expiry_problem()
+        if problem is not None and problem != self.problem:
+            _logger.warn("{text}", text=problem)
+        self.problem = problem
+
+    def _load_if_changed(self) -> None:
+        """:raises ValueError: the files can't be used."""
+        chain = certificates_pem(self._cert)
+        if chain == self._grpc.cert:
+            return
+        check_key_matches(self._cert, self._key)
+        if problem := grpc_key_problem(self._cert):
+            raise ValueError(problem)
+        key = key_pem(self._key)
+        self._http.load(self._cert, self._key)
+        self._grpc.renew(chain, key)
+        _logger.info("{path}: the renewed certificate is in use", path=self._cert)
+
+    def _expiry_problem(self) -> str | None:
+        certificate = x509.load_pem_x509_certificate(self._grpc.cert)
+        end = certificate.not_valid_after_utc
+        left = end - datetime.fromtimestamp(self._wall_ms() / 1_000, UTC)
+        if left > min(_WARNING_TIME, (end - certificate.not_valid_before_utc) / _WARNING_SHARE):
+            return None
+        verb = "expires" if left > timedelta(0) else "expired"
+        return f"the certificate of --tls-cert {verb} at {end:%Y-%m-%dT%H:%M:%SZ}: renew it"
