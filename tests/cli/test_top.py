@@ -321,6 +321,14 @@ class ScreenTests(SynchronousTestCase):
         self.assertEqual({line.style for line in lines[2:-1]}, {""}, "the style of one column would cover the other")
         self.assertRegex(text, r"\d+ more: vizctl shards; elections of 1 min, storage of 1 min")
 
+    def test_writes_without_an_answer_get_a_column_while_there_are_any(self) -> None:
+        model = Model()
+        model.update_statuses(cluster(node_is(3) | {"verdict": "up", "watched": True}))
+        rates = {"requests": [120], "requests_failed": [0], "writes_unanswered": [4], "writes_not_leader": [0]}
+        model.update_measures({"nodes": [{"node": 3, **rates}]})
+        text = "\n".join(" ".join(line.plain.split()) for line in draw(model, NOW_MS, 100, 30))
+        self.assertRegex(text, r"failed writes unanswered mean latency.*\n.* 120/s 0/s 4/s ")
+
     def test_nodes_with_the_same_name_or_the_same_beginning_differ(self) -> None:
         names = ("db-b", "db-b", "x" * 50 + "1", "x" * 50 + "2")
         text = self.text_of(*(node_is(node) | {"name": name} for node, name in enumerate(names)))

@@ -31,7 +31,15 @@ MAX_WAITING = 100
 """The number of messages that wait for statuses. Beyond it the oldest one is shown without them."""
 TIMELINE_MS, STEP_MS = 60_000, 5_000
 """The part of the timeline that is read. An older write pressure is not current."""
-_MEASURES = {"fsync_p99": 3, "requests": 3, "requests_failed": 3, "request_mean_ms": 3, "pressure": 13}
+_MEASURES = {
+    "fsync_p99": 3,
+    "requests": 3,
+    "requests_failed": 3,
+    "writes_unanswered": 3,
+    "writes_not_leader": 3,
+    "request_mean_ms": 3,
+    "pressure": 13,
+}
 """The arrays of the timeline, each with the number of its last steps that are current."""
 WATCHED_NOTE = (
     "Storage measurements are not available for watched nodes."

@@ -46,11 +46,34 @@ _MAX_SILENCES = 2
 """Their lines are taken from the problems of the cluster."""
 _MAX_LISTED = 100
 """More shards do not fit into a line."""
+_OF_WRITES = {"writes unanswered": "writes_unanswered", "writes not leader": "writes_not_leader"}
+"""The columns that are shown only while a node has such writes, each with its measure."""
 _NODE_COLUMNS = (
-    "node", "state", "leads", "fsync", "write pressure", "requests", "failed", "mean latency", "compacts", "lost",
-)  # fmt: skip
+    "node",
+    "state",
+    "leads",
+    "fsync",
+    "write pressure",
+    "requests",
+    "failed",
+    *_OF_WRITES,
+    "mean latency",
+    "compacts",
+    "lost",
+)
 _OF_REQUESTS = ("requests", "failed", "mean latency")
-_DROPPED_FIRST = ("compacts", "lost", "mean latency", "write pressure", "failed", "leads", "fsync", "requests")
+_DROPPED_FIRST = (
+    "compacts",
+    "lost",
+    "mean latency",
+    "write pressure",
+    "writes not leader",
+    "failed",
+    "writes unanswered",
+    "leads",
+    "fsync",
+    "requests",
+)
 KEYS = "q quit   p pause   up/down scroll"
 
 
@@ -235,6 +258,7 @@ def _nodes(model: Model, width: int, scroll: int, now_ms: int, room: int) -> lis
         for node in shown
     ]
     unused = set() if any(node.is_watched or "requests" in node.measures for node in shown) else {*_OF_REQUESTS}
+    unused |= {column for column, name in _OF_WRITES.items() if not any(node.measure(name) for node in shown)}
     if shown and all(node.is_watched for node in shown):
         unused |= {"write pressure", "compacts"}
     lines = table_lines([each for each in _NODE_COLUMNS if each not in unused], rows, width, _DROPPED_FIRST)
@@ -256,6 +280,7 @@ def _node_cells(node: NodeRow, now_ms: int) -> dict[str, str]:
         "write pressure": percent_text(node.measure("pressure")),
         "requests": rate_text(node.measure("requests")),
         "failed": rate_text(node.measure("requests_failed")),
+        **{column: rate_text(node.measure(name)) for column, name in _OF_WRITES.items()},
         "mean latency": ms_text(node.measure("request_mean_ms")),
         "compacts": count_text(len(node.compactions) if node.sends_data and not node.is_watched else None),
         "lost": count_text(node.lost),
