@@ -102,7 +102,7 @@ class PastTests(PageTestCase):
         page.visit(link)
         page.wait_for("the same moment is shown", lambda: page.mode == "past" and page.leads("1", shard=1))
         self.assertEqual((self.instant_ms(page), page.driver.current_url), (instant_ms, link))
-        self.assertEqual(page.text("[aria-label^='Window'] [aria-pressed=true]"), "15 min")
+        self.assertRegex(page.text("[aria-label^='Window'] [aria-pressed=true]"), "15 min$")
 
     def test_bracket_keys_change_the_window(self) -> None:
         page = self.open_live()

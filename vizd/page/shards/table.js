@@ -128,7 +128,7 @@ export class ShardTable {
       const before = led.has(key) && led.get(key) !== count && `, before ${formatCount(led.get(key))}`;
       // A node can also lead shards that are in another bar.
       const more = hasReadouts && !isPhone && (node?.leads > count ? " with writes" : before);
-      setPieces(number, ["text", formatCount(count)], more);
+      setPieces(number, ["text", formatCount(count)], more && ["before", more]);
       setAttributes(button, { "data-bar": key, "aria-pressed": key === this.#view.bar, disabled: key === "others" });
     });
   }

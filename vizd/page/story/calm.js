@@ -1,7 +1,10 @@
-/** While nothing is wrong: what the cluster stores, the last days, the newest incidents, other changes, and the measurements nearest to a limit. */
-import { MEASURES } from "../data/measures.js";
+/**
+ * While nothing is wrong: what the cluster stores, the last days, the newest incidents, other changes, and the
+ * measurements nearest to a limit.
+ */
 import { endOf } from "../data/incidents.js";
 import { Memo, median, sortedBy } from "../data/lists.js";
+import { MEASURES } from "../data/measures.js";
 import { atBeginning } from "../text/names.js";
 import {
   HOUR_MS,
@@ -163,11 +166,11 @@ function replicaRows(shards) {
   return counts.length ? [["replicas of a shard, fewest", String(Math.min(...counts)), ` of ${median(counts)}`]] : [];
 }
 
-/** Real nodes report high pressure all the time. Its limit matters only while writes stall. */
+/** Real nodes report high pressure all the time. It is an incident only if writes stall for long. */
 function pressureRow({ label, pressure, limit, stall }) {
-  const isHarmless = pressure >= limit && stall === undefined;
-  const rest = isHarmless ? ", no stalls" : `, limit ${formatPercent(limit * 100)}`;
-  return [`write pressure, ${label}`, formatPercent(pressure * 100), rest, isHarmless ? undefined : pressure / limit];
+  const [name, value] = [`write pressure, ${label}`, formatPercent(pressure * 100)];
+  if (pressure < limit) return [name, value, `, limit ${formatPercent(limit * 100)}`, pressure / limit];
+  return [name, value, stall ? ", some stalls" : ", no stalls"];
 }
 
 /** `share` is that of the limit; undefined: the row has no gauge. */
