@@ -44,6 +44,19 @@ class CoalescerTests(SynchronousTestCase):
         [window] = self.windows
         self.assertEqual((window.start_ms, window.end_ms, len(window.fragments)), (1_000_000, 1_000_050, 1))
 
+    def test_waiting_nodes_continue_after_the_tick_with_a_new_allowance(self) -> None:
+        self.coalescer.startService()
+        allowance = self.inbox.allowance
+        stored_when_woken = []
+        self.inbox.on_drained = lambda: stored_when_woken.append(len(self.windows))
+        self.inbox.append_message(received(1))
+        self.inbox.is_awaited = True
+        self.pass_time()
+        self.assertEqual((stored_when_woken, self.coalescer.is_overloaded), ([1], True))
+        self.assertGreater(self.inbox.allowance, allowance, "the tick has taken no time")
+        self.pass_time()
+        self.assertFalse(self.coalescer.is_overloaded)
+
     def test_it_ticks_every_coalesce_ms_until_it_is_stopped(self) -> None:
         self.coalescer.startService()
         for number in range(1, 5):

@@ -100,6 +100,7 @@ class Coalescer(Service):
         """Stop the loop. ``tick`` can still be called."""
         super().stopService()
         self._inbox.on_appended = None
+        self.is_overloaded = False  # In the drain, dashboards get all the time.
         self._stop_loop()
 
     @property
