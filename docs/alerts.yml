@@ -51,7 +51,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: The inbox on {{ $labels.instance }} is {{ $value | humanizePercentage }} full
-          description: Nodes publish faster than the daemon stores. When the inbox is full, the daemon stops reading, and the buffers of the nodes fill.
+          description: The disk or Redis stores more slowly than the nodes publish. When the inbox is full, the daemon stops reading, and the buffers of the nodes fill.
           runbook: docs/howto/alerts.md#norikvvizdinboxfilling
 
       # increase() does not see the first value of a new series, such as the loss during an outage of the daemon.

@@ -74,8 +74,8 @@ def _flood(crowd: str) -> Callable[[Extent, Tell], Iterator[Row]]:
     return measured
 
 
-def _flood_curve(_: Extent, tell: Tell) -> Iterator[Row]:
-    yield overload.curve_row(tell)
+def _flood_curve(extent: Extent, tell: Tell) -> Iterator[Row]:
+    yield overload.curve_row(extent.rounds, tell)
 
 
 def _day(extent: Extent, tell: Tell) -> Iterator[Row]:

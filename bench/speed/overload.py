@@ -51,7 +51,8 @@ LIVE_MS = 1_000
 FALSE_RULES = {"clock-skew", "node-silent", "node-lossy", "cluster-silent"}
 OFFERED_RATES = (25_000, 50_000, 75_000, 100_000, 150_000, 200_000, 300_000)
 CURVE_DASHBOARDS = 200
-POINT_S = 4.0
+SETTLE_S = 0.5
+POINT_S = 2.5
 
 
 def _now_ms() -> int:
@@ -196,24 +197,34 @@ def flood_row(crowd: str) -> Row:
     )
 
 
-def curve_row(tell: Callable[[str], None]) -> Row:
-    """Measure the accepted events per second at each of ``OFFERED_RATES``."""
-    points = []
+def curve_row(rounds: int, tell: Callable[[str], None]) -> Row:
+    """Measure the accepted events per second at each of ``OFFERED_RATES``.
+
+    Each round has all rates, so that a slow minute of the machine does not look like the effect of one.
+    """
+    rates_by_offered: dict[int, list[float]] = {offered: [] for offered in OFFERED_RATES}
     ticks_ms = []
     with _served(CURVE_DASHBOARDS, filters=1) as (running, flood):
-        flood.publish(OFFERED_RATES[0])
+        flood.publish(UNLIMITED)
         time.sleep(STEADY_AFTER_S)
-        for offered in OFFERED_RATES:
+        for offered in OFFERED_RATES * rounds:
             flood.publish(offered)
-            time.sleep(1)
+            time.sleep(SETTLE_S)
             before = _Progress.of(running)
             time.sleep(POINT_S)
             after = _Progress.of(running)
-            points.append((offered, round(after.events_per_s(before))))
+            rate = after.events_per_s(before)
+            rates_by_offered[offered].append(rate)
             ticks_ms.append(after.tick_ms(before))
-            tell(f"  {offered:,} events/s offered: {points[-1][1]:,} accepted, a tick every {ticks_ms[-1]:.0f} ms")
-    accepted = [rate for _, rate in points]
+            tell(f"  {offered:,} events/s offered: {rate:,.0f} accepted, a tick every {ticks_ms[-1]:.0f} ms")
+    accepted = [round(median(rates)) for rates in rates_by_offered.values()]
     peak = max(accepted)
     lowest = min(accepted[accepted.index(peak) :])
-    note = f"a tick every {median(ticks_ms):.0f} ms, at worst every {max(ticks_ms):.0f} ms"
-    return Row("flood-curve", f"{lowest:,}/s", f"{peak:,}/s", lowest / peak, note, points=tuple(points))
+    return Row(
+        key="flood-curve",
+        measured=f"{lowest:,}/s",
+        reference=f"{peak:,}/s",
+        ratio=lowest / peak,
+        note=f"a tick every {median(ticks_ms):.0f} ms, at worst every {max(ticks_ms):.0f} ms",
+        points=tuple(zip(OFFERED_RATES, accepted, strict=True)),
+    )
