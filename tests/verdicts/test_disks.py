@@ -123,6 +123,19 @@ class HangingDiskTests(ScriptedTests):
         write(cluster, 4, replicas)
         self.assertEqual(cluster.reasons(), {"majority": 3})
 
+    def test_followers_that_store_other_shards_but_not_this_one_are_no_majority(self) -> None:
+        replicas = {0: (1, 2, 3), 1: (1, 2, 3)}
+        cluster = placed(3, replicas)
+        write(cluster, 20, replicas)
+        write(cluster, 15, {0: (1, 2), 1: (1, 2, 3)})
+        self.assertEqual(cluster.reasons(), {"majority": 2})
+        write(cluster, 22, {0: (1,), 1: (1, 2, 3)})
+        self.assertEqual(cluster.reasons(), {"stalled": 1, "majority": 1})
+        self.assertEqual(cluster.statuses.shards_at_risk, {0})
+        self.assertEqual(cluster.said(), "[critical] Shard 0 probably takes no writes.")
+        write(cluster, 4, replicas)
+        self.assertEqual(cluster.reasons(), {"majority": 2})
+
     def test_nodes_that_share_no_shard_with_those_that_go_on_are_at_risk(self) -> None:
         replicas = {0: (1, 2, 3), 1: (4, 5, 6)}
         cluster = placed(6, replicas)

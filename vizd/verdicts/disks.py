@@ -4,7 +4,8 @@ An fsync is reported when it ends. A disk that hangs therefore reports nothing, 
 stopped. This module tells the two apart as far as the events allow. ``docs/reference/verdicts.md`` has the table.
 """
 
-from collections.abc import Callable, Collection, Iterable
+from bisect import bisect_left
+from collections.abc import Callable, Collection, Iterable, Sequence
 from typing import NamedTuple
 
 import msgspec
@@ -112,14 +113,14 @@ class Disks(dict[int, NodeFsyncs]):
         self[node] = NodeFsyncs(now_ms, self._time.second, run_ms=run_ms)
         return was_doubted
 
-    def expect_fsyncs(self, leader: int, nodes: Iterable[int]) -> list[int]:
+    def expect_fsyncs(self, nodes: Iterable[int]) -> list[int]:
         """Expect an fsync of these followers, since their leader has had one. Return those whose fsyncs count as
         stopped from now on.
         """
         stopped = []
         for node in nodes:
-            disk = self.get(node)
-            if disk is not None and disk.counted_s != self._time.second and self.can_compare(leader, node):
+            disk = self[node]
+            if disk.counted_s != self._time.second:
                 disk.counted_s = self._time.second
                 disk.missed += 1
                 if disk.missed == _MISSED_SECONDS:
@@ -165,6 +166,7 @@ class Disks(dict[int, NodeFsyncs]):
         before = {node: (self[node].pause, self.has_stopped(node)) for node in paused}
         failures_ms = surroundings.failures_ms()
         failures_ms += [disk.fsync_ms for node, disk in self.items() if self.has_missed_writes(node)]
+        failures_ms.sort()
         for node in paused:
             self[node].pause = self._judge_pause(self[node], failures_ms)
         quiet = [node for node in paused if self[node].pause == QUIET]
@@ -199,14 +201,16 @@ class Disks(dict[int, NodeFsyncs]):
                 reading.add_packed(record)
         return sum(reading.bins.values()) / (to_s - from_s)
 
-    def _judge_pause(self, disk: NodeFsyncs, failures_ms: Collection[int]) -> str:
+    def _judge_pause(self, disk: NodeFsyncs, failures_ms: Sequence[int]) -> str:
+        """:param failures_ms: sorted."""
         if disk.pause == IDLE:
             return IDLE
-        # One failure often turns into another, as when a partitioned node is killed. That is no recovery.
-        if disk.pause == BLOCKED and failures_ms:
-            return BLOCKED
-        if any(abs(each - disk.fsync_ms) <= _TOGETHER_MS for each in failures_ms):
-            return BLOCKED
+        first = bisect_left(failures_ms, disk.fsync_ms - _TOGETHER_MS)
+        if first < len(failures_ms):
+            began_together = failures_ms[first] <= disk.fsync_ms + _TOGETHER_MS
+            # One failure often turns into another, as when a partitioned node is killed. That is no recovery.
+            if began_together or disk.pause == BLOCKED:
+                return BLOCKED
         return IDLE if self._time.now_ms - disk.fsync_ms >= _IDLE_AFTER_MS else QUIET
 
     def _stopped_alone(self, quiet: Collection[int], surroundings: Surroundings) -> list[int]:

@@ -59,6 +59,8 @@ _SWIM_NOTICES_MS = 10_000
 _REFUSING_MS = 5_000
 """A watched node whose port has been closed for this time is dead. Swim takes as long, but a single node has no Swim,
 and the last nodes have no other one to confirm them."""
+_MAX_CONFIRMATIONS = 8
+"""Of the nodes that have confirmed a member, this many are remembered. One that still runs is enough as evidence."""
 _STATES = {PARTITIONED: "suspect", UNREACHABLE: "dead", DEAD: "dead", LEFT: "left"}
 """The released field ``state``, for the verdicts that determine it."""
 
@@ -92,6 +94,7 @@ class Member(msgspec.Struct, array_like=True):
     :ivar address: where it was last watched; ``None`` if it never was, or another node has that address now.
     :ivar is_waiting: the daemon makes it wait, so its events may be old, and its gauges held back.
     :ivar waited_ms: when it last stopped waiting.
+    :ivar is_still_reached: it was in ``Members.still_reached`` when a keyframe was made.
     """
 
     stream_ms: int
@@ -118,6 +121,7 @@ class Member(msgspec.Struct, array_like=True):
     address: str | None = None
     is_waiting: bool = False
     waited_ms: int = 0
+    is_still_reached: bool = False
 
     @property
     def is_watched(self) -> bool:
@@ -397,7 +401,8 @@ class Members:
             member.left_ms, member.is_alive = at_ms if member.left_ms is None else member.left_ms, False
         elif event.node != node:
             member.is_alive = False
-            if event.kind == "Confirm" and event.node in self._members:
+            has_room = len(member.confirmed_ms) < _MAX_CONFIRMATIONS or event.node in member.confirmed_ms
+            if event.kind == "Confirm" and event.node in self._members and has_room:
                 member.confirmed_ms[event.node] = at_ms
             self.reports.add(Report(event.node, node, CONFIRMED if event.kind == "Confirm" else SUSPECTED, at_ms))
         if member.stream == NEVER_OPENED:
@@ -571,8 +576,9 @@ class Members:
         for node in sorted(touched):
             self._update_status(node)
         probably_down_before = self.probably_down
+        still_reached_before = self.still_reached
         self._judge_absent_nodes()
-        return touched | (probably_down_before ^ self.probably_down)
+        return touched | (probably_down_before ^ self.probably_down) | (still_reached_before ^ self.still_reached)
 
     def _judge_absent_nodes(self) -> None:
         """Decide for each node that sends no data whether it has probably failed, or only its line to the daemon."""
@@ -594,12 +600,13 @@ class Members:
 
     def _is_probed(self, member: Member, witness: Member) -> bool:
         """Return whether Swim would miss a node, given the oldest process that can report it."""
-        if member.vouched_ms is None:  # The nodes do not publish the events of Swim.
+        if member.vouched_ms is None and not member.is_alive:  # The nodes do not publish the events of Swim.
             return False
+        vouched_ms = member.vouched_ms or 0  # An older keyframe does not have the time.
         for node, at_ms in member.confirmed_ms.items():
             if self.is_talking(node) and self._members[node].process_ms <= at_ms:
                 return False  # The Swim of NoriKV does not probe a node again that it has confirmed.
-        if member.away_ms is None or member.vouched_ms >= witness.process_ms:
+        if member.away_ms is None or vouched_ms >= witness.process_ms:
             return True
         # A process that has restarted knows only the nodes that have run for some seconds since. So after all nodes
         # have died, the first one that starts again misses none of the others.
@@ -686,10 +693,12 @@ class Members:
 
     def rows(self) -> list[tuple[int, Member]]:
         """Return a copy of the evidence, for a keyframe."""
-        return [
-            (node, msgspec.structs.replace(member, confirmed_ms=dict(member.confirmed_ms)))
-            for node, member in self._members.items()
-        ]
+        rows = []
+        for node, member in self._members.items():
+            copy = msgspec.structs.replace(member, confirmed_ms=dict(member.confirmed_ms))
+            copy.is_still_reached = node in self.still_reached
+            rows.append((node, copy))
+        return rows
 
     def restore(self, rows: Iterable[tuple[int, Member]], former: Iterable[tuple[int, FormerMember]]) -> None:
         """Restore the members from a keyframe, after the statuses and the reports."""
@@ -704,6 +713,8 @@ class Members:
                 self.unpublished.add(node)
         self._isolated = {node for node, status in self._statuses.nodes.items() if status.verdict == PARTITIONED}
         self._judge_absent_nodes()
+        # It changes with time, and its shards must be judged at the same instant as without the keyframe.
+        self.still_reached = {node for node, member in self._members.items() if member.is_still_reached}
 
     def reconsider(self) -> None:
         """Make the next ``settle`` judge all nodes."""

@@ -32,6 +32,8 @@ _MOVED_S = 300
 _SWEEP_S = 60
 _REFRESH_S = 10
 """An engine reports at least this often. The open shards of a watched node count as reported at this interval."""
+_REOPENING_MS = 20_000
+"""A node that has restarted has this time to open its shards, before it misses their writes."""
 _NEVER_MS = 2**63
 _CHANGED_BY_FSYNCS = ("leader-unseen", "majority-unseen", "stalled", "electing", "no-leader")
 """The reasons that can end because replicas are seen writing."""
@@ -145,7 +147,7 @@ class Shards:
         return shard
 
     def _process_storage(self, number: int, shard: Shard, node: int, *, is_fsync: bool) -> None:
-        members, second, status = self._members, self._time.second, self._statuses.shards.get(number)
+        members, second = self._members, self._time.second
         replica = shard.group.replicas.get(node)
         if replica is None or not members.has_open(node, replica.seen_s):
             replica = replica or shard.group.add_replica(node, second)
@@ -155,15 +157,39 @@ class Shards:
             self._touched.add(number)
         replica.seen_s = second
         if is_fsync and replica.fsync_s != second:
-            replica.fsync_s = second
-            if status is not None and status.writes_reason in _CHANGED_BY_FSYNCS:
-                self._touched.add(number)
-            changed = [node] if self.disks.count_fsync(node) else []
-            if status is not None and status.leader == node and number not in self._oversized and members.is_up(node):
-                opened = (other for other, each in shard.group.replicas.items() if members.has_open(other, each.seen_s))
-                changed += self.disks.expect_fsyncs(node, filter(members.is_up, opened))
-            for each in changed:
-                self._touched |= self.of_node(each)
+            self._process_fsync(number, shard, node)
+
+    def _process_fsync(self, number: int, shard: Shard, node: int) -> None:
+        """Process the first fsync of a replica in a second."""
+        status = self._statuses.shards.get(number)
+        if shard.group.has_missed_writes(node) or (status is not None and status.writes_reason in _CHANGED_BY_FSYNCS):
+            self._touched.add(number)
+        replica = shard.group.replicas[node]
+        replica.fsync_s = self._time.second
+        replica.missed = 0
+        if self.disks.count_fsync(node):
+            self._touched |= self.of_node(node)
+        if status is not None and status.leader == node and number not in self._oversized and self._members.is_up(node):
+            self._expect_fsyncs(number, shard.group, node)
+
+    def _expect_fsyncs(self, number: int, group: Group, leader: int) -> None:
+        """Expect an fsync of each follower, since its leader has had one: on its node, and for this shard."""
+        members = self._members
+        opened = []
+        overdue = []
+        for node, replica in group.replicas.items():
+            if node == leader or node not in self.disks or not members.is_up(node):
+                continue
+            if not self.disks.can_compare(leader, node):
+                continue
+            if members.has_open(node, replica.seen_s):
+                opened.append(node)
+            elif self._time.now_ms - members[node].process_ms >= _REOPENING_MS:
+                overdue.append(node)
+        for node in self.disks.expect_fsyncs(opened):
+            self._touched |= self.of_node(node)
+        if group.expect_fsyncs(opened + overdue):
+            self._touched.add(number)
 
     def process_raft_event(self, event: Event) -> None:
         """Process a Raft event."""
@@ -247,6 +273,8 @@ class Shards:
             self._touched.update(self.evidence)
         for node in sorted(nodes):
             self.disks.process_node(node)
+            if not self._members.is_up(node) or self._members[node].process_ms == self._time.now_ms:
+                self._excuse_missed_writes(node)
             if node not in self._members:
                 self._touched |= self.of_node(node)
                 for number in sorted(self.of_node(node)):
@@ -257,6 +285,13 @@ class Shards:
                         self._remove_shard(number)
         shards = set[int]().union(*map(self.of_node, nodes)) - self._touched
         self._touched.update(each for each in shards if not self._keeps_writes(each, nodes))
+
+    def _excuse_missed_writes(self, node: int) -> None:
+        """A node that is away, cut off or has just restarted may not have got the writes of its leaders."""
+        for number in self.of_node(node):
+            replica = self.evidence[number].group.replicas.get(node)
+            if replica is not None:
+                replica.missed = 0
 
     def _keeps_writes(self, number: int, nodes: set[int]) -> bool:
         """Return whether a shard still takes writes after some followers have changed. Faster than a verdict."""

@@ -70,6 +70,12 @@ class ClusterSilent(Rule):
     thresholds = (after_s(10),)
 
     def process_node_status(self, status: NodeStatus) -> None:
+        self._judge_cluster()
+
+    def process_second(self) -> None:
+        self._judge_cluster()  # The nodes may have gone before a keyframe that does not know this rule.
+
+    def _judge_cluster(self) -> None:
         nodes = self.cluster.statuses.nodes.values()
         if self.cluster.members.are_all_down and any(each.verdict != LEFT for each in nodes):
             self.cases.report_condition({}, "No node sends data.")
