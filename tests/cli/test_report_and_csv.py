@@ -50,6 +50,12 @@ class CommandTests(VizctlCase):
         self.assertIn(f"- größe: `1.2{'3' * 61}`\n", report)
         self.assertIn("- Acknowledged writes may be lost.\n", self.items("report", incident["id"])[0]["report"])
 
+    def test_availability_of_a_daemon_without_nodes_is_not_known(self) -> None:
+        days = self.rows("availability", "--from", "-30d")
+        self.assertEqual({(each["with_writes_s"], each["share"]) for each in days}, {("0.000", "")})
+        self.assertIn(len(days), (30, 31))
+        self.assertRegex(self.ask("availability", "--from", "-2d"), r"total +- +- +- +- +(2 d|1 d 23 h)")
+
     def test_wrong_arguments_are_explained(self) -> None:
         self.assertIn("there is no incident 'x'", self.trouble("--url", self.url, "report", "x"))
         self.assertIn("--csv cannot be used with --json", self.trouble("history", "--csv", "--json", status=2))

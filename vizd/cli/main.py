@@ -7,6 +7,7 @@ from typing import Any, NoReturn
 import click
 
 from vizd import __version__
+from vizd.cli.commands.availability import availability
 from vizd.cli.commands.cluster import CANNOT_TELL, shards, status
 from vizd.cli.commands.events import history, tail
 from vizd.cli.commands.forget import forget
@@ -47,6 +48,7 @@ for _command in (
     tail,
     incidents,
     report,
+    availability,
     findings,
     export,
     open_command,

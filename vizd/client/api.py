@@ -180,6 +180,15 @@ class Api:
                 raise self._older_daemon("reports", error) from None
             raise
 
+    async def availability(self, *, from_ms: int | None = None, to_ms: int | None = None) -> dict[str, Any]:
+        """Return ``/api/availability``: for how long all shards took writes, in total and on each day of UTC."""
+        return await self._get_newer_map("/api/availability", {"from": from_ms, "to": to_ms})
+
+    async def availability_csv(self, *, from_ms: int | None = None, to_ms: int | None = None) -> str:
+        """Return the days of ``availability`` as CSV."""
+        body = await self._get_body("/api/availability", {"from": from_ms, "to": to_ms, "format": "csv"})
+        return body.decode(errors="replace")
+
     async def reachability(self, *, at_ms: int | None = None) -> Reachability:
         """Return ``/api/reachability``: which nodes can't reach which others.
 
