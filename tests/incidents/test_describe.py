@@ -1,6 +1,7 @@
 """Each sentence about an incident has an event or a verdict behind it."""
 
 from tests.support.folds.scripted_cluster import ScriptedCluster, ScriptedTests
+from tests.support.sim.recordings import played
 
 
 class DescribeTests(ScriptedTests):
@@ -33,6 +34,14 @@ class DescribeTests(ScriptedTests):
                 "has_failed_writes": False,
             },
         )
+
+    def test_the_restarts_of_a_node_after_its_first_one_are_one_step(self) -> None:
+        [incident] = [each for each in played("busy/crash-loop").incidents.between(None, None) if each.nodes == (3,)]
+        texts = [each.text for each in incident.steps]
+        self.assertEqual(texts.count("Node 3 disconnected."), 1)
+        self.assertIn("Node 3 restarted at least 4 more times.", texts)
+        # The page reads the rule and the node from the id of a finding.
+        self.assertTrue(any(each.startswith("restart-loop/node-3/") for each in incident.findings))
 
     def test_the_order_of_the_log_decides_and_not_the_clock_of_a_node(self) -> None:
         cluster = self.cluster

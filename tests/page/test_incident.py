@@ -19,6 +19,13 @@ _SELECT_BEGIN = """
 const text = [...document.querySelector(arguments[0]).childNodes].find(each => each.data?.startsWith('The'))
 getSelection().setBaseAndExtent(text, 0, text, 11)
 """
+_WITHOUT_INCIDENTS = """
+const [plainFetch, PlainSocket] = [fetch, WebSocket]
+window.fetch = (url, options) => String(url).includes('incidents') ? new Promise(() => {}) : plainFetch(url, options)
+window.WebSocket = class extends PlainSocket {
+    constructor(url, ...rest) { super(String(url).replace('incidents=true', ''), ...rest) }
+}
+"""
 _FASTER_TIMEOUT = """
 const original = setTimeout
 window.setTimeout = (act, ms) => original(act, ms === 15_000 ? window.silenceMs ?? ms : ms)
@@ -159,6 +166,13 @@ class BrowserTests(DeadNodeCase):
         added = page.command("Page.addScriptToEvaluateOnNewDocument", source=script)
         self.addCleanup(page.command, "Page.removeScriptToEvaluateOnNewDocument", **added)
         return page
+
+    def test_without_the_answers_of_the_daemon_it_states_nothing(self) -> None:
+        page = self.prepared(_WITHOUT_INCIDENTS)
+        page.visit(f"http://127.0.0.1:{self.daemon.http_port}/")
+        page.wait_for("the nodes are shown", lambda: page.has_data and "Loading." in page.part("calm"))
+        self.assertNotIn("None", page.part("calm"))
+        self.assertNotEqual(page.text("#live-word"), "Live")
 
     def test_it_works_in_a_browser_that_blocks_cookies(self) -> None:
         page = self.prepared(

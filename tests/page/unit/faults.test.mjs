@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 
-import { faultsOf, lacksSpare } from "../../../vizd/page/data/faults.js";
+import { absentSince, faultsOf, lacksSpare } from "../../../vizd/page/data/faults.js";
 import { Store } from "../../../vizd/page/data/store.js";
 import { dayText, formatShare, markOf } from "../../../vizd/page/text/availability.js";
 
@@ -10,7 +10,7 @@ const incident = (cause, findings, ...steps) => ({ open: true, cause, findings, 
 
 test("the fault of a node begins with its first step that is not over", () => {
   const steps = [step(1, { node: 2 }, true), step(5, { nodes: [2, 3] }), step(9, { node: 2 })];
-  const findings = ["fsync-stopped.node-2.7", "fsync-slow.node-3.8", "write-pressure.node-3.9"];
+  const findings = ["fsync-stopped/node-2/7", "fsync-slow/node-3/8", "write-pressure/node-3/9"];
   const faults = faultsOf([incident("fsync-stopped", findings, ...steps)]);
   assert.deepEqual(faults.get(2), { since: 5, text: "Text.", word: "no fsyncs", isShared: true });
   assert.equal(faults.get(3).word, undefined);
@@ -19,6 +19,10 @@ test("the fault of a node begins with its first step that is not over", () => {
 test("a node that has recovered has no fault while the other nodes of its step still have theirs", () => {
   const steps = [step(1, { nodes: [2, 3] }), step(5, { node: 2 }, true)];
   assert.deepEqual([...faultsOf([incident("node-dead", [], ...steps)]).keys()], [3]);
+});
+
+test("an absence has the time of its step, but not that of an earlier fault", () => {
+  assert.deepEqual([absentSince({ since: 25_000 }, 30_000), absentSince({ since: 1_000 }, 30_000)], [25_000, 30_000]);
 });
 
 test("a shard lacks a spare replica only if a lost one leaves it a bare majority", () => {

@@ -53,6 +53,14 @@ export class ClusterHistory {
     return this.nodes.get(node)?.at(at);
   }
 
+  /** When a node that is not up at `at` last stopped being up; or when its history begins. */
+  awayAt(node, at) {
+    const verdicts = this.nodes.get(node);
+    let index = verdicts?.indexAt(at) ?? -1;
+    while (index > 0 && verdicts.values[index - 1] !== "up") index--;
+    return verdicts?.times[index];
+  }
+
   /** `{at, value: {leader, term, why, before, candidates, since}}`; `leader` is null if there is none, undefined if unknown. */
   leadership(shard, at) {
     return this.shards.get(shard)?.leaders.at(at);

@@ -38,14 +38,23 @@ function faultsIn(incident) {
   return faults;
 }
 
-/** Steps do not name their rule, but the id of a finding does, as in `fsync-slow.node-2.7310`. */
+/** Steps do not name their rule, but the id of a finding does, as in `fsync-slow/node-2/7310`. */
 function wordOf({ findings = [], cause }, node) {
-  const ids = findings.map((id) => id.split("."));
+  const ids = findings.map((id) => id.split("/"));
   const rules = new Set(ids.filter((parts) => parts.includes(`node-${node}`)).map(([rule]) => rule));
   // Of several findings, some may be over. The cause of an incident is not.
   const rule = rules.size === 1 ? [...rules][0] : rules.has(cause) && cause;
   return WORDS[rule];
 }
+
+/** A node counts as up for this long after its last message. */
+const NOTICED_MS = 7_000;
+
+/**
+ * When the absence of a node began: at its step, unless that is about an earlier fault, such as a restart loop.
+ * @param {number} awayAt when its verdict stopped being `up`
+ */
+export const absentSince = (fault, awayAt) => (fault?.since >= awayAt - NOTICED_MS ? fault.since : awayAt);
 
 const LOST_VERDICTS = ["dead", "unreachable", "partitioned", "left"];
 

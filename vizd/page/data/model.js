@@ -3,7 +3,7 @@
  */
 import { RATE_FIELDS } from "./measures.js";
 import { FORGOTTEN } from "./cluster-history.js";
-import { faultsOf } from "./faults.js";
+import { absentSince, faultsOf } from "./faults.js";
 import { lasts } from "./incidents.js";
 import { Memo, countBy, sortedBy } from "./lists.js";
 
@@ -33,7 +33,9 @@ export function modelAt(store, nodeLabels, writePressure, at, oldest = -Infinity
   const faults = faultsOf(incidents);
   for (const node of known) {
     const fault = faults.get(node.id);
-    if (node.verdict !== "up" || fault?.word) node.fault = fault;
+    if (node.verdict === "up") node.fault = fault?.word && fault;
+    else if (fault)
+      node.fault = { ...fault, since: absentSince(fault, store.clusterHistory.awayAt(node.id, judgedAt)) };
   }
   const byNode = new Map(known.map((each) => [each.id, each]));
   const name = (node) => byNode.get(node)?.label ?? `node ${node}`;

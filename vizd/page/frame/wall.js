@@ -13,6 +13,7 @@ import {
   elements,
   nested,
   setAttribute,
+  setAttributes,
   setPieces,
   setStyles,
   setText,
@@ -23,6 +24,8 @@ import {
 /** More nodes leave no room for the headline: only those with a problem are shown then. */
 const MAX_NODES = 6;
 const MAX_NAMED_SHARDS = 5;
+/** A longer second sentence gets smaller type. Its end, which is about writes, would be cut otherwise. */
+const LONG_REST = 70;
 const NOT_KNOWN = "not known";
 /** In several rows, name and status share a line, which needs wider tiles. */
 const [ONE_ROW, COLUMNS_OF_ROWS] = [5, 3];
@@ -47,8 +50,8 @@ export class Wall {
     if (!this.headline) this.#build();
     const { symbol, first, rest, isNoticed, outage } = scene.header.text();
     setPieces(this.headline.children[0], ["glyph", symbol]);
-    setTexts(this.headline.children[1], first, rest ?? "");
-    setAttribute(this.headline, "data-noticed", isNoticed);
+    setTexts(this.headline.children[1], first, rest);
+    setAttributes(this.headline, { "data-noticed": isNoticed, "data-long": rest.length > LONG_REST });
     const wanted =
       nodes.length > MAX_NODES ? worstFirst(nodes.filter((each) => each.look.severity || each.fault)) : nodes;
     const more = { title: `and ${formatCount(wanted.length - MAX_NODES + 1)} more`, look: { word: "" } };
