@@ -33,6 +33,7 @@ return last ? performance.now() - last.responseEnd : 0
 
 _FILES_BEFORE_DATA = """
 return performance.getEntriesByType("resource")
+    .filter(each => each.initiatorType !== "fetch")  // Nothing waits for the check whether the page is upgraded.
     .filter(each => each.startTime < window.firstDataMs && /[.](js|css)\\b/.test(each.name)).map(each => each.name)
 """
 _STOP_THE_CLOCK = "const now = performance.now(); performance.now = () => now"
@@ -122,10 +123,11 @@ class VerdictTests(PageTestCase):
         page.wait_for("the last event is shown", lambda: page.text("[data-node='4'] .status").startswith("unreachable"))
         page.wait_for("it takes no writes", lambda: page.find("[data-shard='7'][data-state=none]"))
         self.assertTrue(page.leads("node 1", shard=7))
-        self.assertTrue(page.find("[data-shard='8'][data-state=unknown]"))
-        page.wait_for("it is counted", lambda: page.text("#stopped") == "1 no, 1 not known")
-        self.assertRegex(page.text("#shards-note"), r"1 without writes\d?1 not known")
-        self.assertIn("1 of 2 shards takes no writes, 1 is not known", page.part("second"))
+        # Shard 8 has one known replica, and all other members have failed.
+        page.wait_for("it is at risk", lambda: page.find("[data-shard='8'][data-state=risk]"))
+        page.wait_for("it is counted", lambda: page.text("#stopped") == "1 no, 1 at risk")
+        self.assertRegex(page.text("#shards-note"), r"1 without writes\d?1 at risk")
+        self.assertIn("1 of 2 shards takes no writes, 1 is at risk", page.part("second"))
         self.assertRegex(page.text("[data-node='3'] .status"), "^dead")
         page.shown("[data-shard='7']").click()
         page.wait_for("the reason is shown", lambda: len(page.find(".of-replica")) == 3)

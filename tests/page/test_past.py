@@ -73,7 +73,8 @@ class PastTests(PageTestCase):
         page = self.open_live()
         line = page.shown("#timeline-plot")
         hold = ActionChains(page.driver).move_to_element_with_offset(line, 300, 0).click_and_hold()
-        hold.move_by_offset(-200, 0).release().perform()
+        # To the left end, because on a slow machine the stored time fills most of the line.
+        hold.move_by_offset(-290 - int(line.size["width"]) // 2, 0).release().perform()
         page.wait_for("it is in the past", lambda: page.mode == "past")
         page.wait_for("the time line shows its start", lambda: "Nothing is stored before" in page.part("timeline"))
         page.press(Keys.ESCAPE)

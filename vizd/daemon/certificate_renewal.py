@@ -21,7 +21,7 @@ _WARNING_TIME = timedelta(days=14)
 _WARNING_SHARE = 5
 """A short certificate gets its warning in the last fifth of its time. Tools renew it when a third is left."""
 
-_logger = Logger()
+_logger = Logger("vizd.tls")
 
 
 class CertificateRenewal(TimerService):
