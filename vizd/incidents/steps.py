@@ -121,7 +121,11 @@ def _series(items: Iterable[T], time_ms: Callable[[T], int], together_ms: int) -
 def _subject(kind: str, numbers: Collection[int]) -> dict[str, Any]:
     """Return ``{"node": 2}`` for one node, and ``{"nodes": [2, 5]}`` for several; the same for shards."""
     listed = sorted(numbers)[:_MAX_NUMBERS]
-    return {kind: listed[0]} if len(listed) == 1 else {f"{kind}s": listed} if listed else {}
+    if not listed:
+        return {}
+    if len(listed) == 1:
+        return {kind: listed[0]}
+    return {f"{kind}s": listed}
 
 
 def _repeated_restarts(absences: Sequence[Absence]) -> dict[int, list[Absence]]:
