@@ -1,11 +1,11 @@
 """``GET /api/availability``."""
 
 from collections.abc import Iterable
-from datetime import UTC, datetime
 
 from twisted.web.server import Request
 
 from vizd.availability.days import DAY_MS, Totals, split_into_days
+from vizd.incidents.report import iso_time
 from vizd.messages.availability import Times
 from vizd.schema.messages import schema_of, summary_of
 from vizd.schema.openapi import Operation, Parameter
@@ -93,9 +93,5 @@ def _csv(days: Iterable[Times]) -> bytes:
         durations_ms = [day["with_writes_ms"], day["no_writes_ms"], day["at_risk_ms"], day["not_known_ms"]]
         seconds = [f"{each / 1_000:.3f}" for each in (*durations_ms, day["judged_ms"])]
         share = "" if day["share"] is None else f"{day['share']:.6f}"
-        rows.append([_time_text(day["from_ms"]), _time_text(day["to_ms"]), *seconds, share])
+        rows.append([iso_time(day["from_ms"]), iso_time(day["to_ms"]), *seconds, share])
     return "".join(",".join(row) + "\r\n" for row in rows).encode()
-
-
-def _time_text(at_ms: int) -> str:
-    return f"{datetime.fromtimestamp(at_ms // 1_000, UTC):%Y-%m-%dT%H:%M:%SZ}"
