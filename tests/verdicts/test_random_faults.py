@@ -110,9 +110,9 @@ class RandomFaults(Simulation):
         """
         sample, known = Sample(self.folds, at_ms), self.folds.cluster
         for node in self.cluster.names.keys() - self.cluster.down_nodes:
-            standing = known.members.standing(node)
-            looks_dead = standing == GONE and node in self._closed_nodes & self._missed_nodes
-            looks_talking = standing == SEEN and self.cluster.uplinks[node].is_paused
+            liveness = known.members.liveness(node)
+            looks_dead = liveness == GONE and node in self._closed_nodes & self._missed_nodes
+            looks_talking = liveness == SEEN and self.cluster.uplinks[node].is_paused
             for shard in known.shards.of_node(node) if looks_dead or looks_talking else ():
                 if sample.writes[shard] == "no":
                     sample.writes[shard] = "unknown"

@@ -7,14 +7,12 @@ import msgspec
 from vizd.availability.record import Period, Record, State
 from vizd.eventlog.window import Window
 from vizd.state.codec import KeyframeCodec
-from vizd.verdicts.status import Statuses
+from vizd.verdicts.status import UNUSED_REASONS, Statuses
 
 __all__ = ["Availability"]
 
 _MAX_STEP_MS = 5_000
 """A working daemon stores a window each second. After a longer time than this, it was stopped, paused or stale."""
-_UNUSED_REASONS = ("not-open", "partly-open", "left")
-"""No client uses these shards."""
 
 
 class _Stored(msgspec.Struct, array_like=True):
@@ -67,5 +65,5 @@ def _state_of(statuses: Statuses) -> State:
     if statuses.shards_at_risk:
         return "risk"
     working = statuses.shards_by_reason["majority"]
-    unused = sum(statuses.shards_by_reason[reason] for reason in _UNUSED_REASONS)
+    unused = sum(statuses.shards_by_reason[reason] for reason in UNUSED_REASONS)
     return "yes" if working and working + unused == len(statuses.shards) else "unknown"

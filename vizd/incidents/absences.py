@@ -185,7 +185,7 @@ class Absences:
         members = self._cluster.members
         reports = list(members.reports.about(node).values())
         # That it still misses a node that has ended or left long ago shows no partition.
-        reports += [each for each in members.reports.by(node).values() if members.standing(each.node) != GONE]
+        reports += [each for each in members.reports.by(node).values() if members.liveness(each.node) != GONE]
         return [(each.reporter, each.node) for each in reports[:_MAX_LINKS]]
 
     def begin(self, node: int, kind: str, since_ms: int) -> Absence:

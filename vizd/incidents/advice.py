@@ -170,7 +170,7 @@ def _shard_actions(cluster: Cluster, lasting: Sequence[Problem]) -> Iterator[Adv
 def _node_actions(cluster: Cluster, absences: Sequence[Absence], sides: Sides, outage: Outage) -> Iterator[Advice]:
     """Yield what brings the nodes back. Only a node whose process is known to have ended has to be started."""
     labels, shards = cluster.members.labels, cluster.shards
-    ended = {each.node for each in absences if cluster.members.standing(each.node) == GONE}
+    ended = {each.node for each in absences if cluster.members.liveness(each.node) == GONE}
     knows_replicas = bool(shards.evidence) and not shards.incomplete and not outage.shards
     replaced = {node for node in ended if knows_replicas and not shards.of_node(node)}
     not_watched = cluster.members.unwatched & {each.node for each in absences if each.kind == SILENT}

@@ -13,7 +13,7 @@ from vizd.verdicts.cluster import Cluster
 from vizd.verdicts.disks import IDLE, QUIET
 from vizd.verdicts.members import SEEN, VOUCHED
 from vizd.verdicts.phrases import all_of, duration_text, inflected
-from vizd.verdicts.status import LEFT, TALKING, UP, NodeStatus, ShardStatus, Statuses, SubjectStatus
+from vizd.verdicts.status import LEFT, TALKING, UNOPENED_REASONS, UP, NodeStatus, ShardStatus, Statuses, SubjectStatus
 
 __all__ = ["summarize", "summarize_stored"]
 
@@ -101,11 +101,11 @@ def _without_problems(cluster: Cluster, last: Incident | None) -> Summary:
 
 
 def _count_nodes(cluster: Cluster) -> dict[str, int]:
-    standings = cluster.members.standing_counts
+    counts = cluster.members.liveness_counts
     left = [each for each in cluster.statuses.nodes.values() if each.verdict == LEFT]
-    talking = standings[SEEN] - sum(each.stream == TALKING for each in left)
+    talking = counts[SEEN] - sum(each.stream == TALKING for each in left)
     # What Swim has reported about the others counts only while a node is there to withdraw it.
-    up = talking + standings[VOUCHED] if talking else 0
+    up = talking + counts[VOUCHED] if talking else 0
     return {"total": len(cluster.statuses.nodes) - len(left), "up": up}
 
 
@@ -125,9 +125,8 @@ def _count_shards(statuses: Statuses) -> dict[str, int]:
 
 def _count_unopened(statuses: Statuses) -> int:
     """Return the number of shards that are not in use, and not at risk."""
-    reasons = ("not-open", "partly-open")
-    at_risk = sum(statuses.shards[each].writes_reason in reasons for each in statuses.shards_at_risk)
-    return sum(statuses.shards_by_reason[each] for each in reasons) - at_risk
+    at_risk = sum(statuses.shards[shard].writes_reason in UNOPENED_REASONS for shard in statuses.shards_at_risk)
+    return sum(statuses.shards_by_reason[reason] for reason in UNOPENED_REASONS) - at_risk
 
 
 def _stake(statuses: Statuses) -> int:

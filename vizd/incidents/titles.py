@@ -12,7 +12,7 @@ from vizd.incidents.sentences import absence_clause, past_kind, problem_clause, 
 from vizd.verdicts.cluster import Cluster
 from vizd.verdicts.phrases import Labels, duration_text, inflected, shard_count
 from vizd.verdicts.reports import Link, Sides
-from vizd.verdicts.status import DEAD, LEFT, PARTITIONED, UNREACHABLE
+from vizd.verdicts.status import DEAD, LEFT, PARTITIONED, UNOPENED_REASONS, UNREACHABLE
 
 __all__ = ["Text", "past_text", "present_text", "recovery_text"]
 
@@ -152,7 +152,7 @@ def _present_outage(cluster: Cluster, problems: Sequence[Problem], affected: Aff
 def _is_no_shard_led(cluster: Cluster) -> bool:
     """Return whether there are several shards, and each has no leader or is open on too few nodes to have one."""
     statuses = cluster.statuses
-    leaderless = sum(statuses.shards_by_reason[each] for each in ("no-leader", "partly-open", "not-open"))
+    leaderless = sum(statuses.shards_by_reason[reason] for reason in ("no-leader", *UNOPENED_REASONS))
     return leaderless == len(statuses.shards) > 1
 
 

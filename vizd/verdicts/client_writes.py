@@ -212,7 +212,7 @@ class ClientWrites:
     def _have_all_reported(self) -> bool:
         """Return whether each node that may run has just reported its writes."""
         reporting_count = sum(bool(each.recent) for each in self._nodes.values())
-        return reporting_count >= len(self._members) - self._members.standing_counts[GONE]
+        return reporting_count >= len(self._members) - self._members.liveness_counts[GONE]
 
     def _judge_reports(self, node: int, writes: NodeWrites, of_others: int | None) -> None:
         """

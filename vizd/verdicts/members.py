@@ -164,7 +164,7 @@ class Members:
     Marks and events change the evidence. ``settle`` then changes the statuses, once in a window.
 
     :ivar former: the nodes that were removed within ``forget_after_ms``, the oldest first.
-    :ivar standing_counts: the number of members by ``standing``.
+    :ivar liveness_counts: the number of members by ``liveness``.
     :ivar unpublished: the members that have never published.
     :ivar probably_down: the members that send no data, and for which nothing speaks; as of the last ``settle``.
     :ivar still_reached: those that send no data, and that Swim would have suspected by now if they had failed.
@@ -181,7 +181,7 @@ class Members:
         self.reports = Reports()
         self.labels = Labels()
         self.former: dict[int, FormerMember] = {}
-        self.standing_counts = Counter[str]()
+        self.liveness_counts = Counter[str]()
         self.unpublished: set[int] = set()
         self.probably_down: set[int] = set()
         self.still_reached: set[int] = set()
@@ -190,7 +190,7 @@ class Members:
         self._time = time
         self._statuses = statuses
         self._members: dict[int, Member] = {}
-        self._standings: dict[int, str] = {}
+        self._liveness: dict[int, str] = {}
         self._isolated: set[int] = set()
         self._witnessed_ms: dict[int, int] = {}
         """The nodes that send no data and that a talking node would report if they failed, each with since when."""
@@ -277,9 +277,9 @@ class Members:
             return self.have_ended(processes)
         return all(each not in (None, self.incarnation(node)) for node, each in processes.items())
 
-    def standing(self, node: int) -> str:
+    def liveness(self, node: int) -> str:
         """Return ``SEEN``, ``VOUCHED``, ``UNSEEN`` or ``GONE``, as of the last ``settle``."""
-        return self._standings.get(node, UNSEEN)
+        return self._liveness.get(node, UNSEEN)
 
     @property
     def are_all_down(self) -> bool:
@@ -633,7 +633,7 @@ class Members:
             )
         if status and (before is None or msgspec.structs.replace(before, changed_ms=now_ms) != status):
             self._statuses.append_status(status)
-        self._set_standing(node)
+        self._set_liveness(node)
 
     def _reported_ms(self, node: int, state: str) -> int:
         """Return when a node was first reported to be in a state; now, if no report says so."""
@@ -660,20 +660,20 @@ class Members:
         is_vouched = member.stream == NEVER_OPENED and member.is_alive
         return verdict, _STATES.get(verdict) or ("suspect" if reported else "alive" if is_vouched else "disconnected")
 
-    def _set_standing(self, node: int) -> None:
-        if node in self._standings:
-            self.standing_counts[self._standings.pop(node)] -= 1
+    def _set_liveness(self, node: int) -> None:
+        if node in self._liveness:
+            self.liveness_counts[self._liveness.pop(node)] -= 1
         status = self._statuses.nodes.get(node)
         if status is None:
             return
         if status.stream == TALKING:
-            standing = SEEN
+            liveness = SEEN
         elif status.verdict in (DEAD, LEFT) or (status.stream == CLOSED and status.state == "suspect"):
-            standing = GONE
+            liveness = GONE
         else:
-            standing = VOUCHED if status.state == "alive" else UNSEEN
-        self._standings[node] = standing
-        self.standing_counts[standing] += 1
+            liveness = VOUCHED if status.state == "alive" else UNSEEN
+        self._liveness[node] = liveness
+        self.liveness_counts[liveness] += 1
 
     def reachability(self, at_ms: int | None = None) -> Reachability:
         """Return who can't reach whom at an instant; ``None``: now."""
@@ -708,7 +708,7 @@ class Members:
         for node, member in rows:
             self._members[node] = member
             self.labels.set_name(node, member.name)
-            self._set_standing(node)
+            self._set_liveness(node)
             if member.incarnation is None:
                 self.unpublished.add(node)
         self._isolated = {node for node, status in self._statuses.nodes.items() if status.verdict == PARTITIONED}

@@ -147,11 +147,11 @@ class Quorums:
         """Return the replicas, without those that may have moved to a node that sends no data."""
         members = self._members
         voters = sorted(group.replicas)
-        for standing in (UNSEEN, GONE):
-            count = members.standing_counts[standing]
-            if count and count > sum(members.standing(node) == standing for node in group.replicas):
+        for liveness in (UNSEEN, GONE):
+            count = members.liveness_counts[liveness]
+            if count and count > sum(members.liveness(node) == liveness for node in group.replicas):
                 # A replica that has moved to a dead node is lost. This matters only if the old one is talking.
-                doubtful = [node for node in voters if standing == UNSEEN or members.is_talking(node)]
+                doubtful = [node for node in voters if liveness == UNSEEN or members.is_talking(node)]
                 for node in doubtful:
                     if node != leader and group.lags(node, (members.last_away_ms([node]) or _NEVER_MS) // 1_000):
                         voters.remove(node)
@@ -160,15 +160,15 @@ class Quorums:
 
 def _count(members: Members, replicas: _Replicas) -> Quorum:
     voters, size, forgotten, leader, stalled, _, unopened = replicas
-    by_standing: dict[str, list[int]] = {SEEN: [], VOUCHED: [], UNSEEN: [], GONE: []}
+    by_liveness: dict[str, list[int]] = {SEEN: [], VOUCHED: [], UNSEEN: [], GONE: []}
     for node in voters:
-        by_standing[members.standing(node)].append(node)
-    seen = by_standing[SEEN]
-    unseen = [*by_standing[VOUCHED], *by_standing[UNSEEN]]
+        by_liveness[members.liveness(node)].append(node)
+    seen = by_liveness[SEEN]
+    unseen = [*by_liveness[VOUCHED], *by_liveness[UNSEEN]]
 
     # The replicas that are not known are on other members, or on nodes that nothing has been reported about.
     missing = max(0, size - forgotten - len(voters))
-    others = {name: max(0, members.standing_counts[name] - len(nodes)) for name, nodes in by_standing.items()}
+    others = {name: max(0, members.liveness_counts[name] - len(nodes)) for name, nodes in by_liveness.items()}
     strangers = max(0, missing - sum(others.values()))
     unseen_others = others[VOUCHED] + others[UNSEEN] + strangers
     possibly_alive = min(missing, others[SEEN] + unseen_others)
@@ -186,7 +186,7 @@ def _count(members: Members, replicas: _Replicas) -> Quorum:
     return Quorum(
         size=size,
         voters=voters,
-        gone=tuple(by_standing[GONE]),
+        gone=tuple(by_liveness[GONE]),
         unseen=tuple(unseen),
         stalled=tuple(node for node in seen if node in stalled),
         unopened=unopened,

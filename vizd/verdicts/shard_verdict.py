@@ -132,13 +132,13 @@ class Judge:
             return _Leadership("unknown", "restarted")
         if election.is_step_down:
             return _Leadership("none", "stepped-down")
-        if self._members.is_talking(node) or self._members.standing(node) == VOUCHED:
+        if self._members.is_talking(node) or self._members.liveness(node) == VOUCHED:
             return _Leadership("led", "elected", leader=node)
         if member is None or member.has_left:
             return _Leadership("none", "left")
         if status is not None and status.state == "dead":
             return _Leadership("none", "dead")
-        if self._members.standing(node) == GONE:
+        if self._members.liveness(node) == GONE:
             return _Leadership("none", "disconnected")
         return _Leadership("unknown", "disconnected")
 

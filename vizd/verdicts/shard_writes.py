@@ -91,7 +91,7 @@ class WritesJudge:
     def was_elected_without(self, shard: Shard, quorum: Quorum) -> bool:
         """Return whether the leader was elected after the replicas went away. Then it has a majority without them."""
         election = shard.leadership.election
-        if election is None or election.is_step_down or self._members.standing(election.node) != SEEN:
+        if election is None or election.is_step_down or self._members.liveness(election.node) != SEEN:
             return False
         return election.at_ms > majority_lost_ms(shard, quorum) + _VOTE_DELAY_MS
 
@@ -99,7 +99,7 @@ class WritesJudge:
 
     def with_leader(self, shard: Shard, quorum: Quorum, leader: int) -> Writes:
         """Judge a shard whose last elected leader still leads it."""
-        if self._members.standing(leader) != SEEN:
+        if self._members.liveness(leader) != SEEN:
             return self._writes("leader-unseen", "its leader, {node}, sends no data", (leader,))
         if leader in quorum.stalled:
             return self._writes("stalled", "its leader, {node}, stores no writes", (leader,))
@@ -228,7 +228,7 @@ class WritesJudge:
             wait_ms = max(wait_ms, _FIRST_ELECTION_MS)
         elif state == "unknown":
             wait_ms = max(wait_ms, _RESTART_ELECTION_MS)
-        seen = [self._members[node] for node in quorum.voters if self._members.standing(node) == SEEN]
+        seen = [self._members[node] for node in quorum.voters if self._members.liveness(node) == SEEN]
         # An election may have been lost with other events, or have happened while the daemon did not run.
         from_ms = max(leaderless.end_ms or 0, self._time.listening_ms, *(each.lost_ms for each in seen))
         lag_ms = max((each.lag_ms for each in seen), default=0)

@@ -378,7 +378,7 @@ class Shards:
         size = self.quorums.size_of(group)
         if len(group.replicas) > size:
             away = [node for node in group.replicas if self._is_away(node)]
-            gone = [node for node in away if self._members.standing(node) == GONE]
+            gone = [node for node in away if self._members.liveness(node) == GONE]
             for node in group.find_replaced(size, self._time.second, away, gone):
                 del group.replicas[node]
                 self._facets_of_second.clear()

@@ -28,7 +28,9 @@ __all__ = [
     "STOPPED_REASONS",
     "STREAMS",
     "TALKING",
+    "UNOPENED_REASONS",
     "UNREACHABLE",
+    "UNUSED_REASONS",
     "UP",
     "VERDICTS",
     "WRITES",
@@ -74,6 +76,10 @@ WRITES_REASONS = {
 """The reasons for ``ShardStatus.writes``, each with its value."""
 STOPPED_REASONS = ("no-majority", "no-leader")
 """The reasons of shards that take no writes, except those whose nodes have all left in order."""
+UNOPENED_REASONS = ("not-open", "partly-open")
+"""The reasons of shards that too few nodes have open for an election. NoriKV opens a shard at its first request."""
+UNUSED_REASONS = (*UNOPENED_REASONS, "left")
+"""The reasons of shards that no client uses."""
 
 
 class NodeStatus(msgspec.Struct, frozen=True, array_like=True, tag="node"):
