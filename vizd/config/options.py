@@ -14,13 +14,13 @@ from typing import Any
 from urllib.parse import urlsplit
 
 from vizd.access.forwarded import Network, parse_network
+from vizd.access.hosts import Origin, parse_host, parse_origin
 from vizd.access.tokens import TokenFile
 from vizd.config.environment import is_service_link
 from vizd.eventlog.redis.url import RedisAddress, parse_address
 from vizd.insight.thresholds import Thresholds, parse_thresholds
 from vizd.util.text_file import to_utf8
 from vizd.watch.address import NodeAddress, parse_addresses
-from vizd.web.admission import parse_host, parse_origin
 
 __all__ = ["OPTIONS", "Config", "ConfigError", "Option", "has_ipv6_loopback"]
 
@@ -308,7 +308,7 @@ class Config:
     redis_url: RedisAddress | None
     redis_ca: Path | None
     coalesce_ms: int
-    allowed_origins: frozenset[tuple[str, str, int]] | None
+    allowed_origins: frozenset[Origin] | None
     allowed_hosts: frozenset[str]
     trusted_proxies: frozenset[Network]
     token_file: Path | None

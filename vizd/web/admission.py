@@ -6,17 +6,17 @@ it. Neither check replaces a token.
 """
 
 import ipaddress
-import re
 import time
 from collections import Counter
 from collections.abc import Sequence
 from dataclasses import dataclass, field
 
 from vizd.access.forwarded import Network, is_trusted_proxy
+from vizd.access.hosts import DEFAULT_PORTS, Origin, parse_host, parse_host_and_port, parse_origin
 from vizd.access.rate_limits import RateLimits, client_network
 from vizd.access.tokens import FailedTokens, TokenFile
 
-__all__ = ["Admission", "Refused", "is_loopback", "parse_host", "parse_origin"]
+__all__ = ["Admission", "Refused", "is_loopback"]
 
 LOOPBACK_NAMES = frozenset({"localhost", "127.0.0.1", "::1"})
 REQUESTS_PER_S = 100.0
@@ -26,10 +26,6 @@ open it at the same time."""
 LOOPBACK_FACTOR = 10
 """Loopback addresses have higher limits, because a local proxy sends the requests of all clients. With
 ``trusted_proxies`` the clients are known."""
-_HOST = re.compile(r"(?:\[([0-9A-Fa-f:.]+)\]|([\w.-]*[\w-]\.?))(?::([0-9]{0,5}))?", re.ASCII)
-_MAX_HOST_CHARS = 1_024
-"""Four times the longest name in DNS. The pattern takes 25 ms to refuse 128 KiB."""
-_DEFAULT_PORTS = {"http": 80, "https": 443}
 _WILDCARDS = frozenset({"0.0.0.0", "::", ""})  # noqa: S104 -- compared, not bound
 
 
@@ -58,52 +54,21 @@ def is_loopback(host_header: str | None) -> bool:
         return False
 
 
-def parse_host(text: str) -> str:
-    """Return the name or address in a Host header or option, in lower case, without port and brackets.
-
-    :raises ValueError: the text is not a valid host.
-    """
-    return _host_and_port(text)[0]
-
-
-def parse_origin(text: str) -> tuple[str, str, int]:
-    """Return scheme, host and port of an Origin.
-
-    :raises ValueError: the text is not ``http(s)://host[:port]``.
-    """
-    scheme, separator, rest = text.partition("://")
-    scheme = scheme.lower()
-    if not separator or scheme not in _DEFAULT_PORTS:
-        raise ValueError(f"{text[:80]!r} is not a valid origin: use http(s)://host[:port]")
-    host, port = _host_and_port(rest)
-    return scheme, host, port or _DEFAULT_PORTS[scheme]
-
-
-def _host_and_port(text: str) -> tuple[str, int | None]:
-    if not text.isascii():
-        raise ValueError(f"{text[:80]!r} is not ASCII: use the form that browsers send, xn--...")
-    found = _HOST.fullmatch(text) if len(text) <= _MAX_HOST_CHARS else None
-    port = int(found[3]) if found and found[3] else None
-    if not found or (port or 0) > 65535:
-        raise ValueError(f"{text[:80]!r} is not a valid host: use a name or an IP address")
-    return (found[1] or found[2]).lower().rstrip("."), port
-
-
 @dataclass(slots=True, eq=False)
 class Admission:
     """The access rules, and how many requests were refused.
 
     :ivar interfaces: the addresses that the daemon listens on.
-    :ivar hosts: more allowed hosts, in lower case.
+    :ivar hosts: the allowed hosts besides loopback and ``interfaces``, in lower case.
     :ivar origins: the allowed origins of other sites; ``None``: those of this machine, on any port.
     :ivar trusted_proxies: the addresses of proxies that report the addresses of their clients.
     :ivar tokens: the valid tokens; ``None``: no token is needed.
-    :ivar refusals: by code.
+    :ivar refusals: the number of refused requests, by ``Refused.code``.
     """
 
     interfaces: Sequence[str] = ()
     hosts: frozenset[str] = frozenset()
-    origins: frozenset[tuple[str, str, int]] | None = None
+    origins: frozenset[Origin] | None = None
     tokens: TokenFile | None = None
     trusted_proxies: frozenset[Network] = frozenset()
     refusals: Counter[str] = field(default_factory=Counter)
@@ -118,38 +83,39 @@ class Admission:
     )
 
     def check_host(self, header: str | None) -> None:
-        """Check the Host header, whose value is ``header``.
+        """Check the value of the Host header; ``None``: the request has none.
 
         :raises Refused: 403.
         """
-        try:
-            host = parse_host(header or "")
-        except ValueError:
-            host = None
-        if host is not None and (host in LOOPBACK_NAMES or host in self.hosts or self._is_own_address(host)):
-            return
-        raise Refused(
-            403,
-            "host",
-            f"Host {(header or '')[:80]!r} is not allowed: use localhost or the address of the daemon,"
-            " or add the name to --allowed-hosts",
-        )
+        header = header or ""
+        if not self._allows_host(header):
+            raise Refused(
+                403,
+                "host",
+                f"Host {header[:80]!r} is not allowed: use localhost or the address of the daemon,"
+                " or add the name to --allowed-hosts",
+            )
 
-    def _is_own_address(self, host: str) -> bool:
-        if host in self.interfaces:
+    def _allows_host(self, header: str) -> bool:
+        try:
+            host = parse_host(header)
+        except ValueError:
+            return False
+        if host in LOOPBACK_NAMES or host in self.hosts or host in self.interfaces:
             return True
         # DNS rebinding needs a name. A published port of a container has addresses that the daemon does not know.
-        return bool(_WILDCARDS.intersection(self.interfaces)) and _is_address(host)
+        listens_on_all_addresses = not _WILDCARDS.isdisjoint(self.interfaces)
+        return listens_on_all_addresses and _is_address(host)
 
     def check_rate(self, peer: str) -> None:
         """Check the rate of requests from the address ``peer``.
 
         :raises Refused: 429.
         """
-        whom = client_network(peer)
-        is_shared = whom in LOOPBACK_NAMES and not self.trusted_proxies
-        rates = self.loopback_request_rates if is_shared else self.request_rates
-        if not rates.try_acquire(whom):
+        network = client_network(peer)
+        may_be_local_proxy = network in LOOPBACK_NAMES and not self.trusted_proxies
+        rates = self.loopback_request_rates if may_be_local_proxy else self.request_rates
+        if not rates.try_acquire(network):
             raise Refused(
                 429, "rate", "too many requests from this address: send fewer a second", rates.retry_after_s()
             )
@@ -160,17 +126,26 @@ class Admission:
         :param headers: its tokens, each as the value of an ``Authorization`` header.
         :raises Refused: 401, or 429 if the address has sent too many invalid tokens.
         """
-        if self.tokens is None or (len(headers) == 1 and self.tokens.accepts_header(headers[0])):
+        if self.tokens is None:
             return
+        if len(headers) == 1 and self.tokens.accepts_header(headers[0]):
+            return
+        # A request without a token guesses nothing, so it does not count as a failure.
         if headers and not self.failed_tokens.record_failure(peer):
             raise Refused(
                 429, "wrong_tokens", "too many invalid tokens from this address", self.failed_tokens.retry_after_s()
             )
-        what = "a token is required" if not headers else "invalid token" if len(headers) == 1 else "more than one token"
+
+        if not headers:
+            problem = "a token is required"
+        elif len(headers) == 1:
+            problem = "invalid token"
+        else:
+            problem = "more than one token"
         raise Refused(
             401,
             "UNAUTHENTICATED",
-            f"{what}: send one valid token in the header Authorization: Bearer TOKEN,"
+            f"{problem}: send one valid token in the header Authorization: Bearer TOKEN,"
             " or in Vizd-Token: TOKEN if a proxy needs Authorization for its own passwords",
         )
 
@@ -184,39 +159,43 @@ class Admission:
         if origin is None:
             return
         try:
-            scheme, host, port = parse_origin(origin)
-        except ValueError:  # Also "null".
+            page_origin = parse_origin(origin)
+        except ValueError:
+            # Browsers send the origin "null" for files and sandboxed frames.
             raise Refused(
                 403,
                 "origin",
                 f"Origin {origin[:80]!r} is not allowed, such as that of a file or a sandboxed frame:"
                 " serve the page over HTTP, and add its origin to --allowed-origins",
             ) from None
-        else:
-            if self._is_same_origin(scheme, host, port, host_header or "", peer):
-                return
-            if self.origins is None:
-                if host in LOOPBACK_NAMES:
-                    return
-            elif (scheme, host, port) in self.origins:
-                return
+
+        host_header = host_header or ""
+        if self._is_own_origin(page_origin, host_header, peer) or self._allows_other_origin(page_origin):
+            return
         raise Refused(
             403,
             "origin",
-            f"Origin {origin[:80]!r} is not allowed for Host {(host_header or '')[:80]!r}: if this is the daemon's own"
+            f"Origin {origin[:80]!r} is not allowed for Host {host_header[:80]!r}: if this is the daemon's own"
             " page behind a proxy, let the proxy send the Host header of the browser, with its port; otherwise add the"
             " origin to --allowed-origins",
         )
 
-    def _is_same_origin(self, scheme: str, host: str, port: int, host_header: str, peer: str) -> bool:
+    def _is_own_origin(self, origin: Origin, host_header: str, peer: str) -> bool:
         try:
-            own_host, own_port = _host_and_port(host_header)
+            own_host, own_port = parse_host_and_port(host_header)
         except ValueError:
             return False
+        # Many proxies send the name without the port, such as nginx with ``$host``.
         if own_port is None and is_trusted_proxy(self.trusted_proxies, peer):
-            return host == own_host  # Many proxies send the name without the port, such as nginx with ``$host``.
+            return origin.host == own_host
         # The scheme is that of the origin, because a proxy may terminate TLS.
-        return (host, port) == (own_host, own_port or _DEFAULT_PORTS[scheme])
+        own_port = own_port or DEFAULT_PORTS[origin.scheme]
+        return origin.host == own_host and origin.port == own_port
+
+    def _allows_other_origin(self, origin: Origin) -> bool:
+        if self.origins is None:
+            return origin.host in LOOPBACK_NAMES
+        return origin in self.origins
 
 
 def _is_address(text: str) -> bool:

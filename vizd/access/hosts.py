@@ -1,0 +1,81 @@
+"""Parse host names and origins, as they are written in HTTP headers and in the options of the daemon.
+
+Headers and options pass through the same functions, so that the results can be compared for equality.
+"""
+
+import re
+from typing import NamedTuple
+
+__all__ = ["DEFAULT_PORTS", "Origin", "parse_host", "parse_host_and_port", "parse_origin"]
+
+DEFAULT_PORTS = {"http": 80, "https": 443}
+_MAX_PORT = 65_535
+_MAX_HOST_CHARS = 1_024
+"""Four times the longest name in DNS. Without a limit, the pattern takes 25 ms to refuse 128 KiB."""
+_HOST = re.compile(
+    r"""
+    (?: \[ (?P<ipv6> [0-9A-Fa-f:.]+ ) \]
+      | (?P<name> [\w.-]* [\w-] \.? )
+    )
+    (?: : (?P<port> [0-9]{0,5} ) )?
+    """,
+    re.ASCII | re.VERBOSE,
+)
+
+
+class Origin(NamedTuple):
+    """The site from which a browser has loaded a page."""
+
+    scheme: str
+    host: str
+    port: int
+
+
+def parse_origin(text: str) -> Origin:
+    """Parse ``http(s)://host[:port]``. Without a port, the origin has the default port of its scheme.
+
+    :raises ValueError: the text has another form.
+    """
+    scheme, separator, authority = text.partition("://")
+    scheme = scheme.lower()
+    if not separator or scheme not in DEFAULT_PORTS:
+        raise ValueError(f"{text[:80]!r} is not a valid origin: use http(s)://host[:port]")
+    host, port = parse_host_and_port(authority)
+    return Origin(scheme, host, port or DEFAULT_PORTS[scheme])
+
+
+def parse_host(text: str) -> str:
+    """Return the name or address in ``host[:port]``, in lower case and without brackets.
+
+    :raises ValueError: the text is not a valid host.
+    """
+    host, _ = parse_host_and_port(text)
+    return host
+
+
+def parse_host_and_port(text: str) -> tuple[str, int | None]:
+    """Return the host as ``parse_host`` does, and the port if the text has one.
+
+    :raises ValueError: the text is not a valid host.
+    """
+    if not text.isascii():
+        raise ValueError(f"{text[:80]!r} is not ASCII: use the form that browsers send, xn--...")
+    if len(text) > _MAX_HOST_CHARS:
+        raise _invalid_host(text)
+    match = _HOST.fullmatch(text)
+    if match is None:
+        raise _invalid_host(text)
+
+    host = match["ipv6"] or match["name"]
+    # "example.org." is the absolute form of "example.org".
+    host = host.lower().rstrip(".")
+    if not match["port"]:
+        return host, None
+    port = int(match["port"])
+    if port > _MAX_PORT:
+        raise _invalid_host(text)
+    return host, port
+
+
+def _invalid_host(text: str) -> ValueError:
+    return ValueError(f"{text[:80]!r} is not a valid host: use a name or an IP address")
