@@ -72,7 +72,7 @@ from vizd.web.routes import create_root
 from vizd.web.service import HttpService
 from vizd.web.site import make_site
 from vizd.web.tls import tls_site
-from vizd.web.websocket.clients import BudgetWaker
+from vizd.web.websocket.budget_waker import BudgetWaker
 from vizd.web.websocket.dashboard import DaemonServices
 
 if TYPE_CHECKING:  # Imported only when they are used, so that a daemon without them starts sooner.

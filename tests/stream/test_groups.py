@@ -9,7 +9,8 @@ from tests.support.stream.conversation import Listener
 from tests.support.stream.groups import serve_groups
 from vizd.messages.websocket import Pong
 from vizd.stream import groups
-from vizd.stream.budget.conflated_stream import ConflatedStreams, ConflationSource
+from vizd.stream.budget.conflated_stream import ConflatedStreams
+from vizd.stream.budget.source import ConflationSource
 from vizd.stream.encoding import MESSAGEPACK
 from vizd.stream.filter import Filter
 from vizd.stream.frames import FrameCache

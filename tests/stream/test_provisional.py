@@ -15,7 +15,8 @@ from tests.support.stream.conversation import Conversation, Listener, now
 from tests.support.stream.groups import serve_groups
 from tests.support.tcp_proxy import Proxy
 from vizd.eventlog.disk.log import DiskLog
-from vizd.stream.budget.conflated_stream import ConflatedStreams, ConflationSource
+from vizd.stream.budget.conflated_stream import ConflatedStreams
+from vizd.stream.budget.source import ConflationSource
 from vizd.stream.encoding import JSON, MESSAGEPACK
 from vizd.stream.filter import Filter
 from vizd.stream.frames import FrameCache

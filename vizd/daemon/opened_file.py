@@ -37,7 +37,7 @@ from vizd.web.parts import DaemonParts
 from vizd.web.routes import create_root
 from vizd.web.service import HttpService
 from vizd.web.site import make_site
-from vizd.web.websocket.clients import BudgetWaker
+from vizd.web.websocket.budget_waker import BudgetWaker
 
 __all__ = ["OpenedFile", "open_file", "run_server"]
 

@@ -7,7 +7,8 @@ from typing import Any
 from vizd.eventlog.interfaces import ILog
 from vizd.folds import Folds
 from vizd.messages.websocket import FileInfo
-from vizd.stream.budget.conflated_stream import ConflatedStreams, ConflationSource
+from vizd.stream.budget.conflated_stream import ConflatedStreams
+from vizd.stream.budget.source import ConflationSource
 from vizd.stream.frames import FrameCache
 from vizd.stream.history import ReadSlots
 from vizd.stream.present import Present

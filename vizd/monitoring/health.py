@@ -15,8 +15,8 @@ from vizd.insight.fold import Insight
 from vizd.insight.rules.publisher_streams import DaemonLate
 from vizd.monitoring.log_time import LogTimeCheck
 from vizd.schema.daemon_stats import STATS, read_fields
-from vizd.stream.groups import Traffic
 from vizd.stream.present import Present
+from vizd.stream.traffic import Traffic
 from vizd.web.admission import Admission
 from vizd.web.websocket.clients import Clients
 

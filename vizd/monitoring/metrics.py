@@ -39,7 +39,7 @@ from vizd.monitoring.tally import Tally, escape_controls
 from vizd.state.timeline.fold import Timeline
 from vizd.state.timeline.readings import StorageReading
 from vizd.stream.encoding import JSON, MESSAGEPACK
-from vizd.stream.groups import SentCounts
+from vizd.stream.traffic import SentCounts
 from vizd.util.duration_histogram import DurationHistogram
 from vizd.verdicts.status import TALKING, UP, VERDICTS, WRITES_REASONS, NodeStatus, Statuses
 

@@ -24,7 +24,7 @@ from vizd.messages.websocket import Connected, Error, FromDaemon, Pong
 from vizd.state.newest.view import View
 from vizd.stream.filter import Filter
 from vizd.stream.frames import Frame, FrameCache, make_message
-from vizd.stream.groups import ClientGroups, GroupClient, GroupMembership, SentCounts, Traffic
+from vizd.stream.groups import ClientGroups, GroupClient, GroupMembership
 from vizd.stream.history import HistoryCursor, PageRequest, ReadSlots
 from vizd.stream.interfaces import ICursor, IEncoder
 from vizd.stream.requests import (
@@ -39,6 +39,7 @@ from vizd.stream.requests import (
     parse_message,
 )
 from vizd.stream.snapshot import ScanStep, StateRequest, ViewRequest
+from vizd.stream.traffic import SentCounts, Traffic
 from vizd.stream.updates import ClientUpdates
 
 __all__ = ["Cursor", "Session"]

@@ -26,7 +26,8 @@ from vizd.events.catalogue import TYPES, EventClass
 from vizd.state.newest.keys import Keys
 from vizd.stream import snapshot
 from vizd.stream.budget import conflated_stream, unsent_state
-from vizd.stream.budget.conflated_stream import ConflatedStreams, ConflationSource
+from vizd.stream.budget.conflated_stream import ConflatedStreams
+from vizd.stream.budget.source import ConflationSource
 from vizd.stream.encoding import JSON, MESSAGEPACK
 from vizd.stream.filter import Filter
 from vizd.stream.frames import Frame, FrameCache

@@ -7,7 +7,8 @@ from twisted.trial.unittest import SynchronousTestCase
 from tests.support.events.decoded import WindowEvent, draft, followed, memory_log, window_event
 from tests.support.stream.conversation import Conversation
 from vizd.eventlog.memory import MemoryLog
-from vizd.stream.budget.conflated_stream import ConflatedStreams, ConflationSource
+from vizd.stream.budget.conflated_stream import ConflatedStreams
+from vizd.stream.budget.source import ConflationSource
 from vizd.stream.encoding import JSON
 from vizd.stream.frames import FrameCache
 

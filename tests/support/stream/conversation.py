@@ -11,8 +11,9 @@ from vizd.eventlog.window import Page, Position
 from vizd.messages.websocket import Connected
 from vizd.state.newest.projection import Projection
 from vizd.state.newest.view import View
-from vizd.stream.budget.conflated_stream import ConflatedStreams, ConflationSource
+from vizd.stream.budget.conflated_stream import ConflatedStreams
 from vizd.stream.budget.cursor import BudgetCursor
+from vizd.stream.budget.source import ConflationSource
 from vizd.stream.encoding import JSON
 from vizd.stream.filter import Filter
 from vizd.stream.frames import Frame, FrameCache

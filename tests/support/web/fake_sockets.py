@@ -9,7 +9,8 @@ from twisted.internet.task import Clock
 from tests.support.events.decoded import draft, followed, fsyncs, memory_log, updates_of
 from vizd.eventlog.memory import MemoryLog
 from vizd.state.newest.projection import Projection
-from vizd.stream.budget.conflated_stream import ConflatedStreams, ConflationSource
+from vizd.stream.budget.conflated_stream import ConflatedStreams
+from vizd.stream.budget.source import ConflationSource
 from vizd.stream.encoding import JSON
 from vizd.stream.filter import Filter
 from vizd.stream.frames import Frame, FrameCache

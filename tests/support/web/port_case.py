@@ -17,7 +17,8 @@ from tests.support.events.decoded import draft, followed, fsyncs, memory_log, up
 from tests.support.processes.daemon import TIMEOUT_S
 from tests.support.web.parts import some_parts
 from vizd.state.newest.projection import Projection
-from vizd.stream.budget.conflated_stream import ConflatedStreams, ConflationSource
+from vizd.stream.budget.conflated_stream import ConflatedStreams
+from vizd.stream.budget.source import ConflationSource
 from vizd.stream.frames import FrameCache
 from vizd.stream.history import ReadSlots
 from vizd.web.admission import Admission

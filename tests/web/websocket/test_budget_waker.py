@@ -3,7 +3,7 @@
 from twisted.internet.task import Clock
 
 from tests.support.stream.budget_case import StreamCase, heats
-from vizd.web.websocket.clients import CHECK_EVERY_S, BudgetWaker
+from vizd.web.websocket.budget_waker import CHECK_EVERY_S, BudgetWaker
 
 
 class BudgetWakerTests(StreamCase):

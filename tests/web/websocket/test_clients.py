@@ -7,7 +7,7 @@ from twisted.trial.unittest import SynchronousTestCase
 
 from tests.support.web.fake_sockets import FakeSocketClient, FakeSocketServer
 from tests.support.web.memory_http import step
-from vizd.stream.groups import Traffic
+from vizd.stream.traffic import Traffic
 from vizd.web.admission import Refused
 from vizd.web.websocket.clients import DRAIN_TIMEOUT_S, SLICE_S, Clients
 

@@ -12,7 +12,8 @@ from zope.interface import implementer
 
 from vizd.eventlog.window import Position
 from vizd.stream.budget.client_budget import ClientBudget
-from vizd.stream.budget.conflated_stream import ConflatedBatch, ConflatedStream, ConflationSource, JoinPoint
+from vizd.stream.budget.conflated_stream import ConflatedBatch, ConflatedStream, JoinPoint
+from vizd.stream.budget.source import ConflationSource
 from vizd.stream.budget.unsent_state import UnsentState
 from vizd.stream.frames import Frame, make_position_message
 from vizd.stream.interfaces import IEncoder, IReader

@@ -25,7 +25,8 @@ from vizd.eventlog.window import END, Gap, Page, PageLimits, Position
 from vizd.events.catalogue import TYPES
 from vizd.stream.budget.budget_reader import BudgetReader
 from vizd.stream.budget.client_budget import ClientBudget
-from vizd.stream.budget.conflated_stream import CHECK_INTERVAL_MS, CatchUpStep, ConflatedStreams, ConflationSource
+from vizd.stream.budget.conflated_stream import CHECK_INTERVAL_MS, ConflatedStreams
+from vizd.stream.budget.source import CatchUpStep, ConflationSource
 from vizd.stream.budget.unsent_state import InitialState, RemainingState, UnsentState
 from vizd.stream.filter import Filter
 from vizd.stream.frames import MAX_BYTES, MAX_EVENTS, Frame, make_gap_message, skipped_gap

@@ -22,7 +22,8 @@ from vizd.events.catalogue import EventClass
 from vizd.events.facet import Facet
 from vizd.state.newest.view import View
 from vizd.stream.budget.client_budget import ClientBudget
-from vizd.stream.budget.conflated_stream import MAX_MEASURED_EVENTS, ConflationSource
+from vizd.stream.budget.conflated_stream import MAX_MEASURED_EVENTS
+from vizd.stream.budget.source import ConflationSource
 from vizd.stream.filter import Filter
 from vizd.stream.frames import Frame, make_position_message
 from vizd.stream.interfaces import IEncoder

@@ -18,11 +18,11 @@ from twisted.logger import Logger
 
 from vizd.eventlog.interfaces import ILog, as_stalling
 from vizd.eventlog.window import Window
-from vizd.stream.budget.conflated_stream import ConflatedStreams
-from vizd.stream.groups import ClientGroups, Traffic
+from vizd.stream.groups import ClientGroups
+from vizd.stream.traffic import Traffic
 from vizd.web.admission import Refused
 
-__all__ = ["ConnectedClient", "Clients", "BudgetWaker"]
+__all__ = ["ConnectedClient", "Clients"]
 
 _logger = Logger("vizd.clients")
 
@@ -288,46 +288,3 @@ class Clients(Service):
             self._next_slice = None
         if self._liveness_loop.running:
             self._liveness_loop.stop()
-
-
-CHECK_EVERY_S = 0.1
-
-
-class BudgetWaker(Service):
-    """Wakes the clients every ``CHECK_EVERY_S`` if events are waiting and the log has not grown.
-
-    Its timer runs only while clients have a budget.
-    """
-
-    name = "budget waker"
-
-    def __init__(self, log: ILog, streams: ConflatedStreams, wake: Callable[[], None], reactor: IReactorTime) -> None:
-        self._log = log
-        self._streams = streams
-        self._wake = wake
-        self._last_seq = 0
-        self._check_loop = LoopingCall(self._wake_waiting_clients)
-        self._check_loop.clock = reactor
-        streams.on_created = self._start_loop
-
-    def startService(self) -> None:
-        super().startService()
-        self._start_loop()
-
-    def _start_loop(self) -> None:
-        if self.running and len(self._streams) and not self._check_loop.running:
-            self._check_loop.start(CHECK_EVERY_S, now=False)
-
-    def stopService(self) -> None:
-        super().stopService()
-        if self._check_loop.running:
-            self._check_loop.stop()
-
-    def _wake_waiting_clients(self) -> None:
-        if not len(self._streams):
-            self._check_loop.stop()
-            return
-        seq, seen = self._log.head.seq, self._last_seq
-        self._last_seq = seq
-        if seq == seen and self._streams.has_waiting_events:
-            self._wake()

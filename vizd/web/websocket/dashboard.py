@@ -25,13 +25,14 @@ from vizd.stream.budget.conflated_stream import ConflatedStreams
 from vizd.stream.budget.cursor import BudgetCursor
 from vizd.stream.filter import Filter
 from vizd.stream.frames import Frame, FrameCache
-from vizd.stream.groups import MAX_BYTES_PER_ITERATION, Traffic
+from vizd.stream.groups import MAX_BYTES_PER_ITERATION
 from vizd.stream.history import HistoryCursor, PageRequest, ReadSlots
 from vizd.stream.interfaces import ICursor, IEncoder
 from vizd.stream.live import MAX_LAG_MS, LiveCursor
 from vizd.stream.position import is_after_head
 from vizd.stream.session import Cursor, Session
 from vizd.stream.snapshot import ScanStep, StateRequest, ViewRequest
+from vizd.stream.traffic import Traffic
 from vizd.stream.updates import ClusterUpdates
 from vizd.web.past_states import PastStates
 from vizd.web.scheduling import ReadScheduler, Urgency
