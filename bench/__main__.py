@@ -17,9 +17,9 @@ from bench.speed import fanout, guard, record
 from bench.speed.document import manual_text, results_text, with_generated
 from bench.speed.durations import check_durations
 from bench.speed.measurements import MEASUREMENTS, Extent
+from bench.speed.parsers import check_parsers
 from bench.speed.plot import draw_curve
 from bench.speed.record import Measured
-from bench.speed.table import Row
 
 __all__ = ["main"]
 
@@ -52,10 +52,9 @@ def _measured(name: str, extent: Extent) -> Measured:
     began_s = time.monotonic()
     today = datetime.now(UTC).date().isoformat()
     found = Measured(today, machine(), versions(), 0)
-    for each in MEASUREMENTS[name](extent, lambda text: print(text, file=sys.stderr, flush=True)):
-        if isinstance(each, Row):
-            found.rows.append(each)
-            print(each, flush=True)
+    for row in MEASUREMENTS[name](extent, lambda text: print(text, file=sys.stderr, flush=True)):
+        found.rows.append(row)
+        print(row, flush=True)
     found.seconds = time.monotonic() - began_s
     return found
 
@@ -75,6 +74,7 @@ def _write(measured: dict[str, Measured]) -> None:
 def _checked(options: argparse.Namespace) -> Iterator[tuple[str, bool]]:
     if options.guard:
         yield from ((guard.line(row, is_kept), is_kept) for row, is_kept in guard.guard())
+        yield from check_parsers()
     if options.durations:
         yield from check_durations()
 

@@ -12,8 +12,7 @@ from contextlib import ExitStack, closing
 
 from bench.harness.cores import CLIENTS, on
 from bench.harness.daemon import Daemon, cpu_s, cpu_share, rss_bytes
-from bench.speed.curves import Curve
-from bench.speed.quiet import CONNECT_TIMEOUT_S, SETTLE_S, temporary_daemon
+from bench.quiet import CONNECT_TIMEOUT_S, SETTLE_S, temporary_daemon
 from tests.support.page.chromium import open_page
 from vizd.client.publisher import Publisher
 from vizd.client.thread import PublisherThread
@@ -66,14 +65,14 @@ def main() -> None:
     options = parser.parse_args()
     _, most_files = resource.getrlimit(resource.RLIMIT_NOFILE)
     resource.setrlimit(resource.RLIMIT_NOFILE, (most_files, most_files))
-    curves: dict[str, Curve] = {}
+    costs_per_node: dict[str, list[float]] = {}
     for nodes in options.nodes:
         for name, cost in _costs(nodes, options.seconds):
-            curves.setdefault(name, Curve(name, "nodes", name)).points.append((nodes, cost / nodes))
-    print("| for each node |", *(f"{nodes:,} nodes |" for nodes in options.nodes), "growth |")
-    print("|---" * (len(options.nodes) + 2) + "|")
-    for name, curve in curves.items():
-        print(f"| {name} |", *(f"{cost:,.1f} |" for _, cost in curve.points), f"{curve.verdict} |")
+            costs_per_node.setdefault(name, []).append(cost / nodes)
+    print("| for each node |", *(f"{nodes:,} nodes |" for nodes in options.nodes))
+    print("|---" * (len(options.nodes) + 1) + "|")
+    for name, costs in costs_per_node.items():
+        print(f"| {name} |", *(f"{cost:,.1f} |" for cost in costs))
 
 
 if __name__ == "__main__":

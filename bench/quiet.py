@@ -1,53 +1,41 @@
-"""``python -m bench.quiet``: measure what the daemon costs while little happens.
+"""Measures what the daemon costs while a cluster sends few events.
 
-It prints a table with CPU time, memory, the duration of ``twistd vizd --check``, the cost of the page, the delay of
-events, and the memory that remains after a burst.
+``python -m bench.quiet`` prints its memory, and the delay of an event. Its CPU time is a row of ``python -m bench``.
 """
 
 import argparse
-import os
 import random
 import subprocess
 import sys
 import time
-from collections.abc import Callable, Iterator
-from contextlib import ExitStack
+from collections.abc import Iterator
+from contextlib import ExitStack, contextmanager
+from pathlib import Path
 from statistics import median
+from tempfile import TemporaryDirectory
 
 from websockets.sync.client import connect
 
-from bench.harness.cores import CLIENTS, SERVER, on
-from bench.harness.daemon import cpu_share, rss_bytes, rss_peak_bytes, twistd
-from bench.harness.figures import MIB, spread
-from bench.speed.publisher import Publisher as FastPublisher
-from bench.speed.quiet import (
-    CONNECT_TIMEOUT_S,
-    IDLE_CLUSTER,
-    SETTLE_S,
-    STEADY_AFTER_S,
-    Cluster,
-    cpu_shares,
-    publishing,
-    temporary_daemon,
-    wait_connected,
-)
+from bench.harness.cores import CLIENTS, on
+from bench.harness.daemon import Daemon, cpu_s, rss_bytes
+from bench.harness.figures import MIB, Spread, spread
+from bench.speed.servers import daemon, reference
+from bench.speed.table import Row
 from vizd.client.publisher import Publisher
 from vizd.wire.vizd_pb2 import VizEvent
 
-CLUSTERS = (
-    ("no nodes", None, 0.004),
-    ("3 nodes, 25 events/s", IDLE_CLUSTER, 0.034),
-    ("5 nodes, 500 events/s", Cluster(5, 500), 0.06),
-    ("100 nodes, 100 events/s", Cluster(100, 100), 0.08),
-)
-"""The name of each row, its cluster, and its target as a share of a core."""
-MEMORY_TARGET_MIB = 95
-CHECK_TARGET_S = 0.8
-DELAY_TARGET_MS = 70
+__all__ = ["CONNECT_TIMEOUT_S", "SETTLE_S", "STEADY_AFTER_S", "cpu_row", "temporary_daemon"]
+
+NODES = 3
+EVENTS_PER_S = 25
+CONNECT_TIMEOUT_S = 30.0
+SETTLE_S = 2.0
+"""Time between the first events of all nodes and the measurement. It excludes what happens once, such as imports."""
+STEADY_AFTER_S = 15.0
+"""After this time the log also compresses windows."""
+MEMORY_AFTER_S = 30.0
 DELAY_EVENTS = 300
-BURST_RATE, BURST_EVENTS = 100_000, 1_000_000
-AFTER_BURST_S = 45.0
-"""The newest 40 windows are not compressed, and a cluster without events has one window a second."""
+"""Three of them are beyond the p99."""
 
 _LIBRARIES = """
 import twisted.scripts.twistd, twisted.internet.reactor, twisted.web.server, autobahn.twisted.websocket
@@ -63,117 +51,112 @@ asyncio.run(serve())
 """A program that imports the libraries of the daemon, starts a gRPC server without methods, and prints a line."""
 
 
-def _clusters(rounds: int, seconds: float) -> Iterator[str]:
-    for name, cluster, target in CLUSTERS:
-        found = cpu_shares(cluster, rounds, seconds, STEADY_AFTER_S if cluster else SETTLE_S)
-        yield f"| {name} | {median(found.daemon):.1%} of a core | handler: {median(found.handler):.1%} | {target:.1%} |"
+@contextmanager
+def temporary_daemon() -> Iterator[Daemon]:
+    """Run a daemon with the default options."""
+    with TemporaryDirectory(prefix="vizd-quiet-") as directory, daemon(Path(directory)) as running:
+        yield running
 
 
-def _memory(rounds: int, seconds: float) -> Iterator[str]:
+@contextmanager
+def _quiet_cluster(port: int) -> Iterator[None]:
+    """Simulate a cluster on the cores of clients. Its nodes send only the events that real nodes send today."""
+    command = [sys.executable, "-m", "vizd.sim", f"--grpc=127.0.0.1:{port}", "--seed=1"]
+    command += [f"--nodes={NODES}", f"--rate={EVENTS_PER_S}", "--as-of-today"]
+    with on(CLIENTS):
+        process = subprocess.Popen(command, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
+    try:
+        yield
+    finally:
+        process.kill()
+        process.wait()
+
+
+def _wait_for_nodes(running: Daemon) -> None:
+    """Wait until all nodes have sent events.
+
+    :raises RuntimeError: they did not within ``CONNECT_TIMEOUT_S``.
+    """
+    give_up_s = time.monotonic() + CONNECT_TIMEOUT_S
+    while time.monotonic() < give_up_s:
+        stats = running.stats()
+        if len(stats["publishers"]) >= NODES and stats["total_events_received"] >= NODES:
+            return
+        time.sleep(0.2)
+    raise RuntimeError(f"{NODES} simulated nodes did not connect within {CONNECT_TIMEOUT_S:g} s")
+
+
+def cpu_row(rounds: int, seconds: float, settle_s: float = SETTLE_S) -> Row:
+    """Compare the daemon's CPU time with that of a handler that decodes, acks and drops the same events.
+
+    The two are measured at the same time, so that changes of the machine affect both.
+
+    :param seconds: duration of a round.
+    :param settle_s: the time before the first round.
+    """
+    daemon_shares = []
+    handler_shares = []
     with ExitStack() as stack:
         running = stack.enter_context(temporary_daemon())
-        stack.enter_context(publishing(IDLE_CLUSTER, running.grpc_port))
-        wait_connected(running, IDLE_CLUSTER)
-        time.sleep(rounds * seconds)
-        ours = rss_bytes(running.pid) / MIB
+        handler = stack.enter_context(reference("grpc_drop", "gRPC handler"))
+        stack.enter_context(_quiet_cluster(running.grpc_port))
+        stack.enter_context(_quiet_cluster(handler.port))
+        _wait_for_nodes(running)
+        time.sleep(settle_s)
+        for _ in range(rounds):
+            started_s = time.monotonic()
+            daemon_before_s = cpu_s(running.pid)
+            handler_before_s = handler.cpu_s
+            time.sleep(seconds)
+            elapsed_s = time.monotonic() - started_s
+            daemon_shares.append((cpu_s(running.pid) - daemon_before_s) / elapsed_s)
+            handler_shares.append((handler.cpu_s - handler_before_s) / elapsed_s)
+    ratio = median(ours / theirs for ours, theirs in zip(daemon_shares, handler_shares, strict=True))
+    return Row("quiet", f"{median(daemon_shares):.1%} of a core", f"{median(handler_shares):.1%}", ratio)
+
+
+def _daemon_mib() -> float:
+    with temporary_daemon() as running, _quiet_cluster(running.grpc_port):
+        _wait_for_nodes(running)
+        time.sleep(MEMORY_AFTER_S)
+        return rss_bytes(running.pid) / MIB
+
+
+def _libraries_mib() -> float:
     with subprocess.Popen([sys.executable, "-c", _LIBRARIES], stdout=subprocess.PIPE) as libraries:
         assert libraries.stdout is not None
         libraries.stdout.readline()
-        theirs = rss_bytes(libraries.pid) / MIB
+        size_bytes = rss_bytes(libraries.pid)
         libraries.kill()
-    yield f"| memory with 3 nodes | {ours:.0f} MiB | the libraries alone: {theirs:.0f} MiB | {MEMORY_TARGET_MIB} MiB |"
+    return size_bytes / MIB
 
 
-def _check(rounds: int, _: float) -> Iterator[str]:
-    times_s = []
-    with on(SERVER):
-        for _round in range(rounds + 1):  # The first one compiles the modules if that has not been done yet.
-            before = os.times()
-            subprocess.run([twistd(), "vizd", "--check"], check=True, stdout=subprocess.DEVNULL)
-            after = os.times()
-            times_s.append(sum(after[2:4]) - sum(before[2:4]))
-    yield f"| `twistd vizd --check`, CPU time | {median(times_s[1:]):.2f} s | | {CHECK_TARGET_S:g} s |"
-
-
-def _page(rounds: int, seconds: float) -> Iterator[str]:
-    """Measure in turn with and without the page, which receives the events of the same cluster."""
-    from tests.support.page.chromium import open_page  # It needs Chromium, and the other rows do not.
-
-    added = []
-    with ExitStack() as stack:
-        running = stack.enter_context(temporary_daemon())
-        stack.enter_context(publishing(IDLE_CLUSTER, running.grpc_port))
-        wait_connected(running, IDLE_CLUSTER)
-        time.sleep(STEADY_AFTER_S)
-        for _round in range(rounds):
-            without = cpu_share(running.pid, seconds)
-            with on(CLIENTS):
-                page = open_page(f"http://127.0.0.1:{running.http_port}/")
-            try:
-                page.first_data_ms()
-                time.sleep(STEADY_AFTER_S)
-                added.append(cpu_share(running.pid, seconds) - without)
-            finally:
-                page.close()
-    yield f"| the built-in page, open, with 3 nodes | +{median(added):.1%} of a core | | |"
-
-
-def _delay(_rounds: int, _seconds: float) -> Iterator[str]:
+def _delays_ms() -> Spread | None:
     """Measure the time from ``emit`` to a client with the query of the page, for single events at random times."""
-    chance, delays_ms = random.Random(1), []
+    chance = random.Random(1)
+    delays_ms = []
     with temporary_daemon() as running, on(CLIENTS), ExitStack() as stack:
         url = f"ws://127.0.0.1:{running.http_port}/ws/events?json=true&max_kbps=150&incidents=true"
         publisher = Publisher(f"127.0.0.1:{running.grpc_port}", 1, "node-1")
         publisher.start()
         stack.callback(publisher.close, 0)
         with connect(url) as client:
-            for _ in range(1 + DELAY_EVENTS):  # The first one waits for the connection.
-                time.sleep(chance.expovariate(IDLE_CLUSTER.rate))
-                began_s = time.monotonic()
+            for _ in range(1 + DELAY_EVENTS):
+                time.sleep(chance.expovariate(EVENTS_PER_S))
+                emitted_s = time.monotonic()
                 publisher.emit(VizEvent(wal={"node": 1, "fsync": {"ms": 2}}))
                 while "Fsync" not in client.recv(CONNECT_TIMEOUT_S):
                     pass
-                delays_ms.append((time.monotonic() - began_s) * 1000)
-    late = spread(delays_ms[1:])
-    assert late is not None
-    yield f"| from `emit` to a dashboard | p50 {late.p50:.0f} ms, p99 {late.p99:.0f} ms | | {DELAY_TARGET_MS} ms |"
-
-
-def _burst(_rounds: int, _seconds: float) -> Iterator[str]:
-    with temporary_daemon() as running, FastPublisher(running.grpc_port) as publisher:
-        before_bytes = rss_bytes(running.pid)
-        publisher.publish(BURST_RATE)
-        while publisher.sent().sent < BURST_EVENTS:
-            time.sleep(0.1)
-        publisher.finish(CONNECT_TIMEOUT_S)
-        time.sleep(AFTER_BURST_S)
-        kept, peak = ((read(running.pid) - before_bytes) / MIB for read in (rss_bytes, rss_peak_bytes))
-    name = f"memory {AFTER_BURST_S:g} s after a burst of {BURST_EVENTS:,} events"
-    yield f"| {name} | +{kept:.0f} MiB | during the burst: +{peak:.0f} MiB | |"
-
-
-PARTS: dict[str, Callable[[int, float], Iterator[str]]] = {
-    "cpu": _clusters,
-    "memory": _memory,
-    "check": _check,
-    "page": _page,
-    "delay": _delay,
-    "burst": _burst,
-}
+                delays_ms.append((time.monotonic() - emitted_s) * 1000)
+    # The first event has waited for the connection.
+    return spread(delays_ms[1:])
 
 
 def main() -> None:
-    """Run the measurements and print the table."""
-    parser = argparse.ArgumentParser(prog="python -m bench.quiet", description=(__doc__ or "").partition(": ")[2])
-    parser.add_argument("--only", nargs="+", choices=PARTS, metavar="NAME", default=list(PARTS),
-                        help=f"measure only some of {', '.join(PARTS)}")  # fmt: skip
-    parser.add_argument("--rounds", type=int, default=3, help="results are medians of the rounds (%(default)s)")
-    parser.add_argument("--seconds", type=float, default=10.0, help="duration of a round (%(default)s)")
-    options = parser.parse_args()
-    print("| | daemon | reference | target |\n|---|---|---|---|", flush=True)
-    for name in options.only:
-        for line in PARTS[name](options.rounds, options.seconds):
-            print(line, flush=True)
+    """Print the memory and the delay."""
+    argparse.ArgumentParser(prog="python -m bench.quiet", description=__doc__).parse_args()
+    print(f"memory with {NODES} nodes: {_daemon_mib():.0f} MiB; the libraries alone: {_libraries_mib():.0f} MiB")
+    print(f"from emit to a dashboard: {_delays_ms()} ms")
 
 
 if __name__ == "__main__":

@@ -6,7 +6,8 @@ again, and the better result counts, because a shared machine can be slow for so
 
 from collections.abc import Callable, Iterator
 
-from bench.speed import fanout, history, ingest, memory, quiet
+from bench import quiet
+from bench.speed import fanout, history, ingest, memory
 from bench.speed.checked import check
 from bench.speed.table import Row
 
@@ -41,7 +42,7 @@ def _history() -> list[Row]:
 
 
 def _quiet() -> list[Row]:
-    return [quiet.row(quiet.cpu_shares(quiet.IDLE_CLUSTER, QUIET_ROUNDS, QUIET_S))]
+    return [quiet.cpu_row(QUIET_ROUNDS, QUIET_S)]
 
 
 def _silently(_: str) -> None:

@@ -1,12 +1,12 @@
-"""All measurements of ``python -m bench`` by name. Each yields rows of the table, or curves."""
+"""All measurements of ``python -m bench`` by name. Each yields rows of the table."""
 
 from collections.abc import Callable, Iterator
 from dataclasses import dataclass
 from pathlib import Path
 
-from bench.speed import curves, dashboards, day, fanout, history, ingest, memory, overload, past, quiet
+from bench import quiet
+from bench.speed import dashboards, day, fanout, history, ingest, memory, overload, past
 from bench.speed.checked import check
-from bench.speed.curves import Curve
 from bench.speed.table import Row
 
 __all__ = ["MEASUREMENTS", "Extent", "Tell"]
@@ -47,7 +47,7 @@ def _ingest(extent: Extent, tell: Tell) -> Iterator[Row]:
 
 
 def _quiet(extent: Extent, _: Tell) -> Iterator[Row]:
-    yield quiet.row(quiet.cpu_shares(quiet.IDLE_CLUSTER, extent.rounds, extent.seconds, quiet.STEADY_AFTER_S))
+    yield quiet.cpu_row(extent.rounds, extent.seconds, quiet.STEADY_AFTER_S)
 
 
 def _memory(_: Extent, tell: Tell) -> Iterator[Row]:
@@ -82,16 +82,7 @@ def _day(extent: Extent, tell: Tell) -> Iterator[Row]:
     yield from day.measure(extent.rounds, extent.day_directory, tell)
 
 
-def _curve(measure: Callable[[], list[Curve]]) -> Callable[[Extent, Tell], Iterator[Curve]]:
-    def measured(_: Extent, tell: Tell) -> Iterator[Curve]:
-        for curve in measure():
-            tell(f"  {curve.of}: {curve.unit}: {curve.verdict}: {curve.points_text}")
-            yield curve
-
-    return measured
-
-
-MEASUREMENTS: dict[str, Callable[[Extent, Tell], Iterator[Row | Curve]]] = {
+MEASUREMENTS: dict[str, Callable[[Extent, Tell], Iterator[Row]]] = {
     "fanout": _fanout,
     "ingest": _ingest,
     "quiet": _quiet,
@@ -102,6 +93,5 @@ MEASUREMENTS: dict[str, Callable[[Extent, Tell], Iterator[Row | Curve]]] = {
     **{f"flood-{crowd}": _flood(crowd) for crowd in overload.CROWDS},
     "flood-curve": _flood_curve,
     "day": _day,
-    **{f"curve-{measure.__name__}": _curve(measure) for measure in curves.CURVES},
 }
 """In the order in which they run."""

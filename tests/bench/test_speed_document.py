@@ -4,13 +4,11 @@ from pathlib import Path
 
 from twisted.trial.unittest import SynchronousTestCase
 
-from bench.speed.curves import BENDS_BY, Curve
 from bench.speed.document import BEGIN, END, manual_text, results_text, with_generated
 from bench.speed.plot import draw_curve
 from bench.speed.record import Measured, Record, read, write
 from bench.speed.table import TARGETS, Row
 
-CURVE = Curve("keys", "keys in the state", "us an event", [(1_000, 2.0), (10_000, 2.1), (100_000, 5.0)], "no cache")
 RECORD: Record = {
     "ingest": Measured("2026-01-02", "a machine", "Python 3.11", 12.0, [Row("event-cpu", "9 us", "3 us", 3.0, "so")]),
     "day": Measured(
@@ -64,20 +62,3 @@ class DocumentTests(SynchronousTestCase):
         self.assertEqual(read(path), {})
         write(path, RECORD)
         self.assertEqual(results_text(read(path)), results_text(RECORD))
-
-
-class CurveTests(SynchronousTestCase):
-    """The size at which a curve bends."""
-
-    def test_a_curve_has_a_verdict_and_its_points_as_text(self) -> None:
-        self.assertEqual(CURVE.verdict, "bends at 100,000: no cache")
-        self.assertEqual(CURVE.points_text, "2 at 1,000; 2.1 at 10,000; 5 at 100,000")
-
-    def test_flat_and_falling_curves_do_not_bend(self) -> None:
-        for costs in ((1.0, 1.0, 1.0), (3.0, 2.0, 1.0), (1.0, BENDS_BY, 1.0)):
-            curve = Curve("c", "of", "unit", list(zip((1.0, 2.0, 3.0), costs, strict=True)))
-            self.assertEqual(curve.verdict, "linear or better")
-
-    def test_it_bends_at_the_first_size_that_costs_more(self) -> None:
-        curve = Curve("c", "of", "unit", [(4.0, 9.0), (1.0, 2.0), (2.0, 1.0), (3.0, 1.0 * BENDS_BY + 0.1)])
-        self.assertEqual(curve.bends_at, 3.0)

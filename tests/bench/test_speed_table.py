@@ -29,10 +29,3 @@ class TableTests(SynchronousTestCase):
         row = Row("frame-ws-100", "10 us", "-", None, "node and npm are not installed on this machine")
         self.assertEqual(row.verdict, "not measured")
         self.assertIn("node and npm are not installed", str(row))
-
-    def test_the_limits_for_ci_are_looser_than_the_targets(self) -> None:
-        guarded = [each for each in TARGETS.values() if each.guard is not None]
-        self.assertGreaterEqual(len(guarded), 5)
-        for each in guarded:
-            assert each.guard is not None
-            self.assertEqual(each.guard < each.target, each.is_least, each.key)

@@ -1,21 +1,17 @@
-"""``python -m bench.parsers``: check that the time to parse an input grows no faster than its size.
+"""Checks that the time to parse an input grows no faster than its size. It is a part of ``python -m bench --guard``.
 
-Each input is built to be slow, and is sent to a daemon at the largest allowed size and at an eighth of it. The result
-is the ratio of the CPU times: 8 if the time is proportional to the size, and 64 if it grows with its square. The exit
-status is 1 if an input grows too fast.
+Each input is built to be slow, and is sent to a daemon at the largest allowed size and at an eighth of it. The ratio of
+the CPU times is 8 if the time is proportional to the size, and 64 if it grows with its square.
 """
 
 import contextlib
 import io
 import socket
 import struct
-import sys
 import time
 import zlib
 from collections.abc import Callable, Iterable, Iterator
 from functools import partial
-from itertools import chain, groupby
-from operator import itemgetter
 from pathlib import Path
 from tempfile import TemporaryDirectory
 
@@ -30,6 +26,8 @@ from vizd.monitoring.log_format import message_of
 from vizd.web.http_channel import MAX_HEADER_BYTES
 from vizd.web.websocket.protocol import MAX_CLIENT_MESSAGE_BYTES
 from vizd.wire.vizd_pb2 import Hello, PublishRequest
+
+__all__ = ["check_parsers"]
 
 STEP = 8
 MAX_RATIO = 24
@@ -180,40 +178,39 @@ def _cpu_time_s(parse: Callable[[int], object], size: int, clock: Callable[[], f
     return clock() - began_s
 
 
-def _judge(inputs: Iterable[Input], clock: Callable[[], float]) -> bool:
-    """Print the slowest input of each name, and return whether none grows too fast."""
-    is_linear = True
-    for name, group in groupby(inputs, itemgetter(0)):
-        results = []
-        for _, size, parse in group:
-            large_s, ratio = _cpu_time_s(parse, size, clock), 0.0
-            if large_s > NEGLIGIBLE_S:
-                large_s, small_s = (
-                    min(_cpu_time_s(parse, each, clock) for _ in range(ROUNDS)) for each in (size, size // STEP)
-                )
-                ratio = large_s / small_s
-            results.append((large_s > NEGLIGIBLE_S and ratio > MAX_RATIO, large_s, ratio))
-        is_too_fast, large_s, ratio = max(results)
-        is_linear &= not is_too_fast
-        verdict = f"{ratio:.1f}{': **grows too fast**' if is_too_fast else ''}" if ratio else ""
-        print(f"| {name} | {large_s * 1000:.1f} ms | {verdict} |", flush=True)
-    return is_linear
+def _growth(parse: Callable[[int], object], size: int, clock: Callable[[], float]) -> float:
+    """Return the CPU time at ``size`` divided by that at ``size / STEP``; 0 if the time is negligible."""
+    if _cpu_time_s(parse, size, clock) <= NEGLIGIBLE_S:
+        return 0.0
+    large_s = min(_cpu_time_s(parse, size, clock) for _ in range(ROUNDS))
+    if large_s <= NEGLIGIBLE_S:
+        return 0.0
+    small_s = min(_cpu_time_s(parse, size // STEP, clock) for _ in range(ROUNDS))
+    return large_s / small_s
 
 
-def main() -> int:
-    """Measure all inputs, and return the exit status."""
-    print(f"| input | CPU time at the largest size | ratio to 1/{STEP} of the size |\n|---|---|---|")
+def _check_inputs(group: str, inputs: Iterable[Input], clock: Callable[[], float]) -> tuple[str, bool]:
+    """Return a line about a group of inputs, and whether none of them grows too fast."""
+    ratios = [(name, _growth(parse, size, clock)) for name, size, parse in inputs]
+    too_fast = [f"\n    {name}: {ratio:.1f}" for name, ratio in ratios if ratio > MAX_RATIO]
+    highest = max(ratio for _, ratio in ratios)
+    text = f"time to parse {len(ratios)} {group}, by 1/{STEP} of their size: {highest:.1f}, at most {MAX_RATIO}"
+    if too_fast:
+        return f"BROKEN: {text}{''.join(too_fast)}", False
+    return f"kept: {text}", True
+
+
+def check_parsers() -> Iterator[tuple[str, bool]]:
+    """Yield a line for each group of inputs, and whether the limit is kept. An error in the daemon's log breaks it."""
+    yield _check_inputs("files and log lines", _local_inputs(), time.process_time)
     with TemporaryDirectory() as directory, contextlib.ExitStack() as stack:
         daemon = Daemon(Path(directory), "--trusted-proxies=127.0.0.1")
         stack.callback(daemon.kill)
         options = [("grpc.enable_http_proxy", 0)]
         channel = stack.enter_context(grpc.insecure_channel(f"127.0.0.1:{daemon.grpc_port}", options))
-        remote = chain(_websocket_inputs(daemon.http_port), _grpc_inputs(channel), _http_inputs(daemon.http_port))
-        is_linear = _judge(_local_inputs(), time.process_time) & _judge(remote, partial(cpu_s, daemon.pid))
-        complaints = daemon.complaints
-    print(*complaints, sep="\n")
-    return 0 if is_linear and not complaints else 1
-
-
-if __name__ == "__main__":
-    sys.exit(main())
+        daemon_clock = partial(cpu_s, daemon.pid)
+        yield _check_inputs("WebSocket messages", _websocket_inputs(daemon.http_port), daemon_clock)
+        yield _check_inputs("gRPC calls", _grpc_inputs(channel), daemon_clock)
+        yield _check_inputs("HTTP requests", _http_inputs(daemon.http_port), daemon_clock)
+        for complaint in daemon.complaints:
+            yield f"BROKEN: the log of the daemon that has parsed them: {complaint}", False
