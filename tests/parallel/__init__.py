@@ -49,8 +49,7 @@ FIRST_GROUPS = (
     ("tests.cli.test_vizctl",),
     ("tests.bench.test_durability", "tests.eventlog.redis.test_log", "tests.system.test_paused"),
     ("tests.incident_file.test_recorded", "tests.web.endpoints.test_schemathesis", "tests.eventlog.disk.test_log"),
-    ("tests.recipes.test_new_type", "tests.recipes.test_new_stat", "tests.recipes.test_new_answers",
-     "tests.recipes.test_new_rule", "tests.recipes.test_new_event"),
+    ("tests.recipes.test_new_event",),
     ("tests.page.test_firefox", "tests.page.test_unit", "tests.test_parallel", "tests.test_tap"),
 )  # fmt: skip
 """These take longest, so they begin first. The modules of a group share a process, and with it a browser

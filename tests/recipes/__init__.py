@@ -1,1 +1,1 @@
-"""The recipes of ``CONTRIBUTING.md``, each followed in a copy of the tree."""
+"""The recipe "Add a kind of event" of ``CONTRIBUTING.md``, followed in a copy of the tree."""

@@ -50,7 +50,7 @@ class CopiedTree:
         :param root: a folder that does not exist yet.
         """
         self.root = root.resolve()
-        installed_file(ESBUILD, "esbuild", INSTALL_COMMAND)  # Each recipe runs tools/generate.py.
+        installed_file(ESBUILD, "esbuild", INSTALL_COMMAND)  # For tools/generate.py.
         _copy_tree(self.root)
         (self.root / NODE_MODULES).symlink_to(ROOT / NODE_MODULES)
 
@@ -64,7 +64,7 @@ class CopiedTree:
         assert content.count(before) == 1, f"{path} has {before!r} {content.count(before)} times"
         (self.root / path).write_text(content.replace(before, text + before), encoding="utf-8")
 
-    def run(self, *command: str, expected_status: int = 0) -> str:
+    def run(self, *command: str) -> str:
         """Run a command in the copy, and return its output. ``python`` is the interpreter of this process."""
         settings = ("VIZCTL_", "VIZD_", "COLUMNS")
         inherited = {name: value for name, value in os.environ.items() if not name.startswith(settings)}
@@ -79,9 +79,9 @@ class CopiedTree:
             timeout=TIMEOUT_S,
             check=False,
         )
-        assert done.returncode == expected_status, f"{' '.join(command)}: status {done.returncode}\n{done.stdout}"
+        assert done.returncode == 0, f"{' '.join(command)}: status {done.returncode}\n{done.stdout}"
         return done.stdout
 
-    def run_tests(self, *names: str, expected_status: int = 0) -> str:
-        """Run tests of the copy, and return their output. The status is 1 if a test fails."""
-        return self.run("python", "-m", "twisted.trial", *names, expected_status=expected_status)
+    def run_tests(self, *names: str) -> None:
+        """Run tests of the copy, which have to pass."""
+        self.run("python", "-m", "twisted.trial", *names)
