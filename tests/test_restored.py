@@ -34,8 +34,8 @@ class AnyLogTests(SynchronousTestCase):
 
     def setUp(self) -> None:
         for module, name in (
-            (copied_dict, "_ROWS"), (insight_keyframe, "_ROWS"), (timeline_keyframe, "_SERIES"),
-            (timeline_keyframe, "_SUBJECTS"),
+            (copied_dict, "_ROWS"), (insight_keyframe, "_ROWS"), (timeline_keyframe, "_SERIES_PER_PIECE"),
+            (timeline_keyframe, "_NODES_PER_PIECE"),
         ):  # fmt: skip
             self.patch(module, name, 1)
 

@@ -12,7 +12,7 @@ import msgspec
 
 from vizd.eventlog.window import Window
 from vizd.events.facet import Facet
-from vizd.state.timeline.readings import duration_slice
+from vizd.state.timeline.fsync_tally import duration_slice
 from vizd.verdicts.status import FORGOTTEN, TALKING, NodeStatus, ShardStatus, Statuses, is_new_election, status_fields
 
 __all__ = ["ShardStorage", "ShardTable"]

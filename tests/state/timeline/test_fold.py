@@ -16,7 +16,7 @@ from vizd.eventlog.window import END, START, PublisherMark, Window, WindowDraft
 from vizd.state.coverage import Coverage
 from vizd.state.timeline.answer import timeline_json
 from vizd.state.timeline.fold import Timeline
-from vizd.state.timeline.readings import ERROR
+from vizd.state.timeline.histogram import ERROR
 
 NAMES = ["wal", "compaction", "lsm", "raft", "swim", "shard", "cache", "heat", "requests", "watch"]
 OF_A_NODE = ["node", "name", "fsync_p50", "fsync_p99", "fsync_max", "pressure", "fsyncs", "liveness", "coverage"]

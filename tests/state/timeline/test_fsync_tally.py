@@ -1,11 +1,12 @@
-"""Tests of ``vizd.state.timeline.readings``."""
+"""Tests of ``vizd.state.timeline.fsync_tally``."""
 
 from hypothesis import strategies as st
 from twisted.trial.unittest import SynchronousTestCase
 
 from tests.support.events.decoded import WindowEvent, window_event
 from tests.support.search import given
-from vizd.state.timeline.readings import ERROR, EXACT_MS, FsyncTally, bin_of
+from vizd.state.timeline.fsync_tally import EXACT_MS, FsyncTally
+from vizd.state.timeline.histogram import ERROR, bin_of
 
 DURATIONS = st.integers(0, 40) | st.integers(0, 2**32 - 1) | st.sampled_from((9_999, EXACT_MS - 1, EXACT_MS, 2**32 - 1))
 OWNERS = st.none() | st.integers(0, 12) | st.just(2**32 - 1)

@@ -1,4 +1,4 @@
-"""Tests of ``vizd.state.timeline.readings``."""
+"""Tests of ``vizd.state.timeline.histogram``."""
 
 from collections import Counter
 
@@ -6,7 +6,7 @@ from hypothesis import strategies as st
 from twisted.trial.unittest import SynchronousTestCase
 
 from tests.support.search import given
-from vizd.state.timeline.readings import BINS, ERROR, bin_of, middle_of, percentiles
+from vizd.state.timeline.histogram import BINS, ERROR, bin_of, middle_of, percentiles
 
 U32 = st.integers(0, 2**32 - 1) | st.integers(0, 300) | st.integers(0, 31).map(lambda bit: 1 << bit)
 

@@ -14,9 +14,10 @@ from vizd.eventlog.window import Window
 from vizd.events.catalogue import TYPES
 from vizd.events.facet import kind_table
 from vizd.state.coverage import Coverage
+from vizd.state.timeline.fsync_tally import FsyncTally
 from vizd.state.timeline.keyframe import COUNTS_INDEX, TimelineHeader, decode_timeline, encode_parts, restore_records
 from vizd.state.timeline.node import LIVENESS, TimelineNode
-from vizd.state.timeline.readings import FsyncTally, Operations, Requests, StorageReading
+from vizd.state.timeline.readings import Operations, Requests, StorageReading
 from vizd.state.timeline.series import Series, Steps, finest_width_s, steps_of
 
 __all__ = ["LIVENESS", "TimelineNode", "Timeline", "unpack_counts"]

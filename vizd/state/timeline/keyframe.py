@@ -34,8 +34,8 @@ COUNTS_INDEX = 0
 """The index of the event counts. The indexes of nodes begin at 1."""
 
 _TIER = {part: tier for tier, part in enumerate(RECORD_PARTS)}
-_SUBJECTS = 64
-_SERIES = 8
+_NODES_PER_PIECE = 64
+_SERIES_PER_PIECE = 8
 """Series per piece. A piece takes about 0.2 ms."""
 
 
@@ -110,7 +110,7 @@ def encode_parts(
     again, unless it is whole.
     """
     rows = [_Row(each.node, each.index, each.liveness.to_columns(), each.readings.extent()) for each in subjects]
-    made = {TIMELINE_PART: _codec.encode_contents(chain([header], map(_Subjects, batched(rows, _SUBJECTS))))}
+    made = {TIMELINE_PART: _codec.encode_contents(chain([header], map(_Subjects, batched(rows, _NODES_PER_PIECE))))}
     saved: list[_SavedSeries] = []
     if header.second is not None:
         saved.append(_SavedSeries(COUNTS_INDEX, counts, header.counts, header.second, whole=whole))
@@ -120,7 +120,7 @@ def encode_parts(
 
 
 def _records(saved_series: Sequence[_SavedSeries], tier: int, *, whole: bool) -> Iterator[_Records]:
-    for part in batched(saved_series, _SERIES):
+    for part in batched(saved_series, _SERIES_PER_PIECE):
         rows = [(each.index, each.columns(tier)) for each in part]
         rows = [(index, columns) for index, columns in rows if columns[0]]
         if rows:

@@ -1,0 +1,84 @@
+"""Counts the durations of fsyncs for the timeline, without parsing their JSON.
+
+Most events are fsyncs, so this code is hot. The fsyncs of a node follow each other in a window, and one search in their
+joined text finds all durations. These are counted as text, and converted to numbers once a second.
+"""
+
+import re
+from collections import Counter, defaultdict
+from collections.abc import Callable, Iterable, Sequence
+from itertools import groupby
+from typing import NamedTuple
+
+from vizd.events.facet import Facet
+from vizd.state.timeline.histogram import bin_of, middle_of
+
+__all__ = ["EXACT_MS", "FsyncCounts", "FsyncTally", "duration_slice"]
+
+EXACT_MS = 32_768
+"""Below this, the longest duration is exact; above, it is the middle of its bin in the histogram."""
+
+_find_durations = re.compile(rb'Fsync","ms":(\d+)').findall
+_U32_DIGITS = 10
+
+
+class FsyncCounts(NamedTuple):
+    """The fsyncs of one node.
+
+    :ivar bins: their number in each bin of ``histogram``.
+    """
+
+    bins: dict[int, int]
+    longest_ms: int
+
+
+class FsyncTally:
+    """Counts the fsyncs of one second, by node."""
+
+    def __init__(self, index_of: Callable[[int], int | None]) -> None:
+        """:param index_of: returns the index of a node in the timeline; ``None``: its fsyncs are not counted."""
+        self._index_of = index_of
+        self._durations: defaultdict[int, Counter[bytes]] = defaultdict(Counter)
+
+    def count_fsyncs(self, facets: Iterable[Facet], fragments: Sequence[bytes]) -> None:
+        """Count these events, which must be fsyncs."""
+        end = 0
+        for nodes, run in groupby([facet.nodes for facet in facets]):
+            start = end
+            end += len(list(run))
+            index = self._index_of(nodes[0])
+            if index is None:
+                continue
+            durations = _find_durations(b"".join(fragments[start:end]))
+            if durations:
+                self._durations[index].update(durations)
+
+    def take_counts(self) -> dict[int, FsyncCounts]:
+        """Return the counts by the index of their node, and start again with none."""
+        counts = {index: _to_histogram(durations) for index, durations in sorted(self._durations.items())}
+        self._durations.clear()
+        return counts
+
+
+def _to_histogram(durations: Counter[bytes]) -> FsyncCounts:
+    """:param durations: how often each duration has occurred, by its text."""
+    shortest_first = sorted(zip(map(int, durations), durations.values(), strict=True))
+    bins: dict[int, int] = defaultdict(int)
+    for ms, count in shortest_first:
+        bins[bin_of(ms)] += count
+    longest_ms, _ = shortest_first[-1]
+    if longest_ms >= EXACT_MS:
+        longest_ms = middle_of(bin_of(longest_ms))
+    return FsyncCounts(bins, longest_ms)
+
+
+def duration_slice(facet: Facet) -> slice:
+    """Return the part of an fsync's JSON that ends with its duration, for all fsyncs with this facet.
+
+    The part has room for any u32. A shorter duration is what follows the last colon in it.
+    """
+    after_duration = "}}}}"
+    if facet.shard is not None:
+        after_duration = '}}},"shard":' + str(facet.shard) + "}"
+    end = -len(after_duration)
+    return slice(end - _U32_DIGITS, end)
