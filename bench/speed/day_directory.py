@@ -20,7 +20,7 @@ from bench.harness.logged import Filler, unbounded_log
 from bench.harness.simulated import TICK_MS
 from vizd.eventlog.block import Block, FacetTable
 from vizd.eventlog.disk.log import DiskLog
-from vizd.eventlog.disk.rows import Row, add_checksum, row_of
+from vizd.eventlog.disk.rows import Row, add_checksum, encode_row
 from vizd.eventlog.disk.store import Store
 from vizd.eventlog.disk.writer import LogWriter, WriteBatch
 from vizd.eventlog.keyframe import STATE, MultipartKeyframe
@@ -66,7 +66,9 @@ def _write_repeated(directory: Path, begin_ms: int, seconds: int) -> None:
     log = unbounded_log()
     log.listen(minute.append)
     Filler(log, RATE, is_real_mix=True).fill(1)
-    rows = [row_of(Block(START, minute[at : at + _WINDOWS], FacetTable())) for at in range(0, len(minute), _WINDOWS)]
+    rows = [
+        encode_row(Block(START, minute[at : at + _WINDOWS], FacetTable())) for at in range(0, len(minute), _WINDOWS)
+    ]
     store, folds, before = Store(directory), Folds(DAY_MS), START
     with closing(store.connect()) as connection:
         connection.execute("PRAGMA synchronous = OFF")  # Faster, and this data may be lost.

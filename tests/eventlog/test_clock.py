@@ -1,10 +1,10 @@
-"""Tests of ``vizd.eventlog.window_builder``."""
+"""Tests of ``vizd.eventlog.clock``."""
 
 from hypothesis import strategies as st
 from twisted.trial.unittest import SynchronousTestCase
 
 from tests.support.search import given
-from vizd.eventlog.window_builder import MAX_CORRECTION_MS, SLOWDOWN_DIVISOR, STEP_FOLLOWED_AFTER_MS, LogClock
+from vizd.eventlog.clock import MAX_CORRECTION_MS, SLOWDOWN_DIVISOR, STEP_FOLLOWED_AFTER_MS, LogClock
 
 BEGAN_MS = 1_764_547_200_000
 HOUR_MS = 3_600_000

@@ -39,7 +39,7 @@ class CorruptTests(SynchronousTestCase):
         for number in range(40):
             log.append(draft(1_000 + 50 * number, [*fsyncs(2), window_event("Swim.Alive", node=number % 3)]))
         self.addCleanup(lambda: now(log.close()))
-        damaged, other = log._heads[2], log._heads[1].behind
+        damaged, other = log._headers[2], log._headers[1].after
         with closing(sqlite3.connect(directory / "log.sqlite3")) as connection:
             connection.execute("UPDATE blocks SET whole = x'00' WHERE seq = ?", (damaged.before.seq + 1,))
             connection.commit()

@@ -14,7 +14,7 @@ from dataclasses import dataclass
 from operator import attrgetter
 from typing import Literal
 
-from vizd.eventlog.block import BlockHead
+from vizd.eventlog.block import BlockHeader
 from vizd.eventlog.keyframe import BEGINNING, Keyframe
 from vizd.eventlog.segment import Segment, SegmentBoundaries
 from vizd.eventlog.window import START, Gap, Position, Window, WindowDraft
@@ -117,7 +117,7 @@ class BaseLog:
         self._segments: deque[Segment] = deque()
         self._older_bytes: int | None = None
         """The size of all segments but the last; ``None``: it has changed. A day has thousands of segments."""
-        self._heads: list[BlockHead] = []
+        self._headers: list[BlockHeader] = []
         self._plain: list[Window] = []
         self._plain_bytes = 0
         self._partial_block = _PartialBlock()
@@ -139,14 +139,14 @@ class BaseLog:
         :param latest_before_ms: the latest end of all earlier windows.
         """
         self._segments, self._older_bytes = deque(segments), None
-        self._heads = [head for segment in self._segments for head in segment.blocks]
+        self._headers = [head for segment in self._segments for head in segment.blocks]
         self._plain = plain
         self._plain_bytes = sum(window.memory_bytes for window in plain)
         self._trimmed_latest_ms = latest_before_ms
         self.tail = before
-        self.oldest = self._heads[0].before if self._heads else before
+        self.oldest = self._headers[0].before if self._headers else before
         self.head = plain[-1].position if plain else before
-        sealed = ((head, index) for head in reversed(self._heads) for index in reversed(range(len(head))))
+        sealed = ((head, index) for head in reversed(self._headers) for index in reversed(range(len(head))))
         self.newest_event_ms = next((window.end_ms for window in reversed(plain) if window.types), None)
         if self.newest_event_ms is None:
             self.newest_event_ms = next((head.ends[index] for head, index in sealed if any(head.counts(index))), None)
@@ -158,8 +158,8 @@ class BaseLog:
 
     @property
     def oldest_start_ms(self) -> int | None:
-        if self._heads:
-            return self._heads[0].starts[0]
+        if self._headers:
+            return self._headers[0].starts[0]
         return self._plain[0].start_ms if self._plain else None
 
     @property
@@ -177,7 +177,7 @@ class BaseLog:
     def oldest_event_ms(self) -> int | None:
         if self.head.total_events == self.oldest.total_events:
             return None
-        for head in self._heads:
+        for head in self._headers:
             if head.everything.types:
                 return next(head.bounds(index)[0] for index in range(len(head)) if any(head.counts(index)))
         return next((window.start_ms for window in self._plain if window.types), None)
@@ -195,7 +195,7 @@ class BaseLog:
     def _newest_start_ms(self) -> int | None:
         if self._plain:
             return self._plain[-1].start_ms
-        return self._heads[-1].starts[-1] if self._heads else None
+        return self._headers[-1].starts[-1] if self._headers else None
 
     @property
     def has_unsealed_block(self) -> bool:
@@ -228,16 +228,16 @@ class BaseLog:
             self._older_bytes = None
         return self._segments[-1]
 
-    def _add_block(self, head: BlockHead) -> None:
+    def _add_block(self, head: BlockHeader) -> None:
         """Replace the oldest plain windows by the block ``head`` in the last segment."""
         sealed, self._plain = self._plain[: len(head)], self._plain[len(head) :]
         self._plain_bytes -= sum(window.memory_bytes for window in sealed)
         self._segments[-1].add_block(head)
-        self._heads.append(head)
-        self.tail = head.behind
+        self._headers.append(head)
+        self.tail = head.after
 
     def _latest_sealed_ms(self) -> int:
-        return self._heads[-1].latest_ms if self._heads else self._trimmed_latest_ms
+        return self._headers[-1].latest_ms if self._headers else self._trimmed_latest_ms
 
     def _next_block_size(self) -> int | None:
         """Return how many plain windows fill the next block; ``None`` if they are too few or too new."""
@@ -273,7 +273,7 @@ class BaseLog:
             if not self._segments:
                 break
             segment = self._segments[0]
-            end_ms = segment.blocks[-1].behind.end_ms or 0
+            end_ms = segment.blocks[-1].after.end_ms or 0
             reason = self._retention.reason_to_trim(end_ms, newest_end_ms, memory_bytes)
             if reason is None:
                 break
@@ -293,8 +293,8 @@ class BaseLog:
         """Trim the oldest segment."""
         segment, self._older_bytes = self._segments.popleft(), None
         self._trimmed_latest_ms = segment.blocks[-1].latest_ms
-        del self._heads[: len(segment.blocks)]
-        self.oldest = segment.blocks[-1].behind
+        del self._headers[: len(segment.blocks)]
+        self.oldest = segment.blocks[-1].after
 
     def _trim_segment_early(self) -> None:
         """Trim the oldest segment before it is too old, unless it is the only one."""
@@ -334,7 +334,7 @@ class BaseLog:
             return self.oldest
         if seq > self.tail.seq:
             return self._plain[seq - self.tail.seq - 1].position
-        head = self._heads[self._block_index(seq)]
+        head = self._headers[self._block_index(seq)]
         found = head.position(seq - head.before.seq - 1)
         return found if found.seq == seq else None
 
@@ -348,24 +348,24 @@ class BaseLog:
 
     def _block_index(self, seq: int) -> int:
         """Return the index of the block with the window ``seq``; the number of blocks if none has it."""
-        return bisect_left(self._heads, seq, key=lambda head: head.behind.seq)
+        return bisect_left(self._headers, seq, key=lambda head: head.after.seq)
 
     def position_before_ms(self, start_ms: int) -> Position:
         at = bisect_left(self._plain, start_ms, key=_start_ms)
         if at > 0:
             return self._plain[at - 1].position
-        at = bisect_left(self._heads, start_ms, key=lambda head: head.starts[0])
+        at = bisect_left(self._headers, start_ms, key=lambda head: head.starts[0])
         if at == 0:
             return self.oldest
-        head = self._heads[at - 1]
+        head = self._headers[at - 1]
         return head.position(bisect_left(head.starts, start_ms) - 1)
 
     def position_ended_by(self, at_ms: int) -> Position:
         if at_ms < self._trimmed_latest_ms:
             raise LookupError(f"windows that ended after {at_ms} have been trimmed")
-        at = bisect_right(self._heads, at_ms, key=lambda head: head.latest_ms)
-        if at < len(self._heads):
-            head = self._heads[at]
+        at = bisect_right(self._headers, at_ms, key=lambda head: head.latest_ms)
+        if at < len(self._headers):
+            head = self._headers[at]
             return head.position(next(index for index in range(len(head)) if head.bounds(index)[1] > at_ms) - 1)
         behind = self.tail
         for window in self._plain:

@@ -24,14 +24,14 @@ from vizd.eventlog.window import Position, PublisherMark, Window, WindowContents
 from vizd.eventlog.zstd import compress, decompress
 from vizd.events.facet import Facet, kinds_of_types
 
-__all__ = ["Block", "FacetTable", "PackedEvents", "UnpackedEvents", "BlockHead"]
+__all__ = ["Block", "FacetTable", "PackedEvents", "UnpackedEvents", "BlockHeader"]
 
 
-class BlockHead:
+class BlockHeader:
     """The header of consecutive windows. Immutable.
 
     :ivar before: the position before the first window.
-    :ivar behind: the position after the last window.
+    :ivar after: the position after the last window.
     :ivar latest_before_ms: the latest end of all earlier windows.
     :ivar latest_ms: the latest end of all windows up to the last one. After a step of the clock, an earlier window may
         have it.
@@ -46,8 +46,8 @@ class BlockHead:
     """
 
     __slots__ = (
+        "after",
         "before",
-        "behind",
         "common",
         "counts_by_type",
         "ends",
@@ -82,7 +82,7 @@ class BlockHead:
         self.everything = everything
         self.common = common
         self.memory_bytes = memory_bytes
-        self.behind = Position(before.seq + len(starts), before.total_events + sum(counts_by_type), ends[-1])
+        self.after = Position(before.seq + len(starts), before.total_events + sum(counts_by_type), ends[-1])
 
     def __len__(self) -> int:
         return len(self.starts)
@@ -273,7 +273,7 @@ class PackedEvents:
         return len(self.events) + len(self.facets) + self.sizes.itemsize * 2 * len(self.sizes)
 
 
-class Block(BlockHead):
+class Block(BlockHeader):
     """Consecutive windows, compressed. Immutable.
 
     :ivar table: the facets of the block; blocks of one segment share it.
@@ -330,13 +330,13 @@ class Block(BlockHead):
         return _decode_window_marks(_marks_by_window(self.packed_marks)[window])
 
     @classmethod
-    def from_parts(cls, head: BlockHead, table: FacetTable, events: "PackedEvents", packed_marks: bytes) -> "Block":
+    def from_parts(cls, head: BlockHeader, table: FacetTable, events: "PackedEvents", packed_marks: bytes) -> "Block":
         """Return a block that was stored elsewhere.
 
         :param events: becomes ``all`` of the block. These are only the rare events if the reader needs no others.
         """
         block = cls.__new__(cls)
-        BlockHead.__init__(
+        BlockHeader.__init__(
             block, head.before, head.latest_before_ms, head.origins, head.starts, head.ends, head.counts_by_type,
             head.everything, head.common, head.memory_bytes,
         )  # fmt: skip

@@ -7,7 +7,7 @@ from typing import Any, cast
 from zope.interface import implementer
 
 from vizd.eventlog.base_log import BaseLog
-from vizd.eventlog.block import Block, BlockHead
+from vizd.eventlog.block import Block, BlockHeader
 from vizd.eventlog.interfaces import ILog
 from vizd.eventlog.keyframe import Keyframe
 from vizd.eventlog.pages import PageBuilder, UnpackedCache
@@ -74,7 +74,7 @@ class MemoryLog(BaseLog):
             segment = self._next_segment()
             self._add_block(Block(self.tail, self._plain[:count], segment.table, self._latest_sealed_ms()))
 
-    def _block(self, head: BlockHead) -> Block:
+    def _block(self, head: BlockHeader) -> Block:
         """Return the block with this header."""
         return cast(Block, head)
 
@@ -94,7 +94,7 @@ class MemoryLog(BaseLog):
         page = PageBuilder(position, min(stop.seq, self.head.seq), wanted, limits)
         at = self._block_index(position.seq + 1)
         while page.has_more and page.position.seq < self.tail.seq:
-            head = self._heads[at]
+            head = self._headers[at]
             if page.enter_block(head):
                 block = self._block(head)
                 packed = block.all if block.rare is None or page.wants_common(block) else block.rare

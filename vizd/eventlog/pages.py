@@ -7,7 +7,7 @@ from functools import cached_property
 from itertools import compress
 from typing import Any
 
-from vizd.eventlog.block import Block, BlockHead, PackedEvents, UnpackedEvents
+from vizd.eventlog.block import Block, BlockHeader, PackedEvents, UnpackedEvents
 from vizd.eventlog.window import PageLimits, Position, Window, WindowContents, count_by_type, split_events
 from vizd.events.facet import Facet
 
@@ -171,7 +171,7 @@ class PageBuilder:
             self._room_windows -= 1
             self._room_bytes -= window.memory_bytes
 
-    def enter_block(self, head: BlockHead) -> bool:
+    def enter_block(self, head: BlockHeader) -> bool:
         """Return whether the reader wants anything of the next block. If not, continue after the block."""
         self._room_scanned -= SCANNED_PER_BLOCK
         if self._wanted(head.everything):
@@ -179,11 +179,11 @@ class PageBuilder:
         self.position = head.position(self._end_index(head) - 1)
         return False
 
-    def wants_common(self, head: BlockHead) -> bool:
+    def wants_common(self, head: BlockHeader) -> bool:
         """Return whether the reader wants events of the block that are not rare."""
         return self._wanted(head.common)
 
-    def _end_index(self, head: BlockHead) -> int:
+    def _end_index(self, head: BlockHeader) -> int:
         """Return the index of the first window in the block that is after the range."""
         return min(len(head), self._stop_seq - head.before.seq)
 

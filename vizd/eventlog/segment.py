@@ -8,7 +8,7 @@ from collections import deque
 from collections.abc import Callable, Iterable
 from typing import Any
 
-from vizd.eventlog.block import BlockHead, FacetTable
+from vizd.eventlog.block import BlockHeader, FacetTable
 from vizd.eventlog.keyframe import BEGINNING, Keyframe
 from vizd.eventlog.window import Position
 
@@ -32,15 +32,15 @@ class Segment:
     def __init__(self, keyframe: Keyframe | None = None) -> None:
         self.keyframe = keyframe
         self.table = FacetTable()
-        self.blocks: list[BlockHead] = []
+        self.blocks: list[BlockHeader] = []
         self._blocks_bytes = 0
 
-    def add_block(self, block: BlockHead) -> None:
+    def add_block(self, block: BlockHeader) -> None:
         """Append a block."""
         self.blocks.append(block)
         self._blocks_bytes += block.memory_bytes
 
-    def replace_block(self, index: int, block: BlockHead) -> None:
+    def replace_block(self, index: int, block: BlockHeader) -> None:
         """Replace a block by another one with the same windows."""
         self._blocks_bytes += block.memory_bytes - self.blocks[index].memory_bytes
         self.blocks[index] = block

@@ -1,68 +1,17 @@
-"""Combine the messages of publishers into windows, with times that advance even if the wall clock jumps.
+"""Combines the messages that publishers have sent since the last tick into windows, and appends them to the log.
 
-The caller of ``tick`` passes the messages and the time.
-
-Windows are ordered by time, so the time of a log can't go back. If it followed each step of the wall clock, it would
-stand still after a step back until the wall clock has caught up, and a step ahead by mistake would be permanent.
+The coalescer calls ``WindowBuilder.tick`` with the messages and the time.
 """
 
 from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass, field
 
+from vizd.eventlog.clock import LogClock
 from vizd.eventlog.interfaces import ILog
 from vizd.eventlog.window import PublisherMark, WindowDraft
 from vizd.events.facet import Facet
 
-__all__ = ["ReceivedMessage", "WindowBuilder", "LogClock"]
-
-MAX_CORRECTION_MS = 1_000
-"""A running wall clock is corrected by up to this difference. Within it, the log follows the wall clock immediately."""
-STEP_FOLLOWED_AFTER_MS = 60_000
-"""A greater step of the wall clock counts after it has lasted for this time."""
-SLOWDOWN_DIVISOR = 8
-"""While the log is ahead of the wall clock, its time advances slower by 1/SLOWDOWN_DIVISOR."""
-
-
-class LogClock:
-    """Compute the time of a log from two clocks, which the caller reads."""
-
-    def __init__(self, now_ms: int, monotonic_ms: int) -> None:
-        """:param now_ms: the first time of the log, in milliseconds since the Unix epoch."""
-        self._now_ms = now_ms
-        self._monotonic_ms = monotonic_ms
-        self._offset_ms: int | None = None
-        self._offset_since_ms = 0
-
-    def read(self, wall_ms: int, monotonic_ms: int, log_end_ms: int = 0) -> int:
-        """Return the time of the log, in milliseconds since the Unix epoch. It never decreases.
-
-        :param wall_ms: the wall clock, which may jump.
-        :param monotonic_ms: a clock that does not jump.
-        :param log_end_ms: the end of the newest window. Other daemons may have moved the log ahead of this clock.
-        """
-        passed_ms = monotonic_ms - self._monotonic_ms
-        steady_ms = self._now_ms + passed_ms
-        if log_end_ms - steady_ms > MAX_CORRECTION_MS:
-            steady_ms = log_end_ms
-        ahead_ms = steady_ms - wall_ms
-        if not self._follows_wall_clock(ahead_ms, wall_ms - monotonic_ms, monotonic_ms):
-            now_ms = steady_ms
-        elif ahead_ms > 0:
-            now_ms = steady_ms - min(ahead_ms, passed_ms // SLOWDOWN_DIVISOR)
-        else:
-            now_ms = wall_ms
-        self._now_ms, self._monotonic_ms = now_ms, monotonic_ms
-        return now_ms
-
-    def _follows_wall_clock(self, ahead_ms: int, offset_ms: int, monotonic_ms: int) -> bool:
-        """Return whether the wall clock is near, or has kept its distance from the monotonic clock for long enough."""
-        if abs(ahead_ms) <= MAX_CORRECTION_MS:
-            self._offset_ms = None
-            return True
-        if self._offset_ms is None or abs(offset_ms - self._offset_ms) > MAX_CORRECTION_MS:
-            self._offset_ms, self._offset_since_ms = offset_ms, monotonic_ms
-        return monotonic_ms - self._offset_since_ms >= STEP_FOLLOWED_AFTER_MS
-
+__all__ = ["ReceivedMessage", "WindowBuilder"]
 
 ROUNDING_MS = 5
 """In one tick, the log's time advances at most by this much more than the monotonic clock, unless it follows a step of
@@ -74,7 +23,9 @@ the wall clock.
 class ReceivedMessage:
     """A decoded message of a publisher, or a change of its connection.
 
-    ``facets`` and ``fragments`` have one item for each event. ``size_bytes`` is the size of the fragments.
+    :ivar facets: for each event, the properties that filters test.
+    :ivar fragments: each event as JSON.
+    :ivar size_bytes: the size of the fragments.
     """
 
     mark: PublisherMark
@@ -83,14 +34,31 @@ class ReceivedMessage:
     size_bytes: int
 
 
+@dataclass(frozen=True, slots=True)
+class _Instant:
+    """One moment, by two clocks."""
+
+    log_ms: int
+    monotonic_ms: int
+
+
+@dataclass(slots=True)
+class _Content:
+    """The joined messages of one window."""
+
+    facets: list[Facet] = field(default_factory=list)
+    fragments: list[bytes] = field(default_factory=list)
+    marks: list[PublisherMark] = field(default_factory=list)
+
+
 class WindowBuilder:
-    """Combine the messages of each tick into one window.
+    """Combines the messages of each tick into one window.
 
     A tick without messages makes no window, but there is at least one window a second. A tick with more events than one
     message to a dashboard may contain makes several windows.
 
     :ivar appended_count: the number of windows that it has appended.
-    :cvar QUIET_MS: after this time without a window there is an empty one, so that folds over the log see time pass in
+    :cvar QUIET_MS: after this time without a window there is an empty one, so that readers of the log see time pass in
         a silent cluster, too.
     :cvar MAX_WINDOW_EVENTS: with ``MAX_WINDOW_BYTES``, the limits of one message (``docs/reference/websocket.md``,
         "Batches"). The events of a received message are not divided, so a window may exceed the limits by one message.
@@ -101,19 +69,21 @@ class WindowBuilder:
     MAX_WINDOW_BYTES = 1 << 20
 
     def __init__(self, log: ILog, now_ms: int, monotonic_ms: int) -> None:
-        """For the times see ``tick``. The first window begins at ``now_ms``, or at the end of the newest window if that
-        is later.
+        """The first window starts at ``now_ms``, or at the end of the newest window of the log if that is later.
+
+        :param now_ms: as in ``tick``, like ``monotonic_ms``.
         """
         self._log = log
         self.appended_count = 0
-        now_ms = max(now_ms, log.head.end_ms or 0)
-        self._clock = LogClock(now_ms, monotonic_ms)
-        self._opened = self._appended = _Instant(now_ms, monotonic_ms)
+        start_ms = max(now_ms, log.head.end_ms or 0)
+        self._clock = LogClock(start_ms, monotonic_ms)
+        self._last_tick = _Instant(start_ms, monotonic_ms)
+        self._last_append = self._last_tick
 
     @property
     def quiet_until_ms(self) -> int:
         """When an empty window is due, if no messages arrive; by the monotonic clock of ``tick``."""
-        return self._appended.monotonic_ms + self.QUIET_MS
+        return self._last_append.monotonic_ms + self.QUIET_MS
 
     def tick(self, messages: Iterable[ReceivedMessage], now_ms: int, monotonic_ms: int) -> None:
         """Append the messages since the last tick.
@@ -121,16 +91,20 @@ class WindowBuilder:
         :param now_ms: the wall clock in milliseconds since the Unix epoch; it may jump.
         :param monotonic_ms: a clock that does not jump.
         """
-        now = _Instant(self._clock.read(now_ms, monotonic_ms, self._log.head.end_ms or 0), monotonic_ms)
-        windows = list(self._split_messages(messages))
-        if windows:
-            self._append(windows, self._opened, now)
-        elif now.monotonic_ms - self._appended.monotonic_ms >= self.QUIET_MS:
-            self._append([_Content()], self._appended, now)  # It covers all the time since the last one.
-        self._opened = now
+        log_ms = self._clock.read(now_ms, monotonic_ms, log_end_ms=self._log.head.end_ms or 0)
+        now = _Instant(log_ms, monotonic_ms)
+        contents = list(self._join_messages(messages))
+        if contents:
+            self._append(contents, self._last_tick, now)
+        elif monotonic_ms >= self.quiet_until_ms:
+            # An empty window covers all the time since the last window.
+            self._append([_Content()], self._last_append, now)
+        self._last_tick = now
 
-    def _split_messages(self, messages: Iterable[ReceivedMessage]) -> Iterator["_Content"]:
-        content, size_bytes = _Content(), 0
+    def _join_messages(self, messages: Iterable[ReceivedMessage]) -> Iterator[_Content]:
+        """Yield the content of as few windows as the limits allow."""
+        content = _Content()
+        size_bytes = 0
         for message in messages:
             is_full = (
                 len(content.fragments) + len(message.fragments) > self.MAX_WINDOW_EVENTS
@@ -138,7 +112,8 @@ class WindowBuilder:
             )
             if is_full and content.marks:
                 yield content
-                content, size_bytes = _Content(), 0
+                content = _Content()
+                size_bytes = 0
             content.facets += message.facets
             content.fragments += message.fragments
             content.marks.append(message.mark)
@@ -146,29 +121,30 @@ class WindowBuilder:
         if content.marks:
             yield content
 
-    def _append(self, windows: Sequence["_Content"], opened: "_Instant", now: "_Instant") -> None:
-        """Append ``windows``. Each gets a part of the time, so that they do not overlap."""
-        length_ms = now.monotonic_ms - opened.monotonic_ms
-        if now.log_ms - opened.log_ms <= length_ms + ROUNDING_MS:
-            length_ms = now.log_ms - opened.log_ms  # The next window begins exactly where this one ends.
-        for number, content in enumerate(windows):
-            from_ms, to_ms = (length_ms * part // len(windows) for part in (number, number + 1))
+    def _append(self, contents: Sequence[_Content], start: _Instant, end: _Instant) -> None:
+        """Append a window for each content. They share the time equally, so that they do not overlap."""
+        length_ms = _length_ms(start, end)
+        for index, content in enumerate(contents):
+            from_ms = length_ms * index // len(contents)
+            to_ms = length_ms * (index + 1) // len(contents)
             draft = WindowDraft(
-                opened.log_ms + from_ms, to_ms - from_ms, content.facets, content.fragments, content.marks
+                opened_ms=start.log_ms + from_ms,
+                length_ms=to_ms - from_ms,
+                facets=content.facets,
+                fragments=content.fragments,
+                marks=content.marks,
             )
             self._log.append(draft)
             self.appended_count += 1
-        self._appended = now
+        self._last_append = end
 
 
-@dataclass(frozen=True, slots=True)
-class _Instant:
-    log_ms: int
-    monotonic_ms: int
-
-
-@dataclass(slots=True)
-class _Content:
-    facets: list[Facet] = field(default_factory=list)
-    fragments: list[bytes] = field(default_factory=list)
-    marks: list[PublisherMark] = field(default_factory=list)
+def _length_ms(start: _Instant, end: _Instant) -> int:
+    """Return the length of a window between two moments."""
+    passed_ms = end.monotonic_ms - start.monotonic_ms
+    advanced_ms = end.log_ms - start.log_ms
+    if advanced_ms > passed_ms + ROUNDING_MS:
+        # The time of the log has jumped ahead. The jump is not part of the window.
+        return passed_ms
+    # The next window starts exactly where this one ends.
+    return advanced_ms

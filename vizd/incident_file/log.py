@@ -13,7 +13,7 @@ import msgspec
 from zope.interface import implementer
 
 from vizd.eventlog.base_log import BaseLog
-from vizd.eventlog.block import BlockHead
+from vizd.eventlog.block import BlockHeader
 from vizd.eventlog.disk.rows import StoredSummary
 from vizd.eventlog.interfaces import ILog
 from vizd.eventlog.keyframe import Keyframe
@@ -82,7 +82,7 @@ class PackedBlock:
         """The size of the chunks."""
         return sum(len(each.body) for each in (self._packed_index, *self.chunks))
 
-    def make_head(self, latest_before_ms: int) -> BlockHead:
+    def make_head(self, latest_before_ms: int) -> BlockHeader:
         """Return the header of the block, and release the unpacked index.
 
         :raises ValueError: the index is not consistent.
@@ -95,9 +95,9 @@ class PackedBlock:
             raise ValueError("its windows are not in order")
         counts = array("I", [count for each in index.counts for count in known_counts(each)])
         size = self.packed_bytes + _WINDOW_BYTES * len(starts) + _SUBJECT_BYTES * len(summary.nodes | summary.shards)
-        return BlockHead(index.before, latest_before_ms, (), starts, ends, counts, summary, summary, size)
+        return BlockHeader(index.before, latest_before_ms, (), starts, ends, counts, summary, summary, size)
 
-    def unpack(self, head: BlockHead) -> Callable[[int], Window]:
+    def unpack(self, head: BlockHeader) -> Callable[[int], Window]:
         """See ``Unpack``."""
         index = self._packed_index.items(Index)[0]
         rows = msgspec.msgpack.decode(index.facets, type=list[msgspec.Raw])
@@ -154,7 +154,7 @@ class FileLog(BaseLog):
         """The latest end of all windows."""
         return self._latest_sealed_ms()
 
-    def add_block(self, head: BlockHead, unpack: Unpack) -> None:
+    def add_block(self, head: BlockHeader, unpack: Unpack) -> None:
         """Add the next windows. Windows before them may be missing.
 
         :raises ValueError: they are not after those of the log.
@@ -204,7 +204,7 @@ class FileLog(BaseLog):
 
     def position_after(self, seq: int) -> Position | None:
         at = self._block_index(seq)
-        is_missing = seq > self.oldest.seq and at < len(self._heads) and seq < self._heads[at].before.seq
+        is_missing = seq > self.oldest.seq and at < len(self._headers) and seq < self._headers[at].before.seq
         return None if is_missing else super().position_after(seq)
 
     def next_keyframe_position(self, position: Position) -> Position | None:
@@ -231,7 +231,7 @@ class FileLog(BaseLog):
         room_scanned, room_bytes = limits.scanned, limits.memory_bytes
         while position.seq < stop_seq and min(room_scanned, room_bytes, limits.windows - len(windows)) > 0:
             at = self._block_index(position.seq + 1)
-            head = self._heads[at]
+            head = self._headers[at]
             first, behind = position.seq - head.before.seq, min(len(head), stop_seq - head.before.seq)
             try:
                 if first < 0:
@@ -249,7 +249,7 @@ class FileLog(BaseLog):
             except (ValueError, msgspec.MsgspecError):
                 if gap or position.seq > begin.seq:  # A gap is at the beginning of a page.
                     break
-                after = min(head.before if first < 0 else head.behind, stop, key=lambda each: each.seq)
+                after = min(head.before if first < 0 else head.after, stop, key=lambda each: each.seq)
                 to_ms = head.starts[0] if after == head.before else after.end_ms
                 return Page(Gap.between(position, after, to_ms, "corrupt"), [], after)
         return Page(gap, windows, position)

@@ -8,9 +8,9 @@ from collections.abc import Callable
 
 from twisted.logger import Logger
 
+from vizd.eventlog.clock import SLOWDOWN_DIVISOR
 from vizd.eventlog.interfaces import ILog
 from vizd.eventlog.window import Window
-from vizd.eventlog.window_builder import SLOWDOWN_DIVISOR
 from vizd.verdicts.phrases import duration_text
 
 __all__ = ["LogTimeCheck"]

@@ -9,7 +9,16 @@ from tests.support.eventlog.state_machine import EVENTS
 from tests.support.search import given
 from vizd.eventlog.block import Block, FacetTable
 from vizd.eventlog.disk import rows
-from vizd.eventlog.disk.rows import Damaged, Row, add_checksum, block_of, check_and_decode, head_of, row_of, window_of
+from vizd.eventlog.disk.rows import (
+    Damaged,
+    Row,
+    add_checksum,
+    block_of,
+    check_and_decode,
+    encode_row,
+    head_of,
+    window_of,
+)
 from vizd.eventlog.window import Position, Window, WindowDraft
 from vizd.events.catalogue import KINDS
 from vizd.events.facet import Facet, Facets
@@ -42,10 +51,10 @@ def decoded(row: Row, column: str = "whole") -> Block:
 class RowTests(SynchronousTestCase):
     def test_a_header_does_not_list_many_shards_and_passes_all_filters_for_them(self) -> None:
         many = block([[Facet(KINDS[0], (1,), shard) for shard in range(1_000)]])
-        row = row_of(many)
+        row = encode_row(many)
         self.assertLess(len(row.head), 200)
         self.patch(rows, "_MAX_SHARDS", 1_000)  # Earlier versions stored all.
-        for head in (row.head, row_of(many).head):
+        for head in (row.head, encode_row(many).head):
             summary = head_of(row.seq, head).everything
             self.assertLess(len(summary.shards), 10)
             self.assertTrue(Filter.of(shards=[999]).may_match(summary))
@@ -54,12 +63,12 @@ class RowTests(SynchronousTestCase):
     @given(DRAFTS)
     def test_a_decoded_block_is_equal_to_the_original_one(self, drafts: list) -> None:
         before = block(drafts)
-        row = row_of(before)
+        row = encode_row(before)
         after = decoded(row)
         self.assertEqual(row.seq, 42)
         for name in (
             "before",
-            "behind",
+            "after",
             "latest_before_ms",
             "latest_ms",
             "origins",
@@ -82,14 +91,14 @@ class RowTests(SynchronousTestCase):
     @given(EVENTS)
     def test_a_decoded_window_is_equal_to_the_original_one(self, facets: list) -> None:
         written = block([facets])
-        window = window_of(decoded(row_of(written)))
-        self.assertEqual((window.position, window.start_ms), (written.behind, 8_000))
+        window = window_of(decoded(encode_row(written)))
+        self.assertEqual((window.position, window.start_ms), (written.after, 8_000))
         self.assertEqual([str(each.kind) for each in window.facets], [str(each.kind) for each in facets])
         self.assertEqual(len(window.fragments), len(facets))
         self.assertEqual(list(window.marks), written.marks()[0])
 
     def test_headers_share_equal_summaries(self) -> None:
-        heads = [head_of(row.seq, row.head) for row in (row_of(block([[]])), row_of(block([[]])))]
+        heads = [head_of(row.seq, row.head) for row in (encode_row(block([[]])), encode_row(block([[]])))]
         self.assertIs(heads[0].everything, heads[1].everything)
 
 

@@ -60,7 +60,7 @@ class UnreadTests(Logs):
         for wanted in FILTERS:
             late = await self.opened(url, max_age_ms=600_000, nodes=())
             self.assertGreater(self.beginning.position.seq, 500, "only a few windows have to be processed")
-            self.assertTrue([each for each in late._heads if isinstance(each, UnreadBlock)])
+            self.assertTrue([each for each in late._headers if isinstance(each, UnreadBlock)])
             self.assertEqual((late.head, late.newest_event_ms), (log.head, log.newest_event_ms))
             first_seq = max(log.oldest.seq, late.oldest.seq)
             both = [
@@ -68,7 +68,7 @@ class UnreadTests(Logs):
                 for one in (log, late)
             ]
             self.assertEqual(both[0], both[1])
-            self.assertEqual({shard for each in late._heads for shard in each.everything.shards}, {None})
+            self.assertEqual({shard for each in late._headers for shard in each.everything.shards}, {None})
             self.assertEqual(bool(both[0]), wanted is not nothing)
             for at_ms in range(700_000, 1_200_000, 7_777):
                 self.assertEqual(late.position_before_ms(at_ms), log.position_before_ms(at_ms))
@@ -129,8 +129,8 @@ class UnreadTests(Logs):
         log = await self.written(url)
         late = await self.opened(url, max_age_ms=600_000, nodes=())
         await self.until(lambda: not late._unread)
-        self.assertEqual([each for each in late._heads if isinstance(each, UnreadBlock)], [])
-        self.assertEqual([each for segment in late._segments for each in segment.blocks], late._heads)
+        self.assertEqual([each for each in late._headers if isinstance(each, UnreadBlock)], [])
+        self.assertEqual([each for segment in late._segments for each in segment.blocks], late._headers)
         for segment in late._segments:
             of_blocks = segment.memory_bytes - segment.own_bytes
             self.assertEqual(of_blocks, sum(block.memory_bytes for block in segment.blocks))

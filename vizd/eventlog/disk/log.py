@@ -25,10 +25,11 @@ from twisted.python.failure import Failure
 from zope.interface import implementer
 
 from vizd.eventlog.base_log import BaseLog
-from vizd.eventlog.block import BlockHead
+from vizd.eventlog.block import BlockHeader
+from vizd.eventlog.disk.free_space import MIN_FREE_BYTES
 from vizd.eventlog.disk.reader import READER_THREADS, BlockCache, Reader
 from vizd.eventlog.disk.rows import Damaged, StoredKeyframe
-from vizd.eventlog.disk.store import MIN_FREE_BYTES, Contents, DamagedDatabase, LostBlocks, Store, is_damage
+from vizd.eventlog.disk.store import Contents, DamagedDatabase, LostBlocks, Store, is_damage
 from vizd.eventlog.disk.worker_thread import IWorkerThread, WorkerThread
 from vizd.eventlog.disk.writer import Entry, LogWriter, WriteBatch, WriteResult
 from vizd.eventlog.interfaces import ILog, IStalling, Stall, StallDetector
@@ -49,14 +50,16 @@ class RestoredHistory:
     :ivar position: the position of the newest keyframe; the oldest position of the log if there is none.
     """
 
-    def __init__(self, reader: Reader, position: Position, heads: Sequence[BlockHead], plain: Sequence[Window]) -> None:
+    def __init__(
+        self, reader: Reader, position: Position, heads: Sequence[BlockHeader], plain: Sequence[Window]
+    ) -> None:
         """
         :param heads: of the blocks after ``position``.
         :param plain: the windows after these blocks.
         """
         self.position = position
         self._reader = reader
-        self._heads = heads
+        self._headers = heads
         self._plain = plain
 
     def newest_pieces(self, part: str) -> Iterator[bytes]:
@@ -79,7 +82,7 @@ class RestoredHistory:
     def windows(self) -> Iterator[Window]:
         """Yield the windows after the keyframe, without damaged ones."""
         unpacker = UnpackedCache()
-        for head in self._heads:
+        for head in self._headers:
             try:
                 found = None if isinstance(head, LostBlocks) else self._reader.read_block(head, "whole")
             except Damaged:
@@ -128,7 +131,7 @@ class BaseDiskLog(BaseLog):
         made = (keyframe.position for keyframe in self._keyframes_before(self.head) if keyframe.position.seq)
         position = next(made, self.oldest)
         with closing(self._store.connect_to_read()) as connection:
-            heads = self._heads[self._block_index(position.seq + 1) :]
+            heads = self._headers[self._block_index(position.seq + 1) :]
             yield RestoredHistory(Reader(connection), position, heads, self._plain)
 
     def _replace_keyframe(self, keyframe: Keyframe, stored: Keyframe) -> None:
@@ -169,15 +172,15 @@ class BaseDiskLog(BaseLog):
             return Page(gap, page.windows, page.position)
         if damaged is None:  # The windows were trimmed during the read.
             return await self.read_page(position, stop, wanted, limits)
-        behind = min(damaged.behind, stop, key=_seq)
+        behind = min(damaged.after, stop, key=_seq)
         return Page(Gap.between(position, behind, self._next_start_ms(behind), "corrupt"), [], behind)
 
-    async def _fill_page(self, page: PageBuilder) -> BlockHead | None:
+    async def _fill_page(self, page: PageBuilder) -> BlockHeader | None:
         """Fill ``page`` until it is full or the range ends. Return a block that can't be read, if there is one."""
         while page.has_more and page.position.seq < self.tail.seq:
             if page.position.seq < self.oldest.seq:
                 return None
-            head = self._heads[self._block_index(page.position.seq + 1)]
+            head = self._headers[self._block_index(page.position.seq + 1)]
             if isinstance(head, LostBlocks):
                 return head
             if not page.enter_block(head):
@@ -202,9 +205,9 @@ class BaseDiskLog(BaseLog):
         the end of the window before ``position``.
         """
         at = self._block_index(position.seq + 1)
-        if at < len(self._heads) and self._heads[at].before.seq == position.seq:
-            return self._heads[at].starts[0]
-        window = self.window_after(position) if at == len(self._heads) else None
+        if at < len(self._headers) and self._headers[at].before.seq == position.seq:
+            return self._headers[at].starts[0]
+        window = self.window_after(position) if at == len(self._headers) else None
         return position.end_ms if window is None else window.start_ms
 
 

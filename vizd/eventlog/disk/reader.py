@@ -8,7 +8,7 @@ from typing import TypeVar
 
 import msgspec
 
-from vizd.eventlog.block import Block, BlockHead, UnpackedEvents
+from vizd.eventlog.block import Block, BlockHeader, UnpackedEvents
 from vizd.eventlog.disk.rows import Damaged, block_of, check_and_decode
 from vizd.eventlog.disk.store import Store
 from vizd.eventlog.disk.worker_thread import IWorkerThread
@@ -34,7 +34,7 @@ class Reader:
         """Close the connection."""
         self._connection.close()
 
-    def read_block(self, head: BlockHead, column: str) -> tuple[Block, UnpackedEvents] | None:
+    def read_block(self, head: BlockHeader, column: str) -> tuple[Block, UnpackedEvents] | None:
         """Return the block of ``head`` and its decompressed events; ``None`` if the row has been deleted.
 
         :param column: ``whole`` or ``rare``.
@@ -103,7 +103,7 @@ class BlockCache:
             thread.stop()
             reader.close()
 
-    async def read_block(self, head: BlockHead, column: str) -> Block | None:
+    async def read_block(self, head: BlockHeader, column: str) -> Block | None:
         """Return the block of ``head``, see ``Reader``."""
         key = head.before.seq, column
         block = self._kept.pop(key, None)

@@ -18,7 +18,7 @@ from zlib import crc32
 
 import msgspec
 
-from vizd.eventlog.block import Block, BlockHead, FacetTable, PackedEvents
+from vizd.eventlog.block import Block, BlockHeader, FacetTable, PackedEvents
 from vizd.eventlog.keyframe import Keyframe
 from vizd.eventlog.window import Position, Window, WindowContents, WindowDraft, split_events
 from vizd.eventlog.zstd import compress, decompress
@@ -32,7 +32,7 @@ __all__ = [
     "block_of",
     "head_of",
     "check_and_decode",
-    "row_of",
+    "encode_row",
     "add_checksum",
     "window_of",
     "StoredKeyframe",
@@ -97,7 +97,7 @@ def _shared(value: Hashable) -> Any:
 
 
 class _Head(msgspec.Struct, Generic[T], array_like=True):
-    """See ``BlockHead``. ``origins`` has one item if all windows have the same origin."""
+    """See ``BlockHeader``. ``origins`` has one item if all windows have the same origin."""
 
     before: Position
     latest_before_ms: int
@@ -166,7 +166,7 @@ def check_and_decode(sealed: bytes | None, seq: int, column: str, decode: Callab
         raise Damaged(f"row {seq}, {column}: {why}") from None
 
 
-def row_of(block: Block) -> Row:
+def encode_row(block: Block) -> Row:
     """Return ``block`` as a row."""
     seq = block.before.seq + 1
     table = [facet.to_row() for facet in block.table.facets]
@@ -191,7 +191,7 @@ def _packed(packed: PackedEvents) -> bytes:
     return _encode(_Events(packed.events, packed.facets, packed.sizes.tobytes(), packed.counts.tobytes()))
 
 
-def head_of(seq: int, sealed: bytes | None) -> BlockHead:
+def head_of(seq: int, sealed: bytes | None) -> BlockHeader:
     """Return the header of the block in this row.
 
     :raises Damaged: the column is damaged.
@@ -199,10 +199,10 @@ def head_of(seq: int, sealed: bytes | None) -> BlockHead:
     return check_and_decode(sealed, seq, "head", _unpack_head)
 
 
-def _unpack_head(body: bytes) -> BlockHead:
+def _unpack_head(body: bytes) -> BlockHeader:
     head = _decode_head(decompress(body))
     starts = array("Q", head.starts)
-    return BlockHead(
+    return BlockHeader(
         head.before,
         head.latest_before_ms,
         head.origins if len(head.origins) > 1 else _shared(head.origins * len(starts)),
@@ -215,7 +215,7 @@ def _unpack_head(body: bytes) -> BlockHead:
     )
 
 
-def block_of(head: BlockHead, rest: bytes | None, events: bytes | None, column: str, facets: Facets) -> Block:
+def block_of(head: BlockHeader, rest: bytes | None, events: bytes | None, column: str, facets: Facets) -> Block:
     """Return the block with the events of ``column``.
 
     :param facets: are shared with other blocks.

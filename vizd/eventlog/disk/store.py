@@ -24,7 +24,8 @@ from pathlib import Path
 
 from twisted.logger import Logger
 
-from vizd.eventlog.block import BlockHead
+from vizd.eventlog.block import BlockHeader
+from vizd.eventlog.disk.free_space import MIN_FREE_BYTES, FreeSpace
 from vizd.eventlog.disk.repair import Replacement, copy_readable_rows
 from vizd.eventlog.disk.rows import Damaged, StoredSummary, block_of, head_of, window_of
 from vizd.eventlog.interfaces import EPOCH_BYTES, UnusableDirectory
@@ -40,8 +41,6 @@ __all__ = [
     "Contents",
     "LostBlocks",
     "MIN_FREE_BYTES",
-    "NoFreeSpace",
-    "FreeSpace",
 ]
 
 _logger = Logger("vizd.store")
@@ -49,21 +48,21 @@ _logger = Logger("vizd.store")
 NOTHING = StoredSummary(0, frozenset(), frozenset())
 
 
-class LostBlocks(BlockHead):
+class LostBlocks(BlockHeader):
     """A replacement for blocks with damaged headers. It has one window, of which only the bounds are known."""
 
-    def __init__(self, left: BlockHead, right: BlockHead) -> None:
+    def __init__(self, left: BlockHeader, right: BlockHeader) -> None:
         """Fill the gap between ``left`` and ``right``."""
         start_ms, end_ms = left.starts[-1] + 1, right.before.end_ms or 0
         counts = array("I", [0] * len(TYPES))
         super().__init__(
-            left.behind, left.latest_ms, [""], array("Q", [start_ms]), array("Q", [end_ms]), counts, NOTHING, NOTHING, 0
+            left.after, left.latest_ms, [""], array("Q", [start_ms]), array("Q", [end_ms]), counts, NOTHING, NOTHING, 0
         )
         self.latest_ms = right.latest_before_ms
-        self.behind = right.before
+        self.after = right.before
 
     def position(self, window: int) -> Position:
-        return self.before if window < 0 else self.behind
+        return self.before if window < 0 else self.after
 
 
 @dataclass(slots=True)
@@ -79,7 +78,7 @@ class Contents:
     :ivar latest_before_ms: the latest end of all windows before ``windows``.
     """
 
-    heads: list[BlockHead] = field(default_factory=list)
+    heads: list[BlockHeader] = field(default_factory=list)
     windows: list[Window] = field(default_factory=list)
     keyframes: list[tuple[int, int]] = field(default_factory=list)
     damaged: list[str] = field(default_factory=list)
@@ -88,7 +87,7 @@ class Contents:
     latest_before_ms: int = 0
 
     @property
-    def behind(self) -> Position:
+    def after(self) -> Position:
         """The position after the newest window."""
         return self.windows[-1].position if self.windows else self.before
 
@@ -107,7 +106,7 @@ def read_contents(connection: sqlite3.Connection) -> Contents:
             contents.damaged.append(str(why))
             contents.lost_end = True
             continue
-        last = contents.heads[-1].behind.seq if contents.heads else head.before.seq
+        last = contents.heads[-1].after.seq if contents.heads else head.before.seq
         if head.before.seq > last:
             contents.heads.append(LostBlocks(contents.heads[-1], head))
         elif head.before.seq < last:
@@ -118,7 +117,7 @@ def read_contents(connection: sqlite3.Connection) -> Contents:
         if not is_sealed and len(head) == 1:
             unsealed.add(seq)
     if contents.heads:
-        contents.before, contents.latest_before_ms = contents.heads[-1].behind, contents.heads[-1].latest_ms
+        contents.before, contents.latest_before_ms = contents.heads[-1].after, contents.heads[-1].latest_ms
     _restore_windows(connection, contents, unsealed)
     sizes = "SELECT seq, total(length(pieces)) FROM keyframes GROUP BY seq ORDER BY seq"
     contents.keyframes = [(seq, int(size_bytes)) for seq, size_bytes in connection.execute(sizes)]
@@ -140,78 +139,10 @@ def _restore_windows(connection: sqlite3.Connection, contents: Contents, unseale
     contents.windows = windows[::-1]
 
 
-def _read_window(connection: sqlite3.Connection, head: BlockHead, facets: Facets) -> Window:
+def _read_window(connection: sqlite3.Connection, head: BlockHeader, facets: Facets) -> Window:
     seq = head.before.seq + 1
     rest, whole = connection.execute("SELECT rest, whole FROM blocks WHERE seq = ?", (seq,)).fetchone()
     return window_of(block_of(head, rest, whole, "whole", facets))
-
-
-MIN_FREE_BYTES = 256 << 20
-"""This space is left to other programs, and to the -wal file of the database, which grows during long reads."""
-CHECK_EVERY_S = 1.0
-MAX_RELEASED_PAGES = 256
-"""Pages of 4 KiB that one transaction releases. They are moved within the file, which takes some milliseconds."""
-MIB = 1 << 20
-
-
-class NoFreeSpace(Exception):
-    """The message contains the free and the required space."""
-
-
-class FreeSpace:
-    """The free space for one database. All methods are called in the writer thread.
-
-    :ivar is_short: at the last check there was too little space, even with the unused space in the database.
-    """
-
-    def __init__(self, path: Path, min_free_bytes: int, monotonic: Callable[[], float]) -> None:
-        """
-        :param path: the database.
-        :param min_free_bytes: the required space.
-        :param monotonic: returns seconds from any start.
-        """
-        self._path = path
-        self._min_free_bytes = min_free_bytes
-        self._monotonic = monotonic
-        self._checked_s = float("-inf")
-        self._free_bytes = 0
-        self._spare_bytes = 0
-        self.is_short = False
-
-    def check(self, connection: sqlite3.Connection) -> bool:
-        """Check the free space once a second, and each time while it is low. Return whether it was checked now."""
-        now_s = self._monotonic()
-        if not self.is_low and now_s - self._checked_s < CHECK_EVERY_S:
-            return False
-        self._checked_s = now_s
-        filesystem = os.statvfs(self._path)
-        self._free_bytes = filesystem.f_bavail * filesystem.f_frsize
-        # The size of the file changes only at a checkpoint, so it may differ from the size of the pages.
-        ((page_bytes,), (pages,), (unused,)) = (
-            connection.execute(f"PRAGMA {name}").fetchone() for name in ("page_size", "page_count", "freelist_count")
-        )
-        self._spare_bytes = self._path.stat().st_size - (pages - unused) * page_bytes
-        self.is_short = self._free_bytes + self._spare_bytes < self._min_free_bytes
-        return True
-
-    @property
-    def is_low(self) -> bool:
-        """Whether the filesystem had too little free space at the last check."""
-        return self._free_bytes < self._min_free_bytes
-
-    def release_pages(self, connection: sqlite3.Connection) -> None:
-        """Release some unused space of the database if the free space is low. Call this within a transaction."""
-        if self.is_low:
-            connection.execute(
-                f"PRAGMA incremental_vacuum({MAX_RELEASED_PAGES})"
-            ).fetchall()  # Each row releases a page.
-
-    def make_error(self) -> NoFreeSpace:
-        """Return the error to raise if nothing is left to trim."""
-        return NoFreeSpace(
-            f"{self._free_bytes // MIB} MiB are free on the filesystem of {self._path.parent}, but"
-            f" {self._min_free_bytes // MIB} MiB are required: free some disk space"
-        )
 
 
 SCHEMA = 1
@@ -315,7 +246,7 @@ class Store:
         with self._open_connection() as connection:
             contents = read_contents(connection)
             if contents.lost_end:
-                self._delete_end(connection, contents.behind)
+                self._delete_end(connection, contents.after)
         return contents
 
     def _delete_end(self, connection: sqlite3.Connection, behind: Position) -> None:

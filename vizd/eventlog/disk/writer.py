@@ -6,9 +6,9 @@ from dataclasses import dataclass
 
 import msgspec
 
-from vizd.eventlog.block import Block, BlockHead, FacetTable
-from vizd.eventlog.disk.rows import Row, add_checksum, head_of, row_of
-from vizd.eventlog.disk.store import FreeSpace
+from vizd.eventlog.block import Block, BlockHeader, FacetTable
+from vizd.eventlog.disk.free_space import FreeSpace
+from vizd.eventlog.disk.rows import Row, add_checksum, encode_row, head_of
 from vizd.eventlog.keyframe import MultipartKeyframe
 from vizd.eventlog.window import Position, Window
 
@@ -68,7 +68,7 @@ class WriteResult:
     :ivar is_short: the free space was checked and is too small.
     """
 
-    head: BlockHead | None
+    head: BlockHeader | None
     keyframe_bytes: int
     is_trimmed: bool
     is_short: bool
@@ -101,7 +101,7 @@ class LogWriter:
         rows = [self._row_of(entry) for entry in batch.entries]
         block = None
         if batch.sealed_before is not None:
-            block = row_of(Block(batch.sealed_before, batch.sealed, FacetTable(), batch.sealed_latest_before_ms))
+            block = encode_row(Block(batch.sealed_before, batch.sealed, FacetTable(), batch.sealed_latest_before_ms))
         execute = self._connection.execute
         execute("BEGIN IMMEDIATE")
         try:
@@ -122,7 +122,7 @@ class LogWriter:
         return WriteResult(head, keyframe_bytes, is_trimmed, has_looked and self._free_space.is_short)
 
     def _row_of(self, entry: Entry) -> Row:
-        return row_of(Block(entry.before, [entry.window], FacetTable(), entry.latest_before_ms))
+        return encode_row(Block(entry.before, [entry.window], FacetTable(), entry.latest_before_ms))
 
     def _write_keyframe(self, keyframe: MultipartKeyframe) -> int:
         """Add ``keyframe``, and delete the parts of earlier ones that it makes useless. Return the size of the parts

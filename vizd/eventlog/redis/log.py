@@ -19,7 +19,7 @@ from twisted.internet.task import deferLater
 from twisted.logger import Logger
 from zope.interface import implementer
 
-from vizd.eventlog.block import Block, BlockHead
+from vizd.eventlog.block import Block, BlockHeader
 from vizd.eventlog.interfaces import STALLED_AFTER_S, ILog, IStalling, Stall, StallDetector
 from vizd.eventlog.keyframe import STATE, Keyframe, MultipartKeyframe
 from vizd.eventlog.memory import MemoryLog
@@ -384,7 +384,7 @@ class RedisLog(MemoryLog):
 
     # History from before the start.
 
-    def _block(self, head: BlockHead) -> Block:
+    def _block(self, head: BlockHeader) -> Block:
         return head.block if isinstance(head, UnreadBlock) else super()._block(head)
 
     def _convert_unread_block(self) -> None:
@@ -397,7 +397,7 @@ class RedisLog(MemoryLog):
             block = self._block(segment.blocks[index])
             segment.replace_block(index, block)
             self._older_bytes = None
-            self._heads[self._block_index(block.behind.seq)] = block
+            self._headers[self._block_index(block.after.seq)] = block
 
     # Keyframes.
 

@@ -16,7 +16,7 @@ from contextlib import suppress
 from dataclasses import dataclass, field
 from functools import cached_property
 
-from vizd.eventlog.block import Block, BlockHead, FacetTable
+from vizd.eventlog.block import Block, BlockHeader, FacetTable
 from vizd.eventlog.interfaces import EPOCH_BYTES
 from vizd.eventlog.keyframe import STATE, Keyframe
 from vizd.eventlog.redis.connection import RedisConnection, RedisRefusal
@@ -85,7 +85,7 @@ class _Summary:
         return self._lazy_block.block.everything.shards
 
 
-class UnreadBlock(BlockHead):
+class UnreadBlock(BlockHeader):
     """A block whose windows are still as they are in the stream."""
 
     __slots__ = ("_lazy_block",)

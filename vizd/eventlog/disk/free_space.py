@@ -1,0 +1,82 @@
+"""Watches the free space on the filesystem of the log, so that the log shrinks before the disk is full."""
+
+import os
+import sqlite3
+from collections.abc import Callable
+from pathlib import Path
+
+__all__ = ["FreeSpace", "MIN_FREE_BYTES", "NoFreeSpace"]
+
+MIN_FREE_BYTES = 256 << 20
+"""This space is left to other programs, and to the -wal file of the database, which grows during long reads."""
+CHECK_EVERY_S = 1.0
+"""A check needs system calls and queries, so not every transaction makes one."""
+MAX_RELEASED_PAGES = 256
+"""Pages of 4 KiB that one transaction releases. They are moved within the file, which takes some milliseconds."""
+_MIB = 1 << 20
+
+
+class NoFreeSpace(Exception):
+    """The disk is too full to write the log. The message contains the free and the required space."""
+
+
+class FreeSpace:
+    """The free space for one database. All methods are called in the writer thread.
+
+    The space is *low* if the filesystem has too little. It is *short* if that would also be true after the database
+    has released its unused pages: then only trimming the log helps.
+
+    :ivar is_short: whether the space was short at the last check.
+    """
+
+    def __init__(self, path: Path, min_free_bytes: int, monotonic: Callable[[], float]) -> None:
+        """
+        :param path: the database.
+        :param min_free_bytes: the required space.
+        :param monotonic: returns seconds from any start.
+        """
+        self._path = path
+        self._min_free_bytes = min_free_bytes
+        self._monotonic = monotonic
+        self._checked_s = float("-inf")
+        self._free_bytes = 0
+        self.is_short = False
+
+    @property
+    def is_low(self) -> bool:
+        """Whether the space was low at the last check."""
+        return self._free_bytes < self._min_free_bytes
+
+    def check(self, connection: sqlite3.Connection) -> bool:
+        """Check the free space once a second, and each time while it is low. Return whether it was checked now."""
+        now_s = self._monotonic()
+        if not self.is_low and now_s - self._checked_s < CHECK_EVERY_S:
+            return False
+        self._checked_s = now_s
+        filesystem = os.statvfs(self._path)
+        self._free_bytes = filesystem.f_bavail * filesystem.f_frsize
+        self.is_short = self._free_bytes + self._unused_bytes(connection) < self._min_free_bytes
+        return True
+
+    def _unused_bytes(self, connection: sqlite3.Connection) -> int:
+        """Return the space in the file of the database that holds no data."""
+        [page_bytes] = connection.execute("PRAGMA page_size").fetchone()
+        [pages] = connection.execute("PRAGMA page_count").fetchone()
+        [unused_pages] = connection.execute("PRAGMA freelist_count").fetchone()
+        used_bytes = (pages - unused_pages) * page_bytes
+        # The size of the file changes only at a checkpoint, so it may differ from the size of the pages.
+        return self._path.stat().st_size - used_bytes
+
+    def release_pages(self, connection: sqlite3.Connection) -> None:
+        """Release some unused pages of the database if the space is low. Call this within a transaction."""
+        if self.is_low:
+            vacuum = connection.execute(f"PRAGMA incremental_vacuum({MAX_RELEASED_PAGES})")
+            # SQLite releases one page for each row that is fetched.
+            vacuum.fetchall()
+
+    def make_error(self) -> NoFreeSpace:
+        """Return the error to raise if the space is short and nothing is left to trim."""
+        return NoFreeSpace(
+            f"{self._free_bytes // _MIB} MiB are free on the filesystem of {self._path.parent}, but"
+            f" {self._min_free_bytes // _MIB} MiB are required: free some disk space"
+        )
