@@ -203,6 +203,7 @@ class Vizd(MultiService):
         config = self._config
         if not self._credentials.receivers:
             return None
+        from vizd.notify.schedule import Settings
         from vizd.notify.service import Notifier
         from vizd.notify.stores import FileStore, Memory, RedisStore
 
@@ -214,8 +215,14 @@ class Vizd(MultiService):
         elif config.data_dir is not None:
             store = FileStore(config.data_dir / "notifications.json", self._reactor)
             stale_store = FileStore(config.data_dir / "notifications-stale.json", self._reactor)
+        settings = Settings(
+            severity=config.notify_severity,
+            repeat_s=config.notify_repeat_hours * 3_600,
+            cluster_name=config.cluster_name,
+            public_url=config.public_url,
+        )
         return Notifier(
-            config,
+            settings,
             self._credentials.receivers,
             self._storage.folds,
             staleness=lambda: self._staleness.current,

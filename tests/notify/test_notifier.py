@@ -7,10 +7,9 @@ from twisted.trial.unittest import SynchronousTestCase
 from tests.support.folds.scripted_cluster import START_MS, ScriptedCluster
 from tests.support.notifications import ThreadsClock
 from tests.support.web.webhook import Webhook
-from vizd.config.options import Config
 from vizd.eventlog.window import SilenceRequest
 from vizd.notify.receivers import read_receivers
-from vizd.notify.schedule import GIVE_UP_S
+from vizd.notify.schedule import GIVE_UP_S, Settings
 from vizd.notify.service import Notifier
 from vizd.notify.stores import FAILING_ELSEWHERE, Store
 from vizd.staleness import Staleness
@@ -48,7 +47,7 @@ class NotifierTests(SynchronousTestCase):
 
     def start(self, store: Store | None = None) -> Notifier:
         notifier = Notifier(
-            Config.read({}, {}),
+            Settings(repeat_s=4 * 3_600),
             self.receivers,
             self.cluster.folds,
             staleness=self.staleness,

@@ -12,7 +12,6 @@ from twisted.internet.defer import TimeoutError as TimedOut
 from twisted.internet.task import LoopingCall
 from twisted.logger import Logger
 
-from vizd.config.options import Config
 from vizd.folds import Folds
 from vizd.notify.attempt import Attempt
 from vizd.notify.dispatcher import Dispatcher
@@ -49,7 +48,7 @@ class Notifier(Service):
 
     def __init__(
         self,
-        config: Config,
+        settings: Settings,
         receivers: Sequence[Receiver],
         folds: Folds,
         *,
@@ -65,7 +64,7 @@ class Notifier(Service):
             (str(each.line), each.service, result): 0 for each in receivers for result in ("sent", "failed", "dropped")
         }
         self._receivers = receivers
-        self._severity = config.notify_severity
+        self._severity = settings.severity
         self._folds = folds
         self._staleness = staleness
         self._reactor = reactor
@@ -74,12 +73,6 @@ class Notifier(Service):
         self._threads: dict[Receiver, Thread] = {}
         self._locks = {each: DeferredLock() for each in receivers}
         self._stale_alarm = StaleAlarm(socket.gethostname())
-        settings = Settings(
-            severity=config.notify_severity,
-            repeat_s=config.notify_repeat_hours * 3_600,
-            cluster_name=config.cluster_name,
-            public_url=config.public_url,
-        )
         common: dict[str, Any] = {
             "send": self._send,
             "on_drop": self._report_dropped,
