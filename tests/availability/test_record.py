@@ -3,9 +3,10 @@
 from twisted.trial.unittest import SynchronousTestCase
 
 from tests.support.sim.recordings import played
-from vizd.availability.days import DAY_MS, Totals, split_into_days
+from vizd.availability.days import Totals, split_into_days
 from vizd.availability.record import Period, Record
 from vizd.messages.availability import Times
+from vizd.util.time_units import DAY_MS
 
 
 class RecordTests(SynchronousTestCase):

@@ -26,6 +26,7 @@ from vizd.eventlog.interfaces import ILog
 from vizd.eventlog.window import Window
 from vizd.incidents.fold import Incidents
 from vizd.incidents.incident import Incident
+from vizd.util.time_units import DAY_MS
 
 __all__ = ["Archive", "Clocks", "Retention", "WriteFile"]
 
@@ -36,7 +37,6 @@ WriteFile = Callable[[BytesIO, int, int | None, Callable[[], Awaitable[None]]], 
 """Writes the incident file from one time to another, or to the head. It awaits its last argument between two slices."""
 
 _MINUTE_MS = 60_000
-_DAY_MS = 86_400_000
 _RETRY_MS, _MAX_RETRY_MS = 5_000, 300_000
 """The delay after a failure doubles within these limits."""
 _MAX_FAILURES = 20
@@ -369,12 +369,12 @@ class Archive(Service):
         wall_ms = self._clocks.wall_ms()  # The log's clock would stay ahead after the wall clock has been corrected.
         monotonic_ms = self._clocks.monotonic_ms()
         now_ms = self._age_clock.read(wall_ms, monotonic_ms)
-        if wall_ms - now_ms >= _DAY_MS and not self._has_reported_jump:
+        if wall_ms - now_ms >= DAY_MS and not self._has_reported_jump:
             self._has_reported_jump = True
             _logger.warn(
                 "the clock has jumped forward by {days} days; this deletes no incident of the archive."
                 " Check the clock. If it is right, the jump counts for their age after a restart",
-                days=(wall_ms - now_ms) // _DAY_MS,
+                days=(wall_ms - now_ms) // DAY_MS,
             )
         if not self._age_clock.has_settled(monotonic_ms):
             return 0

@@ -6,10 +6,10 @@ from collections.abc import Iterable, Iterator
 from vizd.availability.record import Period, Record, State
 from vizd.incidents.incident import Incident
 from vizd.messages.availability import Times
+from vizd.util.time_units import DAY_MS
 
-__all__ = ["DAY_MS", "Totals", "split_into_days"]
+__all__ = ["Totals", "split_into_days"]
 
-DAY_MS = 86_400_000
 _SHARE_STEPS = 1_000_000
 """A share has six decimals, and is rounded down: only a time without any outage has the share 1."""
 

@@ -9,11 +9,11 @@ import click
 
 from vizd.client.messages import Connected
 from vizd.client.timestamps import MAX_MS, clock
+from vizd.util.time_units import DAY_MS
 
 __all__ = ["INSTANT", "DaemonClock", "Time", "duration_text", "span_text"]
 
-_DAY_MS = 86_400_000
-_UNITS_MS = {"ms": 1, "s": 1_000, "m": 60_000, "h": 3_600_000, "d": _DAY_MS}
+_UNITS_MS = {"ms": 1, "s": 1_000, "m": 60_000, "h": 3_600_000, "d": DAY_MS}
 _TIME_AGO = re.compile(r"-?(\d{1,20}(?:\.\d+)?)(ms|s|m|h|d)")
 _TIME_OF_DAY = re.compile(r"([01]?\d|2[0-3]):([0-5]\d)(?::([0-5]\d(?:\.\d+)?))?Z?")
 _SECONDS = range(10**9, 10**10)
@@ -53,8 +53,8 @@ class Time(NamedTuple):
         """Return milliseconds since the Unix epoch. A time of day is the last one, or the next after ``after_ms``."""
         if self.kind == "of-day":
             if after_ms is not None:
-                return after_ms + (self.ms - after_ms) % _DAY_MS
-            return now_ms - (now_ms - self.ms) % _DAY_MS
+                return after_ms + (self.ms - after_ms) % DAY_MS
+            return now_ms - (now_ms - self.ms) % DAY_MS
         return self.ms if self.kind == "fixed" else max(0, now_ms - self.ms)
 
 

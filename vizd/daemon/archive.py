@@ -10,13 +10,13 @@ from vizd.archive.directory import Directory
 from vizd.archive.service import Archive, Clocks, Retention
 from vizd.config.options import Config
 from vizd.eventlog.disk.worker_thread import IWorkerThread, WorkerThread
+from vizd.util.time_units import DAY_MS
 from vizd.web.endpoints.archive import OpenedFiles
 from vizd.web.file_export import write_file
 from vizd.web.parts import DaemonParts
 
 __all__ = ["create_archive", "space_of_log"]
 
-_DAY_MS = 86_400_000
 _LONG_READS_BYTES = 64 << 20
 """The files of the log grow by up to this much during a long read."""
 
@@ -53,7 +53,7 @@ def create_archive(
         return await open_file(file, parts.admission, reactor, next_slice)
 
     retention = Retention(
-        config.keep_incidents_days * _DAY_MS, config.keep_incidents_mb << 20, config.buffer_minutes * 60_000
+        config.keep_incidents_days * DAY_MS, config.keep_incidents_mb << 20, config.buffer_minutes * 60_000
     )
     start_thread = start_thread or partial(WorkerThread, "archive", reactor)
     archive = Archive(

@@ -4,12 +4,13 @@ from collections.abc import Iterable
 
 from twisted.web.server import Request
 
-from vizd.availability.days import DAY_MS, Totals, split_into_days
+from vizd.availability.days import Totals, split_into_days
 from vizd.incidents.report import iso_time
 from vizd.messages.availability import Times
 from vizd.schema.messages import schema_of, summary_of
 from vizd.schema.openapi import Operation, Parameter
 from vizd.schema.schema import STRING, array, object_with, ref, string_enum
+from vizd.util.time_units import DAY_MS
 from vizd.web.query import FROM, STALE, TO, Query, instant
 from vizd.web.responses import ApiEndpoint
 from vizd.web.site import send_body, send_json

@@ -1,0 +1,5 @@
+"""Units of time, in milliseconds."""
+
+__all__ = ["DAY_MS"]
+
+DAY_MS = 86_400_000
