@@ -1,23 +1,26 @@
-"""The folds over the log, such as the state, the verdicts and the incidents. ``Folds`` lists all of them.
+"""All folds over the log, such as the state, the verdicts and the incidents.
 
-A keyframe contains them in named parts. After it has been restored, only the windows after it have to be folded.
+A fold is an object that processes each window of the log in order, and computes something from them. A keyframe is the
+saved content of the folds at one position, in named parts. After it has been restored, only the windows after it have
+to be folded.
 """
 
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from functools import partial
 from typing import Protocol, TypeVar
 
+import msgspec
 from twisted.logger import Logger
 
 from vizd.availability.fold import Availability
 from vizd.eventlog.interfaces import ILog
 from vizd.eventlog.keyframe import STATE
 from vizd.eventlog.window import Position, Window
-from vizd.incident_file.stored import Settings
 from vizd.incidents.fold import CLOSES_AFTER_MS, Incidents
 from vizd.insight.fold import Insight
 from vizd.insight.rules.shard_writes import ShardWithoutLeader
 from vizd.insight.thresholds import Thresholds
+from vizd.legacy import incidents_v1, insight_v1, tables_v1
 from vizd.state.coverage import Coverage
 from vizd.state.newest.keyframe import encode_view, restore_projection
 from vizd.state.newest.projection import Projection
@@ -27,24 +30,53 @@ from vizd.state.timeline import keyframe as timeline_keyframe
 from vizd.state.timeline.fold import Timeline
 from vizd.verdicts.cluster import Cluster
 
-__all__ = ["PART_RETENTION_MS", "Folds"]
+__all__ = ["PART_RETENTION_MS", "Folds", "Settings"]
 
 _logger = Logger("vizd.folds")
 
 T = TypeVar("T")
 
-_COVERAGE, _TIMELINE, _INSIGHT, _POSITIONS = "coverage", timeline_keyframe.TIMELINE_PART, "insight", "positions"
+_PartReader = Callable[[str], Iterable[bytes]]
+"""Returns the pieces of the part with this name."""
+
+_COVERAGE = "coverage"
+_TIMELINE = timeline_keyframe.TIMELINE_PART
+_INSIGHT = "insight"
 _INCIDENTS = "incidents"
+_POSITIONS = "positions"
 _SILENCES = "silences"
 _AVAILABILITY = "availability"
+
 PART_RETENTION_MS: Mapping[str, int | None] = {
     STATE: None,
-    **dict.fromkeys((_COVERAGE, _TIMELINE, _INSIGHT, _INCIDENTS, _POSITIONS, _SILENCES, _AVAILABILITY), 0),
+    _COVERAGE: 0,
+    _TIMELINE: 0,
+    _INSIGHT: 0,
+    _INCIDENTS: 0,
+    _POSITIONS: 0,
+    _SILENCES: 0,
+    _AVAILABILITY: 0,
     **timeline_keyframe.RECORD_PARTS,
 }
-"""How long the log keeps each part of a keyframe. ``None``: as long as it has the windows after the keyframe. 0: until
-the next keyframe is complete. Otherwise: for this many milliseconds after the time of the keyframe; such parts of
-several keyframes are restored together."""
+"""How long the log keeps each part of a keyframe.
+
+- ``None``: as long as it has the windows after the keyframe.
+- 0: until the next keyframe is complete.
+- Otherwise: for this many milliseconds after the time of the keyframe. Such parts of several keyframes are restored
+  together.
+"""
+
+
+class Settings(msgspec.Struct, frozen=True):
+    """The options of the daemon that its answers depend on. An incident file stores them.
+
+    :ivar coalesce_ms: the length of a window. The other three are the arguments of ``Folds``.
+    """
+
+    max_age_ms: int = 3_600_000
+    incident_end_ms: int = CLOSES_AFTER_MS
+    thresholds: Thresholds = Thresholds()
+    coalesce_ms: int = 50
 
 
 class Fold(Protocol):
@@ -91,9 +123,9 @@ class Folds:
             forget_after_ms=thresholds.forget_after_ms,
             replication_factor=thresholds.replication_factor,
         )
+        self.timeline.members = self.cluster.members
         self.insight = Insight(self.cluster, thresholds)
         self.incidents = Incidents(self.cluster, self.insight, incident_end_ms)
-        self.timeline.members = self.cluster.members
         self.availability = Availability(self.cluster.statuses)
         self.positions = StoredPublishers()
         self.silences = Silences()
@@ -123,18 +155,24 @@ class Folds:
         :param oldest_ms: ``ILog.oldest_start_ms`` after the window was appended; ``None``: nothing has been trimmed
             since.
         """
-        if 0 < self.projection.position.seq < window.seq - 1:
-            events = window.position.total_events - sum(window.counts)
-            self.projection.skip_unreadable(Position(window.seq - 1, events, self.projection.position.end_ms))
-            self.coverage.skip_unreadable(window.start_ms)
-        for each in self.in_order:
+        follows_missing_windows = 0 < self.projection.position.seq < window.seq - 1
+        if follows_missing_windows:
+            self._skip_to(window)
+        for fold in self.in_order:
             try:
-                each.fold(window)
-            except Exception:  # An error in one fold must not keep the daemon from storing events.
+                fold.fold(window)
+            except Exception:
+                # An error in one fold must not keep the daemon from storing events.
                 self.failed_ms = window.end_ms
-                _logger.failure("{fold} could not fold {window}", fold=type(each).__name__, window=window)
+                _logger.failure("{fold} could not fold {window}", fold=type(fold).__name__, window=window)
         if oldest_ms is not None:
             self.trim(oldest_ms)
+
+    def _skip_to(self, window: Window) -> None:
+        """Note that the windows between the last one and this one could not be read."""
+        events_before = window.position.total_events - sum(window.counts)
+        self.projection.skip_unreadable(Position(window.seq - 1, events_before, self.projection.position.end_ms))
+        self.coverage.skip_unreadable(window.start_ms)
 
     def trim(self, oldest_ms: int) -> None:
         """Remove what is older than the oldest window of the log."""
@@ -149,21 +187,21 @@ class Folds:
         """Fold each window that is appended to ``log`` from now on."""
         log.listen(lambda window: self.fold(window, log.oldest_start_ms))
 
-    # Keyframes.
+    # Making keyframes.
 
     def state_pieces(self) -> Iterable[bytes]:
         """Return the pieces of the current state. A log in memory, which ends with the daemon, needs no other part."""
-        return self._log_errors(encode_view(self.projection.view()))
+        return _logging_errors(encode_view(self.projection.view()))
 
     def keyframe_parts(self, *, whole: bool = False) -> Iterator[tuple[str, bytes]]:
         """Return the pieces of all folds as they are now, each with the name of its part, see ``PART_RETENTION_MS``.
 
-        They can be created while windows are folded. The log must store all of them or none. If it stores none, some
-        seconds of the timeline are missing after a restart, because the next keyframe does not repeat them.
+        They can be read while further windows are folded. The log must store all of them or none. If it stores none,
+        some seconds of the timeline are missing after a restart, because the next keyframe does not repeat them.
 
         :param whole: the keyframe must not depend on others, so it repeats what they contain.
         """
-        made = {
+        pieces_by_part = {
             STATE: encode_view(self.projection.view()),
             _COVERAGE: self.coverage.keyframe(),
             _INSIGHT: self.insight.keyframe(),
@@ -173,21 +211,12 @@ class Folds:
             _AVAILABILITY: self.availability.keyframe(),
             **self.timeline.keyframe(whole=whole),
         }
-        return self._log_errors((part, piece) for part, of_part in made.items() for piece in of_part)
+        return _logging_errors((part, piece) for part, pieces in pieces_by_part.items() for piece in pieces)
 
-    def _log_errors(self, made: Iterable[T]) -> Iterator[T]:
-        """Return ``made``. An error is logged when it occurs, because the log continues without that keyframe."""
-        try:
-            yield from made
-        except Exception:
-            _logger.failure("a keyframe could not be created; a restart has to read more of the log")
-            raise
+    # Restoring keyframes.
 
     def restore(
-        self,
-        position: Position,
-        newest: Callable[[str], Iterable[bytes]],
-        history: Callable[[str], Iterable[Iterable[bytes]]],
+        self, position: Position, newest: _PartReader, history: Callable[[str], Iterable[Iterable[bytes]]]
     ) -> None:
         """Restore a keyframe. Call it before the first window is folded and before the projection is used.
 
@@ -199,43 +228,69 @@ class Folds:
         :param history: returns the pieces of a part for each keyframe up to this one that is still kept, the oldest
             first.
         """
-        if not self._restore_part(STATE, position, lambda: self._restore_projection(newest(STATE))):
+        try_part = partial(_try_to_restore, position)
+        if not try_part(STATE, lambda: self._restore_projection(newest)):
             self.projection = self.new_projection()
             self.projection.restore_position(position, position.end_ms or 0, lost_forever=True, lost_ms=None)
-        self._restore_part(_COVERAGE, position, lambda: self.coverage.restore(newest(_COVERAGE)))
-        self._restore_part(_TIMELINE, position, lambda: self.timeline.restore(newest(_TIMELINE)))
-        of_incidents = partial(_optional, newest, _INCIDENTS)
-        self._restore_part(_INSIGHT, position, lambda: self.insight.restore(newest(_INSIGHT), of_incidents))
-        self._restore_part(_POSITIONS, position, lambda: self.positions.restore(newest(_POSITIONS)))
-        self._restore_part(_SILENCES, position, lambda: self.silences.restore(_optional(newest, _SILENCES)))
-        self._restore_part(_AVAILABILITY, position, lambda: self.availability.restore(_optional(newest, _AVAILABILITY)))
+        try_part(_COVERAGE, lambda: self.coverage.restore(newest(_COVERAGE)))
+        try_part(_TIMELINE, lambda: self.timeline.restore(newest(_TIMELINE)))
+        try_part(_INSIGHT, lambda: self._restore_insight(newest))
+        try_part(_POSITIONS, lambda: self.positions.restore(newest(_POSITIONS)))
+        try_part(_SILENCES, lambda: self.silences.restore(_optional_part(newest, _SILENCES)))
+        try_part(_AVAILABILITY, lambda: self.availability.restore(_optional_part(newest, _AVAILABILITY)))
         for part in timeline_keyframe.RECORD_PARTS:
-            for of_keyframe in history(part):
-                self._restore_part(part, position, partial(self.timeline.restore_history, part, of_keyframe))
+            for pieces in history(part):
+                try_part(part, partial(self.timeline.restore_history, part, pieces))
         # Last, because incidents are made from the findings and the timeline if the keyframe has none, or damaged ones.
-        if not self._restore_part(_INCIDENTS, position, lambda: self.incidents.restore(of_incidents())):
+        if not try_part(_INCIDENTS, lambda: self._restore_incidents(newest)):
             self.incidents.restore(())
 
-    def _restore_projection(self, of_state: Iterable[bytes]) -> None:
-        for _ in restore_projection(self.projection, of_state):
+    def _restore_projection(self, newest: _PartReader) -> None:
+        # It works in steps for callers that must not block. Nothing waits for this one.
+        for _ in restore_projection(self.projection, newest(STATE)):
             pass
 
-    def _restore_part(self, part: str, position: Position, take: Callable[[], None]) -> bool:
-        """Call ``take``, and return whether it could read the part."""
-        try:
-            take()
-        except ValueError as why:
-            _logger.warn(
-                "the part {part} of the keyframe before window {seq} can't be read, so it is empty there: {why}",
-                part=part,
-                seq=position.seq + 1,
-                why=why,
-            )
-            return False
-        return True
+    def _restore_insight(self, newest: _PartReader) -> None:
+        pieces = list(newest(_INSIGHT))
+        if insight_v1.codec.has_version(pieces):
+            stored = insight_v1.read_insight(pieces, incident_pieces=partial(_optional_part, newest, _INCIDENTS))
+            self.insight.restore_converted(stored)
+        else:
+            self.insight.restore(pieces)
+
+    def _restore_incidents(self, newest: _PartReader) -> None:
+        pieces = list(_optional_part(newest, _INCIDENTS))
+        if tables_v1.incidents_codec.has_version(pieces):
+            self.incidents.restore_converted(incidents_v1.read_incidents(pieces, self.cluster))
+        else:
+            self.incidents.restore(pieces)
 
 
-def _optional(newest: Callable[[str], Iterable[bytes]], part: str) -> Iterable[bytes]:
+def _logging_errors(pieces: Iterable[T]) -> Iterator[T]:
+    """Yield the pieces of a keyframe. An error is logged here, because the log continues without that keyframe."""
+    try:
+        yield from pieces
+    except Exception:
+        _logger.failure("a keyframe could not be created; a restart has to read more of the log")
+        raise
+
+
+def _try_to_restore(position: Position, part: str, restore: Callable[[], None]) -> bool:
+    """Call ``restore``, and return whether it could read the part. If not, log a warning."""
+    try:
+        restore()
+    except ValueError as error:
+        _logger.warn(
+            "the part {part} of the keyframe before window {seq} can't be read, so it is empty there: {why}",
+            part=part,
+            seq=position.seq + 1,
+            why=error,
+        )
+        return False
+    return True
+
+
+def _optional_part(newest: _PartReader, part: str) -> Iterable[bytes]:
     """Return the pieces of a part that earlier versions did not store; none if it is missing."""
     try:
         return newest(part)

@@ -26,7 +26,7 @@ from vizd.cli.lookup import Filter
 from vizd.cli.options import CommonOptions
 from vizd.client.errors import DaemonError
 from vizd.client.subscription import Subscription
-from vizd.incident_file.export import read_content
+from vizd.incident_file.content import read_content
 from vizd.wire.vizd_pb2 import (
     SWIM_KIND_ALIVE,
     SWIM_KIND_CONFIRM,

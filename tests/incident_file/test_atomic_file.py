@@ -1,11 +1,11 @@
-"""Tests of ``vizd.incident_file.export``."""
+"""Tests of ``vizd.incident_file.atomic_file``."""
 
 import os
 from pathlib import Path
 
 from twisted.trial.unittest import SynchronousTestCase
 
-from vizd.incident_file.export import new_file
+from vizd.incident_file.atomic_file import new_file
 
 
 class NewFileTests(SynchronousTestCase):

@@ -18,8 +18,8 @@ from vizd.incidents.fold import Incidents
 from vizd.incidents.grouping import Groups
 from vizd.insight.cases import Cases
 from vizd.insight.finding import FindingStore
-from vizd.insight.keyframe_v1 import incidents_codec
 from vizd.insight.thresholds import parse_thresholds
+from vizd.legacy.tables_v1 import incidents_codec
 from vizd.state import snapshots
 from vizd.verdicts.reports import Reports
 

@@ -19,13 +19,13 @@ from vizd.eventlog.keyframe import STATE, Keyframe
 from vizd.eventlog.pages import SealedWindow, UnpackedCache
 from vizd.eventlog.window import START, Position, Window, WindowDraft
 from vizd.events.facet import Facets
-from vizd.folds import Folds
+from vizd.folds import Folds, Settings
 from vizd.incident_file.chunks import MAX_FILE_BYTES, DamagedPart, NotAnIncident, PackedChunk, too_large
 from vizd.incident_file.decoded_size import check_value_count, decoded_bytes
 from vizd.incident_file.inferred import FileCoverage, FileEvent, FileWindow, InferredWindows
 from vizd.incident_file.log import FileLog, PackedBlock
 from vizd.incident_file.reader import IncidentReader, open_source
-from vizd.incident_file.stored import FOLD_PARTS, Index, LogHeader, Piece, Settings, StoredFolds, begin_timeline
+from vizd.incident_file.stored import FOLD_PARTS, Index, LogHeader, Piece, StoredFolds, begin_timeline
 from vizd.messages.websocket import FileInfo
 from vizd.state.codec import KeyframeCodec, piece_body
 from vizd.state.newest.keyframe import encode_view, restore_projection

@@ -13,11 +13,11 @@ from vizd.eventlog.disk.rows import StoredSummary
 from vizd.eventlog.window import Position, Window, WindowDraft
 from vizd.events.catalogue import EventClass
 from vizd.events.facet import Facet
-from vizd.insight.thresholds import Thresholds
+from vizd.folds import Settings
 from vizd.state.newest.view import View
 from vizd.state.timeline.fold import Timeline
 
-__all__ = ["FOLD_PARTS", "Index", "LogHeader", "Ms", "Piece", "Settings", "StoredFolds", "begin_timeline"]
+__all__ = ["FOLD_PARTS", "Index", "LogHeader", "Ms", "Piece", "StoredFolds", "begin_timeline"]
 
 Ms = Annotated[int, msgspec.Meta(ge=0, le=253_402_300_799_999)]
 """A time up to the end of the year 9999."""
@@ -27,15 +27,6 @@ StoredFolds = tuple[Position, Mapping[str, Iterable[bytes]]]
 """A position, and the pieces of ``FOLD_PARTS`` there."""
 _LONG_BEFORE_MS = 120_000
 """More than the widest record of a timeline."""
-
-
-class Settings(msgspec.Struct, frozen=True):
-    """The options of the daemon that its answers depend on; see ``Folds``."""
-
-    max_age_ms: int = 3_600_000
-    incident_end_ms: int = 30_000
-    thresholds: Thresholds = Thresholds()
-    coalesce_ms: int = 50
 
 
 class LogHeader(msgspec.Struct, frozen=True):

@@ -142,6 +142,17 @@ class Absences:
         for report in cluster.members.reports.of_window:
             self._add_link(report)
 
+    def restore(self, count: int, newest: Iterable[Absence], handovers: Iterable[Handover]) -> None:
+        """Restore the attributes from a keyframe."""
+        self.count = count
+        self.newest = {absence.node: absence for absence in newest}
+        self.handovers.extend(handovers)
+
+    def start_from_statuses(self) -> None:
+        """Start an absence for each node that is not up now. This is for a keyframe that has no absences."""
+        for status in self._cluster.statuses.nodes.values():
+            self.process_node(status)
+
     def _remove_old(self) -> None:
         now_ms = self._cluster.time.now_ms
         for node in [node for node, each in self.newest.items() if each.end and each.end.at_ms < now_ms - _KEPT_MS]:

@@ -6,6 +6,7 @@ A window in which nothing changes costs a few microseconds.
 """
 
 from collections.abc import Callable, Iterable, Iterator
+from contextlib import contextmanager
 from dataclasses import replace
 from itertools import islice
 
@@ -16,7 +17,7 @@ from vizd.incidents.grouping import Groups
 from vizd.incidents.headlines import HeldHeadlines, Lead, early_leads, left_over_lead
 from vizd.incidents.impact import count_outages
 from vizd.incidents.incident import Incident, Summary
-from vizd.incidents.keyframe import IncidentsHeader, Stored, keyframe_pieces, read_keyframe
+from vizd.incidents.keyframe import IncidentsHeader, StoredIncidents, keyframe_pieces, read_keyframe
 from vizd.incidents.measurements import Measurements, larger_changes
 from vizd.incidents.observation import Observer
 from vizd.incidents.record import Problem, Record
@@ -231,7 +232,8 @@ class Incidents:
             observed=self._observer.state,
             held=self._held,
         )
-        return keyframe_pieces(Stored(header, [(each, self._histories[each.id].copy()) for each in kept]))
+        incidents = [(incident, self._histories[incident.id].copy()) for incident in kept]
+        return keyframe_pieces(StoredIncidents(header, incidents))
 
     def restore(self, pieces: Iterable[bytes]) -> None:
         """Restore the state from a keyframe, after ``insight`` was restored. Listeners are not called.
@@ -241,50 +243,60 @@ class Incidents:
         :raises ValueError: the keyframe can't be read. The state has not changed then.
         """
         pieces = list(pieces)
-        stored = read_keyframe(pieces, self._time.now_ms) if pieces else Stored(IncidentsHeader(0, []), is_old=True)
-        header, absences = stored.header, self._absences
-        self.change_count, self._changed_ms = header.changes, header.changed_ms
-        self._shown_summary, self._summaries = header.summary, header.summaries
-        self._shown = {each.id: each for each, _ in stored.incidents}
-        self._ended = {each.id: each for each in self._shown.values() if not each.open}
-        self._histories = {each.id: history for each, history in stored.incidents}
-        self._measurements.elections, self._observer.state = header.elections, header.observed
-        absences.count, absences.newest = header.absence_count, {each.node: each for each in header.absences}
+        with self._without_listeners():
+            if pieces:
+                self._load(read_keyframe(pieces))
+                if self._reconcile():
+                    self._describe_anew()
+            else:
+                self._load(StoredIncidents())
+                self._absences.start_from_statuses()
+                self._group_findings()
+                self._reconcile()
+                self._describe_anew()
+
+    def restore_converted(self, stored: StoredIncidents) -> None:
+        """As ``restore``, for a keyframe that ``vizd.legacy`` has converted. Its open incidents get new sentences."""
+        with self._without_listeners():
+            self._load(stored)
+            self._reconcile()
+            self._describe_anew()
+
+    @contextmanager
+    def _without_listeners(self) -> Iterator[None]:
+        listeners = self._listeners
+        self._listeners = []
+        try:
+            yield
+        finally:
+            self._listeners = listeners
+
+    def _load(self, stored: StoredIncidents) -> None:
+        header = stored.header
+        self.change_count = header.changes
+        self._changed_ms = header.changed_ms
+        self._shown_summary = header.summary
+        self._summaries = header.summaries
         self._held = header.held
-        absences.handovers.extend(header.handovers)
-        listeners, self._listeners = self._listeners, []
-        if stored.is_old:
-            self._restore_absences(header.records)
+        self._shown = {incident.id: incident for incident, _ in stored.incidents}
+        self._ended = {incident.id: incident for incident in self._shown.values() if not incident.open}
+        self._histories = {incident.id: history for incident, history in stored.incidents}
+        self._measurements.elections = header.elections
+        self._observer.state = header.observed
+        self._absences.restore(header.absence_count, header.absences, header.handovers)
         self._groups.restore(header.records)
-        if not pieces:
-            self._restore_closed_findings()
-        if self._reconcile() or stored.is_old:
-            self._held = HeldHeadlines()
-            self._process_change()
-            self._update()
-        self._listeners = listeners
 
-    def _restore_absences(self, records: Iterable[Record]) -> None:
-        """Make the absences that last from the statuses, and add them to the incidents about their nodes."""
-        for status in self._cluster.statuses.nodes.values():
-            self._absences.process_node(status)
-        for record in records:
-            for node in {each.node for each in record.problems if each.traits.is_absence and each.to_ms is None}:
-                absence = None if node is None else self._absences.newest.get(node)
-                if absence is not None and absence.incident is None:
-                    record.add_absence(absence)
+    def _describe_anew(self) -> None:
+        """Make new versions of the open incidents and of the summary, whatever these said before."""
+        self._held = HeldHeadlines()
+        self._process_change()
+        self._update()
 
-    def _restore_closed_findings(self) -> None:
-        """Make incidents from the findings that have closed."""
+    def _group_findings(self) -> None:
+        """Make incidents from the findings, in the order in which these have opened."""
         for finding in sorted(self._insight.findings(), key=_opening):
             self._end_quiet_records(finding.first_ms)
-            key, node, shard = (
-                finding.id.partition("/")[2].rpartition("/")[0],
-                *map(finding.subject.get, ("node", "shard")),
-            )
-            problem = Problem(finding.rule, key, node, shard, finding.first_ms, finding.positions[0], finding.id)
-            problem.to_ms = None if finding.open else finding.last_ms
-            self._groups.add_problems([problem], finding.first_ms)
+            self._groups.add_problems([Problem.of_finding(finding)], finding.first_ms)
         self._end_quiet_records(self._time.now_ms)
 
     def _end_quiet_records(self, now_ms: int) -> None:

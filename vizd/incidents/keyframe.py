@@ -1,26 +1,28 @@
-"""Keyframes of ``Incidents``: its state as bytes. Also converts the incidents in keyframes of version 1."""
+"""The format of the part ``incidents`` of a keyframe, which is the saved state of the folds at one position.
 
-from collections.abc import Iterable, Iterator, Sequence
-from dataclasses import dataclass, field, replace
+The first piece has the open incidents and all else that changes in place. The others have the newest version of each
+incident, with its history.
+"""
+
+from collections.abc import Iterable, Iterator
+from dataclasses import dataclass, field
 from itertools import chain
-from typing import Any
 
 import msgspec
 
-from vizd.eventlog.window import Position
 from vizd.incidents.absences import Absence, Handover
 from vizd.incidents.headlines import HeldHeadlines
-from vizd.incidents.incident import Headline, Impact, Incident, Summary
+from vizd.incidents.incident import Incident, Summary
 from vizd.incidents.observation import Observed
-from vizd.incidents.record import RULES_BY_NAME, Problem, Record, join_spans
+from vizd.incidents.record import RULES_BY_NAME, Record
 from vizd.incidents.versions import History
-from vizd.insight import keyframe_v1
 from vizd.state.codec import KeyframeCodec, batched
 
-__all__ = ["VERSION", "IncidentsHeader", "Stored", "keyframe_pieces", "read_keyframe"]
+__all__ = ["VERSION", "IncidentsHeader", "StoredIncidents", "keyframe_pieces", "read_keyframe"]
 
 VERSION = 2
-"""Must be increased with each change of the format, except for a new last field with a default."""
+"""Must be increased with each change of the format, except for a new last field with a default. ``vizd.legacy`` reads
+version 1."""
 _ROWS = 16
 """The number of incidents in a piece, so that making a piece takes about 0.3 ms."""
 
@@ -28,8 +30,11 @@ _ROWS = 16
 class IncidentsHeader(msgspec.Struct, array_like=True, tag="place"):
     """The parts of ``Incidents`` that change in place.
 
+    :ivar changes: ``Incidents.change_count``.
+    :ivar records: the open incidents.
     :ivar elections: see ``Measurements``.
     :ivar summary: the newest version in ``summaries``.
+    :ivar changed_ms: the time of a change that ``summary`` does not have yet; ``None`` if there is none.
     """
 
     changes: int
@@ -46,7 +51,7 @@ class IncidentsHeader(msgspec.Struct, array_like=True, tag="place"):
 
 
 class _Incidents(msgspec.Struct, array_like=True, tag="incidents"):
-    """In the order of ``change``."""
+    """The newest versions of some incidents, in the order of their changes."""
 
     newest: list[tuple[Incident, History]]
 
@@ -55,107 +60,35 @@ _codec: KeyframeCodec[IncidentsHeader | _Incidents] = KeyframeCodec(VERSION, Inc
 
 
 @dataclass(slots=True)
-class Stored:
-    """The content of a keyframe.
+class StoredIncidents:
+    """The decoded content of the part. Without arguments, it is that of a log without incidents."""
 
-    :ivar is_old: it has version 1, so its records have no absences.
-    """
-
-    header: IncidentsHeader
+    header: IncidentsHeader = field(default_factory=lambda: IncidentsHeader(changes=0, records=[]))
     incidents: list[tuple[Incident, History]] = field(default_factory=list)
-    is_old: bool = False
 
 
-def keyframe_pieces(stored: Stored) -> Iterator[bytes]:
-    """Return the pieces of a keyframe. The first one is made at once, because ``header`` can change, and the others
-    when they are read.
+def keyframe_pieces(stored: StoredIncidents) -> Iterator[bytes]:
+    """Return the pieces of the part. All but the first are encoded when they are read."""
+    batches = map(_Incidents, batched(stored.incidents, _ROWS))
+    pieces = _codec.encode_contents(chain([stored.header], batches))
+    # The next window can change the objects in the header.
+    header_piece = next(pieces)
+    return chain([header_piece], pieces)
+
+
+def read_keyframe(pieces: Iterable[bytes]) -> StoredIncidents:
+    """Return the content of the part.
+
+    :raises ValueError: the pieces can't be read, or an open incident has a rule that this version does not know.
     """
-    pieces = _codec.encode_contents(chain([stored.header], map(_Incidents, batched(stored.incidents, _ROWS))))
-    return chain([next(pieces)], pieces)
-
-
-def read_keyframe(pieces: Sequence[bytes], now_ms: int) -> Stored:
-    """Return the content of a keyframe.
-
-    :param now_ms: its time.
-    :raises ValueError: it can't be read.
-    """
-    if keyframe_v1.incidents_codec.has_version(pieces):
-        return _convert(list(keyframe_v1.incidents_codec.decode_pieces(pieces)), now_ms)
     header, contents = _codec.decode_with_header(IncidentsHeader, pieces)
-    if unknown := {rule for record in header.records for rule in record.rules} - RULES_BY_NAME.keys():
-        raise ValueError(f"keyframe: this version has no rule {min(unknown)!r}")
-    return Stored(header, [row for each in contents if isinstance(each, _Incidents) for row in each.newest])
+    stored_rules = {rule for record in header.records for rule in record.rules}
+    unknown_rules = stored_rules - RULES_BY_NAME.keys()
+    if unknown_rules:
+        raise ValueError(f"keyframe: this version has no rule {min(unknown_rules)!r}")
 
-
-# Version 1.
-
-
-class _OldProblem(msgspec.Struct, array_like=True):
-    """The first fields of a problem."""
-
-    finding: str
-    rule: str
-    severity: str
-    node: int | None
-    shard: int | None
-    from_ms: int
-    to_ms: int | None
-    position: Position
-
-
-class _OldRecord(msgspec.Struct, array_like=True):
-    """The first fields of a record."""
-
-    id: str
-    from_ms: int
-    ended_ms: int | None
-    closed_ms: int | None
-    problems: dict[str, _OldProblem]
-
-
-def _convert(contents: Iterable[Any], now_ms: int) -> Stored:
-    """Keep the sentences of the incidents that have ended, and the problems and steps of the open ones."""
-    old: dict[str, _OldRecord] = dict(keyframe_v1.rows_of(contents, "records", tuple[str, _OldRecord]))
-    stored = Stored(IncidentsHeader(0, []), is_old=True)
-    incidents: Iterable[Incident] = keyframe_v1.rows_of(contents, "incidents", Incident)
-    for incident in incidents:
-        record = Record(incident.id, incident.from_ms, earlier_steps=incident.steps, earlier_ms=now_ms)
-        for each in old[incident.id].problems.values() if incident.id in old else ():
-            key = each.finding.partition("/")[2].rpartition("/")[0]
-            problem = Problem(each.rule, key, each.node, each.shard, each.from_ms, each.position, each.finding)
-            problem.to_ms = each.to_ms
-            record.add_problem(problem)
-        spans = [(each.from_ms, each.to_ms) for each in record.problems if each.shard in record.stopped_shards]
-        if spans and all(to_ms for _, to_ms in spans):
-            record.no_writes_ms = max((to_ms or 0) - from_ms for from_ms, to_ms in spans)
-        record.outages = join_spans(spans)
-        may_have_lost_data = any(RULES_BY_NAME[each].may_lose_data for each in record.rules)
-        is_name = incident.title[:1].islower() or not incident.title.startswith(("Node", "Shard", "The ", "A ", "Two "))
-        clause = (incident.title if is_name else incident.title[0].lower() + incident.title[1:]).removesuffix(".")
-        lasted_ms = (incident.to_ms or incident.from_ms) - incident.from_ms
-        converted = replace(
-            incident,
-            impact=Impact(
-                len(record.stopped_shards), record.no_writes_ms, may_have_lost_data, outages=tuple(record.outages)
-            ),
-            headline=Headline(clause, incident.from_ms, incident.to_ms, lasted_ms),
-        )
-        stored.incidents.append((converted, _history_of(converted)))
-        stored.header.changes = max(stored.header.changes, incident.change)
-        if incident.open and record.problems:
-            record.severity, record.quiet_ms = incident.severity, old[incident.id].closed_ms
-            stored.header.records.append(record)
+    stored = StoredIncidents(header)
+    for content in contents:
+        if isinstance(content, _Incidents):
+            stored.incidents += content.newest
     return stored
-
-
-def _history_of(incident: Incident) -> History:
-    """Return a history in which an incident gets one step after the other. Its earlier sentences were not stored."""
-    history, before = History(), None
-    for at_ms in sorted({incident.from_ms, *(each.at_ms for each in incident.steps)}):
-        steps = tuple(each for each in incident.steps if each.at_ms <= at_ms)
-        then = replace(incident, open=True, to_ms=None, part_of=None, steps=steps)
-        history.append(at_ms, then, before)
-        before = then
-    history.append(incident.to_ms or 0, incident, before)
-    return history

@@ -8,7 +8,7 @@ from vizd.eventlog.window import START, Position
 from vizd.incidents.absences import Absence
 from vizd.incidents.incident import Step
 from vizd.insight.cases import Case
-from vizd.insight.finding import SEVERITIES
+from vizd.insight.finding import SEVERITIES, Finding
 from vizd.insight.rule import Rule
 from vizd.insight.rules import RULES
 from vizd.verdicts.reports import Link
@@ -21,6 +21,7 @@ __all__ = [
     "Problem",
     "Record",
     "Span",
+    "case_key_of",
     "cause_of",
     "join_spans",
     "overlap",
@@ -84,6 +85,20 @@ class Problem(msgspec.Struct, array_like=True, eq=False):
         positions = [each for each in (*case.first, *case.last) if (each.end_ms or 0) >= from_ms] or [START]
         node, shard = case.subject.get("node"), case.subject.get("shard")
         return cls(rule.name, case.key, node, shard, from_ms, positions[0], case.finding_id, case.values)
+
+    @classmethod
+    def of_finding(cls, finding: Finding) -> "Problem":
+        """Return the problem of a finding, as far as the finding shows it."""
+        return cls(
+            rule=finding.rule,
+            key=case_key_of(finding.id),
+            node=finding.subject.get("node"),
+            shard=finding.subject.get("shard"),
+            from_ms=finding.first_ms,
+            position=finding.positions[0],
+            finding=finding.id,
+            to_ms=None if finding.open else finding.last_ms,
+        )
 
 
 class Measured(msgspec.Struct, array_like=True, frozen=True):
@@ -235,6 +250,13 @@ class Record(msgspec.Struct, array_like=True, eq=False):
         self.problems = [each for each in self.problems if is_kept(each.from_ms, each.to_ms)]
         self.absences = [each for each in self.absences if is_kept(*each.span)]
         self.dropped += count - len(self.problems) - len(self.absences)
+
+
+def case_key_of(finding_id: str) -> str:
+    """Return the key of the case from the id of its finding, which is ``rule/key/seq``."""
+    _, _, key_and_seq = finding_id.partition("/")
+    key, _, _ = key_and_seq.rpartition("/")
+    return key
 
 
 def overlap(one: Span, other: Span) -> bool:

@@ -9,7 +9,7 @@ from collections.abc import Callable, Iterable, Iterator, Sequence
 from vizd.eventlog.window import Position, PublisherMark, Window
 from vizd.events.catalogue import KINDS
 from vizd.insight.finding import Finding, FindingStore
-from vizd.insight.keyframe import keyframe_pieces, restore_keyframe
+from vizd.insight.keyframe import StoredInsight, keyframe_pieces, read_keyframe, restore_stored
 from vizd.insight.rule import Rule
 from vizd.insight.rules import RULES
 from vizd.insight.thresholds import Thresholds
@@ -126,27 +126,39 @@ class Insight:
         """Return the pieces of a keyframe of the current state. ``fold`` may be called before all of them are read."""
         return keyframe_pieces(self._cluster, self._finding_store, self._rules, self._seen)
 
-    def restore(self, pieces: Iterable[bytes], of_incidents: Callable[[], Iterable[bytes]] = tuple) -> None:
+    def restore(self, pieces: Iterable[bytes]) -> None:
         """Restore the state from a keyframe.
 
-        The state of rules that are disabled now is ignored. Rules that were disabled then begin without state.
+        The state of rules that are disabled now is ignored. Rules that were disabled then start without state.
 
-        :param of_incidents: returns the pieces of the incidents, in which earlier versions stored some evidence.
         :raises ValueError: the keyframe cannot be read. The state has not changed then.
         """
-        seen, is_old = restore_keyframe(pieces, of_incidents, self._cluster, self._finding_store, self._rules)
-        self._seen |= seen
-        if is_old:  # Its verdicts and findings were made in another way.
-            self._cluster.settle()
-            for number in [
-                n for n, each in self._cluster.statuses.shards.items() if each.writes_reason == "leader-unseen"
-            ]:
-                for rule in self._shard_rules:
-                    rule.cases.close_case({"shard": number})
-            self._process_statuses((each, each) for each in self._cluster.statuses.newest())
-            self._update_findings()
+        self._load(read_keyframe(pieces, self._cluster))
         self._cluster.clear_changes()
         self._clear_changes()
+
+    def restore_converted(self, stored: StoredInsight) -> None:
+        """As ``restore``, for a keyframe that ``vizd.legacy`` has converted.
+
+        Its verdicts and findings were made in another way, so all nodes and shards are judged again.
+        """
+        cluster = self._cluster
+        self._load(stored)
+        cluster.members.reconsider()
+        cluster.shards.reconsider()
+        cluster.settle()
+        for shard, status in cluster.statuses.shards.items():
+            if status.writes_reason == "leader-unseen":
+                for rule in self._shard_rules:
+                    rule.cases.close_case({"shard": shard})
+        self._process_statuses((status, status) for status in cluster.statuses.newest())
+        self._update_findings()
+        cluster.clear_changes()
+        self._clear_changes()
+
+    def _load(self, stored: StoredInsight) -> None:
+        restore_stored(stored, self._cluster, self._finding_store, self._rules)
+        self._seen |= stored.header.seen
 
     def rewind(self, position: Position, at_ms: int) -> None:
         """Make an earlier position the present. From then on, only answers may be requested.

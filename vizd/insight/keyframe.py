@@ -1,6 +1,10 @@
-"""Keyframes of ``Insight``: its state as bytes."""
+"""Saves the verdicts and the findings in the part ``insight`` of a keyframe, and restores them from it.
 
-from collections.abc import Callable, Iterable, Iterator, Sequence
+A keyframe is the saved state of the folds at one position of the log. This part has a header, then the evidence of
+``Cluster``, then the findings, and then the cases and the memory of each rule.
+"""
+
+from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass, field
 from functools import partial
 from itertools import chain
@@ -9,7 +13,6 @@ from typing import Any
 import msgspec
 from msgspec.structs import replace
 
-from vizd.insight import keyframe_v1
 from vizd.insight.cases import Case
 from vizd.insight.finding import Finding, FindingStore
 from vizd.insight.rule import Rule
@@ -21,18 +24,29 @@ from vizd.verdicts.disks import NodeFsyncs
 from vizd.verdicts.event import LogTime
 from vizd.verdicts.members import FormerMember, Member
 from vizd.verdicts.reports import EndedReport, Report
+from vizd.verdicts.shard_evidence import Shard
 from vizd.verdicts.status import SubjectStatus
 
-__all__ = ["VERSION", "keyframe_pieces", "restore_keyframe"]
+__all__ = [
+    "VERSION",
+    "Evidence",
+    "InsightHeader",
+    "RuleContent",
+    "RuleMemory",
+    "StoredInsight",
+    "keyframe_pieces",
+    "read_keyframe",
+    "restore_stored",
+]
 
 VERSION = 2
-"""Must be increased with each change of the format, also of what a rule stores. ``keyframe_v1`` reads version 1."""
+"""Must be increased with each change of the format, also of what a rule stores. ``vizd.legacy`` reads version 1."""
 _ROWS = 256
 """The number of rows in a piece, so that making a piece takes about 0.3 ms."""
 
 
-class _Header(msgspec.Struct, array_like=True, tag="place"):
-    """The single values.
+class InsightHeader(msgspec.Struct, array_like=True, tag="place"):
+    """The first piece.
 
     :ivar findings: ``FindingStore.change_count``.
     :ivar statuses: ``Statuses.change_count``.
@@ -45,8 +59,8 @@ class _Header(msgspec.Struct, array_like=True, tag="place"):
     seen: set[str]
 
 
-class _Evidence(msgspec.Struct, omit_defaults=True):
-    """Some rows of one table of ``Cluster``, in order."""
+class Evidence(msgspec.Struct, omit_defaults=True):
+    """Rows of the tables of ``Cluster``, in order. In a piece, only one table has rows."""
 
     members: list[tuple[int, Member]] = []
     former: list[tuple[int, FormerMember]] = []
@@ -58,13 +72,18 @@ class _Evidence(msgspec.Struct, omit_defaults=True):
     statuses: list[SubjectStatus] = []
     client_writes: list[tuple[int, NodeWrites]] = []
 
+    def extend(self, other: "Evidence") -> None:
+        """Append the rows of ``other`` to each table."""
+        for table in self.__struct_fields__:
+            getattr(self, table).extend(getattr(other, table))
+
 
 class _Rows(msgspec.Struct, array_like=True, tag="rows"):
-    rows: _Evidence
+    rows: Evidence
 
 
 class _Findings(msgspec.Struct, array_like=True, tag="findings"):
-    """In the order of ``change``."""
+    """The newest versions of some findings, in the order of their changes."""
 
     newest: list[Finding]
 
@@ -82,7 +101,7 @@ class _Cases(msgspec.Struct, array_like=True, tag="cases"):
     cases: Entries
 
 
-class _Memory(msgspec.Struct, array_like=True, tag="memory"):
+class RuleMemory(msgspec.Struct, array_like=True, tag="memory"):
     """Some of the subjects that a rule stores under a name."""
 
     rule: str
@@ -90,41 +109,70 @@ class _Memory(msgspec.Struct, array_like=True, tag="memory"):
     subjects: Entries
 
 
-_OfRules = _Findings | _Queues | _Cases | _Memory
-"""The contents that are the same in version 1."""
-_codec: KeyframeCodec[_Header | _Rows | _OfRules] = KeyframeCodec(VERSION, _Header | _Rows | _OfRules)
-_codec_v1: KeyframeCodec[Any] = KeyframeCodec(1, keyframe_v1.Content | _OfRules)
+RuleContent = _Findings | _Queues | _Cases | RuleMemory
+"""The pieces about the rules. Version 1 has the same."""
+_Content = InsightHeader | _Rows | RuleContent
+_codec: KeyframeCodec[_Content] = KeyframeCodec(VERSION, _Content)
+
+
+# Saving.
 
 
 def keyframe_pieces(cluster: Cluster, store: FindingStore, rules: Sequence[Rule], seen: set[str]) -> Iterator[bytes]:
-    """Return the pieces of a keyframe of the current state. Each is made when it is read; the state may change in
-    between.
+    """Return the pieces of a keyframe of the current state.
+
+    The state is copied now, and each piece is encoded when it is read. So the state may change in between.
     """
-    members, statuses = cluster.members, cluster.statuses
-    tables: dict[str, Iterable[Any]] = {
-        "members": members.rows(),
-        "former": list(members.former.items()),
-        "disks": [(node, replace(disk)) for node, disk in cluster.shards.disks.items()],
-        "client_writes": cluster.client_writes.rows(),
-    }
-    tables["reports"], tables["ended_reports"] = members.reports.contents()
-    tables["statuses_before"], tables["statuses"] = statuses.stored_statuses()
-    contents: list[Iterable[Any]] = [
-        [_Header(replace(cluster.time), store.change_count, statuses.change_count, set(seen))],
-        (_Rows(_Evidence(**{name: some})) for name, rows in tables.items() for some in batched(rows, _ROWS)),
-        (_Rows(_Evidence(shards=some)) for some in cluster.shards.evidence.copy_in_parts()),
-        map(_Findings, batched(store.newest_versions, _ROWS)),
-    ]
+    header = InsightHeader(replace(cluster.time), store.change_count, cluster.statuses.change_count, set(seen))
+    contents: list[Iterable[_Content]] = [[header], _evidence_contents(cluster)]
+    contents.append(map(_Findings, batched(store.newest_versions, _ROWS)))
     for rule in rules:
         contents.append([_Queues(rule.name, rule.cases.open_keys, rule.cases.waiting_keys)])
         contents.append(map(partial(_Cases, rule.name), rule.cases.by_key.copy_in_parts()))
         for name, subjects in rule.subjects_by_name.items():
-            contents.append(map(partial(_Memory, rule.name, name), subjects.copy_in_parts()))
+            contents.append(map(partial(RuleMemory, rule.name, name), subjects.copy_in_parts()))
     return _codec.encode_contents(chain.from_iterable(contents))
 
 
+def _evidence_contents(cluster: Cluster) -> Iterator[_Rows]:
+    """Return the evidence as it is now. This is no generator, because that would copy it too late."""
+    reports, ended_reports = cluster.members.reports.contents()
+    statuses_before, statuses = cluster.statuses.stored_statuses()
+    tables: dict[str, Iterable[Any]] = {
+        "members": cluster.members.rows(),
+        "former": list(cluster.members.former.items()),
+        "disks": [(node, replace(disk)) for node, disk in cluster.shards.disks.items()],
+        "client_writes": cluster.client_writes.rows(),
+        "reports": reports,
+        "ended_reports": ended_reports,
+        "statuses_before": statuses_before,
+        "statuses": statuses,
+    }
+    shard_parts = cluster.shards.evidence.copy_in_parts()
+    table_batches = (Evidence(**{name: batch}) for name, rows in tables.items() for batch in batched(rows, _ROWS))
+    shard_batches = (Evidence(shards=entries) for entries in shard_parts)
+    return map(_Rows, chain(table_batches, shard_batches))
+
+
+# Restoring.
+
+
+@dataclass(frozen=True, slots=True)
+class StoredInsight:
+    """The decoded content of the part.
+
+    :ivar evidence: all rows of each table.
+    :ivar shards: the decoded rows of the table ``shards``.
+    """
+
+    header: InsightHeader
+    evidence: Evidence
+    shards: Iterable[tuple[int, Shard]]
+    rule_contents: Sequence[RuleContent]
+
+
 @dataclass(slots=True)
-class _Restored:
+class _RuleState:
     """The state of one rule in a keyframe."""
 
     cases: list[tuple[str, Case]] = field(default_factory=list)
@@ -133,83 +181,80 @@ class _Restored:
     memory: dict[str, list[tuple[Any, Any]]] = field(default_factory=dict)
 
 
-def restore_keyframe(
-    pieces: Iterable[bytes],
-    of_incidents: Callable[[], Iterable[bytes]],
-    cluster: Cluster,
-    store: FindingStore,
-    rules: Sequence[Rule],
-) -> tuple[set[str], bool]:
-    """Restore the state from a keyframe. Return the inputs that were seen, and whether the keyframe has version 1.
+def read_keyframe(pieces: Iterable[bytes], cluster: Cluster) -> StoredInsight:
+    """Return the content of the part. ``cluster`` only decodes the shards, and does not change.
 
-    :param of_incidents: see ``keyframe_v1.read_evidence``.
-    :raises ValueError: the keyframe cannot be read. Nothing has changed then.
+    :raises ValueError: the pieces cannot be read.
     """
-    pieces = list(pieces)
-    is_old = _codec_v1.has_version(pieces)
-    if is_old:
-        old_header, contents = _codec_v1.decode_with_header(keyframe_v1.InsightHeader, pieces)
-        old_leaders = [each for each in contents if _is_of_old_leaders(each)]
-        contents = [each for each in contents if not _is_of_old_leaders(each)]
-        entries = chain.from_iterable(each.subjects for each in old_leaders)
-        old = keyframe_v1.read_evidence(old_header, contents, entries, of_incidents)
-        header = _Header(old.time, old_header.changes, old.status_changes, old_header.seen)
-        rows = _Evidence(old.members, [], old.reports, old.ended_reports, [], [], old.statuses_before, old.statuses)
-        shards = old.shards
-    else:
-        header, contents = _codec.decode_with_header(_Header, pieces)
-        rows = _Evidence()
-        for some in (each.rows for each in contents if isinstance(each, _Rows)):
-            for name in _Evidence.__struct_fields__:
-                getattr(rows, name).extend(getattr(some, name))
-        shards = cluster.shards.evidence.decode_entries(rows.shards)
-    restored = {rule.name: _read_rule(rule, contents) for rule in rules}
+    header, contents = _codec.decode_with_header(InsightHeader, pieces)
+    evidence = Evidence()
+    for content in contents:
+        if isinstance(content, _Rows):
+            evidence.extend(content.rows)
+    return StoredInsight(
+        header=header,
+        evidence=evidence,
+        shards=cluster.shards.evidence.decode_entries(evidence.shards),
+        rule_contents=[content for content in contents if isinstance(content, RuleContent)],
+    )
 
-    cluster.time.restore(header.time)
-    cluster.statuses.restore(header.statuses, rows.statuses_before, rows.statuses)
-    cluster.members.reports.restore(rows.reports, rows.ended_reports)
-    cluster.members.restore(rows.members, rows.former)
-    cluster.client_writes.restore(rows.client_writes)
-    cluster.shards.restore(shards, rows.disks)
-    # A keyframe without a rule may be from a version that judged in another way. The next window judges again.
-    stored_rules = {each.rule for each in contents if isinstance(each, _Queues)}
-    if is_old or not stored_rules.issuperset(restored):
+
+def restore_stored(stored: StoredInsight, cluster: Cluster, store: FindingStore, rules: Sequence[Rule]) -> None:
+    """Restore the verdicts, the findings and the rules. What other rules than these have stored is ignored.
+
+    :raises ValueError: the content does not fit a rule. Nothing has changed then.
+    """
+    contents = stored.rule_contents
+    rule_states = {rule.name: _read_rule(rule, contents) for rule in rules}
+
+    _restore_cluster(cluster, stored)
+    stored_rules = {content.rule for content in contents if isinstance(content, _Queues)}
+    # A keyframe that lacks a rule may be from a version that judged in another way. The next window judges again.
+    if not stored_rules.issuperset(rule_states):
         cluster.members.reconsider()
         cluster.shards.reconsider()
-    findings = chain.from_iterable(each.newest for each in contents if isinstance(each, _Findings))
-    store.restore(header.findings, (each for each in findings if each.rule in restored))
+
+    findings = chain.from_iterable(content.newest for content in contents if isinstance(content, _Findings))
+    store.restore(stored.header.findings, (finding for finding in findings if finding.rule in rule_states))
     for rule in rules:
-        of_rule = restored[rule.name]
-        rule.cases.restore(of_rule.cases, of_rule.open_keys, of_rule.waiting_keys)
-        for name, subjects in of_rule.memory.items():
+        state = rule_states[rule.name]
+        rule.cases.restore(state.cases, state.open_keys, state.waiting_keys)
+        for name, subjects in state.memory.items():
             rule.subjects_by_name[name].update(subjects)
-    return header.seen, is_old
 
 
-def _is_of_old_leaders(content: object) -> bool:
-    return isinstance(content, _Memory) and (content.rule, content.name) == keyframe_v1.OLD_LEADERS
+def _restore_cluster(cluster: Cluster, stored: StoredInsight) -> None:
+    evidence = stored.evidence
+    cluster.time.restore(stored.header.time)
+    cluster.statuses.restore(stored.header.statuses, evidence.statuses_before, evidence.statuses)
+    cluster.members.reports.restore(evidence.reports, evidence.ended_reports)
+    cluster.members.restore(evidence.members, evidence.former)
+    cluster.client_writes.restore(evidence.client_writes)
+    cluster.shards.restore(stored.shards, evidence.disks)
 
 
-def _read_rule(rule: Rule, contents: Iterable[object]) -> _Restored:
+def _read_rule(rule: Rule, contents: Iterable[RuleContent]) -> _RuleState:
     """Return the state of a rule.
 
     :raises ValueError: it does not match the rule, or is inconsistent.
     """
-    restored = _Restored()
+    state = _RuleState()
     for content in contents:
-        if not isinstance(content, _Queues | _Cases | _Memory) or content.rule != rule.name:
+        if isinstance(content, _Findings) or content.rule != rule.name:
             continue
         match content:
             case _Queues():
-                restored.open_keys, restored.waiting_keys = content.open_keys, content.waiting_keys
+                state.open_keys = content.open_keys
+                state.waiting_keys = content.waiting_keys
             case _Cases():
-                restored.cases += rule.cases.by_key.decode_entries(content.cases)
-            case _Memory():
+                state.cases += rule.cases.by_key.decode_entries(content.cases)
+            case RuleMemory():
                 if content.name not in rule.subjects_by_name:
                     raise ValueError(f"keyframe: {rule.name} does not store {content.name!r}")
-                restored.memory.setdefault(content.name, []).extend(
-                    rule.subjects_by_name[content.name].decode_entries(content.subjects)
-                )
-    if not {*restored.open_keys, *restored.waiting_keys} <= {key for key, _ in restored.cases}:
+                subjects = rule.subjects_by_name[content.name].decode_entries(content.subjects)
+                state.memory.setdefault(content.name, []).extend(subjects)
+
+    case_keys = {key for key, _ in state.cases}
+    if not case_keys.issuperset(state.open_keys + state.waiting_keys):
         raise ValueError(f"keyframe: {rule.name} has an open or waiting finding without a case")
-    return restored
+    return state

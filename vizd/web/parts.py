@@ -8,7 +8,8 @@ from vizd.archive.service import Archive
 from vizd.availability.fold import Availability
 from vizd.eventlog.interfaces import ILog
 from vizd.eventlog.window import Position
-from vizd.incident_file.stored import Settings, StoredFolds
+from vizd.folds import Settings
+from vizd.incident_file.stored import StoredFolds
 from vizd.incidents.fold import Incidents
 from vizd.insight.fold import Insight
 from vizd.messages.websocket import FileInfo

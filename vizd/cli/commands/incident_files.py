@@ -15,7 +15,9 @@ from vizd.cli.options import CommonOptions, with_common_options, with_publishing
 from vizd.cli.output import Output, exit_with_error, progress_bar, run_to_end
 from vizd.cli.times import INSTANT, Time
 from vizd.client.timestamps import clock
-from vizd.incident_file.export import Exported, download, new_file
+from vizd.incident_file.atomic_file import new_file
+from vizd.incident_file.content import Exported
+from vizd.incident_file.export import download
 from vizd.incident_file.export import export as write_incident
 
 __all__ = ["count_text", "export", "file_text", "open_command", "replay"]

@@ -1,11 +1,11 @@
-"""Tests of ``vizd.incident_file.export``: a file is only accepted if it is complete."""
+"""Tests of ``vizd.incident_file.content``: a file is only accepted if it is complete."""
 
 import io
 
 from twisted.trial.unittest import SynchronousTestCase
 
 from tests.support.paths import NODE_CRASH
-from vizd.incident_file.export import read_content
+from vizd.incident_file.content import read_content
 from vizd.incident_file.reader import IncidentReader
 
 

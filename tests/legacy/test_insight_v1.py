@@ -16,8 +16,8 @@ from tests.support.events.decoded import WindowEvent, draft, elected
 from tests.support.folds.windows import mark
 from vizd.eventlog.window import Position, PublisherMark, Window, WindowDraft
 from vizd.folds import Folds
-from vizd.insight import keyframe_v1
-from vizd.state.codec import KeyframeCodec
+from vizd.insight.keyframe import StoredInsight
+from vizd.legacy.insight_v1 import OldHeader, codec, read_insight
 from vizd.verdicts.leaders import RaftEvidence
 from vizd.verdicts.status import NodeStatus, ShardStatus
 
@@ -98,14 +98,13 @@ class OldKeyframeTests(SynchronousTestCase):
 class SecondReleaseTests(SynchronousTestCase):
     """Rows that the recorded keyframes do not have."""
 
-    def read(self, **tables: list[Any]) -> keyframe_v1.Evidence:
-        def pieces(*tags: str) -> list[bytes]:
-            return list(codec.encode_contents([(tag, tables.get(tag, [])) for tag in tags]))
+    def read(self, **tables: list[Any]) -> StoredInsight:
+        def contents(*tags: str) -> list[Any]:
+            return [(tag, tables.get(tag, [])) for tag in tags]
 
-        codec: KeyframeCodec[Any] = KeyframeCodec(1, keyframe_v1.Content)
-        header = keyframe_v1.InsightHeader(100_000, 99_950, Position(1, 0, 100_000), 100, 99, 0, 0, set())
-        contents = list(codec.decode_pieces(pieces("swim", "swim_ms", "leaders")))
-        return keyframe_v1.read_evidence(header, contents, (), lambda: pieces("copies"))
+        header = OldHeader(100_000, 99_950, Position(1, 0, 100_000), 100, 99, 0, 0, set())
+        pieces = codec.encode_contents([header, *contents("swim", "swim_ms", "leaders")])
+        return read_insight(list(pieces), lambda: codec.encode_contents(contents("copies")))
 
     def test_replicas_are_kept_with_the_time_at_which_they_were_seen(self) -> None:
         shards = dict(self.read(copies=[(1, [4, 5], [9, 7]), (2, [4], [8])]).shards)
@@ -113,7 +112,7 @@ class SecondReleaseTests(SynchronousTestCase):
         self.assertEqual(seen_s, {4: {1: 90, 2: 80}, 5: {1: 70}})
 
     def test_a_dead_node_that_never_had_a_stream_is_away_since_its_report(self) -> None:
-        [(node, member)] = self.read(swim=[(9, "Confirm")], swim_ms=[(9, 70_000)]).members
+        [(node, member)] = self.read(swim=[(9, "Confirm")], swim_ms=[(9, 70_000)]).evidence.members
         self.assertEqual((node, member.is_dead, member.away_ms), (9, True, 70_000))
 
     def test_a_shard_that_never_had_a_leader_keeps_its_candidates(self) -> None:

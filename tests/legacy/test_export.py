@@ -1,4 +1,4 @@
-"""Tests of ``vizd.incident_file.export``."""
+"""Tests of ``vizd.legacy.export``: the export from a daemon that cannot make the file itself."""
 
 import asyncio
 import io
@@ -13,7 +13,8 @@ from tests.support.events.decoded import event_json
 from tests.support.events.protobuf import event_of
 from tests.support.processes.daemon import Daemon
 from vizd.client.api import Api
-from vizd.incident_file.export import Exported, export
+from vizd.incident_file.content import Exported
+from vizd.incident_file.export import export
 
 
 class TrimmedLogTests(SynchronousTestCase):

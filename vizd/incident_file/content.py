@@ -1,0 +1,80 @@
+"""Sums up what an incident file contains, and finds out whether it is complete, without decoding its events."""
+
+from collections.abc import Callable
+from contextlib import suppress
+from dataclasses import dataclass
+from typing import Any, BinaryIO
+
+from vizd.incident_file.chunks import DamagedPart, NotAnIncident, PackedChunk, find_chunks
+
+__all__ = ["ContentCounter", "Exported", "Progress", "read_content"]
+
+Progress = Callable[[int, int], None]
+"""Called while a file is written, with the end of its newest window and the start of its first one."""
+
+
+@dataclass(frozen=True, slots=True)
+class Exported:
+    """The content of a complete file.
+
+    :ivar from_ms: the start of the first window.
+    :ivar to_ms: the end of the last window.
+    :ivar keys: the number of events in the state.
+    :ivar gaps: the number of parts that the daemon no longer had.
+    """
+
+    from_ms: int
+    to_ms: int
+    windows: int
+    events: int
+    keys: int
+    gaps: int
+
+
+class ContentCounter:
+    """Sums up the chunks of a file, in their order.
+
+    :ivar from_ms: the start of the first window; 0 before the header.
+    :ivar to_ms: the end of the newest window so far; 0 before the header.
+    :ivar exported: the result after the last chunk; ``None`` before it, and if a chunk is damaged.
+    """
+
+    def __init__(self) -> None:
+        self.from_ms = 0
+        self.to_ms = 0
+        self.exported: Exported | None = None
+        self._keys = 0
+        self._is_damaged = False
+
+    def add(self, chunk: PackedChunk | DamagedPart) -> None:
+        """Count the next chunk."""
+        if isinstance(chunk, DamagedPart) or self._is_damaged:
+            self._is_damaged = True
+            return
+        match chunk.head.kind:
+            case "header":
+                header = chunk.items(dict[str, Any])[0]
+                self.from_ms = self.to_ms = header["from_ms"]
+            case "state":
+                self._keys += chunk.head.events
+            case "index" | "windows":
+                self.to_ms = max(self.to_ms, chunk.head.to_ms or 0)
+            case "end":
+                totals = chunk.items(dict[str, int])[0]
+                self.exported = Exported(
+                    from_ms=self.from_ms,
+                    to_ms=self.to_ms,
+                    windows=totals["windows"],
+                    events=totals["events"],
+                    keys=self._keys,
+                    gaps=totals["gaps"],
+                )
+
+
+def read_content(file: BinaryIO) -> Exported | None:
+    """Return what an incident file contains; ``None`` if it is damaged or not complete."""
+    counter = ContentCounter()
+    with suppress(NotAnIncident):
+        for chunk in find_chunks(file):
+            counter.add(chunk)
+    return counter.exported

@@ -1,0 +1,247 @@
+"""Reads the part ``insight`` of a keyframe of version 1, and converts it to the evidence of today's verdicts.
+
+Two releases wrote this version. The first stored the leaders in the memory of the rule ``shard-without-leader``. The
+second stored statuses, and had the replicas and the reports of Swim in the part ``incidents``.
+"""
+
+from collections.abc import Callable, Iterable, Mapping, Sequence
+from contextlib import suppress
+from typing import Any
+
+import msgspec
+from msgspec import Struct
+from msgspec.structs import replace
+
+from vizd.eventlog.window import Position
+from vizd.insight.keyframe import Evidence, InsightHeader, RuleContent, RuleMemory, StoredInsight
+from vizd.legacy.tables_v1 import incidents_codec, rows_of, table_types
+from vizd.state.codec import KeyframeCodec
+from vizd.state.newest.leadership import ShardTerm
+from vizd.state.nodes import Node
+from vizd.verdicts.event import LogTime
+from vizd.verdicts.leaders import Election, RaftEvidence
+from vizd.verdicts.members import Member
+from vizd.verdicts.phrases import short_name
+from vizd.verdicts.replicas import ReplicaEvidence
+from vizd.verdicts.reports import EndedReport, Report
+from vizd.verdicts.shard_evidence import Shard
+from vizd.verdicts.status import (
+    DEAD,
+    ENDED,
+    LEFT,
+    NEVER_OPENED,
+    NOT_REPORTING,
+    TALKING,
+    UP,
+    ShardStatus,
+    SubjectStatus,
+)
+
+__all__ = ["OldHeader", "codec", "read_insight"]
+
+_REASONS = ("disconnected", "restarted", "left", "dead")
+"""In a stored sentence such as "its leader node-1 has restarted", the last word is the reason."""
+_VERDICTS = {"alive": UP, "connected": UP, "dead": DEAD, "left": LEFT}
+"""The verdict for each stored state of a node. All other states become ``NOT_REPORTING``."""
+_SLOT_S = 10
+"""The unit of the times at which replicas were seen."""
+_EARLIER_INCARNATION = -1
+"""Stands for a process whose incarnation was not stored, and which is not the current one."""
+
+_ReplicaRow = tuple[int, list[int], list[int]]
+"""A node, its shards, and for each of them the slot in which the replica was last seen."""
+
+
+class OldHeader(Struct, array_like=True, tag="place"):
+    """The first piece."""
+
+    now_ms: int
+    start_ms: int
+    position: Position
+    second: int
+    second_before: int
+    trimmed_ms: int
+    changes: int
+    seen: set[str]
+
+
+class _Statuses(Struct, array_like=True, tag="statuses"):
+    changes: int
+    before: list[SubjectStatus]
+    log: list[SubjectStatus]
+
+
+class _Leader(Struct, array_like=True):
+    """A shard as the second release stored it."""
+
+    status: ShardStatus
+    witness: int | None
+    candidates: frozenset[int]
+    reporters: frozenset[int]
+    lead: ShardTerm | None
+
+
+class _FirstLeader(Struct, array_like=True):
+    """A shard as the first release stored it.
+
+    :ivar leader: the last leader. It leads the shard unless ``is_away``.
+    :ivar why: why the shard has no leader: a sentence without the full stop.
+    """
+
+    leader: int | None = None
+    is_away: bool = False
+    why: str = ""
+    candidates: frozenset[int] = frozenset()
+    reporters: frozenset[int] = frozenset()
+    lead: ShardTerm | None = None
+
+    def converted(self, shard: int, at_ms: int) -> _Leader:
+        """Return the shard as the second release would have stored it."""
+        leader = self.leader
+        if leader is None and self.lead and self.lead.elected:
+            leader = self.lead.elected[0]
+        status = ShardStatus(shard, "unknown", self._reason(), at_ms, last_leader=leader)
+        return _Leader(status, leader, self.candidates, self.reporters, self.lead)
+
+    def _reason(self) -> str:
+        if self.leader is not None and not self.is_away:
+            return "elected"
+        if " stepped down " in self.why:
+            return "stepped-down"
+        last_word = self.why.rpartition(" ")[2]
+        return last_word if last_word in _REASONS else "elected"
+
+
+_Tables = table_types("processes", "swim", "swim_ms", "shards", "nodes", "leaders")
+codec: KeyframeCodec[Any] = KeyframeCodec(1, OldHeader | _Statuses | _Tables | RuleContent)
+
+
+def read_insight(pieces: Sequence[bytes], incident_pieces: Callable[[], Iterable[bytes]]) -> StoredInsight:
+    """Return the content of the part in today's types.
+
+    :param incident_pieces: returns the pieces of the part ``incidents``. If they can't be read, the result has no
+        replicas and no reports.
+    :raises ValueError: ``pieces`` can't be read.
+    """
+    old_header, contents = codec.decode_with_header(OldHeader, pieces)
+    evidence = Evidence()
+
+    status_changes = 0
+    for content in contents:
+        if isinstance(content, _Statuses):
+            status_changes += content.changes
+            evidence.statuses_before += map(_converted_status, content.before)
+            evidence.statuses += map(_converted_status, content.log)
+
+    members = _read_members(contents, old_header.now_ms)
+    evidence.members = list(members.items())
+    shards = {
+        leader.status.shard: Shard(old_header.second, leadership=_leadership(leader, members))
+        for leader in _read_leaders(contents, old_header.now_ms)
+    }
+
+    replica_rows: list[_ReplicaRow] = []
+    with suppress(ValueError):
+        tables = list(incidents_codec.decode_pieces(incident_pieces()))
+        reports: Iterable[Report] = rows_of(tables, "reports", Report)
+        evidence.reports = [report for report in reports if report.node in members and report.reporter in members]
+        evidence.ended_reports = list(rows_of(tables, "ended", EndedReport))
+        replica_rows = list(rows_of(tables, "copies", _ReplicaRow))
+    _add_replicas(shards, replica_rows, old_header.second)
+
+    time = LogTime(
+        old_header.now_ms, old_header.start_ms, old_header.position, old_header.second, old_header.second_before
+    )
+    return StoredInsight(
+        header=InsightHeader(time, findings=old_header.changes, statuses=status_changes, seen=old_header.seen),
+        evidence=evidence,
+        shards=list(shards.items()),
+        rule_contents=[content for content in contents if _is_still_of_a_rule(content)],
+    )
+
+
+def _has_first_leaders(content: object) -> bool:
+    """Return whether a piece has shards as the first release stored them."""
+    return isinstance(content, RuleMemory) and content.rule == "shard-without-leader" and content.name == "shards"
+
+
+def _is_still_of_a_rule(content: object) -> bool:
+    return isinstance(content, RuleContent) and not _has_first_leaders(content)
+
+
+def _converted_status(status: SubjectStatus) -> SubjectStatus:
+    """Return a status with the fields that were added after version 1."""
+    if isinstance(status, ShardStatus):
+        return replace(status, changed_ms=status.since_ms)
+    verdict = _VERDICTS.get(status.state, NOT_REPORTING)
+    if status.name is None:
+        stream = NEVER_OPENED
+    elif verdict == UP:
+        stream = TALKING
+    else:
+        stream = ENDED
+    label = short_name(status.node, status.name)
+    return replace(status, verdict=verdict, stream=stream, label=label, changed_ms=status.since_ms)
+
+
+def _read_members(contents: Sequence[Any], now_ms: int) -> dict[int, Member]:
+    """Return the nodes that have had a stream, or that Swim has reported; by number."""
+    members: dict[int, Member] = {}
+    processes: Iterable[tuple[int, Node]] = rows_of(contents, "processes", tuple[int, Node])
+    for number, node in processes:
+        if node.connected:
+            members[number] = Member(now_ms, node.name, node.incarnation, TALKING)
+        else:
+            away_ms = node.away_ms or now_ms
+            members[number] = Member(away_ms, node.name, node.incarnation, ENDED, away_ms=away_ms)
+
+    times_ms: dict[int, int] = dict(rows_of(contents, "swim_ms", tuple[int, int]))
+    swim_kinds: Iterable[tuple[int, str]] = rows_of(contents, "swim", tuple[int, str])
+    for number, kind in swim_kinds:
+        reported_ms = times_ms.get(number, now_ms)
+        member = members.setdefault(number, Member(now_ms))
+        member.is_alive = kind == "Alive"
+        member.is_dead = kind == "Confirm" and member.stream != TALKING
+        member.left_ms = reported_ms if kind == "Leave" else None
+        if member.stream == NEVER_OPENED and not member.is_alive:
+            member.away_ms = reported_ms
+    return members
+
+
+def _read_leaders(contents: Sequence[Any], now_ms: int) -> list[_Leader]:
+    """Return the shards that either release has stored."""
+    leaders: list[_Leader] = list(rows_of(contents, "leaders", _Leader))
+    for memory in filter(_has_first_leaders, contents):
+        for entry in memory.subjects:
+            shard, first_leader = msgspec.msgpack.decode(entry, type=tuple[int, _FirstLeader])
+            leaders.append(first_leader.converted(shard, now_ms))
+    return leaders
+
+
+def _leadership(old: _Leader, members: Mapping[int, Member]) -> RaftEvidence:
+    """Return the last election of a shard, and its candidates."""
+    status = old.status
+    known_nodes = [node for node in (old.witness, status.leader, status.last_leader) if node is not None]
+    if not known_nodes or old.lead is None:
+        return RaftEvidence(candidates=old.candidates)
+
+    leader = known_nodes[0]
+    incarnation = None
+    if status.reason == "restarted":
+        incarnation = _EARLIER_INCARNATION
+    elif leader in members:
+        incarnation = members[leader].incarnation
+    has_stepped_down = status.reason == "stepped-down"
+    election = Election(old.lead.term, status.since_ms, leader, incarnation, leader, has_stepped_down)
+    return RaftEvidence(election, candidates=old.candidates)
+
+
+def _add_replicas(shards: dict[int, Shard], rows: Iterable[_ReplicaRow], now_s: int) -> None:
+    for node, numbers, slots in rows:
+        for number, slot in zip(numbers, slots, strict=False):
+            group = shards.setdefault(number, Shard(now_s)).group
+            group.add_replica(node, now_s)
+            # A group that is full does not take the replica.
+            if node in group.replicas:
+                seen_s = slot * _SLOT_S
+                group.replicas[node] = ReplicaEvidence(seen_s, seen_s)
