@@ -105,7 +105,7 @@ class ApiTests(TestCase):
         ):
             refused = self.error_of(port, lambda api: api.stats(), scheme="https")
             self.assertRegex(str(refused), text)
-            self.assertFalse(refused.may_pass)
+            self.assertFalse(refused.retryable)
         without_tls = self.error_of(daemon.http_port, lambda api: api.stats())
         self.assertRegex(str(without_tls), "if the daemon uses TLS, use https://")
 
@@ -124,7 +124,7 @@ class ApiTests(TestCase):
         self.assertEqual(self.error_of(daemon.http_port, lambda api: api.stats()).status, 401)
         wrong = self.error_of(daemon.http_port, lambda api: api.stats(), token="secret-two")
         self.assertNotIn("secret", str(wrong))
-        self.assertFalse(wrong.may_pass)
+        self.assertFalse(wrong.retryable)
         answer = self.ask(daemon.http_port, lambda api: api.stats(), token=lambda: "secret-one")
         self.assertEqual(answer["connected_clients"], 0)
 
@@ -139,7 +139,7 @@ class ApiTests(TestCase):
         self.addCleanup(proxy.close)
         proxy.truncate(proxy.down, 4_000)
         cut = self.error_of(proxy.port, lambda api: self.all(api.history()))
-        self.assertTrue(cut.may_pass)
+        self.assertTrue(cut.retryable)
 
     def test_a_server_that_is_not_a_daemon_is_reported(self) -> None:
         refused = self.error_of(1, lambda api: api.stats())
@@ -159,10 +159,10 @@ class ApiTests(TestCase):
     def test_an_answer_that_ends_early_may_be_requested_again(self) -> None:
         for body in (b'{"events":[]}\n', b'{"events":[]}\n{"total_ev'):
             error = self.error_of(self.serve_body(body), lambda api: self.all(api.history()))
-            self.assertEqual((str(error).rpartition(": ")[2], error.may_pass), ("the answer is incomplete", True))
+            self.assertEqual((str(error).rpartition(": ")[2], error.retryable), ("the answer is incomplete", True))
         cut = self.error_of(self.serve_body(b"x", missing_bytes=1), lambda api: self.all(api.incident_file("a")))
         self.assertIn("/api/incidents/a/file: ", str(cut))
-        self.assertTrue(cut.may_pass)
+        self.assertTrue(cut.retryable)
 
     def test_an_answer_that_is_too_large_is_not_read_to_its_end(self) -> None:
         for name in ("MAX_ANSWER_BYTES", "MAX_LINE_BYTES", "_MAX_REFUSAL_BYTES"):
@@ -177,7 +177,7 @@ class ApiTests(TestCase):
     def test_a_server_that_does_not_answer_is_reported(self) -> None:
         with socket.create_server(("127.0.0.1", 0)) as silent:
             error = self.error_of(silent.getsockname()[1], lambda api: api.stats(), timeout_s=0.05)
-        self.assertEqual((str(error).rpartition(": ")[2], error.may_pass), ("timeout", True))
+        self.assertEqual((str(error).rpartition(": ")[2], error.retryable), ("timeout", True))
 
     def test_an_older_daemon_without_incidents_is_reported(self) -> None:
         body = b'{"error":{"code":"not_found","message":"there is no /api/incidents: see /, /health"}}'

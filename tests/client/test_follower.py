@@ -60,7 +60,7 @@ class _Client(Follower):
             self.again.set()
         await asyncio.sleep(self._dial_s)
         if len(self.queries) > self._lines:
-            raise DaemonError("no answer", may_pass=True)
+            raise DaemonError("no answer", retryable=True)
         return _IdleConnection(self._stuck if len(self.queries) == 1 else 0, self.sent)
 
     async def _wait_for_retry(self, seconds: float) -> None:
@@ -77,7 +77,7 @@ class FollowerTests(SynchronousTestCase):
         client = _Client(dial_s=0.01, lines=1)
 
         async def talk() -> None:
-            client.course.paused()
+            client.subscription.pause()
             connecting = asyncio.create_task(client.__aenter__())
             client._wait = False
             await client.is_connecting.wait()

@@ -1,8 +1,10 @@
 """Tests of the live stream of the client library. Each test runs with asyncio and with Twisted."""
 
 import asyncio
+import contextlib
 import http.server
 import socket
+import ssl
 import threading
 from collections.abc import Awaitable, Callable, Coroutine
 from pathlib import Path
@@ -168,7 +170,7 @@ class Cases:
                 with self.assertRaises(DaemonError) as refused:  # type: ignore[attr-defined]
                     async with self.make(url, token=wrong):
                         self.fail("the daemon has accepted the token")
-                self.assertEqual((refused.exception.status, refused.exception.may_pass), (401, False))
+                self.assertEqual((refused.exception.status, refused.exception.retryable), (401, False))
                 self.assertNotIn("wrong", str(refused.exception))
                 self.assertNotIn("\n", str(refused.exception))
             known = iter(["right", "stale"])
@@ -195,7 +197,7 @@ class Cases:
                 self.assertEqual(stream.position, connected.position)
                 publisher.send(fsyncs(1))
                 batch = await self.until(messages, numbers)  # type: ignore[arg-type]
-                self.assertEqual((stream.position, stream.course.position), (batch.position, batch.position))
+                self.assertEqual((stream.position, stream.subscription.position), (batch.position, batch.position))
                 self.assertNotEqual(batch.position, connected.position)
 
         return self.run_with(talk())
@@ -262,7 +264,7 @@ class Cases:
             with self.assertRaisesRegex(DaemonError, "404.*is this norikv-vizd") as refused:
                 async with self.make(f"http://127.0.0.1:{server.server_port}"):
                     self.fail("the server was accepted as a daemon")
-            self.assertFalse(refused.exception.may_pass)
+            self.assertFalse(refused.exception.retryable)
 
         return self.run_with(talk())
 
@@ -275,7 +277,7 @@ class Cases:
                 DaemonError, r"no answer from ws://.* within 0.2 s|no daemon at .*(?i:time)"
             ) as refused:
                 await self.make(f"http://127.0.0.1:{silent.getsockname()[1]}", timeout_s=0.2).__aenter__()
-            self.assertTrue(refused.exception.may_pass)
+            self.assertTrue(refused.exception.retryable)
 
         return self.run_with(talk())
 
@@ -337,8 +339,36 @@ class Cases:
                 with self.assertRaisesRegex(DaemonError, text) as refused:
                     async for message in self.make(f"https://{host}:{daemon.http_port}", ca=ca, wait=True):
                         self.fail(f"it retries: {message}")
-                self.assertFalse(refused.exception.may_pass)
+                self.assertFalse(refused.exception.retryable)
                 self.assertNotIn("\n", str(refused.exception))
+
+        return self.run_with(talk())
+
+    def test_a_server_with_the_certificate_of_another_host_receives_no_token(self) -> Any:
+        authority = Authority(Path(self.mktemp()).absolute())  # type: ignore[attr-defined]
+        context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
+        context.load_cert_chain(*authority.signed("another-host"))
+        listener = socket.create_server(("127.0.0.1", 0))
+        listener.settimeout(self.timeout)
+        self.addCleanup(listener.close)  # type: ignore[attr-defined]
+        received = bytearray()
+
+        def serve() -> None:
+            connection, _ = listener.accept()
+            with contextlib.suppress(OSError), context.wrap_socket(connection, server_side=True) as secured:
+                received.extend(secured.recv(4096))
+
+        server = threading.Thread(target=serve, daemon=True)
+        server.start()
+
+        async def talk() -> None:
+            url = f"https://127.0.0.1:{listener.getsockname()[1]}"
+            with self.assertRaisesRegex(DaemonError, "not valid for"):
+                async with self.make(url, token="secret", ca=authority.path):
+                    self.fail("the certificate was accepted")
+            while server.is_alive():
+                await self.rest(0)
+            self.assertEqual(received, b"")
 
         return self.run_with(talk())
 

@@ -5,7 +5,7 @@ import asyncio
 from twisted.trial.unittest import SynchronousTestCase
 
 from tests.support.grpc.server import PATIENCE_S, ServerTests
-from vizd.client.connected_nodes import FORGET_METHOD
+from vizd.client.operator_requests import FORGET_METHOD
 from vizd.eventlog.redis.ownership import Claim, Claims, NodeOwners
 from vizd.eventlog.window import FORGOTTEN, PublisherId, PublisherMark, Window, WindowDraft
 from vizd.folds import Folds

@@ -6,7 +6,7 @@ import msgspec
 from twisted.trial.unittest import SynchronousTestCase
 
 from tests.support.grpc.server import PATIENCE_S, ServerTests
-from vizd.client.connected_nodes import BEGIN_SILENCE_METHOD
+from vizd.client.operator_requests import BEGIN_SILENCE_METHOD
 from vizd.eventlog.redis.entry import EntryDecoder, StoredEntry, pack_draft
 from vizd.eventlog.window import START, PublisherId, PublisherMark, SilenceRequest, WindowDraft
 from vizd.eventlog.zstd import decompress

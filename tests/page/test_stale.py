@@ -3,7 +3,7 @@
 from tests.support.page.case import PageTestCase, alive, elected
 from tests.support.processes.daemon import Daemon
 from tests.support.processes.redis_server import RedisServer
-from vizd.client.connected_nodes import request_silence
+from vizd.client.operator_requests import request_silence
 
 
 class StaleDaemonTests(PageTestCase):

@@ -1,21 +1,19 @@
 """Short texts for events, from the catalogue of events. The functions are pure."""
 
-import textwrap
 from collections.abc import Callable, Container, Mapping
 from typing import Any
 
+from vizd.cli.text import escape_unprintable
 from vizd.events.catalogue import KINDS, REASON_TEXTS, TYPES
 from vizd.events.text_template import Part, parse_template
 
 __all__ = [
     "SHORT_TYPES",
-    "escape_unprintable",
     "kind_of",
     "event_text",
     "shard_text",
     "subject_text",
     "with_known_nodes",
-    "wrap",
     "writes_of",
     "WRITES_TEXTS",
 ]
@@ -30,18 +28,6 @@ _SUBJECT_SHARDS = {each.name: each.subject_shard for each in TYPES if each.subje
 _TEMPLATES = {(kind.type.name, kind.name): parse_template(kind, kind.text) for kind in KINDS}
 
 NameOf = Callable[[int], str]
-
-
-def escape_unprintable(text: str) -> str:
-    """Return ``text`` with unprintable characters escaped, because the names of nodes could control the terminal."""
-    return "".join(each if each.isprintable() else each.encode("unicode_escape").decode() for each in text)
-
-
-def wrap(text: str, width: int, indent: int = 0) -> list[str]:
-    """Return printable lines, broken only at spaces, so a long word exceeds the width. Further lines are indented."""
-    margin = " " * (indent if width >= 2 * indent else 2)
-    options: dict[str, Any] = {"subsequent_indent": margin, "break_long_words": False, "break_on_hyphens": False}
-    return textwrap.wrap(escape_unprintable(text), max(1, width), **options)
 
 
 def kind_of(event: Mapping[str, Any]) -> str:

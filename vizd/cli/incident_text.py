@@ -3,9 +3,10 @@
 from collections.abc import Iterator, Mapping
 from typing import Any
 
+from vizd.cli.text import join_sentences
 from vizd.cli.times import duration_text
 from vizd.client.incidents import Impact, Incident
-from vizd.client.timestamps import clock
+from vizd.client.timestamps import time_text
 
 __all__ = [
     "DETAIL_INDENT",
@@ -13,7 +14,6 @@ __all__ = [
     "impact_texts",
     "silence_text",
     "title_line",
-    "join_sentences",
     "FollowedIncidents",
 ]
 
@@ -35,12 +35,12 @@ def title_line(incident: Incident, now_ms: int) -> str:
         state = f"ended after {duration_text(incident['to_ms'] - incident['from_ms'])}"
     state += ", archived" if incident.get("archived") else ""
     text = join_sentences(incident["title"], incident["rest"])
-    return f"{incident['severity']:<9}{clock(incident['from_ms'])}  {text} [{state}, {incident['id']}]"
+    return f"{incident['severity']:<9}{time_text(incident['from_ms'])}  {text} [{state}, {incident['id']}]"
 
 
 def detail_lines(incident: Incident) -> list[str]:
     """Return one line for each step, effect and changed measurement, the impact, and the advice."""
-    day = clock(incident["from_ms"])[:10]
+    day = time_text(incident["from_ms"])[:10]
     lines = [(_step_time(each["at_ms"], day), each["text"]) for each in incident["steps"]]
     lines += [("now", each["text"]) for each in incident["effects"]]
     lines += [("changed", each["text"]) for each in incident["changes"]]
@@ -76,19 +76,14 @@ def impact_texts(impact: Impact) -> Iterator[str]:
 def silence_text(silence: Mapping[str, Any]) -> str:
     """Return a sentence about a silence, which has the fields of those in a summary."""
     subject = f"Notifications about {silence['about']}" if silence["about"] else "All notifications"
-    until = clock(silence["until_ms"])[:19] + "Z"
+    until = time_text(silence["until_ms"])[:19] + "Z"
     reason = f" ({silence['reason']})" if silence["reason"] else ""
     return f"{subject} are silenced until {until}{reason}."
 
 
-def join_sentences(*sentences: str) -> str:
-    """Return the sentences that are not empty."""
-    return " ".join(each for each in sentences if each)
-
-
 def _step_time(at_ms: int, day: str) -> str:
     """Return the time without the date, if the date is ``day``."""
-    moment = clock(at_ms)
+    moment = time_text(at_ms)
     return moment[11:-1] if moment.startswith(day) else moment
 
 

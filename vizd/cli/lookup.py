@@ -10,7 +10,7 @@ import click
 from vizd.cli.output import Output
 from vizd.cli.times import Time
 from vizd.client.api import Api
-from vizd.client.timestamps import clock
+from vizd.client.timestamps import time_text
 
 __all__ = [
     "Filter",
@@ -65,7 +65,7 @@ async def resolve_span(api: Api, begin: Time | None, end: Time | None) -> tuple[
     from_ms = None if begin is None else begin.resolve(now_ms)
     to_ms = None if end is None else end.resolve(now_ms, from_ms if begin and begin.kind == "of-day" else None)
     if from_ms is not None and to_ms is not None and from_ms > to_ms:
-        raise ValueError(f"--from is {clock(from_ms)}, which is after --to, {clock(to_ms)}")
+        raise ValueError(f"--from is {time_text(from_ms)}, which is after --to, {time_text(to_ms)}")
     return from_ms, to_ms
 
 

@@ -20,21 +20,14 @@ from rich.progress import BarColumn, Progress, TextColumn, TimeRemainingColumn
 from rich.table import Table
 from rich.text import Text
 
-from vizd.cli.event_text import (
-    SHORT_TYPES,
-    escape_unprintable,
-    event_text,
-    kind_of,
-    subject_text,
-    with_known_nodes,
-    wrap,
-)
+from vizd.cli.event_text import SHORT_TYPES, event_text, kind_of, subject_text, with_known_nodes
 from vizd.cli.incident_text import DETAIL_INDENT
 from vizd.cli.spreadsheet import csv_line, event_row, gap_row
+from vizd.cli.text import escape_unprintable, wrap
 from vizd.cli.times import DaemonClock, span_text
 from vizd.client.errors import DaemonError
 from vizd.client.messages import Disconnected
-from vizd.client.timestamps import clock
+from vizd.client.timestamps import time_text
 from vizd.events.catalogue import TYPES_BY_NAME, EventClass
 
 __all__ = ["Output", "progress_bar", "INTERRUPTED", "PIPE_CLOSED", "exit_with_error", "run_to_end"]
@@ -100,7 +93,7 @@ class Output:
             return
         event = with_known_nodes(event, self.node_names)
         name = event["event"]["type"]
-        moment = clock(event["ts"])
+        moment = time_text(event["ts"])
         event_class = _class_of(event)
         colour = None if event_class is None else _COLOURS.get(event_class)
         text = event_text(event, self.node_name)
@@ -118,7 +111,9 @@ class Output:
             return
         events, windows = gap.get("events"), gap.get("windows")
         lost = "unknown number of events" if events is None else f"{events:,} events in {windows:,} windows"
-        since = "" if gap.get("from_ms") is None else f" from {clock(gap['from_ms'])} to {clock(gap.get('to_ms'))}"
+        since = (
+            "" if gap.get("from_ms") is None else f" from {time_text(gap['from_ms'])} to {time_text(gap.get('to_ms'))}"
+        )
         if self.columns:
             self.print_row(gap_row(gap, f"missing{since}: {lost}"))
         else:
@@ -157,7 +152,7 @@ class Output:
     def print_stale(self, answer: Mapping[str, Any]) -> None:
         """Warn if the daemon stores no new events. Call it before anything else of the answer is printed."""
         if stale := answer.get("stale"):
-            self.print_warning(f"nothing is known about the time after {clock(stale['since_ms'])}. {stale['text']}")
+            self.print_warning(f"nothing is known about the time after {time_text(stale['since_ms'])}. {stale['text']}")
 
     def print_outside(self, answer: Mapping[str, Any]) -> None:
         """Warn if an answer is about a time range of which the daemon knows nothing."""

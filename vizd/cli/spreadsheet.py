@@ -6,9 +6,10 @@ import re
 from collections.abc import Iterable, Mapping
 from typing import Any
 
-from vizd.cli.event_text import NameOf, escape_unprintable, event_text, kind_of
+from vizd.cli.event_text import NameOf, event_text, kind_of
+from vizd.cli.text import escape_unprintable
 from vizd.client.incidents import Incident
-from vizd.client.timestamps import clock
+from vizd.client.timestamps import time_text
 from vizd.events.catalogue import KINDS
 
 __all__ = ["EVENT_COLUMNS", "INCIDENT_COLUMNS", "csv_line", "event_row", "gap_row", "incident_row"]
@@ -35,7 +36,7 @@ def event_row(event: Mapping[str, Any], names: Mapping[int, str], name_of: NameO
     return {
         **data,
         **(data["kind"] if isinstance(data.get("kind"), dict) else {}),
-        "time": clock(event["ts"]),
+        "time": time_text(event["ts"]),
         "publisher": event["node"],
         "publisher_name": names.get(event["node"]),
         "type": event["event"]["type"],
@@ -47,15 +48,15 @@ def event_row(event: Mapping[str, Any], names: Mapping[int, str], name_of: NameO
 
 def gap_row(gap: Mapping[str, Any], text: str) -> dict[str, Any]:
     """Return the values of a gap, in the columns of events."""
-    time = None if gap.get("from_ms") is None else clock(gap["from_ms"])
+    time = None if gap.get("from_ms") is None else time_text(gap["from_ms"])
     return {"time": time, "type": "gap", "kind": gap["reason"], "text": text}
 
 
 def incident_row(incident: Incident) -> dict[str, Any]:
     """Return the values of an incident by column."""
-    row: dict[str, Any] = {**incident, "from": clock(incident["from_ms"])}
+    row: dict[str, Any] = {**incident, "from": time_text(incident["from_ms"])}
     if (to_ms := incident["to_ms"]) is not None:
-        row |= {"to": clock(to_ms), "duration_s": (to_ms - incident["from_ms"]) / 1_000}
+        row |= {"to": time_text(to_ms), "duration_s": (to_ms - incident["from_ms"]) / 1_000}
     if impact := incident["impact"]:
         row |= {"shards_without_writes": impact["shards"], "no_writes_s": impact["no_writes_ms"] / 1_000}
         row["may_have_lost_data"] = impact["may_have_lost_data"]

@@ -6,7 +6,8 @@ from typing import Any
 from rich.cells import cell_len
 from rich.text import Text
 
-from vizd.cli.event_text import escape_unprintable, writes_of
+from vizd.cli.event_text import writes_of
+from vizd.cli.text import escape_unprintable
 from vizd.cli.times import duration_text
 from vizd.client.incidents import Incident
 

@@ -8,7 +8,7 @@ from typing import Any, Literal, NamedTuple
 import click
 
 from vizd.client.messages import Connected
-from vizd.client.timestamps import MAX_MS, clock
+from vizd.client.timestamps import MAX_MS, time_text
 from vizd.util.time_units import DAY_MS
 
 __all__ = ["INSTANT", "DaemonClock", "Time", "duration_text", "span_text"]
@@ -86,7 +86,7 @@ INSTANT = Instant()
 
 def span_text(from_ms: int | None, to_ms: int | None) -> str:
     """Return `` from A to B``, or the part of it that is given."""
-    return "".join(f" {word} {clock(ms)}" for word, ms in (("from", from_ms), ("to", to_ms)) if ms is not None)
+    return "".join(f" {word} {time_text(ms)}" for word, ms in (("from", from_ms), ("to", to_ms)) if ms is not None)
 
 
 def duration_text(ms: float) -> str:

@@ -2,20 +2,16 @@
 
 import re
 import ssl
-from collections.abc import Callable
 from dataclasses import dataclass, field
 from pathlib import Path
 from urllib.parse import urlsplit, urlunsplit
 
-from vizd.client.credentials import read_authorities
+from vizd.client.credentials import Token, bearer_authorization, read_authorities
 from vizd.client.errors import DaemonError
 
 __all__ = ["Address", "Token"]
 
-Token = str | Callable[[], str]
-"""A token, or a function that returns it. The function is called for each connection, so a token file can change."""
-
-_SCHEMES = {"http": "ws", "https": "wss"}
+_WEBSOCKET_SCHEMES = {"http": "ws", "https": "wss"}
 
 
 @dataclass(frozen=True, slots=True)
@@ -35,28 +31,15 @@ class Address:
         """
         :raises ValueError: the URL is invalid, or ``ca`` cannot be read.
         """
-        shown = _without_secrets(self.url)
-        wrong_form = f"{shown!r}: the URL must be http://HOST:PORT or https://HOST:PORT"
-        try:
-            parts = urlsplit(self.url)
-            port = parts.port
-        except ValueError:  # Its text can repeat a password.
-            raise ValueError(wrong_form) from None
-        if parts.scheme not in _SCHEMES or not parts.hostname or port == 0:
-            raise ValueError(wrong_form)
-        if parts.username or parts.password or parts.query or parts.fragment:
-            raise ValueError(
-                f"{shown!r}: use http(s)://HOST:PORT without user name, query and fragment; "
-                "tokens in URLs are not supported"
-            )
-        object.__setattr__(self, "url", urlunsplit((parts.scheme, parts.netloc, parts.path.rstrip("/"), "", "")))
+        object.__setattr__(self, "url", _normalize_url(self.url))
+        # Report an unusable ``ca`` now, and not at the first connection.
         self.tls()
 
     @property
     def websocket_url(self) -> str:
         """The URL of the WebSocket endpoint."""
         scheme, rest = self.url.split(":", 1)
-        return f"{_SCHEMES[scheme]}:{rest}/ws/events"
+        return f"{_WEBSOCKET_SCHEMES[scheme]}:{rest}/ws/events"
 
     def headers(self) -> dict[str, str]:
         """Return the ``Authorization`` header, if there is a token.
@@ -64,10 +47,12 @@ class Address:
         :raises DaemonError: the token file cannot be read.
         """
         try:
-            token = self.token() if callable(self.token) else self.token
+            authorization = bearer_authorization(self.token)
         except ValueError as error:
             raise DaemonError(str(error)) from None
-        return {"Authorization": f"Bearer {token}"} if token else {}
+        if authorization is None:
+            return {}
+        return {"Authorization": authorization}
 
     def tls(self) -> ssl.SSLContext | None:
         """Return the TLS context for ``https``, and ``None`` for ``http``.
@@ -76,7 +61,33 @@ class Address:
         """
         if not self.url.startswith("https:"):
             return None
-        return ssl.create_default_context(cadata=read_authorities(self.ca) if self.ca else None)
+        if not self.ca:
+            return ssl.create_default_context()
+        return ssl.create_default_context(cadata=read_authorities(self.ca))
+
+
+def _normalize_url(url: str) -> str:
+    """Return the URL of a daemon without a slash at its end.
+
+    :raises ValueError: it is invalid. The message repeats no secret that is in it.
+    """
+    harmless_part = _without_secrets(url)
+    wrong_form = f"{harmless_part!r}: the URL must be http://HOST:PORT or https://HOST:PORT"
+    try:
+        parts = urlsplit(url)
+        port = parts.port
+    except ValueError:
+        # The text of this error can repeat a password.
+        raise ValueError(wrong_form) from None
+    if parts.scheme not in _WEBSOCKET_SCHEMES or not parts.hostname or port == 0:
+        raise ValueError(wrong_form)
+    if parts.username or parts.password or parts.query or parts.fragment:
+        raise ValueError(
+            f"{harmless_part!r}: use http(s)://HOST:PORT without user name, query and fragment; "
+            "tokens in URLs are not supported"
+        )
+    path = parts.path.rstrip("/")
+    return urlunsplit((parts.scheme, parts.netloc, path, "", ""))
 
 
 def _without_secrets(url: str) -> str:

@@ -9,8 +9,9 @@ All errors are ``DaemonError``, with a text of one line for the user.
 """
 
 import ssl
-from collections.abc import AsyncGenerator, Iterable, Mapping
-from contextlib import aclosing
+from collections.abc import AsyncGenerator, AsyncIterator, Container, Iterable, Mapping
+from contextlib import aclosing, asynccontextmanager
+from http import HTTPStatus
 from pathlib import Path
 from types import TracebackType
 from typing import Any, Self, cast
@@ -26,13 +27,18 @@ from vizd.client.subscription import filter_list
 
 __all__ = ["Api"]
 
-MAX_ANSWER_BYTES = 256 * 1024 * 1024
+_MIB = 1024 * 1024
+MAX_ANSWER_BYTES = 256 * _MIB
 """The maximum size of an answer that is read as a whole. A history is read line by line and has no limit."""
-MAX_LINE_BYTES = 64 * 1024 * 1024
+MAX_LINE_BYTES = 64 * _MIB
 """The maximum size of a line of a history. A window has at most about 2 MiB."""
 _MAX_REFUSAL_BYTES = 64 * 1024
+"""The daemon's refusals are far smaller. Of those of another server, no more is read."""
 
-_decode = msgspec.json.Decoder().decode
+_Parameters = Mapping[str, str | int | None]
+"""The query of a request. Parameters that are ``None`` are left out."""
+
+_decode_json = msgspec.json.Decoder().decode
 
 
 class Api:
@@ -43,8 +49,8 @@ class Api:
     ) -> None:
         """
         :param url: such as ``http://127.0.0.1:9090``.
-        :param token: see ``Address``.
-        :param ca: see ``Address``.
+        :param token: the token, or a function that returns it.
+        :param ca: PEM file with the CA that signed the daemon's certificate; ``None``: the CAs that the machine trusts.
         :param timeout_s: the maximum time to connect, and to wait for the next bytes of an answer, in seconds.
         :raises ValueError: ``url`` or ``ca`` is invalid.
         """
@@ -72,7 +78,7 @@ class Api:
 
     async def health(self) -> dict[str, Any]:
         """Return ``/health``, also if the daemon is unhealthy."""
-        return await self._get_map("/health", {}, also=(503,))
+        return await self._get_map("/health", {}, statuses=(HTTPStatus.OK, HTTPStatus.SERVICE_UNAVAILABLE))
 
     async def state(
         self,
@@ -106,7 +112,7 @@ class Api:
 
         :param at_ms: the time of the answer; ``None``: now.
         """
-        return await self._get_newer_map("/api/shards", {"at": at_ms, **_filter_parameters((), (), shards)})
+        return await self._get_newer_map("/api/shards", {"at": at_ms, **_filter_parameters(shards=shards)})
 
     async def insight(self) -> dict[str, Any]:
         """Return ``/api/insight``: the findings."""
@@ -122,14 +128,18 @@ class Api:
     ) -> Incidents:
         """Return ``/api/incidents``: a summary of the cluster, and the incidents.
 
-        :param from_ms: only incidents that had not ended before this time, and with ``to_ms`` had begun by then.
+        :param from_ms: only incidents that had not ended before this time.
+        :param to_ms: only incidents that had started by this time.
         :param at_ms: return the summary and the incidents as they were at this time.
         :param only_open: only incidents that have not ended.
         """
-        asked = {"from": from_ms, "to": to_ms, "at": at_ms, "open": "true" if only_open else None}
-        answer = await self._get_newer_map("/api/incidents", asked)
+        parameters: dict[str, str | int | None] = {"from": from_ms, "to": to_ms, "at": at_ms}
+        if only_open:
+            parameters["open"] = "true"
+        answer = await self._get_newer_map("/api/incidents", parameters)
+        # Older daemons do not report these fields.
         for incident in answer.get("incidents", ()):
-            incident.setdefault("impact", None)  # Older daemons do not report these.
+            incident.setdefault("impact", None)
             incident.setdefault("archived", False)
         return cast(Incidents, answer)
 
@@ -140,45 +150,35 @@ class Api:
 
         :param incident_id: the ``id`` of the incident.
         """
+        path = f"{_incident_path(incident_id)}/file"
         try:
-            async with aclosing(self._get_pieces(f"/api/incidents/{quote(incident_id, safe='')}/file", {})) as pieces:
+            async with aclosing(self._get_pieces(path, {})) as pieces:
                 async for piece in pieces:
                     yield piece
         except DaemonError as refusal:
-            if refusal.status == 404:
-                await self.incidents(only_open=True)  # Raises the error that reports an older daemon.
+            if refusal.status == HTTPStatus.NOT_FOUND:
+                # If the daemon is too old to have any incidents, this raises an error that says so.
+                await self.incidents(only_open=True)
             raise
 
     def export_file(self, *, from_ms: int | None = None, to_ms: int | None = None) -> AsyncGenerator[bytes, None]:
         """Yield the incident file of a time range in pieces, as ``incident_file``. An older daemon answers with 404."""
         return self._get_pieces("/api/export", {"from": from_ms, "to": to_ms})
 
-    async def _get_pieces(self, path: str, asked: Mapping[str, str | int | None]) -> AsyncGenerator[bytes, None]:
-        where = f"{self.address.url}{path}"
-        try:
-            async with self._http.stream(
-                "GET", path, params=_without_none(asked), headers=self.address.headers()
-            ) as response:
-                if response.status_code != 200:
-                    raise await _read_refusal(where, response)
-                async for piece in response.aiter_bytes():
-                    yield piece
-        except httpx.HTTPError as error:
-            raise self._request_error(where, error) from None
-
     async def incident_report(self, incident_id: str) -> str:
         """Return the report of an incident, in Markdown.
 
         :param incident_id: the ``id`` of the incident.
         """
-        path = f"/api/incidents/{quote(incident_id, safe='')}/report"
         try:
-            return (await self._get_body(path, {})).decode(errors="replace")
+            body = await self._get_body(f"{_incident_path(incident_id)}/report", {})
         except DaemonError as error:
-            # For an unknown path, the daemon lists those that it has.
-            if error.status == 404 and "/api/stats" in str(error) and "{id}/report" not in str(error):
-                raise self._older_daemon("reports", error) from None
+            # For an unknown path, the daemon lists the paths that it has. For an unknown incident, it does not.
+            lists_paths = error.status == HTTPStatus.NOT_FOUND and "/api/stats" in str(error)
+            if lists_paths and "{id}/report" not in str(error):
+                raise self._older_daemon_error("reports", error) from None
             raise
+        return body.decode(errors="replace")
 
     async def availability(self, *, from_ms: int | None = None, to_ms: int | None = None) -> dict[str, Any]:
         """Return ``/api/availability``: for how long all shards took writes, in total and on each day of UTC."""
@@ -194,11 +194,13 @@ class Api:
 
         :param at_ms: the time of the answer; ``None``: now.
         """
-        return cast(Reachability, await self._get_newer_map("/api/reachability", {"at": at_ms}))
+        answer = await self._get_newer_map("/api/reachability", {"at": at_ms})
+        return cast(Reachability, answer)
 
     async def copies(self) -> list[ShardCopies]:
         """Return the items of ``/api/copies``: which nodes have a replica of each shard."""
-        return cast(list[ShardCopies], (await self._get_newer_map("/api/copies", {}))["copies"])
+        answer = await self._get_newer_map("/api/copies", {})
+        return cast(list[ShardCopies], answer["copies"])
 
     async def timeline(
         self,
@@ -209,8 +211,8 @@ class Api:
         nodes: Iterable[int] = (),
     ) -> dict[str, Any]:
         """Return ``/api/timeline``: event counts and measurements in equal time steps."""
-        asked = {"from": from_ms, "to": to_ms, "step_ms": step_ms, **_filter_parameters(nodes, (), ())}
-        return await self._get_map("/api/timeline", asked)
+        parameters = {"from": from_ms, "to": to_ms, "step_ms": step_ms, **_filter_parameters(nodes=nodes)}
+        return await self._get_map("/api/timeline", parameters)
 
     async def history(
         self,
@@ -230,127 +232,171 @@ class Api:
         (``{"gap": {...}}``), or as the last item the totals (``{"total_events": .., "next_from": ..}``). An answer
         without totals is incomplete and raises ``DaemonError``.
         """
-        asked = {"from": from_ms, "to": to_ms, "limit": limit, **_filter_parameters(nodes, types, shards)}
-        where = f"{self.address.url}/api/history"
-        accept = {"Accept": "application/x-ndjson", **self.address.headers()}
-        is_whole = False
+        path = "/api/history"
+        url = self._url(path)
+        parameters = {"from": from_ms, "to": to_ms, "limit": limit, **_filter_parameters(nodes, types, shards)}
+        is_complete = False
+        async with (
+            self._get(path, parameters, accept="application/x-ndjson") as response,
+            aclosing(_read_lines(url, response)) as lines,
+        ):
+            async for line in lines:
+                item = _decode_map(url, line)
+                is_complete = "total_events" in item
+                yield item
+        if not is_complete:
+            raise _incomplete_error(url)
+
+    # Requests.
+
+    def _url(self, path: str) -> str:
+        return f"{self.address.url}{path}"
+
+    @asynccontextmanager
+    async def _get(
+        self,
+        path: str,
+        parameters: _Parameters,
+        *,
+        statuses: Container[int] = (HTTPStatus.OK,),
+        accept: str | None = None,
+    ) -> AsyncIterator[httpx.Response]:
+        """Send a request, and yield its response before the body is read.
+
+        :param statuses: those of a successful response.
+        :param accept: the media type to ask for.
+        :raises DaemonError: the request has failed, also while the caller reads the body.
+        """
+        url = self._url(path)
+        query = {name: value for name, value in parameters.items() if value is not None}
+        headers = self.address.headers()
+        if accept is not None:
+            headers["Accept"] = accept
         try:
-            async with self._http.stream(
-                "GET", "/api/history", params=_without_none(asked), headers=accept
-            ) as response:
-                if response.status_code != 200:
-                    raise await _read_refusal(where, response)
-                async with aclosing(_read_lines(where, response)) as lines:
-                    async for line in lines:
-                        item = _decode_map(where, line)
-                        is_whole = "total_events" in item
-                        yield item
+            async with self._http.stream("GET", path, params=query, headers=headers) as response:
+                if response.status_code not in statuses:
+                    raise await _read_refusal(url, response)
+                yield response
         except httpx.HTTPError as error:
-            raise self._request_error(where, error) from None
-        if not is_whole:
-            raise DaemonError(f"{where}: the answer is incomplete", may_pass=True)
+            raise self._request_error(url, error) from None
+
+    async def _get_pieces(self, path: str, parameters: _Parameters) -> AsyncGenerator[bytes, None]:
+        async with self._get(path, parameters) as response:
+            async for piece in response.aiter_bytes():
+                yield piece
+
+    async def _get_body(self, path: str, parameters: _Parameters, statuses: Container[int] = (HTTPStatus.OK,)) -> bytes:
+        async with self._get(path, parameters, statuses=statuses) as response:
+            return await _read_body(self._url(path), response)
 
     async def _get_map(
-        self, path: str, asked: Mapping[str, str | int | None], also: tuple[int, ...] = ()
+        self, path: str, parameters: _Parameters, statuses: Container[int] = (HTTPStatus.OK,)
     ) -> dict[str, Any]:
-        return _decode_map(f"{self.address.url}{path}", await self._get_body(path, asked, also))
+        body = await self._get_body(path, parameters, statuses)
+        return _decode_map(self._url(path), body)
 
-    async def _get_body(self, path: str, asked: Mapping[str, str | int | None], also: tuple[int, ...] = ()) -> bytes:
-        where = f"{self.address.url}{path}"
+    async def _get_newer_map(self, path: str, parameters: _Parameters) -> dict[str, Any]:
+        """The same as ``_get_map``, for a path that older daemons do not have. The error then says so."""
         try:
-            async with self._http.stream(
-                "GET", path, params=_without_none(asked), headers=self.address.headers()
-            ) as response:
-                if response.status_code not in (200, *also):
-                    raise await _read_refusal(where, response)
-                return await _read_body(where, response, MAX_ANSWER_BYTES)
-        except httpx.HTTPError as error:
-            raise self._request_error(where, error) from None
-
-    async def _get_newer_map(self, path: str, asked: Mapping[str, str | int | None]) -> dict[str, Any]:
-        """Return an answer that older daemons do not have, and report such a daemon."""
-        try:
-            return await self._get_map(path, asked)
+            return await self._get_map(path, parameters)
         except DaemonError as error:
-            if error.status != 404 or error.code is None:  # Only norikv-vizd sends a code.
-                raise
-            raise self._older_daemon(path, error) from None
+            # Only norikv-vizd sends a code.
+            if error.status == HTTPStatus.NOT_FOUND and error.code is not None:
+                raise self._older_daemon_error(path, error) from None
+            raise
 
-    def _older_daemon(self, missing: str, error: DaemonError) -> DaemonError:
+    def _older_daemon_error(self, missing: str, refusal: DaemonError) -> DaemonError:
         text = f"{self.address.url}: this norikv-vizd is an older version without {missing}; update it"
-        return DaemonError(text, status=error.status, code=error.code)
+        return DaemonError(text, status=refusal.status, code=refusal.code)
 
-    def _request_error(self, where: str, error: httpx.HTTPError) -> DaemonError:
+    def _request_error(self, url: str, error: httpx.HTTPError) -> DaemonError:
         if isinstance(error, httpx.ConnectError | httpx.ConnectTimeout):
-            if cause := find_tls_error(error):
-                return tls_error(self.address.url, cause)
-            return DaemonError(f"no daemon at {self.address.url}: {_error_text(error)}", may_pass=True)
-        is_plain = self.address.url.startswith("http:") and isinstance(error, httpx.RemoteProtocolError)
-        advice = "; if the daemon uses TLS, use https://" if is_plain else ""
-        return DaemonError(f"{where}: {_error_text(error).rstrip('.')}{advice}", may_pass=True)
+            tls_failure = find_tls_error(error)
+            if tls_failure is not None:
+                return tls_error(self.address.url, tls_failure)
+            return DaemonError(f"no daemon at {self.address.url}: {_error_text(error)}", retryable=True)
+        reason = _error_text(error).rstrip(".")
+        # A port with TLS closes a plain connection without an answer.
+        if self.address.url.startswith("http:") and isinstance(error, httpx.RemoteProtocolError):
+            reason += "; if the daemon uses TLS, use https://"
+        return DaemonError(f"{url}: {reason}", retryable=True)
 
 
-def _filter_parameters(
-    nodes: Iterable[int], types: Iterable[str], shards: Iterable[int]
-) -> dict[str, str | int | None]:
-    lists = {"nodes": nodes, "types": types, "shards": shards}
-    return {name: ",".join(map(str, filter_list(each))) or None for name, each in lists.items()}
+def _incident_path(incident_id: str) -> str:
+    return "/api/incidents/" + quote(incident_id, safe="")
 
 
-def _without_none(asked: Mapping[str, str | int | None]) -> dict[str, str | int]:
-    return {name: value for name, value in asked.items() if value is not None}
+def _filter_parameters(nodes: Iterable[int] = (), types: Iterable[str] = (), shards: Iterable[int] = ()) -> _Parameters:
+    """Return the parameters for those lists that are not empty."""
+    parameters = {}
+    for name, values in (("nodes", nodes), ("types", types), ("shards", shards)):
+        text = ",".join(map(str, filter_list(values)))
+        if text:
+            parameters[name] = text
+    return parameters
 
 
-def _decode_map(where: str, text: bytes | bytearray) -> dict[str, Any]:
+def _decode_map(url: str, text: bytes) -> dict[str, Any]:
     try:
-        item = _decode(text)
+        decoded = _decode_json(text)
     except msgspec.DecodeError as error:
-        raise DaemonError(f"{where}: the answer is not JSON ({error}); is this norikv-vizd?") from None
-    if not isinstance(item, dict):
-        raise DaemonError(f"{where}: the answer is not a JSON object; is this norikv-vizd?")
-    return item
+        raise DaemonError(f"{url}: the answer is not JSON ({error}); is this norikv-vizd?") from None
+    if not isinstance(decoded, dict):
+        raise DaemonError(f"{url}: the answer is not a JSON object; is this norikv-vizd?")
+    return decoded
 
 
-async def _read_body(where: str, response: httpx.Response, most_bytes: int) -> bytes:
-    pieces, size = [], 0
+async def _read_body(url: str, response: httpx.Response) -> bytes:
+    pieces = []
+    size = 0
     async for piece in response.aiter_bytes():
         pieces.append(piece)
         size += len(piece)
-        if size > most_bytes:
-            raise DaemonError(f"{where}: the answer is larger than {most_bytes >> 20} MiB; request less data")
+        if size > MAX_ANSWER_BYTES:
+            raise DaemonError(f"{url}: the answer is larger than {MAX_ANSWER_BYTES // _MIB} MiB; request less data")
     return b"".join(pieces)
 
 
-async def _read_refusal(where: str, response: httpx.Response) -> DaemonError:
+async def _read_refusal(url: str, response: httpx.Response) -> DaemonError:
     body = b""
     async for piece in response.aiter_bytes():
         body += piece
         if len(body) > _MAX_REFUSAL_BYTES:
             break
-    return from_refusal(where, response.status_code, body, response.headers.get("Retry-After"))
+    return from_refusal(url, response.status_code, body, response.headers.get("Retry-After"))
 
 
-async def _read_lines(where: str, response: httpx.Response) -> AsyncGenerator[bytes, None]:
-    rest = bytearray()
+async def _read_lines(url: str, response: httpx.Response) -> AsyncGenerator[bytes, None]:
+    """Yield the lines of a body. Unlike ``aiter_lines`` of httpx, this limits the size of a line."""
+    unfinished = bytearray()
     async for piece in response.aiter_bytes():
-        *whole, last = piece.split(b"\n")
-        for line in whole:
-            yield bytes(rest) + line
-            rest.clear()
-        rest += last
-        if len(rest) > MAX_LINE_BYTES:
-            raise DaemonError(f"{where}: a line is larger than {MAX_LINE_BYTES >> 20} MiB; is this norikv-vizd?")
-    if rest:
-        raise DaemonError(f"{where}: the answer is incomplete", may_pass=True)
+        *line_ends, next_start = piece.split(b"\n")
+        for line_end in line_ends:
+            yield bytes(unfinished) + line_end
+            unfinished.clear()
+        unfinished += next_start
+        if len(unfinished) > MAX_LINE_BYTES:
+            raise DaemonError(f"{url}: a line is larger than {MAX_LINE_BYTES // _MIB} MiB; is this norikv-vizd?")
+    if unfinished:
+        raise _incomplete_error(url)
+
+
+def _incomplete_error(url: str) -> DaemonError:
+    return DaemonError(f"{url}: the answer is incomplete", retryable=True)
 
 
 def _error_text(error: httpx.HTTPError) -> str:
-    """Return the text of the innermost cause; the outer exceptions have no details."""
-    cause: BaseException = error
-    while cause.__cause__ is not None or cause.__context__ is not None:
-        cause = cause.__cause__ or cause.__context__ or cause
+    """Return the text of the innermost cause, because the outer exceptions have no details."""
     if isinstance(error, httpx.TimeoutException):
         return "timeout"
+    cause = _innermost_cause(error)
     if isinstance(cause, OSError):
         return system_error_text(cause)
     return str(cause) or str(error) or type(error).__name__
+
+
+def _innermost_cause(error: BaseException) -> BaseException:
+    cause = error.__cause__ or error.__context__
+    if cause is None:
+        return error
+    return _innermost_cause(cause)

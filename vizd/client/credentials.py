@@ -1,10 +1,11 @@
-"""The credentials of a publisher: a token, and TLS with an optional client certificate.
+"""The credentials of a client: a token, the authorities that it trusts, and an optional certificate of its own.
 
 The files are checked when they are read, so that an error names the file. gRPC would only report that it cannot
 connect.
 """
 
 import ssl
+from collections.abc import Callable
 from pathlib import Path
 from typing import TYPE_CHECKING
 
@@ -13,7 +14,22 @@ from vizd.util.text_file import to_utf8
 if TYPE_CHECKING:
     import grpc
 
-__all__ = ["first_token", "tls_credentials"]
+__all__ = ["Token", "bearer_authorization", "first_token", "read_authorities", "tls_credentials"]
+
+Token = str | Callable[[], str]
+"""A token, or a function that returns it. The function is called for each connection, so a token file can change."""
+
+
+def bearer_authorization(token: Token | None) -> str | None:
+    """Return the value of the ``Authorization`` header, for HTTP and gRPC; ``None`` without a token.
+
+    :raises ValueError: the token file cannot be read.
+    """
+    if callable(token):
+        token = token()
+    if not token:
+        return None
+    return f"Bearer {token}"
 
 
 def first_token(path: Path) -> str:
@@ -36,7 +52,8 @@ def read_authorities(path: Path) -> str:
     :raises ValueError: the file cannot be read, or has no valid certificate.
     """
     try:
-        text = to_utf8(path.read_bytes()).decode("ascii", errors="ignore")  # Comments can have other characters.
+        # ``ssl`` accepts only ASCII, but the comments in a PEM file can have other characters.
+        text = to_utf8(path.read_bytes()).decode("ascii", errors="ignore")
         ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT).load_verify_locations(cadata=text)
     except (OSError, ValueError) as error:  # SSLError is a subclass of OSError.
         reason = getattr(error, "strerror", None) or error
@@ -63,9 +80,8 @@ def tls_credentials(ca: Path, cert: Path | None = None, key: Path | None = None)
     try:
         ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT).load_cert_chain(cert, key, password=_no_password)
     except OSError as error:
-        raise ValueError(
-            f"{str(cert)!r} and {str(key)!r} are not a PEM certificate and its key: {error.strerror or error}"
-        ) from None
+        reason = error.strerror or error
+        raise ValueError(f"{str(cert)!r} and {str(key)!r} are not a PEM certificate and its key: {reason}") from None
     return grpc.ssl_channel_credentials(authorities, key.read_bytes(), cert.read_bytes())
 
 

@@ -1,8 +1,10 @@
 """The encoding of events and messages of a publisher as protobuf.
 
 An event is encoded once, when it is emitted. Until the ack it then needs little memory and has an exact size, and the
-caller can reuse the message. A batch joins encoded events, so sending them again costs almost nothing. This module has
-no state.
+caller can reuse the message. A batch joins encoded events, so sending them again costs almost nothing.
+
+For this, the module writes the framing of protobuf itself: each message in a field is preceded by the tag of the
+field and by its length, both as varints.
 """
 
 from collections.abc import Iterable
@@ -25,16 +27,22 @@ ENVELOPE_BYTES = 64
 """An upper limit for what an Events message adds to its events: three varints, two tags with their lengths."""
 
 _LENGTH_DELIMITED = 2
+"""The wire type of a field that contains a message."""
+_SMALL_EVENT_BYTES = 256
+"""Almost all events are smaller than this."""
 
 
 def _tag(message: type[PublishRequest] | type[Events], field: str) -> bytes:
-    return _varint(message.DESCRIPTOR.fields_by_name[field].number << 3 | _LENGTH_DELIMITED)
+    """Return the tag of a field that contains a message: its number, and three bits for the wire type."""
+    number = message.DESCRIPTOR.fields_by_name[field].number
+    return _varint((number << 3) | _LENGTH_DELIMITED)
 
 
 def _varint(value: int) -> bytes:
+    """Return a number in groups of seven bits, the lowest first. The eighth bit says that another group follows."""
     encoded = bytearray()
     while value > 0x7F:
-        encoded.append(value & 0x7F | 0x80)
+        encoded.append((value & 0x7F) | 0x80)
         value >>= 7
     encoded.append(value)
     return bytes(encoded)
@@ -42,8 +50,8 @@ def _varint(value: int) -> bytes:
 
 _EVENTS_TAG = _tag(PublishRequest, "events")
 _EVENT_TAG = _tag(Events, "events")
-_EVENT_PREFIXES = [_EVENT_TAG + _varint(size) for size in range(256)]
-"""The bytes before an event, by the size of the event. Almost all events are smaller than 256 bytes."""
+_EVENT_PREFIXES = [_EVENT_TAG + _varint(size) for size in range(_SMALL_EVENT_BYTES)]
+"""The tag and the length that precede a small event, by the size of the event."""
 
 
 def event_class_of(event: VizEvent) -> EventClass:
@@ -52,7 +60,9 @@ def event_class_of(event: VizEvent) -> EventClass:
     An event without a known kind counts as a log event: it is sent, and the daemon decides whether it is valid.
     """
     kind = kind_of(event)
-    return EventClass.LOG if kind is None else kind.event_class
+    if kind is None:
+        return EventClass.LOG
+    return kind.event_class
 
 
 def framed_event(event: VizEvent) -> bytes:
@@ -63,7 +73,10 @@ def framed_event(event: VizEvent) -> bytes:
 def framed(encoded: bytes) -> bytes:
     """The same as ``framed_event``, for an event that is already encoded."""
     size = len(encoded)
-    return (_EVENT_PREFIXES[size] if size < 256 else _EVENT_TAG + _varint(size)) + encoded
+    # This runs for each event, so the usual prefixes are computed in advance.
+    if size < _SMALL_EVENT_BYTES:
+        return _EVENT_PREFIXES[size] + encoded
+    return _EVENT_TAG + _varint(size) + encoded
 
 
 EMPTY_EVENT = framed(b"")

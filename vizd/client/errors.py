@@ -6,79 +6,21 @@ import ssl
 
 __all__ = ["DaemonError", "from_refusal", "system_error_text", "find_tls_error", "tls_error"]
 
-_DEFAULT_MESSAGES = {
+_DEFAULT_REASONS = {
     401: "the token is missing or invalid",
     403: "the daemon does not allow this host name or origin",
     404: "is this norikv-vizd?",
 }
-_TEMPORARY_STATUSES = {429, 500, 502, 503, 504}
-_MAX_TEXT_LENGTH = 300
+"""By HTTP status, for a refusal that gives no reason."""
+_RETRYABLE_STATUSES = {429, 500, 502, 503, 504}
+_MAX_REASON_LENGTH = 300
+"""The server may be another program than norikv-vizd, and its text must not fill the terminal."""
 
-
-class DaemonError(Exception):
-    """The daemon could not be reached, or refused a request. The text is one line with the address and the reason.
-
-    :ivar status: the HTTP status, if there is one.
-    :ivar code: the error code of the daemon, if there is one.
-    :ivar may_pass: whether a later attempt can succeed without any change.
-    :ivar retry_after_s: how long to wait before the next attempt, in seconds; 0 if the daemon did not send it.
-    """
-
-    def __init__(
-        self,
-        text: str,
-        *,
-        status: int | None = None,
-        code: str | None = None,
-        may_pass: bool = False,
-        retry_after_s: float = 0.0,
-    ) -> None:
-        super().__init__(text)
-        self.status = status
-        self.code = code
-        self.may_pass = may_pass
-        self.retry_after_s = retry_after_s
-
-
-def from_refusal(where: str, status: int, body: bytes, retry_after: str | None = None) -> DaemonError:
-    """Return the error for an HTTP answer with an unexpected status.
-
-    :param where: the URL of the request.
-    :param retry_after: the ``Retry-After`` header.
-    """
-    code = message = None
-    try:
-        refusal = json.loads(body)["error"]
-        code, message = str(refusal["code"]), str(refusal["message"])
-    except (ValueError, KeyError, TypeError):
-        pass
-    text = message or _DEFAULT_MESSAGES.get(status) or "no reason given"
-    return DaemonError(
-        f"{where} refused the request with status {status}: {_one_line(text)}",
-        status=status,
-        code=code,
-        may_pass=status in _TEMPORARY_STATUSES,
-        retry_after_s=float(retry_after) if retry_after and retry_after.isdecimal() else 0.0,
-    )
-
-
-def system_error_text(error: OSError) -> str:
-    """Return the system's text for ``error``. For a refused connection, the text of asyncio has less information."""
-    if isinstance(error, ConnectionError) and error.errno:
-        return os.strerror(error.errno)
-    return error.strerror or str(error)
-
-
-def _one_line(text: str) -> str:
-    """Return ``text`` as one printable line of limited length. The server may not be norikv-vizd."""
-    shown = "".join(each if each.isprintable() else " " for each in text)
-    return shown if len(shown) <= _MAX_TEXT_LENGTH else shown[:_MAX_TEXT_LENGTH] + "..."
-
-
+# OpenSSL's codes for invalid certificates, ``X509_V_ERR_...``.
 _UNKNOWN_ISSUER_CODES = range(18, 22)
 _STRICT_CODES = range(79, 94)
-"""OpenSSL's codes (``X509_V_ERR_...``) for certificates that do not conform to RFC 5280. Python 3.13 and newer check
-this, earlier versions do not."""
+"""The certificate does not conform to RFC 5280. Python 3.13 and newer check this, earlier versions do not."""
+
 _UNKNOWN_ISSUER_ADVICE = "pass the PEM file of the authority that signed it as ca"
 _STRICT_ADVICE = (
     "Python 3.13 and newer require extensions that this certificate or its authority does not have. Create both again: "
@@ -90,6 +32,93 @@ _NO_TLS_TEXTS = ("wrong version number", "packet length too long", "record layer
 """OpenSSL's errors when the first bytes of a server are not TLS."""
 
 
+class DaemonError(Exception):
+    """The daemon could not be reached, or refused a request. The text is one line with the address and the reason.
+
+    :ivar status: the HTTP status, if there is one.
+    :ivar code: the error code of the daemon, if there is one.
+    :ivar retryable: whether a later attempt can succeed without any change.
+    :ivar retry_after_s: how long to wait before the next attempt, in seconds; 0 if the daemon did not send it.
+    """
+
+    def __init__(
+        self,
+        text: str,
+        *,
+        status: int | None = None,
+        code: str | None = None,
+        retryable: bool = False,
+        retry_after_s: float = 0.0,
+        may_pass: bool = False,
+    ) -> None:
+        """:param may_pass: the name of ``retryable`` in version 0.1.0."""
+        super().__init__(text)
+        self.status = status
+        self.code = code
+        self.retryable = retryable or may_pass
+        self.retry_after_s = retry_after_s
+
+    @property
+    def may_pass(self) -> bool:
+        """The name of ``retryable`` in version 0.1.0."""
+        return self.retryable
+
+    @may_pass.setter
+    def may_pass(self, retryable: bool) -> None:
+        self.retryable = retryable
+
+
+def from_refusal(where: str, status: int, body: bytes, retry_after: str | None = None) -> DaemonError:
+    """Return the error for an HTTP answer with an unexpected status.
+
+    :param where: the URL of the request.
+    :param retry_after: the ``Retry-After`` header.
+    """
+    code, reason = _parse_refusal(body)
+    if not reason:
+        reason = _DEFAULT_REASONS.get(status, "no reason given")
+    retry_after_s = 0.0
+    # The header can also be a date, which the daemon never sends.
+    if retry_after and retry_after.isdecimal():
+        retry_after_s = float(retry_after)
+    return DaemonError(
+        f"{where} refused the request with status {status}: {_one_line(reason)}",
+        status=status,
+        code=code,
+        retryable=status in _RETRYABLE_STATUSES,
+        retry_after_s=retry_after_s,
+    )
+
+
+def _parse_refusal(body: bytes) -> tuple[str | None, str | None]:
+    """Return the code and the message of the daemon. Both are ``None`` if another program has answered."""
+    try:
+        refusal = json.loads(body)["error"]
+        return str(refusal["code"]), str(refusal["message"])
+    except (ValueError, KeyError, TypeError):
+        return None, None
+
+
+def _one_line(text: str) -> str:
+    """Return ``text`` as one printable line of limited length."""
+    line = "".join(map(_printable_or_space, text))
+    if len(line) > _MAX_REASON_LENGTH:
+        return line[:_MAX_REASON_LENGTH] + "..."
+    return line
+
+
+def _printable_or_space(character: str) -> str:
+    return character if character.isprintable() else " "
+
+
+def system_error_text(error: OSError) -> str:
+    """Return the system's text for ``error``, such as ``Connection refused``."""
+    # asyncio replaces this text with "Connect call failed".
+    if isinstance(error, ConnectionError) and error.errno:
+        return os.strerror(error.errno)
+    return error.strerror or str(error)
+
+
 def find_tls_error(error: BaseException) -> ssl.SSLError | None:
     """Return the TLS error that has caused ``error``; ``None`` if it has another cause."""
     cause: BaseException | None = error
@@ -99,17 +128,24 @@ def find_tls_error(error: BaseException) -> ssl.SSLError | None:
 
 
 def tls_error(url: str, error: ssl.SSLError) -> DaemonError:
-    """Return the error for a handshake that has failed.
-
-    An untrusted certificate, or a server without TLS, does not pass by itself.
-    """
-    text = system_error_text(error)
+    """Return the error for a failed TLS handshake. A retry does not help with a wrong certificate or a plain server."""
     if isinstance(error, ssl.SSLCertVerificationError):
-        code = getattr(error, "verify_code", 0)
-        reason = f"certificate verify failed: {error.verify_message}" if code else text
-        advice = _UNKNOWN_ISSUER_ADVICE if code in _UNKNOWN_ISSUER_CODES or not code else ""
-        advice = _STRICT_ADVICE if code in _STRICT_CODES else advice
-        return DaemonError(f"{url}: {reason}{advice and '; '}{advice}")
-    if any(each in text.lower() for each in _NO_TLS_TEXTS):
+        return DaemonError(f"{url}: {_certificate_error_text(error)}")
+    text = system_error_text(error)
+    if any(symptom in text.lower() for symptom in _NO_TLS_TEXTS):
         return DaemonError(f"{url}: the server does not use TLS on this port: use http:// ({text})")
-    return DaemonError(f"no daemon at {url}: {text}", may_pass=True)
+    return DaemonError(f"no daemon at {url}: {text}", retryable=True)
+
+
+def _certificate_error_text(error: ssl.SSLCertVerificationError) -> str:
+    """Return why a certificate was refused, and what to do about it if that is known."""
+    code = getattr(error, "verify_code", 0)
+    # The errors of the client for Twisted have no code.
+    if not code:
+        return f"{system_error_text(error)}; {_UNKNOWN_ISSUER_ADVICE}"
+    reason = f"certificate verify failed: {error.verify_message}"
+    if code in _UNKNOWN_ISSUER_CODES:
+        return f"{reason}; {_UNKNOWN_ISSUER_ADVICE}"
+    if code in _STRICT_CODES:
+        return f"{reason}; {_STRICT_ADVICE}"
+    return reason

@@ -1,7 +1,8 @@
 """The live stream of a daemon over one or more connections, for any event loop.
 
-``Follower`` decides what to request, and when to reconnect. Its subclasses open the sockets. ``Follower`` awaits only
-methods of its subclasses, so it does not depend on an event loop.
+``Follower`` decides what to request, and when to reconnect. Its subclasses, ``Subscriber`` for asyncio and
+``TxSubscriber`` for Twisted, open the sockets and run the timers. It awaits only their methods, so it does not depend
+on an event loop.
 """
 
 import random
@@ -22,6 +23,7 @@ __all__ = ["Connection", "ConnectionEnded", "Follower"]
 
 FIRST_BACKOFF_S = 0.2
 LONGEST_BACKOFF_S = 10.0
+"""The bounds of the delay before a reconnect. A longer ``Retry-After`` of the daemon is shortened to the second one."""
 STEADY_S = 1.0
 """After a connection that lasted at least this long, the delays start again with short ones."""
 
@@ -41,7 +43,8 @@ class Connection(Protocol):
         """
 
     async def send(self, message: bytes) -> None:
-        """
+        """Send a binary message.
+
         :raises ConnectionEnded: the message cannot be sent.
         """
 
@@ -55,7 +58,7 @@ class Follower(ABC):
     If the connection is lost, the stream reconnects and continues after the last message. No event is repeated, and a
     ``Gap`` reports missing events.
 
-    :ivar course: the current subscription.
+    :ivar subscription: the current filter, the position, and whether the stream is paused.
     """
 
     def __init__(
@@ -71,25 +74,35 @@ class Follower(ABC):
     ) -> None:
         """
         :param url: such as ``http://127.0.0.1:9090``.
-        :param token: see ``Address``.
-        :param ca: see ``Address``.
+        :param token: the token, or a function that returns it.
+        :param ca: PEM file with the CA that signed the daemon's certificate; ``None``: the CAs that the machine trusts.
         :param wait: whether to retry if the first connection fails, as after a lost connection.
         :param timeout_s: the maximum time to connect, in seconds.
+        :param backoff: the delays before reconnects; ``None``: from 0.2 s to 10 s.
         :raises ValueError: ``url`` or ``ca`` is invalid.
         """
-        self.course = SubscriptionState(subscription)
+        self.subscription = SubscriptionState(subscription)
         self._address = Address(url, token, ca)
         self._wait = wait
         self._timeout_s = timeout_s
         self._backoff = backoff or Backoff(FIRST_BACKOFF_S, LONGEST_BACKOFF_S, random.Random())  # noqa: S311
         self._connection: Connection | None = None
-        self._connected_s: float | None = None
+        self._connected_at_s: float | None = None
         self._is_closed = False
 
     @property
     def position(self) -> str | None:
-        """The position after the last message, see ``SubscriptionState.position``."""
-        return self.course.position
+        """The position after the last message. A later ``Subscription`` can continue there."""
+        return self.subscription.position
+
+    @property
+    def course(self) -> SubscriptionState:
+        """The name of ``subscription`` in version 0.1.0."""
+        return self.subscription
+
+    @course.setter
+    def course(self, subscription: SubscriptionState) -> None:
+        self.subscription = subscription
 
     @abstractmethod
     async def _open_connection(self, query: str, headers: dict[str, str]) -> Connection:
@@ -128,7 +141,8 @@ class Follower(ABC):
         await self._close_connection()
 
     async def _close_connection(self) -> None:
-        connection, self._connection = self._connection, None
+        connection = self._connection
+        self._connection = None
         if connection is not None:
             await connection.close()
 
@@ -143,19 +157,26 @@ class Follower(ABC):
                 async for message in self._read_messages(connection):
                     yield message
             except DaemonError as error:
-                trouble = error
+                failure = error
             await self._close_connection()
             if self._is_closed:
                 return
-            if not trouble.may_pass:
-                raise trouble
-            connected_s, self._connected_s = self._connected_s, None
-            if connected_s is not None and time.monotonic() - connected_s >= STEADY_S:
-                self._backoff.reset()
-            retry_s = max(self._backoff.next_s(), min(trouble.retry_after_s, LONGEST_BACKOFF_S))
-            yield Disconnected(reason=str(trouble), retry_s=retry_s)
-            if not self._is_closed:  # The caller may have called ``close`` after this message.
+            if not failure.retryable:
+                raise failure
+            retry_s = self._next_delay_s(failure)
+            yield Disconnected(reason=str(failure), retry_s=retry_s)
+            # The caller may have called ``close`` when it received this message.
+            if not self._is_closed:
                 await self._wait_for_retry(retry_s)
+
+    def _next_delay_s(self, failure: DaemonError) -> float:
+        """Return the time until the next attempt to connect, in seconds."""
+        was_steady = self._connected_at_s is not None and time.monotonic() - self._connected_at_s >= STEADY_S
+        self._connected_at_s = None
+        if was_steady:
+            self._backoff.reset()
+        requested_s = min(failure.retry_after_s, LONGEST_BACKOFF_S)
+        return max(self._backoff.next_s(), requested_s)
 
     async def _read_messages(self, connection: Connection) -> AsyncIterator[FromDaemon]:
         """Yield the messages of one connection.
@@ -164,38 +185,42 @@ class Follower(ABC):
         """
         while True:
             try:
-                message = self.course.heard(await connection.receive())
-            except ConnectionEnded as how:
-                raise DaemonError(f"{self._address.url}: {how}", may_pass=True) from None
+                frame = await connection.receive()
+                message = self.subscription.receive(frame)
+            except ConnectionEnded as reason:
+                raise DaemonError(f"{self._address.url}: {reason}", retryable=True) from None
             except ValueError as error:
                 raise DaemonError(f"{self._address.url}: invalid message ({error}); is this norikv-vizd?") from None
             if message is not None:
                 yield message
 
     async def _connect(self) -> Connection:
-        asked, was_paused = self.course.wanted, self.course.is_paused
-        connection = await self._open_connection(self.course.query(), self._address.headers())
-        # Another task may have closed the stream or changed the subscription while it was connecting.
+        requested = self.subscription.wanted
+        was_paused = self.subscription.is_paused
+        connection = await self._open_connection(self.subscription.query(), self._address.headers())
         self._connection = connection
-        self._connected_s = time.monotonic()
+        self._connected_at_s = time.monotonic()
+        # While this task was connecting, another one may have closed the stream or changed the subscription.
         if self._is_closed:
             await self._close_connection()
             raise DaemonError(f"{self._address.url}: the stream is closed")
-        if self.course.wanted != asked:
-            wanted = self.course.wanted
-            await self._send(self.course.filtered(wanted.nodes, wanted.types, wanted.shards), is_kept=True)
-        if self.course.is_paused != was_paused:
-            # The connection begins at the position of the pause, so nothing is skipped.
-            await self._send(self.course.paused() if self.course.is_paused else self.course.resumed(True), is_kept=True)
+        wanted = self.subscription.wanted
+        if wanted != requested:
+            await self._send_change(self.subscription.set_filter(wanted.nodes, wanted.types, wanted.shards))
+        if self.subscription.is_paused and not was_paused:
+            await self._send_change(self.subscription.pause())
+        elif was_paused and not self.subscription.is_paused:
+            # The connection starts at the position of the pause, so catching up skips nothing.
+            await self._send_change(self.subscription.resume(catch_up=True))
         return connection
 
     async def filter(self, *, nodes: Iterable[int] = (), types: Iterable[str] = (), shards: Iterable[int] = ()) -> None:
         """Replace the filter. Without arguments, all events pass."""
-        await self._send(self.course.filtered(nodes, types, shards), is_kept=True)
+        await self._send_change(self.subscription.set_filter(nodes, types, shards))
 
     async def pause(self) -> None:
         """Receive no live events until ``resume``."""
-        await self._send(self.course.paused(), is_kept=True)
+        await self._send_change(self.subscription.pause())
 
     async def resume(self, *, catch_up: bool = False) -> None:
         """Receive live events again.
@@ -203,7 +228,7 @@ class Follower(ABC):
         :param catch_up: whether to receive the events since ``pause`` first, as far as they are still in the log. They
             are always sent if the connection was lost in the meantime.
         """
-        await self._send(self.course.resumed(catch_up), is_kept=True)
+        await self._send_change(self.subscription.resume(catch_up))
 
     async def history(self, from_ms: int, to_ms: int, *, speed: float | None = None, state: bool = False) -> None:
         """Request past events. They arrive between the live events: batches with ``history``, then a ``HistoryEnd``.
@@ -214,37 +239,47 @@ class Follower(ABC):
         :param state: whether to receive the state as of ``from_ms`` first.
         :raises DaemonError: there is no connection.
         """
-        await self._send(encode_message("history", from_ms=from_ms, to_ms=to_ms, speed=speed, state=state or None))
+        # A field that is ``None`` is left out.
+        with_state = True if state else None
+        await self._send_request(encode_message("history", from_ms=from_ms, to_ms=to_ms, speed=speed, state=with_state))
 
     async def cancel_history(self) -> None:
         """Cancel the history. The daemon answers with a ``HistoryEnd``.
 
         :raises DaemonError: there is no connection.
         """
-        await self._send(encode_message("history_cancel"))
+        await self._send_request(encode_message("history_cancel"))
 
     async def ping(self) -> None:
         """Send a ping. The daemon answers with a ``Pong``.
 
         :raises DaemonError: there is no connection.
         """
-        await self._send(encode_message("ping"))
+        await self._send_request(encode_message("ping"))
 
-    async def _send(self, message: bytes, is_kept: bool = False) -> None:
-        """Send a message to the daemon.
-
-        :param is_kept: whether the next connection repeats the message. If not, it has to be sent now.
-        :raises DaemonError: there is no connection, and ``is_kept`` is false.
-        """
+    async def _send_change(self, message: bytes) -> None:
+        """Send a change of the subscription. Without a connection, it becomes part of the query of the next one."""
         try:
-            if self._connection is not None:
-                await self._connection.send(message)
-                return
-        except ConnectionEnded:
-            pass
-        except BaseException:  # Cancelled, maybe before the message was sent: the next connection repeats it.
-            if is_kept:
-                await self._close_connection()
+            await self._try_to_send(message)
+        except BaseException:
+            # The task was cancelled, maybe before the message was sent. A new connection has the change for certain.
+            await self._close_connection()
             raise
-        if not is_kept:
-            raise DaemonError(f"{self._address.url}: not connected", may_pass=True)
+
+    async def _send_request(self, message: bytes) -> None:
+        """Send a message that the next connection does not repeat.
+
+        :raises DaemonError: there is no connection.
+        """
+        if not await self._try_to_send(message):
+            raise DaemonError(f"{self._address.url}: not connected", retryable=True)
+
+    async def _try_to_send(self, message: bytes) -> bool:
+        """Send a message, and return whether there was a connection for it."""
+        if self._connection is None:
+            return False
+        try:
+            await self._connection.send(message)
+        except ConnectionEnded:
+            return False
+        return True

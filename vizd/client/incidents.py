@@ -18,6 +18,18 @@ from vizd.messages.incidents import (
 )
 
 __all__ = [
-    "Advice", "Change", "ClusterSummary", "Effect", "Impact", "Incident", "Incidents", "Reachability",
-    "ReachabilityNode", "ShardCopies", "Report", "Silence", "Stale", "Step",
-]  # fmt: skip
+    "Advice",
+    "Change",
+    "ClusterSummary",
+    "Effect",
+    "Impact",
+    "Incident",
+    "Incidents",
+    "Reachability",
+    "ReachabilityNode",
+    "Report",
+    "ShardCopies",
+    "Silence",
+    "Stale",
+    "Step",
+]

@@ -55,15 +55,17 @@ class Disconnected(msgspec.Struct, frozen=True, kw_only=True):
 Message = FromDaemon | Disconnected
 
 
-class _Type(msgspec.Struct):
+class _AnyMessage(msgspec.Struct):
+    """The one field that all messages have, also those of a newer daemon."""
+
     type: str
 
 
-_KNOWN_TYPES = {each.__struct_config__.tag for each in get_args(FromDaemon)}
+_KNOWN_TYPES = {message_class.__struct_config__.tag for message_class in get_args(FromDaemon)}
 _from_json = msgspec.json.Decoder(FromDaemon).decode
 _from_messagepack = msgspec.msgpack.Decoder(FromDaemon).decode
-_type_from_json = msgspec.json.Decoder(_Type).decode
-_type_from_messagepack = msgspec.msgpack.Decoder(_Type).decode
+_any_from_json = msgspec.json.Decoder(_AnyMessage).decode
+_any_from_messagepack = msgspec.msgpack.Decoder(_AnyMessage).decode
 
 
 def message_from_json(frame: str | bytes) -> FromDaemon | None:
@@ -74,7 +76,7 @@ def message_from_json(frame: str | bytes) -> FromDaemon | None:
     try:
         return _from_json(frame)
     except msgspec.ValidationError:
-        if _type_from_json(frame).type in _KNOWN_TYPES:
+        if _any_from_json(frame).type in _KNOWN_TYPES:
             raise
         return None
 
@@ -84,6 +86,6 @@ def message_from_messagepack(frame: bytes) -> FromDaemon | None:
     try:
         return _from_messagepack(frame)
     except msgspec.ValidationError:
-        if _type_from_messagepack(frame).type in _KNOWN_TYPES:
+        if _any_from_messagepack(frame).type in _KNOWN_TYPES:
             raise
         return None

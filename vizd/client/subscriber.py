@@ -17,22 +17,22 @@ from websockets.asyncio.client import ClientConnection, connect
 from websockets.exceptions import ConnectionClosed, InvalidHandshake
 
 from vizd.client.follower import Connection, ConnectionEnded, Follower
-from vizd.client.handshake import CLOSE_WITHIN_S, MAX_MESSAGE_BYTES, MAX_WAITING_MESSAGES, end_of, not_connected
+from vizd.client.handshake import CLOSE_WITHIN_S, MAX_MESSAGE_BYTES, MAX_WAITING_MESSAGES, close_text, handshake_error
 
 __all__ = ["Subscriber"]
 
 PING_AFTER_S = 20.0
-"""After this time without a message, the client sends a ping."""
+"""After this time without a message, the client sends a ping. The daemon pings its clients equally often."""
 MAX_SILENCES = 2
-"""If no pong arrives in so many times ``PING_AFTER_S``, the connection is lost. One is not enough, since the event loop
-may be too busy to read the pong."""
+"""The connection is lost if this many periods of ``PING_AFTER_S`` pass after a ping without a pong. One period is not
+enough, because the event loop may be too busy to read the pong."""
 
 
 class _Connection:
-    """A ``follower.Connection``.
+    """One connection to a daemon, with the methods of ``follower.Connection``.
 
-    It checks the connection only while the program waits for a message. The library would also do so while the program
-    is busy. It then reads nothing, not even the pong, because its queue is full.
+    It sends pings only while the program waits for a message. The keepalive of ``websockets`` would disconnect a busy
+    program: when the queue of messages is full, the library reads nothing, not even a pong.
     """
 
     def __init__(self, socket: ClientConnection) -> None:
@@ -50,18 +50,22 @@ class _Connection:
             except ConnectionClosed:
                 raise self._ended() from None
             if pong is None or pong.done():
-                silences, pong = 0, await self._ping()
+                pong = await self._ping()
+                silences = 0
             elif silences >= MAX_SILENCES:
-                raise ConnectionEnded(f"no answer for {(silences + 1) * PING_AFTER_S:g} s")
+                # One more period has passed before the ping.
+                silent_s = (silences + 1) * PING_AFTER_S
+                raise ConnectionEnded(f"no answer for {silent_s:g} s")
 
     async def _ping(self) -> asyncio.Future[float]:
+        """Send a ping, and return a future for its pong."""
         try:
             return cast(asyncio.Future[float], await self._socket.ping())
         except ConnectionClosed:
             raise self._ended() from None
 
     def _ended(self) -> ConnectionEnded:
-        return ConnectionEnded(end_of(self._socket.close_code, self._socket.close_reason))
+        return ConnectionEnded(close_text(self._socket.close_code, self._socket.close_reason))
 
     async def send(self, message: bytes) -> None:
         try:
@@ -88,12 +92,12 @@ class Subscriber(Follower):
                 compression=None,
                 open_timeout=self._timeout_s,
                 close_timeout=CLOSE_WITHIN_S,
-                ping_interval=None,  # See ``_Connection``.
+                ping_interval=None,  # ``_Connection`` sends the pings.
                 max_size=MAX_MESSAGE_BYTES,
                 max_queue=MAX_WAITING_MESSAGES,
             )
         except (InvalidHandshake, OSError) as error:  # TimeoutError is a subclass of OSError.
-            raise not_connected(self._address, error, self._timeout_s) from None
+            raise handshake_error(self._address, error, self._timeout_s) from None
         return _Connection(socket)
 
     async def _wait_for_retry(self, seconds: float) -> None:

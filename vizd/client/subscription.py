@@ -1,7 +1,7 @@
 """The subscription of a client of ``/ws/events``, and its position in the log, without a socket.
 
-The owner of the socket calls ``SubscriptionState.query`` before each connection and ``SubscriptionState.heard``
-for each message.
+``Subscription`` is what a program asks for. ``SubscriptionState`` follows it over all connections: the owner of the
+socket calls ``query`` before each connection, and ``receive`` for each message.
 """
 
 import dataclasses
@@ -14,7 +14,11 @@ import msgspec
 
 from vizd.client.messages import FromDaemon, message_from_json, message_from_messagepack
 
-__all__ = ["Course", "Subscription", "SubscriptionState", "filter_list"]
+__all__ = ["Subscription", "SubscriptionState", "encode_message", "filter_list", "Course"]
+
+_FILTER_FIELDS = ("nodes", "types", "shards")
+_NUMBER_FIELDS = ("max_kbps", "max_lag_ms", "interval_ms")
+_FLAG_FIELDS = ("findings", "json", "incidents")
 
 
 def filter_list(values: Iterable[Any] | int) -> tuple[Any, ...]:
@@ -26,9 +30,13 @@ def filter_list(values: Iterable[Any] | int) -> tuple[Any, ...]:
     if isinstance(values, int):
         return (values,)
     if isinstance(values, str):
-        parts = filter(None, map(str.strip, values.split(",")))
-        return tuple(int(each) if each.isdecimal() else each for each in parts)
+        words = [word.strip() for word in values.split(",")]
+        return tuple(_number_or_name(word) for word in words if word)
     return tuple(values)
+
+
+def _number_or_name(word: str) -> int | str:
+    return int(word) if word.isdecimal() else word
 
 
 @dataclass(frozen=True, slots=True)
@@ -40,8 +48,8 @@ class Subscription:
     :ivar nodes: a filter, as are ``types`` (in upper or lower case) and ``shards``. An empty filter matches all events.
         A single value is accepted, too, such as ``types="raft"``.
     :ivar position: continue after this position of an earlier connection.
-    :ivar state: the state that the client receives first, and after a gap: at most 5,000 events, ``all`` of it, or
-        ``none``. With ``once``, it receives only what has changed in the gap.
+    :ivar state: how much of the state the client receives at the start and after a gap: by ``default`` at most 5,000
+        events, ``all`` of it, or ``none``. With ``once``, it receives after a gap only what has changed.
     :ivar max_kbps: a budget in kilobits a second. The daemon then sends a selection of the events, and their number.
     :ivar max_lag_ms: the lag after which the stream continues with the newest events; 0: no limit.
     :ivar findings: whether to receive findings.
@@ -63,17 +71,18 @@ class Subscription:
     interval_ms: int | None = None
 
     def __post_init__(self) -> None:
-        for name in ("nodes", "types", "shards"):
-            if isinstance(values := getattr(self, name), str | int):
+        for name in _FILTER_FIELDS:
+            values = getattr(self, name)
+            if isinstance(values, str | int):
                 object.__setattr__(self, name, filter_list(values))
 
 
 class SubscriptionState:
     """The current subscription of a client, for all its connections.
 
-    :ivar position: the position after the last message; ``None``: the next connection begins with the state or with
+    :ivar position: the position after the last message; ``None``: the next connection starts with the state or with
         new events.
-    :ivar is_paused: whether the stream is paused. The next connection then begins paused.
+    :ivar is_paused: whether the stream is paused. The next connection then starts paused.
     """
 
     def __init__(self, subscription: Subscription) -> None:
@@ -88,25 +97,15 @@ class SubscriptionState:
 
     def query(self) -> str:
         """Return the query string for the next connection."""
-        wanted = self._subscription
-        parameters: dict[str, str] = {}
-        for name in ("nodes", "types", "shards"):
-            if values := getattr(wanted, name):
-                parameters[name] = ",".join(map(str, values))
-        if wanted.state != "default":
-            parameters["state"] = "false" if wanted.state == "none" else wanted.state
-        for name in ("max_kbps", "max_lag_ms", "interval_ms"):
-            if (value := getattr(wanted, name)) is not None:
-                parameters[name] = str(value)
-        parameters |= {name: "true" for name in ("findings", "json", "incidents") if getattr(wanted, name)}
+        parameters = _query_parameters(self._subscription)
         if self.is_paused:
             parameters["paused"] = "true"
         if self.position is not None:
             parameters["position"] = self.position
         return urlencode(parameters, safe=",")
 
-    def heard(self, frame: str | bytes) -> FromDaemon | None:
-        """Return the message of a frame, and store its position. ``None``: only a newer daemon knows its type.
+    def receive(self, frame: str | bytes) -> FromDaemon | None:
+        """Return the message of a frame, and store its position. Return ``None`` if its type is unknown.
 
         :raises ValueError: the frame is not a valid message.
         """
@@ -116,7 +115,7 @@ class SubscriptionState:
             self.position = position
         return message
 
-    def filtered(self, nodes: Iterable[int], types: Iterable[str], shards: Iterable[int]) -> bytes:
+    def set_filter(self, nodes: Iterable[int], types: Iterable[str], shards: Iterable[int]) -> bytes:
         """Replace the filter, also for later connections. Return the message for the daemon."""
         self._subscription = dataclasses.replace(
             self._subscription, nodes=filter_list(nodes), types=filter_list(types), shards=filter_list(shards)
@@ -124,24 +123,50 @@ class SubscriptionState:
         wanted = self._subscription
         return encode_message("filter", nodes=list(wanted.nodes), types=list(wanted.types), shards=list(wanted.shards))
 
-    def paused(self) -> bytes:
+    def pause(self) -> bytes:
         """Pause the stream, also for later connections. Return the message for the daemon."""
         self.is_paused = True
         return encode_message("pause")
 
-    def resumed(self, catch_up: bool) -> bytes:
+    def resume(self, catch_up: bool) -> bytes:
         """Resume the stream, also for later connections. Return the message for the daemon."""
         self.is_paused = False
         return encode_message("resume", catch_up=catch_up)
 
+    # The names of version 0.1.0.
+    heard = receive
+    filtered = set_filter
+    paused = pause
+    resumed = resume
+
+
+def _query_parameters(subscription: Subscription) -> dict[str, str]:
+    """Return the parameters that differ from the daemon's defaults, without the position."""
+    parameters: dict[str, str] = {}
+    for name in _FILTER_FIELDS:
+        values = getattr(subscription, name)
+        if values:
+            parameters[name] = ",".join(map(str, values))
+    if subscription.state == "none":
+        parameters["state"] = "false"
+    elif subscription.state != "default":
+        parameters["state"] = subscription.state
+    for name in _NUMBER_FIELDS:
+        number = getattr(subscription, name)
+        if number is not None:
+            parameters[name] = str(number)
+    for name in _FLAG_FIELDS:
+        if getattr(subscription, name):
+            parameters[name] = "true"
+    return parameters
+
 
 def encode_message(kind: str, **fields: Any) -> bytes:
     """Return a message to the daemon in MessagePack, without the fields that are ``None``."""
-    return msgspec.msgpack.encode({"type": kind} | {name: each for name, each in fields.items() if each is not None})
+    given_fields = {name: value for name, value in fields.items() if value is not None}
+    return msgspec.msgpack.encode({"type": kind, **given_fields})
 
 
+# The names of version 0.1.0.
 Course = SubscriptionState
-"""The old name, for programs that were written for version 0.1.0."""
-
 said = encode_message
-"""The old name, for programs that were written for version 0.1.0."""

@@ -31,17 +31,21 @@ class PublisherThread:
         """
         if self._ended.is_set():
             raise RuntimeError("a stopped publisher thread cannot start again: create a new one")
-        if self._thread.ident is None:
+        if not self._was_started:
             self._thread.start()
 
     def stop(self) -> None:
         """Cancel all tasks, end the event loop, and wait until it has ended. Further calls have no effect."""
-        if self._thread.ident is None:
-            self._loop.close()
-            self._ended.set()
-        else:
+        if self._was_started:
             self.call_soon(self._loop.stop)
             self._ended.wait()
+        else:
+            self._loop.close()
+            self._ended.set()
+
+    @property
+    def _was_started(self) -> bool:
+        return self._thread.ident is not None
 
     @property
     def runs(self) -> bool:
@@ -53,10 +57,15 @@ class PublisherThread:
 
         :raises RuntimeError: the thread does not run, or the call is from this thread, which would wait for itself.
         """
-        if not self.runs or threading.current_thread() is self._thread:
-            coroutine.close()
-            raise RuntimeError(f"the publisher thread {'cannot wait for itself' if self.runs else 'is not running'}")
-        return asyncio.run_coroutine_threadsafe(coroutine, self._loop)
+        if not self.runs:
+            problem = "is not running"
+        elif threading.current_thread() is self._thread:
+            problem = "cannot wait for itself"
+        else:
+            return asyncio.run_coroutine_threadsafe(coroutine, self._loop)
+        # Otherwise Python warns that the coroutine was never awaited.
+        coroutine.close()
+        raise RuntimeError(f"the publisher thread {problem}")
 
     def call_soon(self, callback: Callable[[], object]) -> bool:
         """Call ``callback`` on the event loop, from any thread. Return ``False`` if the event loop has ended."""
@@ -69,12 +78,16 @@ class PublisherThread:
         asyncio.set_event_loop(self._loop)
         try:
             self._loop.run_forever()
-            tasks = asyncio.all_tasks(self._loop)
-            for task in tasks:
-                task.cancel()
-            self._loop.run_until_complete(asyncio.gather(*tasks, return_exceptions=True))
+            self._cancel_tasks()
             self._loop.run_until_complete(self._loop.shutdown_asyncgens())
         finally:
             self._ended.set()
             self._loop.run_until_complete(asyncio.sleep(LINGER_S))
             self._loop.close()
+
+    def _cancel_tasks(self) -> None:
+        """Cancel the remaining tasks, and run the event loop until they have ended."""
+        tasks = asyncio.all_tasks(self._loop)
+        for task in tasks:
+            task.cancel()
+        self._loop.run_until_complete(asyncio.gather(*tasks, return_exceptions=True))

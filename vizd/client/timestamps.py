@@ -2,15 +2,23 @@
 
 from datetime import UTC, datetime
 
-__all__ = ["MAX_MS", "clock"]
+__all__ = ["MAX_MS", "time_text", "clock"]
 
 MAX_MS = 253_402_300_799_999
-"""The end of the year 9999, in milliseconds since the Unix epoch."""
+"""The end of the year 9999, in milliseconds since the Unix epoch. ``datetime`` has no later time."""
 
 
-def clock(ms: int | None) -> str:
-    """Return a time as ``2026-01-31T12:00:00.000Z``; ``-`` if it is ``None``."""
-    if ms is None or not 0 <= ms <= MAX_MS:
-        return "-" if ms is None else f"{ms} ms"
-    seconds, rest = divmod(ms, 1_000)
-    return f"{datetime.fromtimestamp(seconds, UTC):%Y-%m-%dT%H:%M:%S}.{rest:03d}Z"
+def time_text(ms: int | None) -> str:
+    """Return milliseconds since the Unix epoch as ``2026-01-31T12:00:00.000Z``; ``-`` for ``None``."""
+    if ms is None:
+        return "-"
+    # The clock of a node can show any time.
+    if not 0 <= ms <= MAX_MS:
+        return f"{ms} ms"
+    seconds, milliseconds = divmod(ms, 1_000)
+    moment = datetime.fromtimestamp(seconds, UTC)
+    return f"{moment:%Y-%m-%dT%H:%M:%S}.{milliseconds:03d}Z"
+
+
+# The name of version 0.1.0.
+clock = time_text

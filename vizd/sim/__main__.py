@@ -20,7 +20,7 @@ from pathlib import Path
 from typing import NoReturn
 
 from vizd.client.address import Token
-from vizd.client.connected_nodes import FORCE_ADVICE, NotListed, conflict_message, request_connected_nodes
+from vizd.client.connected_nodes import NotListed, conflict_message, request_connected_nodes
 from vizd.client.credentials import first_token, tls_credentials
 from vizd.client.errors import DaemonError
 from vizd.sim.accounting import Accounting
@@ -223,10 +223,9 @@ def main(
     cluster = SimulatedCluster(
         options.nodes, options.shards, options.rate, seed, wall_ms(), options.scenario, options.as_of_today
     )
-    advice = FORCE_ADVICE if refuses_connected else ""
-    if conflict := conflict_message(options.grpc, connected, cluster.names, advice):
+    if conflict := conflict_message(options.grpc, connected, cluster.names):
         if refuses_connected:
-            print(f"{name}: {conflict}", file=sys.stderr)  # noqa: T201
+            print(f"{name}: {conflict}: use another daemon, or --force", file=sys.stderr)  # noqa: T201
             return 1
         _log.warning("warning: %s", conflict)
     runner = SimulationRunner(cluster, options.grpc, token=options.token, credentials=options.credentials)
@@ -259,7 +258,7 @@ def _wait_for_daemon(
         except NotListed as why:
             found = ask_elsewhere()
             if found is None:
-                _log.warning("warning: %s", why)
+                _log.warning("warning: %s: update the daemon, or give vizctl its --url", why)
             connected = found or {}
         except DaemonError as why:
             if not _sleep_until(min(end_s, began_s + RETRY_S), signals) or time.monotonic() >= end_s:

@@ -1,27 +1,32 @@
-"""The watcher's calls to the daemon."""
+"""The watcher's calls to the daemon: it publishes for each node, and asks what the log has about one."""
 
 import asyncio
 import logging
 from collections.abc import Awaitable, Callable
 
 import grpc
+import grpc.aio
 
-from vizd.client.address import Token
-from vizd.client.connected_nodes import request_node
+from vizd.client.credentials import Token
+from vizd.client.errors import DaemonError
+from vizd.client.grpc_calls import SERVICE, TIMEOUT_S, call_metadata, channel_options, open_async_channel, status_text
 from vizd.client.publisher import Publisher
 from vizd.client.stream import at_once
 from vizd.client.thread import PublisherThread
 from vizd.watch.node_number import node_number
-from vizd.wire.vizd_pb2 import DescribeNodeResponse
+from vizd.wire.vizd_pb2 import DescribeNodeRequest, DescribeNodeResponse
 
 __all__ = ["DaemonLink"]
 
+DESCRIBE_METHOD = f"{SERVICE}/DescribeNode"
+
+# The watcher reports the state of its streams itself.
 _stream_log = logging.getLogger("vizd.watch.streams")
-_stream_log.setLevel(logging.ERROR)  # The watcher reports the state of its streams itself.
+_stream_log.setLevel(logging.ERROR)
 
 
 class DaemonLink:
-    """Opens streams to one daemon, and asks it about nodes. See ``Publisher`` for the parameters.
+    """Opens streams to one daemon, and asks it about nodes. ``Publisher`` describes the parameters.
 
     :ivar target: the daemon's gRPC port.
     """
@@ -44,7 +49,7 @@ class DaemonLink:
     async def open_stream(
         self, node: int, name: str, incarnation: int, cleared: Callable[[], Awaitable[object]] = at_once
     ) -> Publisher:
-        """Start a publisher. It sends no time, which the daemon would take for the clock of the node."""
+        """Start a publisher for a node, and return it."""
         publisher = Publisher(
             self.target,
             node,
@@ -54,19 +59,32 @@ class DaemonLink:
             token=self._token,
             credentials=self._credentials,
             tls_name=self._tls_name,
-            now_ms=lambda: 0,
+            now_ms=lambda: 0,  # The daemon would take any other time for the clock of the node.
             cleared=cleared,
             log=_stream_log,
         )
-        await asyncio.to_thread(publisher.start)  # It cannot be called in the thread of this event loop.
+        # This coroutine runs in the publisher's thread, where ``start`` must not be called.
+        await asyncio.to_thread(publisher.start)
         return publisher
 
     async def describe_node(self, name: str) -> DescribeNodeResponse:
-        """Ask the daemon about a node. It limits the number of such calls at the same time.
+        """Return what the daemon's log has about the newest process of a node.
 
-        :raises DaemonError: it has not answered.
+        :raises DaemonError: no daemon has answered, or it has refused the call.
         """
+        request = DescribeNodeRequest(node=node_number(name), node_name=name)
+        # One call at a time, because the daemon refuses too many at once.
         async with self._describing:
-            return await request_node(
-                self.target, node_number(name), name, self._token, self._credentials, self._tls_name
+            return await self._call_describe(request)
+
+    async def _call_describe(self, request: DescribeNodeRequest) -> DescribeNodeResponse:
+        metadata = call_metadata(self._token)
+        options = channel_options(tls_name=self._tls_name)
+        async with open_async_channel(self.target, self._credentials, options) as channel:
+            describe = channel.unary_unary(
+                DESCRIBE_METHOD, DescribeNodeRequest.SerializeToString, DescribeNodeResponse.FromString
             )
+            try:
+                return await describe(request, timeout=TIMEOUT_S, metadata=metadata)
+            except grpc.aio.AioRpcError as error:
+                raise DaemonError(status_text(error)) from None

@@ -11,7 +11,7 @@ from vizd.cli.lookup import resolve_span
 from vizd.cli.options import CommonOptions, with_common_options
 from vizd.cli.output import Output, run_to_end
 from vizd.cli.times import INSTANT, Time, duration_text, span_text
-from vizd.client.timestamps import clock
+from vizd.client.timestamps import time_text
 
 __all__ = ["availability"]
 
@@ -52,7 +52,7 @@ def availability(options: CommonOptions, begin: Time | None, end: Time | None, i
 
 
 def _rows(answer: dict[str, Any]) -> Iterator[list[str]]:
-    named = [(clock(day["from_ms"])[:10], day) for day in answer["days"]]
+    named = [(time_text(day["from_ms"])[:10], day) for day in answer["days"]]
     for name, times in (*named, ("total", answer["total"])):
         yield [name, _share_text(times["share"]), *(_duration_text(times[field]) for field in _DURATIONS)]
 

@@ -8,12 +8,12 @@ from typing import Any
 import click
 import msgspec
 
-from vizd.cli.event_text import escape_unprintable
-from vizd.cli.incident_text import join_sentences, silence_text
+from vizd.cli.incident_text import silence_text
 from vizd.cli.lookup import read_state_without_events, resolve_time
 from vizd.cli.options import CommonOptions, with_common_options
 from vizd.cli.output import Output, run_to_end
 from vizd.cli.table_text import SHARD_COLUMNS, ShardTable, shard_problems, spans_text, state_word
+from vizd.cli.text import escape_unprintable, join_sentences
 from vizd.cli.times import INSTANT, Time
 from vizd.cli.top.model import WATCHED_NOTE, Model
 from vizd.client.api import Api

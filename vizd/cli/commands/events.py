@@ -158,7 +158,7 @@ async def _print_stream(
             known_s = time.monotonic()
         stream = options.subscriber(replace(subscription, **await resolve_filter(output, api, typed)))
         if (from_ms := await resolve_time(api, begin)) is not None:
-            stream.course.position = await _position_at(api, from_ms)
+            stream.subscription.position = await _position_at(api, from_ms)
         is_stalled = False
         async with stream:
             async for message in stream:

@@ -36,7 +36,7 @@ def forget(
 
     It is a member again as soon as it connects.
     """
-    from vizd.client.connected_nodes import request_forget  # Imported here because it loads gRPC, which is slow.
+    from vizd.client.operator_requests import request_forget  # Imported here because it loads gRPC, which is slow.
 
     try:
         token, credentials = operator_access(options, publish_token_file, tls_cert, tls_key)

@@ -13,14 +13,15 @@ import click
 from vizd.cli.lookup import daemon_now_ms, resolve_span
 from vizd.cli.options import CommonOptions, with_common_options, with_publishing_options
 from vizd.cli.output import Output, exit_with_error, progress_bar, run_to_end
+from vizd.cli.text import file_text, quantity_text
 from vizd.cli.times import INSTANT, Time
-from vizd.client.timestamps import clock
+from vizd.client.timestamps import time_text
 from vizd.incident_file.atomic_file import new_file
 from vizd.incident_file.content import Exported
 from vizd.incident_file.export import download
 from vizd.incident_file.export import export as write_incident
 
-__all__ = ["count_text", "export", "file_text", "open_command", "replay"]
+__all__ = ["export", "open_command", "replay"]
 
 FASTEST = 60.0
 _FILE = click.Path(dir_okay=False, allow_dash=True, readable=False)
@@ -69,7 +70,7 @@ def export(
         except BrokenPipeError:
             raise
         except OSError as why:
-            reached = f"; the export had reached {clock(at_ms)}" if at_ms else ""
+            reached = f"; the export had reached {time_text(at_ms)}" if at_ms else ""
             deleted = "; the incomplete file is deleted" if at_ms and not is_stream else ""
             exit_with_error(f"{file_text(file, 'output')} cannot be written: {why.strerror or why}{reached}{deleted}")
         _print_exported(Output(options.is_json), done, counted.size_bytes)
@@ -111,23 +112,13 @@ def _print_exported(output: Output, exported: Exported, size_bytes: int) -> None
         output.print_json(asdict(exported) | {"bytes": size_bytes})
         return
     output.print_message(
-        f"{count_text(exported.events, 'event')} in {count_text(exported.windows, 'window')} "
-        f"from {clock(exported.from_ms)} to {clock(exported.to_ms)}, "
-        f"{count_text(exported.keys, 'key')} in the state before; {size_bytes:,} bytes"
+        f"{quantity_text(exported.events, 'event')} in {quantity_text(exported.windows, 'window')} "
+        f"from {time_text(exported.from_ms)} to {time_text(exported.to_ms)}, "
+        f"{quantity_text(exported.keys, 'key')} in the state before; {size_bytes:,} bytes"
     )
     if exported.gaps:
         missing, them = ("1 part is", "it") if exported.gaps == 1 else (f"{exported.gaps} parts are", "them")
         output.print_message(f"{missing} missing, because the daemon no longer had {them}; the file lists {them}")
-
-
-def count_text(count: int, noun: str) -> str:
-    """Return a text such as "1 window" or "1,200 windows"."""
-    return f"{count:,} {noun}{'' if count == 1 else 's'}"
-
-
-def file_text(name: str, direction: str = "input") -> str:
-    """Return a file argument for a message."""
-    return f"standard {direction}" if name == "-" else repr(name)
 
 
 class _Speed(click.ParamType):  # type: ignore[type-arg] # Only generic since click 8.2.

@@ -7,12 +7,12 @@ from typing import cast
 import click
 import msgspec
 
-from vizd.cli.commands.incident_files import file_text
-from vizd.cli.incident_text import FollowedIncidents, detail_lines, join_sentences, silence_text, title_line
+from vizd.cli.incident_text import FollowedIncidents, detail_lines, silence_text, title_line
 from vizd.cli.lookup import daemon_now_ms, resolve_span, resolve_time
 from vizd.cli.options import CommonOptions, with_common_options
 from vizd.cli.output import Output, exit_with_error, run_to_end
 from vizd.cli.spreadsheet import INCIDENT_COLUMNS, incident_row
+from vizd.cli.text import file_text, join_sentences
 from vizd.cli.times import INSTANT, Time, span_text
 from vizd.client.api import Api
 from vizd.client.errors import DaemonError

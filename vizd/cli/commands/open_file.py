@@ -6,10 +6,9 @@ import webbrowser
 
 import click
 
-from vizd.cli.commands.incident_files import count_text, file_text
-from vizd.cli.event_text import escape_unprintable
 from vizd.cli.output import Output, exit_with_error
-from vizd.client.timestamps import clock
+from vizd.cli.text import escape_unprintable, file_text, quantity_text
+from vizd.client.timestamps import time_text
 from vizd.daemon.loaded_file import LoadedFile, load_path
 from vizd.daemon.opened_file import run_server
 from vizd.incident_file.chunks import NotAnIncident
@@ -56,8 +55,8 @@ def serve_file(output: Output, name: str, port: int, *, opens_browser: bool) -> 
         else:
             click.echo(url)
         output.print_message(
-            f"{count_text(events, 'event')} and {count_text(len(incidents), 'incident')} "
-            f"from {clock(info.from_ms)} to {clock(info.to_ms)}; Ctrl-C ends"
+            f"{quantity_text(events, 'event')} and {quantity_text(len(incidents), 'incident')} "
+            f"from {time_text(info.from_ms)} to {time_text(info.to_ms)}; Ctrl-C ends"
         )
         if opens_browser:
             # In a thread, because a browser in the terminal returns only when it ends.

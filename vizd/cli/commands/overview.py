@@ -13,7 +13,7 @@ from vizd.cli.times import INSTANT, Time, duration_text
 from vizd.client.api import Api
 from vizd.client.messages import Connected, Disconnected, FindingUpdate
 from vizd.client.subscription import Subscription
-from vizd.client.timestamps import clock
+from vizd.client.timestamps import time_text
 
 __all__ = ["findings", "state", "stats"]
 
@@ -89,7 +89,7 @@ def state(options: CommonOptions, at: Time | None, typed: Filter) -> None:
             return
         rows = _state_rows(output, found, is_filtered=any(typed))
         output.print_table(("type", "subject", "", "since"), rows)
-        output.print_message(f"{len(found['events']):,} keys as of {clock(found['at'])}")
+        output.print_message(f"{len(found['events']):,} keys as of {time_text(found['at'])}")
         if found["unknown"]:
             names = ", ".join(output.node_name(node) for node in found["unknown"])
             output.print_message(f"these nodes have no open stream, so their state may have changed: {names}")
@@ -120,12 +120,12 @@ def _state_rows(output: Output, found: dict[str, Any], is_filtered: bool) -> lis
             shown.add(key)
         else:
             subject, text = subject_text(event, output.node_name), event_text(event, output.node_name)
-            rows.append((SHORT_TYPES.get(name, name), subject, text, clock(event["ts"])))
+            rows.append((SHORT_TYPES.get(name, name), subject, text, time_text(event["ts"])))
     return sorted(rows + [(key[0], *verdicts[key]) for key in shown])
 
 
 def _changed(status: dict[str, Any]) -> str:
-    return clock(status.get("changed_ms", status["since_ms"]))
+    return time_text(status.get("changed_ms", status["since_ms"]))
 
 
 @click.command()
@@ -172,9 +172,11 @@ def _print_finding(output: Output, finding: dict[str, Any]) -> None:
         return
     doubt = "" if finding["conclusive"] else " (some events are missing)"
     if finding["open"]:
-        since = f"for {duration_text(output.clock.now_ms() - finding['first_ms'])}, since {clock(finding['first_ms'])}"
+        since = (
+            f"for {duration_text(output.clock.now_ms() - finding['first_ms'])}, since {time_text(finding['first_ms'])}"
+        )
     else:
-        since = f"closed, from {clock(finding['first_ms'])} to {clock(finding['last_ms'])}"
+        since = f"closed, from {time_text(finding['first_ms'])} to {time_text(finding['last_ms'])}"
     output.print_finding(
         f"{finding['severity']:<9}{finding['detail']}{doubt} [{finding['rule']}, {since}]",
         finding["severity"],

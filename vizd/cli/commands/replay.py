@@ -10,9 +10,9 @@ from typing import Any, BinaryIO, NoReturn
 
 import click
 
-from vizd.cli.commands.incident_files import count_text, file_text
 from vizd.cli.options import CommonOptions, connected_nodes_over_http
 from vizd.cli.output import INTERRUPTED, Output, exit_with_error, progress_bar
+from vizd.cli.text import file_text, quantity_text
 from vizd.cli.times import duration_text
 from vizd.client.address import Token
 from vizd.client.connected_nodes import NotListed, conflict_message, request_connected_nodes
@@ -55,7 +55,7 @@ class _CheckedIncident(IncidentReader):
 
     def _check(self, nodes: set[int]) -> None:
         if conflict := conflict_message(self._target, self.connected, nodes):
-            raise CannotReplay(conflict)
+            raise CannotReplay(f"{conflict}: use another daemon, or --force")
 
 
 def replay_file(
@@ -118,7 +118,7 @@ def _connected_nodes(options: CommonOptions, target: str, token: Token | None, c
     except NotListed as why:
         connected = connected_nodes_over_http(options, target)
         if connected is None:
-            click.echo(f"vizctl: warning: {why}", err=True)
+            click.echo(f"vizctl: warning: {why}: update the daemon, or give vizctl its --url", err=True)
         return connected or {}
 
 
@@ -143,11 +143,11 @@ def _print_done(output: Output, result: ReplayResult, incident: IncidentReader, 
     if output.is_json:
         output.print_json(asdict(result) | {"damage": incident.damage})
         return
-    done = f"{count_text(result.events, 'event')} in {count_text(result.windows, 'window')}"
+    done = f"{quantity_text(result.events, 'event')} in {quantity_text(result.windows, 'window')}"
     output.print_message(done if result.stored else f"{done}, not all stored")
     if result.behind_s >= 1 and speed:
         output.print_message(f"the speed could not be kept: up to {duration_text(result.behind_s * 1_000)} late")
     if result.skipped:
         output.print_message(
-            f"skipped: {count_text(result.skipped, 'event')} of a type or kind that this version does not know"
+            f"skipped: {quantity_text(result.skipped, 'event')} of a type or kind that this version does not know"
         )

@@ -5,7 +5,6 @@ from pathlib import Path
 
 import click
 
-from vizd.cli.event_text import escape_unprintable
 from vizd.cli.incident_text import silence_text
 from vizd.cli.options import (
     CommonOptions,
@@ -16,6 +15,7 @@ from vizd.cli.options import (
     with_publish_token,
 )
 from vizd.cli.output import Output, exit_with_error
+from vizd.cli.text import escape_unprintable
 from vizd.client.errors import DaemonError
 
 __all__ = ["silence"]
@@ -51,7 +51,7 @@ def silence(
     for the whole cluster. A silence for nodes never hides a stop of writes.
     """
     # Imported here because it loads gRPC, which is slow.
-    from vizd.client.connected_nodes import request_end_of_silences, request_silence
+    from vizd.client.operator_requests import request_end_of_silences, request_silence
 
     if duration == _OFF and (nodes or reason):
         raise click.UsageError("off ends all silences, and takes no NODE or --reason; to end one, replace it with 1s")

@@ -12,9 +12,9 @@ from typing import Any, cast
 import msgspec
 
 from vizd.cli.event_text import kind_of
-from vizd.cli.incident_text import join_sentences
 from vizd.cli.lookup import distinct_labels
 from vizd.cli.table_text import state_word
+from vizd.cli.text import join_sentences
 from vizd.client.incidents import Incident, Silence
 from vizd.client.messages import Batch, Connected, Disconnected, FindingUpdate, Gap, IncidentUpdate, Message, Summary
 from vizd.events.catalogue import TYPES

@@ -5,7 +5,7 @@ from typing import NamedTuple
 
 from rich.text import Text
 
-from vizd.cli.event_text import SHORT_TYPES, WRITES_TEXTS, escape_unprintable, wrap, writes_of
+from vizd.cli.event_text import SHORT_TYPES, WRITES_TEXTS, writes_of
 from vizd.cli.incident_text import impact_texts, silence_text
 from vizd.cli.table_text import (
     ShardTable,
@@ -18,9 +18,10 @@ from vizd.cli.table_text import (
     spans_text,
     table_lines,
 )
+from vizd.cli.text import escape_unprintable, wrap
 from vizd.cli.times import duration_text
 from vizd.cli.top.model import WATCHED_NOTE, Model, NodeRow
-from vizd.client.timestamps import clock
+from vizd.client.timestamps import time_text
 
 __all__ = ["draw", "is_large"]
 
@@ -182,7 +183,7 @@ def _story(model: Model, width: int) -> tuple[_Section, _Section, _Section]:
             texts += impact_texts(noticed)
         impact = [line for text in texts for line in _item("-", text, width)]
         for step in incident["steps"]:
-            steps += _item(clock(step["at_ms"])[11:21], step["text"], width, "dim" if step["over"] else "")
+            steps += _item(time_text(step["at_ms"])[11:21], step["text"], width, "dim" if step["over"] else "")
         steps += [line for each in incident["changes"] for line in _item("changed   ", each["text"], width)]
 
     def section(title: str, lines: list[Text], wanted: int, rank: int) -> _Section:
@@ -209,9 +210,9 @@ def _status(model: Model, now_ms: int, url: str, is_paused: bool) -> Text:
     if model.connection_error is not None:
         return Text(escape_unprintable(f"not connected: {model.connection_error}"), "magenta")
     if model.summary is not None and model.summary.stale is not None:
-        as_of = clock(model.summary.stale["since_ms"])[11:19]
+        as_of = time_text(model.summary.stale["since_ms"])[11:19]
         return Text(escape_unprintable(f"not live: everything below is as of {as_of}Z  {url}"), "magenta")
-    parts = ["paused" if is_paused else "live", clock(now_ms)[11:19] + "Z"]
+    parts = ["paused" if is_paused else "live", time_text(now_ms)[11:19] + "Z"]
     if model.gaps:
         parts.append(f"{model.gaps} gaps")
     lost = sum(node.lost for node in model.nodes.values())

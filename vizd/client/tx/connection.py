@@ -1,4 +1,7 @@
-"""A WebSocket connection for Twisted. It uses only the protocol of ``websockets``, which has no sockets."""
+"""The WebSocket connection of ``TxSubscriber``.
+
+It joins a Twisted transport to the sans-I/O protocol of ``websockets``, which turns bytes into frames and back.
+"""
 
 import os
 import ssl
@@ -7,38 +10,45 @@ from typing import Any
 
 from OpenSSL import SSL
 from twisted.internet.defer import Deferred
-from twisted.internet.error import ConnectError, ConnectionClosed, ConnectionDone
+from twisted.internet.error import ConnectError, ConnectionDone
+from twisted.internet.interfaces import IHandshakeListener
 from twisted.internet.protocol import Protocol, connectionDone
 from twisted.protocols.policies import TimeoutMixin
 from twisted.python.failure import Failure
 from websockets.client import ClientProtocol
-from websockets.frames import Frame, Opcode
+from websockets.frames import CloseCode, Frame, Opcode
 from websockets.protocol import CONNECTING, OPEN
 from websockets.uri import parse_uri
+from zope.interface import implementer
 
 from vizd.client.follower import ConnectionEnded
-from vizd.client.handshake import CLOSE_WITHIN_S, MAX_MESSAGE_BYTES, MAX_WAITING_MESSAGES, end_of
+from vizd.client.handshake import CLOSE_WITHIN_S, MAX_MESSAGE_BYTES, MAX_WAITING_MESSAGES, close_text
+from vizd.util.tls_client import TlsClient
 
-__all__ = ["WebSocket", "why_not"]
+__all__ = ["WebSocket", "connection_error_text", "why_not"]
 
 SILENCE_S = 60.0
 """The daemon sends a ping every 20 s. A connection without data for this time is closed."""
+_DATA_OPCODES = (Opcode.TEXT, Opcode.BINARY, Opcode.CONT)
 
 
+@implementer(IHandshakeListener)
 class WebSocket(Protocol, TimeoutMixin):
-    """A ``follower.Connection``.
+    """One connection to a daemon, with the methods of ``follower.Connection``.
 
-    :ivar opened: fires when the handshake is complete or has failed.
+    :ivar opened: fires when the WebSocket handshake is complete or has failed.
     """
 
     transport: Any
 
-    def __init__(self, url: str, headers: dict[str, str]) -> None:
+    def __init__(self, url: str, headers: dict[str, str], tls: TlsClient | None = None) -> None:
         """
         :param url: ``ws:`` or ``wss:``, with the query.
         :param headers: additional headers for the handshake.
+        :param tls: makes the TLS connection of the transport, if it has one.
         """
         self.opened: Deferred[None] = Deferred()
+        self._tls = tls
         self._websocket = ClientProtocol(parse_uri(url), max_size=MAX_MESSAGE_BYTES)
         self._request = self._websocket.connect()
         self._request.headers.update(headers)
@@ -53,11 +63,25 @@ class WebSocket(Protocol, TimeoutMixin):
 
     def connectionMade(self) -> None:
         self.setTimeout(SILENCE_S)
-        self._websocket.send_request(self._request)
-        self._send_pending()
+        # The request has the token, so with TLS it waits until the server's name is checked.
+        if self._tls is None:
+            self._send_request()
+
+    def handshakeCompleted(self) -> None:
+        if self._tls is None:
+            return
+        try:
+            self._tls.check_host()
+        except ValueError:
+            text = f"certificate verify failed: it is not valid for this host ({self._tls.host})"
+            self.opened.errback(ssl.SSLCertVerificationError(ssl.SSL_ERROR_SSL, text))
+            self.transport.abortConnection()
+        else:
+            self._send_request()
 
     def dataReceived(self, data: bytes) -> None:
-        if not self._is_closing:  # Further data does not extend ``CLOSE_WITHIN_S``.
+        # While the connection closes, further data must not extend ``CLOSE_WITHIN_S``.
+        if not self._is_closing:
             self.resetTimeout()
         self._websocket.receive_data(data)
         self._process_received()
@@ -65,6 +89,7 @@ class WebSocket(Protocol, TimeoutMixin):
     def connectionLost(self, reason: Failure = connectionDone) -> None:
         self.setTimeout(None)
         self._is_lost = True
+        # After an orderly end, ``websockets`` tells what was wrong with the server's answer.
         if not self.opened.called and not reason.check(ConnectionDone):
             self.opened.errback(_opening_error(reason.value))
         self._websocket.receive_eof()
@@ -77,29 +102,41 @@ class WebSocket(Protocol, TimeoutMixin):
 
     # Received data and data to send.
 
+    def _send_request(self) -> None:
+        self._websocket.send_request(self._request)
+        self._send_pending()
+
     def _process_received(self) -> None:
         for event in self._websocket.events_received():
             if isinstance(event, Frame):
                 self._process_frame(event)
         if not self.opened.called:
-            if self._websocket.handshake_exc is not None:
-                self.opened.errback(self._websocket.handshake_exc)
-            elif self._websocket.state is not CONNECTING:  # A close frame can arrive together with the handshake.
-                self.opened.callback(None)
+            self._check_handshake()
         self._send_pending()
 
+    def _check_handshake(self) -> None:
+        if self._websocket.handshake_exc is not None:
+            self.opened.errback(self._websocket.handshake_exc)
+        # The state need not be OPEN, because a close frame can arrive together with the handshake.
+        elif self._websocket.state is not CONNECTING:
+            self.opened.callback(None)
+
     def _process_frame(self, frame: Frame) -> None:
-        if self._is_closing or frame.opcode not in (Opcode.TEXT, Opcode.BINARY, Opcode.CONT):
+        if self._is_closing or frame.opcode not in _DATA_OPCODES:
             return
         self._fragments.append(frame)
         if not frame.fin:
             return
-        whole = b"".join(piece.data for piece in self._fragments)
-        self._messages.append(whole.decode() if self._fragments[0].opcode is Opcode.TEXT else whole)
+        payload = b"".join(fragment.data for fragment in self._fragments)
+        if self._fragments[0].opcode is Opcode.TEXT:
+            self._messages.append(payload.decode())
+        else:
+            self._messages.append(payload)
         self._fragments = []
         if len(self._messages) >= MAX_WAITING_MESSAGES and not self._is_lost:
             self.transport.pauseProducing()
-            self.setTimeout(None)  # No data arrives because this side has stopped reading.
+            # While this side does not read, silence says nothing about the daemon.
+            self.setTimeout(None)
         self._wake_reader()
 
     def _send_pending(self) -> None:
@@ -109,30 +146,36 @@ class WebSocket(Protocol, TimeoutMixin):
             if data:
                 self.transport.write(data)
             else:
+                # With empty data, ``websockets`` asks to half-close the connection.
                 self.transport.loseWriteConnection()
 
     def _wake_reader(self) -> None:
-        reader, self._reader = self._reader, None
+        reader = self._reader
+        self._reader = None
         if reader is not None:
             reader.callback(None)
+
+    def _ended(self) -> ConnectionEnded:
+        return ConnectionEnded(close_text(self._websocket.close_code, self._websocket.close_reason))
 
     # Called by ``Follower``.
 
     async def receive(self) -> str | bytes:
         while not self._messages:
             if self._is_lost:
-                raise ConnectionEnded(end_of(self._websocket.close_code, self._websocket.close_reason))
+                raise self._ended()
             self._reader = Deferred()
             await self._reader
         message = self._messages.popleft()
-        if len(self._messages) == MAX_WAITING_MESSAGES // 2 and not self._is_lost:
+        is_half_empty = len(self._messages) == MAX_WAITING_MESSAGES // 2
+        if is_half_empty and not self._is_lost:
             self.transport.resumeProducing()
             self.setTimeout(SILENCE_S)
         return message
 
     async def send(self, message: bytes) -> None:
         if self._is_lost or self._websocket.state is not OPEN:
-            raise ConnectionEnded(end_of(self._websocket.close_code, self._websocket.close_reason))
+            raise self._ended()
         self._websocket.send_binary(message)
         self._send_pending()
 
@@ -142,9 +185,10 @@ class WebSocket(Protocol, TimeoutMixin):
         self._messages.clear()
         if self._is_lost:
             return
-        self.transport.resumeProducing()  # The daemon's answer arrives after all data that it has sent.
+        # The daemon's close frame arrives after all other data that it has sent.
+        self.transport.resumeProducing()
         if self._websocket.state is OPEN:
-            self._websocket.send_close(1000)
+            self._websocket.send_close(CloseCode.NORMAL_CLOSURE)
             self._send_pending()
             self.setTimeout(CLOSE_WITHIN_S)
         else:
@@ -153,21 +197,29 @@ class WebSocket(Protocol, TimeoutMixin):
 
 
 def _opening_error(error: BaseException | None) -> OSError:
-    """Return the error for a connection that was lost before it was open."""
-    text = why_not(error)
-    if isinstance(error, SSL.Error):
-        is_untrusted = "certificate verify failed" in text
-        return ssl.SSLCertVerificationError(1, text) if is_untrusted else ssl.SSLError(1, text)
-    if isinstance(error, ConnectionClosed | OSError):
+    """Return the error that asyncio would raise for a connection that was lost before it was open."""
+    text = connection_error_text(error)
+    if not isinstance(error, SSL.Error):
         return OSError(text)
-    # The connection is closed with an error of ``service_identity`` if the certificate has another name.
-    return ssl.SSLCertVerificationError(1, f"certificate verify failed: it is not valid for this host ({text})")
+    if "certificate verify failed" in text:
+        return ssl.SSLCertVerificationError(ssl.SSL_ERROR_SSL, text)
+    return ssl.SSLError(ssl.SSL_ERROR_SSL, text)
 
 
-def why_not(error: BaseException | None) -> str:
-    """Return the text of a connection error. OpenSSL's errors are lists of triples."""
+def connection_error_text(error: BaseException | None) -> str:
+    """Return a short text for an error of Twisted or of pyOpenSSL."""
     if isinstance(error, SSL.Error) and error.args and error.args[0]:
-        return f"TLS: {error.args[0][-1][-1]}"
+        # pyOpenSSL reports a list of (library, function, reason).
+        last_entry = error.args[0][-1]
+        return f"TLS: {last_entry[-1]}"
+    if isinstance(error, ConnectError) and isinstance(error.osError, int):
+        return os.strerror(error.osError)
     if isinstance(error, ConnectError) and error.osError is not None:
-        return os.strerror(error.osError) if isinstance(error.osError, int) else str(error.osError)
-    return "the server closed the connection" if isinstance(error, ConnectionDone) else str(error)
+        return str(error.osError)
+    if isinstance(error, ConnectionDone):
+        return "the server closed the connection"
+    return str(error)
+
+
+# The name of version 0.1.0.
+why_not = connection_error_text

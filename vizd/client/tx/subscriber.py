@@ -14,30 +14,25 @@ from pathlib import Path
 from typing import Any
 from urllib.parse import urlsplit
 
-from OpenSSL import SSL
-from OpenSSL.crypto import X509
-from service_identity import CertificateError, VerificationError
-from service_identity.cryptography import verify_certificate_hostname, verify_certificate_ip_address
-from twisted.internet import ssl
-from twisted.internet.abstract import isIPAddress, isIPv6Address
+from OpenSSL.crypto import FILETYPE_PEM, X509, load_certificate
 from twisted.internet.defer import Deferred
 from twisted.internet.endpoints import wrapClientTLS
 from twisted.internet.error import ConnectError
-from twisted.internet.interfaces import IOpenSSLClientConnectionCreator
 from twisted.internet.protocol import Factory
-from twisted.protocols.tls import TLSMemoryBIOProtocol
 from twisted.python.failure import Failure
 from websockets.exceptions import InvalidHandshake
-from zope.interface import implementer
 
-from vizd.client.address import Address
 from vizd.client.credentials import read_authorities
 from vizd.client.follower import Connection, Follower
-from vizd.client.handshake import not_connected
-from vizd.client.tx.connection import WebSocket, why_not
+from vizd.client.handshake import handshake_error
+from vizd.client.tx.connection import WebSocket, connection_error_text
 from vizd.util.tcp_client import connect_to_host
+from vizd.util.tls_client import TlsClient
 
 __all__ = ["TxSubscriber"]
+
+_DEFAULT_PORTS = {"http": 80, "https": 443}
+_END_OF_CERTIFICATE = b"-----END CERTIFICATE-----"
 
 
 class TxSubscriber(Follower):
@@ -46,7 +41,7 @@ class TxSubscriber(Follower):
     def __init__(self, reactor: Any, url: str, *arguments: Any, **options: Any) -> None:
         """
         :param reactor: provides IReactorTCP, IReactorTime and IReactorPluggableNameResolver.
-        :param arguments: see ``Follower``, also for the options.
+        :param arguments: the further arguments of ``Follower``, as are ``options``.
         :raises ValueError: ``url`` or ``ca`` is invalid.
         """
         super().__init__(url, *arguments, **options)
@@ -54,21 +49,44 @@ class TxSubscriber(Follower):
         self._retry_wait: Deferred[None] | None = None
 
     async def _open_connection(self, query: str, headers: dict[str, str]) -> Connection:
-        connection = WebSocket(f"{self._address.websocket_url}?{query}", headers)
-        factory = Factory.forProtocol(lambda: connection)
         try:
-            await _connect(self._reactor, self._address, self._timeout_s, factory)
-            connection.opened.addTimeout(self._timeout_s, self._reactor, lambda *_: Failure(TimeoutError()))
-            try:
-                await connection.opened
-            except BaseException:
-                connection.transport.abortConnection()
-                raise
+            websocket = await self._connect_websocket(query, headers)
+            await self._wait_until_open(websocket)
         except ConnectError as error:
-            raise not_connected(self._address, OSError(why_not(error)), self._timeout_s) from None
+            cause = OSError(connection_error_text(error))
+            raise handshake_error(self._address, cause, self._timeout_s) from None
         except (InvalidHandshake, OSError) as error:  # TimeoutError and DNSLookupError are subclasses of OSError.
-            raise not_connected(self._address, error, self._timeout_s) from None
-        return connection
+            raise handshake_error(self._address, error, self._timeout_s) from None
+        return websocket
+
+    async def _connect_websocket(self, query: str, headers: dict[str, str]) -> WebSocket:
+        """Return a WebSocket whose TCP connection is made, and whose handshake has started."""
+        url = urlsplit(self._address.url)
+        host = url.hostname or ""
+        port = url.port or _DEFAULT_PORTS[url.scheme]
+        tls = None
+        if url.scheme == "https":
+            tls = TlsClient(host, _load_authorities(self._address.ca))
+        websocket = WebSocket(f"{self._address.websocket_url}?{query}", headers, tls)
+        factory = Factory.forProtocol(lambda: websocket)
+
+        async def connect(endpoint: Any) -> None:
+            if tls is not None:
+                endpoint = wrapClientTLS(tls, endpoint)
+            await endpoint.connect(factory)
+
+        await connect_to_host(self._reactor, host, port, self._timeout_s, connect)
+        return websocket
+
+    async def _wait_until_open(self, websocket: WebSocket) -> None:
+        """Wait for the end of the handshake. Abort the connection if it fails, or if the wait is cancelled."""
+        # Twisted would raise its own TimeoutError, which is no OSError.
+        websocket.opened.addTimeout(self._timeout_s, self._reactor, onTimeoutCancel=lambda *_: Failure(TimeoutError()))
+        try:
+            await websocket.opened
+        except BaseException:
+            websocket.transport.abortConnection()
+            raise
 
     async def _wait_for_retry(self, seconds: float) -> None:
         self._retry_wait = Deferred()
@@ -84,51 +102,10 @@ class TxSubscriber(Follower):
             self._retry_wait.callback(None)
 
 
-async def _connect(reactor: Any, address: Address, timeout_s: float, factory: Any) -> None:
-    parts = urlsplit(address.url)
-    host = parts.hostname or ""
-    tls = _Tls(host, address.ca) if parts.scheme == "https" else None
-
-    async def attempt(endpoint: Any) -> None:
-        await (wrapClientTLS(tls, endpoint) if tls else endpoint).connect(factory)
-
-    await connect_to_host(reactor, host, parts.port or (443 if tls else 80), timeout_s, attempt)
-
-
-@implementer(IOpenSSLClientConnectionCreator)
-class _Tls:
-    """Makes TLS connections to one host. Twisted's ``optionsForClientTLS`` refuses names with ``_``."""
-
-    def __init__(self, host: str, ca: Path | None) -> None:
-        """:param ca: a file with the trusted authorities; ``None``: those that the machine trusts."""
-        self._host = host
-        self._is_address = isIPAddress(host) or isIPv6Address(host)
-        trust: Any = ssl.platformTrust()
-        if ca is not None:
-            trust = ssl.trustRootFromCertificates(
-                [ssl.Certificate.loadPEM(each) for each in _certificates(read_authorities(ca).encode())]
-            )
-        self._context = ssl.CertificateOptions(trustRoot=trust).getContext()
-
-    def clientConnectionForTLS(self, protocol: TLSMemoryBIOProtocol) -> SSL.Connection:
-
-        def verify(_connection: object, certificate: X509, _error: int, depth: int, is_trusted: int) -> bool:
-            if is_trusted and depth == 0:
-                check = verify_certificate_ip_address if self._is_address else verify_certificate_hostname
-                try:
-                    check(certificate.to_cryptography(), self._host)
-                except (CertificateError, VerificationError, ValueError):
-                    protocol.failVerification(Failure())
-                    return False
-            return bool(is_trusted)
-
-        connection = SSL.Connection(self._context, None)
-        connection.set_verify(SSL.VERIFY_PEER, verify)
-        if not self._is_address:
-            connection.set_tlsext_host_name(self._host.encode("idna"))
-        return connection
-
-
-def _certificates(pem: bytes) -> list[bytes]:
-    end = b"-----END CERTIFICATE-----"
-    return [each + end for each in pem.split(end)[:-1]]
+def _load_authorities(ca: Path | None) -> list[X509] | None:
+    """Return the certificates in a PEM file; ``None`` without a file."""
+    if ca is None:
+        return None
+    # pyOpenSSL reads only the first certificate of a text.
+    *blocks, _after_last = read_authorities(ca).encode().split(_END_OF_CERTIFICATE)
+    return [load_certificate(FILETYPE_PEM, block + _END_OF_CERTIFICATE) for block in blocks]

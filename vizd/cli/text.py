@@ -1,0 +1,58 @@
+"""Small pieces of text that many commands need. The functions are pure."""
+
+import textwrap
+
+__all__ = ["escape_unprintable", "file_text", "join_sentences", "quantity_text", "wrap"]
+
+_NARROW_INDENT = 2
+
+
+def escape_unprintable(text: str) -> str:
+    """Return ``text`` with unprintable characters escaped, because the names of nodes could control the terminal."""
+    if text.isprintable():
+        return text
+    return "".join(map(_escape_character, text))
+
+
+def _escape_character(character: str) -> str:
+    if character.isprintable():
+        return character
+    return character.encode("unicode_escape").decode()
+
+
+def wrap(text: str, width: int, indent: int = 0) -> list[str]:
+    """Return printable lines. They are broken only at spaces, so a long word exceeds the width.
+
+    :param indent: of all lines but the first. It is reduced if it would take more than half of the width.
+    """
+    if width < 2 * indent:
+        indent = _NARROW_INDENT
+    return textwrap.wrap(
+        escape_unprintable(text),
+        width=max(1, width),
+        subsequent_indent=" " * indent,
+        break_long_words=False,
+        break_on_hyphens=False,
+    )
+
+
+def join_sentences(*sentences: str) -> str:
+    """Join the sentences that are not empty."""
+    return " ".join(sentence for sentence in sentences if sentence)
+
+
+def quantity_text(count: int, noun: str) -> str:
+    """Return a text such as ``1 window`` or ``1,200 windows``."""
+    if count == 1:
+        return f"1 {noun}"
+    return f"{count:,} {noun}s"
+
+
+def file_text(name: str, direction: str = "input") -> str:
+    """Return how a message names the file in an argument.
+
+    :param direction: ``input`` or ``output``: the standard stream that ``-`` stands for.
+    """
+    if name == "-":
+        return f"standard {direction}"
+    return repr(name)

@@ -1,0 +1,112 @@
+"""What all calls to the gRPC port of a daemon have in common: the channel, the token, and the wait for an answer."""
+
+from collections.abc import Callable, Sequence
+from typing import TypeVar
+
+import grpc
+import grpc.aio
+from google.protobuf.message import Message
+
+from vizd.client.credentials import Token, bearer_authorization
+from vizd.client.errors import DaemonError
+
+__all__ = [
+    "SERVICE",
+    "TIMEOUT_S",
+    "ChannelOption",
+    "Metadata",
+    "call_daemon",
+    "call_metadata",
+    "channel_options",
+    "open_async_channel",
+    "status_text",
+]
+
+SERVICE = "/norikv.viz.v1.VizIngestService"
+"""The path of each method starts with this."""
+TIMEOUT_S = 10.0
+"""The deadline of a call with one answer. It equals the default timeout of ``Api``."""
+_POLL_S = 0.1
+"""Ctrl-C has no effect while gRPC waits, so no single wait is longer than this."""
+
+ChannelOption = tuple[str, int | str]
+Metadata = tuple[tuple[str, str], ...]
+_Response = TypeVar("_Response", bound=Message)
+
+
+def channel_options(tls_name: str | None = None, proxy: str | None = None) -> list[ChannelOption]:
+    """Return the options of a channel to a daemon. ``Publisher`` describes the parameters."""
+    # Without this option, all channels of a process to one target would share a connection.
+    options: list[ChannelOption] = [("grpc.use_local_subchannel_pool", 1)]
+    if tls_name:
+        options.append(("grpc.ssl_target_name_override", tls_name))
+    if proxy:
+        options.append(("grpc.http_proxy", proxy))
+    else:
+        # gRPC would use a proxy from the environment, which could read the token.
+        options.append(("grpc.enable_http_proxy", 0))
+    return options
+
+
+def open_async_channel(
+    target: str, credentials: grpc.ChannelCredentials | None, options: Sequence[ChannelOption]
+) -> grpc.aio.Channel:
+    """Return a channel for asyncio, with TLS if there are credentials."""
+    if credentials is None:
+        return grpc.aio.insecure_channel(target, options)
+    return grpc.aio.secure_channel(target, credentials, options)
+
+
+def _open_channel(target: str, credentials: grpc.ChannelCredentials | None) -> grpc.Channel:
+    if credentials is None:
+        return grpc.insecure_channel(target, channel_options())
+    return grpc.secure_channel(target, credentials, channel_options())
+
+
+def call_metadata(token: Token | None) -> Metadata:
+    """Return the metadata that authenticates a call.
+
+    :raises DaemonError: the token file cannot be read.
+    """
+    try:
+        authorization = bearer_authorization(token)
+    except ValueError as error:
+        raise DaemonError(f"UNAUTHENTICATED: {error}") from None
+    if authorization is None:
+        return ()
+    return (("authorization", authorization),)
+
+
+def call_daemon(
+    target: str,
+    method: str,
+    request: Message,
+    response_type: type[_Response],
+    *,
+    token: Token | None,
+    credentials: grpc.ChannelCredentials | None,
+    is_cancelled: Callable[[], bool] = lambda: False,
+) -> _Response:
+    """Call a method on a connection of its own, and block until it is answered.
+
+    :param target: the daemon's gRPC port, such as ``127.0.0.1:9091``.
+    :param method: the path of the method.
+    :param is_cancelled: is called regularly. If it returns true, the wait ends.
+    :raises grpc.RpcError: no daemon has answered, or it has refused the call.
+    :raises DaemonError: the token file cannot be read, or the wait was cancelled.
+    """
+    metadata = call_metadata(token)
+    with _open_channel(target, credentials) as channel:
+        call = channel.unary_unary(method, type(request).SerializeToString, response_type.FromString)
+        response = call.future(request, timeout=TIMEOUT_S, metadata=metadata)
+        while True:
+            try:
+                return response.result(timeout=_POLL_S)
+            except grpc.FutureTimeoutError:
+                if is_cancelled():
+                    raise DaemonError("stopped before a stream was open") from None
+
+
+def status_text(error: grpc.RpcError) -> str:
+    """Return the status of a failed call, such as ``UNAVAILABLE: failed to connect``."""
+    return f"{error.code().name}: {error.details()}"

@@ -1,0 +1,84 @@
+"""The requests of an operator to the gRPC port of a daemon: to forget a node, and to start or end silences.
+
+The daemon stores each request in its log before it answers. ``call_daemon`` describes the parameters ``target``,
+``token`` and ``credentials``. All functions raise ``DaemonError`` if no daemon answers, or if it refuses the request.
+"""
+
+from collections.abc import Sequence
+from typing import TypeVar
+
+import grpc
+from google.protobuf.message import Message
+
+from vizd.client.credentials import Token
+from vizd.client.errors import DaemonError
+from vizd.client.grpc_calls import SERVICE, call_daemon
+from vizd.wire.vizd_pb2 import (
+    BeginSilenceRequest,
+    BeginSilenceResponse,
+    EndSilencesRequest,
+    EndSilencesResponse,
+    ForgetNodeRequest,
+    ForgetNodeResponse,
+)
+
+__all__ = ["request_end_of_silences", "request_forget", "request_silence"]
+
+FORGET_METHOD = f"{SERVICE}/ForgetNode"
+BEGIN_SILENCE_METHOD = f"{SERVICE}/BeginSilence"
+END_SILENCES_METHOD = f"{SERVICE}/EndSilences"
+
+_Response = TypeVar("_Response", bound=Message)
+
+
+def request_forget(
+    target: str, node: str, token: Token | None, credentials: grpc.ChannelCredentials | None
+) -> ForgetNodeResponse:
+    """Remove a node from the cluster, and return its number, name and label.
+
+    :param node: its number, name or label.
+    """
+    request = ForgetNodeRequest(node=node)
+    return _call(target, FORGET_METHOD, request, ForgetNodeResponse, token=token, credentials=credentials)
+
+
+def request_silence(
+    target: str,
+    duration_ms: int,
+    nodes: Sequence[str],
+    reason: str,
+    token: Token | None,
+    credentials: grpc.ChannelCredentials | None,
+) -> BeginSilenceResponse:
+    """Start a silence, and return its times and its nodes.
+
+    :param nodes: their numbers, names or labels; empty for the whole cluster.
+    """
+    request = BeginSilenceRequest(duration_ms=duration_ms, nodes=nodes, reason=reason)
+    return _call(target, BEGIN_SILENCE_METHOD, request, BeginSilenceResponse, token=token, credentials=credentials)
+
+
+def request_end_of_silences(target: str, token: Token | None, credentials: grpc.ChannelCredentials | None) -> int:
+    """End all silences, and return how many there were."""
+    request = EndSilencesRequest()
+    response = _call(target, END_SILENCES_METHOD, request, EndSilencesResponse, token=token, credentials=credentials)
+    return response.count
+
+
+def _call(
+    target: str,
+    method: str,
+    request: Message,
+    response_type: type[_Response],
+    *,
+    token: Token | None,
+    credentials: grpc.ChannelCredentials | None,
+) -> _Response:
+    try:
+        return call_daemon(target, method, request, response_type, token=token, credentials=credentials)
+    except grpc.RpcError as error:
+        reason = error.details()
+        if error.code() is grpc.StatusCode.UNIMPLEMENTED:
+            name = method.removeprefix(f"{SERVICE}/")
+            reason = f"it has no {name}: update the daemon, or let its proxy pass on this method"
+        raise DaemonError(f"{target}: {error.code().name}: {reason}") from None

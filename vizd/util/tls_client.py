@@ -1,0 +1,78 @@
+"""The client side of TLS for Twisted, for connections to Redis and to a daemon.
+
+Twisted's ``optionsForClientTLS`` is not used for two reasons. It refuses names with ``_``, which services of Docker
+Compose often have. And it makes OpenSSL call back into Python. That needs memory which is both writable and
+executable, and a hardened service may not have any.
+"""
+
+import ipaddress
+from collections.abc import Sequence
+
+from OpenSSL import SSL
+from OpenSSL.crypto import X509
+from service_identity import CertificateError, VerificationError
+from service_identity.pyopenssl import verify_hostname, verify_ip_address
+from twisted.internet.interfaces import IOpenSSLClientConnectionCreator
+from twisted.protocols.tls import TLSMemoryBIOProtocol
+from zope.interface import implementer
+
+__all__ = ["TlsClient"]
+
+
+@implementer(IOpenSSLClientConnectionCreator)
+class TlsClient:
+    """Makes one TLS connection, as the first argument of ``wrapClientTLS``.
+
+    The handshake only proves that a trusted authority has signed the server's certificate. The caller must then call
+    ``check_host``, before it sends any data.
+    """
+
+    def __init__(self, host: str, authorities: Sequence[X509] | None) -> None:
+        """
+        :param host: the name or the IP address that the server's certificate must have.
+        :param authorities: the trusted certificates; ``None``: those that the machine trusts.
+        """
+        self.host = host
+        self._context = _verifying_context(authorities)
+        self._connection: SSL.Connection | None = None
+
+    def clientConnectionForTLS(self, protocol: TLSMemoryBIOProtocol) -> SSL.Connection:
+        self._connection = SSL.Connection(self._context, None)
+        # RFC 6066 allows no IP address as the name of a server.
+        if not _is_ip_address(self.host):
+            self._connection.set_tlsext_host_name(self.host.encode("idna"))
+        return self._connection
+
+    def check_host(self) -> None:
+        """Check that the server's certificate is for the host. The handshake must be complete.
+
+        :raises ValueError: the certificate is for another host.
+        """
+        assert self._connection is not None  # noqa: S101 -- the handshake is complete
+        verify = verify_ip_address if _is_ip_address(self.host) else verify_hostname
+        try:
+            verify(self._connection, self.host)
+        except (VerificationError, CertificateError):
+            raise ValueError(f"the certificate is not valid for {self.host!r}") from None
+
+
+def _verifying_context(authorities: Sequence[X509] | None) -> SSL.Context:
+    context = SSL.Context(SSL.TLS_CLIENT_METHOD)
+    context.set_min_proto_version(SSL.TLS1_2_VERSION)
+    context.set_verify(SSL.VERIFY_PEER)
+    if authorities is None:
+        context.set_default_verify_paths()
+        return context
+    store = context.get_cert_store()
+    assert store is not None  # noqa: S101 -- a new context has one
+    for certificate in authorities:
+        store.add_cert(certificate)
+    return context
+
+
+def _is_ip_address(host: str) -> bool:
+    try:
+        ipaddress.ip_address(host)
+    except ValueError:
+        return False
+    return True
