@@ -1,4 +1,4 @@
-"""The files, classes and libraries in ``docs/internals/`` and ``CONTRIBUTING.md`` exist."""
+"""The files, classes and libraries that ``docs/internals/`` and ``CONTRIBUTING.md`` name exist."""
 
 import configparser
 import re
@@ -6,39 +6,55 @@ from pathlib import Path
 
 from twisted.trial.unittest import SynchronousTestCase
 
-from tests.docs import DOCS
+from tests.docs import DOCS, ROOT, without_code_blocks
 
-ROOT = DOCS.parent
 ARCHITECTURE = DOCS / "internals/architecture.md"
 PAGES = (*(DOCS / "internals").glob("*.md"), ROOT / "CONTRIBUTING.md")
+
 FILE = re.compile(r"\.?[\w*][\w.*-]*(/[\w.*-]+)*(/|\.(py|js|rs|proto|cfg|toml|json|yml|md))")
+"""A folder with its final slash, or a file with a known extension. Both may contain ``*``."""
 CLASS = re.compile(r"[A-Z][a-z]\w*(\.\w+)?")
+"""A class such as ``Session``, or a method such as ``Session.pull``."""
 DEFINITION = re.compile(r"^\s*(?:class|def|async def) (\w+)", re.MULTILINE)
+REQUIREMENT_NAME = re.compile(r"^[\w.-]+", re.MULTILINE)
 
 
-def quoted(page: Path) -> list[str]:
+def code_spans(page: Path) -> list[str]:
     """Return the texts in backquotes, outside of code blocks."""
-    return re.findall(r"`([^`]+)`", re.sub(r"^ *```.*?^ *```", "", page.read_text(), flags=re.DOTALL | re.MULTILINE))
+    prose = without_code_blocks(page.read_text())
+    return re.findall(r"`([^`]+)`", prose)
+
+
+def defined_names() -> set[str]:
+    """Return the names of all classes, functions and methods in the repository."""
+    names = set()
+    for folder in ("vizd", "tests", "bench"):
+        for path in (ROOT / folder).rglob("*.py"):
+            names.update(DEFINITION.findall(path.read_text()))
+    return names
+
+
+def required_libraries() -> set[str]:
+    """Return the libraries in ``setup.cfg``, including those of the extras."""
+    setup = configparser.ConfigParser()
+    setup.read(ROOT / "setup.cfg")
+    requirements = [setup["options"]["install_requires"], *setup["options.extras_require"].values()]
+    return set(REQUIREMENT_NAME.findall("\n".join(requirements)))
 
 
 class Names(SynchronousTestCase):
     def test_files_exist(self) -> None:
         for page in PAGES:
-            for text in filter(FILE.fullmatch, quoted(page)):
-                self.assertTrue(any(ROOT.glob(text)), f"{page.name}: {text}")
+            for pattern in filter(FILE.fullmatch, code_spans(page)):
+                self.assertTrue(any(ROOT.glob(pattern)), f"{page.name}: {pattern}")
 
     def test_classes_exist(self) -> None:
-        sources = [path for folder in ("vizd", "tests", "bench") for path in (ROOT / folder).rglob("*.py")]
-        defined = {name for path in sources for name in DEFINITION.findall(path.read_text())}
+        defined = defined_names()
         for page in PAGES:
-            for text in quoted(page):
-                if CLASS.fullmatch(text):
-                    self.assertEqual(set(text.split(".")) - defined, set(), page.name)
+            for name in filter(CLASS.fullmatch, code_spans(page)):
+                self.assertEqual(set(name.split(".")) - defined, set(), page.name)
 
     def test_every_library_has_a_reason(self) -> None:
-        setup = configparser.ConfigParser()
-        setup.read(ROOT / "setup.cfg")
-        requirements = [setup["options"]["install_requires"], *setup["options.extras_require"].values()]
-        libraries = {name for each in requirements for name in re.findall(r"^[\w.-]+", each, re.MULTILINE)}
+        libraries = required_libraries()
         self.assertIn("twisted", libraries)
-        self.assertEqual(libraries - set(quoted(ARCHITECTURE)), set())
+        self.assertEqual(libraries - set(code_spans(ARCHITECTURE)), set())

@@ -15,7 +15,7 @@ from typing import Any
 
 from twisted.trial.unittest import SynchronousTestCase
 
-from tests.docs import DOCS
+from tests.docs import DOCS, ROOT
 from tests.support.certificates import Authority
 from tests.support.processes.daemon import TIMEOUT_S, Daemon, Publisher
 from vizd.client.subscriber import Subscriber
@@ -25,7 +25,7 @@ from vizd.wire.vizd_pb2 import SWIM_KIND_ALIVE, SWIM_KIND_CONFIRM, RaftEvt, Swim
 
 PAGE = (DOCS / "howto/python.md").read_text()
 BLOCKS = re.findall(r"```python\n(.*?)```", PAGE, re.DOTALL)
-PROGRAMS = {path.name: path.read_text() for path in (DOCS.parent / "examples/python").glob("*.py")}
+PROGRAMS = {path.name: path.read_text() for path in (ROOT / "examples/python").glob("*.py")}
 
 
 @functools.cache
@@ -49,8 +49,14 @@ def publish(*events: VizEvent) -> None:
     node().wait_stored()
 
 
-def clients() -> int:
-    return int(daemon().get("/api/stats")[1]["connected_clients"])
+def answer_of(path: str) -> Any:
+    """Return the body of an answer of the shared daemon."""
+    _, body = daemon().get(path)
+    return body
+
+
+def client_count() -> int:
+    return int(answer_of("/api/stats")["connected_clients"])
 
 
 def elected(shard: int, leader: int) -> VizEvent:
@@ -60,9 +66,8 @@ def elected(shard: int, leader: int) -> VizEvent:
 def program(name: str) -> str:
     """Return a program with the ports of the shared daemon."""
     text = PROGRAMS[name]
-    for default, actual in ((9090, daemon().http_port), (9091, daemon().grpc_port)):
-        text = text.replace(f"127.0.0.1:{default}", f"127.0.0.1:{actual}")
-    return text
+    text = text.replace("127.0.0.1:9090", f"127.0.0.1:{daemon().http_port}")
+    return text.replace("127.0.0.1:9091", f"127.0.0.1:{daemon().grpc_port}")
 
 
 class Output:
@@ -113,7 +118,7 @@ class Examples(SynchronousTestCase):
             timeout.cancel()
             process.kill()
             process.communicate()
-            daemon().wait_until(lambda: clients() == 0)
+            daemon().wait_until(lambda: client_count() == 0)
 
     def test_the_page_links_to_each_program_and_shows_two_of_them(self) -> None:
         self.assertEqual(set(re.findall(r"examples/python/(\w+\.py)\)", PAGE)), PROGRAMS.keys())
@@ -128,7 +133,7 @@ class Examples(SynchronousTestCase):
 
     def test_follow_twisted(self) -> None:
         with self.running("follow_twisted.py") as output:
-            daemon().wait_until(lambda: clients() == 1)
+            daemon().wait_until(lambda: client_count() == 1)
             publish(elected(shard=2, leader=10))
             output.wait_for("{'raft_count': 1}")
 
@@ -147,7 +152,7 @@ class Examples(SynchronousTestCase):
 
     def test_state_at_a_time(self) -> None:
         publish(elected(shard=3, leader=10))
-        newest_ms = daemon().get("/api/stats")[1]["newest_event_ms"]
+        newest_ms = answer_of("/api/stats")["newest_event_ms"]
         publish(elected(shard=4, leader=10))
         lines = self.output_of("state_at.py", clock(newest_ms))
         self.assertIn("node-10: connected", lines)
@@ -161,7 +166,7 @@ class Examples(SynchronousTestCase):
 
     def test_history(self) -> None:
         publish(elected(shard=5, leader=10))
-        batch = daemon().get("/api/history?shards=5&types=raft")[1]["batches"][-1]
+        batch = answer_of("/api/history?shards=5&types=raft")["batches"][-1]
         [event] = batch["events"]
         lines = self.output_of("history.py", clock(batch["window_start"]), clock(batch["window_end"]))
         self.assertEqual(lines, [f"{event['ts']} 10 {event['event']}", "1 events"])
@@ -186,20 +191,21 @@ class Examples(SynchronousTestCase):
     def test_publish(self) -> None:
         self.assertEqual(self.output_of("publish.py"), ["4 of 4 events stored"])
         fsync = {"type": "Wal", "data": {"node": 11, "seg": 7, "kind": {"kind": "Fsync", "ms": 4}}}
-        stored = [event for batch in daemon().get("/api/history?nodes=11")[1]["batches"] for event in batch["events"]]
+        batches = answer_of("/api/history?nodes=11")["batches"]
+        stored = [event for batch in batches for event in batch["events"]]
         self.assertCountEqual(
-            [(each["node"], each["shard"], each["event"]) for each in stored],
+            [(event["node"], event["shard"], event["event"]) for event in stored],
             [(11, shard, fsync) for shard in range(4)],
         )
         self.assertEqual(self.output_of("publish_asyncio.py"), ["1 of 1 events stored"])
 
     def test_publish_twisted(self) -> None:
-        """It needs a reactor of its own."""
+        """The program needs a reactor of its own, so it runs in another process."""
         with self.running("publish_twisted.py") as output:
             output.wait_for("1 of 1 events stored")
 
     def test_token_and_tls(self) -> None:
-        """The only block that is not a whole program creates clients, which do not connect."""
+        """This block of the page is not a whole program: it creates clients, but does not connect them."""
         [block] = set(BLOCKS) - set(PROGRAMS.values())
         Authority(self.directory, "ca")
         names: dict[str, Any] = {}

@@ -7,33 +7,36 @@ import grpc
 from google.protobuf import json_format
 from twisted.trial.unittest import SynchronousTestCase
 
-from tests.docs import DOCS
+from tests.docs import DOCS, ROOT
 from tests.support.grpc.channels import close_channel
 from tests.support.processes.daemon import TIMEOUT_S, Daemon
 from vizd.events.catalogue import KINDS
 from vizd.wire.vizd_pb2 import PublishRequest, PublishResponse
 
-PAGE = (DOCS / "howto/connecting-a-node.md").read_text()
-GUIDE = (DOCS / "howto/writing-a-publisher.md").read_text()
-CRATE = DOCS.parent / "publishers/rust"
+CONNECTING_A_NODE = (DOCS / "howto/connecting-a-node.md").read_text()
+WRITING_A_PUBLISHER = (DOCS / "howto/writing-a-publisher.md").read_text()
+CRATE = ROOT / "publishers/rust"
+VISIBLE_DOC_LINE = re.compile(r"^/// ?((?!# ).*\n)", re.MULTILINE)
+"""A line of a Rust doc comment. In an example, rustdoc compiles the lines that start with ``# ``, but hides them."""
 
 
 class RustCrate(SynchronousTestCase):
     def test_its_proto_file_is_the_same_as_the_daemons(self) -> None:
-        original = DOCS.parent / "protos/norikv/viz/v1/vizd.proto"
+        original = ROOT / "protos/norikv/viz/v1/vizd.proto"
         copy = CRATE / "proto/vizd.proto"
         self.assertEqual(copy.read_text(), original.read_text(), f"copy {original} to {copy}")
 
     def test_its_tests_compile_the_examples_of_the_page(self) -> None:
-        blocks = re.findall(r"```rust\n(.*?)```", PAGE, re.DOTALL)
+        blocks = re.findall(r"```rust\n(.*?)```", CONNECTING_A_NODE, re.DOTALL)
         for block, source in zip(blocks, ("src/meter.rs", "src/swim.rs"), strict=True):
-            compiled = re.findall(r"^/// ?((?!# ).*\n)", (CRATE / source).read_text(), re.MULTILINE)
-            self.assertIn(block, "".join(compiled))
+            doc_lines = VISIBLE_DOC_LINE.findall((CRATE / source).read_text())
+            self.assertIn(block, "".join(doc_lines))
 
     def test_the_page_explains_each_raft_and_swim_event(self) -> None:
-        for type_ in ("Raft", "Swim"):
-            section = GUIDE.partition(f"\n### {type_}\n")[2].partition("\n#")[0]
-            kinds = [kind.name for kind in KINDS if kind.type.name == type_]
+        for type_name in ("Raft", "Swim"):
+            _, _, after_heading = WRITING_A_PUBLISHER.partition(f"\n### {type_name}\n")
+            section, _, _ = after_heading.partition("\n#")
+            kinds = [kind.name for kind in KINDS if kind.type.name == type_name]
             self.assertEqual(re.findall(r"^\| `(\w+)` \|", section, re.MULTILINE), kinds)
 
 
@@ -43,22 +46,26 @@ class ConnectingANode(SynchronousTestCase):
         self.addCleanup(self.daemon.kill)
 
     def test_the_answers_to_the_grpcurl_example_are_as_described(self) -> None:
-        [spoken] = re.findall(r"grpcurl -plaintext -d '(.*?)'", GUIDE, re.DOTALL)
-        requests = [json_format.Parse(each, PublishRequest()) for each in re.split(r"\n\s*", spoken)]
+        [data] = re.findall(r"grpcurl -plaintext -d '(.*?)'", WRITING_A_PUBLISHER, re.DOTALL)
+        requests = [json_format.Parse(line, PublishRequest()) for line in data.splitlines()]
+
         welcome, ack = self.publish(requests)
         self.assertEqual(welcome.WhichOneof("message"), "welcome")
         self.assertEqual(ack.ack.stored_through, 2)
-        self.assertEqual([(each.seq, each.field) for each in ack.ack.rejected], [(2, "swim.kind")])
+        self.assertEqual([(event.seq, event.field) for event in ack.ack.rejected], [(2, "swim.kind")])
+
         [again] = self.publish(requests)
         self.assertEqual(again.welcome.stored_through, 2)
-        self.assertEqual([each["event"]["type"] for each in self.history()], ["Swim"])
+        self.assertEqual([stored["event"]["type"] for stored in self.history()], ["Swim"])
 
     def test_the_reference_lists_the_fields_of_a_publisher_in_the_stats(self) -> None:
         publisher = self.daemon.publisher()
         self.addCleanup(publisher.close)
-        [line] = self.daemon.get("/api/stats")[1]["publishers"]
-        listed = re.findall(r"^\| `publishers\[\]\.(\w+)`", (DOCS / "reference/http.md").read_text(), re.MULTILINE)
-        self.assertEqual(set(listed), line.keys())
+        _, stats = self.daemon.get("/api/stats")
+        [publisher_stats] = stats["publishers"]
+        reference = (DOCS / "reference/http.md").read_text()
+        listed = re.findall(r"^\| `publishers\[\]\.(\w+)`", reference, re.MULTILINE)
+        self.assertEqual(set(listed), publisher_stats.keys())
 
     def history(self) -> list[dict[str, Any]]:
         status, answer = self.daemon.get("/api/history")

@@ -25,7 +25,7 @@ Labels = dict[str, str]
 DASHBOARD = DOCS / "grafana" / "norikv-vizd.json"
 LOGS = {"a": "shared", "b": "shared", "c": "own"}
 """The log of each daemon."""
-OF_THE_LOG = {
+LOG_METRICS = {
     "events_total",
     "events_lost_total",
     "windows_total",
@@ -54,31 +54,51 @@ LABEL_VALUES = {
     "rank": ("0.5", "0.99"),
     "generation": ("1", "2"),
 }
-"""Those that queries select."""
+"""The values of the labels that queries select by. All other labels have the values ``x`` and ``y``."""
 CONSTANTS = {"build_info": 1, "incident_info": 1, "rule_has_data": 0}
+"""The metrics that do not get arbitrary values."""
+HISTOGRAMS = [metric.name for metric in METRICS if metric.kind == MetricType.HISTOGRAM]
 LABEL_NAMES = {
-    **{each.name.removeprefix("norikv_vizd_"): each.labels for each in METRICS if each.kind != MetricType.HISTOGRAM},
+    **{metric.name.removeprefix("norikv_vizd_"): metric.labels for metric in METRICS if metric.name not in HISTOGRAMS},
     "process_resident_memory_bytes": (),
     "process_cpu_seconds_total": (),
     "process_open_fds": (),
     "process_max_fds": (),
     "python_gc_collections_total": ("generation",),
 }
-"""By metric, without the prefix of the daemon."""
+"""The labels of each metric that is no histogram. The names of the metrics are without the daemon's prefix."""
 RATE_INTERVAL_S = 300
 MINUTES = 70
 """The length of the series. The longest range of a query is an hour."""
+BUCKETS = {
+    "a": {"1": 1, "2": 1, "+Inf": 1},
+    "b": {"1": 1, "2": 1, "+Inf": 1},
+    "c": {"1": 0, "2": 1, "+Inf": 1},
+}
+"""The histograms of each daemon. Two observe durations up to 1 s, and the third one as many between 1 and 2 s."""
 P99_S = 1.97
-"""Two daemons observe durations up to 1 s, and the third one as many between 1 and 2 s."""
+"""The 99th percentile of ``BUCKETS``."""
 
 
 def samples(metric: str, daemon: str) -> Iterator[tuple[Labels, int]]:
     """Yield the series of a metric, each with its value; for a counter, its increase in a second."""
     names = LABEL_NAMES[metric]
-    owner = LOGS[daemon] if metric in OF_THE_LOG else daemon
-    for values in itertools.product(*(LABEL_VALUES.get(name, ("x", "y")) for name in names)):
-        arbitrary = 1 + zlib.crc32(repr((metric, owner, values)).encode()) % 997
-        yield dict(zip(names, values, strict=True)), CONSTANTS.get(metric, arbitrary)
+    choices = [LABEL_VALUES.get(name, ("x", "y")) for name in names]
+    owner = LOGS[daemon] if metric in LOG_METRICS else daemon
+    for values in itertools.product(*choices):
+        labels = dict(zip(names, values, strict=True))
+        # The values differ, so that a query that selects or adds the wrong series has a wrong result.
+        identity = repr((metric, owner, values)).encode()
+        arbitrary = 1 + zlib.crc32(identity) % 997
+        yield labels, CONSTANTS.get(metric, arbitrary)
+
+
+def counted_daemons(metric: str) -> list[str]:
+    """Return the daemons whose values of a metric have to be combined."""
+    if metric in LOG_METRICS:
+        daemon_by_log = {log: daemon for daemon, log in LOGS.items()}
+        return list(daemon_by_log.values())
+    return list(LOGS)
 
 
 @dataclass(frozen=True)
@@ -86,6 +106,7 @@ class Truth:
     """What one query has to return.
 
     :ivar by: the labels that distinguish its lines, separated by spaces.
+    :ivar where: only series with these labels count.
     :ivar combine: makes one value of the series of a line.
     :ivar seconds: for a counter, the time in which it increases.
     """
@@ -97,17 +118,18 @@ class Truth:
     seconds: int = 1
 
     def lines(self) -> list[tuple[Labels, float]]:
-        if self.metric not in LABEL_NAMES:
+        """Return the labels and the value of each line of the plot."""
+        is_histogram = self.metric not in LABEL_NAMES
+        if is_histogram:
             return [({}, P99_S)]
-        one_for_each_log = {log: daemon for daemon, log in LOGS.items()}
-        values = defaultdict(list)
-        for daemon in one_for_each_log.values() if self.metric in OF_THE_LOG else LOGS:
+        values_by_line = defaultdict(list)
+        for daemon in counted_daemons(self.metric):
             for own_labels, value in samples(self.metric, daemon):
                 labels = own_labels | {"job": "norikv-vizd", "instance": daemon, "log": LOGS[daemon]}
                 if labels.items() >= self.where.items():
                     line = tuple((name, labels[name]) for name in self.by.split())
-                    values[line].append(value * self.seconds)
-        return [(dict(line), self.combine(of_line)) for line, of_line in values.items()]
+                    values_by_line[line].append(value * self.seconds)
+        return [(dict(line), self.combine(values)) for line, values in values_by_line.items()]
 
 
 PANELS = {
@@ -189,27 +211,37 @@ PANELS = {
 
 
 def selector(labels: Labels) -> str:
-    return "{" + ", ".join(f'{name}="{value}"' for name, value in labels.items()) + "}"
+    """Return labels in the syntax of Prometheus."""
+    pairs = [f'{name}="{value}"' for name, value in labels.items()]
+    return "{" + ", ".join(pairs) + "}"
 
 
 def series(name: str, daemon: str, labels: Labels, value: int) -> dict[str, str]:
     """Return an input series of ``promtool``, with a sample in each minute."""
     is_counter = name.endswith(("_total", "_bucket"))
+    # For promtool, "0+60x70" starts at 0 and adds 60 seventy times, and "5x70" repeats the value 5.
     values = f"0+{value * 60}x{MINUTES}" if is_counter else f"{value}x{MINUTES}"
-    return {"series": name + selector(labels | {"job": "norikv-vizd", "instance": daemon}), "values": values}
+    all_labels = labels | {"job": "norikv-vizd", "instance": daemon}
+    return {"series": name + selector(all_labels), "values": values}
+
+
+def full_name(metric: str) -> str:
+    """Return the exported name for a key of ``LABEL_NAMES``."""
+    if metric.startswith(("process_", "python_")):
+        return metric
+    return f"norikv_vizd_{metric}"
 
 
 def all_series() -> Iterator[dict[str, str]]:
-    histograms = [each.name for each in METRICS if each.kind == MetricType.HISTOGRAM]
+    """Yield all that Prometheus has scraped from the three daemons."""
     for daemon, log in LOGS.items():
         yield series("up", daemon, {}, 1)
         yield series("norikv_vizd_log_info", daemon, {"log": log}, 1)
         for metric in LABEL_NAMES.keys() - {"log_info"}:
-            name = metric if metric.startswith(("process_", "python_")) else f"norikv_vizd_{metric}"
             for labels, value in samples(metric, daemon):
-                yield series(name, daemon, labels, value)
-        for name in histograms:
-            for bound, count in {"1": 0 if daemon == "c" else 1, "2": 1, "+Inf": 1}.items():
+                yield series(full_name(metric), daemon, labels, value)
+        for name in HISTOGRAMS:
+            for bound, count in BUCKETS[daemon].items():
                 yield series(f"{name}_bucket", daemon, {"le": bound}, count)
 
 
@@ -217,7 +249,7 @@ def queries() -> dict[str, list[str]]:
     """Return the queries of each panel by its title, with values for Grafana's variables."""
     text = DASHBOARD.read_text().replace("$__rate_interval", f"{RATE_INTERVAL_S}s")
     text = text.replace("$job", ".+").replace("$instance", ".+")
-    panels = [each for each in json.loads(text)["panels"] if "targets" in each]
+    panels = [panel for panel in json.loads(text)["panels"] if "targets" in panel]
     return {panel["title"]: [target["expr"] for target in panel["targets"]] for panel in panels}
 
 
@@ -233,8 +265,8 @@ def expectation(query: str, lines: list[tuple[Labels, float]]) -> dict[str, Any]
 class DashboardValuesTests(SynchronousTestCase):
     def check(self, input_series: list[dict[str, str]], expectations: list[dict[str, Any]]) -> None:
         test = {"interval": "1m", "input_series": input_series, "promql_expr_test": expectations}
-        with tempfile.TemporaryDirectory() as place:
-            path = Path(place) / "test.yml"  # JSON is YAML.
+        with tempfile.TemporaryDirectory() as directory:
+            path = Path(directory) / "test.yml"  # JSON is YAML.
             path.write_text(json.dumps({"evaluation_interval": "1m", "tests": [test]}))
             tested = promtool("test", "rules", path)
         self.assertEqual(tested.returncode, 0, tested.stdout + tested.stderr)

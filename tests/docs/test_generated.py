@@ -13,7 +13,8 @@ from tools.tables import TABLES
 class GeneratedTests(SynchronousTestCase):
     def assert_up_to_date(self, files: Iterable[tuple[str, str]]) -> None:
         for path, content in files:
-            is_current = (ROOT / path).exists() and (ROOT / path).read_text(encoding="utf-8") == content
+            file = ROOT / path
+            is_current = file.exists() and file.read_text(encoding="utf-8") == content
             self.assertTrue(is_current, f"{path} is out of date; run: python tools/generate.py")
 
     def test_generated_files_and_tables_are_up_to_date(self) -> None:
@@ -25,4 +26,5 @@ class GeneratedTests(SynchronousTestCase):
 
     def test_each_table_is_on_one_page(self) -> None:
         pages = [page.read_text(encoding="utf-8") for page in ROOT.glob("docs/**/*.md")]
-        self.assertEqual(sorted(found["name"] for page in pages for found in TABLE.finditer(page)), sorted(TABLES))
+        included = [match["name"] for page in pages for match in TABLE.finditer(page)]
+        self.assertEqual(sorted(included), sorted(TABLES))

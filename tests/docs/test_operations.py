@@ -1,4 +1,4 @@
-"""``docs/howto/alerts.md`` describes all alerts, and the options and metrics in the pages for operators exist."""
+"""``docs/howto/alerts.md`` describes all alerts, and the options and metrics in ``docs/howto/`` exist."""
 
 import re
 
@@ -7,24 +7,31 @@ from twisted.trial.unittest import SynchronousTestCase
 from tests.docs import DOCS
 from vizd.config.options import OPTIONS
 
-RUNBOOKS = (DOCS / "howto/alerts.md").read_text()
-PAGES = "".join(page.read_text() for page in (DOCS / "howto").glob("*.md"))
+HOWTO_TEXT = "".join(page.read_text() for page in (DOCS / "howto").glob("*.md"))
+METRIC = re.compile(r"`(norikv_vizd_\w+)`")
+OPTIONS_OF_PODMAN = {"init", "memory", "read-only", "stop-timeout"}
 
 
 class Operations(SynchronousTestCase):
     def test_every_alert_has_a_section_and_a_link_to_it(self) -> None:
-        alerts = (DOCS / "alerts.yml").read_text()
-        names = re.findall(r"alert: (\w+)", alerts)
-        self.assertGreater(len(names), 5)
-        self.assertEqual(re.findall(r"^## (.+)$", RUNBOOKS, re.MULTILINE), names)
-        targets = re.findall(r"runbook: docs/howto/alerts.md#(\S+)", alerts)
-        self.assertEqual(targets, [name.lower() for name in names])
+        rules = (DOCS / "alerts.yml").read_text()
+        alerts = re.findall(r"alert: (\w+)", rules)
+        self.assertGreater(len(alerts), 5)
 
-    def test_their_options_and_metrics_exist(self) -> None:
-        options = {option.name for option in OPTIONS} | {"check"}
-        ours = set(re.findall(r"`--([a-z-]+)`", PAGES)) - {"init", "memory", "read-only", "stop-timeout"}
-        self.assertLessEqual(ours, options)
-        metrics = set(re.findall(r"`(norikv_vizd_\w+)`", PAGES))
-        self.assertTrue(metrics)
-        listed = re.findall(r"`(norikv_vizd_\w+)`", (DOCS / "reference/metrics.md").read_text())
-        self.assertLessEqual(metrics, set(listed))
+        page = (DOCS / "howto/alerts.md").read_text()
+        sections = re.findall(r"^## (.+)$", page, re.MULTILINE)
+        self.assertEqual(sections, alerts)
+
+        anchors = re.findall(r"runbook: docs/howto/alerts.md#(\S+)", rules)
+        self.assertEqual(anchors, [alert.lower() for alert in alerts])
+
+    def test_the_options_in_the_guides_exist(self) -> None:
+        mentioned = set(re.findall(r"`--([a-z-]+)`", HOWTO_TEXT)) - OPTIONS_OF_PODMAN
+        existing = {option.name for option in OPTIONS} | {"check"}
+        self.assertLessEqual(mentioned, existing)
+
+    def test_the_metrics_in_the_guides_exist(self) -> None:
+        mentioned = set(METRIC.findall(HOWTO_TEXT))
+        self.assertTrue(mentioned)
+        reference = (DOCS / "reference/metrics.md").read_text()
+        self.assertLessEqual(mentioned, set(METRIC.findall(reference)))

@@ -21,20 +21,29 @@ from vizd.monitoring.metric_definitions import METRICS, MetricType
 
 ALERTS = DOCS / "alerts.yml"
 DASHBOARD = DOCS / "grafana" / "norikv-vizd.json"
+GRID_COLUMNS = 24
+"""The width of a dashboard in Grafana."""
 ALERTS_TEST = Path(__file__).with_name("alerts_test.yml")
-_NAME = re.compile(r"\b(?:norikv_vizd|process|python)_\w+")
-_OF_THE_LIBRARY = {
-    "process_resident_memory_bytes", "process_cpu_seconds_total", "process_open_fds", "process_max_fds",
-    "process_start_time_seconds", "python_gc_collections_total",
-}  # fmt: skip
+METRIC_NAME = re.compile(r"\b(?:norikv_vizd|process|python)_\w+")
+LIBRARY_METRICS = {
+    "process_resident_memory_bytes",
+    "process_cpu_seconds_total",
+    "process_open_fds",
+    "process_max_fds",
+    "process_start_time_seconds",
+    "python_gc_collections_total",
+}
+"""The metrics of ``prometheus_client`` itself that the alerts and the dashboard may use."""
 
 
-def series() -> set[str]:
+def exported_names() -> set[str]:
     """Return all names that an expression may use."""
-    names = set(_OF_THE_LIBRARY)
+    names = set(LIBRARY_METRICS)
     for metric in METRICS:
-        suffixes = ("_bucket", "_sum", "_count") if metric.kind is MetricType.HISTOGRAM else ("",)
-        names |= {metric.name + suffix for suffix in suffixes}
+        if metric.kind is MetricType.HISTOGRAM:
+            names.update(metric.name + suffix for suffix in ("_bucket", "_sum", "_count"))
+        else:
+            names.add(metric.name)
     return names
 
 
@@ -58,13 +67,15 @@ class Alerts(SynchronousTestCase):
         self.assertEqual(tested.returncode, 0, tested.stdout + tested.stderr)
         names = re.findall(r"- alert: (\w+)", ALERTS.read_text())
         self.assertGreater(len(names), 9)
+        cases = ALERTS_TEST.read_text()
         for name in names:
-            self.assertGreaterEqual(ALERTS_TEST.read_text().count(f"alertname: {name},"), 1, f"{name} is never silent")
-            self.assertGreaterEqual(ALERTS_TEST.read_text().count(f'alertname="{name}"'), 1, f"{name} never fires")
+            self.assertGreaterEqual(cases.count(f"alertname: {name},"), 1, f"{name} is never silent")
+            self.assertGreaterEqual(cases.count(f'alertname="{name}"'), 1, f"{name} never fires")
 
     def test_their_metrics_exist(self) -> None:
-        named = set(_NAME.findall(ALERTS.read_text())) | set(_NAME.findall(ALERTS_TEST.read_text()))
-        self.assertEqual(named - series(), set())
+        for file in (ALERTS, ALERTS_TEST):
+            named = set(METRIC_NAME.findall(file.read_text()))
+            self.assertEqual(named - exported_names(), set(), file.name)
 
     def test_each_has_a_severity_and_a_link_to_the_runbook(self) -> None:
         for name, body in re.findall(r"- alert: (\w+)\n(.*?)(?=\n\n|\Z)", ALERTS.read_text(), re.DOTALL):
@@ -76,20 +87,22 @@ class Dashboard(SynchronousTestCase):
     def test_its_queries_are_valid(self) -> None:
         expressions = list(dashboard_expressions())
         self.assertGreater(len(expressions), 30)
-        self.assertEqual([each for each in expressions if "$" in each], [])
+        self.assertEqual([expression for expression in expressions if "$" in expression], [])
+
+        # promtool checks only files of rules, so each query becomes a recording rule.
         rules = [
-            {"record": "panel:query", "labels": {"number": str(at)}, "expr": each}
-            for at, each in enumerate(expressions)
+            {"record": "panel:query", "labels": {"number": str(number)}, "expr": expression}
+            for number, expression in enumerate(expressions)
         ]
-        with tempfile.TemporaryDirectory() as place:
-            path = Path(place) / "rules.yml"  # JSON is YAML.
+        with tempfile.TemporaryDirectory() as directory:
+            path = Path(directory) / "rules.yml"  # JSON is YAML.
             path.write_text(json.dumps({"groups": [{"name": "panels", "rules": rules}]}))
             checked = promtool("check", "rules", path)
         self.assertEqual(checked.returncode, 0, checked.stdout + checked.stderr)
 
     def test_it_shows_every_metric_and_no_others(self) -> None:
-        named = {name for expression in dashboard_expressions() for name in _NAME.findall(expression)}
-        self.assertEqual(named - series(), set())
+        named = {name for expression in dashboard_expressions() for name in METRIC_NAME.findall(expression)}
+        self.assertEqual(named - exported_names(), set())
         shown = {re.sub(r"_(bucket|sum|count)$", "", name) for name in named}
         self.assertEqual({metric.name for metric in METRICS} - shown, set())
 
@@ -97,9 +110,9 @@ class Dashboard(SynchronousTestCase):
         panels: list[dict[str, Any]] = json.loads(DASHBOARD.read_text())["panels"]
         taken: set[tuple[int, int]] = set()
         for panel in panels:
-            at = panel["gridPos"]
-            self.assertLessEqual(at["x"] + at["w"], 24, panel["title"])
-            cells = {(at["x"] + x, at["y"] + y) for x in range(at["w"]) for y in range(at["h"])}
+            box = panel["gridPos"]
+            self.assertLessEqual(box["x"] + box["w"], GRID_COLUMNS, panel["title"])
+            cells = {(box["x"] + x, box["y"] + y) for x in range(box["w"]) for y in range(box["h"])}
             self.assertEqual(cells & taken, set(), panel["title"])
             taken |= cells
         self.assertEqual(len({panel["id"] for panel in panels}), len(panels))
@@ -133,10 +146,10 @@ class RealDaemon(SynchronousTestCase):
             node.send([event_of(event_json("Wal.Fsync", ts=1, node=1, ms=number)) for number in range(3)])
             hear_events(ws, 3)
             self.daemon.get("/api/history?from=x")
-            stats = self.daemon.get("/api/stats")[1]
+            _, stats = self.daemon.get("/api/stats")
             _, body = self.get()
         scrape = Scrape(body)
-        for name, labels, right in (
+        for name, labels, expected in (
             ("events_total", {"type": "Wal"}, 24),
             ("events_total", {"type": "Swim"}, 1),
             ("events_lost_total", {"node": "one"}, 5),
@@ -151,7 +164,7 @@ class RealDaemon(SynchronousTestCase):
             ("refusals_total", {"reason": "parameter"}, 1),
             ("ready", {}, 1),
         ):
-            self.assertEqual(scrape.value(name, **labels), right, (name, labels))
+            self.assertEqual(scrape.value(name, **labels), expected, (name, labels))
         self.assertEqual(sum(scrape.by("events_total", "type").values()), stats["total_events_received"])
         self.assertEqual(sum(scrape.by("events_lost_total", "node").values()), stats["ingest"]["lost"])
         self.assertEqual(scrape.value("log_events"), stats["buffer_events"])
@@ -159,12 +172,14 @@ class RealDaemon(SynchronousTestCase):
         [client] = stats["clients"]
         self.assertGreaterEqual(scrape.value("sent_bytes_total", encoding="json"), client["bytes_sent"])
         self.assertGreaterEqual(scrape.value("tick_duration_seconds_count"), 2)
-        self.assertLessEqual(_OF_THE_LIBRARY, scrape.names)
+        self.assertLessEqual(LIBRARY_METRICS, scrape.names)
         checked = promtool("check", "metrics", stdin=body)
         self.assertEqual((checked.returncode, checked.stdout + checked.stderr), (0, ""))
 
     def test_the_accept_header_selects_the_format(self) -> None:
-        self.assertEqual(self.get()[0], "text/plain; version=0.0.4; charset=utf-8")
+        content_type, _ = self.get()
+        self.assertEqual(content_type, "text/plain; version=0.0.4; charset=utf-8")
+
         prometheus = "application/openmetrics-text;version=1.0.0;q=0.5,text/plain;version=0.0.4;q=0.3,*/*;q=0.1"
         content_type, body = self.get(Accept=prometheus)
         self.assertTrue(content_type.startswith("application/openmetrics-text; version=1.0.0"), content_type)
@@ -172,13 +187,14 @@ class RealDaemon(SynchronousTestCase):
         self.assertEqual(Scrape(body, is_openmetrics=True).value("ready"), 1)
 
     def test_with_a_token_file_it_needs_a_token(self) -> None:
-        with tempfile.TemporaryDirectory() as place:
-            tokens = Path(place) / "tokens"
+        with tempfile.TemporaryDirectory() as directory:
+            tokens = Path(directory) / "tokens"
             tokens.write_text("abc123\n")
             self.daemon = self.start("--token-file", str(tokens))
         with self.assertRaises(urllib.error.HTTPError) as raised:
             self.get()
         raised.exception.close()
         self.assertEqual(raised.exception.code, 401)
-        scrape = Scrape(self.get(Authorization="Bearer abc123")[1])
+        _, body = self.get(Authorization="Bearer abc123")
+        scrape = Scrape(body)
         self.assertEqual(scrape.value("refusals_total", reason="UNAUTHENTICATED"), 1)

@@ -24,11 +24,18 @@ INCIDENT_ID = r"node-suspected\.node-1\.\d+"
 
 
 def blocks(language: str) -> list[str]:
+    """Return the code blocks of the page that are in a language."""
     return re.findall(rf"```{language}\n(.*?)\n```", PAGE, re.DOTALL)
 
 
 class Tutorial(SynchronousTestCase):
-    def settings(self) -> dict[str, str]:
+    def setUp(self) -> None:
+        self.directory = Path(self.mktemp()).resolve()
+        self.directory.mkdir()
+        self.daemon = Daemon()
+        self.addCleanup(self.daemon.kill)
+
+    def variables(self) -> dict[str, str]:
         """Return the variables of a terminal with an activated environment."""
         path = sysconfig.get_path("scripts") + os.pathsep + os.environ["PATH"]
         return environment(PATH=path, VIZCTL_URL=f"http://localhost:{self.daemon.http_port}")
@@ -37,9 +44,12 @@ class Tutorial(SynchronousTestCase):
         """Start a command. It is killed at the end of the test, or if it hangs."""
         process = subprocess.Popen(
             shlex.split(command),
-            cwd=self.directory, env=self.settings() | {"PYTHONUNBUFFERED": "1"}, text=True,
-            stdout=subprocess.PIPE, stderr=subprocess.STDOUT,
-        )  # fmt: skip
+            cwd=self.directory,
+            env=self.variables() | {"PYTHONUNBUFFERED": "1"},
+            text=True,
+            stdout=subprocess.PIPE,
+            stderr=subprocess.STDOUT,
+        )
         timeout = threading.Timer(2 * TIMEOUT_S, process.kill)
         timeout.start()
         self.addCleanup(process.__exit__, None, None, None)
@@ -48,26 +58,26 @@ class Tutorial(SynchronousTestCase):
         return process
 
     def output_of(self, command: str) -> str:
-        done = preloaded.run(
-            *shlex.split(command), cwd=str(self.directory), environment=self.settings(), timeout=TIMEOUT_S
-        )
-        self.assertEqual(done.returncode, 0, f"{command}\n{done.stderr}")
-        return done.stdout
+        """Run a command that has to succeed, and return its output."""
+        arguments = shlex.split(command)
+        result = preloaded.run(*arguments, cwd=str(self.directory), environment=self.variables(), timeout=TIMEOUT_S)
+        self.assertEqual(result.returncode, 0, f"{command}\n{result.stderr}")
+        return result.stdout
+
+    def client_count(self) -> int:
+        _, stats = self.daemon.get("/api/stats")
+        return int(stats["connected_clients"])
 
     def test_a_reader_sees_the_crash_in_each_step(self) -> None:
-        _, twistd, simulate, incidents, findings, history, state, curl, export, watch = blocks("sh")
-        [shown], [program] = blocks("text"), blocks("python")
-        self.directory = Path(self.mktemp()).resolve()
-        self.directory.mkdir()
-
+        _install, twistd, simulate, incidents, findings, history, state, curl, export, watch = blocks("sh")
+        [shown] = blocks("text")
+        [program] = blocks("python")
         self.assertEqual(twistd, "twistd -n vizd", "Daemon runs this command")
-        self.daemon = Daemon()
-        self.addCleanup(self.daemon.kill)
 
         # The program starts first, so that the test does not have to wait for a second crash.
         (self.directory / "watch.py").write_text(program.replace(":9090", f":{self.daemon.http_port}"))
         watching = self.start(watch)
-        self.daemon.wait_until(lambda: self.daemon.get("/api/stats")[1]["connected_clients"] == 1)
+        self.daemon.wait_until(lambda: self.client_count() == 1)
         self.start(f"{simulate} --grpc 127.0.0.1:{self.daemon.grpc_port}")
         assert watching.stdout is not None
         self.assertTrue(any(line.startswith("critical: Node 1 died.") for line in watching.stdout))
@@ -86,9 +96,10 @@ class Tutorial(SynchronousTestCase):
         self.assertIn(first["id"], listed)
 
         confirmed_ms = next(step["at_ms"] for step in first["steps"] if step["text"].startswith("Swim confirmed"))
-        then = self.output_of(re.sub(r"(?<=--at )\S+", clock(confirmed_ms + 1000), state))
-        self.assertRegex(then, r"node.1 +dead")
-        self.assertRegex(then, r"node.2 +up")
+        state_after_death = re.sub(r"(?<=--at )\S+", clock(confirmed_ms + 1000), state)
+        verdicts = self.output_of(state_after_death)
+        self.assertRegex(verdicts, r"node.1 +dead")
+        self.assertRegex(verdicts, r"node.2 +up")
 
         self.assertEqual(re.findall(INCIDENT_ID, export), re.findall(INCIDENT_ID, shown))
         self.output_of(re.sub(INCIDENT_ID, first["id"], export))
