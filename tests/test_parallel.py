@@ -34,13 +34,15 @@ class Tests(unittest.TestCase):
         os.environ["PATH"] = os.getcwd()
         RedisServer()
 """
-_KILLED_PROCESS = """
-import subprocess, sys, unittest
+_TESTS_WITH_PROGRAM = """
+import subprocess, unittest
 
 class Tests(unittest.TestCase):
-    def test_killed(self):
-        program = "import os, vizd.client.backoff; os.kill(os.getpid(), 9)"
-        self.assertEqual(subprocess.run([sys.executable, "-c", program]).returncode, -9)
+    def test_right(self):
+        self.assertEqual(1, 1)
+
+    def test_with_program(self):
+        subprocess.run(["false"], check=True)
 """
 
 
@@ -66,14 +68,9 @@ class ParallelTests(SynchronousTestCase):
             self.assertEqual((ran.returncode, ran.stdout.splitlines()[-1]), expected)
             self.assertIn("not installed: redis-server (apt-get install redis-server)", ran.stdout)
 
-    def test_the_coverage_has_the_lines_of_a_killed_process(self) -> None:
-        if not hasattr(sys, "monitoring"):
-            self.skipTest("the coverage needs Python 3.12")
-        missing = Path(self.mktemp()).absolute()
-        ran = self.run_modules("--coverage", f"--missing={missing}", test_killed=_KILLED_PROCESS)
-        self.assertEqual(ran.returncode, 0, ran.stdout + ran.stderr)
-        [row] = (line.split() for line in missing.read_text().splitlines() if "vizd/client/backoff.py" in line)
-        self.assertTrue(0 < int(row[2]) < int(row[1]), "only the definitions have run")
+    def test_a_quick_run_skips_a_test_that_starts_a_program(self) -> None:
+        ran = self.run_modules("--quick", test_two=_TESTS_WITH_PROGRAM)
+        self.assertEqual((ran.returncode, ran.stdout.splitlines()[-1]), (0, "1 passed, 0 failed"))
 
     def test_failed_tests_and_modules_that_cannot_be_imported_fail_the_run(self) -> None:
         ran = self.run_modules(test_two=_TESTS, test_broken="import what_is_missing")
