@@ -1,6 +1,9 @@
-"""Appends the received events to the log every ``--coalesce-ms``."""
+"""Appends the received events to the log every ``--coalesce-ms``.
 
-from collections.abc import Callable
+One such step is a tick, and the events of a tick form a window. All that the daemon sends is made from windows.
+"""
+
+from collections.abc import Callable, Sequence
 from functools import partial
 from math import ceil
 
@@ -9,7 +12,7 @@ from twisted.internet.interfaces import IDelayedCall, IReactorTime
 from twisted.internet.task import LoopingCall
 from twisted.logger import Logger
 
-from vizd.eventlog.window_builder import WindowBuilder
+from vizd.eventlog.window_builder import ReceivedMessage, WindowBuilder
 from vizd.ingest.allowance import Allowance, CpuTimes
 from vizd.ingest.inbox import Inbox
 from vizd.util.duration_histogram import DurationHistogram
@@ -19,7 +22,7 @@ __all__ = ["Coalescer"]
 _logger = Logger("vizd.ticker")
 
 FAILURE_REPORTED_S = 60.0
-"""How long ``/health`` reports a failed tick."""
+"""How long ``/health`` reports a failed tick: long enough for a probe to see it."""
 TICKS_BEFORE_SLEEP = 4
 """Ticks without messages before the loop sleeps. To wake it costs more than a few ticks."""
 ROUNDING_S = 1e-9
@@ -29,13 +32,15 @@ ROUNDING_S = 1e-9
 class Coalescer(Service):
     """Moves events from the inbox to the log with a ``LoopingCall``.
 
-    While no messages arrive, the loop sleeps: it is stopped until the coalescer needs an empty window, or until a
-    message arrives. After each tick it renews the allowance of the nodes.
+    After each tick it renews the allowance: how many events the nodes may deliver until the next.
+
+    While no messages arrive, the loop sleeps: it is stopped until the log needs an empty window, or until a message
+    arrives.
 
     :ivar is_overloaded: nodes had to wait for the last tick.
     :ivar loop: calls ``tick`` every ``coalesce_ms``.
     :ivar failures: the number of ticks that raised an exception. Their events are lost, and the cause is logged.
-    :ivar lateness: how long after its time each tick began.
+    :ivar lateness: how long after its time each tick started.
     :ivar durations: how long each tick took.
     """
 
@@ -74,6 +79,7 @@ class Coalescer(Service):
         self._allowance = Allowance(coalesce_ms)
         self.is_overloaded = False
         self._grid_s = monotonic()
+        """A time at which a tick was due. All others are due whole windows later."""
         self._due_s = self._grid_s + self._coalesce_s
         self.loop = LoopingCall(self._run)
         self.loop.clock = reactor
@@ -93,7 +99,8 @@ class Coalescer(Service):
         """
         super().startService()
         self._inbox.renew_allowance(self._allowance.events)
-        self._grid_s = self._monotonic() - self._wall_ms() % self._coalesce_ms / 1000
+        since_multiple_ms = self._wall_ms() % self._coalesce_ms
+        self._grid_s = self._monotonic() - since_multiple_ms / 1000
         self._start_loop_after(self.seconds_to_next_tick)
 
     def stopService(self) -> None:
@@ -129,13 +136,24 @@ class Coalescer(Service):
         self._due_s = self._monotonic() + after_s
         # The loop counts its intervals from this time. If it has been started late, all its ticks would be late.
         self.loop.starttime = self._reactor.seconds() - (self._coalesce_s - after_s)
-        if self._call_from_thread is not None and self._empty_ticks >= TICKS_BEFORE_SLEEP:
-            self._inbox.on_appended = partial(self._call_from_thread, self._wake)
-            if self._inbox.event_count:  # They may have arrived just before.
-                self._inbox.on_appended = None
-                return
-            quiet_s = self._builder.quiet_until_ms / 1000 - self._monotonic()
-            self._start_loop_after(after_s + max(0, ceil((quiet_s - after_s) / self._coalesce_s)) * self._coalesce_s)
+        if self._empty_ticks >= TICKS_BEFORE_SLEEP:
+            self._sleep(next_tick_s=after_s)
+
+    def _sleep(self, next_tick_s: float) -> None:
+        """Stop the loop until a message arrives, or until the first tick at which the log needs an empty window.
+
+        :param next_tick_s: the time until the next tick.
+        """
+        if self._call_from_thread is None:
+            return
+        self._inbox.on_appended = partial(self._call_from_thread, self._wake)
+        # A message that has arrived just before would not wake the loop.
+        if self._inbox.event_count:
+            self._inbox.on_appended = None
+            return
+        quiet_s = self._builder.quiet_until_ms / 1000 - self._monotonic()
+        skipped_ticks = max(0, ceil((quiet_s - next_tick_s) / self._coalesce_s))
+        self._start_loop_after(next_tick_s + skipped_ticks * self._coalesce_s)
 
     def _renew_allowance(self) -> None:
         # A full inbox waits for the log, not for the CPU.
@@ -148,7 +166,11 @@ class Coalescer(Service):
         if self.running and not self.loop.running:
             self._empty_ticks = 0
             self._start_loop_after(self.seconds_to_next_tick)
-            self._builder.tick((), self._wall_ms(), int(self._monotonic() * 1000))  # The window begins now.
+            # Without this empty tick, the window would start when the loop fell asleep.
+            self._build_window(())
+
+    def _build_window(self, messages: Sequence[ReceivedMessage]) -> None:
+        self._builder.tick(messages, self._wall_ms(), int(self._monotonic() * 1000))
 
     @property
     def appended_count(self) -> int:
@@ -164,24 +186,33 @@ class Coalescer(Service):
     def recent_failure(self) -> str | None:
         """The error of a tick that failed within the last minute, or ``None``."""
         ago_s = self._monotonic() - self._failed_s
-        return f"a tick failed {ago_s:.0f} s ago: {self._failure}" if ago_s < FAILURE_REPORTED_S else None
+        if ago_s >= FAILURE_REPORTED_S:
+            return None
+        return f"a tick failed {ago_s:.0f} s ago: {self._failure}"
 
     def tick(self) -> None:
         """Append the received events to the log.
 
         Never raises: an exception would end the loop, so that nothing is stored any more, or interrupt the drain.
         """
-        began_s = self._monotonic()
-        self.lateness.observe(max(0.0, began_s - self._due_s))
+        started_s = self._monotonic()
+        self.lateness.observe(max(0.0, started_s - self._due_s))
         try:
             if self._can_append():
-                messages = self._inbox.drain_messages()
-                self._empty_ticks = 0 if messages else self._empty_ticks + 1
-                self._builder.tick(messages, self._wall_ms(), int(self._monotonic() * 1000))
+                self._move_messages()
         except Exception as why:
             self.failures += 1
-            self._failed_s, self._failure = self._monotonic(), f"{type(why).__name__}: {why}"
+            self._failed_s = self._monotonic()
+            self._failure = f"{type(why).__name__}: {why}"
             _logger.failure("a tick failed")
         ended_s = self._monotonic()
         self._due_s = max(self._due_s, ended_s)
-        self.durations.observe(ended_s - began_s)
+        self.durations.observe(ended_s - started_s)
+
+    def _move_messages(self) -> None:
+        messages = self._inbox.drain_messages()
+        if messages:
+            self._empty_ticks = 0
+        else:
+            self._empty_ticks += 1
+        self._build_window(messages)

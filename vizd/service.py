@@ -50,12 +50,13 @@ from vizd.eventlog.window_builder import WindowBuilder
 from vizd.folds import Folds
 from vizd.ingest.access import AccessRules
 from vizd.ingest.allowance import CpuTimes
+from vizd.ingest.errors import StreamError
 from vizd.ingest.inbox import Inbox
 from vizd.ingest.limits import Limits
 from vizd.ingest.members import ClusterMember
 from vizd.ingest.publish_call import WindowTimes
 from vizd.ingest.refusal_log import RefusalLog
-from vizd.ingest.registry import Registry, StreamError
+from vizd.ingest.registry import Registry
 from vizd.ingest.service import IngestService
 from vizd.monitoring.announcements import FindingsLogger, IncidentsLogger, ShortHistoryWarning
 from vizd.monitoring.health import DaemonStatus

@@ -16,7 +16,7 @@ from vizd.access.forwarded import parse_network
 from vizd.access.tokens import TokenFile
 from vizd.ingest.access import AccessRules, peer_address
 from vizd.ingest.limits import Limits
-from vizd.ingest.server import REFLECTION_SERVICES
+from vizd.ingest.reflection import REFLECTION_SERVICES
 
 TOKEN = "right-Token_0123456789"
 UNAUTHENTICATED = grpc.StatusCode.UNAUTHENTICATED

@@ -10,11 +10,11 @@ from vizd.eventlog.redis.ownership import Claim, Claims, NodeOwners
 from vizd.eventlog.window import FORGOTTEN, PublisherId, PublisherMark, Window, WindowDraft
 from vizd.folds import Folds
 from vizd.ingest import operator_marks
+from vizd.ingest.errors import StreamError
 from vizd.ingest.forget import ForgetCalls
 from vizd.ingest.inbox import Inbox
 from vizd.ingest.members import ClusterMember, find_member
 from vizd.ingest.operator_marks import OperatorMarks
-from vizd.ingest.registry import StreamError
 
 MEMBERS = [
     ClusterMember(PublisherId(node, name, 1), label, is_talking=node == 1)

@@ -3,7 +3,7 @@
 from twisted.trial.unittest import SynchronousTestCase
 
 from vizd.eventlog.window import PublisherId, PublisherMark
-from vizd.ingest.publish import RefusedPublishers
+from vizd.ingest.refused_publishers import RefusedPublishers
 
 
 def refused(node: int = 1, incarnation: int = 1) -> PublisherMark:

@@ -10,7 +10,8 @@ from twisted.trial.unittest import TestCase
 from tests.support.search import examples, given
 from vizd.eventlog.window import PublisherId, PublisherMark
 from vizd.ingest import registry as registry_module
-from vizd.ingest.registry import MAX_NAME_BYTES, MAX_SEQ, KnownPublisher, MessageAccount, Registry, Stream, StreamError
+from vizd.ingest.errors import StreamError
+from vizd.ingest.registry import MAX_NAME_BYTES, MAX_SEQ, KnownPublisher, MessageAccount, Registry, Stream
 
 ONE = PublisherId(1, "one", 0xA)
 U64_MAX = 2**64 - 1

@@ -13,8 +13,8 @@ from tests.support.certificates import Authority, key_pem
 from tests.support.grpc.server import PATIENCE_S, Node, ServerTests
 from vizd.client.credentials import tls_credentials
 from vizd.ingest.access import AccessRules
+from vizd.ingest.errors import StreamError
 from vizd.ingest.limits import Limits
-from vizd.ingest.registry import StreamError
 from vizd.ingest.tls import ServerTls, check_certificate_name
 
 UNAVAILABLE = grpc.StatusCode.UNAVAILABLE

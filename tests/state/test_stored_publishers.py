@@ -9,7 +9,8 @@ from tests.support.folds.windows import Windows
 from tests.support.search import examples, given
 from vizd.eventlog.window import PublisherId, PublisherMark
 from vizd.ingest import registry as registry_module
-from vizd.ingest.registry import KnownPublisher, Registry, StreamError
+from vizd.ingest.errors import StreamError
+from vizd.ingest.registry import KnownPublisher, Registry
 from vizd.state.stored_publishers import StoredPublishers
 
 PUBLISHERS = [PublisherId(node, name, process) for node in (1, 2) for name in ("a", "b") for process in (7, 8)]

@@ -14,7 +14,8 @@ from vizd.eventlog.redis.connection import RedisError
 from vizd.eventlog.redis.log import RedisLog
 from vizd.eventlog.window import PublisherId, WindowDraft
 from vizd.folds import Folds
-from vizd.ingest.registry import KnownPublisher, StreamError, check_number_is_free
+from vizd.ingest.errors import StreamError
+from vizd.ingest.registry import KnownPublisher, check_number_is_free
 
 __all__ = ["NodeAdoption", "NodeHandover"]
 

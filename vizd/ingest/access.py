@@ -16,12 +16,16 @@ import grpc
 from vizd.access.forwarded import Network, find_client
 from vizd.access.rate_limits import RateLimits, client_network
 from vizd.access.tokens import TokenFile
+from vizd.ingest.errors import StreamError
 from vizd.ingest.limits import Limits
-from vizd.ingest.registry import StreamError
 from vizd.ingest.tls import ServerTls, check_certificate_name
 
-__all__ = ["AccessRules", "AccessControl", "peer_address"]
+__all__ = ["AccessRules", "AccessControl", "MethodHandler", "peer_address"]
 
+MethodHandler = Callable[[Any, Any], Awaitable[Any]]
+"""The handler of a gRPC method: it takes the request, or the stream of requests, and the context of the call."""
+
+# The reasons for a refusal, as the metrics and the log name them.
 INVALID_TOKEN = "grpc_token"  # noqa: S105 -- a reason
 RATE_EXCEEDED = "grpc_rate"
 TOO_MANY_CALLS = "grpc_calls"
@@ -43,6 +47,11 @@ class AccessRules:
     limits: Limits = field(default_factory=Limits)
     trusted_proxies: frozenset[Network] = frozenset()
 
+    @property
+    def requires_certificate(self) -> bool:
+        """Whether a client must send a certificate."""
+        return self.tls is not None and self.tls.client_ca is not None
+
 
 class AccessControl:
     """Checks each call before its method runs. Used in the gRPC thread only."""
@@ -55,16 +64,17 @@ class AccessControl:
             client.
         :param monotonic: a monotonic clock, in seconds.
         """
+        limits = access.limits
         self._tokens = access.tokens
-        self._limits = limits = access.limits
-        self._requires_certificate = access.tls is not None and access.tls.client_ca is not None
+        self._limits = limits
+        self._requires_certificate = access.requires_certificate
         self._trusted_proxies = access.trusted_proxies
         self._on_refused = on_refused
         self._stream_rates = RateLimits(limits.streams_per_s, limits.streams_burst, monotonic)
         self._auxiliary_rates = RateLimits(limits.auxiliary_calls_per_s, limits.auxiliary_calls_burst, monotonic)
         self._auxiliary_calls: Counter[str] = Counter()
 
-    def guard_publish(self, method: "MethodHandler") -> "MethodHandler":
+    def guard_publish(self, method: MethodHandler) -> MethodHandler:
         """Return ``method`` with the checks for nodes: size of the metadata, token, rate."""
 
         async def guarded(request: Any, context: Any) -> Any:
@@ -75,8 +85,8 @@ class AccessControl:
 
         return guarded
 
-    def guard_auxiliary(self, method: "MethodHandler", *, needs_token: bool) -> "MethodHandler":
-        """Return ``method`` with the checks for health and reflection, which must not use up the calls of nodes."""
+    def guard_auxiliary(self, method: MethodHandler, *, needs_token: bool) -> MethodHandler:
+        """Return ``method`` with the checks for all calls but ``Publish``. They must not use up the calls of nodes."""
 
         async def guarded(request: Any, context: Any) -> Any:
             await self._check_metadata_size(context)
@@ -109,7 +119,8 @@ class AccessControl:
 
     async def _check_metadata_size(self, context: Any) -> None:
         # gRPC applies this limit only after the peer has acknowledged the HTTP/2 settings. Before that it is 16 MiB.
-        if sum(len(key) + len(value) for key, value in context.invocation_metadata()) > self._limits.metadata_bytes:
+        size_bytes = sum(len(key) + len(value) for key, value in context.invocation_metadata())
+        if size_bytes > self._limits.metadata_bytes:
             await self._refuse(
                 context,
                 METADATA_TOO_LONG,
@@ -118,7 +129,10 @@ class AccessControl:
             )
 
     async def _check_token(self, context: Any) -> None:
-        if self._tokens is None or self._tokens.accepts_header(_authorization(context.invocation_metadata())):
+        if self._tokens is None:
+            return
+        authorization = _authorization(context.invocation_metadata())
+        if self._tokens.accepts_header(authorization):
             return
         await self._refuse(
             context,
@@ -128,7 +142,8 @@ class AccessControl:
         )
 
     async def _check_rate(self, rates: RateLimits, context: Any) -> None:
-        if not rates.try_acquire(client_network(self._client_address(context))):
+        network = client_network(self._client_address(context))
+        if not rates.try_acquire(network):
             await self._refuse(
                 context,
                 RATE_EXCEEDED,
@@ -138,29 +153,29 @@ class AccessControl:
 
     @contextlib.asynccontextmanager
     async def _auxiliary_call_slot(self, context: Any) -> AsyncIterator[None]:
-        address, calls = client_network(self._client_address(context)), self._auxiliary_calls
-        if calls.total() >= self._limits.auxiliary_calls or calls[address] >= self._limits.auxiliary_calls_per_address:
+        """Count a call while it lasts, or refuse it if there are too many."""
+        network = client_network(self._client_address(context))
+        calls = self._auxiliary_calls
+        is_port_full = calls.total() >= self._limits.auxiliary_calls
+        is_network_full = calls[network] >= self._limits.auxiliary_calls_per_address
+        if is_port_full or is_network_full:
             await self._refuse(
                 context,
                 TOO_MANY_CALLS,
                 grpc.StatusCode.RESOURCE_EXHAUSTED,
                 "too many concurrent calls of health and reflection: end some of them",
             )
-        calls[address] += 1
+        calls[network] += 1
         try:
             yield
         finally:
-            calls[address] -= 1
-            if not calls[address]:
-                del calls[address]
+            calls[network] -= 1
+            if not calls[network]:
+                del calls[network]
 
     async def _refuse(self, context: Any, reason: str, status: grpc.StatusCode, details: str) -> None:
         self._on_refused(reason, self._client_address(context))
         await context.abort(status, details)  # Raises.
-
-
-MethodHandler = Callable[[Any, Any], Awaitable[Any]]
-"""The handler of a gRPC method: it takes the request, or the stream of requests, and the context of the call."""
 
 
 def peer_address(peer: str) -> str:
@@ -171,8 +186,11 @@ def peer_address(peer: str) -> str:
 
 
 def _authorization(metadata: Iterable[tuple[str, str | bytes]]) -> str | None:
-    found = _texts(metadata, "authorization")
-    return found[0] if len(found) == 1 else None
+    """Return the value of ``authorization``; ``None`` if it is missing or repeated."""
+    values = _texts(metadata, "authorization")
+    if len(values) != 1:
+        return None
+    return values[0]
 
 
 def _texts(metadata: Iterable[tuple[str, str | bytes]], name: str) -> list[str]:

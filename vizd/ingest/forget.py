@@ -1,19 +1,18 @@
 """Handles ``ForgetNode`` calls, in the gRPC thread. See ``docs/reference/grpc.md``, "Forgetting a node".
 
-The call only appends a mark to the log. The folds of each daemon remove the node when they read this mark.
+The call only stores the request in the log, as a mark. Each daemon removes the node when it reads this mark.
 """
 
 from collections.abc import Awaitable, Callable, Sequence
 from typing import Any
 
 import grpc
-from google.protobuf.message import DecodeError
 from twisted.logger import Logger
 
 from vizd.eventlog.window import FORGOTTEN, PublisherMark
+from vizd.ingest.errors import StreamError, parse_request
 from vizd.ingest.members import ClusterMember, find_member
 from vizd.ingest.operator_marks import OperatorMarks
-from vizd.ingest.registry import StreamError
 from vizd.wire.vizd_pb2 import ForgetNodeRequest, ForgetNodeResponse
 
 __all__ = ["ForgetCalls"]
@@ -42,32 +41,39 @@ class ForgetCalls:
     async def forget_node(self, request: bytes, context: Any) -> ForgetNodeResponse:
         """The handler of ``VizIngestService.ForgetNode``."""
         try:
-            member = await self._forget(_parse_request(request).node, context)
+            node_text = parse_request(ForgetNodeRequest, request).node
+            member = await self._forget(node_text, context)
         except StreamError as why:
             await context.abort(grpc.StatusCode[why.code], why.details)
-        node, name = member.publisher.node, member.publisher.name
+        node = member.publisher.node
         _logger.info(
             "{label} (node {node}) is forgotten at the request of {peer}",
             label=member.label,
             node=node,
             peer=context.peer(),
         )
-        return ForgetNodeResponse(node=node, node_name=name, label=member.label)
+        return ForgetNodeResponse(node=node, node_name=member.publisher.name, label=member.label)
 
     async def _forget(self, text: str, context: Any) -> ClusterMember:
+        """Forget the member that has ``text`` as its number, name or label, and return it."""
         member = find_member(await self._list_members(), text)
         if member.publisher.name:
             self._check_name(context, member.publisher.name)
-        if not member.is_talking:
-            await self._marks.store(PublisherMark(member.publisher, 1, 0, connected=False, end=FORGOTTEN))
-            # The node may have connected in the meantime, also to another daemon.
-            if all(each.publisher.node != member.publisher.node for each in await self._list_members()):
-                return member
-        raise StreamError("FAILED_PRECONDITION", f"{member} is sending: stop its process before you forget it")
+        still_sending = StreamError(
+            "FAILED_PRECONDITION", f"{member} is sending: stop its process before you forget it"
+        )
+        if member.is_talking:
+            raise still_sending
+
+        await self._marks.store(
+            PublisherMark(member.publisher, first_seq=1, last_seq=0, connected=False, end=FORGOTTEN)
+        )
+        # The node may have connected in the meantime, also to another daemon. Then the mark has had no effect.
+        remaining_nodes = {remaining.publisher.node for remaining in await self._list_members()}
+        if member.publisher.node in remaining_nodes:
+            raise _still_sending(member)
+        return member
 
 
-def _parse_request(raw: bytes) -> ForgetNodeRequest:
-    try:
-        return ForgetNodeRequest.FromString(raw)
-    except DecodeError as why:
-        raise StreamError("INVALID_ARGUMENT", f"{len(raw)} bytes are not a ForgetNodeRequest: {why}") from None
+def _still_sending(member: ClusterMember) -> StreamError:
+    return StreamError("FAILED_PRECONDITION", f"{member} is sending: stop its process before you forget it")

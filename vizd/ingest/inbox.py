@@ -6,6 +6,7 @@ The gRPC thread appends all received events, and each tick removes them in the r
 from collections import deque
 from collections.abc import Callable
 
+from vizd.eventlog.window import PublisherMark
 from vizd.eventlog.window_builder import ReceivedMessage
 
 __all__ = ["Inbox"]
@@ -26,7 +27,7 @@ class Inbox:
     :ivar is_awaited: whether a caller waits for one of these. It is set before ``is_full`` or ``tick_count`` is read.
     :ivar on_appended: called once, in the gRPC thread, after the next message; ``None``: no callback is set.
     :cvar MAX_EVENTS: twenty ticks at 100,000 events/s.
-    :cvar MAX_BYTES: size of the JSON of all events.
+    :cvar MAX_BYTES: of the JSON of all events. It is reached first only if they are several times as long as usual.
     """
 
     MAX_EVENTS = 100_000
@@ -35,8 +36,10 @@ class Inbox:
     def __init__(self) -> None:
         self._messages: deque[ReceivedMessage] = deque()
         # Each counter is written by one thread only. The differences are the size of the queue.
-        self._appended_events = self._appended_bytes = 0
-        self._drained_events = self._drained_bytes = 0
+        self._appended_events = 0
+        self._appended_bytes = 0
+        self._drained_events = 0
+        self._drained_bytes = 0
         self.allowance: int | None = None
         self.tick_count = 0
         self.reading_s = 0.0
@@ -52,7 +55,8 @@ class Inbox:
     @property
     def is_full(self) -> bool:
         """Whether callers have to wait for ``on_drained`` before they append more."""
-        return self.event_count >= self.MAX_EVENTS or self._appended_bytes - self._drained_bytes >= self.MAX_BYTES
+        size_bytes = self._appended_bytes - self._drained_bytes
+        return self.event_count >= self.MAX_EVENTS or size_bytes >= self.MAX_BYTES
 
     def append_message(self, message: ReceivedMessage) -> None:
         """Append a message. Called in the gRPC thread."""
@@ -64,13 +68,19 @@ class Inbox:
             self.on_appended = None
             notify()
 
+    def append_mark(self, mark: PublisherMark) -> None:
+        """Append a message without events. Called in the gRPC thread."""
+        self.append_message(ReceivedMessage(mark, facets=[], fragments=[], size_bytes=0))
+
     def drain_messages(self) -> list[ReceivedMessage]:
         """Remove and return all messages, in order. Called in the reactor's thread."""
+        # The other thread may append meanwhile. Those messages stay for the next tick.
         drained = [self._messages.popleft() for _ in range(len(self._messages))]
         if drained:
             self._drained_events += sum(max(1, len(message.fragments)) for message in drained)
             self._drained_bytes += sum(message.size_bytes for message in drained)
-            if self.allowance is None:  # Otherwise the streams continue after the tick, and do not compete with it.
+            # With an allowance, the streams continue after the tick, so that they do not compete with it.
+            if self.allowance is None:
                 self._wake_streams()
         return drained
 

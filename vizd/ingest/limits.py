@@ -24,8 +24,8 @@ class Limits:
     :ivar calls: concurrent calls of all methods; a further call ends with RESOURCE_EXHAUSTED.
     :ivar calls_per_connection: concurrent calls on one connection: the minimum that HTTP/2 recommends. Clients delay
         further calls.
-    :ivar auxiliary_calls: concurrent calls of health and reflection. They are short, and not all of them need a token,
-        so they must not use up the calls of nodes.
+    :ivar auxiliary_calls: concurrent calls of all methods but ``Publish``. They are short, and those of health need no
+        token, so they must not use up the calls of nodes.
     :ivar auxiliary_calls_per_address: the same for one address.
     :ivar streams_per_s: average rate of new streams of nodes from one address. A node that is refused repeatedly opens
         one every two seconds.

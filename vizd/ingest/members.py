@@ -4,7 +4,7 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 
 from vizd.eventlog.window import PublisherId
-from vizd.ingest.registry import StreamError
+from vizd.ingest.errors import StreamError
 
 __all__ = ["ClusterMember", "find_member"]
 
@@ -20,13 +20,19 @@ class ClusterMember:
 
     :ivar publisher: its newest process. The name is empty if it is not known.
     :ivar label: its short name in sentences.
-    :ivar heard_ms_ago: the time since its last mark; ``None`` if it has never published.
+    :ivar is_talking: the daemon receives messages from it.
+    :ivar heard_ms_ago: the time since the log last recorded it; ``None`` if it has never published.
     """
 
     publisher: PublisherId
     label: str
     is_talking: bool
     heard_ms_ago: int | None = None
+
+    @property
+    def names(self) -> tuple[str, str, str]:
+        """Its number, name and label."""
+        return str(self.publisher.node), self.publisher.name, self.label
 
     def __str__(self) -> str:
         return f"{self.label} (number {self.publisher.node})"
@@ -41,27 +47,33 @@ def find_member(members: Sequence[ClusterMember], text: str) -> ClusterMember:
     """
     if not text:
         raise StreamError("INVALID_ARGUMENT", "the node is empty: give its number, name or label")
-    found = [each for each in members if text in (str(each.publisher.node), each.publisher.name, each.label)]
-    forms = text.lower(), f"node {text}"
-    found = found or [each for each in members if each.label.lower() in forms]
-    shown = repr(text[:_MAX_SHOWN])
-    if not found:
-        raise StreamError("NOT_FOUND", f"{shown} is not a member of the cluster; {_members_hint(members)}")
-    if len(found) > 1:
-        raise StreamError("INVALID_ARGUMENT", f"{shown} matches {_listed(found)}: give a number or label of only one")
-    return found[0]
+    matches = [member for member in members if text in member.names]
+    if not matches:
+        labels = (text.lower(), f"node {text}")
+        matches = [member for member in members if member.label.lower() in labels]
+
+    quoted = repr(text[:_MAX_SHOWN])
+    if not matches:
+        raise StreamError("NOT_FOUND", f"{quoted} is not a member of the cluster; {_members_hint(members)}")
+    if len(matches) > 1:
+        listed = _list_members(matches)
+        raise StreamError("INVALID_ARGUMENT", f"{quoted} matches {listed}: give a number or label of only one")
+    return matches[0]
 
 
 def _members_hint(members: Sequence[ClusterMember]) -> str:
     """Name the members that the operator may have meant. Most calls are about one that is not sending."""
-    away = [each for each in members if not each.is_talking]
-    if away:
-        return f"these members are not sending: {_listed(away)}"
+    absent = [member for member in members if not member.is_talking]
+    if absent:
+        return f"these members are not sending: {_list_members(absent)}"
     if members:
-        return f"all of its members are sending: {_listed(members)}"
+        return f"all of its members are sending: {_list_members(members)}"
     return "it has no members yet"
 
 
-def _listed(members: Sequence[ClusterMember]) -> str:
-    shown = sorted(members, key=lambda each: each.publisher.node)[:MAX_LISTED]
-    return ", ".join(map(str, shown)) + (f" and {len(members) - MAX_LISTED} more" if len(members) > MAX_LISTED else "")
+def _list_members(members: Sequence[ClusterMember]) -> str:
+    by_number = sorted(members, key=lambda member: member.publisher.node)
+    text = ", ".join(str(member) for member in by_number[:MAX_LISTED])
+    if len(members) > MAX_LISTED:
+        text += f" and {len(members) - MAX_LISTED} more"
+    return text

@@ -1,15 +1,15 @@
-"""Stores the requests of operators in the log, as marks. Used in the gRPC thread.
+"""Stores the requests of operators in the log, such as that to forget a node. Used in the gRPC thread.
 
-A call changes nothing itself. The folds of each daemon do that when they read its mark.
+A request becomes a mark: an entry of a window that is not an event. The call changes nothing itself. Each daemon that
+shares the log applies the request when it reads the mark, and does so again after a restart.
 """
 
 import asyncio
 from collections.abc import Sequence
 
 from vizd.eventlog.window import PublisherMark
-from vizd.eventlog.window_builder import ReceivedMessage
+from vizd.ingest.errors import StreamError
 from vizd.ingest.inbox import Inbox
-from vizd.ingest.registry import StreamError
 
 __all__ = ["OperatorMarks"]
 
@@ -39,7 +39,7 @@ class OperatorMarks:
             raise StreamError("UNAVAILABLE", "the daemon receives more than it can store: try again later")
         stored = asyncio.Event()
         self._waiting[stored] = mark
-        self._inbox.append_message(ReceivedMessage(mark, [], [], 0))
+        self._inbox.append_mark(mark)
         try:
             await asyncio.wait_for(stored.wait(), STORE_TIMEOUT_S)
         except TimeoutError:
@@ -54,7 +54,7 @@ class OperatorMarks:
         """Continue the calls whose marks the log has stored."""
         if not self._waiting:
             return
-        of_no_stream = {mark for mark in marks if not mark.is_of_stream}
+        requests = {mark for mark in marks if not mark.is_of_stream}
         for stored, mark in self._waiting.items():
-            if mark in of_no_stream:
+            if mark in requests:
                 stored.set()

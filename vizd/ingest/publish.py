@@ -1,10 +1,8 @@
 """Handles a ``Publish`` call from its Hello to its end, in the gRPC thread.
 
-Received events go to the inbox; ``PublishCalls.acknowledge_marks`` reports what the log has stored. The messages are
-described in ``docs/reference/grpc.md``.
-
-With these marks, a rule finds two processes with the same identity. They are limited, because a refused process tries
-again repeatedly, and an attacker as often as the network allows.
+Received events go to the inbox. Each message gets a mark there: a record of who has sent which seqs. When the log has
+stored a mark, ``PublishCalls.acknowledge_marks`` sends the ack. The messages are described in
+``docs/reference/grpc.md``.
 """
 
 import asyncio
@@ -12,10 +10,9 @@ import contextlib
 import time
 from collections.abc import Awaitable, Callable, Iterable, Iterator, Sequence
 from dataclasses import replace
-from typing import Any
+from typing import Any, NamedTuple
 
 import grpc
-from google.protobuf.message import DecodeError
 from twisted.logger import Logger
 
 from vizd.eventlog.window import CLOSED, INTERRUPTED, PublisherId, PublisherMark
@@ -23,53 +20,28 @@ from vizd.eventlog.window_builder import ReceivedMessage
 from vizd.events.decode import Decoder, FsyncTemplates
 from vizd.events.facet import Facets
 from vizd.events.watchers import is_watcher
+from vizd.ingest.errors import StreamError, parse_request
 from vizd.ingest.inbox import Inbox
 from vizd.ingest.publish_call import PublishCall, WindowTimes
-from vizd.ingest.registry import NODE_MOVED, IdentityTaken, KnownPublisher, Registry, Stream, StreamError
+from vizd.ingest.refused_publishers import RefusedPublishers
+from vizd.ingest.registry import NODE_MOVED, IdentityTaken, KnownPublisher, Registry, Stream
 from vizd.ingest.turns import PIECE_EVENTS, Turns
 from vizd.util.listening_time import ListeningTime
 from vizd.wire.vizd_pb2 import Events, Hello, PublishRequest
 
-__all__ = ["PublishCalls", "RefusedPublishers"]
+__all__ = ["PublishCalls"]
 
 _logger = Logger("vizd.publish")
 
 
-class RefusedPublishers:
-    """Allows one mark for each node in ``EVERY_MS``. Only node numbers in use can be refused, so there are few.
-
-    :cvar EVERY_MS: minimum time between two marks of a node. The rule that looks for them waits longer than this.
-    :cvar MAX_NODES: as many as the registry knows. Beyond it the node with the oldest mark is removed.
-    """
-
-    EVERY_MS = 30_000
-    MAX_NODES = 10_000
-
-    def __init__(self) -> None:
-        self._marked_ms: dict[int, int] = {}
-
-    def select_marks(self, mark: PublisherMark, now_ms: int) -> list[PublisherMark]:
-        """Return ``mark`` in a list, or an empty list if its node was marked within the last ``EVERY_MS``.
-
-        :param mark: of a publisher that was refused just now.
-        :param now_ms: a wall clock, in milliseconds; it may jump.
-        """
-        node = mark.publisher.node
-        marked_ms = self._marked_ms.get(node)
-        if marked_ms is not None and 0 <= now_ms - marked_ms < self.EVERY_MS:
-            return []
-        self._marked_ms.pop(node, None)  # Keeps the newest mark at the end.
-        self._marked_ms[node] = now_ms
-        if len(self._marked_ms) > self.MAX_NODES:
-            del self._marked_ms[next(iter(self._marked_ms))]
-        return [mark]
-
-
 MAX_MESSAGE_EVENTS = 10_000
+"""An empty event has two bytes, so the size of a message alone would not limit the work for it."""
 HELLO_TIMEOUT_S = 10.0
+"""A node sends its Hello at once. Without a limit, calls that send nothing could use up those of the nodes."""
 MAX_VERSION = 64
 """The characters of ``Hello.node_version`` that are stored: enough for a version and the hash of a commit."""
 SILENT_AFTER_S = 5.0
+"""A node sends a message each second, so it is silent after it has missed several."""
 MAX_LISTENING_STEP_S = 1.0
 """Maximum time that counts between two checks for silent nodes: twice their interval. After a pause, the daemon first
 has to read what its nodes have sent in the meantime."""
@@ -80,6 +52,27 @@ SKEW_STEP_MS = 250
 windows."""
 
 _UNKNOWN_WINDOWS = WindowTimes()
+
+
+class _Ending(NamedTuple):
+    """How a stream has ended.
+
+    :ivar end: for its mark, see ``PublisherMark``.
+    :ivar why: for the daemon's log line.
+    """
+
+    end: str
+    why: str
+
+    @classmethod
+    def by_daemon(cls, error: StreamError) -> "_Ending":
+        return cls(INTERRUPTED, f"{error.code} {error.details}")
+
+
+_CLOSED_BY_NODE = _Ending(CLOSED, "the node closed the stream")
+_CONNECTION_LOST = _Ending(CLOSED, "the node cancelled the call, or the connection was lost")
+_NODE_ENDED = _Ending(CLOSED, "its process has ended")
+_WATCHER_GONE = _Ending(INTERRUPTED, "the watcher has stopped, or its connection was lost")
 
 
 class PublishCalls:
@@ -134,41 +127,44 @@ class PublishCalls:
         self._calls.add(call)
         self._all_ended.clear()
         call.task = asyncio.create_task(self._handle_stream(call))
-        why, end = "the node closed the stream", CLOSED
+        ending = _CLOSED_BY_NODE
         try:
             await call.task
-        except StreamError as fault:
-            why, end = f"{fault.code} {fault.details}", INTERRUPTED
-            await self._abort(call, fault)
+        except StreamError as error:
+            ending = _Ending.by_daemon(error)
+            await self._abort(call, error)
         except asyncio.CancelledError:
+            # Both gRPC and ``PublishCall.end`` cancel. Only the latter leaves an error for the node.
             if call.end_error is None:
-                why = "the node cancelled the call, or the connection was lost"
+                ending = _CONNECTION_LOST
                 call.task.cancel()
                 raise
-            why, end = f"{call.end_error.code} {call.end_error.details}", INTERRUPTED
+            ending = _Ending.by_daemon(call.end_error)
             await self._abort(call, call.end_error)
         finally:
             self._calls.discard(call)
             if not self._calls:
                 self._all_ended.set()
             if call.stream is not None:
-                del self._by_stream[call.stream]
-                self._turns.stream_count = len(self._by_stream)
-                if call.stream.has_node_ended:
-                    why, end = "its process has ended", CLOSED
-                elif end == CLOSED and call.stream.known.publisher.is_of_watcher:
-                    why, end = "the watcher has stopped, or its connection was lost", INTERRUPTED
-                self._append_marks(self._registry.disconnect(call.stream, end))
-                self._log_disconnect(call.stream.known, call.context.peer(), why)
+                self._remove_stream(call.stream, ending, call.context.peer())
 
-    def _log_disconnect(self, known: KnownPublisher, peer: str, why: str) -> None:
+    def _remove_stream(self, stream: Stream, ending: _Ending, peer: str) -> None:
+        del self._by_stream[stream]
+        self._turns.stream_count = len(self._by_stream)
+        known = stream.known
+        if stream.has_node_ended:
+            ending = _NODE_ENDED
+        elif ending.end == CLOSED and known.publisher.is_of_watcher:
+            # A closed stream would count as the end of the node's process.
+            ending = _WATCHER_GONE
+        self._append_marks(self._registry.disconnect(stream, ending.end))
         _logger.info(
             "{name} (node {node}, {peer}) disconnected after {events} events: {why}",
             name=known.publisher.name,
             node=known.publisher.node,
             peer=peer,
             events=known.received,
-            why=why,
+            why=ending.why,
         )
 
     async def _handle_stream(self, call: PublishCall) -> None:
@@ -176,7 +172,8 @@ class PublishCalls:
         self._check_name(call.context, hello.node_name)
         publisher = PublisherId(hello.node, hello.node_name, hello.incarnation)
         try:
-            if self._claim_node is not None and not (hello.node in self._claimed_nodes and self._owns_node(hello.node)):
+            is_claimed = hello.node in self._claimed_nodes and self._owns_node(hello.node)
+            if self._claim_node is not None and not is_claimed:
                 await self._register_node(publisher, self._claim_node)
             stream, marks = self._registry.connect(publisher, hello.next_seq, hello.acked_through, call.end)
         except IdentityTaken as why:
@@ -186,11 +183,15 @@ class PublishCalls:
         self._by_stream[stream] = call
         self._turns.stream_count = len(self._by_stream)
         self._has_streams.set()
-        self._append_marks([*marks[:-1], replace(marks[-1], version=hello.node_version[:MAX_VERSION])])
+        # The last mark is that of the new stream. One before it would be that of the stream that it replaces.
+        marks[-1] = replace(marks[-1], version=hello.node_version[:MAX_VERSION])
+        self._append_marks(marks)
+
         await call.send_welcome(stream.known)
         acknowledging = asyncio.create_task(call.send_acks(stream.known))
         try:
-            await self._read_messages(call, stream, Decoder(hello.node, self._facets, self._templates))
+            decoder = Decoder(hello.node, self._facets, self._templates)
+            await self._read_messages(call, stream, decoder)
         finally:
             acknowledging.cancel()
             with contextlib.suppress(asyncio.CancelledError, grpc.aio.UsageError, grpc.aio.InternalError):
@@ -202,9 +203,10 @@ class PublishCalls:
     ) -> None:
         """Claim the node for this daemon, and register what the log contains about it."""
         self.release_node(publisher.node)
-        found = await claim_node(publisher)
+        stored_publishers = await claim_node(publisher)
+        # Another stream of the node may have been registered during the wait.
         self.release_node(publisher.node)
-        for known in found:
+        for known in stored_publishers:
             self._registry.add_stored_publisher(known)
         if not self._owns_node(publisher.node):
             raise NODE_MOVED
@@ -222,22 +224,25 @@ class PublishCalls:
             raw = await asyncio.wait_for(call.context.read(), HELLO_TIMEOUT_S)
         except TimeoutError:
             raise StreamError("INVALID_ARGUMENT", f"received no Hello within {HELLO_TIMEOUT_S:g} s") from None
-        request = PublishRequest() if raw is grpc.aio.EOF else _parse_request(raw)
-        if request.WhichOneof("message") != "hello":
-            raise StreamError("INVALID_ARGUMENT", "the first message of a stream must be a Hello")
-        return request.hello
+        if raw is not grpc.aio.EOF:
+            request = parse_request(PublishRequest, raw)
+            if request.WhichOneof("message") == "hello":
+                return request.hello
+        raise StreamError("INVALID_ARGUMENT", "the first message of a stream must be a Hello")
 
     async def _read_messages(self, call: PublishCall, stream: Stream, decoder: Decoder) -> None:
         """Process messages until the node closes the stream."""
         while True:
             if self._inbox.is_full:
                 await self._wait_for_inbox(call)
-            call.last_message_s = call.last_message_s or self._listening_time.seconds
+            if not call.last_message_s:
+                # The daemon has not been reading this stream, so a silence counts only from now.
+                call.last_message_s = self._listening_time.seconds
             raw = await call.context.read()
             if raw is grpc.aio.EOF:
                 return
             call.last_message_s = self._listening_time.seconds
-            request = _parse_request(raw)
+            request = parse_request(PublishRequest, raw)
             if request.HasField("node_ended"):
                 stream.has_node_ended = True
                 return
@@ -249,14 +254,14 @@ class PublishCalls:
                     raise StreamError("INVALID_ARGUMENT", "a second Hello: a new incarnation needs a new stream")
 
     async def _wait_for_inbox(self, call: PublishCall) -> None:
-        began_tick = self._inbox.tick_count
+        first_tick = self._inbox.tick_count
         call.last_message_s = None
         while self._inbox.is_full:
             self._inbox_drained.clear()
             self._inbox.is_awaited = True
             if self._inbox.is_full:  # It may have been drained just before the clear.
                 await self._inbox_drained.wait()
-        self._turns.record_wait(call.usage, began_tick)
+        self._turns.record_wait(call.usage, first_tick)
 
     async def _take_message(self, call: PublishCall, stream: Stream, message: Events, decoder: Decoder) -> None:
         """Process a message piece by piece, each in its turn."""
@@ -264,10 +269,13 @@ class PublishCalls:
         if count > MAX_MESSAGE_EVENTS:
             raise StreamError("RESOURCE_EXHAUSTED", f"{count} events in a message: at most {MAX_MESSAGE_EVENTS}")
         self._registry.check_message(stream, message.first_seq, count, message.dropped)
-        skew_ms = message.sent_ms - self._now_ms() if message.sent_ms else None
-        for number, piece in enumerate(_pieces_of(message)):
-            if number:
-                await asyncio.sleep(0)  # Other streams get their part of what is left of the allowance.
+        skew_ms = None
+        if message.sent_ms:
+            skew_ms = message.sent_ms - self._now_ms()
+        for index, piece in enumerate(_pieces_of(message)):
+            if index > 0:
+                # Other streams get their part of what is left of the allowance.
+                await asyncio.sleep(0)
             await self._take_turn(call, stream, piece)
             self._process_events(call, stream, piece, decoder, skew_ms)
             call.keep_sending(stream.known)
@@ -275,13 +283,16 @@ class PublishCalls:
             self._inbox.reading_s = time.thread_time()
 
     async def _take_turn(self, call: PublishCall, stream: Stream, piece: Events) -> None:
+        """Return when the allowance of a tick has room for this piece."""
         count = len(piece.events)
+        last_seq = piece.first_seq + count - 1
         # Duplicates are not decoded. They would not reach the inbox either, so no tick might follow.
-        is_new = count > 0 and piece.first_seq + count - 1 > stream.known.received_through
+        is_new = count > 0 and last_seq > stream.known.received_through
         if not is_new or self._turns.take_now(call.usage, count):
             return
         call.last_message_s = None
-        if not call.is_marked_waiting:  # Among many loud nodes, its next events can be seconds away.
+        # The wait gets a mark of its own: among many loud nodes, the next events of this one can be seconds away.
+        if not call.is_marked_waiting:
             call.is_marked_waiting = True
             self._append_marks(self._registry.mark_waiting(stream))
         await self._turns.wait_for_turn(call.usage, count)
@@ -289,37 +300,49 @@ class PublishCalls:
     def _process_events(
         self, call: PublishCall, stream: Stream, message: Events, decoder: Decoder, skew_ms: int | None
     ) -> None:
+        """Decode the new events of a message, and append them to the inbox with their mark.
+
+        :param skew_ms: the node's clock minus the daemon's; ``None``: the message has no time.
+        """
         known = stream.known
         count = len(message.events)
         if not count:
-            call.ack_needed.set()  # A heartbeat is answered immediately with what has been received.
-        intake = self._registry.account_message(stream, message.first_seq, count, message.dropped)
-        first_seq = message.first_seq + intake.duplicates
-        now_ms = self._now_ms()
-        if is_watcher(known.publisher.incarnation):  # Clients take the publisher of an event for a node.
-            nodes = (each.requests.node for each in message.events if each.HasField("requests"))
-            decoder = Decoder(next(nodes, known.publisher.node), self._facets)
-        decoded = decoder.decode_message(message, intake.duplicates, now_ms)
+            # A heartbeat is answered immediately with what has been received.
+            call.ack_needed.set()
+        account = self._registry.account_message(stream, message.first_seq, count, message.dropped)
+        first_new_seq = message.first_seq + account.duplicates
+        has_new_events = count > account.duplicates
+
+        if is_watcher(known.publisher.incarnation):
+            decoder = self._decoder_for_watcher(message, known)
+        decoded = decoder.decode_message(message, account.duplicates, self._now_ms())
         for rejection in decoded.rejections:
-            call.add_rejection(first_seq + rejection.index, rejection.field, rejection.reason)
-        received, invalid = len(decoded.fragments), len(decoded.rejections)
+            call.add_rejection(first_new_seq + rejection.index, rejection.field, rejection.reason)
+        received = len(decoded.fragments)
+        invalid = len(decoded.rejections)
         self._registry.add_event_counts(known, received, invalid, decoded.unknown)
 
         is_waiting = self._turns.is_behind(call.usage)
-        moved = skew_ms is not None and (known.skew_ms is None or abs(skew_ms - known.skew_ms) >= SKEW_STEP_MS)
-        if not (count > intake.duplicates or intake.lost or moved or is_waiting != call.is_marked_waiting):
+        has_waiting_changed = is_waiting != call.is_marked_waiting
+        has_skew_changed = _has_skew_changed(known.skew_ms, skew_ms)
+        if not (has_new_events or account.lost or has_skew_changed or has_waiting_changed):
             return
         call.is_marked_waiting = is_waiting
         if is_waiting:
-            known.skew_ms = None  # The difference says nothing about the node's clock.
-        elif moved:
+            # The message may be old, so the difference says nothing about the node's clock.
+            known.skew_ms = None
+        elif has_skew_changed:
             known.skew_ms = skew_ms
+
+        if not has_new_events:
+            # The range of seqs in the mark is then empty.
+            first_new_seq = known.received_through + 1
         mark = PublisherMark(
-            known.publisher,
-            first_seq if count > intake.duplicates else known.received_through + 1,
-            known.received_through,
+            publisher=known.publisher,
+            first_seq=first_new_seq,
+            last_seq=known.received_through,
             events=received,
-            lost=intake.lost,
+            lost=account.lost,
             invalid=invalid,
             unknown=decoded.unknown,
             skew_ms=skew_ms,
@@ -327,21 +350,28 @@ class PublishCalls:
             given_up=known.given_up,
             is_waiting=is_waiting,
         )
-        self._inbox.append_message(
-            ReceivedMessage(mark, decoded.facets, decoded.fragments, sum(map(len, decoded.fragments)))
-        )
+        size_bytes = sum(map(len, decoded.fragments))
+        self._inbox.append_message(ReceivedMessage(mark, decoded.facets, decoded.fragments, size_bytes))
+
+    def _decoder_for_watcher(self, message: Events, known: KnownPublisher) -> Decoder:
+        """Return a decoder that names the measured node as the publisher, because clients take that for a node."""
+        measured_nodes = (event.requests.node for event in message.events if event.HasField("requests"))
+        node = next(measured_nodes, known.publisher.node)
+        return Decoder(node, self._facets)
 
     def _append_marks(self, marks: list[PublisherMark]) -> None:
         for mark in marks:
-            self._inbox.append_message(ReceivedMessage(mark, [], [], 0))
+            self._inbox.append_mark(mark)
 
     async def _abort(self, call: PublishCall, error: StreamError) -> None:
         """End the call with a status. Acks have to be sent before, since the status discards them."""
         if call.stream is not None:
             known = call.stream.known
             if error.code == "UNAVAILABLE":
+                # The daemon is shutting down, and first stores all that it has received.
                 await self._all_stored.wait()
-            elif error.code != "ABORTED":  # Then a new stream is waiting for the end of this one.
+            elif error.code != "ABORTED":
+                # An aborted stream does not wait, because the one that replaces it waits for its end.
                 with contextlib.suppress(TimeoutError):
                     await asyncio.wait_for(call.send_final_ack(known), LAST_ACK_TIMEOUT_S)
             await call.send_ack(known)
@@ -369,10 +399,11 @@ class PublishCalls:
             await asyncio.sleep(SILENT_AFTER_S / 10)
             self._listening_time.count_until(clock())
             for stream, call in list(self._by_stream.items()):
-                if (
-                    call.last_message_s is not None
-                    and self._listening_time.seconds - call.last_message_s > SILENT_AFTER_S
-                ):
+                # A node that the daemon makes wait is not silent.
+                if call.last_message_s is None:
+                    continue
+                silent_s = self._listening_time.seconds - call.last_message_s
+                if silent_s > SILENT_AFTER_S:
                     self._append_marks(self._registry.mark_silent(stream))
 
     def stop_reading(self) -> None:
@@ -391,6 +422,13 @@ class PublishCalls:
             await asyncio.wait_for(self._all_ended.wait(), timeout_s)
 
 
+def _has_skew_changed(marked_ms: int | None, measured_ms: int | None) -> bool:
+    """Return whether the clock difference of a node needs a new mark."""
+    if measured_ms is None:
+        return False
+    return marked_ms is None or abs(measured_ms - marked_ms) >= SKEW_STEP_MS
+
+
 def _pieces_of(message: Events) -> Iterator[Events]:
     """Yield the message as messages of at most ``PIECE_EVENTS``."""
     if len(message.events) <= PIECE_EVENTS:
@@ -403,10 +441,3 @@ def _pieces_of(message: Events) -> Iterator[Events]:
             restated=message.restated,
             dropped=message.dropped,
         )
-
-
-def _parse_request(raw: bytes) -> PublishRequest:
-    try:
-        return PublishRequest.FromString(raw)
-    except DecodeError as why:
-        raise StreamError("INVALID_ARGUMENT", f"{len(raw)} bytes are not a PublishRequest: {why}") from None

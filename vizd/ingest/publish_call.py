@@ -3,19 +3,23 @@
 import asyncio
 from collections.abc import Callable
 from dataclasses import dataclass
-from typing import Any
+from typing import Any, NamedTuple
 
 from vizd import __version__
-from vizd.ingest.registry import KnownPublisher, Stream, StreamError
+from vizd.ingest.errors import StreamError
+from vizd.ingest.registry import KnownPublisher, Stream
 from vizd.ingest.turns import StreamUsage, Turns
 from vizd.wire.vizd_pb2 import Ack, PublishResponse, Rejected, Welcome
 
 __all__ = ["MAX_IN_FLIGHT", "MAX_MESSAGE_BYTES", "PublishCall", "WindowTimes"]
 
 MAX_MESSAGE_BYTES = 1 << 20
+"""Room for thousands of events. Each stream holds one message while it waits for its turn."""
 MAX_IN_FLIGHT = 50_000
 """Events that a node may send beyond ``Ack.received_through``: half the inbox, so that one node cannot fill it."""
 MAX_REJECTED_LISTED = 16
+"""In one ack. A few examples show the author of a publisher what is wrong; the others are only counted."""
+_MAX_UINT32 = 2**32 - 1
 
 
 @dataclass(frozen=True, slots=True)
@@ -33,6 +37,13 @@ class WindowTimes:
     def left_ms(self) -> int:
         """How long the current window still lasts, for a message."""
         return int(self.seconds_left() * 1000)
+
+
+class _Progress(NamedTuple):
+    """The seqs that an ack confirms."""
+
+    stored_through: int
+    received_through: int
 
 
 class PublishCall:
@@ -59,7 +70,7 @@ class PublishCall:
         self.end_error: StreamError | None = None
         self.last_message_s: float | None = None
         self.ack_needed = asyncio.Event()
-        self._last_acked = (0, 0)
+        self._last_acked = _Progress(0, 0)
         self._rejected: list[Rejected] = []
         self._rejected_count = 0
 
@@ -77,8 +88,10 @@ class PublishCall:
 
     def keep_sending(self, known: KnownPublisher) -> None:
         """Send an ack before the node has used up what it was advised, also if the log is slow to store its events."""
-        unconfirmed_events = known.received_through - self._last_acked[1]
-        if 0 < self._advised_in_flight <= 2 * unconfirmed_events:
+        if not self._advised_in_flight:
+            return
+        unconfirmed_events = known.received_through - self._last_acked.received_through
+        if unconfirmed_events >= self._advised_in_flight / 2:
             self.ack_needed.set()
 
     def _advise_in_flight(self) -> int:
@@ -87,7 +100,7 @@ class PublishCall:
 
     async def send_welcome(self, known: KnownPublisher) -> None:
         """Answer the Hello."""
-        self._last_acked = (known.stored_through, known.received_through)
+        self._last_acked = _Progress(known.stored_through, known.received_through)
         welcome = Welcome(
             stored_through=known.stored_through,
             max_in_flight=MAX_IN_FLIGHT,
@@ -102,20 +115,22 @@ class PublishCall:
 
     async def send_ack(self, known: KnownPublisher) -> None:
         """Send an ack if anything has changed since the previous one."""
-        standing = (known.stored_through, known.received_through)
-        if standing == self._last_acked and not self._rejected_count:
+        progress = _Progress(known.stored_through, known.received_through)
+        if progress == self._last_acked and not self._rejected_count:
             return
         ack = Ack(
-            stored_through=standing[0],
-            received_through=standing[1],
+            stored_through=progress.stored_through,
+            received_through=progress.received_through,
             rejected=self._rejected,
-            rejected_count=min(self._rejected_count, 2**32 - 1),
+            rejected_count=min(self._rejected_count, _MAX_UINT32),
             window_left_ms=self._windows.left_ms,
             advised_in_flight=self._advise_in_flight(),
             # The gauges of a watcher are evidence that belongs to its transitions, so they keep their order.
             backed_up=self._turns.is_backed_up(self.usage) and not known.publisher.is_of_watcher,
         )
-        self._last_acked, self._rejected, self._rejected_count = standing, [], 0
+        self._last_acked = progress
+        self._rejected = []
+        self._rejected_count = 0
         await self.context.write(PublishResponse(ack=ack))
 
     async def send_acks(self, known: KnownPublisher) -> None:

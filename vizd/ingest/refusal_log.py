@@ -13,6 +13,7 @@ __all__ = ["RefusalCounter", "RefusalLog"]
 _logger = Logger("vizd.turned_away")
 
 REPORT_INTERVAL_S = 1.0
+"""A flood of refused calls wakes the reactor only this often."""
 LOG_INTERVAL_S = 60.0
 """Interval of the log lines. A node with an invalid token tries again every few seconds, until its token is
 corrected."""
@@ -29,7 +30,7 @@ class RefusalCounter:
         self._call_later = call_later
         self._report = report
         self._counts: Counter[str] = Counter()
-        self._last = ""
+        self._last_peer = ""
 
     def count_refusal(self, reason: str, peer: str) -> None:
         """Count a refused call.
@@ -40,13 +41,16 @@ class RefusalCounter:
         if not self._counts:
             self._call_later(REPORT_INTERVAL_S, self.report_counts)
         self._counts[reason] += 1
-        self._last = peer
+        self._last_peer = peer
 
     def report_counts(self) -> None:
         """Pass on the current counts, if there are any."""
-        if self._counts:
-            counts, self._counts = self._counts, Counter()
-            self._report(counts, self._last)
+        if not self._counts:
+            return
+        # The other thread keeps the counter, so this one needs a new one.
+        counts = self._counts
+        self._counts = Counter()
+        self._report(counts, self._last_peer)
 
 
 class RefusalLog:

@@ -1,7 +1,7 @@
 """The registry of publishers: who owns each node number, which seqs were received, and which of them are stored.
 
 It uses no gRPC, threads or clock. The rules are in ``docs/reference/grpc.md``, "Order" and "One publisher per node". A
-violation raises ``StreamError``.
+violation raises ``StreamError``. Methods that change the state of a stream return marks, which record this in the log.
 """
 
 from collections import OrderedDict
@@ -13,11 +13,11 @@ from twisted.internet.defer import Deferred
 
 from vizd.eventlog.window import CLOSED, INTERRUPTED, SILENT, PublisherId, PublisherMark
 from vizd.events.watchers import is_watcher
+from vizd.ingest.errors import StreamError
 
 __all__ = [
     "MAX_KNOWN",
     "MAX_NAME_BYTES",
-    "StreamError",
     "MessageAccount",
     "KnownPublisher",
     "IdentityTaken",
@@ -33,19 +33,14 @@ MAX_SEQ = 2**53 - 1
 """The greatest seq, and the greatest ``Events.dropped``. At a million events a second a process reaches it after 285
 years, so a greater number is an error of the node. Every JSON reader represents it exactly, and a sum of a few such
 numbers fits into 64 bits."""
-
-
-class StreamError(Exception):
-    """An error that ends the stream of a node.
-
-    :ivar code: the name of a gRPC status code.
-    :ivar details: the status message: what is invalid, and what would be valid.
-    """
-
-    def __init__(self, code: str, details: str) -> None:
-        super().__init__(code, details)
-        self.code = code
-        self.details = details
+MAX_KNOWN = 10_000
+"""Incarnations in the registry. Beyond it, the one that connected longest ago is removed. It is then treated like one
+from before the start of the daemon: its ``Hello.acked_through`` is trusted."""
+MAX_NAME_BYTES = 256
+"""Maximum length of ``Hello.node_name``, as of all strings."""
+MAX_LOST = 2**60
+"""Maximum sum of the losses that all marks of one daemon process report. Folds over the log add these numbers and store
+the sums in 64 bits. Beyond it each loss counts as one event."""
 
 
 class IdentityTaken(StreamError):
@@ -56,13 +51,14 @@ class IdentityTaken(StreamError):
 
     def __init__(self, code: str, details: str, publisher: PublisherId) -> None:
         super().__init__(code, details)
-        self.mark = PublisherMark(publisher, 1, 0, refused=True)
+        self.mark = PublisherMark(publisher, first_seq=1, last_seq=0, refused=True)
 
 
 def check_number_is_free(publisher: PublisherId, connected: PublisherId) -> None:
     """Check that a publisher may replace the one that is connected with its node number.
 
-    A node replaces its earlier process, and a stand-in. A watcher replaces only its own earlier stream.
+    A node replaces its earlier process, and a watcher that has published for it. A watcher replaces only its own
+    earlier stream.
 
     :raises StreamError: it may not.
     """
@@ -90,19 +86,11 @@ def check_number(field: str, value: int, expected: str) -> None:
         raise StreamError("INVALID_ARGUMENT", f"{field} is {value}, but at most {MAX_SEQ} is possible: send {expected}")
 
 
-MAX_KNOWN = 10_000
-"""Incarnations in the registry. Beyond it, the one that connected longest ago is removed. It is then treated like one
-from before the start of the daemon: its ``Hello.acked_through`` is trusted."""
-MAX_NAME_BYTES = 256
-"""Maximum length of ``Hello.node_name``, as of all strings."""
-MAX_LOST = 2**60
-"""Maximum sum of the losses that all marks of one daemon process report. Folds over the log add these numbers and store
-the sums in 64 bits. Beyond it each loss counts as one event."""
-
-
 @dataclass(slots=True)
 class KnownPublisher:
-    """One incarnation, connected or not.
+    """One incarnation, which is one process of a node, whether it is connected or not.
+
+    The last five fields count its events, as ``Totals`` does for all.
 
     :ivar stored_through: the log contains all events up to this seq, except lost ones.
     :ivar received_through: the highest received seq.
@@ -133,7 +121,7 @@ class Stream:
     """One open stream of a publisher.
 
     :ivar end: ends the stream from outside, with an error.
-    :ivar next_seq: the lowest seq at which the next message may begin.
+    :ivar next_seq: the lowest seq at which the next message may start.
     :ivar silent: nothing was received for so long that the node counts as disconnected.
     :ivar has_node_ended: a watcher has seen the end of the node's process.
     """
@@ -182,7 +170,9 @@ class Registry:
 
     def node_streams(self) -> list[Stream]:
         """Return the open streams, without the own ones of watchers. Can be called in any thread."""
-        return [each for each in list(self.streams.values()) if not is_watcher(each.known.publisher.incarnation)]
+        # The gRPC thread may change the dictionary meanwhile. The copy is atomic.
+        streams = list(self.streams.values())
+        return [stream for stream in streams if not is_watcher(stream.known.publisher.incarnation)]
 
     def add_stored_publisher(self, known: KnownPublisher) -> None:
         """Add an incarnation from the log. The one that connected last has to be added last."""
@@ -193,10 +183,12 @@ class Registry:
 
         :returns: its open stream, which the caller has to end. ``disconnect`` returns no marks for it.
         """
-        for publisher in [each for each in self._known if each.node == node]:
+        publishers = [publisher for publisher in self._known if publisher.node == node]
+        for publisher in publishers:
             del self._known[publisher]
-        for identity in [each for each in self._latest_by_identity if each[0] == node]:
-            del self._latest_by_identity[identity]
+        names = [name for number, name in self._latest_by_identity if number == node]
+        for name in names:
+            del self._latest_by_identity[node, name]
         return self.streams.pop(node, None)
 
     def connect(
@@ -215,9 +207,9 @@ class Registry:
         self._check_name(publisher.name)
         check_number("Hello.next_seq", next_seq, "the seq of the next event; the first of an incarnation is 1")
         check_number("Hello.acked_through", acked_through, "the highest seq that was acked; 0 if none was")
-        before = self.streams.get(publisher.node)
-        if before and not before.silent:
-            check_number_is_free(publisher, before.known.publisher)
+        previous = self.streams.get(publisher.node)
+        if previous and not previous.silent:
+            check_number_is_free(publisher, previous.known.publisher)
         known = self._known.get(publisher)
         if known and known.fenced and not publisher.is_of_watcher:
             raise IdentityTaken(
@@ -226,18 +218,30 @@ class Registry:
                 " two processes have the same number and name, or Hello.incarnation was not chosen anew at the start",
                 publisher,
             )
-        marks = self._replace_stream(publisher, before)
-        if known is None:  # The log does not contain it, so its ``acked_through`` is trusted.
-            known = self._add_publisher(KnownPublisher(publisher, acked_through, acked_through, acked_through))
-            known.restate = acked_through > 0
-        else:  # A log that was restored from a copy, for example, lacks events that were acked.
-            known.restate |= acked_through > known.accounted_through
-        self._known.move_to_end(publisher)
-        known.skew_ms = None  # Findings about its clock end with the connection, so the difference is marked again.
+        marks = self._replace_stream(publisher, previous)
 
-        lost = self._count_lost(known, max(0, next_seq - 1 - known.accounted_through))
-        known.accounted_through = max(known.accounted_through, next_seq - 1)
-        stream = self.streams[publisher.node] = Stream(known, end)
+        if known is None:
+            # The log does not contain it, so its ``acked_through`` is trusted.
+            known = KnownPublisher(
+                publisher,
+                stored_through=acked_through,
+                received_through=acked_through,
+                accounted_through=acked_through,
+                restate=acked_through > 0,
+            )
+            self._add_publisher(known)
+        elif acked_through > known.accounted_through:
+            # The log lacks events that were acked, for example because it was restored from a copy.
+            known.restate = True
+        self._known.move_to_end(publisher)
+        # Findings about its clock end with the connection, so the difference is marked again.
+        known.skew_ms = None
+
+        skipped_seqs = max(0, next_seq - 1 - known.accounted_through)
+        lost = self._count_lost(known, skipped_seqs)
+        known.accounted_through += skipped_seqs
+        stream = Stream(known, end)
+        self.streams[publisher.node] = stream
         marks.append(self._mark(known, lost=lost))
         return stream, marks
 
@@ -249,32 +253,41 @@ class Registry:
 
     def _replace_stream(self, publisher: PublisherId, previous: Stream | None) -> list[PublisherMark]:
         """End the stream ``previous``, and fence the previous incarnation of this identity."""
-        marks = []
-        identity = (publisher.node, publisher.name)
-        latest = self._latest_by_identity.get(identity)
+        latest = self._latest_by_identity.get((publisher.node, publisher.name))
         if latest and publisher.fences(latest.publisher):
             latest.fenced = True
-        if previous:
-            if previous.known.publisher != publisher and not previous.silent:
-                end = INTERRUPTED if previous.known.publisher.is_of_watcher else CLOSED
-                marks.append(self._mark(previous.known, end=end))
-            previous.end(
-                StreamError("ABORTED", f"replaced by a newer stream of {publisher.name!r} for node {publisher.node}")
-            )
-        return marks
+        if previous is None:
+            return []
 
-    def _add_publisher(self, known: KnownPublisher) -> KnownPublisher:
+        details = f"replaced by a newer stream of {publisher.name!r} for node {publisher.node}"
+        previous.end(StreamError("ABORTED", details))
+        # A process that reconnects has not ended, and the end of a silent stream is already marked.
+        if previous.known.publisher == publisher or previous.silent:
+            return []
+        # The end of a watcher's stream says nothing about the node's process.
+        if previous.known.publisher.is_of_watcher:
+            return [self._mark(previous.known, end=INTERRUPTED)]
+        return [self._mark(previous.known, end=CLOSED)]
+
+    def _add_publisher(self, known: KnownPublisher) -> None:
         publisher = known.publisher
         self._known[publisher] = known
         self._latest_by_identity[publisher.node, publisher.name] = known
         if len(self._known) > MAX_KNOWN:
-            needed = {publisher, *(stream.known.publisher for stream in self.streams.values())}
-            oldest = next((each for each in self._known if each not in needed), None)
-            if oldest is not None:
-                del self._known[oldest]
-                if self._latest_by_identity.get((oldest.node, oldest.name), known).publisher == oldest:
-                    del self._latest_by_identity[oldest.node, oldest.name]
-        return known
+            self._remove_oldest_publisher(keep=publisher)
+
+    def _remove_oldest_publisher(self, keep: PublisherId) -> None:
+        """Remove the incarnation that connected longest ago, of those that have no stream."""
+        connected = {stream.known.publisher for stream in self.streams.values()}
+        removable = (publisher for publisher in self._known if publisher != keep and publisher not in connected)
+        oldest = next(removable, None)
+        if oldest is None:
+            return
+        del self._known[oldest]
+        identity = (oldest.node, oldest.name)
+        latest = self._latest_by_identity.get(identity)
+        if latest is not None and latest.publisher == oldest:
+            del self._latest_by_identity[identity]
 
     def disconnect(self, stream: Stream, end: str = CLOSED) -> list[PublisherMark]:
         """Remove a stream that has ended, and return the marks for this.
@@ -287,7 +300,9 @@ class Registry:
         if self.streams.get(node) is not stream:
             return []
         del self.streams[node]
-        return [] if stream.silent and not stream.has_node_ended else [self._mark(stream.known, end=end)]
+        if stream.silent and not stream.has_node_ended:
+            return []
+        return [self._mark(stream.known, end=end)]
 
     def mark_silent(self, stream: Stream) -> list[PublisherMark]:
         """Mark the node as disconnected, since nothing was received for a while. The stream stays open."""
@@ -305,10 +320,8 @@ class Registry:
         return [self._mark(stream.known)]
 
     def mark_waiting(self, stream: Stream) -> list[PublisherMark]:
-        """Mark that the daemon begins to make a node wait."""
-        known = stream.known
-        through = known.received_through
-        return [PublisherMark(known.publisher, through + 1, through, given_up=known.given_up, is_waiting=True)]
+        """Mark that the daemon starts to make a node wait."""
+        return [self._mark(stream.known, is_waiting=True)]
 
     def check_message(self, stream: Stream, first_seq: int, count: int, dropped: int) -> None:
         """Check the numbers of a message of ``count`` events.
@@ -334,10 +347,14 @@ class Registry:
         last_seq = first_seq + count - 1
         stream.next_seq = last_seq + 1
         known = stream.known
-        known.restate = False  # The node has received the Welcome that requested the state.
-        duplicates = min(count, max(0, known.received_through - first_seq + 1))
-        jumped_over, given_up = first_seq - 1 - known.accounted_through, dropped - known.given_up
-        lost = self._count_lost(known, max(0, jumped_over) + max(0, given_up))
+        # The node has received the Welcome that requested the state.
+        known.restate = False
+        repeated_seqs = max(0, known.received_through - first_seq + 1)
+        duplicates = min(count, repeated_seqs)
+        # A node loses events in two ways: after it has given them a seq, or before.
+        skipped_seqs = max(0, first_seq - 1 - known.accounted_through)
+        newly_dropped = max(0, dropped - known.given_up)
+        lost = self._count_lost(known, skipped_seqs + newly_dropped)
         known.given_up = max(known.given_up, dropped)
         known.accounted_through = max(known.accounted_through, last_seq)
         if count:
@@ -357,7 +374,8 @@ class Registry:
 
     def _count_lost(self, known: KnownPublisher, lost: int) -> int:
         """Count lost events, and return how many a mark may report, see ``MAX_LOST``."""
-        counted = min(lost, max(1, MAX_LOST - self.totals.lost))
+        room = max(1, MAX_LOST - self.totals.lost)
+        counted = min(lost, room)
         known.lost += counted
         self.totals.lost += counted
         return counted
@@ -376,11 +394,20 @@ class Registry:
         return list(streams.values())
 
     @staticmethod
-    def _mark(known: KnownPublisher, *, end: str = "", lost: int = 0) -> PublisherMark:
-        """Return a mark that a stream has ended for the reason ``end``, or without one that it has begun."""
-        through = known.received_through
+    def _mark(known: KnownPublisher, *, end: str = "", lost: int = 0, is_waiting: bool = False) -> PublisherMark:
+        """Return a mark without events.
+
+        :param end: why the stream has ended; empty: it is open.
+        """
         return PublisherMark(
-            known.publisher, through + 1, through, lost=lost, connected=not end, given_up=known.given_up, end=end
+            known.publisher,
+            first_seq=known.received_through + 1,
+            last_seq=known.received_through,
+            lost=lost,
+            connected=not end,
+            given_up=known.given_up,
+            end=end,
+            is_waiting=is_waiting,
         )
 
 

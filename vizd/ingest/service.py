@@ -1,4 +1,8 @@
-"""The gRPC server as a Twisted service."""
+"""The gRPC server as a Twisted service.
+
+The server has its own thread. This module connects it with the reactor's thread: acks go from here to the server, and
+its questions about the cluster come back.
+"""
 
 import asyncio
 from collections import Counter
@@ -26,6 +30,7 @@ __all__ = ["ACK_INTERVAL_S", "IngestService"]
 STOP_TIMEOUT_S = 5.0
 """Time for nodes to receive their last acks before their streams are cut."""
 ACK_INTERVAL_S = 0.25
+"""Time between acks while nodes send few events. An ack costs as much as a message with events."""
 MAX_UNACKED_EVENTS = 250
 """Of all nodes together. With more stored events than this, the next ack does not wait, so that no buffer of a node
 fills up."""
@@ -69,8 +74,8 @@ class IngestService(Service):
         :param windows: see ``PublishCalls``.
         :param list_members: see ``ForgetCalls``; called in the reactor's thread.
         :param list_silences: see ``SilenceCalls``; called in the reactor's thread.
+        :param describe_members: see ``NodeQueries``; called in the reactor's thread.
         :param has_local_port: also listen on ``local_target``.
-        :param describe_members: see ``GrpcServer``; called in the reactor's thread.
         """
         self.hosts = hosts
         self.local_target: str | None = None
@@ -99,26 +104,43 @@ class IngestService(Service):
 
         :raises OSError: the port cannot be opened.
         """
-        moves = self._node_ownership
         self._server = GrpcServer(
-            self._registry, self._inbox, self._wall_ms, self._access, self._refused, self._windows,
-            *((moves.owns_node, self._claim_node, self._connected_to_log) if moves is not None else ()),
-            list_members=lambda: self._ask_reactor(self._list_members),
-            list_silences=lambda: self._ask_reactor(self._list_silences),
-            describe_members=lambda: self._ask_reactor(self._describe_members),
-        )  # fmt: skip
+            self._registry,
+            self._inbox,
+            self._wall_ms,
+            access=self._access,
+            on_refused=self._report_refusals,
+            windows=self._windows,
+            list_members=partial(self._ask_reactor, self._list_members),
+            list_silences=partial(self._ask_reactor, self._list_silences),
+            describe_members=partial(self._ask_reactor, self._describe_members),
+            **self._shared_log_callbacks(),
+        )
         self.port = self._server.start(self.hosts, self.port, with_local_port=self._has_local_port)
         if self._server.local_port is not None:
             self.local_target = f"{LOCAL_HOST}:{self._server.local_port}"
         self.is_listening = True
         super().startService()
 
+    def _shared_log_callbacks(self) -> dict[str, Any]:
+        """Return the arguments that ``GrpcServer`` needs if other daemons share the log."""
+        ownership = self._node_ownership
+        if ownership is None:
+            return {}
+
+        async def claim_node(publisher: PublisherId) -> Iterable[KnownPublisher]:
+            return await self._ask_reactor(partial(ownership.claim_node, publisher))
+
+        return {
+            "owns_node": ownership.owns_node,
+            "claim_node": claim_node,
+            "connected_to_log": partial(self._ask_reactor, ownership.connected_publishers),
+        }
+
     def acknowledge_window(self, window: Window) -> None:
         """Acknowledge the events of a stored window, after it has been sent to dashboards.
 
         The thread that sends acks would otherwise take the interpreter lock from the reactor while it sends the window.
-        While nodes send few events, acks follow each other after ``ACK_INTERVAL_S``, because each one costs as much as
-        a message with events.
         """
         if not window.marks:
             return
@@ -129,7 +151,8 @@ class IngestService(Service):
             wait_s = max(0.0, self._acked_s + ACK_INTERVAL_S - self._reactor.seconds())
         if self._next_ack is None:
             self._next_ack = self._reactor.callLater(wait_s, self._acknowledge)
-        elif not wait_s and self._next_ack.getTime() > self._reactor.seconds():
+        elif wait_s == 0 and self._next_ack.getTime() > self._reactor.seconds():
+            # The ack was delayed while there were few events. Now there are many.
             self._next_ack.reset(0)
 
     def _cancel_ack(self) -> None:
@@ -139,37 +162,32 @@ class IngestService(Service):
 
     def _acknowledge(self) -> None:
         self._cancel_ack()
-        self._acked_s, self._unacked_events = self._reactor.seconds(), 0
-        stored, self._unacked_marks = self._unacked_marks, []
+        stored_marks = self._unacked_marks
+        self._unacked_marks = []
+        self._unacked_events = 0
+        self._acked_s = self._reactor.seconds()
         if self._server is not None:
-            self._server.acknowledge_marks(stored)
+            self._server.acknowledge_marks(stored_marks)
 
-    def _refused(self, counts: Counter[str], last: str) -> None:
+    def _report_refusals(self, counts: Counter[str], last: str) -> None:
         if self._refusal_log is not None:
             self._reactor.callFromThread(self._refusal_log.add_counts, counts, last)
 
     def release_node(self, node: int) -> None:
+        """End the stream of a node that belongs to another daemon now."""
         if self._server is not None:
             self._server.release_node(node)
-
-    async def _claim_node(self, publisher: PublisherId) -> Iterable[KnownPublisher]:
-        """Claim a node. Called in the gRPC thread."""
-        assert self._node_ownership is not None  # noqa: S101
-        return await self._ask_reactor(partial(self._node_ownership.claim_node, publisher))
-
-    async def _connected_to_log(self) -> Iterable[PublisherId]:
-        """Return the publishers that are connected according to the shared log. Called in the gRPC thread."""
-        assert self._node_ownership is not None  # noqa: S101
-        return await self._ask_reactor(self._node_ownership.connected_publishers)
 
     async def _ask_reactor(self, question: Callable[[], Deferred[_T]] | Callable[[], _T]) -> _T:
         """Call ``question`` in the reactor's thread, and return its result in the gRPC thread."""
         future: Future[Any] = Future()
 
         def ask() -> None:
-            if not future.set_running_or_notify_cancel():
-                return  # The caller has disconnected. From here on, a disconnect does not cancel the question.
-            maybeDeferred(question).addCallbacks(future.set_result, lambda failure: future.set_exception(failure.value))
+            # False if the caller has disconnected. After this call, a disconnect no longer cancels the question.
+            is_still_wanted = future.set_running_or_notify_cancel()
+            if is_still_wanted:
+                answer = maybeDeferred(question)
+                answer.addCallbacks(future.set_result, lambda failure: future.set_exception(failure.value))
 
         self._reactor.callFromThread(ask)
         result: _T = await asyncio.wrap_future(future)
@@ -193,11 +211,15 @@ class IngestService(Service):
         self._cancel_ack()
 
     def _to_deferred(self, future: "Future[None]") -> Deferred[None]:
+        """Return a Deferred that fires in the reactor's thread when the gRPC thread has completed ``future``."""
         deferred: Deferred[None] = Deferred()
 
         def done(result: "Future[Any]") -> None:
             error = result.exception()
-            self._reactor.callFromThread(deferred.errback if error else deferred.callback, error)
+            if error is None:
+                self._reactor.callFromThread(deferred.callback, None)
+            else:
+                self._reactor.callFromThread(deferred.errback, error)
 
         future.add_done_callback(done)
         return deferred

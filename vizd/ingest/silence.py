@@ -1,6 +1,7 @@
 """Handles ``BeginSilence`` and ``EndSilences`` calls, in the gRPC thread.
 
-See ``docs/reference/grpc.md``, "Silences".
+A silence suppresses notifications during planned work. The calls store the request in the log, so that it holds for all
+daemons and survives a restart. See ``docs/reference/grpc.md``, "Silences".
 """
 
 import re
@@ -8,13 +9,12 @@ from collections.abc import Awaitable, Callable, Sequence
 from typing import Any
 
 import grpc
-from google.protobuf.message import DecodeError
 from twisted.logger import Logger
 
 from vizd.eventlog.window import SilenceRequest
+from vizd.ingest.errors import StreamError, parse_request
 from vizd.ingest.members import ClusterMember, find_member
 from vizd.ingest.operator_marks import OperatorMarks
-from vizd.ingest.registry import StreamError
 from vizd.state.silences import Silence, Silences
 from vizd.wire.vizd_pb2 import BeginSilenceRequest, BeginSilenceResponse, EndSilencesResponse
 
@@ -57,13 +57,14 @@ class SilenceCalls:
     async def begin_silence(self, request: bytes, context: Any) -> BeginSilenceResponse:
         """The handler of ``VizIngestService.BeginSilence``."""
         try:
-            parsed = _parse_request(request)
+            parsed = parse_request(BeginSilenceRequest, request)
+            _check_limits(parsed)
             members = await self._select_members(parsed.nodes, context)
-            nodes = tuple(each.publisher.node for each in members)
+            nodes = tuple(member.publisher.node for member in members)
             silence = await self._begin(SilenceRequest(parsed.duration_ms, nodes, parsed.reason.strip()))
         except StreamError as why:
             await context.abort(grpc.StatusCode[why.code], why.details)
-        labels = [each.label for each in members]
+        labels = [member.label for member in members]
         _logger.info(
             "notifications about {subject} are silenced for {seconds} s at the request of {peer}, with the reason"
             " {reason!r}",
@@ -78,7 +79,8 @@ class SilenceCalls:
         """The handler of ``VizIngestService.EndSilences``. Any certificate may call it, because it hides nothing."""
         try:
             count = len(await self._list_silences())
-            # Also if this daemon knows none: another one may know a silence that was missing in a keyframe.
+            # A duration of 0 ends all silences. It is stored even if this daemon knows none: another daemon may know a
+            # silence that was missing in a keyframe.
             await self._marks.store(SilenceRequest(duration_ms=0).to_mark())
         except StreamError as why:
             await context.abort(grpc.StatusCode[why.code], why.details)
@@ -93,12 +95,14 @@ class SilenceCalls:
         """
         members = await self._list_members()
         named = {find_member(members, text) for text in texts}
-        for member in named or members:
+        silenced = named if texts else members
+        for member in silenced:
             if member.publisher.name:
                 self._check_name(context, member.publisher.name)
-        return sorted(named, key=lambda each: each.publisher.node)
+        return sorted(named, key=lambda member: member.publisher.node)
 
     async def _begin(self, request: SilenceRequest) -> Silence:
+        """Store a request, and return the silence that results from it."""
         # The fold applies the limit, because other daemons accept requests at the same time.
         await self._marks.store(request.to_mark())
         silences = await self._list_silences()
@@ -113,18 +117,10 @@ class SilenceCalls:
         raise StreamError("ABORTED", "the silence was stored, and has already ended")
 
 
-def _parse_request(raw: bytes) -> BeginSilenceRequest:
-    """Return a request that is within all limits.
-
-    :raises StreamError: INVALID_ARGUMENT.
-    """
-    try:
-        request = BeginSilenceRequest.FromString(raw)
-    except DecodeError as why:
-        raise StreamError("INVALID_ARGUMENT", f"{len(raw)} bytes are not a BeginSilenceRequest: {why}") from None
-    if problem := _find_problem(request):
+def _check_limits(request: BeginSilenceRequest) -> None:
+    problem = _find_problem(request)
+    if problem is not None:
         raise StreamError("INVALID_ARGUMENT", problem)
-    return request
 
 
 def _find_problem(request: BeginSilenceRequest) -> str | None:
@@ -134,6 +130,7 @@ def _find_problem(request: BeginSilenceRequest) -> str | None:
         return f"{len(request.nodes):,} nodes are too many: name at most {MAX_NODES}, or none for the whole cluster"
     if len(request.reason) > MAX_REASON_CHARACTERS:
         return f"the reason has {len(request.reason):,} characters: use at most {MAX_REASON_CHARACTERS}"
-    if control := _CONTROLS.search(request.reason):
+    control = _CONTROLS.search(request.reason)
+    if control:
         return f"the reason contains the control character {control[0]!a}: use one line of plain text"
     return None

@@ -6,9 +6,13 @@ from pathlib import Path
 import grpc
 
 from vizd.access.certificates import certificates_pem, key_pem
-from vizd.ingest.registry import StreamError
+from vizd.ingest.errors import StreamError
 
 __all__ = ["ServerTls", "check_certificate_name"]
+
+# An error message repeats only this much, because gRPC limits the size of a status.
+_MAX_LISTED_NAMES = 4
+_MAX_NAME_CHARACTERS = 80
 
 
 class ServerTls:
@@ -33,7 +37,10 @@ class ServerTls:
 
         :raises ValueError: one of them cannot be read.
         """
-        return cls(certificates_pem(cert), key_pem(key), certificates_pem(client_ca) if client_ca else None)
+        tls = cls(certificates_pem(cert), key_pem(key))
+        if client_ca:
+            tls.client_ca = certificates_pem(client_ca)
+        return tls
 
     def client_credentials(self) -> grpc.ChannelCredentials:
         """Return credentials for a client that trusts only this certificate, whichever CA has signed it."""
@@ -44,6 +51,7 @@ class ServerTls:
         served = self._key_and_cert
 
         def fetch_renewed() -> grpc.ServerCertificateConfiguration | None:
+            """gRPC calls this before each handshake. ``None`` tells it to keep its certificate."""
             nonlocal served
             if served is self._key_and_cert:
                 return None
@@ -51,7 +59,9 @@ class ServerTls:
             return grpc.ssl_server_certificate_configuration([served], self.client_ca)
 
         first = grpc.ssl_server_certificate_configuration([served], self.client_ca)
-        return grpc.dynamic_ssl_server_credentials(first, fetch_renewed, self.client_ca is not None)
+        return grpc.dynamic_ssl_server_credentials(
+            first, fetch_renewed, require_client_authentication=self.client_ca is not None
+        )
 
 
 def check_certificate_name(auth_context: Mapping[str, Sequence[bytes]], node_name: str) -> None:
@@ -63,9 +73,15 @@ def check_certificate_name(auth_context: Mapping[str, Sequence[bytes]], node_nam
     :raises StreamError: PERMISSION_DENIED, with the names of both.
     """
     names = auth_context.get("peer_dns") or auth_context.get("x509_common_name") or []
-    if node_name.encode() not in names:
-        listed = ", ".join(repr(name.decode(errors="replace")[:80]) for name in names[:4]) or "no name"
-        raise StreamError(
-            "PERMISSION_DENIED",
-            f"node_name is {node_name[:80]!r}, but the certificate contains {listed}: they must match",
-        )
+    if node_name.encode() in names:
+        return
+    quoted_names = [_quote(name.decode(errors="replace")) for name in names[:_MAX_LISTED_NAMES]]
+    listed = ", ".join(quoted_names) or "no name"
+    raise StreamError(
+        "PERMISSION_DENIED",
+        f"node_name is {_quote(node_name)}, but the certificate contains {listed}: they must match",
+    )
+
+
+def _quote(name: str) -> str:
+    return repr(name[:_MAX_NAME_CHARACTERS])

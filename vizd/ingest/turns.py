@@ -12,6 +12,7 @@ from collections import deque
 from dataclasses import dataclass, field
 from heapq import heappop, heappush
 from itertools import count
+from typing import NamedTuple
 
 from vizd.ingest.inbox import Inbox
 
@@ -32,17 +33,22 @@ MAX_UNUSED_IN_FLIGHT = 5_000
 """For a node that has sent little. If all nodes become loud at once, each has this many events on their way."""
 
 
+class _Taken(NamedTuple):
+    tick: int
+    events: int
+
+
 @dataclass(slots=True, eq=False)
 class StreamUsage:
     """What one stream has taken, and when it has waited. Times are numbers of ticks.
 
     :ivar taken: the tick and the number of events, for its last ticks with events.
-    :ivar finish: its place in the fair queue, in events.
+    :ivar finish: its place in the fair queue: the virtual finish time of its last piece, counted in events.
     :ivar waited_tick: when it last waited; ``None``: never.
     :ivar waiting_since_tick: the start of the waits that followed each other closely until then.
     """
 
-    taken: deque[tuple[int, int]] = field(default_factory=lambda: deque(maxlen=IN_FLIGHT_TICKS))
+    taken: deque[_Taken] = field(default_factory=lambda: deque(maxlen=IN_FLIGHT_TICKS))
     finish: int = 0
     waited_tick: int | None = None
     waiting_since_tick: int = 0
@@ -53,13 +59,15 @@ class StreamUsage:
 
     def add_taken(self, tick: int, events: int) -> None:
         """Record a turn."""
-        if self.taken and self.taken[-1][0] == tick:
-            events += self.taken.pop()[1]
-        self.taken.append((tick, events))
+        if self.taken and self.taken[-1].tick == tick:
+            events += self.taken.pop().events
+        self.taken.append(_Taken(tick, events))
 
 
 @dataclass(order=True, slots=True)
 class _Waiter:
+    """A stream in the queue. The lowest ``finish`` is served first, and of equal ones the first to arrive."""
+
     finish: int
     arrival: int
     events: int = field(compare=False)
@@ -86,20 +94,23 @@ class Turns:
         """Take a turn for this many events if that is possible without waiting. Return whether it was."""
         self._notice_tick()
         has_room = self._has_room and not self._waiters
-        if not has_room and usage.taken_since(self._tick) + events > self._equal_share:
-            return False
+        if not has_room:
+            wanted_events = usage.taken_since(self._tick) + events
+            if wanted_events > self._equal_share:
+                return False
         self._charge(usage, events)
         return True
 
     async def wait_for_turn(self, usage: StreamUsage, events: int) -> None:
         """Wait for a turn that ``take_now`` has refused, and take it."""
+        # A stream that has not waited lately starts where the queue is. It has saved no right to go first for long.
         usage.finish = max(usage.finish, self._served_finish) + events
         turn = asyncio.get_running_loop().create_future()
         heappush(self._waiters, _Waiter(usage.finish, next(self._arrivals), events, usage, turn))
-        began_tick = self._tick
+        first_tick = self._tick
         self.serve_waiters()
         await turn
-        self.record_wait(usage, began_tick)
+        self.record_wait(usage, first_tick)
 
     def serve_waiters(self) -> None:
         """Give turns to waiting streams while the allowance lasts. Call it after a tick."""
@@ -113,10 +124,10 @@ class Turns:
                 self._charge(waiter.usage, waiter.events)
                 waiter.turn.set_result(None)
 
-    def record_wait(self, usage: StreamUsage, began_tick: int) -> None:
+    def record_wait(self, usage: StreamUsage, first_tick: int) -> None:
         """Record that a stream has waited from this tick until now."""
-        if usage.waited_tick is None or began_tick - usage.waited_tick > BEHIND_TICKS:
-            usage.waiting_since_tick = began_tick
+        if usage.waited_tick is None or first_tick - usage.waited_tick > BEHIND_TICKS:
+            usage.waiting_since_tick = first_tick
         usage.waited_tick = self._inbox.tick_count
 
     def is_behind(self, usage: StreamUsage) -> bool:
@@ -141,7 +152,9 @@ class Turns:
 
     @property
     def _equal_share(self) -> int:
-        return max(1, (self._inbox.allowance or 0) // max(1, self.stream_count))
+        allowance = self._inbox.allowance or 0
+        streams = max(1, self.stream_count)
+        return max(1, allowance // streams)
 
     def _notice_tick(self) -> None:
         tick = self._inbox.tick_count

@@ -4,7 +4,7 @@ from tests.support.folds.folded_cluster import START_MS, RuleTests
 from tests.support.folds.strategies import sealed
 from tests.support.folds.windows import Windows, mark
 from vizd.eventlog.window import PublisherId, PublisherMark
-from vizd.ingest.publish import RefusedPublishers
+from vizd.ingest.refused_publishers import RefusedPublishers
 
 
 def refused(name: str = "node-2", incarnation: int = 1) -> PublisherMark:

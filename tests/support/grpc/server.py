@@ -42,7 +42,7 @@ class Daemon:
         self.registry = Registry()
         self.log = MemoryLog("here", 3_600_000, 1 << 30)
         self.windows: list[Window] = []
-        self.server = GrpcServer(self.registry, self.inbox, lambda: NOW_MS, access, self._refused)
+        self.server = GrpcServer(self.registry, self.inbox, lambda: NOW_MS, access=access, on_refused=self._refused)
         self.log.listen(self.windows.append)
         self.log.listen(lambda window: self.server.acknowledge_marks(window.marks))
         self._builder = WindowBuilder(self.log, NOW_MS, 0)

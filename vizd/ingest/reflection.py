@@ -1,0 +1,57 @@
+"""gRPC's server reflection, with which tools such as grpcurl work without a proto file.
+
+The protocol has two versions with the same messages. Tools try ``v1`` first, but grpcio-reflection only has
+``v1alpha``. This module serves both with the same code.
+"""
+
+from collections.abc import AsyncIterator, Callable
+from typing import Any
+
+from google.protobuf import descriptor_pool
+from google.protobuf.descriptor_pb2 import FileDescriptorProto
+from grpc_reflection.v1alpha import reflection, reflection_pb2
+
+__all__ = ["REFLECTION_SERVICES", "Reflection"]
+
+_V1 = "grpc.reflection.v1"
+_V1ALPHA = "grpc.reflection.v1alpha"
+REFLECTION_SERVICES = (f"{_V1}.ServerReflection", f"{_V1ALPHA}.ServerReflection")
+
+
+class Reflection:
+    """Answers calls of both versions."""
+
+    request_from_bytes: Callable[[bytes], Any] = reflection_pb2.ServerReflectionRequest.FromString
+
+    def __init__(self, names: tuple[str, ...]) -> None:
+        """:param names: the full names of the other services to list."""
+        pool = descriptor_pool.Default()
+        # A tool also asks for the description of each listed service, and so for that of ``v1``.
+        pool.Add(_v1_proto())
+        self._servicer = reflection.aio.ReflectionServicer((*names, *REFLECTION_SERVICES), pool)
+
+    async def handle_call(self, requests: AsyncIterator[Any], context: Any) -> None:
+        """Handle a call of ``ServerReflectionInfo``."""
+        async for answer in self._servicer.ServerReflectionInfo(requests, context):
+            await context.write(answer)
+
+
+def _v1_proto() -> FileDescriptorProto:
+    """Return the proto file of ``v1``, which differs from that of ``v1alpha`` only in its package name."""
+    proto = FileDescriptorProto()
+    reflection_pb2.DESCRIPTOR.CopyToProto(proto)
+    proto.name = "grpc/reflection/v1/reflection.proto"
+    proto.package = _V1
+    for message in proto.message_type:
+        for field in message.field:
+            if field.type_name:
+                field.type_name = _v1_type_name(field.type_name)
+    for service in proto.service:
+        for method in service.method:
+            method.input_type = _v1_type_name(method.input_type)
+            method.output_type = _v1_type_name(method.output_type)
+    return proto
+
+
+def _v1_type_name(type_name: str) -> str:
+    return type_name.replace(f".{_V1ALPHA}.", f".{_V1}.")
