@@ -2,7 +2,15 @@
 
 from twisted.trial.unittest import SynchronousTestCase
 
-from vizd.ingest.allowance import BUSY_SHARE, LIVE_SHARE, MAX_STEP, MIN_READING_SHARE, Allowance, CpuTimes
+from vizd.ingest.allowance import (
+    BUSY_SHARE,
+    LIVE_SHARE,
+    MAX_STEP,
+    MIN_READING_SHARE,
+    YIELDING_SHARE,
+    Allowance,
+    CpuTimes,
+)
 
 WINDOW_S = 0.05
 EVENT_S = 10e-6
@@ -33,10 +41,11 @@ class AllowanceTests(SynchronousTestCase):
 
     def test_live_dashboards_get_their_time_up_to_a_share(self) -> None:
         self.assert_takes(self.run_ticks(20, live_s=0.1 * WINDOW_S), BUSY_SHARE - 0.1)
-        self.assert_takes(self.run_ticks(20, live_s=3 * WINDOW_S), BUSY_SHARE - LIVE_SHARE)
+        self.assert_takes(self.run_ticks(20, live_s=3 * WINDOW_S), BUSY_SHARE - LIVE_SHARE - YIELDING_SHARE)
 
-    def test_clients_that_catch_up_take_nothing_from_the_nodes(self) -> None:
-        self.assert_takes(self.run_ticks(20, scheduled_s=WINDOW_S), BUSY_SHARE)
+    def test_clients_that_catch_up_take_only_a_small_share_from_the_nodes(self) -> None:
+        self.assert_takes(self.run_ticks(20, scheduled_s=0.03 * WINDOW_S), BUSY_SHARE - 0.03)
+        self.assert_takes(self.run_ticks(20, scheduled_s=WINDOW_S), BUSY_SHARE - YIELDING_SHARE)
 
     def test_other_work_leaves_the_nodes_a_share_and_they_get_the_rest_back_within_a_second(self) -> None:
         self.assert_takes(self.run_ticks(50, other_s=WINDOW_S), MIN_READING_SHARE * EVENT_S / READING_S)

@@ -8,8 +8,10 @@ from typing import NamedTuple
 
 __all__ = ["Allowance", "CpuTimes"]
 
-BUSY_SHARE = 0.88
-"""The share of a window for events and live dashboards. The rest is for answers and for clients that catch up."""
+BUSY_SHARE = 0.95
+"""The share of a window that is filled. The rest keeps a tick that takes a little longer from delaying the next."""
+YIELDING_SHARE = 0.08
+"""Work that gives way to the nodes counts up to this share, because it still delays a tick while it runs."""
 LIVE_SHARE = 0.45
 """Live dashboards count up to this share. If they need more, they are served less often, and the nodes lose nothing."""
 MIN_READING_SHARE = 0.1
@@ -19,6 +21,7 @@ MAX_STEP = 0.15
 """The allowance changes by at most this share in a tick, so that one long step, such as a keyframe, has little effect.
 """
 FIRST_EVENTS_PER_MS = 100
+"""Until there are measurements: about what a core takes."""
 MIN_EVENTS_PER_MS = 5
 MAX_EVENTS_PER_MS = 1_000
 """The limits are far from what a core takes. They keep a wrong measurement from having a lasting effect."""
@@ -38,6 +41,15 @@ class CpuTimes(NamedTuple):
     live_s: float = 0.0
     scheduled_s: float = 0.0
 
+    def since(self, earlier: "CpuTimes") -> "CpuTimes":
+        """Return the times that were used after ``earlier``."""
+        return CpuTimes(
+            process_s=self.process_s - earlier.process_s,
+            reading_s=self.reading_s - earlier.reading_s,
+            live_s=self.live_s - earlier.live_s,
+            scheduled_s=self.scheduled_s - earlier.scheduled_s,
+        )
+
 
 class Allowance:
     """:ivar events: the number of events for the next tick."""
@@ -54,10 +66,10 @@ class Allowance:
         """
         previous = self._previous or times
         self._previous = times
-        spent = CpuTimes(*(now_s - before_s for now_s, before_s in zip(times, previous, strict=True)))
-        factor = self._fitting_factor(spent)
+        factor = self._fitting_factor(times.since(previous))
+        # A tick that has not used its allowance does not show that a larger one would fit.
         if factor > 1 and not was_used_up:
-            return  # Nothing shows that more events would fit than the allowance has.
+            return
         step = min(max(factor, 1 - MAX_STEP), 1 + MAX_STEP)
         least = MIN_EVENTS_PER_MS * self._window_ms
         most = MAX_EVENTS_PER_MS * self._window_ms
@@ -67,7 +79,12 @@ class Allowance:
         """Return how many times the work of the last tick fits into a window."""
         window_s = self._window_ms / 1000
         excess_live_s = max(0.0, spent.live_s - LIVE_SHARE * window_s)
-        busy_s = spent.process_s - spent.scheduled_s - excess_live_s
+        yielding_s = spent.scheduled_s + excess_live_s
+        uncounted_s = max(0.0, yielding_s - YIELDING_SHARE * window_s)
+        busy_s = spent.process_s - uncounted_s
         if busy_s <= 0 or spent.reading_s <= 0:
+            # The tick had no events, so it is no reason to lower the allowance.
             return 1 + MAX_STEP
-        return max(BUSY_SHARE * window_s / busy_s, MIN_READING_SHARE * window_s / spent.reading_s)
+        filling_factor = BUSY_SHARE * window_s / busy_s
+        least_factor = MIN_READING_SHARE * window_s / spent.reading_s
+        return max(filling_factor, least_factor)
