@@ -119,7 +119,7 @@ def _absence_rest(
         shards = "all shards take writes"
     if {each.node for each in absences} <= cluster.members.unwatched and all(each.kind == SILENT for each in absences):
         return [inflected("check that --watch has [its address|their addresses]", len(absences)), shards]
-    if not all(each.node in cluster.members.still_reached for each in absences):
+    if not all(cluster.members.is_still_reached(each.node) for each in absences):
         return [_doubt(absences), shards]
     if affected.unseen:
         shards = shard_count("{shards} that the daemon can't see probably [takes|take] writes", len(affected.unseen))

@@ -22,7 +22,7 @@ from vizd.verdicts.client_writes import NodeWrites
 from vizd.verdicts.cluster import Cluster
 from vizd.verdicts.disks import NodeFsyncs
 from vizd.verdicts.event import LogTime
-from vizd.verdicts.members import FormerMember, Member
+from vizd.verdicts.node_evidence import FormerMember, Member
 from vizd.verdicts.reports import EndedReport, Report
 from vizd.verdicts.shard_evidence import Shard
 from vizd.verdicts.status import SubjectStatus

@@ -20,7 +20,7 @@ from vizd.state.newest.leadership import ShardTerm
 from vizd.state.nodes import Node
 from vizd.verdicts.event import LogTime
 from vizd.verdicts.leaders import Election, RaftEvidence
-from vizd.verdicts.members import Member
+from vizd.verdicts.node_evidence import Member
 from vizd.verdicts.phrases import short_name
 from vizd.verdicts.replicas import ReplicaEvidence
 from vizd.verdicts.reports import EndedReport, Report

@@ -1,6 +1,9 @@
 """Whether the writes of clients fail on a node, by the counters of the node itself.
 
 These are the best evidence of what users notice, so they outrank the claim of a leader. They do not name the shards.
+
+A watcher reads the counters and publishes them as Requests events, here called reports. A report with failed writes
+starts a series of ``Failures``. A node is failing if such a series lasts.
 """
 
 from collections.abc import Iterable
@@ -16,6 +19,7 @@ from vizd.verdicts.status import TALKING
 
 __all__ = ["FAILED", "NOT_LEADER", "UNANSWERED", "ClientWrites", "Failures", "NodeWrites", "has_operations"]
 
+# The outcomes of a write that has not succeeded.
 FAILED = "failed"
 UNANSWERED = "unanswered"
 NOT_LEADER = "not-leader"
@@ -25,20 +29,20 @@ _PERCENT = 10
 recording they were 20 % while half of the shards took no writes."""
 _MIN_REPORTS = 3
 """Fewer reports with failures are single events, however far they are apart."""
-_MIN_MS = 5_000
+_MIN_DURATION_MS = 5_000
 """Failures for a shorter time belong to an election."""
 _RECOVERED_MS = 7_000
 """Failures have ended after successes for this time. A client with a timeout of 5 s fails again before."""
 _MIN_RECOVERED_MS = 3_000
-"""The same if they have followed each other closely."""
+"""Failures that have followed each other closely have ended sooner, but not before this time."""
 _MOVED_MS = 12_000
 """They have also ended if the node has no write for this time, while others have. Timeouts of 10 s are usual."""
 _IDLE_MS = 60_000
-"""The same if no node has one."""
+"""They have also ended if no node has a write for this time."""
 _KEPT_MS = 20_000
-"""The share is that of this time."""
+"""The share of failed writes is that of the reports in this time."""
 _MAX_REPORTS = 40
-"""Of one node. A watcher sends one a second."""
+"""Limits the kept reports of a node that sends them faster than a watcher, which sends one a second."""
 _SETTLING_MS = 3_000
 """The answer "not leader" is judged after this time. By then the other nodes have reported the repeated request, and
 the node has reported a shard that the request has opened."""
@@ -57,13 +61,15 @@ class _Report(msgspec.Struct, array_like=True, frozen=True):
 
     @property
     def lost(self) -> int:
+        """The number of writes that have not succeeded."""
         return self.failed + self.unanswered + self.not_leader
 
 
 class Failures(msgspec.Struct, array_like=True, frozen=True):
     """A series of reports with failed writes.
 
-    :ivar since_ms: the time of the first one; ``last_ms``: that of the last one.
+    :ivar since_ms: the time of the first one.
+    :ivar last_ms: the time of the last one.
     :ivar count: their number.
     :ivar succeeding_ms: since when writes have only succeeded; ``None`` if none has since the last failure.
     :ivar reports: the recent ones, also those without failures. ``not_leader`` counts what no other node has served.
@@ -83,33 +89,34 @@ class Failures(msgspec.Struct, array_like=True, frozen=True):
     @property
     def percent(self) -> int:
         """The share of the recent writes that have not succeeded."""
-        lost = sum(each.lost for each in self.reports)
-        succeeded = sum(each.succeeded for each in self.reports)
-        return 100 * lost // max(1, lost + succeeded)
+        return self._percent_of(sum(report.lost for report in self.reports))
 
     @property
     def outcome(self) -> str:
         """What has happened to most of these: ``FAILED``, ``UNANSWERED`` or ``NOT_LEADER``."""
         counts = self._count_outcomes()
-        return max(counts, key=counts.__getitem__)
+        return max(counts, key=lambda outcome: counts[outcome])
 
     @property
     def outcome_percent(self) -> int:
         """The share of the recent writes with that outcome."""
-        total = sum(each.lost + each.succeeded for each in self.reports)
-        return 100 * max(self._count_outcomes().values()) // max(1, total)
+        return self._percent_of(max(self._count_outcomes().values()))
+
+    def _percent_of(self, write_count: int) -> int:
+        total = sum(report.lost + report.succeeded for report in self.reports)
+        return 100 * write_count // max(1, total)
 
     def _count_outcomes(self) -> dict[str, int]:
         return {
-            FAILED: sum(each.failed for each in self.reports),
-            UNANSWERED: sum(each.unanswered for each in self.reports),
-            NOT_LEADER: sum(each.not_leader for each in self.reports),
+            FAILED: sum(report.failed for report in self.reports),
+            UNANSWERED: sum(report.unanswered for report in self.reports),
+            NOT_LEADER: sum(report.not_leader for report in self.reports),
         }
 
     @property
     def recovery_ms(self) -> int:
         """The time of successes that ends it: twice the longest pause between its recent failures."""
-        times_ms = [each.at_ms for each in self.reports if each.lost]
+        times_ms = [report.at_ms for report in self.reports if report.lost]
         if not self.is_lasting or len(times_ms) < _MIN_REPORTS:
             return _RECOVERED_MS
         longest_ms = max(later_ms - earlier_ms for earlier_ms, later_ms in pairwise(times_ms))
@@ -118,7 +125,7 @@ class Failures(msgspec.Struct, array_like=True, frozen=True):
     @property
     def is_lasting(self) -> bool:
         """Whether it is more than an election or a few single failures."""
-        return self.count >= _MIN_REPORTS and self.duration_ms >= _MIN_MS
+        return self.count >= _MIN_REPORTS and self.duration_ms >= _MIN_DURATION_MS
 
 
 class NodeWrites(msgspec.Struct, array_like=True):
@@ -126,13 +133,19 @@ class NodeWrites(msgspec.Struct, array_like=True):
 
     :ivar recent: its reports of the last ``_SERVED_MS``.
     :ivar waiting: those that are not judged yet.
-    :ivar changed_ms: when it last opened a shard, or began or ceased to lead one.
+    :ivar changed_ms: when it last opened a shard, or started or ceased to lead one.
+    :ivar failures: the current series; ``None`` if there is none.
     """
 
     recent: tuple[_Report, ...] = ()
     waiting: tuple[_Report, ...] = ()
     changed_ms: int = 0
     failures: Failures | None = None
+
+    @property
+    def recent_successes(self) -> int:
+        """The number of successful writes in ``recent``."""
+        return sum(report.succeeded for report in self.recent)
 
 
 class ClientWrites:
@@ -167,7 +180,7 @@ class ClientWrites:
         writes.waiting = (*writes.waiting[-_MAX_REPORTS:], report)
 
     def process_role_change(self, node: int) -> None:
-        """Process that a node has opened a shard, or has begun or ceased to lead one."""
+        """Process that a node has opened a shard, or has started or ceased to lead one."""
         if node in self._nodes:
             self._nodes[node].changed_ms = self._time.now_ms
 
@@ -178,45 +191,52 @@ class ClientWrites:
     # Verdicts.
 
     def settle(self) -> set[int]:
-        """Judge the reports, once a second. Return the nodes whose writes have begun or ceased to fail, or fail in
-        another way.
+        """Judge the reports at the end of a window, if it starts a new second.
+
+        Return the nodes whose writes have started or ceased to fail, or now fail with another outcome.
         """
         self.recovered.clear()
         if not self._time.is_new_second or not (self._nodes or self.failing):
             return set()
         self._remove_old()
-        successes = sum(report.succeeded for each in self._nodes.values() for report in each.recent)
-        is_complete = self._have_all_reported()
+        all_successes = sum(writes.recent_successes for writes in self._nodes.values())
+        have_all_reported = self._have_all_reported()
         for node, writes in self._nodes.items():
-            of_others = successes - sum(each.succeeded for each in writes.recent)
-            self._judge_reports(node, writes, of_others if is_complete else None)
-            self._end_idle_failures(writes, have_others_writes=of_others > 0)
-        outcomes_before = {(node, each.outcome) for node, each in self.failing.items()}
+            other_successes = all_successes - writes.recent_successes
+            served_by_others = other_successes if have_all_reported else None
+            self._judge_reports(node, writes, served_by_others)
+            self._end_idle_failures(writes, have_others_writes=other_successes > 0)
+        outcomes_before = self._outcomes()
         self._find_failing()
-        outcomes = {(node, each.outcome) for node, each in self.failing.items()}
-        return {node for node, _ in outcomes ^ outcomes_before}
+        return {node for node, _ in self._outcomes() ^ outcomes_before}
+
+    def _outcomes(self) -> set[tuple[int, str]]:
+        return {(node, failures.outcome) for node, failures in self.failing.items()}
 
     def _remove_old(self) -> None:
         oldest_ms = self._time.now_ms - _SERVED_MS
         for node, writes in list(self._nodes.items()):
-            writes.recent = tuple(each for each in writes.recent if each.at_ms >= oldest_ms)
+            writes.recent = tuple(report for report in writes.recent if report.at_ms >= oldest_ms)
             # What fails because a node is away belongs to the verdict about the node.
             if node not in self._members or self._members[node].stream not in (TALKING, INTERRUPTED):
                 del self._nodes[node]
 
     def _find_failing(self) -> None:
-        self.failing = {
-            node: each.failures for node, each in self._nodes.items() if each.failures and each.failures.is_lasting
-        }
+        self.failing = {}
+        for node, writes in self._nodes.items():
+            if writes.failures is not None and writes.failures.is_lasting:
+                self.failing[node] = writes.failures
 
     def _have_all_reported(self) -> bool:
         """Return whether each node that may run has just reported its writes."""
-        reporting_count = sum(bool(each.recent) for each in self._nodes.values())
-        return reporting_count >= len(self._members) - self._members.liveness_counts[GONE]
+        reporting_count = sum(1 for writes in self._nodes.values() if writes.recent)
+        running_count = len(self._members) - self._members.liveness_counts[GONE]
+        return reporting_count >= running_count
 
-    def _judge_reports(self, node: int, writes: NodeWrites, of_others: int | None) -> None:
-        """
-        :param of_others: the recent successful writes of the other nodes; ``None`` if these are not known.
+    def _judge_reports(self, node: int, writes: NodeWrites, served_by_others: int | None) -> None:
+        """Add the waiting reports of a node to its series of failures, in order and as far as they can be judged.
+
+        :param served_by_others: the recent successful writes of the other nodes; ``None`` if these are not known.
         """
         now_ms = self._time.now_ms
         while writes.waiting:
@@ -224,18 +244,20 @@ class ClientWrites:
             if report.not_leader and now_ms - report.at_ms < _SETTLING_MS:
                 break
             writes.waiting = writes.waiting[1:]
-            report = replace(report, not_leader=_count_unserved(writes, report, of_others))
-            writes.failures = _continued(writes.failures, report)
+            unserved = _count_unserved(writes, report, served_by_others)
+            writes.failures = _continue_series(writes.failures, replace(report, not_leader=unserved))
             if writes.failures is None and node in self.failing:
                 self.recovered.add(node)
 
     def _end_idle_failures(self, writes: NodeWrites, *, have_others_writes: bool) -> None:
+        """End a series of failures if the node has long had no writes. Its clients have given up or moved on."""
         failures = writes.failures
         if failures is None:
             return
         if not have_others_writes:
             limit_ms = _IDLE_MS
-        elif failures.outcome == NOT_LEADER:  # That answer comes at once, so no client still waits for it.
+        elif failures.outcome == NOT_LEADER:
+            # That answer comes at once, so no client still waits for it.
             limit_ms = _RECOVERED_MS
         else:
             limit_ms = _MOVED_MS
@@ -246,8 +268,8 @@ class ClientWrites:
     # Keyframes.
 
     def rows(self) -> list[tuple[int, NodeWrites]]:
-        """Return a copy of the evidence."""
-        return [(node, replace(each)) for node, each in self._nodes.items()]
+        """Return a copy of the evidence, for a keyframe."""
+        return [(node, replace(writes)) for node, writes in self._nodes.items()]
 
     def restore(self, rows: Iterable[tuple[int, NodeWrites]]) -> None:
         """Restore the evidence from a keyframe."""
@@ -260,26 +282,36 @@ def has_operations(event: Event) -> bool:
     data = event.data
     if "writes_succeeded" not in data:
         return False
+    # An earlier watcher leaves these fields out, and the daemon then stores them as 0.
     outcomes = ("succeeded", "not_leader", "failed")
-    return all(data[each] == data[f"writes_{each}"] + data[f"reads_{each}"] for each in outcomes)
+    return all(data[outcome] == data[f"writes_{outcome}"] + data[f"reads_{outcome}"] for outcome in outcomes)
 
 
-def _count_unserved(writes: NodeWrites, report: _Report, of_others: int | None) -> int:
-    """Return how many of the writes that a node has answered with "not leader" no other node can have served."""
-    if of_others is None:
+def _count_unserved(writes: NodeWrites, report: _Report, served_by_others: int | None) -> int:
+    """Return how many of the writes that a node has answered with "not leader" no other node can have served.
+
+    The others are no failures: a client that gets this answer asks the leader instead.
+    """
+    if served_by_others is None:
         return 0
-    if writes.changed_ms >= report.at_ms - _SETTLING_MS:  # The first request to a shard opens it, and is refused.
+    # The first request to a shard opens it, and is refused.
+    if writes.changed_ms >= report.at_ms - _SETTLING_MS:
         return 0
-    return max(0, report.not_leader - of_others)
+    return max(0, report.not_leader - served_by_others)
 
 
-def _continued(failures: Failures | None, report: _Report) -> Failures | None:
+def _continue_series(failures: Failures | None, report: _Report) -> Failures | None:
     """Return a series of failures after the next report; ``None`` if there is none, or it has ended."""
-    if not report.lost and (failures is None or not report.succeeded):
+    # A report without writes shows nothing.
+    if not report.lost and not report.succeeded:
         return failures
-    was_lasting = failures is not None and failures.is_lasting
-    failures = failures or Failures(since_ms=report.at_ms, last_ms=report.at_ms)
-    kept = [each for each in failures.reports[-_MAX_REPORTS:] if report.at_ms - each.at_ms < _KEPT_MS]
+    if failures is None:
+        if not report.lost:
+            return None
+        failures = Failures(since_ms=report.at_ms, last_ms=report.at_ms)
+    was_lasting = failures.is_lasting
+
+    kept = [earlier for earlier in failures.reports[-_MAX_REPORTS:] if report.at_ms - earlier.at_ms < _KEPT_MS]
     failures = replace(failures, reports=(*kept, report))
     if report.lost:
         failures = replace(failures, last_ms=report.at_ms, count=failures.count + 1, succeeding_ms=None)
@@ -287,8 +319,12 @@ def _continued(failures: Failures | None, report: _Report) -> Failures | None:
         failures = replace(failures, succeeding_ms=report.at_ms)
     elif report.at_ms - failures.succeeding_ms >= failures.recovery_ms:
         return None
-    # A series ends only at a lower share, so that it does not end and begin again and again at the limit.
-    limit = _PERCENT // 2 if was_lasting or not report.lost else _PERCENT
-    # Single failures must not prolong a series that a burst has begun.
-    is_single = report.lost and 100 * report.lost < report.succeeded
-    return None if failures.percent < limit or (is_single and not was_lasting) else failures
+
+    if report.lost and not was_lasting:
+        # Single failures must not prolong a series that a burst has started.
+        is_single = 100 * report.lost < report.succeeded
+        has_ended = is_single or failures.percent < _PERCENT
+    else:
+        # A lower limit, so that a series does not end and start again and again at a share near ``_PERCENT``.
+        has_ended = failures.percent < _PERCENT // 2
+    return None if has_ended else failures

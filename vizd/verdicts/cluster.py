@@ -1,9 +1,13 @@
-"""The fold that makes the verdicts. Rules and incidents read the time, the members and the shards from it."""
+"""The fold that makes the verdicts: it processes each window of the log, in order.
+
+It passes the marks and events of a window to ``Members``, ``ClientWrites`` and ``Shards`` as evidence, and then has
+them judge what has changed. Rules and incidents read the time, the members and the shards from it.
+"""
 
 from collections.abc import Iterable, Mapping
 from typing import Any
 
-from vizd.eventlog.window import Position, Window
+from vizd.eventlog.window import Position, PublisherMark, Window
 from vizd.events.catalogue import KINDS
 from vizd.state.coverage import COMPLETE, Coverage
 from vizd.state.timeline.fold import Timeline
@@ -15,8 +19,10 @@ from vizd.verdicts.status import Statuses
 
 __all__ = ["Cluster"]
 
-_IS_DECODED = bytes(kind.type.name in ("Swim", "Raft", "Requests", "Watch") for kind in KINDS).ljust(256, b"\0")
-"""By the index of a kind. Of all other events the verdicts need only the node and the shard."""
+_DECODED_TYPES = ("Swim", "Raft", "Requests", "Watch")
+"""Of all other events the verdicts need only the kind, the node and the shard, which are known without decoding."""
+_IS_DECODED = bytes(kind.type.name in _DECODED_TYPES for kind in KINDS).ljust(256, b"\0")
+"""The table for ``Window.indexes_of``: 1 at the index of each kind of these types."""
 _ROLE_CHANGES = ("Leads", "Follows", "LeaderElected", "StepDown")
 
 
@@ -26,6 +32,7 @@ class Cluster:
     Its state is stored in the keyframes of ``Insight``.
 
     :ivar statuses: the verdicts about nodes and shards, which ``members`` and ``shards`` make.
+    :ivar client_writes: on which nodes the writes of clients fail.
     :ivar events: the events of the current window that were decoded, by their index.
     :ivar process_changes: ``restarted`` or ``disconnected``, by the index of the mark that shows it.
     :ivar replaced_marks: the indexes of the marks of processes that a newer one had replaced.
@@ -51,7 +58,13 @@ class Cluster:
         self.members = Members(self.time, self.statuses, forget_after_ms)
         self.client_writes = ClientWrites(self.time, self.members)
         self.shards = Shards(
-            self.time, self.statuses, self.members, self.client_writes, timeline, replication_factor, election_ms
+            time=self.time,
+            statuses=self.statuses,
+            members=self.members,
+            client_writes=self.client_writes,
+            timeline=timeline,
+            replication_factor=replication_factor,
+            election_ms=election_ms,
         )
         self.events: dict[int, Event] = {}
         self.process_changes: dict[int, str] = {}
@@ -62,18 +75,24 @@ class Cluster:
         self.clear_changes()
         self.time.advance(window)
         for mark_index, mark, event_indexes in group_by_mark(window, window.indexes_of(_IS_DECODED)):
-            if mark is not None and mark.is_of_node and (change := self.members.process_mark(mark)):
-                self.process_changes[mark_index] = change
-                if change == "restarted":
-                    self.client_writes.forget_node(mark.publisher.node)
-            is_replaced = mark is not None and mark.is_of_node and self.members.is_replaced(mark.publisher)
-            if is_replaced:
-                self.replaced_marks.add(mark_index)
+            if mark is not None and mark.is_of_node:
+                self._process_mark(mark_index, mark)
+            is_replaced = mark_index in self.replaced_marks
             for index in event_indexes:
-                self.events[index] = read_event(window, index, mark, is_replaced=is_replaced)
-                self._process_event(self.events[index])
+                event = read_event(window, index, mark, is_replaced=is_replaced)
+                self.events[index] = event
+                self._process_event(event)
         self.shards.process_facets(window.facets)
         self.settle()
+
+    def _process_mark(self, mark_index: int, mark: PublisherMark) -> None:
+        change = self.members.process_mark(mark)
+        if change is not None:
+            self.process_changes[mark_index] = change
+        if change == "restarted":
+            self.client_writes.forget_node(mark.publisher.node)
+        if self.members.is_replaced(mark.publisher):
+            self.replaced_marks.add(mark_index)
 
     def _process_event(self, event: Event) -> None:
         type_name = event.facet.kind.type.name
@@ -81,6 +100,7 @@ class Cluster:
             self.members.process_swim_event(event)
         elif type_name == "Raft":
             self.shards.process_raft_event(event)
+        # Requests and Watch events describe a running process.
         elif event.is_from_replaced_process:
             return
         elif type_name == "Requests":
@@ -107,7 +127,7 @@ class Cluster:
         self.replaced_marks.clear()
 
     def trim(self, before_ms: int) -> None:
-        """Remove the history before ``before_ms``, when the log begins. No verdict changes. Fast if there is none."""
+        """Remove the history before ``before_ms``, where the log starts. No verdict changes. Fast if there is none."""
         self.statuses.trim(before_ms)
         self.members.reports.trim(before_ms)
 
@@ -125,12 +145,17 @@ class Cluster:
     def node_text(self, node: int) -> str:
         """Return the name of a node; a text with its number if it has no name, or another member has the same."""
         label = self.members.labels[node]
-        return label if "#" in label else self.node_name(node) or f"node {node}"
+        # Only a label that would equal another one ends with "#" and the number of its node.
+        if "#" in label:
+            return label
+        return self.node_name(node) or f"node {node}"
 
     def engine_text(self, event: Event) -> str:
         """Return the text for the storage engine of an event, such as "shard 7 on node-1"."""
         name = self.node_text(event.subject_node)
-        return name if event.shard is None else f"shard {event.shard} on {name}"
+        if event.shard is None:
+            return name
+        return f"shard {event.shard} on {name}"
 
     def node_name(self, node: int) -> str | None:
         """Return the name of a node, or ``None`` if it has never published."""

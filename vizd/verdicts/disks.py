@@ -10,7 +10,6 @@ from typing import NamedTuple
 
 import msgspec
 
-from vizd.eventlog.window import INTERRUPTED
 from vizd.state.timeline.fold import Timeline
 from vizd.state.timeline.readings import StorageReading
 from vizd.verdicts.event import LogTime
@@ -18,10 +17,15 @@ from vizd.verdicts.members import Members
 
 __all__ = ["IDLE", "QUIET", "Disks", "NodeFsyncs", "Surroundings"]
 
-QUIET, BLOCKED, IDLE = "quiet", "blocked", "idle"
-"""The states of a node whose steady fsyncs have ended: the reason is not known; a failure began at the same time; it
-has been quiet for so long that its clients are taken to have stopped."""
-_MISSED_SECONDS = 6
+# The states of a node whose steady fsyncs have ended.
+QUIET = "quiet"
+"""The reason is not known."""
+BLOCKED = "blocked"
+"""A failure started at the same time."""
+IDLE = "idle"
+"""It has been quiet for so long that its clients are taken to have stopped."""
+
+_NODE_MISSED_SECONDS = 6
 """The fsyncs of a node have stopped if it has none in this many seconds in which its leaders have some. By then,
 a node that sends nothing at all is silent."""
 _MAX_PAUSE_MS = 4_000
@@ -35,11 +39,13 @@ _MISSING_FSYNCS = 20
 a pause once in 500 million."""
 _RATE_S = 30
 """The earlier rate is that of this time, or of the whole run."""
-_MAX_LAG_MS = 30_000
-"""A longer lag is taken to be a clock that was set back."""
+_MAX_FSYNC_LAG_MS = 30_000
+"""A node whose messages lag has that much longer to report an fsync. A longer lag is taken to be a clock that was set
+back."""
 _IDLE_AFTER_MS = 60_000
+"""A node is ``QUIET`` for this time. Without a limit, a cluster without clients would stay in doubt for ever."""
 _TOGETHER_MS = 15_000
-"""A failure that begins within this time of the last fsync may be its reason. Some are noticed only after 10 s."""
+"""A failure that starts within this time of the last fsync may be its reason. Some are noticed only after 10 s."""
 
 
 class NodeFsyncs(msgspec.Struct, array_like=True):
@@ -48,7 +54,7 @@ class NodeFsyncs(msgspec.Struct, array_like=True):
     :ivar fsync_ms: when it last had one.
     :ivar counted_s: the last second in which it had one, or missed one.
     :ivar missed: the number of seconds since then in which the leader of one of its shards had one.
-    :ivar run_ms: when its last run of fsyncs began; ``None`` if it is not known how that run has ended.
+    :ivar run_ms: when its last run of fsyncs started; ``None`` if it is not known how that run has ended.
     :ivar rate: the fsyncs per second in that run; ``None`` until the run has ended.
     :ivar pause: ``QUIET``, ``BLOCKED`` or ``IDLE``; empty while its fsyncs are as usual.
     """
@@ -64,7 +70,7 @@ class NodeFsyncs(msgspec.Struct, array_like=True):
 class Surroundings(NamedTuple):
     """What the shards know about quiet nodes. It is costly, so it is only asked for while there are some.
 
-    :ivar failures_ms: returns when each failure of a node or shard began that lasts.
+    :ivar failures_ms: returns when each ongoing failure of a node or a shard started.
     :ivar peers: returns the nodes that had stored the same shards as a node in its run, given the start of the run.
     """
 
@@ -73,7 +79,7 @@ class Surroundings(NamedTuple):
 
 
 class Disks(dict[int, NodeFsyncs]):
-    """The nodes that have reported fsyncs."""
+    """The fsyncs of each node that has reported some."""
 
     def __init__(self, time: LogTime, members: Members, timeline: Timeline) -> None:
         super().__init__()
@@ -87,18 +93,26 @@ class Disks(dict[int, NodeFsyncs]):
 
     def has_missed_writes(self, node: int) -> bool:
         """Return whether others have stored writes that a node should have stored, too."""
-        return node in self and self[node].missed >= _MISSED_SECONDS
+        return node in self and self[node].missed >= _NODE_MISSED_SECONDS
 
     def is_quiet(self, node: int, fsync_s: int) -> bool:
-        """Return whether a node is ``QUIET``, after a run in which one of its replicas had its last fsync."""
+        """Return whether one replica of a node is ``QUIET``.
+
+        :param fsync_s: the second of the last fsync of that replica.
+        """
         disk = self.get(node)
-        return disk is not None and disk.pause == QUIET and fsync_s >= (disk.run_ms or 0) // 1_000
+        if disk is None or disk.pause != QUIET:
+            return False
+        # A replica that had no writes in the last run of its node was idle anyway.
+        run_s = (disk.run_ms or 0) // 1_000
+        return fsync_s >= run_s
 
     def writing_nodes(self) -> set[int]:
         """Return the nodes that have had fsyncs throughout the last seconds. One that has just resumed is none."""
         recent_ms = self._time.now_ms - _MAX_PAUSE_MS
-        runs = ((node, disk.run_ms, disk.fsync_ms) for node, disk in self.items() if disk.run_ms is not None)
-        return {node for node, from_ms, to_ms in runs if from_ms <= recent_ms <= to_ms}
+        return {
+            node for node, disk in self.items() if disk.run_ms is not None and disk.run_ms <= recent_ms <= disk.fsync_ms
+        }
 
     # Evidence.
 
@@ -110,20 +124,22 @@ class Disks(dict[int, NodeFsyncs]):
         run_ms = now_ms
         if before is not None and before.run_ms is not None and now_ms - before.fsync_ms <= _MAX_PAUSE_MS:
             run_ms = before.run_ms
-        self[node] = NodeFsyncs(now_ms, self._time.second, run_ms=run_ms)
+        self[node] = NodeFsyncs(fsync_ms=now_ms, counted_s=self._time.second, run_ms=run_ms)
         return was_doubted
 
     def expect_fsyncs(self, nodes: Iterable[int]) -> list[int]:
-        """Expect an fsync of these followers, since their leader has had one. Return those whose fsyncs count as
-        stopped from now on.
+        """Expect an fsync of these followers, since their leader has had one.
+
+        Return those whose fsyncs count as stopped from now on.
         """
         stopped = []
         for node in nodes:
             disk = self[node]
+            # A node follows many shards, but each second counts once.
             if disk.counted_s != self._time.second:
                 disk.counted_s = self._time.second
                 disk.missed += 1
-                if disk.missed == _MISSED_SECONDS:
+                if disk.missed == _NODE_MISSED_SECONDS:
                     stopped.append(node)
         return stopped
 
@@ -136,8 +152,8 @@ class Disks(dict[int, NodeFsyncs]):
         if not (members.is_in_step(leader) and members.is_in_step(follower)):
             return False
         now_ms = self._time.now_ms
-        leader_lag_ms = min(members[leader].lag_ms, _MAX_LAG_MS)
-        follower_lag_ms = min(members[follower].lag_ms, _MAX_LAG_MS)
+        leader_lag_ms = min(members[leader].lag_ms, _MAX_FSYNC_LAG_MS)
+        follower_lag_ms = min(members[follower].lag_ms, _MAX_FSYNC_LAG_MS)
         may_have_stored_it = now_ms - self[follower].fsync_ms < leader_lag_ms
         may_be_on_its_way = now_ms - (self[leader].run_ms or 0) < follower_lag_ms
         return not (may_have_stored_it or may_be_on_its_way)
@@ -149,10 +165,12 @@ class Disks(dict[int, NodeFsyncs]):
         if disk is None or member is None:
             self.pop(node, None)
             return
+        # It may not get the writes of its leaders.
         if not self._members.is_up(node):
-            disk.missed = 0  # It may not get the writes of its leaders.
-        is_away = member.away_ms is not None and member.stream != INTERRUPTED
-        if is_away or member.process_ms > disk.fsync_ms:
+            disk.missed = 0
+        # Its run has ended with its stream or its process, which says nothing about its disk.
+        has_restarted = member.process_ms > disk.fsync_ms
+        if member.is_away or has_restarted:
             disk.run_ms = None
             disk.pause = ""
 
@@ -163,16 +181,23 @@ class Disks(dict[int, NodeFsyncs]):
         paused = {node for node, disk in self.items() if disk.pause or self._has_paused(node, disk)}
         if all(self[node].pause == IDLE for node in paused):
             return []
-        before = {node: (self[node].pause, self.has_stopped(node)) for node in paused}
+        before = {node: self._state(node) for node in paused}
+
         failures_ms = surroundings.failures_ms()
         failures_ms += [disk.fsync_ms for node, disk in self.items() if self.has_missed_writes(node)]
         failures_ms.sort()
         for node in paused:
             self[node].pause = self._judge_pause(self[node], failures_ms)
+
         quiet = [node for node in paused if self[node].pause == QUIET]
-        for node in self._stopped_alone(quiet, surroundings):
-            self[node].missed = _MISSED_SECONDS
-        return sorted(node for node in paused if before[node] != (self[node].pause, self.has_stopped(node)))
+        if quiet and self._have_stopped_alone(quiet, surroundings):
+            for node in quiet:
+                self[node].missed = _NODE_MISSED_SECONDS
+        return sorted(node for node in paused if self._state(node) != before[node])
+
+    def _state(self, node: int) -> tuple[str, bool]:
+        """Return all about a paused node that the verdicts of its shards depend on."""
+        return self[node].pause, self.has_stopped(node)
 
     def _has_paused(self, node: int, disk: NodeFsyncs) -> bool:
         """Return whether a node had steady fsyncs, and has had none for much longer than chance explains."""
@@ -183,6 +208,7 @@ class Disks(dict[int, NodeFsyncs]):
             return False
         if disk.rate is None:
             disk.rate = self._rate(node, disk.run_ms, disk.fsync_ms)
+        # The rate is per second.
         return disk.rate * pause_ms >= _MISSING_FSYNCS * 1_000
 
     def _observed_pause_ms(self, node: int, disk: NodeFsyncs) -> int:
@@ -202,27 +228,35 @@ class Disks(dict[int, NodeFsyncs]):
         return sum(reading.bins.values()) / (to_s - from_s)
 
     def _judge_pause(self, disk: NodeFsyncs, failures_ms: Sequence[int]) -> str:
-        """:param failures_ms: sorted."""
+        """Return the state of a node whose steady fsyncs have ended.
+
+        :param failures_ms: when each ongoing failure started, in order.
+        """
         if disk.pause == IDLE:
             return IDLE
+        # The node has gone on writing after earlier failures, so they are not the reason.
         first = bisect_left(failures_ms, disk.fsync_ms - _TOGETHER_MS)
         if first < len(failures_ms):
-            began_together = failures_ms[first] <= disk.fsync_ms + _TOGETHER_MS
+            has_started_together = failures_ms[first] <= disk.fsync_ms + _TOGETHER_MS
             # One failure often turns into another, as when a partitioned node is killed. That is no recovery.
-            if began_together or disk.pause == BLOCKED:
+            if has_started_together or disk.pause == BLOCKED:
                 return BLOCKED
-        return IDLE if self._time.now_ms - disk.fsync_ms >= _IDLE_AFTER_MS else QUIET
+        if self._time.now_ms - disk.fsync_ms >= _IDLE_AFTER_MS:
+            return IDLE
+        return QUIET
 
-    def _stopped_alone(self, quiet: Collection[int], surroundings: Surroundings) -> list[int]:
-        """Return the quiet nodes of a part of the cluster that has stopped while another part continues.
+    def _have_stopped_alone(self, quiet: Collection[int], surroundings: Surroundings) -> bool:
+        """Return whether the quiet nodes are a part of the cluster that has stopped while another part continues.
 
         No leader can show that their disks hang, because they share no shard with a node that continues. If they did
         share one, that node would have stopped its writes to the shard as well, which points to the clients.
         """
         writing = self.writing_nodes()
-        if not quiet or not any(map(self._members.is_in_step, writing)):  # Old fsyncs show nothing about now.
-            return []
+        # Old fsyncs show nothing about now.
+        if not any(self._members.is_in_step(node) for node in writing):
+            return False
         for node in quiet:
-            if not writing.isdisjoint(surroundings.peers(node, self[node].run_ms or 0)):
-                return []
-        return list(quiet)
+            peers = surroundings.peers(node, self[node].run_ms or 0)
+            if not writing.isdisjoint(peers):
+                return False
+        return True

@@ -1,4 +1,8 @@
-"""What verdicts and rules receive from the log: decoded events, and the time."""
+"""What verdicts and rules receive from the log: decoded events, and the time.
+
+A window of the log has its events as JSON, and marks: notes on the streams of the publishers. Each mark accounts for
+some of the events, in order.
+"""
 
 from bisect import bisect_left
 from collections.abc import Iterator, Mapping, Sequence
@@ -9,11 +13,13 @@ import msgspec
 from vizd.eventlog.window import START, Position, PublisherMark, Window
 from vizd.events.facet import Facet
 
-__all__ = ["Event", "LogTime", "group_by_mark", "read_event"]
+__all__ = ["NEVER_MS", "Event", "LogTime", "group_by_mark", "read_event"]
 
-_decode = msgspec.json.Decoder().decode
+NEVER_MS = 2**63
+"""Later than every time of the log."""
 _PAUSE_MS = 5_000
 """A daemon that runs makes a window in each second. If the log advances by more than this, it did not run."""
+_decode = msgspec.json.Decoder().decode
 
 
 class LogTime(msgspec.Struct, array_like=True):
@@ -47,10 +53,12 @@ class LogTime(msgspec.Struct, array_like=True):
         """Start the next window."""
         if self.now_ms and window.end_ms - self.now_ms > _PAUSE_MS:
             self.listening_ms = window.end_ms
+        # The clock of a daemon can be set back, but the time of the log never decreases.
         self.now_ms = max(self.now_ms, window.end_ms)
         self.window_start_ms = window.start_ms
         self.position = window.position
-        self.previous_second, self.second = self.second, window.start_ms // 1_000
+        self.previous_second = self.second
+        self.second = window.start_ms // 1_000
 
     def restore(self, stored: "LogTime") -> None:
         """Take the values of a keyframe."""
@@ -65,6 +73,7 @@ class Event(NamedTuple):
     :ivar kind: such as ``LeaderElected``.
     :ivar node: the publisher.
     :ivar shard: the shard of the event, or the shard whose engine produced it.
+    :ivar facet: what the log knows about the event without decoding it: its kind, its nodes and its shard.
     :ivar data: the fields of the type and of the kind.
     :ivar restated: the event repeats known state.
     :ivar is_from_replaced_process: a newer process has replaced the process that sent the event.
@@ -86,11 +95,10 @@ class Event(NamedTuple):
 
     @property
     def engine_subject(self) -> dict[str, Any]:
-        """The subject of a finding about the storage engine of the event: the node and, if the event has one, the
-        shard.
-        """
-        shard = {} if self.shard is None else {"shard": self.shard}
-        return {"node": self.subject_node, **shard}
+        """The subject of a finding about the storage engine of the event: its node, and its shard if it has one."""
+        if self.shard is None:
+            return {"node": self.subject_node}
+        return {"node": self.subject_node, "shard": self.shard}
 
 
 def read_event(window: Window, index: int, mark: PublisherMark | None, *, is_replaced: bool) -> Event:
@@ -102,11 +110,13 @@ def read_event(window: Window, index: int, mark: PublisherMark | None, *, is_rep
     facet = window.facets[index]
     decoded = _decode(window.fragments[index])
     data = decoded["event"]["data"]
+    # In the JSON, a kind is either its name, or an object with its name and its own fields.
     kind = data.get("kind")
     if isinstance(kind, dict):
         data |= kind
     data.pop("kind", None)
     restated = mark is not None and mark.restated
+    # Without keywords, which are slower. This runs for each event that a verdict or a rule needs.
     return Event(decoded["ts"], facet.kind.name, decoded["node"], facet.shard, facet, data, restated, is_replaced)
 
 
@@ -119,12 +129,12 @@ def group_by_mark(
 
     :param event_indexes: in order.
     """
-    events_before = 0
-    first = 0
+    accounted_events = 0
+    start = 0
     for mark_index, mark in enumerate(window.marks):
-        events_before += mark.events
-        end = bisect_left(event_indexes, events_before, first)
-        yield mark_index, mark, event_indexes[first:end]
-        first = end
-    if first < len(event_indexes):
-        yield len(window.marks), None, event_indexes[first:]
+        accounted_events += mark.events
+        end = bisect_left(event_indexes, accounted_events, start)
+        yield mark_index, mark, event_indexes[start:end]
+        start = end
+    if start < len(event_indexes):
+        yield len(window.marks), None, event_indexes[start:]

@@ -1,6 +1,6 @@
 """Which election of a shard counts.
 
-A higher term outranks a lower one, but a term belongs to the process that won it. Terms begin again if a cluster was
+A higher term outranks a lower one, but a term belongs to the process that won it. Terms start again if a cluster was
 wiped or does not store them. So a later election in a lower term counts as soon as that process is not talking.
 
 A watcher sees only that a node claims a shard. A former leader goes on claiming it for a while, so the newest claim
@@ -11,10 +11,12 @@ import msgspec
 
 from vizd.verdicts.members import Members
 
-__all__ = ["MAX_CANDIDATES", "Election", "RaftEvidence"]
+__all__ = ["ENDED_PROCESS", "MAX_CANDIDATES", "Election", "RaftEvidence"]
 
 MAX_CANDIDATES = 8
-"""The number of candidates of a shard that are counted."""
+"""The number of candidates, and of claims, that are kept for a shard. Raft groups have up to seven replicas."""
+ENDED_PROCESS = -1
+"""Stands for the incarnation of a process that a newer one has replaced. It equals no real incarnation."""
 
 
 class Election(msgspec.Struct, array_like=True, frozen=True):
@@ -34,10 +36,13 @@ class Election(msgspec.Struct, array_like=True, frozen=True):
     reporter: int
     is_step_down: bool = False
 
-    def is_same_leadership(self, node: int, incarnation: int | None, term: int) -> bool:
-        """Return whether this election has made a process the leader, in that term or in one that is not known."""
-        is_same_process = (self.node, self.incarnation) == (node, incarnation)
-        return is_same_process and not self.is_step_down and self.term in (None, term)
+    def is_won_by(self, node: int, incarnation: int | None) -> bool:
+        """Return whether this election has made a process the leader."""
+        return not self.is_step_down and self.node == node and self.incarnation == incarnation
+
+    def has_process_ended(self, members: Members) -> bool:
+        """Return whether the process that it is about may have ended."""
+        return members.have_ended({self.node: self.incarnation})
 
 
 class RaftEvidence(msgspec.Struct, array_like=True):
@@ -63,34 +68,49 @@ class RaftEvidence(msgspec.Struct, array_like=True):
     def add_election(self, new: Election) -> None:
         """Process a LeaderElected or a StepDown."""
         known = self.election
-        if known is not None and (known.term is None or new.term is None):
-            if _follows(new, known) and (new.at_ms >= known.at_ms or new.node == known.node):
-                self.election, self.rival, self.candidates = new, None, frozenset()
-        elif known is not None and (new.term or 0) < (known.term or 0):
-            if new.at_ms >= known.at_ms and _follows(new, self.rival):
+        if known is None:
+            self._set_election(new)
+        elif known.term is None or new.term is None:
+            # Without terms, the time decides. The reports about one node arrive in order, whatever their times.
+            is_later = new.at_ms >= known.at_ms or new.node == known.node
+            if is_later and _may_replace(new, known):
+                self._set_election(new)
+        elif new.term < known.term:
+            # Terms may have started again. It counts when the process of the higher term stops talking.
+            if new.at_ms >= known.at_ms and _may_replace(new, self.rival):
                 self.rival = new
-        elif known is None or new.term != known.term or _follows(new, known):
-            self.election, self.rival, self.candidates = new, None, frozenset()
+        elif new.term > known.term or _may_replace(new, known):
+            self._set_election(new)
+
+    def _set_election(self, election: Election) -> None:
+        self.election = election
+        self.rival = None
+        self.candidates = frozenset()
 
     def add_claim(self, new: Election) -> None:
-        """Process that a watched node leads the shard, or does not. A new stream repeats what is known."""
-        known = next((each for each in self.claims if each.node == new.node), None)
-        if known is not None and known.incarnation == new.incarnation and not new.is_step_down:
+        """Process that a watched node leads the shard, or does not."""
+        # A new stream of the watcher repeats what is known. That must not make an old claim the newest one.
+        if not new.is_step_down and any(claim.is_won_by(new.node, new.incarnation) for claim in self.claims):
             return
-        self.claims = tuple(each for each in self.claims if each is not known)[-MAX_CANDIDATES:]
-        last = self.election
+        other_claims = tuple(claim for claim in self.claims if claim.node != new.node)
+        self.claims = other_claims[-MAX_CANDIDATES:]
         if not new.is_step_down:
             self.claims += (new,)
             self.add_election(new)
-        elif last and not last.is_step_down and (last.node, last.incarnation) == (new.node, new.incarnation):
+        # Each follower says that it does not lead. Only that of the leader ends a leadership.
+        elif self.election is not None and self.election.is_won_by(new.node, new.incarnation):
             self.add_election(new)
 
     def add_commit_index(self, node: int, index: int, second: int) -> None:
         """Process the commit index of a watched node. That of a leader rises only with a majority."""
-        if self.election is not None and self.election.node == node and not self.election.is_step_down:
-            if self.commit is not None and self.commit[0] == node and index > self.commit[1]:
+        election = self.election
+        if election is None or election.is_step_down or election.node != node:
+            return
+        if self.commit is not None:
+            last_node, last_index = self.commit
+            if node == last_node and index > last_index:
                 self.committed_s = second
-            self.commit = node, index
+        self.commit = (node, index)
 
     def add_vote(self, candidate: int, at_ms: int, *, is_led: bool) -> None:
         """Process a VoteReq or a VoteGranted. It does not end a leadership: an isolated node asks in vain."""
@@ -98,18 +118,24 @@ class RaftEvidence(msgspec.Struct, array_like=True):
         if not is_led and len(self.candidates) < MAX_CANDIDATES:
             self.candidates |= {candidate}
 
-    def current(self, members: Members) -> Election | None:
-        """Return the election that counts now."""
+    def update_election(self, members: Members) -> Election | None:
+        """Let a rival or another claim take over if the election no longer counts. Return the one that counts now."""
         known = self.election
-        if self.rival is not None and known is not None and members.have_ended({known.node: known.incarnation}):
-            self.election, self.rival, self.candidates = self.rival, None, frozenset()
-        elif known is not None and known.is_step_down:
-            for claim in self.claims:  # Two nodes have claimed the shard, and the other one still does.
-                if not members.have_ended({claim.node: claim.incarnation}):
+        if known is None:
+            return None
+        if self.rival is not None and known.has_process_ended(members):
+            self._set_election(self.rival)
+        elif known.is_step_down:
+            # Several nodes may have claimed the shard. The newest claim that still holds counts.
+            for claim in self.claims:
+                if not claim.has_process_ended(members):
                     self.election = claim
         return self.election
 
 
-def _follows(new: Election, known: Election | None) -> bool:
-    """Return whether an event replaces one of the same rank. Only a leader, or its reporter, ends its leadership."""
-    return not new.is_step_down or (known is not None and new.node in (known.node, known.reporter))
+def _may_replace(new: Election, known: Election | None) -> bool:
+    """Return whether an event replaces one of the same rank."""
+    if not new.is_step_down:
+        return True
+    # Only a leader, or the node that has reported its election, ends its leadership.
+    return known is not None and new.node in (known.node, known.reporter)

@@ -26,18 +26,26 @@ MAX_NAME = 24
 """The number of characters. Longer names are shortened in the middle, because they often differ at the end."""
 _MAX_LONG_NAME = 64
 """The same for names that would otherwise be equal."""
-_NUMBERED = re.compile(r"(?:node-?)?([0-9]{1,10})")
-_DIGITS = re.compile(r"([0-9]+)")
-_ALLOWED_MARKS = "-_.:"
-_INVISIBLE_LETTERS = "\u115f\u1160\u3164\uffa0"
-_RIGHT_TO_LEFT = ("R", "AL")
-_ISOLATE, _END_ISOLATE = "\u2068", "\u2069"
+_MAX_READ_NAME = 16 * MAX_NAME
+"""Further characters of a name are ignored, which limits the work for each name."""
 MAX_LISTED = 8
 """A sentence lists at most this many nodes or shards, and gives the number of more."""
+
+_NUMBERED = re.compile(r"(?:node-?)?([0-9]{1,10})")
+_DIGITS = re.compile(r"([0-9]+)")
+_PUNCTUATION = "-_.:"
+"""What a name may contain beside letters and digits."""
+_INVISIBLE_LETTERS = "\u115f\u1160\u3164\uffa0"
+"""The Hangul fillers. Unicode counts them as letters."""
+_RIGHT_TO_LEFT = ("R", "AL")
+_ISOLATE = "\u2068"
+"""The direction of the text up to ``_END_ISOLATE`` does not affect the text around it."""
+_END_ISOLATE = "\u2069"
 _LOWER_CASE = ("fsync ",)
-"""Names that have no capital letter at the beginning of a sentence, either."""
+"""Names that have no capital letter at the start of a sentence, either."""
 _FORMS = re.compile(r"\[([^|\]]*)\|([^\]]*)\]")
-_SECOND_MS, _MINUTE_S, _HOUR_S, _DAY_S = 1_000, 60, 3_600, 86_400
+"""A singular and a plural, such as ``[is|are]``."""
+_UNIT_S = {"s": 1, "min": 60, "h": 3_600, "d": 86_400}
 
 
 def short_name(number: int, name: str | None, limit: int = MAX_NAME) -> str:
@@ -46,62 +54,81 @@ def short_name(number: int, name: str | None, limit: int = MAX_NAME) -> str:
     This is ``node 2`` for ``node-2``, ``node2`` and ``2``, and for node 2 without a usable name. Other names become one
     word of at most ``limit`` characters. A host name that is too long loses its domain first.
     """
-    numbered = _NUMBERED.fullmatch(name or "")
+    name = name or ""
+    numbered = _NUMBERED.fullmatch(name)
     if numbered:
         return f"node {numbered[1]}"
-    word = _as_word((name or "")[: 16 * MAX_NAME])
+    word = _as_word(name[:_MAX_READ_NAME])
     if not word:
         return f"node {number}"
     host = word.partition(".")[0]
+    # The first number of an IP address is no host name.
     if len(word) > limit and not host.isdigit():
         word = host
     if len(word) > limit:
-        word = f"{word[: limit // 2]}…{word[limit // 2 + 1 - limit :]}"
-    if any(unicodedata.bidirectional(each) in _RIGHT_TO_LEFT for each in word):
+        start_length = limit // 2
+        end_length = limit - start_length - len("…")
+        word = f"{word[:start_length]}…{word[-end_length:]}"
+    if any(unicodedata.bidirectional(character) in _RIGHT_TO_LEFT for character in word):
         return f"{_ISOLATE}{word}{_END_ISOLATE}"
     return word
 
 
 def _as_word(name: str) -> str:
-    """Return the name with only letters, digits and ``_ALLOWED_MARKS``."""
+    """Return the name with only letters, digits and ``_PUNCTUATION``. Other visible characters become ``_``."""
     word = ""
     for character in name:
-        kind = unicodedata.category(character)
-        if kind == "Cf" or character in _INVISIBLE_LETTERS:
+        category = unicodedata.category(character)
+        is_invisible = category == "Cf" or character in _INVISIBLE_LETTERS
+        is_accent = category.startswith("M")
+        if is_invisible:
             continue
-        if kind[0] == "M":  # An accent. Many of them on one letter cover the lines above and below.
-            word += character if word[-1:].isalnum() else ""
+        if is_accent:
+            # Only one on each letter. Many of them cover the lines above and below.
+            if word[-1:].isalnum():
+                word += character
+        elif character.isalnum() or character in _PUNCTUATION:
+            word += character
         else:
-            word += character if character.isalnum() or character in _ALLOWED_MARKS else "_"
-            word = word.replace("__", "_")
-    return word.strip(_ALLOWED_MARKS)
+            word += "_"
+        word = word.replace("__", "_")
+    return word.strip(_PUNCTUATION)
 
 
 def inflected(text: str, count: int) -> str:
     """Return ``text`` with the first form of each ``[is|are]`` for one subject, and the second one for others."""
-    return _FORMS.sub(lambda found: found[1] if count == 1 else found[2], text)
+    form = 1 if count == 1 else 2
+    return _FORMS.sub(lambda forms: forms[form], text)
 
 
 def all_of(count: int, noun: str) -> str:
     """Return "both nodes" or "all 3 nodes", for a count of at least 2 and a noun in the plural."""
-    return f"both {noun}" if count == 2 else f"all {count:,} {noun}"
+    if count == 2:
+        return f"both {noun}"
+    return f"all {count:,} {noun}"
 
 
 def joined(words: Sequence[str]) -> str:
     """Return the words as a list, such as "1, 3 and 4"."""
-    return " and ".join(filter(None, (", ".join(words[:-1]), *words[-1:])))
+    if len(words) < 2:
+        return "".join(words)
+    *others, last = words
+    return f"{', '.join(others)} and {last}"
 
 
 def shard_count(template: str, count: int) -> str:
     """Return a template such as ``{shards} [takes|take] no writes`` for a number of shards."""
-    return inflected(template, count).replace("{shards}", f"{count:,} shard{'s' if count != 1 else ''}")
+    noun = "shard" if count == 1 else "shards"
+    return inflected(template, count).replace("{shards}", f"{count:,} {noun}")
 
 
 def shards_text(shards: Collection[int]) -> str:
     """Return "shard 7", "shards 20 and 21", or "12 shards"."""
     if len(shards) > MAX_LISTED:
         return f"{len(shards):,} shards"
-    return f"shard{'s' if len(shards) > 1 else ''} {joined([str(each) for each in sorted(shards)])}"
+    noun = "shards" if len(shards) > 1 else "shard"
+    numbers = [str(shard) for shard in sorted(shards)]
+    return f"{noun} {joined(numbers)}"
 
 
 class Labels:
@@ -109,10 +136,11 @@ class Labels:
 
     def __init__(self) -> None:
         self._labels: dict[int, str] = {}
-        self._words = Counter[str]()
-        """The values of ``_labels``."""
+        self._label_counts = Counter[str]()
+        """How many nodes have each label. A former member can have the same as a member."""
         self._short_names: dict[int, str] = {}
         self._names_by_short_name: dict[str, dict[int, str | None]] = {}
+        """The members that have each short name, with their full names."""
 
     def __getitem__(self, node: int) -> str:
         return self._labels.get(node) or f"node {node}"
@@ -133,15 +161,15 @@ class Labels:
         return self._relabel(short)
 
     def set_label(self, node: int, label: str | None) -> None:
-        """Set the label of a node that is no member; ``None``: remove it."""
+        """Set the label of a node; ``None``: remove it. For a member, call ``set_name`` instead."""
         before = self._labels.pop(node, None)
         if before is not None:
-            self._words[before] -= 1
-            if not self._words[before]:
-                del self._words[before]
+            self._label_counts[before] -= 1
+            if not self._label_counts[before]:
+                del self._label_counts[before]
         if label is not None:
             self._labels[node] = label
-            self._words[label] += 1
+            self._label_counts[label] += 1
 
     def _relabel(self, short: str) -> set[int]:
         """Label the nodes with one short name: with longer names if these differ, else also with their numbers."""
@@ -152,17 +180,21 @@ class Labels:
         labels = {node: short_name(node, name, limit) for node, name in names.items()}
         counts = Counter(labels.values())
         for node, label in labels.items():
-            self.set_label(node, label if counts[label] == 1 else f"{short}#{node}")
+            if counts[label] == 1:
+                self.set_label(node, label)
+            else:
+                self.set_label(node, f"{short}#{node}")
         return set(names)
 
     def text(self, nodes: Collection[int]) -> str:
         """Return "node 2", "nodes 2 and 5", "db-a and db-b", or "12 nodes". The order is that of the names."""
         if len(nodes) > MAX_LISTED:
             return f"{len(nodes):,} nodes"
-        words = sorted(map(self.__getitem__, nodes), key=_natural_order)
-        if len(words) > 1 and all(each.startswith("node ") for each in words):
-            return f"nodes {joined([each.removeprefix('node ') for each in words])}"
-        return joined(words)
+        labels = sorted((self[node] for node in nodes), key=_natural_order)
+        if len(labels) > 1 and all(label.startswith("node ") for label in labels):
+            numbers = [label.removeprefix("node ") for label in labels]
+            return f"nodes {joined(numbers)}"
+        return joined(labels)
 
     def clause(self, template: str, nodes: Collection[int]) -> str:
         """Return a template such as ``{node} [is|are] back`` for these nodes."""
@@ -172,29 +204,39 @@ class Labels:
         """Return a clause with a capital letter and a full stop. The own name of a node gets no capital letter."""
         if not clause:
             return ""
-        is_name = clause.partition(" ")[0].rstrip(",") in self._words or clause.startswith(_LOWER_CASE)
-        return f"{clause if is_name else clause[0].upper() + clause[1:]}."
+        first_word = clause.partition(" ")[0].rstrip(",")
+        if first_word in self._label_counts or clause.startswith(_LOWER_CASE):
+            return f"{clause}."
+        return f"{clause[0].upper()}{clause[1:]}."
 
 
 def _natural_order(label: str) -> list[str | int]:
     """Return a key by which ``db-9`` comes before ``db-10``."""
-    return [int(part) if index % 2 else part for index, part in enumerate(_DIGITS.split(label))]
+    parts = _DIGITS.split(label)
+    # Texts and numbers alternate, and the first part is always a text.
+    key: list[str | int] = list(parts)
+    key[1::2] = [int(number) for number in parts[1::2]]
+    return key
 
 
 def duration_text(duration_ms: int) -> str:
     """Return a duration such as "4 s", "1 min 20 s", "25 min" or "2 h 5 min"."""
-    seconds = max(0, duration_ms) // _SECOND_MS
-    if seconds < _MINUTE_S:
+    seconds = max(0, duration_ms) // 1_000
+    minutes = seconds // _UNIT_S["min"]
+    if minutes == 0:
         return f"{seconds} s"
-    if seconds < 10 * _MINUTE_S:
-        return _two_units(seconds, _MINUTE_S, "min", 1, "s")
-    if seconds < _HOUR_S:
-        return f"{seconds // _MINUTE_S} min"
-    if seconds < _DAY_S:
-        return _two_units(seconds, _HOUR_S, "h", _MINUTE_S, "min")
-    return _two_units(seconds, _DAY_S, "d", _HOUR_S, "h")
+    if minutes < 10:
+        return _in_two_units(seconds, "min", "s")
+    if seconds < _UNIT_S["h"]:
+        return f"{minutes} min"
+    if seconds < _UNIT_S["d"]:
+        return _in_two_units(seconds, "h", "min")
+    return _in_two_units(seconds, "d", "h")
 
 
-def _two_units(seconds: int, large_s: int, large: str, small_s: int, small: str) -> str:
-    rest = seconds % large_s // small_s
-    return f"{seconds // large_s} {large}" + (f" {rest} {small}" if rest else "")
+def _in_two_units(seconds: int, large_unit: str, small_unit: str) -> str:
+    large_count, rest_s = divmod(seconds, _UNIT_S[large_unit])
+    small_count = rest_s // _UNIT_S[small_unit]
+    if small_count == 0:
+        return f"{large_count} {large_unit}"
+    return f"{large_count} {large_unit} {small_count} {small_unit}"

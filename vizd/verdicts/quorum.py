@@ -1,10 +1,16 @@
-"""Counts the replicas of a shard for a majority: those that surely work with its leader, and those that may."""
+"""Counts the replicas of a shard for a majority: those that surely work with its leader, and those that may.
 
-from collections.abc import Collection
+The daemon may not know all replicas, and can't see all that it knows. So a ``Quorum`` has three counts. ``working`` is
+what the daemon can see, and is needed for the verdict ``yes``. ``possible`` assumes the best of all that it can't see,
+so too few of these mean ``no``. ``probable`` leaves out what has probably failed; too few mean that a shard is at risk.
+"""
+
+from collections.abc import Collection, Mapping
 from dataclasses import dataclass
 from typing import NamedTuple
 
 from vizd.verdicts.disks import Disks
+from vizd.verdicts.event import NEVER_MS
 from vizd.verdicts.members import GONE, SEEN, UNSEEN, VOUCHED, Members
 from vizd.verdicts.replicas import USUAL_SIZE, Group
 from vizd.verdicts.reports import CONFIRMED
@@ -13,8 +19,7 @@ from vizd.verdicts.shard_evidence import Shard
 __all__ = ["Quorum", "Quorums"]
 
 _MAX_CACHED = 65_536
-"""As ``Shards.MAX_SHARDS``."""
-_NEVER_MS = 2**63
+"""As ``Shards.MAX_SHARDS``: enough even if no two shards have the same replicas."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -55,20 +60,27 @@ class Quorum:
         """The number of replicas in a majority."""
         return self.size // 2 + 1
 
+    @property
+    def is_possible(self) -> bool:
+        """Whether a majority is left, if all replicas that can't be seen are alive."""
+        return self.possible >= self.needed
+
     def is_majority(self, nodes: Collection[int]) -> bool:
         """Return whether these voters are a majority, of the known replicas as well as of all."""
-        return len(nodes) + self.assumed >= self.needed and 2 * len(nodes) > len(self.voters)
+        is_majority_of_known = 2 * len(nodes) > len(self.voters)
+        return is_majority_of_known and len(nodes) + self.assumed >= self.needed
 
 
 class _Replicas(NamedTuple):
-    """All of a shard that its quorum depends on.
+    """All of a shard that its quorum depends on. It is the key of the cache.
 
+    :ivar voters: the nodes that are known to be replicas, in order.
     :ivar size: less than the number of ``voters`` while it is not clear which of them was replaced.
-    :ivar forgotten: see ``Group``.
+    :ivar forgotten: the number of replicas whose nodes are no members any more.
     :ivar leader: the node that was elected last, if it has not stepped down.
     :ivar stalled: the replicas that store no writes.
     :ivar doubtful: the replicas that are no voters, because they may have moved.
-    :ivar unopened: see ``Quorum``.
+    :ivar unopened: the voters that have restarted, and are known to have the shard closed.
     """
 
     voters: tuple[int, ...]
@@ -97,7 +109,7 @@ class Quorums:
         self._cache: dict[_Replicas, Quorum] = {}
 
     def clear_cache(self) -> None:
-        """Call this when the evidence about a node has changed."""
+        """Forget all counts. Call it when the evidence about a node has changed."""
         self._cache.clear()
 
     def size_of(self, group: Group) -> int:
@@ -117,119 +129,200 @@ class Quorums:
         members = self._members
         group = shard.group
         election = shard.leadership.election
-        leader = election.node if election and not election.is_step_down and election.node in members else None
+        leader = None
+        if election is not None and not election.is_step_down and election.node in members:
+            leader = election.node
         voters = self._voters_of(group, leader)
         size = self.size_of(group)
+
         # A leader that reports no storage is a replica, unless others have taken its place.
         has_room = len(voters) < max(size, USUAL_SIZE)
         if leader is not None and leader not in voters and (has_room or members.is_up(leader)):
             voters = tuple(sorted((*voters, leader)))
-        # A small group may have further replicas: on any member at first, later only on those that do not publish.
+
         if not self._replication_factor and size < USUAL_SIZE:
-            room = len(voters) + len(members.unpublished) if group.is_formed else len(members)
-            size = max(size, min(USUAL_SIZE, room))
+            size = max(size, self._room_of_small_group(group, len(voters)))
+
         doubtful = tuple(sorted(group.replicas.keys() - voters))
-        stalled = tuple(node for node in (*voters, *doubtful) if self._stores_nothing(shard, node))
-        unopened = tuple(node for node in voters if self._has_not_reopened(group, node))
-        return _Replicas(voters, max(size, 1), group.forgotten, leader, stalled, doubtful, unopened)
+        return _Replicas(
+            voters=voters,
+            size=max(size, 1),
+            forgotten=group.forgotten,
+            leader=leader,
+            stalled=tuple(node for node in (*voters, *doubtful) if self._stores_nothing(shard, node)),
+            doubtful=doubtful,
+            unopened=tuple(node for node in voters if self._has_not_reopened(group, node)),
+        )
+
+    def _room_of_small_group(self, group: Group, voter_count: int) -> int:
+        """Return how many replicas a group may have of which fewer than ``USUAL_SIZE`` are known."""
+        # At first, any member may have a further one. Later, those that publish would have reported it.
+        if not group.is_formed:
+            return min(USUAL_SIZE, len(self._members))
+        return min(USUAL_SIZE, voter_count + len(self._members.unpublished))
+
+    def _voters_of(self, group: Group, leader: int | None) -> tuple[int, ...]:
+        """Return the replicas, without those that may have moved to a node that sends no data.
+
+        Nothing would report such a move, except that the fsyncs of the old replica stop before those of the others.
+        """
+        members = self._members
+        voters = sorted(group.replicas)
+        if self._has_other_member(group, UNSEEN):
+            return tuple(node for node in voters if node == leader or not self._has_stopped_early(group, node))
+        # A replica that has moved to a dead node is lost. This matters only if the old one is talking.
+        if self._has_other_member(group, GONE):
+            talking_followers = [node for node in voters if node != leader and members.is_talking(node)]
+            moved = [node for node in talking_followers if self._has_stopped_early(group, node)]
+            return tuple(node for node in voters if node not in moved)
+        return tuple(voters)
+
+    def _has_other_member(self, group: Group, liveness: str) -> bool:
+        """Return whether a member with this liveness is not a known replica of a group."""
+        members = self._members
+        member_count = members.liveness_counts[liveness]
+        if not member_count:
+            return False
+        replica_count = sum(1 for node in group.replicas if members.liveness(node) == liveness)
+        return member_count > replica_count
+
+    def _has_stopped_early(self, group: Group, node: int) -> bool:
+        """Return whether the fsyncs of a replica stopped before those of the others, and before its node went away."""
+        away_ms = self._members.last_away_ms([node]) or NEVER_MS
+        return group.lags(node, until_s=away_ms // 1_000)
 
     def _stores_nothing(self, shard: Shard, node: int) -> bool:
         return node in shard.stalled or self._disks.has_stopped(node) or shard.group.has_missed_writes(node)
 
     def _has_not_reopened(self, group: Group, node: int) -> bool:
-        """NoriKV opens a shard for a client, and not for its leader. Only a watcher lists all shards that are open."""
+        """Return whether a replica is known to have the shard closed since its restart.
+
+        NoriKV opens a shard at the request of a client, and not at that of the shard's leader.
+        """
         members = self._members
         if node not in group.replicas or members.has_open(node, group.replicas[node].seen_s):
             return False
+        # Only a watcher lists all shards that are open.
         return members.is_watched(node) and members.is_talking(node)
 
-    def _voters_of(self, group: Group, leader: int | None) -> tuple[int, ...]:
-        """Return the replicas, without those that may have moved to a node that sends no data."""
-        members = self._members
-        voters = sorted(group.replicas)
-        for liveness in (UNSEEN, GONE):
-            count = members.liveness_counts[liveness]
-            if count and count > sum(members.liveness(node) == liveness for node in group.replicas):
-                # A replica that has moved to a dead node is lost. This matters only if the old one is talking.
-                doubtful = [node for node in voters if liveness == UNSEEN or members.is_talking(node)]
-                for node in doubtful:
-                    if node != leader and group.lags(node, (members.last_away_ms([node]) or _NEVER_MS) // 1_000):
-                        voters.remove(node)
-        return tuple(voters)
+
+class _UnknownReplicas(NamedTuple):
+    """The replicas of a shard whose nodes are not known. They are on other members, or on nodes that are no members.
+
+    :ivar total: their number.
+    :ivar surely_up: how many are on nodes that are up, because too few other nodes are left for them.
+    :ivar possibly_alive: how many can be on nodes that may run.
+    :ivar may_be_unseen: one of them can be on a node that may run, and sends no data.
+    """
+
+    total: int
+    surely_up: int
+    possibly_alive: int
+    may_be_unseen: bool
 
 
 def _count(members: Members, replicas: _Replicas) -> Quorum:
-    voters, size, forgotten, leader, stalled, _, unopened = replicas
-    by_liveness: dict[str, list[int]] = {SEEN: [], VOUCHED: [], UNSEEN: [], GONE: []}
-    for node in voters:
-        by_liveness[members.liveness(node)].append(node)
-    seen = by_liveness[SEEN]
-    unseen = [*by_liveness[VOUCHED], *by_liveness[UNSEEN]]
+    voters: dict[str, list[int]] = {SEEN: [], VOUCHED: [], UNSEEN: [], GONE: []}
+    for node in replicas.voters:
+        voters[members.liveness(node)].append(node)
+    seen = voters[SEEN]
+    unseen = voters[VOUCHED] + voters[UNSEEN]
+    unknown = _count_unknown(members, replicas, voters)
 
-    # The replicas that are not known are on other members, or on nodes that nothing has been reported about.
-    missing = max(0, size - forgotten - len(voters))
-    others = {name: max(0, members.liveness_counts[name] - len(nodes)) for name, nodes in by_liveness.items()}
-    strangers = max(0, missing - sum(others.values()))
-    unseen_others = others[VOUCHED] + others[UNSEEN] + strangers
-    possibly_alive = min(missing, others[SEEN] + unseen_others)
+    # The most replicas that would follow each voter as their leader: all that may run, except those that Swim has
+    # confirmed to be out of reach.
+    running_count = len(seen) + len(unseen) + unknown.possibly_alive
+    follower_counts = {}
+    for node in seen:
+        follower_counts[node] = running_count - sum(1 for other in unseen if _has_confirmed(members, node, other))
+    for node in unseen:
+        follower_counts[node] = running_count - sum(1 for other in seen if _has_confirmed(members, other, node))
+    may_lead = tuple(node for node in unseen if follower_counts[node] > replicas.size // 2)
 
-    def count_reached(node: int) -> int:
-        """Return the most replicas that would follow a node."""
-        if node in seen:
-            cut = sum(_is_confirmed(members, node, other) for other in unseen)
-        else:
-            cut = sum(_is_confirmed(members, other, node) for other in seen)
-        return len(seen) + len(unseen) + possibly_alive - cut
-
-    may_lead = tuple(node for node in unseen if count_reached(node) > size // 2)
-    storing = [node for node in seen if node not in stalled and node not in unopened]
+    storing = [node for node in seen if node not in replicas.stalled and node not in replicas.unopened]
+    # Any member may have a replica that is not known.
+    away_ms = members.last_away_ms() if unknown.total else members.last_away_ms(replicas.voters)
     return Quorum(
-        size=size,
-        voters=voters,
-        gone=tuple(by_liveness[GONE]),
+        size=replicas.size,
+        voters=replicas.voters,
+        gone=tuple(voters[GONE]),
         unseen=tuple(unseen),
-        stalled=tuple(node for node in seen if node in stalled),
-        unopened=unopened,
-        working=frozenset(node for node in storing if _reaches(members, node, leader)),
-        assumed=max(0, missing - strangers - others[UNSEEN] - others[GONE]),
-        possible=max(map(count_reached, (*seen, *unseen)), default=possibly_alive),
+        stalled=tuple(node for node in seen if node in replicas.stalled),
+        unopened=replicas.unopened,
+        working=frozenset(node for node in storing if _reaches_leader(members, node, replicas.leader)),
+        assumed=unknown.surely_up,
+        possible=max(follower_counts.values(), default=unknown.possibly_alive),
         probable=_count_probable(members, replicas),
-        away_ms=members.last_away_ms(None if missing else voters),
+        away_ms=away_ms,
         may_lead=may_lead,
-        may_have_unseen_leader=bool(may_lead or (missing and unseen_others)),
+        may_have_unseen_leader=bool(may_lead) or unknown.may_be_unseen,
     )
 
 
-def _is_confirmed(members: Members, reporter: int, node: int) -> bool:
-    report = members.reports.about(node).get(reporter)
-    return report is not None and report.state == CONFIRMED
+def _count_unknown(members: Members, replicas: _Replicas, voters: Mapping[str, list[int]]) -> _UnknownReplicas:
+    """Count where the replicas can be whose nodes are not known.
 
-
-def _reaches(members: Members, node: int, leader: int | None) -> bool:
-    """Return whether nothing speaks against contact between a talking node and the leader."""
-    if leader is None or node == leader:
-        return leader is not None
-    if leader in members[node].missed_by or node in members[leader].missed_by:
-        return False
-    return not (members[node].is_unproven or _has_report(members, node, leader))
+    :param voters: by liveness.
+    """
+    total = max(0, replicas.size - replicas.forgotten - len(replicas.voters))
+    others = {liveness: max(0, members.liveness_counts[liveness] - len(nodes)) for liveness, nodes in voters.items()}
+    # If the other members are too few, the rest is on nodes that nothing has been reported about.
+    unreported_count = max(0, total - sum(others.values()))
+    without_data_count = others[VOUCHED] + others[UNSEEN] + unreported_count
+    not_up_count = others[UNSEEN] + others[GONE] + unreported_count
+    return _UnknownReplicas(
+        total=total,
+        surely_up=max(0, total - not_up_count),
+        possibly_alive=min(total, others[SEEN] + without_data_count),
+        may_be_unseen=total > 0 and without_data_count > 0,
+    )
 
 
 def _count_probable(members: Members, replicas: _Replicas) -> int:
-    """Return ``Quorum.probable``. A replica that lags has more probably failed than moved, so it counts as itself."""
+    """Return ``Quorum.probable``."""
+    probably_down = members.absent.probably_down
+    # A replica whose fsyncs have stopped early has more probably failed than moved, so it counts as itself.
     known = (*replicas.voters, *replicas.doubtful)
     not_storing = (*replicas.stalled, *replicas.unopened)
-    healthy = [node for node in known if node not in members.probably_down and node not in not_storing]
-    # Only current reports separate two nodes here. The Swim of NoriKV never withdraws a doubt from a restart.
-    leader = replicas.leader
-    centers = [leader] if leader is not None and members.is_talking(leader) else healthy
-    connected = max((sum(not _has_report(members, node, each) for node in healthy) for each in centers), default=0)
-    # The replicas that are not known are on other members, or on nodes that nothing has been reported about.
-    missing = max(0, replicas.size - replicas.forgotten - len(known))
-    other_count = len(members) - sum(node in members for node in known)
-    failed_count = len(members.probably_down) - sum(node in members.probably_down for node in known)
+    healthy = [node for node in known if node not in probably_down and node not in not_storing]
+
+    if replicas.leader is not None and members.is_talking(replicas.leader):
+        possible_leaders = [replicas.leader]
+    else:
+        possible_leaders = healthy
+    connected_count = 0
+    for leader in possible_leaders:
+        # Only current reports separate two nodes here. The Swim of NoriKV never withdraws a doubt from a restart.
+        connected = [node for node in healthy if not _has_report(members, node, leader)]
+        connected_count = max(connected_count, len(connected))
+
     # While it is not clear which replica was replaced, it may be one of the healthy ones.
     replaced_count = max(0, len(known) - replicas.size)
-    return connected - replaced_count + min(missing, max(missing, other_count) - failed_count)
+
+    # The replicas that are not known are on other members, or on nodes that nothing has been reported about.
+    unknown_count = max(0, replicas.size - replicas.forgotten - len(known))
+    other_member_count = len(members) - sum(1 for node in known if node in members)
+    failed_other_count = len(probably_down) - sum(1 for node in known if node in probably_down)
+    healthy_other_count = max(unknown_count, other_member_count) - failed_other_count
+
+    return connected_count - replaced_count + min(unknown_count, healthy_other_count)
+
+
+def _reaches_leader(members: Members, node: int, leader: int | None) -> bool:
+    """Return whether there is a leader, and nothing speaks against its contact with a talking node."""
+    if leader is None:
+        return False
+    if node == leader:
+        return True
+    # One of the two may have restarted on the other side of a partition.
+    if members[node].is_unproven or leader in members[node].missed_by or node in members[leader].missed_by:
+        return False
+    return not _has_report(members, node, leader)
+
+
+def _has_confirmed(members: Members, reporter: int, node: int) -> bool:
+    report = members.reports.about(node).get(reporter)
+    return report is not None and report.state == CONFIRMED
 
 
 def _has_report(members: Members, one: int, other: int) -> bool:

@@ -1,7 +1,7 @@
 """Which nodes have a replica of a shard, and how large its Raft group is.
 
 Nodes do not report the members of a group. A replica is a node that reports storage events of the shard. A node that
-begins to do so later replaces another one, or makes the group larger: the next minute shows which.
+starts to do so later replaces another one, or makes the group larger: the next minute shows which.
 """
 
 from collections.abc import Collection, Iterable
@@ -22,7 +22,7 @@ _STOPPED_S = 15
 """In a group with too many replicas, one that reports nothing for this time has been replaced."""
 _FOLLOWING_S = 2
 """The replicas of a group report the same writes within this time."""
-_MISSED_SECONDS = 10
+_REPLICA_MISSED_SECONDS = 10
 """A replica stores no writes if it has no fsync in this many seconds in which its leader has some. More than for a
 whole node, because the few events of one shard are weaker evidence."""
 _GROWN_S = 60
@@ -30,8 +30,11 @@ _GROWN_S = 60
 
 
 class ReplicaEvidence(msgspec.Struct, array_like=True):
-    """The seconds in which a node first and last reported the storage of a shard, and its last fsync.
+    """What one node has reported about the storage of one shard.
 
+    :ivar first_s: the second in which its process first reported it.
+    :ivar seen_s: the second in which it last reported it.
+    :ivar fsync_s: the second of its last fsync; 0 if it has reported none.
     :ivar missed: the number of seconds since then in which the leader has had one.
     """
 
@@ -46,6 +49,7 @@ class Group(msgspec.Struct, array_like=True):
 
     :ivar first_s: when the first replica appeared.
     :ivar size: the inferred number of replicas.
+    :ivar replicas: by node.
     :ivar forgotten: the number of replicas whose nodes are no members any more, and which have not been replaced.
     :ivar forgotten_ms: when the last of these went away.
     """
@@ -59,67 +63,115 @@ class Group(msgspec.Struct, array_like=True):
     @property
     def is_formed(self) -> bool:
         """Whether the group has reported for so long that each of its replicas should be known."""
-        return any(each.seen_s - self.first_s >= _FORMED_S for each in self.replicas.values())
+        return any(replica.seen_s - self.first_s >= _FORMED_S for replica in self.replicas.values())
+
+    @property
+    def last_fsync_s(self) -> int:
+        """The second of the last fsync of any replica; 0 if there was none."""
+        return max((replica.fsync_s for replica in self.replicas.values()), default=0)
+
+    # Which nodes are replicas.
 
     def add_replica(self, node: int, second: int) -> ReplicaEvidence | None:
-        """Add a node that has begun to report the shard. Return ``None`` if the group is full."""
+        """Add a node that has started to report the shard. Return ``None`` if the group is full."""
         if len(self.replicas) >= _MAX_REPLICAS:
             return None
-        self.first_s = self.first_s or second
-        self.forgotten = max(0, self.forgotten - 1)
-        replica = self.replicas[node] = ReplicaEvidence(second, second)
+        if not self.first_s:
+            self.first_s = second
+        # It takes the place of a forgotten replica.
+        if self.forgotten:
+            self.forgotten -= 1
+        replica = self.replicas[node] = ReplicaEvidence(first_s=second, seen_s=second)
         count = len(self.replicas) + self.forgotten
+        # Otherwise it is one too many for now, until ``remove_replaced`` can tell why.
         if count <= USUAL_SIZE or second - self.first_s < _FORMING_S:
             self.size = max(self.size, count)
         return replica
 
     def forget_replica(self, node: int, away_ms: int) -> None:
         """Remove a node that is no member any more. The group still needs the same majority."""
-        if self.replicas.pop(node, None):
+        if node in self.replicas:
+            del self.replicas[node]
             self.forgotten += 1
             self.forgotten_ms = max(self.forgotten_ms, away_ms)
 
-    def find_replaced(self, size: int, second: int, away: Collection[int], gone: Collection[int]) -> list[int]:
-        """Return the nodes that newer replicas have replaced in a group of ``size``, as far as this is clear.
+    def remove_moved(self, node: int) -> None:
+        """Remove a replica that has moved away without a known successor. The group may become smaller."""
+        del self.replicas[node]
+        self.size = min(self.size, len(self.replicas) + self.forgotten)
 
+    def remove_replaced(self, size: int, second: int, away: Collection[int], gone: Collection[int]) -> list[int]:
+        """Remove the replicas that newer ones have replaced, as far as this is clear. Return their nodes.
+
+        If all replicas keep reporting, the group grows instead.
+
+        :param size: the number of replicas that the group should have. It has more.
         :param away: the replicas that are not talking.
         :param gone: those of them whose processes have ended.
         """
-        replicas, excess = self.replicas, len(self.replicas) - size
-        newest_s = max(each.seen_s for each in replicas.values())
-        joined_s = max(each.first_s for each in replicas.values())
-        talking = {node: each for node, each in replicas.items() if node not in away}
-        stopped = [node for node, each in talking.items() if newest_s - each.seen_s > _STOPPED_S]
-        # Groups have an odd size. One replica too many is a replacement that takes long.
-        if not (stopped or away) and len(replicas) % 2 and second - joined_s >= _GROWN_S:
-            self.size = len(replicas)
+        excess = len(self.replicas) - size
+        newest_s = max(replica.seen_s for replica in self.replicas.values())
+        joined_s = max(replica.first_s for replica in self.replicas.values())
+        talking = [node for node in self.replicas if node not in away]
+        stopped = [node for node in talking if newest_s - self.replicas[node].seen_s > _STOPPED_S]
+        if not stopped and not away:
+            # Groups have an odd size. One replica too many is a replacement that takes long.
+            is_odd = len(self.replicas) % 2 == 1
+            if is_odd and second - joined_s >= _GROWN_S:
+                self.size = len(self.replicas)
+            return []
+
         # The replica that has moved need not be one that is away: the others first have to show that they remain.
-        is_clear = all(
-            each.fsync_s > joined_s + _FOLLOWING_S or each.seen_s > joined_s + _STOPPED_S
-            for node, each in talking.items()
-            if node not in stopped and each.first_s < joined_s
-        )
-        if is_clear and (len(stopped) + len(away) <= excess or len(gone) == len(away)):
-            # If more replicas are quiet than can have moved, it is not known which have moved.
-            first = away if len(stopped) > excess else stopped
-            return sorted((*stopped, *away), key=lambda node: (node not in first, replicas[node].seen_s, node))[:excess]
-        return sorted(stopped, key=lambda node: (replicas[node].seen_s, node))[:excess]
+        do_others_remain = all(self._has_remained(node, joined_s) for node in talking if node not in stopped)
+        # If more are missing than can have moved, one that is away may still be a replica, unless it has ended.
+        can_all_have_moved = len(stopped) + len(away) <= excess
+        have_all_ended = len(gone) == len(away)
+        candidates = self._longest_unseen_first(stopped)
+        if do_others_remain and (can_all_have_moved or have_all_ended):
+            # If more have stopped than can have moved, stopping does not show which ones have.
+            if len(stopped) > excess:
+                candidates = self._longest_unseen_first(away) + candidates
+            else:
+                candidates += self._longest_unseen_first(away)
+
+        replaced = candidates[:excess]
+        for node in replaced:
+            del self.replicas[node]
+        return replaced
+
+    def _has_remained(self, node: int, joined_s: int) -> bool:
+        """Return whether a replica has shown that it is not the one that the newest replica replaces.
+
+        :param joined_s: when the newest replica appeared.
+        """
+        replica = self.replicas[node]
+        is_newest = replica.first_s >= joined_s
+        has_written_since = replica.fsync_s > joined_s + _FOLLOWING_S
+        has_reported_since = replica.seen_s > joined_s + _STOPPED_S
+        return is_newest or has_written_since or has_reported_since
+
+    def _longest_unseen_first(self, nodes: Iterable[int]) -> list[int]:
+        return sorted(nodes, key=lambda node: (self.replicas[node].seen_s, node))
+
+    # Which replicas store writes.
 
     def expect_fsyncs(self, followers: Iterable[int]) -> bool:
         """Count a second in which the leader has had an fsync. Return whether a follower has just missed too many."""
         has_stopped = False
         for node in followers:
             replica = self.replicas[node]
-            if replica.fsync_s:  # Some publishers report no fsyncs.
+            # Some publishers report no fsyncs.
+            if replica.fsync_s:
                 replica.missed += 1
-                has_stopped |= replica.missed == _MISSED_SECONDS
+                if replica.missed == _REPLICA_MISSED_SECONDS:
+                    has_stopped = True
         return has_stopped
 
     def has_missed_writes(self, node: int) -> bool:
         """Return whether the leader stores writes, and a replica does not. Its node may go on with other shards."""
-        return node in self.replicas and self.replicas[node].missed >= _MISSED_SECONDS
+        return node in self.replicas and self.replicas[node].missed >= _REPLICA_MISSED_SECONDS
 
     def lags(self, node: int, until_s: int) -> bool:
         """Return whether the fsyncs of a replica had stopped by ``until_s``, while those of another one continued."""
-        newest_s = max(each.fsync_s for each in self.replicas.values())
-        return 0 < self.replicas[node].fsync_s < min(newest_s, until_s) - _FOLLOWING_S
+        expected_s = min(self.last_fsync_s, until_s) - _FOLLOWING_S
+        return 0 < self.replicas[node].fsync_s < expected_s

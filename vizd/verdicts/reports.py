@@ -1,6 +1,7 @@
 """The reports of Swim: which nodes can't reach which others, and the sides of a partition.
 
-The publisher of a Swim event reports on the node in it. ``members`` decides which reports count.
+The publisher of a Swim event reports on the node in it: first it suspects a node that does not answer, and later it
+confirms this. ``members`` adds and ends the reports, and ``node_verdict`` decides which of them count.
 """
 
 from collections import Counter, deque
@@ -22,7 +23,10 @@ __all__ = [
     "find_sides",
 ]
 
-SUSPECTED, CONFIRMED = "suspect", "dead"
+# The states of a report. They equal the states of a node that such a report can cause.
+SUSPECTED = "suspect"
+CONFIRMED = "dead"
+
 Link = tuple[int, int]
 """A node, and one that it can't reach."""
 Sides = tuple[tuple[int, ...], ...]
@@ -36,19 +40,25 @@ def find_isolated(links: Collection[Link], node_count: int) -> set[int]:
 
     :param node_count: the number of nodes, also of those without a broken link.
     """
-    others: dict[int, set[int]] = {}
+    unreachable: dict[int, set[int]] = {}
     for reporter, node in links:
-        others.setdefault(reporter, set()).add(node)
-        others.setdefault(node, set()).add(reporter)
-    reported, isolated = Counter(node for _, node in links), set[int]()
-    while others:
-        worst = max(others, key=lambda each: (len(others[each]), reported[each], each))
+        unreachable.setdefault(reporter, set()).add(node)
+        unreachable.setdefault(node, set()).add(reporter)
+    report_counts = Counter(node for _, node in links)
+
+    # Take out the node with the most broken links, until no link is broken. Of equal ones, take the most reported one.
+    isolated = set()
+    while unreachable:
+        worst = max(unreachable, key=lambda node: (len(unreachable[node]), report_counts[node], node))
         isolated.add(worst)
-        for other in others.pop(worst):
-            others[other].remove(worst)
-            if not others[other]:
-                del others[other]
-    return isolated | set(reported) if 2 * len(isolated) >= node_count else isolated
+        for other in unreachable.pop(worst):
+            unreachable[other].remove(worst)
+            if not unreachable[other]:
+                del unreachable[other]
+
+    if 2 * len(isolated) >= node_count:
+        isolated.update(report_counts)
+    return isolated
 
 
 def find_sides(nodes: Collection[int], reports: Iterable[Link]) -> Sides:
@@ -59,44 +69,53 @@ def find_sides(nodes: Collection[int], reports: Iterable[Link]) -> Sides:
 
     :param nodes: the nodes that run.
     """
-    known = set(nodes)
-    unreachable: dict[int, set[int]] = {node: set() for node in sorted(known)}
-    reporters: dict[int, set[int]] = {}
+    unreachable: dict[int, set[int]] = {node: set() for node in sorted(nodes)}
+    reporters = set()
     for reporter, node in reports:
-        if reporter in known and node in known:
+        if reporter in unreachable and node in unreachable:
             unreachable[reporter].add(node)
             unreachable[node].add(reporter)
-            reporters.setdefault(reporter, set()).add(node)
+            reporters.add(reporter)
     if len(reporters) < 2 or not all(unreachable.values()):
         return ()
     sides = _two_sides(unreachable) or _several_sides(unreachable)
-    return sides if all(any(node in reporters for node in side) for side in sides) else ()
+    if any(reporters.isdisjoint(side) for side in sides):
+        return ()
+    return sides
 
 
 def _two_sides(unreachable: dict[int, set[int]]) -> Sides:
     """Return the two sides if all reports are between two groups. Some pairs may have no report."""
+    # Put the first node on side 0, those that it can't reach on side 1, those that these can't reach on side 0, etc.
     first = next(iter(unreachable))
-    side_of, waiting = {first: 0}, [first]
-    while waiting:
-        node = waiting.pop()
+    side_of = {first: 0}
+    to_visit = [first]
+    while to_visit:
+        node = to_visit.pop()
         for other in unreachable[node]:
             if other not in side_of:
                 side_of[other] = 1 - side_of[node]
-                waiting.append(other)
+                to_visit.append(other)
             elif side_of[other] == side_of[node]:
                 return ()
+    # No chain of reports leads to the other nodes, so they could be on either side.
     if len(side_of) < len(unreachable):
         return ()
-    return tuple(tuple(node for node in unreachable if side_of[node] == side) for side in (0, 1))
+    first_side = tuple(node for node in unreachable if side_of[node] == 0)
+    second_side = tuple(node for node in unreachable if side_of[node] == 1)
+    return first_side, second_side
 
 
 def _several_sides(unreachable: dict[int, set[int]]) -> Sides:
     """Return the sides if each node is reported by, or reports, all nodes of all other sides."""
+    # The nodes of one side miss the same nodes.
     sides: dict[frozenset[int], list[int]] = {}
     for node, others in unreachable.items():
         sides.setdefault(frozenset(others), []).append(node)
     is_complete = all(len(others) + len(side) == len(unreachable) for others, side in sides.items())
-    return tuple(map(tuple, sides.values())) if is_complete else ()
+    if not is_complete:
+        return ()
+    return tuple(tuple(side) for side in sides.values())
 
 
 class Report(NamedTuple):
@@ -113,8 +132,11 @@ class Report(NamedTuple):
     since_ms: int
 
 
-EndedReport = tuple[Report, int]
-"""A report that is not valid any more, and when it ended."""
+class EndedReport(NamedTuple):
+    """A report that is not valid any more, and when it ended."""
+
+    report: Report
+    ended_ms: int
 
 
 @dataclass(frozen=True, slots=True)
@@ -135,10 +157,10 @@ class Reachability:
         return {
             "nodes": list(self.nodes),
             "reports": [
-                {"from": each.reporter, "to": each.node, "state": each.state, "since_ms": each.since_ms}
-                for each in self.reports
+                {"from": report.reporter, "to": report.node, "state": report.state, "since_ms": report.since_ms}
+                for report in self.reports
             ],
-            "sides": [list(each) for each in self.sides],
+            "sides": [list(side) for side in self.sides],
         }
 
 
@@ -174,9 +196,9 @@ class Reports:
     def add(self, report: Report) -> None:
         """Store a report. A suspicion does not replace a confirmation."""
         known = self.about(report.node).get(report.reporter)
-        if known is not None and known.state in (report.state, CONFIRMED):
-            return
         if known is not None:
+            if known.state in (report.state, CONFIRMED):
+                return
             self.end([known], report.since_ms)
         if self._count < self.MAX_REPORTS or report.node not in self._by_node:
             self._count += 1
@@ -187,21 +209,19 @@ class Reports:
     def end(self, reports: Iterable[Report], at_ms: int) -> None:
         """End valid reports."""
         for report in sorted(reports):
-            self._ended.append((report, at_ms))
+            self._ended.append(EndedReport(report, at_ms))
             self._count -= 1
-            del self._by_node[report.node][report.reporter], self._by_reporter[report.reporter][report.node]
-            for index, number in ((self._by_node, report.node), (self._by_reporter, report.reporter)):
-                if not index[number]:
-                    del index[number]
+            _remove_entry(self._by_node, report.node, report.reporter)
+            _remove_entry(self._by_reporter, report.reporter, report.node)
 
     def at(self, at_ms: int) -> Iterator[Report]:
         """Yield the reports that were valid at an earlier instant."""
-        yield from (each for each in self if each.since_ms <= at_ms)
-        yield from (each for each, ended_ms in self._ended if each.since_ms <= at_ms < ended_ms)
+        yield from (report for report in self if report.since_ms <= at_ms)
+        yield from (report for report, ended_ms in self._ended if report.since_ms <= at_ms < ended_ms)
 
     def trim(self, before_ms: int) -> None:
-        """Remove the reports that ended before ``before_ms``, when the log begins. Fast if there are none."""
-        while self._ended and self._ended[0][1] < before_ms:
+        """Remove the reports that ended before ``before_ms``, where the log starts. Fast if there are none."""
+        while self._ended and self._ended[0].ended_ms < before_ms:
             self._ended.popleft()
 
     # Keyframes.
@@ -215,3 +235,9 @@ class Reports:
         for report in valid:
             self.add(report)
         self._ended.extend(ended)
+
+
+def _remove_entry(index: dict[int, dict[int, Report]], node: int, other: int) -> None:
+    del index[node][other]
+    if not index[node]:
+        del index[node]

@@ -1,4 +1,7 @@
-"""What is stored about one shard between two verdicts."""
+"""What is stored about one shard between two verdicts. ``shards`` keeps it up to date.
+
+Keyframes store the fields by position, so a new field goes at the end and needs a default.
+"""
 
 import msgspec
 
@@ -26,11 +29,14 @@ class Shard(msgspec.Struct, array_like=True):
     """The evidence about one shard.
 
     :ivar seen_s: the last second in which it occurred in the log.
+    :ivar group: its replicas.
+    :ivar leadership: its elections and votes.
     :ivar stalled: the nodes whose engine of this shard has an open finding about a stall.
     :ivar leaderless: the position since which no node can be leading it.
     :ivar due_ms: when it has to be judged again without new evidence.
     :ivar trouble_ms: since when it has taken no writes or has been at risk; ``None`` if neither holds.
     :ivar noticed_ms: when the daemon noticed that. It can be some seconds later.
+    :ivar recovery: ``None`` unless it is ``recovering``.
     """
 
     seen_s: int
@@ -45,10 +51,13 @@ class Shard(msgspec.Struct, array_like=True):
 
     @property
     def nodes(self) -> set[int]:
-        """The nodes that its verdict depends on."""
-        election = self.leadership.election
-        return {*self.group.replicas, election.node} if election else set(self.group.replicas)
+        """The nodes that its verdict depends on: its replicas, and the node of its last election."""
+        nodes = set(self.group.replicas)
+        if self.leadership.election is not None:
+            nodes.add(self.leadership.election.node)
+        return nodes
 
     def judge_again(self, at_ms: int) -> None:
         """Have it judged again at this time, or earlier."""
-        self.due_ms = at_ms if self.due_ms is None else min(self.due_ms, at_ms)
+        if self.due_ms is None or at_ms < self.due_ms:
+            self.due_ms = at_ms

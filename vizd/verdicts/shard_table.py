@@ -1,8 +1,10 @@
-"""The table of shards: each status with its elections, and with what the storage of its replicas has reported.
+"""The rows of ``/api/shards``: each status with its elections, and with what the storage of its replicas has reported.
 
-It is computed from windows of the log, and only on request.
+They are computed only on request: ``ShardTable`` from the history of the statuses, and ``ShardStorage`` from the
+windows of the log.
 """
 
+import math
 from collections import Counter
 from collections.abc import Collection, Iterable, Iterator, Mapping
 from dataclasses import dataclass, field
@@ -18,39 +20,54 @@ from vizd.verdicts.status import FORGOTTEN, TALKING, NodeStatus, ShardStatus, St
 __all__ = ["ShardStorage", "ShardTable"]
 
 ELECTIONS_MS = 3_600_000
+"""The time in which the elections of a shard are counted."""
 _STORAGE_TYPES = ("Wal", "Compaction", "Lsm", "SlotHeat")
 
 
 @dataclass(slots=True)
 class _Replica:
+    """The storage events of one shard on one node. ``pressure`` and ``heat`` are the highest reported values."""
+
     fsyncs_ms: list[int] = field(default_factory=list)
     stalls: int = 0
     pressure: float | None = None
     heat: float | None = None
 
     def fields(self) -> dict[str, Any]:
+        return {"fsync_p99_ms": self._p99_ms(), "stalls": self.stalls, "pressure": self.pressure, "heat": self.heat}
+
+    def _p99_ms(self) -> int | None:
+        if not self.fsyncs_ms:
+            return None
         self.fsyncs_ms.sort()
-        p99_ms = self.fsyncs_ms[-(-len(self.fsyncs_ms) * 99 // 100) - 1] if self.fsyncs_ms else None
-        return {"fsync_p99_ms": p99_ms, "stalls": self.stalls, "pressure": self.pressure, "heat": self.heat}
+        rank = math.ceil(len(self.fsyncs_ms) * 99 / 100)
+        return self.fsyncs_ms[rank - 1]
 
 
 def _highest(values: Iterable[Any]) -> Any:
-    return max((each for each in values if each is not None), default=None)
+    """Return the highest of the values that are not ``None``; ``None`` if there is none."""
+    return max((value for value in values if value is not None), default=None)
 
 
 class ShardStorage:
-    """The storage events of a time span, by shard and node."""
+    """The storage events of a time span.
+
+    :ivar replicas: by shard, then by node.
+    """
 
     def __init__(self, from_ms: int, to_ms: int) -> None:
-        self.from_ms, self.to_ms = from_ms, to_ms
+        self.from_ms = from_ms
+        self.to_ms = to_ms
         self.replicas: dict[int, dict[int, _Replica]] = {}
-        self._uses: dict[Facet, tuple[str, _Replica, slice]] = {}
+        self._by_facet: dict[Facet, tuple[str, _Replica, slice]] = {}
+        """The result of ``_add_facet``. A facet is the kind, the nodes and the shard that many events share."""
 
     def add_window(self, window: Window) -> None:
         """Add the events of a window. Only those with a heat or a write pressure are parsed."""
         for facet, fragment in zip(window.facets, window.fragments, strict=True):
-            kind, replica, duration = self._uses.get(facet) or self._add_facet(facet)
+            kind, replica, duration = self._by_facet.get(facet) or self._add_facet(facet)
             if kind == "Fsync":
+                # Most events are fsyncs, so their duration is cut out of the JSON.
                 replica.fsyncs_ms.append(int(fragment[duration].rpartition(b":")[2]))
             elif kind == "L0Stall":
                 replica.stalls += 1
@@ -60,12 +77,18 @@ class ShardStorage:
                 replica.pressure = _highest((replica.pressure, _data(fragment)["kind"]["ratio"]))
 
     def _add_facet(self, facet: Facet) -> tuple[str, _Replica, slice]:
-        kind, replica = "", _Replica()
+        """Return the kind of the events with a facet, their replica, and where the JSON of an fsync has its duration.
+
+        The kind is empty for events that are not about the storage of a shard.
+        """
+        kind = ""
+        replica = _Replica()
         if facet.shard is not None and facet.kind.type.name in _STORAGE_TYPES:
             kind = facet.kind.name or facet.kind.type.name
-            replica = self.replicas.setdefault(facet.shard, {}).setdefault(facet.nodes[0], replica)
-        use = self._uses[facet] = kind, replica, duration_slice(facet)
-        return use
+            replicas = self.replicas.setdefault(facet.shard, {})
+            replica = replicas.setdefault(facet.nodes[0], replica)
+        self._by_facet[facet] = (kind, replica, duration_slice(facet))
+        return self._by_facet[facet]
 
 
 def _data(fragment: bytes) -> Any:
@@ -80,10 +103,12 @@ class ShardTable:
 
     def __init__(self, statuses: Statuses, oldest_ms: int, at_ms: int) -> None:
         """
-        :param oldest_ms: when the log begins.
+        :param oldest_ms: when the log starts.
         """
-        dropped_ms = (each.changed_ms for each in statuses.stored_statuses()[0])
-        self.elections_from_ms = min(at_ms, max(at_ms - ELECTIONS_MS, oldest_ms, *dropped_ms))
+        dropped, _ = statuses.stored_statuses()
+        last_dropped_ms = max((status.changed_ms for status in dropped), default=oldest_ms)
+        from_ms = max(at_ms - ELECTIONS_MS, oldest_ms, last_dropped_ms)
+        self.elections_from_ms = min(from_ms, at_ms)
         self._nodes: dict[int, NodeStatus] = {}
         self._shards: dict[int, ShardStatus] = {}
         self._elections = Counter[int]()
@@ -91,32 +116,45 @@ class ShardTable:
         for status in known + changes:
             if isinstance(status, NodeStatus):
                 self._nodes[status.node] = status
-                continue
-            before = self._shards.pop(status.shard, None)
-            if status.state != FORGOTTEN:
-                self._shards[status.shard] = status
-            if before is not None and is_new_election(status, before):
-                self._elections[status.shard] += 1
+            else:
+                self._add_shard_status(status)
+
+    def _add_shard_status(self, status: ShardStatus) -> None:
+        before = self._shards.pop(status.shard, None)
+        if status.state != FORGOTTEN:
+            self._shards[status.shard] = status
+        if before is not None and is_new_election(status, before):
+            self._elections[status.shard] += 1
 
     def rows(self, storage: ShardStorage, only: Collection[int] = ()) -> Iterator[dict[str, Any]]:
         """Yield the items of ``/api/shards``, in the order of the shards.
 
         :param only: the numbers of the shards; empty: all.
         """
-        for shard in sorted(self._shards.keys() & only if only else self._shards):
-            status, measured = self._shards[shard], storage.replicas.get(shard, {})
-            replicas = [self._replica_fields(node, measured) for node in status.replicas]
-            stalls = [each["stalls"] for each in replicas if each["stalls"] is not None]
-            yield status_fields(status) | {
-                "elections": self._elections[shard],
-                "fsync_p99_ms": _highest(each["fsync_p99_ms"] for each in replicas),
-                "stalls": sum(stalls) if stalls else None,
-                "heat": _highest(each["heat"] for each in replicas),
-                "replicas": replicas,
-            }
+        shards = set(self._shards)
+        if only:
+            shards.intersection_update(only)
+        for shard in sorted(shards):
+            yield self._row(self._shards[shard], storage.replicas.get(shard, {}))
+
+    def _row(self, status: ShardStatus, measured: Mapping[int, _Replica]) -> dict[str, Any]:
+        replicas = [self._replica_fields(node, measured) for node in status.replicas]
+        known_stalls = [replica["stalls"] for replica in replicas if replica["stalls"] is not None]
+        stalls = sum(known_stalls) if known_stalls else None
+        return status_fields(status) | {
+            "elections": self._elections[status.shard],
+            "fsync_p99_ms": _highest(replica["fsync_p99_ms"] for replica in replicas),
+            "stalls": stalls,
+            "heat": _highest(replica["heat"] for replica in replicas),
+            "replicas": replicas,
+        }
 
     def _replica_fields(self, node: int, measured: Mapping[int, _Replica]) -> dict[str, Any]:
-        fields = {"node": node, **measured.get(node, _Replica()).fields()}
+        replica = measured.get(node, _Replica())
+        fields = {"node": node, **replica.fields()}
         status = self._nodes.get(node)
         would_report = status is not None and status.stream == TALKING and not status.watched
-        return fields if node in measured or would_report else fields | {"stalls": None}
+        # The lack of events means "no stalls" only if the node would have reported them.
+        if node not in measured and not would_report:
+            fields["stalls"] = None
+        return fields

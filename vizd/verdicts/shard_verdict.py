@@ -1,11 +1,12 @@
 """The status of one shard: who leads it, whether it takes writes, and whether it is at risk if that is not known.
 
-``docs/reference/verdicts.md`` has the tables of verdicts, and the reasons for them.
+Each of the three answers builds on the one before. The first is found here, and the others in ``shard_writes`` and
+``shard_risk``. ``docs/reference/verdicts.md`` has the tables of verdicts, and the reasons for them.
 """
 
 from typing import NamedTuple
 
-import msgspec
+from msgspec.structs import replace
 
 from vizd.eventlog.window import Position
 from vizd.verdicts.client_writes import NOT_LEADER, ClientWrites
@@ -15,18 +16,14 @@ from vizd.verdicts.leaders import Election
 from vizd.verdicts.members import GONE, VOUCHED, Members
 from vizd.verdicts.quorum import Quorum, Quorums
 from vizd.verdicts.shard_evidence import Shard
-from vizd.verdicts.shard_writes import MAX_RECOVERY_MS, Writes, WritesJudge, majority_lost_ms
+from vizd.verdicts.shard_risk import RiskJudge
+from vizd.verdicts.shard_writes import Writes, WritesJudge, majority_lost_ms
 from vizd.verdicts.status import WRITES_REASONS, ShardStatus, Statuses
 
-__all__ = ["Judge"]
+__all__ = ["ShardJudge"]
 
-_NOT_KNOWN = ("restarted", "disconnected", "unreported")
-"""The reasons that the released state ``unknown`` can have."""
-_OUTAGE_MS = 10_000
-"""A shard that was without writes or at risk for this time needs evidence of its recovery. After a shorter time, a
-doubt that never ends would turn each quick restart into an alarm."""
-_REOPENING_MS = 10_000
-"""Each open engine reports at least this often. After it, a shard that a new process has not reported is not in use."""
+_UNKNOWN_LEADER_REASONS = ("restarted", "disconnected", "unreported")
+"""The reasons that clients know for the state ``unknown``."""
 
 
 class _Leadership(NamedTuple):
@@ -39,7 +36,7 @@ class _Leadership(NamedTuple):
     since_ms: int = 0
 
 
-class Judge:
+class ShardJudge:
     """Makes the statuses of shards."""
 
     def __init__(
@@ -59,12 +56,12 @@ class Judge:
         self._statuses = statuses
         self._members = members
         self._client_writes = client_writes
-        self._disks = disks
         self._quorums = quorums
         self._writes = WritesJudge(time, statuses, members, disks, election_ms)
+        self._risk = RiskJudge(time, members, client_writes, disks)
 
     def clear_caches(self) -> None:
-        """Call this when the evidence about a node has changed."""
+        """Forget what was computed from the evidence about nodes. Call it when that evidence has changed."""
         self._quorums.clear_cache()
         self._writes.clear_cache()
 
@@ -74,17 +71,24 @@ class Judge:
         :param is_elected: the current window has its newest election.
         """
         before = self._statuses.shards.get(number)
-        known_election = shard.leadership.election
-        election = shard.leadership.current(self._members)  # An earlier election may count from now on.
-        is_new_election = is_elected or election is not known_election
+        # Each step that waits for some time sets this again.
         shard.due_ms = None
 
+        election_before = shard.leadership.election
+        election = shard.leadership.update_election(self._members)
+        is_new_election = is_elected or election is not election_before
         quorum = self._count_replicas(shard)
         leadership = self._judge_leadership(shard, election, quorum)
         writes = self._judge_writes(shard, quorum, leadership, before)
+        # An election that does not come is evidence that there is no leader.
         if writes.reason == "no-leader":
             leadership = leadership._replace(state="none")
         leadership = self._add_history(leadership, election, before, is_new_election=is_new_election)
+        is_at_risk = self._risk.is_at_risk(shard, quorum, leadership.leader, writes.reason)
+
+        term = election.term if election else None
+        # The earlier time, so that an unchanged status is equal to the one before.
+        changed_ms = before.changed_ms if before else self._time.now_ms
         status = ShardStatus(
             shard=number,
             state=leadership.state,
@@ -92,23 +96,23 @@ class Judge:
             since_ms=leadership.since_ms,
             leader=leadership.leader,
             last_leader=leadership.last_leader,
-            term=election.term if election else None,
+            term=term,
             candidates=len(shard.leadership.candidates),
             writes=WRITES_REASONS[writes.reason],
             writes_reason=writes.reason,
             writes_detail=writes.detail,
             replicas=tuple(sorted(shard.group.replicas.keys() - quorum.unopened)),
-            changed_ms=before.changed_ms if before else self._time.now_ms,
-            at_risk=self._is_at_risk(shard, quorum, leadership.leader, writes.reason),
+            changed_ms=changed_ms,
+            at_risk=is_at_risk,
         )
-        self._note_trouble(shard, quorum, status)
+        self._risk.note_trouble(shard, quorum, status)
         if status != before:
-            self._statuses.append_status(msgspec.structs.replace(status, changed_ms=self._time.now_ms))
+            self._statuses.append_status(replace(status, changed_ms=self._time.now_ms))
 
     def _count_replicas(self, shard: Shard) -> Quorum:
         quorum = self._quorums.of(shard)
         group = shard.group
-        if group.forgotten and quorum.possible < quorum.needed and self._writes.was_elected_without(shard, quorum):
+        if group.forgotten and not quorum.is_possible and self._writes.was_elected_without(shard, quorum):
             # Only a smaller group can have elected it, so an operator has removed the forgotten replicas.
             group.size = len(group.replicas)
             group.forgotten = 0
@@ -125,24 +129,26 @@ class Judge:
         """Return what has become of the node of the last election."""
         if election is None:
             return _Leadership("unknown", "unreported")
+        members = self._members
         node = election.node
-        member = self._members.get(node)
-        status = self._statuses.nodes.get(node)
+        member = members.get(node)
         if member is not None and election.incarnation not in (None, member.incarnation):
             return _Leadership("unknown", "restarted")
         if election.is_step_down:
             return _Leadership("none", "stepped-down")
-        if self._members.is_talking(node) or self._members.liveness(node) == VOUCHED:
+        if members.is_talking(node) or members.liveness(node) == VOUCHED:
             return _Leadership("led", "elected", leader=node)
         if member is None or member.has_left:
             return _Leadership("none", "left")
+        status = self._statuses.nodes.get(node)
         if status is not None and status.state == "dead":
             return _Leadership("none", "dead")
-        if self._members.liveness(node) == GONE:
+        if members.liveness(node) == GONE:
             return _Leadership("none", "disconnected")
         return _Leadership("unknown", "disconnected")
 
     def _judge_leadership(self, shard: Shard, election: Election | None, quorum: Quorum) -> _Leadership:
+        """Return who leads a shard, or why no leader is known."""
         leadership = self._after_election(election)
         if leadership.leader is not None:
             shard.leadership.candidates = frozenset()
@@ -151,32 +157,36 @@ class Judge:
         has_lost_leader = leadership.state == "none" or bool(shard.leadership.candidates)
         if has_lost_leader and not quorum.may_have_unseen_leader:
             return leadership._replace(state="none")
-        return _Leadership("unknown", leadership.reason if leadership.reason in _NOT_KNOWN else "disconnected")
+        if leadership.reason in _UNKNOWN_LEADER_REASONS:
+            return _Leadership("unknown", leadership.reason)
+        return _Leadership("unknown", "disconnected")
 
     def _add_history(
-        self, now: _Leadership, election: Election | None, before: ShardStatus | None, *, is_new_election: bool
+        self, leadership: _Leadership, election: Election | None, before: ShardStatus | None, *, is_new_election: bool
     ) -> _Leadership:
-        """Add since when a leadership holds, and who led before."""
-        is_same = before is not None and (before.state, before.leader) == (now.state, now.leader)
-        if before is not None and is_same and now.leader is not None:
-            # A leader that is elected again has led all the time.
-            return now._replace(reason=before.reason, last_leader=before.last_leader, since_ms=before.since_ms)
+        """Return a leadership with the time since which it holds, and with the node that led before."""
+        is_unchanged = before is not None and before.state == leadership.state and before.leader == leadership.leader
+        # A leader that is elected again has led all the time.
+        if before is not None and is_unchanged and leadership.leader is not None:
+            return leadership._replace(reason=before.reason, last_leader=before.last_leader, since_ms=before.since_ms)
 
+        # An election can be reported late, but a state does not start before the previous one.
         earliest_ms = before.since_ms if before else 0
         if election is not None and is_new_election:
             since_ms = max(election.at_ms, earliest_ms)
-        elif is_same:
+        elif is_unchanged:
             since_ms = earliest_ms
         else:
             since_ms = max(self._time.now_ms, earliest_ms)
 
+        reason = leadership.reason
         last_leader = before.latest_leader if before else None
-        if now.leader is None:
-            return now._replace(last_leader=election.node if election else last_leader, since_ms=since_ms)
-        has_returned = now.leader == last_leader and not is_new_election
-        return now._replace(
-            reason="returned" if has_returned else now.reason, last_leader=last_leader, since_ms=since_ms
-        )
+        if leadership.leader is None:
+            if election is not None:
+                last_leader = election.node
+        elif leadership.leader == last_leader and not is_new_election:
+            reason = "returned"
+        return leadership._replace(reason=reason, last_leader=last_leader, since_ms=since_ms)
 
     # Writes.
 
@@ -188,117 +198,57 @@ class Judge:
         recovery = shard.recovery
         shard.leaderless = None
         shard.recovery = None
-        if quorum.possible < quorum.needed:
+
+        if not quorum.is_possible:
             return self._writes.without_majority(shard, quorum)
         if leadership.leader is None:
             return self._writes.without_leader(shard, quorum, leadership.state, leaderless, before)
         writes = self._writes.with_leader(shard, quorum, leadership.leader)
-        failing = self._failing_nodes(shard, leadership.leader)
-        if failing and self._says_less_than_failures(writes, quorum):
-            return self._writes.failing(failing)
-        if writes.reason == "majority" and self._has_outage(shard):
+        failing_nodes = self._failing_nodes(shard, leadership.leader)
+        if failing_nodes and _do_failures_outrank(writes, quorum):
+            return self._writes.failing(failing_nodes)
+        if writes.reason == "majority" and self._risk.has_outage(shard):
             return self._writes.after_outage(shard, quorum, leadership.leader, recovery)
         return writes
 
     def _failing_nodes(self, shard: Shard, leader: int) -> tuple[int, ...]:
-        """Return the nodes whose failing writes may be those to a shard. Only its leader can fail to store them."""
+        """Return the nodes whose failing writes may be those to a shard."""
         failing = self._client_writes.failing
         if not failing:
             return ()
         nodes = sorted(shard.nodes.intersection(failing))
+        # Only the leader can fail to store a write, but each replica can answer "not leader".
         return tuple(node for node in nodes if node == leader or failing[node].outcome == NOT_LEADER)
 
-    def _says_less_than_failures(self, writes: Writes, quorum: Quorum) -> bool:
-        if writes.reason == "majority-unseen":  # Replicas that have probably failed are the better explanation.
-            return quorum.probable >= quorum.needed
-        return writes.reason in ("majority", "quiet")
-
     def stopped_since(self, status: ShardStatus, shard: Shard) -> tuple[int, Position]:
-        """Return since when a shard has taken no writes that has just got this verdict, and the position after the
-        first window that shows it.
+        """Return since when a shard has taken no writes, and the position after the first window that shows it.
+
+        :param status: its new status, with ``no-majority`` or ``no-leader``.
         """
-        members = self._members
         position = shard.leaderless or self._time.position
-        if status.writes_reason != "no-leader":
-            quorum = self._quorums.of(shard)
-            # After all its nodes had left, the problem begins when the first one is back.
-            back_ms = min((members[node].stream_ms for node in quorum.voters if members.is_talking(node)), default=0)
-            return max(majority_lost_ms(shard, quorum), back_ms) or status.changed_ms, position
+        if status.writes_reason == "no-leader":
+            return self._leader_lost_ms(status, shard, position), position
+        quorum = self._quorums.of(shard)
+        # After all its nodes had left, the problem starts when the first one is back.
+        first_return_ms = min(self._members.talking_since_ms(quorum.voters), default=0)
+        since_ms = max(majority_lost_ms(shard, quorum), first_return_ms)
+        return since_ms or status.changed_ms, position
+
+    def _leader_lost_ms(self, status: ShardStatus, shard: Shard, leaderless: Position) -> int:
         election = shard.leadership.election
-        if election is not None and not election.is_step_down and (away_ms := members.last_away_ms([election.node])):
-            return away_ms, position
-        return min(status.since_ms, position.end_ms or status.since_ms), position
+        # Writes stopped when the leader went away, and not when the daemon could be sure of it.
+        if election is not None and not election.is_step_down:
+            away_ms = self._members.last_away_ms([election.node])
+            if away_ms:
+                return away_ms
+        if leaderless.end_ms:
+            return min(status.since_ms, leaderless.end_ms)
+        return status.since_ms
 
-    # The risk.
 
-    def _has_outage(self, shard: Shard) -> bool:
-        """Counted as the rule counts it, so that the wait for evidence of a recovery never causes an alarm itself."""
-        return shard.trouble_ms is not None and self._time.now_ms - shard.noticed_ms >= _OUTAGE_MS
-
-    def _is_at_risk(self, shard: Shard, quorum: Quorum, leader: int | None, reason: str) -> bool:
-        """Return whether a shard probably takes no writes, although this is not known."""
-        if WRITES_REASONS[reason] != "unknown":
-            return False
-        if reason in ("stalled", "failing", "recovering") or self._members.are_all_down:
-            return True
-        if quorum.possible < quorum.needed:  # Only a later election keeps it from being `no`, and that speaks for it.
-            return False
-        if reason in ("leader-unseen", "majority-unseen"):
-            return self._lacks_probable_majority(shard, quorum) or self._continues_outage(shard, quorum, leader)
-        if reason == "electing":  # An election is no risk by itself, and does not end one.
-            return shard.trouble_ms is not None
-        if reason in ("not-open", "partly-open"):
-            return self._has_outage(shard) and self._is_soon_after_return(shard, quorum, _REOPENING_MS)
-        return False
-
-    def _lacks_probable_majority(self, shard: Shard, quorum: Quorum) -> bool:
-        if quorum.stalled and all(node in quorum.stalled for node in filter(self._members.is_talking, quorum.voters)):
-            return True  # All that the daemon can see of the shard has stopped.
-        if quorum.probable >= quorum.needed:
-            return False
-        # Without Swim, nothing speaks for a node that sends no data, except a follower that still gets its writes.
-        is_reported = any(self._members.reports.about(node) for node in quorum.voters)
-        election = shard.leadership.election
-        followers = self._writes.writing_replicas(shard) - {election.node if election else None}
-        if not is_reported and any(map(self._members.is_talking, followers)):
-            shard.judge_again(self._time.now_ms + 1_000)
-            return False
-        return True
-
-    def _continues_outage(self, shard: Shard, quorum: Quorum, leader: int | None) -> bool:
-        """After an outage, it is not enough that nothing speaks against a majority: something has to speak for it."""
-        if not self._has_outage(shard):
-            return False
-        members = self._members
-        vouched = members.still_reached.intersection(quorum.unseen)
-        storing = {node for node in quorum.voters if members.is_talking(node)}.difference(quorum.stalled)
-        if leader is None or not members.is_talking(leader):
-            # Without a known leader, only a replica that the daemon can't see may have a majority.
-            return not (vouched and quorum.is_majority(storing | vouched))
-        if quorum.is_majority(quorum.working | vouched):
-            return False
-        # If only doubts from restarts are left, they may never end: the Swim of NoriKV does not withdraw them.
-        return not quorum.is_majority(storing | vouched) or self._is_soon_after_return(shard, quorum, MAX_RECOVERY_MS)
-
-    def _is_soon_after_return(self, shard: Shard, quorum: Quorum, within_ms: int) -> bool:
-        """Return whether the last replica has come back within a time. If so, the verdict expires after that time."""
-        members = self._members
-        back_ms = max((members[node].stream_ms for node in quorum.voters if members.is_talking(node)), default=0)
-        if self._time.now_ms >= back_ms + within_ms:
-            return False
-        shard.judge_again(back_ms + within_ms)
-        return True
-
-    def _note_trouble(self, shard: Shard, quorum: Quorum, status: ShardStatus) -> None:
-        """Note when a shard ceased to take writes. That is some seconds before the daemon can know it."""
-        if not (status.at_risk or status.is_stopped):
-            shard.trouble_ms = None
-        elif shard.trouble_ms is None:
-            causes_ms = [quorum.away_ms]
-            causes_ms += [self._disks[node].fsync_ms for node in quorum.stalled if self._disks.has_stopped(node)]
-            failing = self._client_writes.failing
-            causes_ms += [failing[node].since_ms for node in quorum.voters if node in failing]
-            # A node that went away long before has not stopped the shard.
-            recent_ms = [each for each in causes_ms if self._time.now_ms - each < _OUTAGE_MS]
-            shard.trouble_ms = max(recent_ms, default=self._time.now_ms)
-            shard.noticed_ms = self._time.now_ms
+def _do_failures_outrank(writes: Writes, quorum: Quorum) -> bool:
+    """Return whether the failing writes of clients say more about a shard than this verdict does."""
+    # Replicas that have probably failed are the better explanation.
+    if writes.reason == "majority-unseen":
+        return quorum.probable >= quorum.needed
+    return writes.reason in ("majority", "quiet")

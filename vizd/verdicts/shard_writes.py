@@ -1,4 +1,8 @@
-"""Whether a shard takes writes, and why. ``docs/reference/verdicts.md`` has the table of reasons."""
+"""Whether a shard takes writes, and why.
+
+``shard_verdict`` decides whether the shard has enough replicas and a leader, and calls the method of ``WritesJudge``
+for that situation. ``docs/reference/verdicts.md`` has the table of reasons.
+"""
 
 from typing import NamedTuple
 
@@ -10,16 +14,19 @@ from vizd.verdicts.quorum import Quorum
 from vizd.verdicts.shard_evidence import Recovery, Shard
 from vizd.verdicts.status import LEFT, ShardStatus, Statuses
 
-__all__ = ["MAX_RECOVERY_MS", "Writes", "WritesJudge", "majority_lost_ms"]
+__all__ = ["MAX_RECOVERY_MS", "WRITING_CHECK_MS", "Writes", "WritesJudge", "majority_lost_ms", "writing_replicas"]
 
 _FIRST_ELECTION_MS = 15_000
 """The time for the first election of a shard. Its nodes may start in turn, or be about to connect and restate it."""
 _RESTART_ELECTION_MS = 7_000
 """The time for an election after the leader has restarted. The others first have to miss its heartbeats."""
-_MAX_LAG_MS = 60_000
-"""These times are longer by the lag of a replica's messages, up to this limit."""
+_MAX_ELECTION_LAG_MS = 60_000
+"""The time for an election is longer by the lag of the replicas' messages. A wrong clock looks like a lag, so this has
+a limit."""
 _WRITING_S = 2
 """A replica is seen writing for this time after an fsync."""
+WRITING_CHECK_MS = 1_000
+"""A verdict that rests on recent writes is made again after this time, because no event shows that they have ended."""
 _VOTING_MS = 5_000
 """For this time after a vote, fsyncs may store votes and not writes."""
 _OPENING_S = 5
@@ -34,7 +41,7 @@ _UNUSED_MS = 6_000
 MAX_RECOVERY_MS = 60_000
 """After this time, different numbers of fsyncs are taken to be usual for the replicas."""
 _EXTRA_FSYNCS = 3
-"""A follower catches up if it has more than twice the fsyncs of its leader, and this many."""
+"""A follower is still catching up if it has more than twice the fsyncs of its leader, plus this many."""
 
 
 class Writes(NamedTuple):
@@ -62,15 +69,16 @@ class WritesJudge:
         self._details: dict[tuple[str, tuple[int, ...]], str] = {}
 
     def clear_cache(self) -> None:
-        """Call this when the evidence about a node has changed."""
+        """Forget the sentences, which contain the labels of nodes. Call it when evidence about a node has changed."""
         self._details.clear()
 
     def _writes(self, reason: str, template: str, nodes: tuple[int, ...] = ()) -> Writes:
         """Return a reason with its sentence. All shards with the same sentence share one object."""
-        if (template, nodes) not in self._details:
+        key = (template, nodes)
+        if key not in self._details:
             labels = self._members.labels
-            self._details[template, nodes] = labels.sentence(labels.clause(template, nodes))
-        return Writes(reason, self._details[template, nodes])
+            self._details[key] = labels.sentence(labels.clause(template, nodes))
+        return Writes(reason, self._details[key])
 
     # Too few replicas.
 
@@ -78,15 +86,19 @@ class WritesJudge:
         """Judge a shard of which too few replicas are left, even if all that can't be seen are alive."""
         if self.was_elected_without(shard, quorum):
             return self._writes("majority-unseen", "it has elected a leader, but too few replicas can be seen")
-        nodes = self._statuses.nodes
-        replicas = quorum.voters if shard.group.replicas else nodes  # Any member may be one that is not known.
-        if replicas and all(each in nodes and nodes[each].verdict == LEFT for each in replicas):
+        if self._have_all_left(shard, quorum):
             return self._writes("left", "all its replicas have left")
         template = f"it has {quorum.possible} of {quorum.size} replicas, and needs {quorum.needed}"
         away = (*quorum.gone, *quorum.unseen)
         if away:
             template += ": {node} [is|are] missing"
         return self._writes("no-majority", template, away)
+
+    def _have_all_left(self, shard: Shard, quorum: Quorum) -> bool:
+        statuses = self._statuses.nodes
+        # If no replica is known, any member may be one.
+        nodes = quorum.voters if shard.group.replicas else statuses
+        return bool(nodes) and all(node in statuses and statuses[node].verdict == LEFT for node in nodes)
 
     def was_elected_without(self, shard: Shard, quorum: Quorum) -> bool:
         """Return whether the leader was elected after the replicas went away. Then it has a majority without them."""
@@ -106,8 +118,10 @@ class WritesJudge:
         if quorum.is_majority(quorum.working):
             return self._with_majority(shard, quorum, leader)
         if self._is_seen_committing(shard, quorum, leader):
-            shard.judge_again(self._time.now_ms + 1_000)
+            shard.judge_again(self._time.now_ms + WRITING_CHECK_MS)
             return _MAJORITY
+
+        # No majority can be seen. Name the replicas that it lacks.
         if quorum.stalled:
             return self._writes("stalled", "{node} [stores|store] no writes", quorum.stalled)
         if quorum.unopened:
@@ -123,24 +137,23 @@ class WritesJudge:
         return self._writes("failing", "many writes to {node} fail, and it is not known for which shards", nodes)
 
     def _with_majority(self, shard: Shard, quorum: Quorum, leader: int) -> Writes:
-        """A leader and a majority that talk to the daemon can still store nothing."""
-        quiet = {node for node, each in shard.group.replicas.items() if self._disks.is_quiet(node, each.fsync_s)}
+        """Judge a shard whose leader and majority talk to the daemon. They can still store nothing."""
+        quiet = {node for node, replica in shard.group.replicas.items() if self._disks.is_quiet(node, replica.fsync_s)}
         if quiet and (leader in quiet or not quorum.is_majority(quorum.working - quiet)):
             return self._writes("quiet", "its writes have ended: its clients may have stopped, or its disks hang")
         return _MAJORITY
 
     def _is_seen_committing(self, shard: Shard, quorum: Quorum, leader: int) -> bool:
         """Return whether recent writes show a majority, whatever Swim reports."""
+        # The commit index of a leader rises only with a majority.
         if self._time.second - shard.leadership.committed_s <= _WRITING_S:
             return True
-        writing = self.writing_replicas(shard)
-        return leader in writing and quorum.is_majority(quorum.working | writing.difference(quorum.stalled))
+        writing = writing_replicas(shard, self._time)
+        if leader not in writing:
+            return False
+        return quorum.is_majority(quorum.working | writing.difference(quorum.stalled))
 
-    def writing_replicas(self, shard: Shard) -> set[int]:
-        """Return the replicas that have just stored writes."""
-        if self._time.now_ms - shard.leadership.voted_ms <= _VOTING_MS:
-            return set()
-        return {node for node, each in shard.group.replicas.items() if self._time.second - each.fsync_s <= _WRITING_S}
+    # After an outage.
 
     def after_outage(self, shard: Shard, quorum: Quorum, leader: int, recovery: Recovery | None) -> Writes:
         """Judge a shard that has a leader and a majority again. Its replicas first have to store the same writes.
@@ -148,13 +161,16 @@ class WritesJudge:
         :param recovery: that of the last verdict; ``None``: it has got them just now.
         """
         now_ms = self._time.now_ms
-        if not any(each.fsync_s for each in shard.group.replicas.values()):
-            return _MAJORITY  # Its nodes report no fsyncs, so no better evidence will come.
-        recovery = recovery or Recovery(now_ms, now_ms)
+        # If its nodes report no fsyncs, no better evidence will come.
+        if not shard.group.last_fsync_s:
+            return _MAJORITY
+        if recovery is None:
+            recovery = Recovery(since_ms=now_ms, counting_ms=now_ms)
         if now_ms - recovery.counting_ms >= _COUNTING_MS:
             if self._has_recovered(shard, recovery, quorum, leader):
                 return _MAJORITY
-            recovery = Recovery(recovery.since_ms, now_ms)
+            # Count from zero, so that the fsyncs of a follower that has caught up by now do not count against it.
+            recovery = Recovery(since_ms=recovery.since_ms, counting_ms=now_ms)
         shard.recovery = recovery
         shard.judge_again(recovery.counting_ms + _COUNTING_MS)
         return self._writes("recovering", "it has a leader again, but its replicas may still be catching up")
@@ -166,14 +182,15 @@ class WritesJudge:
             return True
         if not recovery.fsyncs:
             return waited_ms >= _UNUSED_MS and self._is_unused(shard, recovery, quorum)
-        of_leader = recovery.fsyncs.get(leader, 0)
-        in_step = [node for node, count in recovery.fsyncs.items() if count <= 2 * of_leader + _EXTRA_FSYNCS]
-        return of_leader > 0 and quorum.is_majority(in_step)
+        leader_fsyncs = recovery.fsyncs.get(leader, 0)
+        max_fsyncs = 2 * leader_fsyncs + _EXTRA_FSYNCS
+        caught_up = [node for node, fsyncs in recovery.fsyncs.items() if fsyncs <= max_fsyncs]
+        return leader_fsyncs > 0 and quorum.is_majority(caught_up)
 
     def _is_unused(self, shard: Shard, recovery: Recovery, quorum: Quorum) -> bool:
         """Return whether a shard only lacks clients: it had none before, or its disks store other writes."""
-        last_fsync_s = max(each.fsync_s for each in shard.group.replicas.values())
-        if last_fsync_s * 1_000 < (shard.trouble_ms or 0) - MAX_RECOVERY_MS:
+        idle_before_outage_ms = (shard.trouble_ms or 0) - shard.group.last_fsync_s * 1_000
+        if idle_before_outage_ms > MAX_RECOVERY_MS:
             return True
         # What a node reports first after a freeze is from before it.
         from_ms = recovery.since_ms + _COUNTING_MS
@@ -187,15 +204,21 @@ class WritesJudge:
     ) -> Writes:
         """Judge a shard without a known leader.
 
+        :param state: its new ``ShardStatus.state``: ``none`` or ``unknown``.
         :param leaderless: ``Shard.leaderless``, as of the last verdict.
+        :param before: its last status.
         """
         if quorum.may_lead:
             return self._writes("leader-unseen", "{node} [sends|send] no data, and may lead it", quorum.may_lead)
         if quorum.may_have_unseen_leader:
             return self._writes("leader-unseen", "a node that sends no data may lead it")
-        if state == "unknown" and (unused := self._without_need_of_leader(shard, quorum)):
-            return unused
+        if state == "unknown":
+            writes = self._without_need_of_election(shard, quorum)
+            if writes is not None:
+                return writes
+
         shard.leaderless = leaderless or self._time.position
+        # The time for an election can start again, but that does not take back a verdict that there was none.
         if before is None or before.writes_reason != "no-leader":
             due_ms = self._election_due_ms(shard, quorum, state, shard.leaderless)
             if self._time.now_ms < due_ms:
@@ -205,8 +228,8 @@ class WritesJudge:
             return self._writes("no-leader", "it has never elected a leader")
         return self._writes("no-leader", "it has no leader")
 
-    def _without_need_of_leader(self, shard: Shard, quorum: Quorum) -> Writes | None:
-        """Return why no election has to be expected, if there is a reason."""
+    def _without_need_of_election(self, shard: Shard, quorum: Quorum) -> Writes | None:
+        """Return why no election has to be expected; ``None`` if one has to."""
         opened = [
             replica
             for node, replica in shard.group.replicas.items()
@@ -216,8 +239,8 @@ class WritesJudge:
             return self._writes("not-open", "no node reports that it has it open")
         if len(opened) < quorum.needed:
             return self._writes("partly-open", "too few nodes report that they have it open")
-        writing_count = sum(each.fsync_s >= each.first_s + _OPENING_S for each in opened)
-        if shard.leadership.election is None and writing_count >= quorum.needed:
+        writing = [replica for replica in opened if replica.fsync_s >= replica.first_s + _OPENING_S]
+        if shard.leadership.election is None and len(writing) >= quorum.needed:
             return self._writes("unreported", "its replicas store writes, but no election was reported")
         return None
 
@@ -229,12 +252,22 @@ class WritesJudge:
         elif state == "unknown":
             wait_ms = max(wait_ms, _RESTART_ELECTION_MS)
         seen = [self._members[node] for node in quorum.voters if self._members.liveness(node) == SEEN]
+        lost_ms = max((member.lost_ms for member in seen), default=0)
+        lag_ms = max((member.lag_ms for member in seen), default=0)
         # An election may have been lost with other events, or have happened while the daemon did not run.
-        from_ms = max(leaderless.end_ms or 0, self._time.listening_ms, *(each.lost_ms for each in seen))
-        lag_ms = max((each.lag_ms for each in seen), default=0)
-        return from_ms + wait_ms + min(lag_ms, _MAX_LAG_MS)
+        from_ms = max(leaderless.end_ms or 0, lost_ms, self._time.listening_ms)
+        return from_ms + wait_ms + min(lag_ms, _MAX_ELECTION_LAG_MS)
+
+
+def writing_replicas(shard: Shard, time: LogTime) -> set[int]:
+    """Return the replicas that have just stored writes."""
+    if time.now_ms - shard.leadership.voted_ms <= _VOTING_MS:
+        return set()
+    return {node for node, replica in shard.group.replicas.items() if time.second - replica.fsync_s <= _WRITING_S}
 
 
 def majority_lost_ms(shard: Shard, quorum: Quorum) -> int:
     """Return when the last replica went away, also if it has been forgotten since."""
-    return max(quorum.away_ms, shard.group.forgotten_ms if shard.group.forgotten else 0)
+    if shard.group.forgotten:
+        return max(quorum.away_ms, shard.group.forgotten_ms)
+    return quorum.away_ms

@@ -37,18 +37,30 @@ __all__ = [
     "WRITES_REASONS",
     "NodeStatus",
     "ShardStatus",
-    "SubjectStatus",
     "Statuses",
+    "SubjectStatus",
     "is_new_election",
     "status_fields",
 ]
 
-UP, PARTITIONED, NOT_REPORTING, UNREACHABLE, DEAD, LEFT = VERDICTS = (
-    "up", "partitioned", "not-reporting", "unreachable", "dead", "left",
-)  # fmt: skip
-TALKING, ENDED, NEVER_OPENED = "talking", "ended", "none"
+# The verdicts about a node.
+UP = "up"
+PARTITIONED = "partitioned"
+NOT_REPORTING = "not-reporting"
+UNREACHABLE = "unreachable"
+DEAD = "dead"
+LEFT = "left"
+VERDICTS = (UP, PARTITIONED, NOT_REPORTING, UNREACHABLE, DEAD, LEFT)
+
+# The states of its stream.
+TALKING = "talking"
+"""It is open, and not silent."""
+ENDED = "ended"
+"""An earlier version of the daemon has stored its end, and not which side ended it."""
+NEVER_OPENED = "none"
+"""The node is known only from other nodes."""
 STREAMS = (TALKING, CLOSED, SILENT, INTERRUPTED, ENDED, NEVER_OPENED)
-"""``ended``: an earlier version of the daemon has stored the end, and not which side ended the stream."""
+
 NODE_STATES = ("alive", "connected", "disconnected", "suspect", "dead", "left", FORGOTTEN)
 """``forgotten``: the subject is not a part of the cluster any more. Its next status follows when it occurs again."""
 SHARD_STATES = ("led", "none", "unknown", FORGOTTEN)
@@ -138,6 +150,7 @@ class ShardStatus(msgspec.Struct, frozen=True, array_like=True, tag="shard"):
 
 
 SubjectStatus = NodeStatus | ShardStatus
+"""The status of a subject: a node or a shard."""
 
 
 def status_fields(status: SubjectStatus) -> dict[str, Any]:
@@ -146,12 +159,14 @@ def status_fields(status: SubjectStatus) -> dict[str, Any]:
 
 
 def is_new_election(status: ShardStatus, before: ShardStatus) -> bool:
-    """Without terms, as for most shards of watched nodes, only a change of the leader shows an election."""
+    """Return whether a shard has elected a leader between two of its statuses."""
     if status.leader is None:
         return False
     if status.term is not None and before.term is not None:
         # A leader may step down because it has seen the term in which the next one is then elected.
-        return status.term != before.term or (before.reason, status.reason) == ("stepped-down", "elected")
+        follows_step_down = before.reason == "stepped-down" and status.reason == "elected"
+        return status.term != before.term or follows_step_down
+    # Without terms, as for most shards of watched nodes, only a change of the leader shows an election.
     return status.reason == "elected" and status.leader != before.leader and status.last_leader is not None
 
 
@@ -180,53 +195,64 @@ class Statuses:
         self.of_window: list[tuple[SubjectStatus, Any]] = []
         self._changes: deque[SubjectStatus] = deque()
         self._statuses_before: dict[tuple[str, int], SubjectStatus] = {}
+        """The last status of each subject before ``_changes``."""
 
     def append_status(self, status: SubjectStatus) -> None:
         """Store a new status."""
         self.change_count += 1
-        self.of_window.append((status, self._set_newest(status)))
+        before = self._set_newest(status)
+        self.of_window.append((status, before))
         self._changes.append(status)
         if len(self._changes) > self.MAX_CHANGES:
             self._drop_oldest_change()
 
     def _set_newest(self, status: SubjectStatus) -> SubjectStatus | None:
         """Replace the status of a subject, and return the previous one."""
-        is_kept = status.state != FORGOTTEN
         if isinstance(status, NodeStatus):
-            of_node = self.nodes.pop(status.node, None)
-            if is_kept:
-                self.nodes[status.node] = status
-            return of_node
+            return self._set_node(status)
+        return self._set_shard(status)
+
+    def _set_node(self, status: NodeStatus) -> NodeStatus | None:
+        # Removed first, so that the order of the dict is that of the last changes.
+        before = self.nodes.pop(status.node, None)
+        if status.state != FORGOTTEN:
+            self.nodes[status.node] = status
+        return before
+
+    def _set_shard(self, status: ShardStatus) -> ShardStatus | None:
         before = self.shards.pop(status.shard, None)
         if before is not None:
             self.shards_by_reason[before.writes_reason] -= 1
             self.shards_by_leader[before.leader] -= 1
             if not self.shards_by_leader[before.leader]:
-                self.shards_by_leader.pop(before.leader)
+                del self.shards_by_leader[before.leader]
         self.shards_at_risk.discard(status.shard)
         if status.at_risk:
             self.shards_at_risk.add(status.shard)
-        if is_kept:
+        if status.state != FORGOTTEN:
             self.shards[status.shard] = status
             self.shards_by_reason[status.writes_reason] += 1
             self.shards_by_leader[status.leader] += 1
         return before
 
     def trim(self, before_ms: int) -> None:
-        """Remove the changes before ``before_ms``, when the log begins. Fast if there are none."""
+        """Remove the changes before ``before_ms``, where the log starts. Fast if there are none."""
         while self._changes and self._changes[0].changed_ms < before_ms:
             self._drop_oldest_change()
 
     def rewind(self, at_ms: int) -> None:
         """Remove the statuses after an instant."""
-        before, changes = ([each for each in some if each.changed_ms <= at_ms] for some in self.stored_statuses())
+        before = [status for status in self._statuses_before.values() if status.changed_ms <= at_ms]
+        changes = [status for status in self._changes if status.changed_ms <= at_ms]
+        removed_count = len(self._changes) - len(changes)
         for newest in (self.nodes, self.shards, self.shards_by_leader, self.shards_by_reason, self.shards_at_risk):
             newest.clear()
-        self.restore(self.change_count - len(self._changes) + len(changes), before, changes)
+        self.restore(self.change_count - removed_count, before, changes)
 
     def _drop_oldest_change(self) -> None:
         oldest = self._changes.popleft()
-        self._statuses_before.pop(oldest.key, None)  # Keeps the order of the last change.
+        # Removed first, so that the order of the dict is that of the last changes.
+        self._statuses_before.pop(oldest.key, None)
         if oldest.state != FORGOTTEN:
             self._statuses_before[oldest.key] = oldest
 
@@ -238,7 +264,7 @@ class Statuses:
 
     def count_unknown(self, shards: Iterable[int]) -> int:
         """Return for how many of some shards it is not known whether they take writes."""
-        return sum(each in self.shards and self.shards[each].writes == "unknown" for each in shards)
+        return sum(1 for shard in shards if shard in self.shards and self.shards[shard].writes == "unknown")
 
     @property
     def stopped_count(self) -> int:
@@ -250,17 +276,21 @@ class Statuses:
         return [*self.nodes.values(), *self.shards.values()]
 
     def changed_since(self, change: int) -> list[SubjectStatus]:
-        """Return all changes after the given one, in order. Return ``newest()`` if some of them are not kept, or if
-        ``change`` is from another log.
+        """Return all changes after the one with this number, in order.
+
+        Return ``newest()`` instead if some of them are not kept, or if the number is from another log.
         """
         count = self.change_count - change
         if not 0 <= count <= len(self._changes):
             return self.newest()
-        return list(islice(reversed(self._changes), count))[::-1]
+        changes = list(islice(reversed(self._changes), count))
+        changes.reverse()
+        return changes
 
     def at(self, at_ms: int) -> list[SubjectStatus]:
         """Return the status that each subject had at a time."""
-        return self.between(at_ms, at_ms)[0]
+        statuses, _ = self.between(at_ms, at_ms)
+        return statuses
 
     def between(self, from_ms: int, to_ms: int) -> tuple[list[SubjectStatus], list[SubjectStatus]]:
         """Return the status of each subject at ``from_ms``, and the changes after it up to ``to_ms``; both in order."""
@@ -281,10 +311,10 @@ class Statuses:
         """Return the last status of each subject before the stored changes, and the stored changes."""
         return list(self._statuses_before.values()), list(self._changes)
 
-    def restore(self, changes: int, before: Iterable[SubjectStatus], log: Iterable[SubjectStatus]) -> None:
-        """Restore the statuses from a keyframe."""
+    def restore(self, change_count: int, before: Iterable[SubjectStatus], changes: Iterable[SubjectStatus]) -> None:
+        """Restore the statuses from a keyframe. ``before`` and ``changes`` are the results of ``stored_statuses``."""
         self._statuses_before = {status.key: status for status in before}
-        self._changes = deque(log)
+        self._changes = deque(changes)
         for status in chain(self._statuses_before.values(), self._changes):
             self._set_newest(status)
-        self.change_count = changes
+        self.change_count = change_count

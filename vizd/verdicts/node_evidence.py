@@ -1,0 +1,126 @@
+"""What is stored about one node between two verdicts. ``members`` keeps it up to date.
+
+Keyframes store the fields by position, so a new field goes at the end and needs a default.
+"""
+
+import msgspec
+
+from vizd.eventlog.window import INTERRUPTED
+from vizd.events.watchers import is_stand_in
+from vizd.verdicts.status import NEVER_OPENED
+
+__all__ = ["FormerMember", "Member"]
+
+
+class Member(msgspec.Struct, array_like=True):
+    """The evidence about one node. Each new process of the node gets a new ``Member``.
+
+    Its process and its stream:
+
+    :ivar name: ``None`` if it is not known.
+    :ivar incarnation: ``None`` if the node has never published.
+    :ivar process_ms: when its process first connected.
+    :ivar is_restart: this process has replaced another one.
+    :ivar is_new: this process had never published before ``process_ms``.
+    :ivar stream: one of ``status.STREAMS``.
+    :ivar stream_ms: when ``stream`` last changed.
+    :ivar heard_ms: when the daemon last heard from it. A disconnect does not count.
+    :ivar away_ms: since when the node is away; ``None``: it is talking, or only known from others and not as away.
+
+    How late and how complete its events are:
+
+    :ivar skew_ms: its clock minus the daemon's, less the time that its last message took.
+    :ivar max_skew_ms: the highest ``skew_ms`` of its process: that of the fastest message.
+    :ivar lost_ms: when some of its events were last lost.
+    :ivar is_waiting: the daemon makes it wait, so its events may be old, and its gauges held back.
+    :ivar waited_ms: when it last stopped waiting.
+
+    What Swim reports about it:
+
+    :ivar is_alive: Swim has reported it as alive, and nothing else since.
+    :ivar vouched_ms: when Swim last reported it as alive, or a watched node listed it; ``None``: never.
+    :ivar is_dead: Swim has confirmed it after its stream was closed, or its watched port stays closed. This outlasts
+        the process of the reporter.
+    :ivar confirmed_ms: the nodes that have confirmed it or an earlier process and not withdrawn this, each with when.
+    :ivar healed_ms: when it came back after Swim had confirmed it; ``None`` once Swim has had the time to agree.
+    :ivar left_ms: when it was reported to leave; ``None`` if it has not left.
+    :ivar is_unproven: it was reported as unreachable before its restart, and not as alive since.
+    :ivar missed_by: the nodes that had confirmed an earlier process of it, until one of the two reports the other as
+        alive. A node that restarts in a partition is not reported again.
+    :ivar is_still_reached: it sends no data, and Swim would have suspected it by now if it had failed.
+
+    What watchers report about it:
+
+    :ivar address: where it was last watched; ``None`` if it never was, or another node has that address now.
+    :ivar has_contact: its process has led a shard, or has learned a commit index from a leader.
+    """
+
+    stream_ms: int
+    name: str | None = None
+    incarnation: int | None = None
+    stream: str = NEVER_OPENED
+    process_ms: int = 0
+    is_restart: bool = False
+    is_new: bool = False
+    away_ms: int | None = None
+    is_alive: bool = False
+    is_dead: bool = False
+    left_ms: int | None = None
+    is_unproven: bool = False
+    skew_ms: int | None = None
+    max_skew_ms: int | None = None
+    lost_ms: int = 0
+    healed_ms: int | None = None
+    missed_by: frozenset[int] = frozenset()
+    heard_ms: int = 0
+    has_contact: bool = False
+    vouched_ms: int | None = None
+    confirmed_ms: dict[int, int] = {}
+    address: str | None = None
+    is_waiting: bool = False
+    waited_ms: int = 0
+    is_still_reached: bool = False
+
+    @property
+    def is_watched(self) -> bool:
+        """Whether a watcher publishes for it."""
+        return is_stand_in(self.incarnation)
+
+    @property
+    def is_seen_from_outside(self) -> bool:
+        """Whether it does not publish itself."""
+        return self.incarnation is None or self.is_watched
+
+    @property
+    def is_away(self) -> bool:
+        """Whether it is missing. A stream that the daemon has ended is no evidence about the node."""
+        return self.away_ms is not None and self.stream != INTERRUPTED
+
+    @property
+    def has_left(self) -> bool:
+        """Whether Swim has reported that it leaves."""
+        return self.left_ms is not None
+
+    @property
+    def lag_ms(self) -> int:
+        """How much longer its last message took than its fastest one."""
+        if self.skew_ms is None:
+            return 0
+        # A clock that was ahead and is corrected is no lag.
+        usual_skew_ms = min(self.max_skew_ms or 0, 0)
+        return max(0, usual_skew_ms - self.skew_ms)
+
+
+class FormerMember(msgspec.Struct, array_like=True, frozen=True):
+    """A node that is not a member any more. Reports about it are ignored until it connects again.
+
+    :ivar at_ms: when it was removed.
+    :ivar away_ms: since when it was away.
+    :ivar label: its short name in sentences.
+    :ivar by_operator: an operator has removed it. Otherwise it was away for too long.
+    """
+
+    at_ms: int
+    away_ms: int
+    label: str
+    by_operator: bool

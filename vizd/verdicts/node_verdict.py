@@ -1,0 +1,158 @@
+"""The status of one node, from its stream and from what the other nodes report about it.
+
+``docs/reference/verdicts.md`` has the table of verdicts, and the reasons for it.
+"""
+
+from collections.abc import Mapping
+
+from msgspec.structs import replace
+
+from vizd.eventlog.window import CLOSED, FORGOTTEN
+from vizd.verdicts.event import LogTime
+from vizd.verdicts.node_evidence import Member
+from vizd.verdicts.phrases import Labels
+from vizd.verdicts.reports import CONFIRMED, Reports, find_isolated
+from vizd.verdicts.status import (
+    DEAD,
+    ENDED,
+    LEFT,
+    NEVER_OPENED,
+    NOT_REPORTING,
+    PARTITIONED,
+    TALKING,
+    UNREACHABLE,
+    UP,
+    NodeStatus,
+    Statuses,
+)
+
+__all__ = ["NodeJudge"]
+
+_STATE_BY_VERDICT = {PARTITIONED: "suspect", UNREACHABLE: "dead", DEAD: "dead", LEFT: "left"}
+"""``NodeStatus.state``, for the verdicts that determine it."""
+
+
+class NodeJudge:
+    """Makes the statuses of nodes."""
+
+    def __init__(
+        self, time: LogTime, statuses: Statuses, members: Mapping[int, Member], reports: Reports, labels: Labels
+    ) -> None:
+        self._time = time
+        self._statuses = statuses
+        self._members = members
+        self._reports = reports
+        self._labels = labels
+        self._isolated: set[int] = set()
+        """The talking nodes on the smaller side of a partition."""
+
+    def restore(self) -> None:
+        """Restore the partition from the statuses of a keyframe."""
+        self._isolated = {node for node, status in self._statuses.nodes.items() if status.verdict == PARTITIONED}
+
+    # Partitions.
+
+    def update_isolated(self) -> set[int]:
+        """Find the smaller side of a partition. Return the nodes whose verdicts may change because of it."""
+        isolated_before = self._isolated
+        self._isolated = self._find_isolated()
+        affected = set()
+        for node in isolated_before ^ self._isolated:
+            affected.add(node)
+            # Its reports count only while it is not isolated.
+            affected.update(self._reports.by(node))
+        return affected
+
+    def _find_isolated(self) -> set[int]:
+        talking = {node for node, member in self._members.items() if member.stream == TALKING and not member.has_left}
+        links = [(reporter, node) for node in talking for reporter in self._reports.about(node) if reporter in talking]
+        isolated = find_isolated(links, len(talking))
+        # When a confirmed node is back, the reports contradict each other for some seconds. They isolate nobody new.
+        is_healing = any(self._members[node].healed_ms is not None for node in talking)
+        if is_healing:
+            return isolated & self._isolated
+        return isolated
+
+    # Statuses.
+
+    def update_status(self, node: int) -> None:
+        """Judge a node, and store its status if this has changed. Call ``update_isolated`` first."""
+        now_ms = self._time.now_ms
+        before = self._statuses.nodes.get(node)
+        if node in self._members:
+            status = self._judge(node, before)
+            if before is None or replace(before, changed_ms=now_ms) != status:
+                self._statuses.append_status(status)
+        elif before is not None:
+            self._statuses.append_status(replace(before, state=FORGOTTEN, since_ms=now_ms, changed_ms=now_ms))
+
+    def _judge(self, node: int, before: NodeStatus | None) -> NodeStatus:
+        member = self._members[node]
+        reported = self._reported_states(node)
+        # This is stored, so that the node stays dead when the nodes that have confirmed it end, too.
+        if member.stream in (CLOSED, ENDED) and CONFIRMED in reported:
+            member.is_dead = True
+        verdict = self._verdict(node, member, reported)
+        state = _state(verdict, member, reported)
+        return NodeStatus(
+            node=node,
+            name=member.name,
+            state=state,
+            since_ms=self._since_ms(node, state, before),
+            verdict=verdict,
+            stream=member.stream,
+            label=self._labels[node],
+            changed_ms=self._time.now_ms,
+            watched=member.is_watched,
+        )
+
+    def _reported_states(self, node: int) -> set[str]:
+        """Return ``SUSPECTED``, ``CONFIRMED``, both or none, from the reports about a node that count."""
+        states = set()
+        for report in self._reports.about(node).values():
+            reporter = self._members.get(report.reporter)
+            is_talking = reporter is not None and reporter.stream == TALKING
+            # An isolated node misses all others, so its reports do not show that one of them is down.
+            if is_talking and report.reporter not in self._isolated:
+                states.add(report.state)
+        return states
+
+    def _verdict(self, node: int, member: Member, reported: set[str]) -> str:
+        if member.has_left:
+            return LEFT
+        if member.stream == TALKING:
+            return PARTITIONED if node in self._isolated else UP
+        if member.is_dead:
+            return DEAD
+        # Without a closed stream, the node may also be frozen or cut off.
+        if CONFIRMED in reported:
+            return UNREACHABLE
+        return NOT_REPORTING
+
+    def _since_ms(self, node: int, state: str, before: NodeStatus | None) -> int:
+        """Return since when a member is in a state."""
+        left_ms = self._members[node].left_ms
+        if left_ms:
+            since_ms = left_ms
+        elif before is not None and before.state == state:
+            since_ms = before.since_ms
+        else:
+            reported_ms = [report.since_ms for report in self._reports.about(node).values() if report.state == state]
+            since_ms = min(reported_ms, default=self._time.now_ms)
+        # A report can arrive late, but a state does not start before the previous one.
+        earliest_ms = before.since_ms if before else 0
+        return max(since_ms, earliest_ms)
+
+
+def _state(verdict: str, member: Member, reported: set[str]) -> str:
+    """Return ``NodeStatus.state``."""
+    if verdict == UP:
+        return "alive" if member.is_alive else "connected"
+    if verdict in _STATE_BY_VERDICT:
+        return _STATE_BY_VERDICT[verdict]
+    if reported:
+        return "suspect"
+    # A node that has never published is known only through Swim.
+    if member.stream == NEVER_OPENED and member.is_alive:
+        return "alive"
+    return "disconnected"

@@ -1,0 +1,131 @@
+"""Whether a shard is at risk: it is not known whether it takes writes, but it probably takes none.
+
+The worst failures leave no proof, because no node is left to report them. A fault between the nodes and the daemon
+leaves none either, and must wake nobody. This module tells which of the two is more probable. "Shards at risk" in
+``docs/reference/verdicts.md`` has the table.
+"""
+
+from vizd.verdicts.client_writes import ClientWrites
+from vizd.verdicts.disks import Disks
+from vizd.verdicts.event import LogTime
+from vizd.verdicts.members import Members
+from vizd.verdicts.quorum import Quorum
+from vizd.verdicts.shard_evidence import Shard
+from vizd.verdicts.shard_writes import MAX_RECOVERY_MS, WRITING_CHECK_MS, writing_replicas
+from vizd.verdicts.status import UNOPENED_REASONS, WRITES_REASONS, ShardStatus
+
+__all__ = ["RiskJudge"]
+
+_OUTAGE_MS = 10_000
+"""A shard that was without writes or at risk for this time needs evidence of its recovery. After a shorter time, a
+doubt that never ends would turn each quick restart into an alarm."""
+_ENGINE_REPORT_MS = 10_000
+"""Each open engine reports at least this often. After it, a shard that a new process has not reported is not in use."""
+
+
+class RiskJudge:
+    """Decides whether shards are at risk. It notes in a shard when that verdict expires."""
+
+    def __init__(self, time: LogTime, members: Members, client_writes: ClientWrites, disks: Disks) -> None:
+        self._time = time
+        self._members = members
+        self._client_writes = client_writes
+        self._disks = disks
+
+    def is_at_risk(self, shard: Shard, quorum: Quorum, leader: int | None, reason: str) -> bool:
+        """Return whether a shard probably takes no writes, although this is not known.
+
+        :param reason: its ``ShardStatus.writes_reason``.
+        """
+        if WRITES_REASONS[reason] != "unknown":
+            return False
+        if reason in ("stalled", "failing", "recovering") or self._members.are_all_down:
+            return True
+        # Only a later election keeps the verdict from being ``no``, and that election speaks for the shard.
+        if not quorum.is_possible:
+            return False
+        if reason in ("leader-unseen", "majority-unseen"):
+            return self._lacks_probable_majority(shard, quorum) or self._continues_outage(shard, quorum, leader)
+        # An election is no risk by itself, and does not end one.
+        if reason == "electing":
+            return shard.trouble_ms is not None
+        # After an outage, the new processes may not have reported the shard yet. Later it only lacks clients.
+        if reason in UNOPENED_REASONS:
+            return self.has_outage(shard) and self._is_soon_after_return(shard, quorum, _ENGINE_REPORT_MS)
+        return False
+
+    def _lacks_probable_majority(self, shard: Shard, quorum: Quorum) -> bool:
+        members = self._members
+        # All that the daemon can see of the shard has stopped.
+        if quorum.stalled and not self._storing_voters(quorum):
+            return True
+        if quorum.probable >= quorum.needed:
+            return False
+        if any(members.reports.about(node) for node in quorum.voters):
+            return True
+        # Without Swim, nothing speaks for a node that sends no data, except a follower that still gets its writes.
+        followers = writing_replicas(shard, self._time)
+        election = shard.leadership.election
+        if election is not None:
+            followers.discard(election.node)
+        if any(members.is_talking(node) for node in followers):
+            shard.judge_again(self._time.now_ms + WRITING_CHECK_MS)
+            return False
+        return True
+
+    def _continues_outage(self, shard: Shard, quorum: Quorum, leader: int | None) -> bool:
+        """Return whether a shard has had an outage, and nothing speaks for its majority yet.
+
+        After an outage, it is not enough that nothing speaks against a majority.
+        """
+        if not self.has_outage(shard):
+            return False
+        reached = {node for node in quorum.unseen if self._members.is_still_reached(node)}
+        if not quorum.is_majority(self._storing_voters(quorum) | reached):
+            return True
+        # If the daemon sees no leader, only a replica that it can't see may have that majority.
+        if leader is None or not self._members.is_talking(leader):
+            return not reached
+        if quorum.is_majority(quorum.working | reached):
+            return False
+        # Only doubts from restarts are left. The Swim of NoriKV may never withdraw them, so they expire.
+        return self._is_soon_after_return(shard, quorum, MAX_RECOVERY_MS)
+
+    def _storing_voters(self, quorum: Quorum) -> set[int]:
+        """Return the voters that are talking, and are not known to store nothing."""
+        return {node for node in quorum.voters if self._members.is_talking(node) and node not in quorum.stalled}
+
+    def _is_soon_after_return(self, shard: Shard, quorum: Quorum, within_ms: int) -> bool:
+        """Return whether the last replica has come back within a time. If so, the verdict expires after that time."""
+        last_return_ms = max(self._members.talking_since_ms(quorum.voters), default=0)
+        expires_ms = last_return_ms + within_ms
+        if self._time.now_ms >= expires_ms:
+            return False
+        shard.judge_again(expires_ms)
+        return True
+
+    # Outages.
+
+    def has_outage(self, shard: Shard) -> bool:
+        """Return whether a shard has been without writes, or at risk, for so long that it has to show its recovery."""
+        # Counted from ``noticed_ms``, as the rule counts it, so that the wait for a recovery causes no alarm itself.
+        return shard.trouble_ms is not None and self._time.now_ms - shard.noticed_ms >= _OUTAGE_MS
+
+    def note_trouble(self, shard: Shard, quorum: Quorum, status: ShardStatus) -> None:
+        """Note in a shard when it stopped taking writes or became at risk, given its new status."""
+        if not (status.at_risk or status.is_stopped):
+            shard.trouble_ms = None
+        elif shard.trouble_ms is None:
+            shard.trouble_ms = self._trouble_start_ms(quorum)
+            shard.noticed_ms = self._time.now_ms
+
+    def _trouble_start_ms(self, quorum: Quorum) -> int:
+        """Return the time of the last cause of a new trouble. That is some seconds before the daemon can know it."""
+        now_ms = self._time.now_ms
+        failing = self._client_writes.failing
+        causes_ms = [quorum.away_ms]
+        causes_ms += [self._disks[node].fsync_ms for node in quorum.stalled if self._disks.has_stopped(node)]
+        causes_ms += [failing[node].since_ms for node in quorum.voters if node in failing]
+        # A node that went away long before has not stopped the shard.
+        recent_ms = [cause_ms for cause_ms in causes_ms if now_ms - cause_ms < _OUTAGE_MS]
+        return max(recent_ms, default=now_ms)
