@@ -1,8 +1,8 @@
 """Detects that the log stores nothing, so that what the daemon knows about the cluster is old.
 
-The folds see only stored windows. Without new ones their time stands still, and they can't notice that. This module
-therefore uses a timer and the monotonic clock, and no fold. It does not look for particular causes: a working daemon
-stores at least one window a second, and whatever prevents that makes it stale.
+That knowledge is computed by the folds, which see only the log's stored windows. Without new ones their time stands
+still, and they can't notice that. This module therefore uses a timer and the monotonic clock. It does not look for
+particular causes: a working daemon stores at least one window a second, and whatever prevents that makes it stale.
 """
 
 from collections.abc import Callable
@@ -23,6 +23,7 @@ __all__ = ["STALE_AFTER_CHECKS", "Staleness", "StalenessMonitor"]
 _logger = Logger("vizd.staleness")
 
 CHECK_INTERVAL_S = 1.0
+"""A daemon stores a window this often even if no node sends events."""
 STALE_AFTER_CHECKS = 5
 """Checks in a row without progress. A slow commit or a new connection to Redis takes less time. Checks are counted
 instead of seconds, because a daemon that was paused stores again as soon as it runs."""
@@ -33,7 +34,7 @@ _STALE_AFTER_MS = int(STALE_AFTER_CHECKS * CHECK_INTERVAL_S * 1_000)
 class Staleness:
     """The log stores no new events.
 
-    :ivar since_ms: when this began, in milliseconds since the Unix epoch. It does not change while this lasts.
+    :ivar since_ms: when this started, in milliseconds since the Unix epoch. It does not change while this lasts.
     :ivar duration_ms: for how long it has lasted.
     :ivar reason: why, as a clause, with the solution if it is known. It can change while this lasts.
     """
@@ -44,7 +45,7 @@ class Staleness:
 
     @property
     def sentence(self) -> str:
-        """All of it, for people."""
+        """The duration and the reason as a sentence."""
         return f"The daemon has stored no new events for {duration_text(self.duration_ms)}: {self.reason}."
 
     def fields(self) -> Stale:
@@ -88,15 +89,15 @@ class StalenessMonitor(Service):
         self._loop = LoopingCall(self._check)
         self._loop.clock = reactor
         self._awaited_count = 1
+        """The next check sees progress if this many windows are stored."""
         self._seen_failures = 0
         self._failed_checks = 0
         self._progress_s = monotonic()
+        """When a check last saw progress."""
         self._stalling.listen_stalled(self._check_first_write)
 
     def listen(self, listener: Callable[[], object]) -> None:
-        """Call ``listener`` whenever ``current`` changes: when the daemon becomes stale, then once a second, and when
-        it is current again.
-        """
+        """Call ``listener`` when the daemon becomes stale, then once a second, and when it is current again."""
         self._listeners.append(listener)
 
     def startService(self) -> None:
@@ -125,6 +126,7 @@ class StalenessMonitor(Service):
             self._report_current()
             return
         self._failed_checks += 1
+        # The daemon can be stale after fewer checks, from ``_check_first_write``.
         if self.current is not None or self._failed_checks >= STALE_AFTER_CHECKS:
             self._await_waiting_windows()
             self._report_stale()
@@ -172,5 +174,6 @@ class StalenessMonitor(Service):
         for listener in self._listeners:
             try:
                 listener()
-            except Exception:  # It would end the checks.
+            except Exception:
+                # An exception would stop the LoopingCall, and with it all further checks.
                 _logger.failure("a listener failed to process a change of the staleness")

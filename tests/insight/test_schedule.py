@@ -1,4 +1,4 @@
-"""Tests of ``vizd.insight.cases``."""
+"""Tests of ``vizd.insight.schedule``."""
 
 from dataclasses import dataclass
 
@@ -6,49 +6,60 @@ from hypothesis import strategies as st
 from twisted.trial.unittest import SynchronousTestCase
 
 from tests.support.search import given
-from vizd.insight.cases import Schedule
+from vizd.insight.schedule import MAX_OUTDATED, Schedule
+
+ITEM_COUNT = 5
+ADDITIONS = st.lists(st.tuples(st.integers(0, ITEM_COUNT - 1), st.integers(0, 50)), max_size=40)
+"""Calls of ``add_item``, each with the index of an item and a time."""
 
 
 @dataclass(eq=False)
-class Thing:
+class Item:
     due_ms: int | None = None
     turn: int = 0
 
 
 class ScheduleTests(SynchronousTestCase):
-    @given(st.lists(st.tuples(st.integers(0, 4), st.integers(0, 50)), max_size=40), st.integers(0, 60))
-    def test_items_are_due_once_at_their_earliest_time_in_order(self, puts: list[tuple[int, int]], now_ms: int) -> None:
-        agenda, things = Schedule[Thing](), [Thing() for _ in range(5)]
-        earliest: dict[int, int] = {}
-        for number, at_ms in puts:
-            agenda.add_item(things[number], at_ms, len(things))
-            earliest[number] = min(at_ms, earliest.get(number, at_ms))
-        due = [things.index(each) for each in agenda.pop_due(now_ms)]
-        self.assertEqual(sorted(due), sorted(number for number, at_ms in earliest.items() if at_ms <= now_ms))
-        self.assertEqual([earliest[number] for number in due], sorted(earliest[number] for number in due))
-        self.assertEqual(list(agenda.pop_due(now_ms)), [])
-        self.assertEqual(
-            [each.due_ms for each in things],
-            [None if number in due else earliest.get(number) for number in range(5)],
-        )
+    @given(ADDITIONS, st.integers(0, 60))
+    def test_items_are_due_once_at_their_earliest_time_in_order(
+        self, additions: list[tuple[int, int]], now_ms: int
+    ) -> None:
+        schedule = Schedule[Item]()
+        items = [Item() for _ in range(ITEM_COUNT)]
+        earliest_ms: dict[Item, int] = {}
+        for index, at_ms in additions:
+            item = items[index]
+            schedule.add_item(item, at_ms, ITEM_COUNT)
+            earliest_ms[item] = min(at_ms, earliest_ms.get(item, at_ms))
+
+        due = list(schedule.pop_due(now_ms))
+
+        self.assertCountEqual(due, [item for item, at_ms in earliest_ms.items() if at_ms <= now_ms])
+        times_ms = [earliest_ms[item] for item in due]
+        self.assertEqual(times_ms, sorted(times_ms))
+        self.assertEqual(list(schedule.pop_due(now_ms)), [])
+        for item in items:
+            expected_ms = None if item in due else earliest_ms.get(item)
+            self.assertEqual(item.due_ms, expected_ms)
 
     def test_cancelled_items_are_skipped_and_removed(self) -> None:
-        agenda = Schedule[Thing]()
-        kept = Thing()
-        agenda.add_item(kept, 7, 1)
-        for _ in range(10_000):
-            thing = Thing()
-            agenda.add_item(thing, 600_000, 1)
-            thing.due_ms = None
-        self.assertLess(len(agenda), 1_100)
-        self.assertEqual(list(agenda.pop_due(10**9)), [kept])
+        schedule = Schedule[Item]()
+        kept = Item()
+        schedule.add_item(kept, at_ms=7, item_count=1)
+        for _ in range(10 * MAX_OUTDATED):
+            cancelled = Item()
+            schedule.add_item(cancelled, at_ms=600_000, item_count=1)
+            cancelled.due_ms = None
+        # Beside the outdated entries, the heap has room for two entries of each item.
+        self.assertLessEqual(len(schedule), MAX_OUTDATED + 2)
+        self.assertEqual(list(schedule.pop_due(10**9)), [kept])
 
     def test_an_item_that_is_rescheduled_during_the_iteration_is_yielded_again(self) -> None:
-        agenda, thing = Schedule[Thing](), Thing()
-        agenda.add_item(thing, 1, 1)
-        taken = 0
-        for each in agenda.pop_due(10):
-            taken += 1
-            if taken < 3:
-                agenda.add_item(each, taken, 1)
-        self.assertEqual(taken, 3)
+        schedule = Schedule[Item]()
+        schedule.add_item(Item(), at_ms=1, item_count=1)
+        yield_count = 0
+        for item in schedule.pop_due(10):
+            yield_count += 1
+            if yield_count < 3:
+                schedule.add_item(item, at_ms=yield_count, item_count=1)
+        self.assertEqual(yield_count, 3)

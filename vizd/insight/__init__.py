@@ -1,1 +1,6 @@
-"""Rules that detect problems in the cluster. Each rule is a fold over the windows of the log, without I/O."""
+"""The findings: problems in the cluster that rules have detected.
+
+``fold`` passes each window of the log to the ``rules``. A ``rule`` only reports for which subjects its condition holds.
+Its ``cases`` decide when that has lasted long enough for a ``finding``, and when the finding closes. Nothing here does
+I/O or reads a clock. ``docs/reference/insight.md`` lists the rules.
+"""

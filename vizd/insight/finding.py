@@ -39,19 +39,26 @@ class Finding:
     change: int
     changed_ms: int = field(default=0, compare=False)
 
+    @property
+    def opened_seq(self) -> int:
+        """The seq of the window in which it opened."""
+        return int(self.id.rpartition("/")[2])
+
     def fields(self, position_text: Callable[[Position], str]) -> dict[str, Any]:
         """Return the fields that clients receive."""
         return sent_fields(FindingUpdate, self, position_text)
 
 
 Listener = Callable[[Finding, str], None]
+"""Receives a new version of a finding, and ``opened``, ``updated`` or ``closed``."""
 
 
 class FindingStore:
-    """Keeps at most ``MAX_CLOSED`` closed findings. ``Cases.MAX_OPEN`` limits the open ones.
+    """The newest version of each finding of all rules.
 
     :ivar change_count: the number of changes so far.
-    :cvar MAX_CLOSED: beyond it the finding that closed first is removed.
+    :cvar MAX_CLOSED: the number of closed findings that are kept, since each is part of every keyframe. Beyond it, the
+        one that closed first is removed. ``Cases.MAX_OPEN`` limits the open ones.
     """
 
     MAX_CLOSED = 1_000
@@ -75,45 +82,59 @@ class FindingStore:
         before = self._newest.pop(finding.id, None)
         self._newest[finding.id] = finding
         if not finding.open:
-            self._closed[finding.id] = finding
-            if len(self._closed) > self.MAX_CLOSED:
-                self._remove(next(iter(self._closed)))
-        word = "closed" if not finding.open else "opened" if before is None else "updated"
+            transition = "closed"
+            self._add_closed(finding)
+        elif before is None:
+            transition = "opened"
+        else:
+            transition = "updated"
         for listener in self._listeners:
-            listener(finding, word)
+            listener(finding, transition)
         return finding
+
+    def _add_closed(self, finding: Finding) -> None:
+        self._closed[finding.id] = finding
+        if len(self._closed) > self.MAX_CLOSED:
+            oldest_id = next(iter(self._closed))
+            self._remove(oldest_id)
 
     @property
     def newest_versions(self) -> list[Finding]:
         """The newest version of each finding, in the order of ``change``."""
         return list(self._newest.values())
 
-    def restore(self, changes: int, newest: Iterable[Finding]) -> None:
+    def restore(self, change_count: int, newest_versions: Iterable[Finding]) -> None:
         """Restore the findings from a keyframe."""
-        self.change_count = changes
-        self._newest = {each.id: each for each in newest}
-        self._closed = {each.id: each for each in self._newest.values() if not each.open}
+        self.change_count = change_count
+        self._newest = {finding.id: finding for finding in newest_versions}
+        self._closed = {finding.id: finding for finding in self._newest.values() if not finding.open}
 
     def rewind(self, position: Position, at_ms: int) -> None:
-        """Return to an earlier position. A finding that has changed since then keeps its newest ``detail``."""
+        """Return to an earlier position. A finding that has changed since then keeps its newest ``detail``.
+
+        :param at_ms: the latest end of a window before ``position``.
+        """
         kept = []
-        for each in self._newest.values():
-            if int(each.id.rpartition("/")[2]) <= position.seq:
-                positions = tuple(at for at in each.positions if at.seq <= position.seq)
-                is_open = each.open or max(each.last_ms, each.changed_ms) > at_ms
-                kept.append(replace(each, open=is_open, last_ms=min(each.last_ms, at_ms), positions=positions))
+        for finding in self._newest.values():
+            if finding.opened_seq > position.seq:
+                continue
+            # A finding can close some time after ``last_ms``, but older keyframes have no ``changed_ms``.
+            was_open = finding.open or max(finding.last_ms, finding.changed_ms) > at_ms
+            positions = tuple(evidence for evidence in finding.positions if evidence.seq <= position.seq)
+            kept.append(replace(finding, open=was_open, last_ms=min(finding.last_ms, at_ms), positions=positions))
         self.restore(self.change_count, kept)
 
     def trim(self, before_ms: int) -> None:
         """Remove the findings that closed before ``before_ms``. Fast if there are none."""
         while self._closed:
-            first = next(iter(self._closed.values()))
-            if first.last_ms >= before_ms:
+            oldest = next(iter(self._closed.values()))
+            if oldest.last_ms >= before_ms:
                 return
-            self._remove(first.id)
+            self._remove(oldest.id)
 
-    def _remove(self, name: str) -> None:
-        del self._closed[name], self._newest[name]
+    def _remove(self, finding_id: str) -> None:
+        del self._closed[finding_id]
+        del self._newest[finding_id]
 
     def changed_since(self, change: int) -> Iterator[Finding]:
         """Return the newest version of each finding that has changed after ``change``, in the order of the changes."""
@@ -126,5 +147,6 @@ class FindingStore:
 
     def sorted_by_severity(self, *, only_open: bool = False) -> list[Finding]:
         """Return the open findings before the closed ones, each by severity, and the newest first within a severity."""
-        kept = [each for each in self._newest.values() if each.open or not only_open]
-        return sorted(kept, key=lambda each: (not each.open, SEVERITIES.index(each.severity), -each.change))
+        findings = [finding for finding in self._newest.values() if finding.open or not only_open]
+        findings.sort(key=lambda finding: (not finding.open, SEVERITIES.index(finding.severity), -finding.change))
+        return findings

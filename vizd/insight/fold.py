@@ -1,7 +1,6 @@
-"""The fold that applies the rules to the log.
+"""The fold that makes the findings: it passes each window of the log, in order, to the rules.
 
-The cost of a flood of events is one check for each different facet of a second. Only events that a rule needs are
-decoded.
+Only the events that a rule needs are decoded. They are selected by kind, so a flood of other events costs little.
 """
 
 from collections.abc import Callable, Iterable, Iterator, Sequence
@@ -21,12 +20,13 @@ __all__ = ["Insight"]
 
 _NEWEST_ONLY_KINDS = frozenset(kind for kind in KINDS if str(kind) in ("Lsm.L0Stall", "Lsm.WritePressureUpdate"))
 """A node may report thousands of these a second. Only the newest of each node and shard in a window is processed."""
-_NAMES = tuple(map(str, KINDS))
+_KIND_NAMES = tuple(str(kind) for kind in KINDS)
+"""Such as ``Raft.LeaderElected``, by the index of a kind."""
 _DEFAULTS = Thresholds()
 
 
 class Insight:
-    """A fold over a log from its beginning, or from a keyframe. ``cluster`` must fold each window first."""
+    """The rules and their findings, as of the current window. ``cluster`` must fold each window first."""
 
     def __init__(self, cluster: Cluster, thresholds: Thresholds = _DEFAULTS) -> None:
         self._cluster = cluster
@@ -36,11 +36,12 @@ class Insight:
             for rule in RULES
             if thresholds.is_enabled(rule)
         ]
+        # Marks and statuses of shards are many, and few rules need them.
         self._mark_rules = self._rules_with(Rule.process_mark)
         self._shard_rules = self._rules_with(Rule.process_shard_status)
         self._rules_by_kind = {kind: [rule for rule in self._rules if str(kind) in rule.kinds] for kind in KINDS}
         self._seen: set[str] = set()
-        """The kinds and types that have occurred, and ``Hello`` and ``sent_ms``."""
+        """The ``Rule.inputs`` that have occurred: kinds and types of events, ``Hello`` and ``sent_ms``."""
 
     def _rules_with(self, method: Callable[..., None]) -> list[Rule]:
         """Return the rules that override a method."""
@@ -72,21 +73,28 @@ class Insight:
             rule.cases.of_window.clear()
 
     def trim(self, before_ms: int) -> None:
-        """Remove the findings that closed before ``before_ms``, when the log begins. Fast if there are none."""
+        """Remove the findings that closed before ``before_ms``, where the log starts. Fast if there are none."""
         self._finding_store.trim(before_ms)
 
     def _event_indexes(self, window: Window) -> Sequence[int]:
         """Return the indexes of the events that have to be decoded, in order."""
-        kinds = {_NAMES[index]: index for index in set(window.kinds)}
-        self._seen.update(kinds)
-        every, newest_only = bytearray(256), bytearray(256)
-        for index in kinds.values():
-            kind = KINDS[index]
+        kinds_by_name = {_KIND_NAMES[kind_index]: kind_index for kind_index in set(window.kinds)}
+        self._seen.update(kinds_by_name)
+        # Two tables for ``Window.indexes_of``, with a 1 at the index of each kind that it selects.
+        all_needed = bytearray(256)
+        newest_needed = bytearray(256)
+        for kind_index in kinds_by_name.values():
+            kind = KINDS[kind_index]
             self._seen.add(kind.type.name)
-            if not all(rule.is_idle(kinds) for rule in self._rules_by_kind[kind]):
-                (newest_only if kind in _NEWEST_ONLY_KINDS else every)[index] = 1
-        newest = {window.facets[at]: at for at in window.indexes_of(bytes(newest_only))}
-        return sorted([*window.indexes_of(bytes(every)), *newest.values()])
+            if all(rule.is_idle(kinds_by_name) for rule in self._rules_by_kind[kind]):
+                continue
+            if kind in _NEWEST_ONLY_KINDS:
+                newest_needed[kind_index] = 1
+            else:
+                all_needed[kind_index] = 1
+        # Events with the same kind, node and shard have the same facet, so a later one replaces an earlier one.
+        newest_by_facet = {window.facets[index]: index for index in window.indexes_of(bytes(newest_needed))}
+        return sorted([*window.indexes_of(bytes(all_needed)), *newest_by_facet.values()])
 
     def _process_mark(self, mark: PublisherMark, process_change: str | None) -> None:
         self._seen.add("Hello")
@@ -100,25 +108,35 @@ class Insight:
 
     def _process_statuses(self, changes: Iterable[tuple[SubjectStatus, SubjectStatus | None]]) -> None:
         for status, before in changes:
-            if not isinstance(status, NodeStatus):
+            if isinstance(status, NodeStatus):
+                verdict_before = before.verdict if isinstance(before, NodeStatus) else None
+                self._process_node_status(status, verdict_before)
+            else:
                 for rule in self._shard_rules:
                     rule.process_shard_status(status)
-                continue
-            has_ended = status.verdict in (DEAD, LEFT) and getattr(before, "verdict", None) != status.verdict
-            for rule in self._rules:
-                rule.process_node_status(status)
-                if status.state == FORGOTTEN:
-                    rule.cases.close_cases_of_node(status.node)
-                if status.state == FORGOTTEN or has_ended:
-                    rule.process_node_end(status.node, FORGOTTEN if status.state == FORGOTTEN else status.verdict)
+
+    def _process_node_status(self, status: NodeStatus, verdict_before: str | None) -> None:
+        has_just_ended = status.verdict in (DEAD, LEFT) and status.verdict != verdict_before
+        for rule in self._rules:
+            rule.process_node_status(status)
+            if status.state == FORGOTTEN:
+                rule.cases.close_cases_of_node(status.node)
+                rule.process_node_end(status.node, FORGOTTEN)
+            elif has_just_ended:
+                rule.process_node_end(status.node, status.verdict)
 
     def _update_findings(self) -> None:
         for rule in self._rules:
             rule.cases.update_findings()
-        for rule in self._rules:
-            for case, ended_ms, _ in rule.cases.of_window if rule.stops_engine else ():
-                if "shard" in case.subject:
-                    self._cluster.shards.set_stalled(**case.subject, is_stalled=ended_ms is None)
+            if rule.stops_engine:
+                self._report_stalled_engines(rule)
+
+    def _report_stalled_engines(self, rule: Rule) -> None:
+        """Tell the verdicts which engines store no writes. No other fact flows from findings to verdicts."""
+        for change in rule.cases.of_window:
+            subject = change.case.subject
+            if "shard" in subject:
+                self._cluster.shards.set_stalled(subject["node"], subject["shard"], is_stalled=change.ended_ms is None)
 
     # Keyframes.
 
@@ -147,6 +165,7 @@ class Insight:
         cluster.members.reconsider()
         cluster.shards.reconsider()
         cluster.settle()
+        # An earlier version may have opened a finding for a leader that only sends no data.
         for shard, status in cluster.statuses.shards.items():
             if status.writes_reason == "leader-unseen":
                 for rule in self._shard_rules:
@@ -187,9 +206,7 @@ class Insight:
         return self._finding_store.sorted_by_severity(only_open=True)
 
     def findings(self) -> list[Finding]:
-        """Return the open findings, then the closed ones that are still in the time range of the log; both as
-        ``open_findings``.
-        """
+        """Return ``open_findings``, then in the same order the closed ones that are still in the range of the log."""
         return self._finding_store.sorted_by_severity()
 
     @property
@@ -200,7 +217,7 @@ class Insight:
     @property
     def no_data(self) -> list[str]:
         """The rules that have not received any input yet, and so cannot find anything; in the order of ``RULES``."""
-        return [rule.name for rule in self._rules if not self._seen.intersection(rule.inputs)]
+        return [rule.name for rule in self._rules if self._seen.isdisjoint(rule.inputs)]
 
     @property
     def truncated(self) -> bool:

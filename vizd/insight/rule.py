@@ -1,7 +1,8 @@
 """The base classes of all rules.
 
-A rule receives the events of its ``kinds``, the marks, the changes of nodes and shards, and a call in each second. It
-reports to its ``cases`` for which subjects its condition holds. It has no clock, and does not open findings itself.
+A rule receives the events of its ``kinds``, the marks (the log's notes on the streams of publishers), the changes of
+nodes and shards, and a call in each second. It reports to its ``cases`` for which subjects its condition holds. It has
+no clock, and does not open findings itself. ``rules/two_processes.py`` is a short example.
 """
 
 from collections.abc import Container, Hashable, Mapping
@@ -16,14 +17,14 @@ from vizd.verdicts.cluster import Cluster
 from vizd.verdicts.event import Event
 from vizd.verdicts.status import NodeStatus, ShardStatus
 
-__all__ = ["Guidance", "NodeRule", "Rule", "Threshold", "Wording", "after_s", "Subjects"]
+__all__ = ["Guidance", "NodeRule", "Rule", "Subjects", "Threshold", "Wording", "after_s"]
 
 K = TypeVar("K", bound=Hashable)
 V = TypeVar("V")
 
 
 class Subjects(CopiedDict[K, V]):
-    """Its order is the order of the ``set_newest`` calls.
+    """What a rule remembers about each subject, in the order of the ``set_newest`` calls. It is part of the keyframes.
 
     :cvar MAX: the number of entries: ten times NoriKV's default number of shards. Beyond it the oldest is removed.
     """
@@ -35,7 +36,8 @@ class Subjects(CopiedDict[K, V]):
         self.pop(key, None)
         self[key] = value
         if len(self) > self.MAX:
-            del self[next(iter(self))]
+            oldest = next(iter(self))
+            del self[oldest]
 
 
 @dataclass(frozen=True, slots=True)
@@ -64,7 +66,7 @@ class Wording:
     :ivar ended: the same after it has ended.
     :ivar rest: the second sentence.
     :ivar ended_rest: the same after the problem has ended.
-    :ivar began: the step in which the problem began.
+    :ivar began: the step of an incident in which the problem started.
     :ivar over: the step in which it was seen to end, with ``Cases.end_condition``.
     :ivar lapsed: the step for the last report of a problem that was not reported again.
     """
@@ -80,9 +82,9 @@ class Wording:
 
 @dataclass(frozen=True, slots=True)
 class Guidance:
-    """The advice for the incidents of a rule, as whole sentences that begin with a verb.
+    """The advice for the incidents of a rule, as whole sentences that start with a verb.
 
-    They have the placeholders of ``Wording``, and ``{since}`` for the time at which the problem began.
+    They have the placeholders of ``Wording``, and ``{since}`` for the time at which the problem started.
 
     :ivar action: what to do while the problem lasts.
     :ivar check: where to look for the cause. It is also shown after the end, so it must be true then.
@@ -97,7 +99,8 @@ class Guidance:
 
 def after_s(default: int) -> Threshold:
     """Return the threshold for how long the condition must hold before a finding opens."""
-    return Threshold("after_s", default, 0, 3_600, "seconds that the condition must hold before a finding opens")
+    meaning = "seconds that the condition must hold before a finding opens"
+    return Threshold("after_s", default, minimum=0, maximum=3_600, meaning=meaning)
 
 
 class Rule:
@@ -108,8 +111,9 @@ class Rule:
     :cvar symbol: one of the symbols in ``vizd/page/index.html``, such as ``noleader``, ``suspect`` or ``limit``.
     :cvar wording: the sentences of its incidents.
     :cvar advice: what to do about them. ``docs/howto/runbook.md`` has more, in a section with the name of the rule.
-    :cvar opens_when: when a finding opens, for the table in ``docs/reference/insight.md``; ``closes_when``: when it
-        closes; ``limitations``: the limits of the rule.
+    :cvar opens_when: when a finding opens, for the table in ``docs/reference/insight.md``.
+    :cvar closes_when: when it closes, for the same table.
+    :cvar limitations: what the rule can't find, or may get wrong, for the same table.
     :cvar kinds: the kinds of events that ``process_event`` receives.
     :cvar inputs: kinds and types of events, ``Hello`` or ``sent_ms``. The rule has no data until one of them has
         occurred.
@@ -129,7 +133,7 @@ class Rule:
     :cvar explains_absence: its title replaces the verdict about a node that is away.
     :cvar is_outage: its problems are shards that take no writes, or probably none.
     :cvar writes_reason: the ``ShardStatus.writes_reason`` of its problems, if they have only one.
-    :cvar explains_shards: a problem of a node can be the reason for problems of its shards that begin later.
+    :cvar explains_shards: a problem of a node can be the reason for problems of its shards that start later.
     :cvar shows_outage: a problem of a node can be the result of an earlier problem of its shards.
     :cvar stops_node: the node of a problem stores no writes.
     :cvar fails_writes: writes to the shards of the node of a problem fail.
@@ -167,24 +171,30 @@ class Rule:
     delays_engine: ClassVar[bool] = False
     delays_leader: ClassVar[bool] = False
 
-    def __init__(self, cluster: Cluster, store: FindingStore, limits: Mapping[str, int]) -> None:
+    def __init__(self, cluster: Cluster, store: FindingStore, threshold_values: Mapping[str, int]) -> None:
         """
-        :param limits: the values of the thresholds, by name.
+        :param threshold_values: the values of its ``thresholds``, by name.
         """
         self.cluster = cluster
-        self.threshold_values = limits
-        opens_after_ms = limits.get("after_s", 0) * 1_000
-        self.cases = Cases(self.name, self.severity, cluster, store, opens_after_ms, self.closes_after_ms)
+        self.threshold_values = threshold_values
+        self.cases = Cases(
+            rule=self.name,
+            severity=self.severity,
+            cluster=cluster,
+            store=store,
+            opens_after_ms=threshold_values.get("after_s", 0) * 1_000,
+            closes_after_ms=self.closes_after_ms,
+        )
         self.subjects_by_name: dict[str, Subjects[Any, Any]] = {}
         self.prepare_subjects()
 
     def prepare_subjects(self) -> None:
-        """Create the subjects that the rule stores."""
+        """Create what the rule remembers between windows, with ``create_subjects``. Nothing else survives a restart."""
 
     def create_subjects(self, name: str, entry: Any) -> Subjects[Any, Any]:
         """Return new subjects that are part of the keyframes.
 
-        :param name: identifies them within the rule.
+        :param name: identifies them within the rule. Keyframes contain it, so it must never change.
         :param entry: the type of (key, value), for msgspec.
         """
         subjects = self.subjects_by_name[name] = Subjects(entry)
@@ -214,7 +224,7 @@ class Rule:
         """
 
     def process_second(self) -> None:
-        """Called for each window that starts in another second than the previous one."""
+        """Process the passing of time, at the end of each window that starts a new second."""
 
 
 class NodeRule(Rule):

@@ -1,6 +1,8 @@
-"""The thresholds in the file of ``--insight-config``: JSON, checked against the table of rules.
+"""The thresholds of the rules, and the parser for the file of ``--insight-config``, which changes them.
 
-{"shard-without-leader": {"after_s": 5}, "swim-flapping": {"enabled": false}}
+The file is JSON, and is checked against the table of rules::
+
+    {"shard-without-leader": {"after_s": 5}, "swim-flapping": {"enabled": false}}
 """
 
 import json
@@ -8,12 +10,15 @@ from collections.abc import Mapping
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, Any
 
-if TYPE_CHECKING:  # The rules are imported only to parse a file, so that ``twistd vizd --check`` is fast without one.
+# The rules are imported only to parse a file, so that ``twistd vizd --check`` is fast without one.
+if TYPE_CHECKING:
     from vizd.insight.rule import Rule
 
 __all__ = ["Thresholds", "parse_thresholds"]
 
 _ENABLED = "enabled"
+_MAX_QUOTED = 60
+"""An error quotes this many characters of a wrong value, so that it stays one short line."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -37,8 +42,8 @@ class Thresholds:
 
     def values_of(self, rule: "type[Rule]") -> Mapping[str, int]:
         """Return the values of all thresholds of a rule, by name."""
-        given = self.values_by_rule.get(rule.name, {})
-        return {each.name: given.get(each.name, each.default) for each in rule.thresholds}
+        configured = self.values_by_rule.get(rule.name, {})
+        return {threshold.name: configured.get(threshold.name, threshold.default) for threshold in rule.thresholds}
 
 
 def parse_thresholds(text: str) -> Thresholds:
@@ -49,6 +54,25 @@ def parse_thresholds(text: str) -> Thresholds:
     from vizd.insight.rules import RULES
 
     rules_by_name = {rule.name: rule for rule in RULES}
+    values_by_rule: dict[str, dict[str, int]] = {}
+    disabled = set()
+    for name, values in _decode_object(text).items():
+        rule = rules_by_name.get(name)
+        if rule is None:
+            raise ValueError(f"{_json_text(name)} is not a rule; use {', '.join(rules_by_name)}")
+        if not isinstance(values, dict):
+            raise ValueError(f"{name} is {_json_text(values)}; use an object with thresholds")
+        for key, value in values.items():
+            if key != _ENABLED:
+                values_by_rule.setdefault(name, {})[key] = _parse_value(rule, key, value)
+            elif not isinstance(value, bool):
+                raise ValueError(f"{name}: enabled is {_json_text(value)}; use true or false")
+            elif not value:
+                disabled.add(name)
+    return Thresholds(values_by_rule, frozenset(disabled))
+
+
+def _decode_object(text: str) -> dict[str, Any]:
     try:
         decoded = json.loads(text, object_pairs_hook=_object_with_unique_keys)
     except json.JSONDecodeError as why:
@@ -59,31 +83,17 @@ def parse_thresholds(text: str) -> Thresholds:
         raise ValueError("it is nested too deeply; use an object with the rules as keys") from None
     if not isinstance(decoded, dict):
         raise ValueError(f"it contains {_json_text(decoded)}; use an object with the rules as keys")
-    given: dict[str, dict[str, int]] = {}
-    disabled = set()
-    for name, values in decoded.items():
-        rule = rules_by_name.get(name)
-        if rule is None:
-            raise ValueError(f"{_json_text(name)} is not a rule; use {', '.join(rules_by_name)}")
-        if not isinstance(values, dict):
-            raise ValueError(f"{name} is {_json_text(values)}; use an object with thresholds")
-        for key, value in values.items():
-            if key == _ENABLED:
-                if not isinstance(value, bool):
-                    raise ValueError(f"{name}: enabled is {_json_text(value)}; use true or false")
-                if not value:
-                    disabled.add(name)
-            else:
-                given.setdefault(name, {})[key] = _parse_value(rule, key, value)
-    return Thresholds(given, frozenset(disabled))
+    return decoded
 
 
 def _parse_value(rule: "type[Rule]", key: str, value: Any) -> int:
-    threshold = next((each for each in rule.thresholds if each.name == key), None)
+    thresholds_by_name = {threshold.name: threshold for threshold in rule.thresholds}
+    threshold = thresholds_by_name.get(key)
     if threshold is None:
-        names = ", ".join([*(each.name for each in rule.thresholds), _ENABLED])
+        names = ", ".join([*thresholds_by_name, _ENABLED])
         raise ValueError(f"{rule.name} has no threshold {_json_text(key)}; use {names}")
-    if isinstance(value, float) and value.is_integer():  # Many programs write 5 as 5.0.
+    # Many programs write 5 as 5.0.
+    if isinstance(value, float) and value.is_integer():
         value = int(value)
     # ``bool`` is a subclass of ``int``.
     if type(value) is not int or not threshold.minimum <= value <= threshold.maximum:
@@ -104,4 +114,4 @@ def _object_with_unique_keys(pairs: list[tuple[str, Any]]) -> dict[str, Any]:
 
 
 def _json_text(value: Any) -> str:
-    return json.dumps(value)[:60]
+    return json.dumps(value)[:_MAX_QUOTED]

@@ -21,8 +21,7 @@ MODULES = (
     "requests",
     "watching",
 )
-"""The modules that contain rules, in the order of the documentation. The ``__all__`` of each lists
-its rules."""
+"""The modules that contain rules, in the order of the documentation. The ``__all__`` of each lists its rules."""
 
 
 def _rules_of(module_name: str) -> list[type[Rule]]:

@@ -12,16 +12,19 @@ from vizd.verdicts.event import Event
 __all__ = ["CompactionUnfinished", "CompactionFailing"]
 
 
+_MAX_POSITIONS = 4
+"""The number of starts that are kept as evidence."""
+
+_Level = tuple[int, int | None, int]
+"""The node and the shard of an engine, and one of its levels."""
+
+
 def _level_subject(event: Event) -> dict[str, Any]:
     return {**event.engine_subject, "level": event.data["level"]}
 
 
 def _level_text(cluster: Cluster, event: Event) -> str:
     return f"level {event.data['level']} of {cluster.engine_text(event)}"
-
-
-_MAX_POSITIONS = 4
-"""The number of starts that are kept as evidence."""
 
 
 class _Attempts(msgspec.Struct, array_like=True):
@@ -38,7 +41,10 @@ class _Attempts(msgspec.Struct, array_like=True):
 
 
 class CompactionFailing(NodeRule):
-    """Nodes do not report that a compaction has failed. The rule infers it from the next start."""
+    """The compactions of one level fail again and again.
+
+    Nodes do not report that a compaction has failed. The rule infers it from the next start.
+    """
 
     name = "compaction-failing"
     severity = "warning"
@@ -60,15 +66,16 @@ class CompactionFailing(NodeRule):
     limitations = "A compaction counts as failed if it starts again without a `Finish` event. That event may be lost."
     kinds = ("Compaction.Start", "Compaction.Finish")
     inputs = ("Compaction.Start",)
-    thresholds = (Threshold("times", 3, 1, 1_000, "number of failures in a row that opens a finding"),)
+    thresholds = (
+        Threshold(
+            "times", default=3, minimum=1, maximum=1_000, meaning="number of failures in a row that opens a finding"
+        ),
+    )
 
     LAPSES_AFTER_MS = 600_000
 
     def prepare_subjects(self) -> None:
-        key = tuple[int, int | None, int]
-        self._attempts: Subjects[tuple[int, int | None, int], _Attempts] = self.create_subjects(
-            "attempts", tuple[key, _Attempts]
-        )
+        self._attempts: Subjects[_Level, _Attempts] = self.create_subjects("attempts", tuple[_Level, _Attempts])
 
     def process_event(self, event: Event) -> None:
         level = (event.subject_node, event.shard, event.data["level"])
@@ -77,8 +84,9 @@ class CompactionFailing(NodeRule):
             self.cases.end_condition(_level_subject(event))
             return
         if attempts is None:
-            attempts = _Attempts(self.cluster.time.now_ms)
+            attempts = _Attempts(first_ms=self.cluster.time.now_ms)
         else:
+            # The previous one has started, and has not finished.
             attempts.failed += 1
         self._attempts.set_newest(level, attempts)
         attempts.begun.append(self.cluster.time.position)
@@ -94,14 +102,21 @@ class CompactionFailing(NodeRule):
             )
 
     def process_node_end(self, node: int, why: str) -> None:
-        if why != "disconnected":
-            super().process_node_end(node, why)
-            for level in [each for each in self._attempts if each[0] == node]:
+        # The process may still run, and its compactions may still fail.
+        if why == "disconnected":
+            return
+        super().process_node_end(node, why)
+        for level in list(self._attempts):
+            level_node, _, _ = level
+            if level_node == node:
                 del self._attempts[level]
 
 
 class CompactionUnfinished(NodeRule):
-    """Each progress report restarts the time."""
+    """A compaction reports no progress for a long time.
+
+    Each running compaction is a case, whose time starts again with each report of its progress.
+    """
 
     name = "compaction-unfinished"
     severity = "warning"
@@ -130,10 +145,11 @@ class CompactionUnfinished(NodeRule):
         if event.kind in ("Scheduled", "Finish"):
             self.cases.end_condition(subject)
             return
-        heard = f"was at {event.data['pct']}%" if event.kind == "Progress" else "started"
-        detail = f"A compaction of {_level_text(self.cluster, event)} {heard}, and has reported nothing since."
+        progress = f"was at {event.data['pct']}%" if event.kind == "Progress" else "started"
+        detail = f"A compaction of {_level_text(self.cluster, event)} {progress}, and has reported nothing since."
         self.cases.restart_condition(subject, detail, witnesses=(event.node,))
 
     def process_node_end(self, node: int, why: str) -> None:
-        if why != "disconnected":  # The compaction may continue, and the node may report it later.
+        # After a disconnect the compaction may continue, and the node may report it later.
+        if why != "disconnected":
             super().process_node_end(node, why)

@@ -10,8 +10,10 @@ __all__ = ["CutoverWithoutSnapshot"]
 
 
 class _Move(msgspec.Struct, array_like=True):
-    """
-    :ivar since_ms: when the move was first reported; ``position``: the position after that window.
+    """A move of a shard that has not been cut over yet.
+
+    :ivar since_ms: when the move was first reported.
+    :ivar position: the position after that window.
     :ivar is_copied: the snapshot is done.
     :ivar reporters: the nodes that have reported the move.
     """
@@ -23,7 +25,10 @@ class _Move(msgspec.Struct, array_like=True):
 
 
 class CutoverWithoutSnapshot(Rule):
-    """Ignores repeated reports of a cutover, and moves that began before the log."""
+    """A shard is cut over to its new replicas before they have its snapshot.
+
+    The rule ignores repeated reports of a cutover, and moves that started before the log.
+    """
 
     name = "cutover-without-snapshot"
     severity = "critical"
@@ -63,9 +68,10 @@ class CutoverWithoutSnapshot(Rule):
             if move is not None and not move.is_copied and not event.restated:
                 self._report_cutover(event, move)
             return
+        # The snapshot is done after all, or the shard moves again.
         self.cases.end_condition({"shard": event.shard})
         if event.kind == "Plan" or move is None:
-            move = _Move(self.cluster.time.now_ms, self.cluster.time.position)
+            move = _Move(since_ms=self.cluster.time.now_ms, position=self.cluster.time.position)
         move.is_copied = event.kind == "SnapshotDone"
         if len(move.reporters) < self.MAX_REPORTERS:
             move.reporters.add(event.node)

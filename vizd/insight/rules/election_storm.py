@@ -4,6 +4,7 @@ import msgspec
 
 from vizd.eventlog.window import Position
 from vizd.insight.rule import Guidance, Rule, Subjects, Threshold, Wording
+from vizd.state.rounding import divide_up
 from vizd.verdicts.event import Event
 from vizd.verdicts.phrases import duration_text
 
@@ -16,7 +17,7 @@ _MAX_REPORTERS = 64
 class _Terms(msgspec.Struct, array_like=True):
     """The terms of a shard.
 
-    :ivar begun: the last terms: when each began, and the position after that window.
+    :ivar begun: the last terms: when each started, and the position after that window.
     :ivar newest: the highest term.
     :ivar reporters: the nodes that have reported the highest term, each with its incarnation.
     """
@@ -27,7 +28,10 @@ class _Terms(msgspec.Struct, array_like=True):
 
 
 class ElectionStorm(Rule):
-    """Votes do not count: an isolated node asks for them in vain, and the leader stays."""
+    """A shard elects leaders in many terms within a short time.
+
+    Votes do not count: an isolated node asks for them in vain, and the leader stays.
+    """
 
     name = "election-storm"
     severity = "warning"
@@ -54,8 +58,8 @@ class ElectionStorm(Rule):
     kinds = ("Raft.LeaderElected",)
     inputs = ("Raft.LeaderElected",)
     thresholds = (
-        Threshold("terms", 5, 1, 1_000, "number of terms above which a finding opens"),
-        Threshold("within_s", 30, 1, 3_600, "seconds in which the terms are counted"),
+        Threshold("terms", default=5, minimum=1, maximum=1_000, meaning="number of terms above which a finding opens"),
+        Threshold("within_s", default=30, minimum=1, maximum=3_600, meaning="seconds in which the terms are counted"),
     )
 
     def prepare_subjects(self) -> None:
@@ -64,39 +68,44 @@ class ElectionStorm(Rule):
     def process_event(self, event: Event) -> None:
         if event.is_from_replaced_process:
             return
-        number, members = event.data["term"], self.cluster.members
+        members = self.cluster.members
+        term = event.data["term"]
         terms = self._shards.get(event.shard)
-        if terms is None or (number < terms.newest and members.have_ended(terms.reporters)):
+        # Terms start again in a cluster that was wiped.
+        if terms is None or (term < terms.newest and members.have_ended(terms.reporters)):
             terms = _Terms()
         self._shards.set_newest(event.shard, terms)
-        if number > terms.newest:
-            terms.newest = number
+        if term > terms.newest:
+            terms.newest = term
             terms.reporters.clear()
+            # A restated election can have happened at any earlier time.
             if not event.restated:
-                terms.begun.append((self.cluster.time.now_ms, self.cluster.time.position))
-                del terms.begun[: -self.threshold_values["terms"] - 1]
-                self._check_terms(event, terms)
-        if number == terms.newest and len(terms.reporters) < _MAX_REPORTERS:
+                self._count_election(event, terms)
+        if term == terms.newest and len(terms.reporters) < _MAX_REPORTERS:
             terms.reporters[event.node] = members.incarnation(event.node)
 
-    def _check_terms(self, event: Event, terms: _Terms) -> None:
-        most, within_ms, now_ms = (
-            self.threshold_values["terms"],
-            self.threshold_values["within_s"] * 1_000,
-            self.cluster.time.now_ms,
-        )
+    def _count_election(self, event: Event, terms: _Terms) -> None:
+        storm_count = self.threshold_values["terms"] + 1
+        within_ms = self.threshold_values["within_s"] * 1_000
+        now_ms = self.cluster.time.now_ms
+        terms.begun.append((now_ms, self.cluster.time.position))
+        del terms.begun[:-storm_count]
+
+        subject = {"shard": event.shard}
+        count = len(terms.begun)
         first_ms, _ = terms.begun[0]
-        took_s = -(-(now_ms - first_ms) // 1_000)
-        if len(terms.begun) <= most or now_ms - first_ms > within_ms:
-            if {"shard": event.shard} not in self.cases:
-                return
+        took_s = divide_up(now_ms - first_ms, 1_000)
+        if count == storm_count and now_ms - first_ms <= within_ms:
+            detail = f"Shard {event.shard} had {count} elections in {took_s} s, up to term {terms.newest}."
+        elif subject in self.cases:
+            # Slower elections start no storm, but they continue one.
             detail = f"Shard {event.shard} keeps electing leaders: it is in term {terms.newest}."
         else:
-            detail = f"Shard {event.shard} had {len(terms.begun)} elections in {took_s} s, up to term {terms.newest}."
+            return
         self.cases.report_condition(
-            {"shard": event.shard},
+            subject,
             detail,
-            values={"count": str(len(terms.begun)), "time": duration_text(took_s * 1_000)},
+            values={"count": str(count), "time": duration_text(took_s * 1_000)},
             conclusive=self.cluster.has_all_events((event.node,), now_ms - within_ms),
             since_ms=first_ms,
             lapses_after_ms=within_ms,

@@ -10,7 +10,10 @@ _MAX_SECONDS = 10
 
 
 class FsyncStopped(NodeRule):
-    """An fsync is reported when it ends, so a disk that hangs reports nothing. ``Disks`` finds this."""
+    """A node that is up stores no writes.
+
+    An fsync is reported when it ends, so a disk that hangs reports nothing. ``Disks`` tells this from idle clients.
+    """
 
     name = "fsync-stopped"
     severity = "warning"
@@ -45,12 +48,16 @@ class FsyncStopped(NodeRule):
             subject = {"node": node}
             if self._has_stopped(node, do_others_write=do_others_write):
                 detail = f"{cluster.node_text(node)} reports no fsyncs, while other nodes do."
+                # The time in which the node was not up does not count.
                 since_ms = max(disk.fsync_ms, cluster.statuses.nodes[node].changed_ms)
                 self.cases.report_condition(subject, detail, witnesses=(node,), since_ms=since_ms)
-            elif self.cases and disk.fsync_ms >= cluster.time.previous_second * 1_000:
-                self.cases.end_condition(subject)
             elif self.cases:
-                self.cases.close_case(subject)
+                # Only a new fsync is a recovery. Otherwise just the evidence has ended, as when the node goes away.
+                has_new_fsync = disk.fsync_ms >= cluster.time.previous_second * 1_000
+                if has_new_fsync:
+                    self.cases.end_condition(subject)
+                else:
+                    self.cases.close_case(subject)
 
     def _has_stopped(self, node: int, *, do_others_write: bool) -> bool:
         shards = self.cluster.shards
@@ -59,15 +66,20 @@ class FsyncStopped(NodeRule):
         if shards.disks.has_missed_writes(node) or self.cases.is_problem({"node": node}):
             return True
         # A node whose shards have all lost their majority has nothing to store, and its disk is not to blame.
-        return do_others_write and any(map(self._could_write, shards.of_node(node)))
+        return do_others_write and any(self._is_majority_up(shard) for shard in shards.of_node(node))
 
-    def _could_write(self, number: int) -> bool:
-        quorum = self.cluster.shards.quorums.of(self.cluster.shards.evidence[number])
-        return quorum.is_majority([node for node in quorum.voters if self.cluster.members.is_up(node)])
+    def _is_majority_up(self, shard: int) -> bool:
+        shards = self.cluster.shards
+        quorum = shards.quorums.of(shards.evidence[shard])
+        up_voters = [node for node in quorum.voters if self.cluster.members.is_up(node)]
+        return quorum.is_majority(up_voters)
 
 
 class SlowFsync(NodeRule):
-    """Reads the timeline once in a second. The time of an fsync includes the time that the node waited for a CPU."""
+    """The fsyncs of a node take too long. This includes the time that the node waited for a CPU.
+
+    Fsyncs are too many to decode, so the rule reads their summary of each second from the timeline.
+    """
 
     name = "fsync-slow"
     severity = "warning"
@@ -98,7 +110,13 @@ class SlowFsync(NodeRule):
     limitations = "The percentiles are computed from bins, and can be wrong by up to 1/16."
     inputs = ("Wal.Fsync",)
     thresholds = (
-        Threshold("objective_ms", 100, 1, 3_600_000, "99th percentile in ms above which a finding opens"),
+        Threshold(
+            "objective_ms",
+            default=100,
+            minimum=1,
+            maximum=3_600_000,
+            meaning="99th percentile in ms above which a finding opens",
+        ),
         after_s(10),
     )
     closes_after_ms = 10_000
@@ -111,10 +129,11 @@ class SlowFsync(NodeRule):
     def process_second(self) -> None:
         second = self.cluster.time.second
         from_s = max(self.cluster.time.previous_second, second - _MAX_SECONDS)
-        for node, subject in self.cluster.timeline.nodes.items():
+        for node, node_timeline in self.cluster.timeline.nodes.items():
             member = self.cluster.members.get(node)
+            # The finding has closed when the node went away, and its last readings must not open another one.
             if member is None or member.away_ms is None:
-                for _, record in subject.readings.read(from_s, second, 1):
+                for _, record in node_timeline.readings.read(from_s, second, 1):
                     self._check_reading(node, record)
 
     def _check_reading(self, node: int, record: bytes) -> None:
@@ -122,15 +141,20 @@ class SlowFsync(NodeRule):
         reading.add_packed(record)
         if not reading.bins:
             return
+        subject = {"node": node}
         objective_ms = self.threshold_values["objective_ms"]
-        [p99_ms] = reading.percentiles(99) if reading.longest_ms > objective_ms else [reading.longest_ms]
+        # Usually even the longest fsync is fast enough, and the percentile need not be computed.
+        p99_ms = reading.longest_ms
+        if p99_ms > objective_ms:
+            [p99_ms] = reading.percentiles(99)
         if p99_ms <= objective_ms:
-            self.cases.end_condition({"node": node})
+            self.cases.end_condition(subject)
             return
+        lasts_ms = self.READING_LASTS_MS if self.cases.is_problem(subject) else self.PAUSE_MS
         self.cases.report_condition(
-            {"node": node},
+            subject,
             f"Fsyncs of {self.cluster.node_text(node)} are slow: 1% of them take {p99_ms} ms or longer.",
             values={"p99": f"{p99_ms} ms"},
             witnesses=(node,),
-            lapses_after_ms=self.READING_LASTS_MS if self.cases.is_problem({"node": node}) else self.PAUSE_MS,
+            lapses_after_ms=lasts_ms,
         )

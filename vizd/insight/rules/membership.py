@@ -2,27 +2,27 @@
 
 from collections.abc import Mapping
 from itertools import pairwise
-from typing import ClassVar
+from typing import ClassVar, NamedTuple
 
 from vizd.eventlog.window import CLOSED, Position
 from vizd.insight.rule import Guidance, Rule, Subjects, Threshold, Wording
+from vizd.state.rounding import round_up
 from vizd.verdicts.event import Event
 from vizd.verdicts.phrases import duration_text
 from vizd.verdicts.status import DEAD, FORGOTTEN, LEFT, NOT_REPORTING, PARTITIONED, UNREACHABLE, NodeStatus
 
 __all__ = ["NodeDead", "NodeSuspected", "SwimFlapping", "RestartLoop"]
 
-_KINDS = ("Swim.Alive", "Swim.Suspect", "Swim.Confirm", "Swim.Leave")
 _GOSSIP_MS = 2_000
 """Within this time, other nodes may still report a suspicion that the first one has already withdrawn."""
 _MAX_REPORTERS = 64
-"""The number of reporters of one suspicion that are kept."""
+"""The number of reporters of one suspicion that are kept. It limits the memory for each node of a large cluster."""
 
 
 class _NodeStateRule(Rule):
-    """A node is in one state of ``NodeStatus``. ``members`` decides which reports count.
+    """A rule whose condition is a state of a node. The verdicts decide which reports of Swim count for it.
 
-    :cvar state: the state.
+    :cvar state: a value of ``NodeStatus.state``.
     :cvar finding_texts: the text of the finding after the name of the node, by verdict.
     """
 
@@ -34,16 +34,21 @@ class _NodeStateRule(Rule):
         subject = {"node": status.node}
         if status.state == self.state:
             detail = f"{self.cluster.node_text(status.node)} {self.finding_texts[status.verdict]}."
-            # Without a closed stream, the finding depends on a reporter whose withdrawal may be lost.
-            members = self.cluster.members
-            reporters = filter(members.is_talking, members.reports.about(status.node) if status.verdict != DEAD else ())
-            self.cases.report_condition(subject, detail, witnesses=sorted(reporters)[:1])
+            self.cases.report_condition(subject, detail, witnesses=self._witnesses(status))
         else:
             self.cases.end_condition(subject)
 
+    def _witnesses(self, status: NodeStatus) -> list[int]:
+        # A dead node has closed its stream. Any other finding depends on a reporter, whose withdrawal may be lost.
+        if status.verdict == DEAD:
+            return []
+        members = self.cluster.members
+        reporters = sorted(node for node in members.reports.about(status.node) if members.is_talking(node))
+        return reporters[:1]
+
 
 class NodeSuspected(_NodeStateRule):
-    """In a partition, only the nodes of the smaller side have a finding."""
+    """Other nodes can't reach a node. In a partition, only the nodes of the smaller side have a finding."""
 
     name = "node-suspected"
     severity = "warning"
@@ -65,7 +70,7 @@ class NodeSuspected(_NodeStateRule):
 
 
 class NodeDead(_NodeStateRule):
-    """A node that sends data is never dead."""
+    """A node is dead or unreachable. One that sends data is neither, whatever Swim reports."""
 
     name = "node-dead"
     severity = "critical"
@@ -92,9 +97,17 @@ class NodeDead(_NodeStateRule):
     }
 
 
+class _Suspicion(NamedTuple):
+    """When a suspicion was first reported, and the position after that window."""
+
+    at_ms: int
+    position: Position
+
+
 class SwimFlapping(Rule):
-    """A suspicion counts only if the node was reported as alive before it. Several observers of one suspicion count
-    once.
+    """A node is suspected again and again.
+
+    A suspicion counts only if the node was reported as alive before it. Several reporters of one suspicion count once.
     """
 
     name = "swim-flapping"
@@ -117,35 +130,47 @@ class SwimFlapping(Rule):
     opens_when = "A node was suspected `times` times within `within_s`, and the same process was alive in between."
     closes_when = "The node is not suspected for `within_s`; or it leaves or restarts."
     limitations = "Lost suspicions are not counted."
-    kinds = _KINDS
+    kinds = ("Swim.Alive", "Swim.Suspect", "Swim.Confirm", "Swim.Leave")
     inputs = ("Swim", "Watch.Peer")
     thresholds = (
-        Threshold("times", 4, 2, 1_000, "number of suspicions that opens a finding"),
-        Threshold("within_s", 300, 1, 86_400, "seconds in which the suspicions are counted"),
+        Threshold("times", default=4, minimum=2, maximum=1_000, meaning="number of suspicions that opens a finding"),
+        Threshold(
+            "within_s", default=300, minimum=1, maximum=86_400, meaning="seconds in which the suspicions are counted"
+        ),
     )
 
     def prepare_subjects(self) -> None:
-        self._suspected: Subjects[int, list[tuple[int, Position]]] = self.create_subjects(
-            "suspected", tuple[int, list[tuple[int, Position]]]
+        self._suspicions: Subjects[int, list[_Suspicion]] = self.create_subjects(
+            "suspected", tuple[int, list[_Suspicion]]
         )
-        self._newest: Subjects[int, str] = self.create_subjects("newest", tuple[int, str])
+        self._last_kinds: Subjects[int, str] = self.create_subjects("newest", tuple[int, str])
+        """The kind of the last Swim event about each node."""
         self._reporters: Subjects[int, list[int]] = self.create_subjects("reporters", tuple[int, list[int]])
+        """The nodes that have reported the last suspicion of each node."""
 
     def process_event(self, event: Event) -> None:
-        node, before = event.data["node"], self._newest.get(event.data["node"])
-        self._newest.set_newest(node, event.kind)
+        node = event.data["node"]
+        was_alive = self._last_kinds.get(node) in (None, "Alive")
+        self._last_kinds.set_newest(node, event.kind)
         if event.kind == "Leave":
             self._forget_suspicions(node)
         elif event.kind == "Suspect" and not event.restated and self._may_run(node):
-            reporters, suspected = self._reporters.get(node, []), self._suspected.get(node)
-            is_recent = suspected and self.cluster.time.now_ms - suspected[-1][0] < _GOSSIP_MS
-            if before in (None, "Alive") and (event.node in reporters or not is_recent):
-                self._count_suspicion(node)
-                reporters = []
-            self._reporters.set_newest(node, [*reporters[-_MAX_REPORTERS:], event.node])
+            self._process_suspect(node, event.node, was_alive=was_alive)
+
+    def _process_suspect(self, node: int, reporter: int, *, was_alive: bool) -> None:
+        reporters = self._reporters.get(node, [])
+        suspicions = self._suspicions.get(node)
+        is_last_recent = bool(suspicions) and self.cluster.time.now_ms - suspicions[-1].at_ms < _GOSSIP_MS
+        # A further reporter may only be late. One that suspects the node a second time means a new suspicion.
+        may_be_same_suspicion = is_last_recent and reporter not in reporters
+        if was_alive and not may_be_same_suspicion:
+            self._count_suspicion(node)
+            reporters = []
+        self._reporters.set_newest(node, [*reporters[-_MAX_REPORTERS:], reporter])
 
     def process_node_end(self, node: int, why: str) -> None:
-        if why == "restarted":  # The suspicions were right, and say nothing about the new process.
+        # The suspicions were right, and say nothing about the new process.
+        if why == "restarted":
             self._forget_suspicions(node)
 
     def _may_run(self, node: int) -> bool:
@@ -153,34 +178,35 @@ class SwimFlapping(Rule):
         return member is None or member.stream != CLOSED
 
     def _forget_suspicions(self, node: int) -> None:
-        self._suspected.pop(node, None)
+        self._suspicions.pop(node, None)
         self.cases.close_case({"node": node})
 
     def _count_suspicion(self, node: int) -> None:
-        times, within_s, now_ms = (
-            self.threshold_values["times"],
-            self.threshold_values["within_s"],
-            self.cluster.time.now_ms,
-        )
-        suspected = self._suspected.get(node, [])
-        self._suspected.set_newest(node, suspected)
-        suspected.append((now_ms, self.cluster.time.position))
-        del suspected[:-times]
-        first_ms, _ = suspected[0]
-        if len(suspected) == times and now_ms - first_ms <= within_s * 1_000:
-            took = duration_text(now_ms - first_ms + 999)
+        times = self.threshold_values["times"]
+        within_ms = self.threshold_values["within_s"] * 1_000
+        now_ms = self.cluster.time.now_ms
+        suspicions = self._suspicions.get(node, [])
+        self._suspicions.set_newest(node, suspicions)
+        suspicions.append(_Suspicion(now_ms, self.cluster.time.position))
+        del suspicions[:-times]
+        first_ms = suspicions[0].at_ms
+        if len(suspicions) == times and now_ms - first_ms <= within_ms:
+            took = duration_text(round_up(now_ms - first_ms, 1_000))
             self.cases.report_condition(
                 {"node": node},
                 f"{self.cluster.node_text(node)} was suspected {times} times within {took}, and was alive in between.",
                 values={"count": str(times), "time": took},
                 since_ms=first_ms,
-                lapses_after_ms=within_s * 1_000,
-                evidence=[position for _, position in suspected],
+                lapses_after_ms=within_ms,
+                evidence=[suspicion.position for suspicion in suspicions],
             )
 
 
 class RestartLoop(Rule):
-    """A node that is back within seconds is never dead for long, so no other rule shows that it crashes."""
+    """A node restarts again and again.
+
+    One that is back within seconds is never dead for long, so no other rule shows that it crashes.
+    """
 
     name = "restart-loop"
     severity = "warning"
@@ -208,8 +234,10 @@ class RestartLoop(Rule):
     limitations = "A process that ends before it connects to the daemon is not counted."
     inputs = ("Hello",)
     thresholds = (
-        Threshold("times", 3, 2, 1_000, "number of restarts that opens a finding"),
-        Threshold("within_s", 300, 1, 86_400, "seconds in which the restarts are counted"),
+        Threshold("times", default=3, minimum=2, maximum=1_000, meaning="number of restarts that opens a finding"),
+        Threshold(
+            "within_s", default=300, minimum=1, maximum=86_400, meaning="seconds in which the restarts are counted"
+        ),
     )
 
     MIN_LASTS_MS = 25_000
@@ -220,27 +248,35 @@ class RestartLoop(Rule):
     def prepare_subjects(self) -> None:
         self._restarts_ms: Subjects[int, list[int]] = self.create_subjects("restarts_ms", tuple[int, list[int]])
         self._counts: Subjects[int, int] = self.create_subjects("counts", tuple[int, int])
+        """The number of restarts in the loop of each node."""
         self._left: Subjects[int, bool] = self.create_subjects("left", tuple[int, bool])
+        """The nodes that have left, so that their next start is no crash."""
 
     def process_node_end(self, node: int, why: str) -> None:
         if why in (LEFT, FORGOTTEN):
             self._left.set_newest(node, True)
             self._restarts_ms.pop(node, None)
             self.cases.close_case({"node": node})
-        elif why == "restarted" and not self._left.pop(node, False):
-            self._count_restart(node)
+        elif why == "restarted":
+            had_left = self._left.pop(node, False)
+            if not had_left:
+                self._count_restart(node)
 
     def _count_restart(self, node: int) -> None:
         times = self.threshold_values["times"]
-        now_ms = self.cluster.time.now_ms
-        restarts_ms = [*self._restarts_ms.get(node, ()), now_ms][-times:]
-        self._restarts_ms.set_newest(node, restarts_ms)
-        subject = {"node": node}
         within_ms = self.threshold_values["within_s"] * 1_000
-        is_new_loop = len(restarts_ms) == times and now_ms - restarts_ms[0] <= within_ms
-        if not (is_new_loop or subject in self.cases):
+        now_ms = self.cluster.time.now_ms
+        restarts_ms = [*self._restarts_ms.get(node, ()), now_ms]
+        del restarts_ms[:-times]
+        self._restarts_ms.set_newest(node, restarts_ms)
+
+        subject = {"node": node}
+        if subject in self.cases:
+            count = self._counts.get(node, times) + 1
+        elif len(restarts_ms) == times and now_ms - restarts_ms[0] <= within_ms:
+            count = times
+        else:
             return
-        count = self._counts.get(node, times) + 1 if subject in self.cases else times
         self._counts.set_newest(node, count)
         # Supervisors double their delay after each crash.
         longest_ms = max(later_ms - earlier_ms for earlier_ms, later_ms in pairwise(restarts_ms))

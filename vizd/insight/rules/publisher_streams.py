@@ -1,5 +1,6 @@
-"""Rules about the streams of nodes: nodes that are disconnected, lose events or have a wrong clock, and a daemon
-that is overloaded or reads them late.
+"""Rules about the streams of nodes: nodes that are disconnected, lose events or have a wrong clock, and a late daemon.
+
+Their evidence is no event, but the marks: the log's notes on what happened to the stream of each publisher.
 """
 
 from vizd.eventlog.window import CLOSED, SILENT, PublisherMark
@@ -11,7 +12,7 @@ __all__ = ["NodeSilent", "ClusterSilent", "NodeLossy", "ClockSkew", "DaemonLate"
 
 
 class NodeSilent(Rule):
-    """The node may still be running: only its events are missing."""
+    """A node sends no data. It may still be running: only its events are missing."""
 
     name = "node-silent"
     severity = "warning"
@@ -38,17 +39,19 @@ class NodeSilent(Rule):
 
     def process_node_status(self, status: NodeStatus) -> None:
         subject = {"node": status.node}
-        if status.stream in (CLOSED, SILENT, ENDED) and status.verdict != LEFT and status.state != FORGOTTEN:
+        is_expected = status.verdict != LEFT and status.state != FORGOTTEN
+        if is_expected and status.stream in (CLOSED, SILENT, ENDED):
             text = "has disconnected" if status.stream == CLOSED else "sends no data"
             self.cases.report_condition(subject, f"{self.cluster.node_text(status.node)} {text}.")
         elif status.stream == TALKING:
             self.cases.end_condition(subject)
         else:
+            # It still sends no data, so this is no recovery.
             self.cases.close_case(subject)
 
 
 class ClusterSilent(Rule):
-    """No node is left to confirm that the others are dead, so ``node-dead`` finds nothing."""
+    """No node sends data. None is left to confirm that the others are dead, so ``node-dead`` finds nothing."""
 
     name = "cluster-silent"
     severity = "critical"
@@ -73,18 +76,19 @@ class ClusterSilent(Rule):
         self._judge_cluster()
 
     def process_second(self) -> None:
-        self._judge_cluster()  # The nodes may have gone before a keyframe that does not know this rule.
+        # The nodes may have gone before a keyframe that does not know this rule.
+        self._judge_cluster()
 
     def _judge_cluster(self) -> None:
-        nodes = self.cluster.statuses.nodes.values()
-        if self.cluster.members.are_all_down and any(each.verdict != LEFT for each in nodes):
+        statuses = self.cluster.statuses.nodes.values()
+        if self.cluster.members.are_all_down and any(status.verdict != LEFT for status in statuses):
             self.cases.report_condition({}, "No node sends data.")
         else:
             self.cases.end_condition({})
 
 
 class NodeLossy(Rule):
-    """Losses are seqs that a node has skipped, and events that it reports as dropped."""
+    """Events of a node are lost: it has skipped seqs, or reports that it has dropped events."""
 
     name = "node-lossy"
     severity = "warning"
@@ -105,26 +109,35 @@ class NodeLossy(Rule):
     closes_when = "No more events are lost for `quiet_s`."
     limitations = "The content of the lost events is not known."
     inputs = ("Hello",)
-    thresholds = (Threshold("quiet_s", 60, 1, 3_600, "seconds without a loss until the finding closes"),)
+    thresholds = (
+        Threshold(
+            "quiet_s", default=60, minimum=1, maximum=3_600, meaning="seconds without a loss until the finding closes"
+        ),
+    )
 
     def prepare_subjects(self) -> None:
         self._lost: Subjects[int, int] = self.create_subjects("lost", tuple[int, int])
 
     def process_mark(self, mark: PublisherMark) -> None:
+        # What a node loses while it has to wait is the fault of the daemon.
         if not mark.lost or mark.is_waiting:
             return
         node = mark.publisher.node
-        lost = mark.lost + (self._lost.get(node, 0) if {"node": node} in self.cases else 0)
+        subject = {"node": node}
+        lost = mark.lost
+        if subject in self.cases:
+            lost += self._lost.get(node, 0)
         self._lost.set_newest(node, lost)
+        noun = "events" if lost > 1 else "event"
         self.cases.report_condition(
-            {"node": node},
-            f"{self.cluster.node_text(node)} has lost {lost:,} event{'s' if lost > 1 else ''}.",
+            subject,
+            f"{self.cluster.node_text(node)} has lost {lost:,} {noun}.",
             lapses_after_ms=self.threshold_values["quiet_s"] * 1_000,
         )
 
 
 class ClockSkew(NodeRule):
-    """The difference includes the time that a message takes from the node to the daemon."""
+    """The clock of a node differs from the daemon's. The difference includes the time that a message takes."""
 
     name = "clock-skew"
     severity = "warning"
@@ -145,12 +158,18 @@ class ClockSkew(NodeRule):
     limitations = "Either of the two clocks may be wrong. A delayed message looks like a clock that is behind."
     inputs = ("sent_ms",)
     thresholds = (
-        Threshold("limit_ms", 1_000, 10, 86_400_000, "difference in ms above which a finding opens"),
+        Threshold(
+            "limit_ms",
+            default=1_000,
+            minimum=10,
+            maximum=86_400_000,
+            meaning="difference in ms above which a finding opens",
+        ),
         after_s(5),
     )
 
     _MIN_CHANGE_MS = 250
-    """Smaller changes do not update the finding. The same as ``SKEW_STEP_MS`` in ``ingest.publish``."""
+    """Smaller changes do not update the finding. The same as ``SKEW_STEP_MS`` of the ingest."""
 
     def prepare_subjects(self) -> None:
         self._reported_skews_ms: Subjects[int, int] = self.create_subjects("told_ms", tuple[int, int])
@@ -158,33 +177,50 @@ class ClockSkew(NodeRule):
     def process_mark(self, mark: PublisherMark) -> None:
         if mark.skew_ms is None:
             return
-        node, limit_ms = mark.publisher.node, self.threshold_values["limit_ms"]
+        node = mark.publisher.node
         subject = {"node": node}
+        # A message that the daemon reads late looks like a clock that is behind.
         if mark.skew_ms < 0 and (self.cluster.time.late_ms or mark.is_waiting):
             self.cases.close_case(subject)
-        elif mark.is_waiting:
-            return  # The wait hides some of a clock that is ahead.
-        elif abs(mark.skew_ms) > limit_ms:
-            told_ms = self._reported_skews_ms.get(node)
-            if subject not in self.cases or told_ms is None or abs(mark.skew_ms - told_ms) >= self._MIN_CHANGE_MS:
-                told_ms = mark.skew_ms
-                self._reported_skews_ms.set_newest(node, told_ms)
-            side = "ahead of" if told_ms > 0 else "behind"
-            detail = f"The clock of {self.cluster.node_text(node)} is {abs(told_ms) / 1_000:.1f} s {side} the daemon's."
-            skew = f"{round(abs(told_ms) / 1_000, 1):g} s {'ahead' if told_ms > 0 else 'behind'}"
-            self.cases.report_condition(subject, detail, values={"skew": skew})
+            return
+        # The wait hides some of a clock that is ahead.
+        if mark.is_waiting:
+            return
+        # The finding closes at a lower limit, so that a difference near the limit does not open one after another.
+        limit_ms = self.threshold_values["limit_ms"]
+        if abs(mark.skew_ms) > limit_ms:
+            self._report_skew(node, mark.skew_ms)
         elif abs(mark.skew_ms) < limit_ms * 4 // 5:
             self.cases.end_condition(subject)
 
+    def _report_skew(self, node: int, skew_ms: int) -> None:
+        subject = {"node": node}
+        reported_ms = self._reported_skews_ms.get(node)
+        if subject not in self.cases or reported_ms is None or abs(skew_ms - reported_ms) >= self._MIN_CHANGE_MS:
+            reported_ms = skew_ms
+            self._reported_skews_ms.set_newest(node, reported_ms)
+        seconds = abs(reported_ms) / 1_000
+        direction = "ahead" if reported_ms > 0 else "behind"
+        relation = "ahead of" if reported_ms > 0 else "behind"
+        self.cases.report_condition(
+            subject,
+            f"The clock of {self.cluster.node_text(node)} is {seconds:.1f} s {relation} the daemon's.",
+            values={"skew": f"{round(seconds, 1):g} s {direction}"},
+        )
+
     def process_second(self) -> None:
+        # That the daemon is late shows only after the late messages have started their cases.
         if self.cluster.time.late_ms:
-            for node in [node for node, skew_ms in self._reported_skews_ms.items() if skew_ms < 0]:
-                self.cases.close_case({"node": node})
+            for node, skew_ms in self._reported_skews_ms.items():
+                if skew_ms < 0:
+                    self.cases.close_case({"node": node})
 
 
 class DaemonLate(Rule):
-    """The daemon marks when it makes a node wait. Other delays show in the times of the messages: the clocks of most
-    nodes do not fall behind together.
+    """The daemon is overloaded, or reads the messages of the nodes late.
+
+    The marks say when it makes a node wait. Other delays show in the times of the messages: the clocks of most nodes do
+    not fall behind together.
     """
 
     name = "daemon-late"
@@ -212,7 +248,13 @@ class DaemonLate(Rule):
     )
     inputs = ("sent_ms",)
     thresholds = (
-        Threshold("limit_ms", 2_500, 1_000, 3_600_000, "delay in ms above which a finding opens"),
+        Threshold(
+            "limit_ms",
+            default=2_500,
+            minimum=1_000,
+            maximum=3_600_000,
+            meaning="delay in ms above which a finding opens",
+        ),
         after_s(3),
     )
 
@@ -224,9 +266,11 @@ class DaemonLate(Rule):
             self._dropped_ms.set_newest(mark.publisher.node, self.cluster.time.now_ms)
 
     def _have_nodes_dropped(self) -> bool:
-        """Return whether a waiting node has just dropped events. That lasts long enough to open the finding."""
-        since_ms = self.cluster.time.now_ms - (self.threshold_values["after_s"] + 2) * 1_000
-        return any(at_ms >= since_ms for _, at_ms in self._dropped_ms.items())
+        """Return whether a waiting node has just dropped events."""
+        # A single loss has to open the finding, so it counts for a little longer than that takes.
+        recent_s = self.threshold_values["after_s"] + 2
+        since_ms = self.cluster.time.now_ms - recent_s * 1_000
+        return any(dropped_ms >= since_ms for dropped_ms in self._dropped_ms.values())
 
     def process_second(self) -> None:
         late_ms = self.cluster.time.late_ms
@@ -235,7 +279,7 @@ class DaemonLate(Rule):
             detail = "The daemon is overloaded: nodes send more events than it can take, and have to wait."
             if have_dropped:
                 detail += " They have dropped some, the least important first, so findings may be incomplete."
-            self.cases.report_condition({}, detail, values={})
+            self.cases.report_condition({}, detail)
         elif late_ms > self.threshold_values["limit_ms"]:
             late = duration_text(late_ms)
             detail = f"The daemon reads the messages of most nodes {late} late. It may have too little CPU time."

@@ -1,6 +1,9 @@
-"""Rules about the requests of the database's clients."""
+"""Rules about the requests of the database's clients, which a watcher reads from the counters of a node."""
+
+from typing import NamedTuple
 
 from vizd.insight.rule import Guidance, NodeRule, Rule, Subjects, Threshold, Wording, after_s
+from vizd.state.rounding import round_down
 from vizd.verdicts.client_writes import FAILED, NOT_LEADER, UNANSWERED, Failures, has_operations
 from vizd.verdicts.event import Event
 
@@ -20,6 +23,18 @@ _STEADY_MS = 30_000
 """A share in a sentence rises only after this time, so that the sentence can be read."""
 
 
+class _Counts(NamedTuple):
+    """The requests in one report that a node has answered, and those of them that have failed."""
+
+    answered: int
+    failed: int
+
+    @property
+    def percent(self) -> int:
+        """The share of the failed ones; 0 without requests."""
+        return 100 * self.failed // self.answered if self.answered else 0
+
+
 class _Shares:
     """The shares of failed requests that the sentences state. One falls at once, so that "at least" stays true."""
 
@@ -31,7 +46,7 @@ class _Shares:
     def text(self, node: int, percent: int) -> str:
         """Return "all", or a text such as "at least 50 %"."""
         now_ms = self._time.now_ms
-        rounded = percent // 10 * 10 or percent
+        rounded = round_down(percent, 10) if percent >= 10 else percent
         stated, stated_ms = self._stated.get(node, (rounded, now_ms))
         if rounded <= stated or now_ms - stated_ms >= _STEADY_MS:
             stated = rounded
@@ -39,12 +54,12 @@ class _Shares:
         return "all" if stated == 100 else f"at least {stated} %"
 
     def forget(self, node: int) -> None:
-        """Let the next problem of a node begin with its own share."""
+        """Let the next problem of a node start with its own share."""
         self._stated.pop(node, None)
 
 
 class WritesFailing(Rule):
-    """The verdicts decide on which nodes writes fail. This rule waits until that has lasted."""
+    """Many writes to a node fail. ``ClientWrites`` finds these nodes, and this rule waits until that has lasted."""
 
     name = "writes-failing"
     severity = "critical"
@@ -78,23 +93,34 @@ class WritesFailing(Rule):
         " either, so it looks like one without an answer."
     )
     inputs = ("Requests",)
-    thresholds = (Threshold("for_s", 10, 5, 3_600, "seconds from the first to the last failure that open a finding"),)
+    thresholds = (
+        Threshold(
+            "for_s",
+            default=10,
+            minimum=5,
+            maximum=3_600,
+            meaning="seconds from the first to the last failure that open a finding",
+        ),
+    )
 
     def prepare_subjects(self) -> None:
         self._shares = _Shares(self)
 
     def process_second(self) -> None:
         writes = self.cluster.client_writes
-        for node in [case.subject["node"] for case in self.cases.problems()]:
+        for case in self.cases.problems():
+            node = case.subject["node"]
             if node in writes.failing:
                 continue
             self._shares.forget(node)
             if node in writes.recovered:
-                self.cases.end_condition({"node": node})
-            else:  # The clients have given up, or the process has ended. That is no recovery.
-                self.cases.close_case({"node": node})
+                self.cases.end_condition(case.subject)
+            else:
+                # The clients have given up, or the process has ended. That is no recovery.
+                self.cases.close_case(case.subject)
         for node, failures in writes.failing.items():
-            if failures.duration_ms >= self.threshold_values["for_s"] * 1_000 or {"node": node} in self.cases:
+            has_lasted = failures.duration_ms >= self.threshold_values["for_s"] * 1_000
+            if has_lasted or {"node": node} in self.cases:
                 self._report(node, failures)
 
     def _report(self, node: int, failures: Failures) -> None:
@@ -109,7 +135,7 @@ class WritesFailing(Rule):
 
 
 class RequestsFailing(NodeRule):
-    """A client that is told "not leader" asks the leader instead. That is a failure only if there may be none."""
+    """A node answers many requests with an error."""
 
     name = "requests-failing"
     severity = "warning"
@@ -141,7 +167,12 @@ class RequestsFailing(NodeRule):
     )
     kinds = ("Requests",)
     inputs = ("Requests",)
-    thresholds = (Threshold("percent", 10, 1, 100, "share of failed requests that opens a finding"), after_s(5))
+    thresholds = (
+        Threshold(
+            "percent", default=10, minimum=1, maximum=100, meaning="share of failed requests that opens a finding"
+        ),
+        after_s(5),
+    )
     closes_after_ms = 10_000
 
     REPORT_LASTS_MS = 60_000
@@ -155,52 +186,73 @@ class RequestsFailing(NodeRule):
         node = event.subject_node
         if not self.cluster.members.is_talking(node):
             return
-        subject = {"node": node}
         limit = self.threshold_values["percent"]
-        failed, answered = self._count(event, "")
-        if not answered:
+        requests = self._count(event)
+        if not requests.answered:
             return
-        which = "them"
-        if 100 * failed < limit * answered and has_operations(event):  # Many reads must not hide failing writes.
-            which = max(("writes", "reads"), key=lambda each: _share(*self._count(event, f"{each}_")))
-            failed, answered = self._count(event, f"{which}_")
-            which = f"the {which}"
-        percent = _share(failed, answered)
-        if percent < limit:
-            # A second without an error must not say that requests succeed again.
-            failures = self.cluster.client_writes.failing.get(node)
-            if failures is None or failures.outcome != FAILED:
-                self.cases.end_condition(subject)
+        if requests.percent >= limit:
+            self._report(event, requests)
             return
+
+        # Many reads must not hide failing writes, nor the other way round.
+        if has_operations(event):
+            writes = self._count(event, prefix="writes_")
+            reads = self._count(event, prefix="reads_")
+            if writes.percent >= max(limit, reads.percent):
+                self._report(event, writes, operations="writes")
+                return
+            if reads.percent >= limit:
+                self._report(event, reads, operations="reads")
+                return
+
+        # A second without an error must not say that requests succeed again.
+        failures = self.cluster.client_writes.failing.get(node)
+        if failures is None or failures.outcome != FAILED:
+            self.cases.end_condition({"node": node})
+
+    def _report(self, event: Event, counts: _Counts, operations: str | None = None) -> None:
+        """Report that requests fail.
+
+        :param operations: ``writes`` or ``reads``, if ``counts`` has only these.
+        """
+        node = event.subject_node
+        subject = {"node": node}
         if subject not in self.cases:
             self._shares.forget(node)
-        share = self._shares.text(node, percent)
+        share = self._shares.text(node, counts.percent)
+        name = self.cluster.node_text(node)
+        if operations is None:
+            detail = f"Requests fail on {name}: {share} of them."
+            values = {"percent": share}
+        else:
+            detail = f"Requests fail on {name}: {share} of the {operations}."
+            # ``wording`` would state the share as one of all requests.
+            values = {}
+        self.cases.report_condition(subject, detail, values=values, lapses_after_ms=self._lasts_ms(event, counts))
+
+    def _lasts_ms(self, event: Event, counts: _Counts) -> int:
+        """Return for how long a report with failed requests counts."""
+        if self.cases.is_problem({"node": event.subject_node}):
+            return self.REPORT_LASTS_MS
         # A slow node reports rarely. Its report lasts until the next one if a request has failed in each second.
         interval_ms = event.data["interval_ms"]
-        next_ms = interval_ms + self.PAUSE_MS // 2 if failed * 1_000 >= interval_ms else 0
-        self.cases.report_condition(
-            subject,
-            f"Requests fail on {self.cluster.node_text(node)}: {share} of {which}.",
-            values={"percent": share} if which == "them" else {},
-            lapses_after_ms=self.REPORT_LASTS_MS if self.cases.is_problem(subject) else max(self.PAUSE_MS, next_ms),
-        )
+        if counts.failed * 1_000 >= interval_ms:
+            return max(self.PAUSE_MS, interval_ms + self.PAUSE_MS // 2)
+        return self.PAUSE_MS
 
-    def _count(self, event: Event, prefix: str) -> tuple[int, int]:
-        """Return the failed and the answered requests in the fields with this prefix."""
+    def _count(self, event: Event, prefix: str = "") -> _Counts:
+        """Count the requests in the fields with this prefix."""
         failed = event.data[f"{prefix}failed"]
         not_leader = event.data[f"{prefix}not_leader"]
         answered = event.data[f"{prefix}succeeded"] + failed + not_leader
-        if not_leader and self._lacks_writes(event.subject_node):
+        # A client that is told "not leader" asks the leader instead. That is a failure only if there may be none.
+        if not_leader and self._has_shard_without_writes(event.subject_node):
             failed += not_leader
-        return failed, answered
+        return _Counts(answered=answered, failed=failed)
 
-    def _lacks_writes(self, node: int) -> bool:
+    def _has_shard_without_writes(self, node: int) -> bool:
         statuses = self.cluster.statuses
-        return bool(statuses.count_shards("no")) and any(
-            statuses.shards[each].writes == "no" for each in self.cluster.shards.of_node(node)
-        )
-
-
-def _share(failed: int, answered: int) -> int:
-    """Return a share in percent; 0 without requests."""
-    return 100 * failed // answered if answered else 0
+        # Usually there is none at all, and the shards of the node need not be visited.
+        if not statuses.count_shards("no"):
+            return False
+        return any(statuses.shards[shard].writes == "no" for shard in self.cluster.shards.of_node(node))

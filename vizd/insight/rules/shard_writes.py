@@ -7,7 +7,7 @@ from vizd.verdicts.status import FORGOTTEN, ShardStatus
 
 __all__ = ["ShardWithoutMajority", "ShardWithoutLeader", "ShardAtRisk"]
 
-_REASONS = {
+_NO_LEADER_TEXTS = {
     "stepped-down": "{leader} stepped down from term {term}",
     "dead": "its leader {leader} was confirmed dead",
     "left": "its leader {leader} has left",
@@ -15,12 +15,18 @@ _REASONS = {
     "disconnected": "its leader {leader} is disconnected",
     "unreported": "no election was reported",
 }
-_NO_PROBLEM = ("left", "not-open", "unreported")
+"""By ``ShardStatus.reason``."""
+_NO_PROBLEM_REASONS = ("left", "not-open", "unreported")
+"""The values of ``writes_reason`` that end a problem without a recovery. With ``partly-open``, the shard is in use on
+some node and still has no leader, so its problem continues."""
 _CLOSES_WHEN = "The shard takes writes again; or its nodes have left or are forgotten, or have not opened it again."
 
 
 class _ShardRule(Rule):
-    """A problem lasts while it is not known whether the shard takes writes. Its finding is inconclusive then."""
+    """A rule about shards that take no writes for one reason.
+
+    Once it has a finding, the problem also lasts while it is not known whether the shard takes writes.
+    """
 
     is_outage = True
 
@@ -30,25 +36,36 @@ class _ShardRule(Rule):
 
     def process_shard_status(self, status: ShardStatus) -> None:
         subject = {"shard": status.shard}
-        if detail := self.describe(status):
+        detail = self.describe(status)
+        if detail is not None:
             since_ms, position = self.cluster.shards.stopped_since(status)
             self.cases.report_condition(subject, detail, since_ms=since_ms, evidence=(position,))
-        elif not self.cases:
             return
-        elif status.writes == "yes":
+        # Thousands of shards can change in one window, and usually none has a case.
+        if not self.cases:
+            return
+        is_no_problem = status.state == FORGOTTEN or (
+            status.writes_reason in _NO_PROBLEM_REASONS and not status.at_risk
+        )
+        if status.writes == "yes":
             self.cases.end_condition(subject)
-        elif status.state == FORGOTTEN or (status.writes_reason in _NO_PROBLEM and not status.at_risk):
-            self.cases.close_case(subject)
-        elif self.cases.is_problem(subject):
-            known = "takes no writes" if status.writes == "no" else "took no writes, and may still take none"
-            detail = f"Shard {status.shard} {known}. {status.writes_detail}"
-            self.cases.report_condition(subject, detail, conclusive=status.writes_reason != "leader-unseen")
+        elif self.cases.is_problem(subject) and not is_no_problem:
+            self._continue_problem(status)
         else:
             self.cases.close_case(subject)
 
+    def _continue_problem(self, status: ShardStatus) -> None:
+        """Keep the finding of a shard that has another verdict now, and has not shown that it takes writes."""
+        writes = "takes no writes" if status.writes == "no" else "took no writes, and may still take none"
+        self.cases.report_condition(
+            {"shard": status.shard},
+            f"Shard {status.shard} {writes}. {status.writes_detail}",
+            conclusive=status.writes_reason != "leader-unseen",
+        )
+
 
 class ShardWithoutMajority(_ShardRule):
-    """Its leader may go on as such: not every Raft steps down without a majority."""
+    """Too few replicas of a shard are left. It may still have a leader: not every Raft then steps down."""
 
     name = "shard-without-majority"
     severity = "critical"
@@ -72,18 +89,20 @@ class ShardWithoutMajority(_ShardRule):
     thresholds = (after_s(2),)
 
     def process_shard_status(self, status: ShardStatus) -> None:
-        if status.writes_reason == "no-leader":  # It has enough replicas again, and the other rule has the problem.
+        # It has enough replicas again, and ``shard-without-leader`` has the problem.
+        if status.writes_reason == "no-leader":
             self.cases.close_case({"shard": status.shard})
         else:
             super().process_shard_status(status)
 
     def describe(self, status: ShardStatus) -> str | None:
-        is_problem = status.writes_reason == "no-majority"
-        return f"Shard {status.shard} takes no writes. {status.writes_detail}" if is_problem else None
+        if status.writes_reason != "no-majority":
+            return None
+        return f"Shard {status.shard} takes no writes. {status.writes_detail}"
 
 
 class ShardWithoutLeader(_ShardRule):
-    """``after_s`` is also the time that the verdict about a shard allows for an election."""
+    """No node leads a shard. ``after_s`` is also the time that the verdict about a shard allows for an election."""
 
     name = "shard-without-leader"
     severity = "critical"
@@ -113,29 +132,42 @@ class ShardWithoutLeader(_ShardRule):
     thresholds = (after_s(3),)
 
     def describe(self, status: ShardStatus) -> str | None:
-        if status.state != "none" or status.writes_reason not in ("no-leader", "no-majority"):
+        if status.state != "none" or not status.is_stopped:
             return None
         leader = "?" if status.last_leader is None else self.cluster.node_text(status.last_leader)
-        reason = _REASONS[status.reason].format(leader=leader, term=status.term)
-        votes = f"; {status.candidates} candidate{'s' if status.candidates > 1 else ''}, no majority"
-        return f"Shard {status.shard} has no leader: {reason}{votes if status.candidates else ''}."
+        reason = _NO_LEADER_TEXTS[status.reason].format(leader=leader, term=status.term)
+        if status.candidates:
+            noun = "candidates" if status.candidates > 1 else "candidate"
+            reason += f"; {status.candidates} {noun}, no majority"
+        return f"Shard {status.shard} has no leader: {reason}."
 
 
 class _TimeAtRisk(NamedTuple):
-    """How much of the wait of a shard had passed when it last began or ceased to be at risk."""
+    """For how long a shard counted as at risk at its last change.
+
+    Short times add up, because nodes that crash after each start never fail for long.
+
+    :ivar waited_ms: how much of the wait for a finding had passed at ``changed_ms``.
+    :ivar is_at_risk: the shard has been at risk since ``changed_ms``.
+    """
 
     waited_ms: int
     changed_ms: int
     is_at_risk: bool
 
     def waited_until(self, now_ms: int) -> int:
-        """Return it for a later instant. Time without a risk takes back half as much."""
+        """Return ``waited_ms`` for a later instant. Time without a risk takes back half as much."""
         passed_ms = now_ms - self.changed_ms
-        return self.waited_ms + passed_ms if self.is_at_risk else max(0, self.waited_ms - passed_ms // 2)
+        if self.is_at_risk:
+            return self.waited_ms + passed_ms
+        return max(0, self.waited_ms - passed_ms // 2)
 
 
 class ShardAtRisk(Rule):
-    """The worst failures leave no proof: no node is left to confirm them, or the nodes that are left see nothing."""
+    """A shard probably takes no writes.
+
+    The worst failures leave no proof: no node is left to confirm them, or the nodes that are left see nothing.
+    """
 
     name = "shard-at-risk"
     severity = "critical"
@@ -167,14 +199,15 @@ class ShardAtRisk(Rule):
         self._times: Subjects[int, _TimeAtRisk] = self.create_subjects("times", tuple[int, _TimeAtRisk])
 
     def _count_time(self, status: ShardStatus) -> int:
-        """Return for how long a shard counts as at risk. Nodes that crash after each start never fail for long."""
+        """Store and return for how long a shard counts as at risk, given its new status."""
         now_ms = self.cluster.time.now_ms
         before = self._times.get(status.shard)
         if before is None and not status.at_risk:
             return 0
         waited_ms = before.waited_until(now_ms) if before else 0
+        # The suspicions that gossip spreads after an outage must not start another one.
         if not status.at_risk and self.cases.is_problem({"shard": status.shard}):
-            waited_ms = 0  # The suspicions that gossip spreads after an outage must not begin another one.
+            waited_ms = 0
         if waited_ms or status.at_risk:
             self._times.set_newest(status.shard, _TimeAtRisk(waited_ms, now_ms, status.at_risk))
         else:
@@ -188,9 +221,10 @@ class ShardAtRisk(Rule):
             risk = "may fail to take writes" if status.writes_reason == "failing" else "probably takes no writes"
             detail = f"Shard {status.shard} {risk}. {status.writes_detail}"
             self.cases.report_condition(subject, detail, since_ms=self.cluster.time.now_ms - waited_ms)
-        elif not self.cases:
             return
-        elif status.writes == "yes":
+        if not self.cases:
+            return
+        if status.writes == "yes":
             self.cases.end_condition(subject)
         elif status.is_stopped and self.cases.is_problem(subject):
             # The finding of the other rule opens only after some seconds. The outage must not end in between.

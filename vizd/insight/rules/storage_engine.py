@@ -1,6 +1,7 @@
-"""Rules about storage engines whose writes stall."""
+"""Rules about storage engines whose writes stall. An engine is the storage of one shard on one node."""
 
-from collections.abc import Container
+from collections.abc import Collection, Container
+from typing import TypeVar
 
 from vizd.insight.rule import Guidance, NodeRule, Subjects, Wording, after_s
 from vizd.verdicts.event import Event
@@ -9,12 +10,13 @@ __all__ = ["StallWithoutCompaction", "WritePressure"]
 
 _Engine = tuple[int, int | None]
 """The node and the shard of an engine."""
+_Levels = TypeVar("_Levels", bound=Collection[int])
 
 
 class StallWithoutCompaction(NodeRule):
-    """If level 0 has too many files, a compaction ends the stall. Otherwise a flush ends it.
+    """The writes of an engine stall, and nothing runs that would end the stall.
 
-    A compaction that starts again without having finished has failed, and does not count as running.
+    If level 0 has too many files, a compaction ends the stall. Otherwise a flush ends it.
     """
 
     name = "stall-without-compaction"
@@ -61,16 +63,18 @@ class StallWithoutCompaction(NodeRule):
     named_after_ms = 4_000
     stops_engine = True
 
+    # For how long each of these counts as going on after its last event.
     STALL_LASTS_MS = 5_000
     COMPACTION_LASTS_MS = 600_000
     FLUSH_LASTS_MS = 10_000
 
     def prepare_subjects(self) -> None:
-        # By level (256 at most): when its compaction was last reported.
         self._running: Subjects[_Engine, dict[int, int]] = self.create_subjects(
             "running", tuple[_Engine, dict[int, int]]
         )
+        """The levels with a compaction, each with when this was last reported. An engine has at most 256 levels."""
         self._failing: Subjects[_Engine, set[int]] = self.create_subjects("failing", tuple[_Engine, set[int]])
+        """The levels whose last compaction has failed. The next one does not count until it makes progress."""
         self._flushed_ms: Subjects[_Engine, int] = self.create_subjects("flushed_ms", tuple[_Engine, int])
 
     def process_event(self, event: Event) -> None:
@@ -83,34 +87,35 @@ class StallWithoutCompaction(NodeRule):
             self._process_compaction(engine, event)
 
     def _process_compaction(self, engine: _Engine, event: Event) -> None:
-        level, running, failing = event.data["level"], self._running.get(engine, {}), self._failing.get(engine, set())
-        if event.kind == "Start" and level in running:
-            failing.add(level)
-        elif event.kind != "Start":
+        level = event.data["level"]
+        running = self._running.get(engine, {})
+        failing = self._failing.get(engine, set())
+        if event.kind != "Start":
             failing.discard(level)
+        elif level in running:
+            # It starts again without having finished, so the previous one has failed.
+            failing.add(level)
         if event.kind == "Finish":
             running.pop(level, None)
         else:
             running[level] = self.cluster.time.now_ms
-        for remembered, levels in ((self._running, running), (self._failing, failing)):
-            if levels:
-                remembered.set_newest(engine, levels)
-            else:
-                remembered.pop(engine, None)
+        _store_levels(self._running, engine, running)
+        _store_levels(self._failing, engine, failing)
         if event.kind != "Finish" and level not in failing:
             self.cases.end_condition(event.engine_subject)
 
     def _check_stall(self, engine: _Engine, event: Event) -> None:
-        now_ms, files, allowed = self.cluster.time.now_ms, event.data["file_count"], event.data["threshold"]
-        where, failing = self.cluster.engine_text(event), self._failing.get(engine, set())
+        files = event.data["file_count"]
+        allowed = event.data["threshold"]
+        where = self.cluster.engine_text(event)
         if files < allowed:
-            is_worked_on = now_ms - self._flushed_ms.get(engine, -self.FLUSH_LASTS_MS) < self.FLUSH_LASTS_MS
-            cause = f"and no flush runs. Level 0 is not the cause: it has {files} files, and {allowed} are allowed."
-            detail, reason = f"Writes to {where} stall, {cause}", "no flush runs"
+            is_worked_on = self._is_flushing(engine)
+            reason = "no flush runs"
+            level_0 = f"Level 0 is not the cause: it has {files} files, and {allowed} are allowed."
+            detail = f"Writes to {where} stall, and {reason}. {level_0}"
         else:
-            running = self._running.get(engine, {}).items()
-            is_worked_on = any(now_ms - ms < self.COMPACTION_LASTS_MS and level not in failing for level, ms in running)
-            reason = "its compactions fail" if failing else "no compaction runs"
+            is_worked_on = self._is_compacting(engine)
+            reason = "its compactions fail" if engine in self._failing else "no compaction runs"
             detail = f"Writes to {where} stall: {files} files in level 0, {allowed} are allowed, and {reason}."
         if is_worked_on:
             self.cases.end_condition(event.engine_subject)
@@ -123,17 +128,41 @@ class StallWithoutCompaction(NodeRule):
                 lapses_after_ms=self.STALL_LASTS_MS,
             )
 
+    def _is_flushing(self, engine: _Engine) -> bool:
+        flushed_ms = self._flushed_ms.get(engine)
+        return flushed_ms is not None and self.cluster.time.now_ms - flushed_ms < self.FLUSH_LASTS_MS
+
+    def _is_compacting(self, engine: _Engine) -> bool:
+        failing = self._failing.get(engine, ())
+        for level, reported_ms in self._running.get(engine, {}).items():
+            if level not in failing and self.cluster.time.now_ms - reported_ms < self.COMPACTION_LASTS_MS:
+                return True
+        return False
+
     def process_node_end(self, node: int, why: str) -> None:
         super().process_node_end(node, why)
-        if why != "disconnected":
-            for remembered in (self._running, self._failing, self._flushed_ms):
-                for engine in [each for each in remembered if each[0] == node]:
-                    del remembered[engine]
+        # The process may still run, and so may its compactions.
+        if why == "disconnected":
+            return
+        for by_engine in (self._running, self._failing, self._flushed_ms):
+            for engine_node, shard in list(by_engine):
+                if engine_node == node:
+                    del by_engine[node, shard]
+
+
+def _store_levels(by_engine: Subjects[_Engine, _Levels], engine: _Engine, levels: _Levels) -> None:
+    """Store the levels of an engine. An engine without any needs no entry."""
+    if levels:
+        by_engine.set_newest(engine, levels)
+    else:
+        by_engine.pop(engine, None)
 
 
 class WritePressure(NodeRule):
-    """High pressure alone is not a problem: real nodes report the share of writes in all operations, and report one
-    half as high.
+    """An engine gets more writes than it can store: its write pressure stays high, and its writes stall.
+
+    High pressure alone is not a problem. For real nodes it is the share of writes in all operations, and one half
+    already counts as high.
     """
 
     name = "write-pressure"
@@ -169,26 +198,35 @@ class WritePressure(NodeRule):
         self._stalled_ms: Subjects[_Engine, int] = self.create_subjects("stalled_ms", tuple[_Engine, int])
 
     def is_idle(self, kinds: Container[str]) -> bool:
-        """A pressure matters only after a stall, and a tenth of the events of a cluster are pressures."""
-        stalled_ms = next(reversed(self._stalled_ms.values()), -self.READING_LASTS_MS)
-        has_stalled = self.cluster.time.now_ms - stalled_ms < self.READING_LASTS_MS
+        # A pressure matters only after a stall, and a tenth of the events of a cluster are pressures.
+        last_stall_ms = next(reversed(self._stalled_ms.values()), None)
+        has_stalled = last_stall_ms is not None and self.cluster.time.now_ms - last_stall_ms < self.READING_LASTS_MS
         return not (has_stalled or self.cases or "Lsm.L0Stall" in kinds)
 
     def process_event(self, event: Event) -> None:
-        engine, now_ms = (event.subject_node, event.shard), self.cluster.time.now_ms
+        engine = (event.subject_node, event.shard)
+        now_ms = self.cluster.time.now_ms
         if event.kind == "L0Stall":
             self._stalled_ms.set_newest(engine, now_ms)
             return
-        has_stalled = now_ms - self._stalled_ms.get(engine, -self.READING_LASTS_MS) < self.READING_LASTS_MS
+        last_stall_ms = self._stalled_ms.get(engine)
+        has_stalled = last_stall_ms is not None and now_ms - last_stall_ms < self.READING_LASTS_MS
         if not event.data["high"] or not has_stalled:
             self.cases.end_condition(event.engine_subject)
             return
-        ratio = event.data["ratio"]  # NaN is null in JSON.
-        at = "" if ratio is None else f", at {ratio:.0%}"
+        problem = f"Writes to {self.cluster.engine_text(event)} stall repeatedly, and its write pressure stays high"
+        ratio = event.data["ratio"]
+        # A node can send NaN, which is null in JSON.
+        if ratio is None:
+            detail = f"{problem}."
+            values = {}
+        else:
+            detail = f"{problem}, at {ratio:.0%}."
+            values = {"pressure": f"{ratio * 100:.0f} %"}
         self.cases.report_condition(
             event.engine_subject,
-            f"Writes to {self.cluster.engine_text(event)} stall repeatedly, and its write pressure stays high{at}.",
-            values={} if ratio is None else {"pressure": f"{ratio * 100:.0f} %"},
+            detail,
+            values=values,
             witnesses=(event.node,),
             lapses_after_ms=self.READING_LASTS_MS,
         )

@@ -22,7 +22,8 @@ class _Report(msgspec.Struct, array_like=True, frozen=True):
 
 
 class _Shard(msgspec.Struct, array_like=True):
-    """
+    """The terms of one shard.
+
     :ivar highest: the highest term that each node's process has reported.
     :ivar elections: the reports of elections in the highest term that had one, by reporter.
     """
@@ -32,15 +33,15 @@ class _Shard(msgspec.Struct, array_like=True):
 
     @property
     def newest_election(self) -> _Report | None:
+        """The first report of the election in the highest term."""
         return next(iter(self.elections.values()), None)
 
 
 class TermBack(Rule):
-    """Compares each report of a process with earlier reports of the same process, since these arrive in order.
+    """A shard goes back to a lower term.
 
-    Reports of different nodes can arrive in any order. Of these only elections are compared, because a leader needs a
-    majority. The later report must not have been delayed: its publisher was connected and lost no events since the
-    higher term.
+    The reports of one process arrive in order, so each is compared with the earlier ones. Those of different nodes can
+    arrive in any order. Of these only elections are compared, because a leader needs a majority.
     """
 
     name = "term-back"
@@ -70,7 +71,15 @@ class TermBack(Rule):
     )
     kinds = ("Raft.LeaderElected", "Raft.StepDown", "Raft.VoteReq", "Raft.VoteGranted")
     inputs = ("Raft",)
-    thresholds = (Threshold("late_s", 30, 1, 600, "seconds by which the report of another node may be late"),)
+    thresholds = (
+        Threshold(
+            "late_s",
+            default=30,
+            minimum=1,
+            maximum=600,
+            meaning="seconds by which the report of another node may be late",
+        ),
+    )
 
     LAPSES_AFTER_MS = 600_000
 
@@ -78,14 +87,17 @@ class TermBack(Rule):
         self._shards: Subjects[int | None, _Shard] = self.create_subjects("shards", tuple[int | None, _Shard])
 
     def process_event(self, event: Event) -> None:
-        if event.is_from_replaced_process or (event.kind == "VoteReq" and event.data["from"] != event.node):
-            return  # The term of a candidate may be outdated.
+        if event.is_from_replaced_process:
+            return
+        # This has the term of another node, which may be outdated.
+        if event.kind == "VoteReq" and event.data["from"] != event.node:
+            return
         shard = self._shards.get(event.shard) or _Shard()
         self._shards.set_newest(event.shard, shard)
-        if not event.restated and (
-            higher := self._find_higher_report(event, shard) or self._find_higher_election(event, shard)
-        ):
-            self._report_lower_term(event, higher)
+        if not event.restated:
+            higher = self._find_higher_report(event, shard) or self._find_higher_election(event, shard)
+            if higher is not None:
+                self._report_lower_term(event, higher)
         self._store_report(event, shard)
 
     def _find_higher_report(self, event: Event, shard: _Shard) -> _Report | None:
@@ -94,43 +106,59 @@ class TermBack(Rule):
         if own is None or own.incarnation != self._incarnation(event.node) or event.data["term"] >= own.term:
             return None
         # A StepDown may name the term that has just ended.
-        return own if event.kind != "StepDown" or self._is_long_ago(own) else None
+        if event.kind == "StepDown" and not self._is_long_ago(own):
+            return None
+        return own
 
     def _find_higher_election(self, event: Event, shard: _Shard) -> _Report | None:
-        """Return the election in a higher term, if it is so old that the election of the event cannot have happened
-        before it.
-        """
+        """Return the election in a higher term, if the election of the event can't have happened before it."""
         elected = shard.newest_election
         if event.kind != "LeaderElected" or elected is None or event.data["term"] >= elected.term:
             return None
-        was_there = self.cluster.coverage.range_coverage(event.node, elected.at_ms - 1, elected.at_ms) is not None
-        is_timely = was_there and self.cluster.has_all_events((event.node,), elected.at_ms)
-        return elected if is_timely and self._is_long_ago(elected) and not self._was_reset(shard, event) else None
+        if self._may_be_late(event, elected) or self._may_be_reset(shard, event):
+            return None
+        return elected
+
+    def _may_be_late(self, event: Event, elected: _Report) -> bool:
+        """Return whether an event may have happened before an election, and have been delayed."""
+        if not self._is_long_ago(elected):
+            return True
+        # Any delay is possible unless its publisher was connected then, and has lost no events since.
+        coverage = self.cluster.coverage.range_coverage(event.node, elected.at_ms - 1, elected.at_ms)
+        return coverage is None or not self.cluster.has_all_events((event.node,), elected.at_ms)
 
     def _report_lower_term(self, event: Event, higher: _Report) -> None:
-        who, term = self.cluster.node_text(event.node), event.data["term"]
+        reporter = self.cluster.node_text(event.node)
+        term = event.data["term"]
         self.cases.report_condition(
             {"shard": event.shard},
-            f"Shard {event.shard} went back from term {higher.term} to {term}, as reported by {who}.",
+            f"Shard {event.shard} went back from term {higher.term} to {term}, as reported by {reporter}.",
             conclusive=self.cluster.has_all_events((event.node,), higher.at_ms),
             lapses_after_ms=self.LAPSES_AFTER_MS,
             evidence=(higher.position,),
         )
 
     def _store_report(self, event: Event, shard: _Shard) -> None:
-        term, incarnation = event.data["term"], self._incarnation(event.node)
-        report = _Report(term, incarnation, self.cluster.time.now_ms, self.cluster.time.position)
-        own, elected = shard.highest.get(event.node), shard.newest_election
-        if own is None or own.incarnation != incarnation or term > own.term:
+        report = _Report(
+            term=event.data["term"],
+            incarnation=self._incarnation(event.node),
+            at_ms=self.cluster.time.now_ms,
+            position=self.cluster.time.position,
+        )
+        own = shard.highest.get(event.node)
+        if own is None or own.incarnation != report.incarnation or report.term > own.term:
             _add_report(shard.highest, event.node, report)
-        if event.kind == "LeaderElected":
-            if elected is None or term > elected.term or self._was_reset(shard, event):
-                shard.elections = {}
-                self.cases.end_condition({"shard": event.shard})
-            if elected is None or term >= elected.term or not shard.elections:
-                _add_report(shard.elections, event.node, report)
+        if event.kind != "LeaderElected":
+            return
+        elected = shard.newest_election
+        if elected is None or report.term > elected.term or self._may_be_reset(shard, event):
+            shard.elections = {event.node: report}
+            self.cases.end_condition({"shard": event.shard})
+        elif report.term == elected.term:
+            _add_report(shard.elections, event.node, report)
 
-    def _was_reset(self, shard: _Shard, event: Event) -> bool:
+    def _may_be_reset(self, shard: _Shard, event: Event) -> bool:
+        """Return whether the cluster may have been wiped between the newest election and an event."""
         reporters = {node: report.incarnation for node, report in shard.elections.items()}
         reported_ms = min((report.at_ms for report in shard.elections.values()), default=0)
         return self.cluster.members.may_be_reset(reporters, reported_ms, event.node)

@@ -18,7 +18,8 @@ class _Election(msgspec.Struct, array_like=True):
     """The first election in a term that was reported.
 
     :ivar leader: ``data.node`` of the event.
-    :ivar at_ms: when it was reported; ``position``: the position after that window.
+    :ivar at_ms: when it was reported.
+    :ivar position: the position after that window.
     :ivar reporters: the nodes that have reported it, each with its incarnation.
     """
 
@@ -29,7 +30,10 @@ class _Election(msgspec.Struct, array_like=True):
 
 
 class TwoLeaders(Rule):
-    """Leaders are compared by the number in the event, whether it is the number of a node or a hash."""
+    """A shard elects two different leaders in the same term.
+
+    Leaders are compared by the number in the event. That is the number of a node, or a hash, as real nodes send it.
+    """
 
     name = "two-leaders"
     severity = "critical"
@@ -65,42 +69,63 @@ class TwoLeaders(Rule):
         )
 
     def process_event(self, event: Event) -> None:
-        shard, term, leader = event.shard, event.data["term"], event.data["node"]
         if event.is_from_replaced_process:
             return
-        elections = self._elections.get(shard, {})
-        self._elections.set_newest(shard, elections)
-        known = elections.get(term)
-        is_second = known is not None and known.leader != leader
-        if known and is_second and not self.cluster.members.may_be_reset(known.reporters, known.at_ms, event.node):
-            if not event.restated:
-                self._report_leaders(event, known)
-            return
-        if known is None or known.leader != leader:
-            for earlier in elections:
-                if earlier < term:
-                    self.cases.end_condition({"shard": shard, "term": earlier})
-            known = elections[term] = _Election(leader, self.cluster.time.now_ms, self.cluster.time.position)
-            if len(elections) > _MAX_TERMS:
-                del elections[next(iter(elections))]
-        if len(known.reporters) < _MAX_REPORTERS:
-            known.reporters[event.node] = self.cluster.members.incarnation(event.node)
+        members = self.cluster.members
+        elections = self._elections.get(event.shard, {})
+        self._elections.set_newest(event.shard, elections)
+        election = elections.get(event.data["term"])
+        if election is None:
+            election = self._add_election(event, elections)
+        elif election.leader != event.data["node"]:
+            if not members.may_be_reset(election.reporters, election.at_ms, event.node):
+                if not event.restated:
+                    self._report_leaders(event, election)
+                return
+            # A cluster that was wiped goes through the same terms again.
+            election = self._add_election(event, elections)
+        if len(election.reporters) < _MAX_REPORTERS:
+            election.reporters[event.node] = members.incarnation(event.node)
+
+    def _add_election(self, event: Event, elections: dict[int, _Election]) -> _Election:
+        """Store an election as the first one of its term. This ends the problems of earlier terms.
+
+        :param elections: those of its shard, by term.
+        """
+        term = event.data["term"]
+        for other_term in elections:
+            if other_term < term:
+                self.cases.end_condition({"shard": event.shard, "term": other_term})
+        time = self.cluster.time
+        election = elections[term] = _Election(leader=event.data["node"], at_ms=time.now_ms, position=time.position)
+        if len(elections) > _MAX_TERMS:
+            oldest_term = next(iter(elections))
+            del elections[oldest_term]
+        return election
 
     def _report_leaders(self, event: Event, first: _Election) -> None:
-        shard, term = event.shard, event.data["term"]
-        reporter = next(iter(first.reporters))
-        one, other = self._leader_text(first.leader, reporter), self._leader_text(event.data["node"], event.node)
-        elected = ((first.leader, reporter), (event.data["node"], event.node))
-        nodes = {leader if leader in self.cluster.members else publisher for leader, publisher in elected}
+        term = event.data["term"]
+        first_reporter = next(iter(first.reporters))
+        first_text = self._leader_text(first.leader, first_reporter)
+        second_text = self._leader_text(event.data["node"], event.node)
+        nodes = {self._leader_node(first.leader, first_reporter), self._leader_node(event.data["node"], event.node)}
+        values = {}
+        # If one node has reported two hashes, it is not known which nodes they are.
+        if len(nodes) == 2:
+            values["leaders"] = self.cluster.members.labels.text(nodes)
         self.cases.report_condition(
-            {"shard": shard, "term": term},
-            f"Shard {shard} has elected two leaders in term {term}: {one} and {other}.",
-            values={"leaders": self.cluster.members.labels.text(nodes)} if len(nodes) == 2 else {},
-            conclusive=self.cluster.has_all_events((reporter, event.node), first.at_ms),
+            {"shard": event.shard, "term": term},
+            f"Shard {event.shard} has elected two leaders in term {term}: {first_text} and {second_text}.",
+            values=values,
+            conclusive=self.cluster.has_all_events((first_reporter, event.node), first.at_ms),
             since_ms=first.at_ms,
             lapses_after_ms=self.LAPSES_AFTER_MS,
             evidence=(first.position,),
         )
+
+    def _leader_node(self, leader: int, reporter: int) -> int:
+        # A node that sends a hash reports only its own elections.
+        return leader if leader in self.cluster.members else reporter
 
     def _leader_text(self, leader: int, reporter: int) -> str:
         if leader in self.cluster.members:

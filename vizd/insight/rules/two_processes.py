@@ -7,7 +7,11 @@ __all__ = ["TwoProcesses"]
 
 
 class TwoProcesses(Rule):
-    """The ingest refuses one of the two. While that process retries, the log contains a mark of it every 30 s."""
+    """Two processes publish with the same node number.
+
+    The ingest refuses one of the two. While that process retries, the log notes the refusal in a mark every 30 s. So
+    ``quiet_s`` has to be longer than that.
+    """
 
     name = "two-processes"
     severity = "warning"
@@ -30,12 +34,21 @@ class TwoProcesses(Rule):
     closes_when = "No process is refused for `quiet_s`."
     limitations = "The rule does not know which of the two processes is the right one."
     inputs = ("Hello",)
-    thresholds = (Threshold("quiet_s", 90, 31, 3_600, "seconds without a refusal until the finding closes"),)
+    thresholds = (
+        Threshold(
+            "quiet_s",
+            default=90,
+            minimum=31,
+            maximum=3_600,
+            meaning="seconds without a refusal until the finding closes",
+        ),
+    )
 
     def process_mark(self, mark: PublisherMark) -> None:
         if not mark.refused:
             return
-        node, name = mark.publisher.node, mark.publisher.name
+        node = mark.publisher.node
+        name = mark.publisher.name
         owner = self.cluster.node_name(node)
         if owner is None or owner == name:
             detail = f"Two processes publish as {name}; the older one was refused."

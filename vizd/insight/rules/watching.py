@@ -14,7 +14,7 @@ _UNUSUAL = re.compile(r"[^\w ,.:/()\[\]'-]", re.ASCII)
 
 
 class WatchFailing(Rule):
-    """The subject is a hash of the address, because it is part of ids, and these are parts of URLs and file names."""
+    """An address of ``--watch`` does not answer as a NoriKV node does."""
 
     name = "watch-failing"
     severity = "warning"
@@ -46,10 +46,13 @@ class WatchFailing(Rule):
 
     def process_event(self, event: Event) -> None:
         address = _UNUSUAL.sub("_", event.data["address"])
+        # A hash, because the subject is part of ids, and these are parts of URLs and file names.
         subject = {"address": crc32(address.encode())}
-        if event.kind == "Trouble" and self._is_about_node(event):
+        if event.kind == "TroubleOver":
+            self.cases.end_condition(subject)
+        elif self._is_about_node(event):
             self.cases.close_case(subject)
-        elif event.kind == "Trouble":
+        else:
             reason = _UNUSUAL.sub("_", event.data["reason"])
             self.cases.report_condition(
                 subject,
@@ -57,11 +60,12 @@ class WatchFailing(Rule):
                 values={"address": address, "trouble": reason},
                 lapses_after_ms=self.LAPSES_AFTER_MS,
             )
-        else:
-            self.cases.end_condition(subject)
 
     def _is_about_node(self, event: Event) -> bool:
         """Return whether the verdict about the node of an address already says that it does not answer."""
+        # A trouble has a cause only if the address gives no answer at all.
+        if not event.data.get("cause"):
+            return False
         members = self.cluster.members
-        node = members.at_address(event.data["address"]) if event.data.get("cause") else None
+        node = members.at_address(event.data["address"])
         return node is not None and members[node].stream not in (TALKING, NEVER_OPENED)
