@@ -15,9 +15,9 @@ from tests.support.grpc.scripted_peer import PATIENCE_S, PeerTestCase, aborting,
 from tests.support.processes.signals import signal_other_thread
 from tests.support.processes.simulator import run_simulator
 from tests.support.tcp_proxy import Proxy
-from vizd.sim.__main__ import parse_options
 from vizd.sim.cluster import SimulatedCluster
 from vizd.sim.model.real_nodes import node_number
+from vizd.sim.options import parse_options
 from vizd.sim.scenarios import SCENARIOS, possible_scenarios
 from vizd.sim.scenarios.real_nodes import TODAYS_SCENARIOS
 

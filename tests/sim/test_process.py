@@ -2,9 +2,9 @@ from tests.support.grpc.scripted_peer import PATIENCE_S, PeerTestCase, store_eac
 from vizd.client.publisher import Publisher
 from vizd.client.stream import StreamTiming
 from vizd.client.thread import PublisherThread
-from vizd.sim.model.context import Uplink
 from vizd.sim.model.encoded import encode_event
-from vizd.sim.runner import NodeProcess
+from vizd.sim.model.uplink import Uplink
+from vizd.sim.process import NodeProcess
 from vizd.wire.vizd_pb2 import CacheEvt, VizEvent
 
 ONE = [encode_event(VizEvent(ts_ms=1, cache=CacheEvt(name="row")))]

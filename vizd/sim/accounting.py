@@ -24,21 +24,21 @@ class NodeAccount:
 
     node: int
     node_name: str
-    lives: int
-    emitted: int
-    sent: int
-    acked: int
-    dropped: int
-    undelivered: int
-    rejected: int
-    streams: int
-    fenced: bool
-    last_error: str | None
+    lives: int = 0
+    emitted: int = 0
+    sent: int = 0
+    acked: int = 0
+    dropped: int = 0
+    undelivered: int = 0
+    rejected: int = 0
+    streams: int = 0
+    fenced: bool = False
+    last_error: str | None = None
 
     @classmethod
     def empty(cls, node: int, node_name: str) -> "NodeAccount":
         """Return the account of a node without incarnations."""
-        return cls(node, node_name, 0, 0, 0, 0, 0, 0, 0, 0, False, None)
+        return cls(node, node_name)
 
     @classmethod
     def from_stats(cls, node: int, node_name: str, stats: PublisherStats) -> "NodeAccount":
@@ -57,6 +57,11 @@ class NodeAccount:
             fenced=stats.fenced,
             last_error=stats.last_error,
         )
+
+    @property
+    def had_problems(self) -> bool:
+        """Whether events are missing or were rejected, or the node had no stream or a broken one."""
+        return self.acked < self.emitted or self.rejected > 0 or self.streams != 1
 
     def __add__(self, later: "NodeAccount") -> "NodeAccount":
         """Return the sum of this account and that of a later incarnation of the same node."""
@@ -94,12 +99,14 @@ class Accounting:
     @property
     def last_errors(self) -> list[str]:
         """The last errors of all nodes, without repetitions."""
-        return list(dict.fromkeys(node.last_error for node in self.nodes if node.last_error))
+        errors = [node.last_error for node in self.nodes if node.last_error]
+        return list(dict.fromkeys(errors))
 
     def as_dict(self) -> dict[str, Any]:
         """Return the totals for JSON output, with the accounts of the nodes under ``nodes``."""
         names = ("emitted", "sent", "acked", "dropped", "undelivered", "rejected", "streams")
-        return {**{name: self.total(name) for name in names}, "nodes": [asdict(node) for node in self.nodes]}
+        totals = {name: self.total(name) for name in names}
+        return {**totals, "nodes": [asdict(node) for node in self.nodes]}
 
     def as_text(self) -> str:
         """Return the totals as text, followed by the nodes that had problems."""
@@ -111,7 +118,7 @@ class Accounting:
         lines += [
             f"{node.node_name}: {node.acked:,} of {node.emitted:,} stored, streams: {node.streams}"
             for node in self.nodes
-            if node.acked < node.emitted or node.rejected or node.streams != 1
+            if node.had_problems
         ]
         lines += [f"last error: {error}" for error in self.last_errors]
         return "\n".join(lines)

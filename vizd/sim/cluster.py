@@ -5,15 +5,16 @@ and no I/O here; ``runner`` adds both. ``scenarios`` defines what happens in the
 """
 
 from collections.abc import Mapping, Set
+from itertools import chain
 from random import Random
 from typing import cast
 
-from vizd.sim.model.context import Pace, Scheduler, SimulationContext, Uplink
+from vizd.sim.model.context import Pace, Scheduler, SimulationContext
 from vizd.sim.model.encoded import EncodedEvent, decode_event, encode_event, shift_timestamp
 from vizd.sim.model.engine import StorageEngine
 from vizd.sim.model.membership import Membership
 from vizd.sim.model.raft import ElectionSchedule, RaftGroup
-from vizd.sim.model.readings import Readings
+from vizd.sim.model.readings import Readings, ReadingSource
 from vizd.sim.model.real_nodes import (
     ShardOpener,
     TodaysEngine,
@@ -25,21 +26,27 @@ from vizd.sim.model.real_nodes import (
 )
 from vizd.sim.model.replica import Disk
 from vizd.sim.model.shard_moves import ShardMoves
+from vizd.sim.model.uplink import Uplink
 from vizd.sim.scenarios import DEFAULT_SCENARIO, possible_scenarios
-from vizd.sim.scenarios.scenario import ScenarioCluster
+from vizd.sim.scenarios.scenario import Scenario, ScenarioCluster
 from vizd.wire.vizd_pb2 import VizEvent
 
 __all__ = ["MAX_NODES", "MAX_RATE", "MAX_SHARDS", "MIN_RATE", "SimulatedCluster"]
 
 MAX_NODES = 1_000
 MAX_SHARDS = 10_000
-MIN_RATE, MAX_RATE = 10, 100_000
+MIN_RATE = 10
+MAX_RATE = 100_000
 MAX_STEP_MS = 1_000
 """The longest simulated step. If more time has passed, the simulation was suspended, and the excess has no events."""
 
 REPLICAS = 3
-_TodaysEngines = dict[tuple[int, int], TodaysEngine]
+_SHARD_WEIGHTS = (1, 1, 1, 2, 2, 4)
+"""Each shard draws one of these. A few shards receive most of the writes, because a few keys do."""
+_EVENT_COST = 1_000
+"""The credit that one event costs. With this unit, events per second times milliseconds is a whole credit."""
 _DAMAGED_LOG_CHANCE = 0.25
+"""The probability that a crash damages the end of a write-ahead log."""
 _QUORUM_TIMEOUT_MS = 300
 """The time until a Raft group notices that its leader has no majority."""
 
@@ -72,76 +79,60 @@ class SimulatedCluster:
         :param seed: seed of the random number generator.
         :param start_ms: the current time, in milliseconds since the Unix epoch.
         :param scenario: a key of ``possible_scenarios``.
-        :param as_of_today: simulate the behaviour and the events of today's real nodes; see ``today``.
+        :param as_of_today: simulate the behaviour and the events of today's real nodes; see ``model.real_nodes``.
         :raises ValueError: if a number is out of its range or the scenario does not exist.
         """
-        for name, value, low, high in (
-            ("nodes", nodes, 1, MAX_NODES),
-            ("shards", shards, 1, MAX_SHARDS),
-            ("rate", rate, MIN_RATE, MAX_RATE),
-        ):
-            if not low <= value <= high:
-                raise ValueError(f"{name} {value}: must be from {low} to {high}")
-        scenarios = possible_scenarios(as_of_today)
-        if scenario not in scenarios:
-            raise ValueError(f"scenario {scenario!r} is not one of {', '.join(scenarios)}")
-        if nodes < scenarios[scenario].min_nodes:
-            raise ValueError(f"nodes {nodes}: {scenario} needs {scenarios[scenario].min_nodes} or more")
-        numbered = ((number, f"node-{number}") for number in range(1, nodes + 1))
-        self.names: Mapping[int, str] = {
-            node_number(name) if as_of_today else number: name for number, name in numbered
-        }
-        numbers = tuple(self.names)
-        self.uplinks: Mapping[int, Uplink] = {node: Uplink() for node in numbers}
+        _check_range("nodes", nodes, 1, MAX_NODES)
+        _check_range("shards", shards, 1, MAX_SHARDS)
+        _check_range("rate", rate, MIN_RATE, MAX_RATE)
+        chosen_scenario = _find_scenario(scenario, nodes, as_of_today)
+
+        self.names: Mapping[int, str] = _name_nodes(nodes, as_of_today)
+        self.uplinks: Mapping[int, Uplink] = {node: Uplink() for node in self.names}
         self.clock_errors_ms: dict[int, int] = {}
+        self._nodes = tuple(self.names)
         self._as_of_today = as_of_today
         self._rate = rate
-        self._clients_write = True
+        self._are_clients_writing = True
         self._reported: list[tuple[int, EncodedEvent]] = []
+        """The events of the current step, each with its node."""
         self._deferred: dict[int, list[VizEvent]] = {}
         """By frozen node, the events of the work that it does when it continues."""
-        # In thousandths of an event, so that events per second times milliseconds is an integer.
         self._event_credit = 0
+        """How far the events so far are below the rate, in units of ``_EVENT_COST``. Readings use it up."""
         self._readings_until_ms = start_ms
-        self._damaged_log_chance = 1.0  # The first crash always damages a log, so that this event occurs at all.
-        self._rng = rng = Random(seed)  # noqa: S311
-        replicas = min(REPLICAS, nodes)
+        # The first crash always damages a log, so that this event occurs at all.
+        self._damaged_log_chance = 1.0
+
+        # The parts draw random numbers when they are created, so their order decides the events of a seed.
+        self._rng = Random(seed)  # noqa: S311
         self._scheduler = Scheduler(start_ms)
-        pace = (todays_pace if as_of_today else Pace.for_cluster)(replicas * shards, shards, rate)
-        context = SimulationContext(self._scheduler, rng, pace, self._report)
-        self._context = context
-        self._membership = membership = Membership(
-            context, numbers, self._on_process_ended, self._on_process_started, self._on_nodes_changed
+        replicas = min(REPLICAS, nodes)
+        pace_for = todays_pace if as_of_today else Pace.for_cluster
+        pace = pace_for(engines=replicas * shards, shards=shards, rate=rate)
+        self._context = SimulationContext(self._scheduler, self._rng, pace, self._report)
+        self._membership = Membership(
+            self._context,
+            self._nodes,
+            on_ended=self._on_process_ended,
+            on_started=self._on_process_started,
+            on_changed=self._on_nodes_changed,
         )
-        elections = ElectionSchedule(context)
-        group_type = TodaysRaftGroup if as_of_today else RaftGroup
-        self._groups = [
-            group_type(
-                context,
-                elections,
-                shard,
-                [numbers[(shard + offset) % nodes] for offset in range(replicas)],
-                membership.unreachable_nodes,
-                membership.isolated_nodes,
-            )
-            for shard in range(shards)
-        ]
-        self._disks = {node: Disk() for node in numbers}
+        self._groups = self._create_groups(shards, replicas)
+        self._disks = {node: Disk() for node in self._nodes}
         self._engines: dict[tuple[int, int], StorageEngine] = {}
         self._retired_engines: dict[tuple[int, int], StorageEngine] = {}
+        """Like ``_engines`` by node and shard: those whose replica has moved to another node."""
         for group in self._groups:
             for node in group.replicas:
                 self._create_replica(node, group.shard)
-        # A few shards receive most of the writes, because a few keys do.
-        self._shard_weights = [rng.choice((1, 1, 1, 2, 2, 4)) for _ in range(shards)]
-        self._readings = Readings(rng, nodes, shards, rate, as_of_today)
+        self._shard_weights = [self._rng.choice(_SHARD_WEIGHTS) for _ in range(shards)]
+        self._readings = Readings(self._rng, nodes, shards, rate, as_of_today)
         self._shard_opener = self._create_shard_opener() if as_of_today else None
         self.parts = self._collect_parts()
-        membership.report_all_alive()
-        for group in self._groups:
-            group.report_leader()
-        self._event_credit = 0  # The events of the initial state do not count against the rate.
-        scenarios[scenario].start(self.parts)
+
+        self._report_initial_state()
+        chosen_scenario.start(self.parts)
         self._update_reading_sources()
 
     @property
@@ -176,43 +167,86 @@ class SimulatedCluster:
             scheduler.run_next_call()
         self._add_readings_until(to_ms)
         scheduler.now_ms = max(scheduler.now_ms, to_ms)
-        reported, self._reported = self._reported, []
+        reported = self._reported
+        self._reported = []
         return reported
+
+    # Setting up.
+
+    def _create_groups(self, shards: int, replicas: int) -> list[RaftGroup]:
+        """Create the Raft group of each shard. Shard N has its replicas on consecutive nodes, from the Nth on."""
+        elections = ElectionSchedule(self._context)
+        group_type = TodaysRaftGroup if self._as_of_today else RaftGroup
+        return [
+            group_type(
+                self._context,
+                elections,
+                shard=shard,
+                replicas=[self._nodes[(shard + offset) % len(self._nodes)] for offset in range(replicas)],
+                unreachable_nodes=self._membership.unreachable_nodes,
+                isolated_nodes=self._membership.isolated_nodes,
+            )
+            for shard in range(shards)
+        ]
+
+    def _create_replica(self, node: int, shard: int) -> None:
+        engine = self._retired_engines.pop((node, shard), None)
+        if engine is None:
+            engine_type = TodaysEngine if self._as_of_today else StorageEngine
+            engine = engine_type(self._context, node, shard, self._disks[node])
+        self._engines[node, shard] = engine
 
     def _create_shard_opener(self) -> ShardOpener:
         """Start the shards as today's nodes do: most open at their first request."""
-        groups, engines = cast("list[TodaysRaftGroup]", self._groups), cast("_TodaysEngines", self._engines)
-        opener = ShardOpener(self._context, groups, engines, self._membership.down_nodes, self._update_reading_sources)
+        opener = ShardOpener(
+            self._context,
+            groups=cast("list[TodaysRaftGroup]", self._groups),
+            engines=cast("dict[tuple[int, int], TodaysEngine]", self._engines),
+            down_nodes=self._membership.down_nodes,
+            on_opened=self._update_reading_sources,
+        )
         opener.start_nodes()
         return opener
 
     def _collect_parts(self) -> ScenarioCluster:
-        moves = ShardMoves(
+        # Real nodes do not move shards yet.
+        movable_groups = () if self._as_of_today else self._groups
+        shard_moves = ShardMoves(
             self._context,
-            tuple(self.names),
-            () if self._as_of_today else self._groups,  # Real nodes do not move shards yet.
-            self._membership.unreachable_nodes,
-            self._on_shard_moved,
-            self._membership.isolated_nodes,
-            self._is_behind,
+            self._nodes,
+            movable_groups,
+            unreachable_nodes=self._membership.unreachable_nodes,
+            isolated_nodes=self._membership.isolated_nodes,
+            on_moved=self._on_shard_moved,
+            is_behind=self._is_behind,
         )
         return ScenarioCluster(
-            self._context,
-            tuple(self.names),
-            self._membership,
-            self._groups,
-            moves,
-            self._engines,
-            self._disks,
-            self.uplinks,
-            self.clock_errors_ms,
-            self._rate,
-            self._pause_clients,
+            context=self._context,
+            nodes=self._nodes,
+            membership=self._membership,
+            groups=self._groups,
+            shard_moves=shard_moves,
+            engines=self._engines,
+            disks=self._disks,
+            uplinks=self.uplinks,
+            clock_errors_ms=self.clock_errors_ms,
+            rate=self._rate,
+            pause_clients=self._pause_clients,
         )
+
+    def _report_initial_state(self) -> None:
+        self._membership.report_all_alive()
+        for group in self._groups:
+            group.report_leader()
+        # These events do not count against the rate.
+        self._event_credit = 0
+
+    # Collecting events.
 
     def _report(self, node: int, event: VizEvent) -> None:
         if node in self._membership.down_nodes:
-            return  # From a call that was scheduled before the process ended.
+            # The event is from a call that was scheduled before the process ended.
+            return
         if node in self._membership.frozen_nodes:
             self._deferred.setdefault(node, []).append(event)
             return
@@ -223,41 +257,57 @@ class SimulatedCluster:
                 event.raft.leader_elected.node = raft_server_number(self.names[node], event.raft.shard)
         event.ts_ms = self._scheduler.now_ms + self.clock_errors_ms.get(node, 0)
         self._reported.append((node, encode_event(event)))
-        self._event_credit -= 1_000
+        self._event_credit -= _EVENT_COST
 
     def _add_readings_until(self, to_ms: int) -> None:
-        """Generate readings for the rest of the rate, evenly spaced, so that the events do not depend on step sizes."""
-        rate, credit, from_ms = self._rate, self._event_credit, self._readings_until_ms
+        """Generate readings for the rest of the rate.
+
+        A reading is due in the millisecond in which the credit suffices for it. So its time does not depend on the
+        size of the steps.
+        """
+        from_ms = self._readings_until_ms
         if to_ms <= from_ms:
             return
-        count = max(0, (credit + rate * (to_ms - from_ms)) // 1_000)
-        thousandths = range(1_000 - credit, 1_000 * count - credit + 1, 1_000)
-        before = len(self._reported)
-        self._readings.append_readings([from_ms - (-each // rate) for each in thousandths], self._reported)
+        rate = self._rate
+        earned = rate * (to_ms - from_ms)
+        # For each reading, how much credit has to be earned from ``from_ms`` on.
+        thresholds = range(_EVENT_COST - self._event_credit, earned + 1, _EVENT_COST)
+        # The division rounds up.
+        times_ms = [from_ms + (threshold + rate - 1) // rate for threshold in thresholds]
+        first_index = len(self._reported)
+        self._readings.append_readings(times_ms, self._reported)
         if self.clock_errors_ms:
-            read, off_ms = self._reported[before:], self.clock_errors_ms
-            self._reported[before:] = [(node, shift_timestamp(event, off_ms.get(node, 0))) for node, event in read]
-        self._event_credit = credit + rate * (to_ms - from_ms) - 1_000 * count
+            self._apply_clock_errors(first_index)
+        self._event_credit += earned - _EVENT_COST * len(times_ms)
         self._readings_until_ms = to_ms
 
+    def _apply_clock_errors(self, first_index: int) -> None:
+        """Add the error of each node's clock to the reported events from ``first_index`` on."""
+        self._reported[first_index:] = [
+            (node, shift_timestamp(event, self.clock_errors_ms.get(node, 0)))
+            for node, event in self._reported[first_index:]
+        ]
+
     def _update_reading_sources(self) -> None:
-        stopped = self._membership.down_nodes | self._membership.frozen_nodes
+        stopped_nodes = self._membership.down_nodes | self._membership.frozen_nodes
         majorities = [group.majority for group in self._groups]
-        self._readings.set_sources(
-            [
-                (engine, self._shard_weights[shard], self._clients_write and node in majorities[shard])
-                for (node, shard), engine in self._engines.items()
-                if node not in stopped and engine.is_open
-            ],
-            [node for node in self.names if node not in stopped],
-        )
+        sources = []
+        for (node, shard), engine in self._engines.items():
+            if engine.is_open and node not in stopped_nodes:
+                stores_writes = self._are_clients_writing and node in majorities[shard]
+                sources.append(ReadingSource(engine, self._shard_weights[shard], stores_writes))
+        running_nodes = [node for node in self._nodes if node not in stopped_nodes]
+        self._readings.set_sources(sources, running_nodes)
+
+    # Callbacks of the parts.
 
     def _pause_clients(self, for_ms: float) -> None:
-        self._set_clients_write(False)
-        self._scheduler.after(for_ms, lambda: self._set_clients_write(True))
+        self._are_clients_writing = False
+        self._update_reading_sources()
+        self._scheduler.after(for_ms, self._resume_clients)
 
-    def _set_clients_write(self, clients_write: bool) -> None:
-        self._clients_write = clients_write
+    def _resume_clients(self) -> None:
+        self._are_clients_writing = True
         self._update_reading_sources()
 
     def _on_nodes_changed(self) -> None:
@@ -276,21 +326,18 @@ class SimulatedCluster:
     def _on_process_ended(self, node: int) -> None:
         for group in self._groups:
             group.close(node)
-        for engines in (self._engines, self._retired_engines):
-            for (where, _), engine in engines.items():
-                if where == node:
-                    engine.reset()
+        for engine in chain(self._engines.values(), self._retired_engines.values()):
+            if engine.node == node:
+                engine.reset()
 
     def _on_process_started(self, node: int, crashed: bool) -> None:
-        if self._shard_opener:
+        if self._shard_opener is not None:
             self._shard_opener.restart_node(node, killed=crashed)
-        if crashed and not self._shard_opener and self._rng.random() < self._damaged_log_chance:
+        elif crashed and self._rng.random() < self._damaged_log_chance:
             self._damaged_log_chance = _DAMAGED_LOG_CHANCE
-            if mine := self._engines_of(node):
-                self._rng.choice(mine).report_truncated_log()
-
-    def _engines_of(self, node: int) -> list[StorageEngine]:
-        return [engine for (where, _), engine in self._engines.items() if where == node]
+            engines = self.parts.engines_of(node)
+            if engines:
+                self._rng.choice(engines).report_truncated_log()
 
     def _is_behind(self, group: RaftGroup) -> bool:
         return any(self._engines[node, group.shard].is_behind for node in group.replicas)
@@ -301,7 +348,24 @@ class SimulatedCluster:
         self._create_replica(target, group.shard)
         self._update_reading_sources()
 
-    def _create_replica(self, node: int, shard: int) -> None:
-        engine_type = TodaysEngine if self._as_of_today else StorageEngine
-        former = self._retired_engines.pop((node, shard), None)
-        self._engines[node, shard] = former or engine_type(self._context, node, shard, self._disks[node])
+
+def _check_range(name: str, value: int, low: int, high: int) -> None:
+    if not low <= value <= high:
+        raise ValueError(f"{name} {value}: must be from {low} to {high}")
+
+
+def _find_scenario(name: str, nodes: int, as_of_today: bool) -> Scenario:
+    scenarios = possible_scenarios(as_of_today)
+    if name not in scenarios:
+        raise ValueError(f"scenario {name!r} is not one of {', '.join(scenarios)}")
+    scenario = scenarios[name]
+    if nodes < scenario.min_nodes:
+        raise ValueError(f"nodes {nodes}: {name} needs {scenario.min_nodes} or more")
+    return scenario
+
+
+def _name_nodes(count: int, as_of_today: bool) -> dict[int, str]:
+    names = [f"node-{number}" for number in range(1, count + 1)]
+    if as_of_today:
+        return {node_number(name): name for name in names}
+    return dict(enumerate(names, start=1))

@@ -1,16 +1,14 @@
-"""Runs a simulated cluster in real time. The daemon sees one process per node; in fact one thread publishes for all.
+"""Runs a simulated cluster in real time, and publishes its events to a daemon.
 
-The daemon may be missing at any time: the publishers reconnect as those of real nodes do. ``cluster`` decides what
-happens in the cluster.
+The daemon sees one process per node; in fact one thread publishes for all. The daemon may be missing at any time: the
+publishers reconnect as those of real nodes do.
 """
 
 import asyncio
 import logging
 import time
-from collections.abc import Awaitable, Callable, Coroutine, Iterable
 from concurrent.futures import Future
 from functools import partial
-from typing import Any
 
 import grpc
 
@@ -18,128 +16,30 @@ from vizd.client.address import Token
 from vizd.client.publisher import Publisher
 from vizd.client.stream import StreamTiming
 from vizd.client.thread import PublisherThread
-from vizd.sim.accounting import Accounting, NodeAccount
+from vizd.sim.accounting import Accounting
 from vizd.sim.cluster import SimulatedCluster
-from vizd.sim.model.context import Uplink
 from vizd.sim.model.encoded import EncodedEvent
+from vizd.sim.process import NodeProcess, WaitUntilCleared
 
-__all__ = ["SimulationRunner", "wall_ms", "NodeProcess"]
-
-PublisherMaker = Callable[[Callable[[], Awaitable[object]]], Publisher]
-"""Creates the publisher of a new incarnation without starting it. The argument is awaited before each message."""
-
-CLOSE_TIMEOUT_S = 1.0
-"""How long a process that ends may take to deliver its last events, so that the simulation itself loses none."""
-
-
-class NodeProcess:
-    """A process with one publisher per incarnation. Call methods on the publishers' loop, unless noted otherwise."""
-
-    def __init__(self, node: int, node_name: str, make_publisher: PublisherMaker) -> None:
-        """:param node: the number under which it publishes."""
-        self._node = node
-        self._name = node_name
-        self._make_publisher = make_publisher
-        self._may_send = asyncio.Event()
-        self._may_send.set()
-        self._publisher: Publisher | None = make_publisher(self._may_send.wait)
-        self._duplicate_publisher: Publisher | None = None
-        # One tuple, which other threads read at once: the sum of the ended incarnations, and the other publishers.
-        self._incarnations: tuple[NodeAccount, tuple[Publisher, ...]] = (
-            NodeAccount.empty(node, node_name),
-            (self._publisher,),
-        )
-        self._tasks: set[asyncio.Task[Any]] = set()
-
-    def start(self) -> None:
-        """Start the first incarnation; from any thread except the publishers' own."""
-        if self._publisher is not None:
-            self._publisher.start()
-
-    @property
-    def is_running(self) -> bool:
-        """Whether the process is running."""
-        return self._publisher is not None
-
-    @property
-    def connected(self) -> bool:
-        """Whether a daemon has accepted its current stream; from any thread."""
-        present = self._publisher
-        return present is not None and present.connected
-
-    @property
-    def account(self) -> NodeAccount:
-        """The event counts of all incarnations so far; from any thread."""
-        past, publishers = self._incarnations
-        return sum(map(self._account_of, publishers), start=past)
-
-    def apply_uplink(self, uplink: Uplink) -> None:
-        """Apply the settings of ``uplink``. Calls without a change have no effect."""
-        if uplink.is_silent:
-            self._may_send.clear()
-        else:
-            self._may_send.set()
-        if uplink.has_duplicate and self._duplicate_publisher is None and self._publisher is not None:
-            self._duplicate_publisher, self._publisher = self._publisher, None
-            self.start_incarnation()
-        elif self._duplicate_publisher is not None and not uplink.has_duplicate:
-            self._start_task(self._close_publisher(self._duplicate_publisher))
-            self._duplicate_publisher = None
-
-    def emit(self, events: Iterable[EncodedEvent]) -> None:
-        """Publish ``events`` if the process is running."""
-        if self._publisher is not None:
-            self._publisher.emit_encoded(events)
-
-    def end_incarnation(self) -> None:
-        """End the current incarnation. Return without waiting for it."""
-        if self._publisher is not None:
-            publisher, self._publisher = self._publisher, None
-            self._start_task(self._close_publisher(publisher))
-
-    def start_incarnation(self) -> None:
-        """Start a new incarnation if none is running. Return without waiting for it."""
-        if self._publisher is None:
-            publisher = self._publisher = self._make_publisher(self._may_send.wait)
-            past, publishers = self._incarnations
-            self._incarnations = (past, (*publishers, publisher))
-            # ``start`` waits for this event loop, so it has to be called from another thread.
-            self._start_task(asyncio.to_thread(publisher.start))
-
-    async def wait_closed(self, timeout_s: float) -> None:
-        """Reset the uplink, deliver what is left for at most ``timeout_s``, and end the current incarnation."""
-        self.apply_uplink(Uplink())
-        await asyncio.gather(*self._tasks)
-        if self._publisher is not None:
-            await self._publisher.wait_closed(timeout_s)
-
-    def _start_task(self, coroutine: Coroutine[Any, Any, None]) -> None:
-        task = asyncio.get_running_loop().create_task(coroutine)
-        self._tasks.add(task)
-        task.add_done_callback(self._tasks.discard)
-
-    async def _close_publisher(self, publisher: Publisher) -> None:
-        await publisher.wait_closed(CLOSE_TIMEOUT_S)
-        past, publishers = self._incarnations
-        others = tuple(each for each in publishers if each is not publisher)
-        self._incarnations = (past + self._account_of(publisher), others)
-
-    def _account_of(self, publisher: Publisher) -> NodeAccount:
-        return NodeAccount.from_stats(self._node, self._name, publisher.stats)
-
+__all__ = ["SimulationRunner", "wall_ms"]
 
 TICK_S = 0.02
-"""As long as a publisher collects events for a message. Shorter ticks would not deliver events sooner."""
+"""The time between two steps. A publisher collects events for as long, so shorter ticks would deliver none sooner."""
 
 MAX_MESSAGES_PER_S = 2_000
 """A message costs about 50 us on each side. With very many nodes, each collects events a little longer."""
 MAX_LINGER_S = 0.1
+"""The longest time for which a node collects events for a message, however many nodes there are."""
 
 MAX_BUFFERED_EVENTS = 500_000
 """For all nodes together. It limits the memory of a simulation in the daemon's process while the daemon stalls."""
+MIN_EVENTS_PER_NODE = 1_000
+MAX_EVENTS_PER_NODE = 100_000
+"""The range of one node's share of ``MAX_BUFFERED_EVENTS``."""
 BYTES_PER_BUFFERED_EVENT = 64
 
 CONNECTED_LOGGED_EVERY_S = 1.0
+"""How often the number of connected nodes is checked. It is logged if it has changed."""
 
 _VERSION = "simulated"
 
@@ -169,16 +69,16 @@ class SimulationRunner:
         """
         :param cluster: a new cluster whose start time is ``wall_ms()``.
         :param target: address of the daemon's gRPC port, such as ``127.0.0.1:9091``.
-        :param token: see ``Publisher``, also for the other parameters.
+        :param token: passed to each ``Publisher``, like ``credentials`` and ``tls_name``.
         """
         self._cluster = cluster
         self._thread = PublisherThread("vizd-simulation")
-        nodes = len(cluster.names)
-        events = max(1_000, min(100_000, MAX_BUFFERED_EVENTS // nodes))
-        linger_s = min(MAX_LINGER_S, max(TICK_S, nodes / MAX_MESSAGES_PER_S))
+        node_count = len(cluster.names)
+        events_per_node = max(MIN_EVENTS_PER_NODE, min(MAX_EVENTS_PER_NODE, MAX_BUFFERED_EVENTS // node_count))
+        linger_s = max(TICK_S, min(MAX_LINGER_S, node_count / MAX_MESSAGES_PER_S))
 
-        def publisher(node: int, name: str, cleared: Callable[[], Awaitable[object]]) -> Publisher:
-            bound = cluster.uplinks[node].max_buffered_events or events
+        def make_publisher(node: int, name: str, cleared: WaitUntilCleared) -> Publisher:
+            max_events = cluster.uplinks[node].max_buffered_events or events_per_node
             return Publisher(
                 target,
                 node,
@@ -188,8 +88,8 @@ class SimulationRunner:
                 token=token,
                 credentials=credentials,
                 tls_name=tls_name,
-                max_buffered_events=bound,
-                max_buffered_bytes=bound * BYTES_PER_BUFFERED_EVENT,
+                max_buffered_events=max_events,
+                max_buffered_bytes=max_events * BYTES_PER_BUFFERED_EVENT,
                 timing=StreamTiming(linger_s=linger_s),
                 now_ms=lambda: wall_ms() + cluster.clock_errors_ms.get(node, 0),
                 cleared=cleared,
@@ -197,10 +97,10 @@ class SimulationRunner:
             )
 
         self._processes = {
-            node: NodeProcess(node, name, partial(publisher, node, name)) for node, name in cluster.names.items()
+            node: NodeProcess(node, name, partial(make_publisher, node, name)) for node, name in cluster.names.items()
         }
         self._target = target
-        self._connected_logged = (-1, -1)
+        self._logged_counts: tuple[int, int] | None = None
         self._running: Future[None] | None = None
         self._stopping = asyncio.Event()
 
@@ -239,11 +139,13 @@ class SimulationRunner:
     async def _run(self) -> None:
         loop = asyncio.get_running_loop()
         # The wall clock only gives the start time, so setting it later causes no jump.
-        began_ms, began_s = wall_ms(), loop.time()
-        log_connected_s = began_s + CONNECTED_LOGGED_EVERY_S
+        start_ms = wall_ms()
+        start_s = loop.time()
+        log_connected_s = start_s + CONNECTED_LOGGED_EVERY_S
         while not self._stopping.is_set():
             now_s = loop.time()
-            self._emit_until(began_ms + int((now_s - began_s) * 1000))
+            elapsed_ms = int((now_s - start_s) * 1000)
+            self._emit_until(start_ms + elapsed_ms)
             if now_s >= log_connected_s:
                 log_connected_s = now_s + CONNECTED_LOGGED_EVERY_S
                 self._log_connected()
@@ -254,27 +156,30 @@ class SimulationRunner:
                 continue
 
     def _emit_until(self, now_ms: int) -> None:
-        by_node: dict[int, list[EncodedEvent]] = {node: [] for node in self._processes}
+        """Advance the cluster, publish its events, and start and end processes as it has done."""
+        events_by_node: dict[int, list[EncodedEvent]] = {node: [] for node in self._processes}
         for node, event in self._cluster.advance_encoded(now_ms):
-            by_node[node].append(event)
-        down = self._cluster.down_nodes
+            events_by_node[node].append(event)
+        down_nodes = self._cluster.down_nodes
         for node, process in self._processes.items():
-            if not process.is_running and node not in down:
+            if not process.is_running and node not in down_nodes:
                 process.start_incarnation()
                 _log.info("%s restarted as a new process", self._cluster.names[node])
             process.apply_uplink(self._cluster.uplinks[node])
-            if events := by_node[node]:
-                process.emit(events)
-            if process.is_running and node in down:
+            if events_by_node[node]:
+                process.emit(events_by_node[node])
+            # This comes last, because a node that has died in this step still publishes its events from before.
+            if process.is_running and node in down_nodes:
                 process.end_incarnation()
                 _log.info("%s is down, closing its stream", self._cluster.names[node])
 
     def _log_connected(self) -> None:
-        connected, running = self.connected_count, sum(process.is_running for process in self._processes.values())
-        if (connected, running) != self._connected_logged:
+        connected = self.connected_count
+        running = sum(process.is_running for process in self._processes.values())
+        if (connected, running) != self._logged_counts:
             level = logging.INFO if connected == running else logging.WARNING
             _log.log(level, "%d of %d simulated nodes are connected to %s", connected, running, self._target)
-            self._connected_logged = (connected, running)
+            self._logged_counts = (connected, running)
 
     async def _stop(self, timeout_s: float) -> None:
         self._stopping.set()
@@ -282,5 +187,8 @@ class SimulationRunner:
 
 
 def _log_failure(running: "Future[None]") -> None:
-    if not running.cancelled() and (error := running.exception()) is not None:
+    if running.cancelled():
+        return
+    error = running.exception()
+    if error is not None:
         _log.error("the simulation failed", exc_info=error)

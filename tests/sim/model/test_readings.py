@@ -9,7 +9,7 @@ from vizd.client.encode import event_class_of
 from vizd.events.decode import kind_of
 from vizd.sim.model.encoded import EncodedEvent, decode_event
 from vizd.sim.model.engine import StorageEngine
-from vizd.sim.model.readings import Readings
+from vizd.sim.model.readings import Readings, ReadingSource
 from vizd.sim.model.replica import Disk
 from vizd.wire.vizd_pb2 import VizEvent
 
@@ -20,7 +20,7 @@ class ReadingsTests(TestCase):
         self.disk = Disk()
         self.engines = [StorageEngine(context, node, shard, self.disk) for node in (1, 2) for shard in range(3)]
         self.flood = Readings(Random(1), nodes=2, shards=3, rate=1_000)
-        self.flood.set_sources([(engine, 1, True) for engine in self.engines], [1, 2])
+        self.flood.set_sources([ReadingSource(engine, 1, True) for engine in self.engines], [1, 2])
 
     def read(self, ts_ms: int) -> tuple[int, VizEvent]:
         reported: list[tuple[int, EncodedEvent]] = []
@@ -49,7 +49,7 @@ class ReadingsTests(TestCase):
 
     def test_an_engine_of_weight_three_is_read_three_times_as_often(self) -> None:
         first, second, *_ = self.engines
-        self.flood.set_sources([(first, 3, True), (second, 1, True)], [1])
+        self.flood.set_sources([ReadingSource(first, 3, True), ReadingSource(second, 1, True)], [1])
         shards = Counter(self.read(number)[1].owner_shard for number in range(8_000))
         self.assertApproximates(shards[first.shard] / shards[second.shard], 3, 0.3)
 
@@ -71,5 +71,5 @@ class ReadingsTests(TestCase):
 
     def test_as_of_today_there_are_no_cache_readings(self) -> None:
         self.flood = Readings(Random(1), nodes=2, shards=3, rate=1_000, as_of_today=True)
-        self.flood.set_sources([(engine, 1, True) for engine in self.engines], [1, 2])
+        self.flood.set_sources([ReadingSource(engine, 1, True) for engine in self.engines], [1, 2])
         self.assertNotIn("Cache", {str(kind_of(self.read(number)[1])) for number in range(2_000)})

@@ -20,7 +20,9 @@ _NAME = "vizctl simulate"
 @with_common_options
 def simulate(options: CommonOptions, arguments: tuple[str, ...], force: bool, publish_token_file: Path | None) -> None:
     """Publish the events of a simulated cluster, until Ctrl-C. Its --help lists the scenarios."""
-    from vizd.sim.__main__ import main, parse_options  # Imported here because it loads gRPC, which is slow.
+    # Imported here because they load gRPC, which is slow.
+    from vizd.sim.__main__ import main
+    from vizd.sim.options import parse_options
 
     files = {"--token-file": publish_token_file or options.token_file, "--tls-ca": options.ca}
     given = [f"{name}={value}" for name, value in files.items() if value is not None]

@@ -1,4 +1,8 @@
-"""The compactions of a storage engine: a bandit algorithm selects a slot and receives a reward for the result."""
+"""The compactions of a simulated storage engine.
+
+The keys of a level are divided into slots by guards. For each compaction, a bandit algorithm selects a slot: usually
+the one with the best rewards so far, sometimes a random one. The reward is the share of the bytes that it has saved.
+"""
 
 from collections.abc import Callable
 from random import Random
@@ -6,14 +10,24 @@ from random import Random
 from vizd.sim.model.replica import Replica
 from vizd.wire.vizd_pb2 import CompEvt, LsmEvt
 
-__all__ = ["Compactor", "SLOTS", "Heat"]
+__all__ = ["LEVELS", "SLOTS", "Compactor", "Heat"]
 
+LEVELS = 4
 SLOTS = 8
-_BY_DISTANCE = (0.97, 0.62, 0.31, 0.12, 0.04)
+
+_HEAT_BY_DISTANCE = (0.97, 0.62, 0.31, 0.12, 0.04)
+"""The heat of a slot, by its distance from the hottest one."""
+_EXPLORING_CHANCE = 0.1
+"""The probability that a compaction selects a random slot."""
+_ADJUSTING_CHANCE = 0.3
+"""The probability that the number of guards changes after a compaction."""
+_MIN_GUARDS = 4
+_MAX_GUARDS = 32
+_MIB = 1024 * 1024
 
 
 class Heat:
-    """The heat of slots 0 to ``SLOTS - 1``, which form a ring."""
+    """How much the slots 0 to ``SLOTS - 1`` are used. They form a ring, in which one is the hottest."""
 
     def __init__(self, rng: Random) -> None:
         """:param rng: selects the hottest slot."""
@@ -23,16 +37,12 @@ class Heat:
     def heat_of_slot(self, slot: int) -> float:
         """Return the heat of ``slot``, 0 to 1."""
         distance = abs(slot - self._hot_slot)
-        return _BY_DISTANCE[min(distance, SLOTS - distance)]
+        return _HEAT_BY_DISTANCE[min(distance, SLOTS - distance)]
 
     def move_hot_slot(self) -> None:
         """Make one of the two neighbours the hottest slot."""
-        self._hot_slot = (self._hot_slot + self._rng.choice((-1, 1))) % SLOTS
-
-
-LEVELS = 4
-_EXPLORING_CHANCE = 0.1
-_ADJUSTING_CHANCE = 0.3
+        step = self._rng.choice((-1, 1))
+        self._hot_slot = (self._hot_slot + step) % SLOTS
 
 
 class Compactor:
@@ -45,8 +55,8 @@ class Compactor:
         """
         self._replica = replica
         self._heat = heat
-        self._rng = rng = replica.context.rng
-        self._guards = [rng.randint(6, 12) for _ in range(LEVELS)]
+        self._rng = replica.context.rng
+        self._guards = [self._rng.randint(6, 12) for _ in range(LEVELS)]
         self._selections = [0] * SLOTS
         self._rewards = [0.5] * SLOTS
 
@@ -58,27 +68,30 @@ class Compactor:
         :param then: called when the compaction has finished.
         :param hangs_ms: additional duration of the first quarter.
         """
-        rng, after, report = self._rng, self._replica.after, self._replica.report_compaction
+        replica = self._replica
         slot = self._choose_slot(level)
-        report(level, CompEvt(scheduled=CompEvt.Scheduled()))
-        in_bytes = rng.randint(40, 200) * 1024 * 1024
-        out_bytes = round(in_bytes * rng.uniform(0.6, 0.95))
+        replica.report_compaction(level, CompEvt(scheduled=CompEvt.Scheduled()))
+        in_bytes = self._rng.randint(40, 200) * _MIB
+        out_bytes = round(in_bytes * self._rng.uniform(0.6, 0.95))
 
         def start() -> None:
-            report(level, CompEvt(start=CompEvt.Start()))
-            after(quarter_ms + hangs_ms, lambda: progress(25))
+            replica.report_compaction(level, CompEvt(start=CompEvt.Start()))
+            replica.after(quarter_ms + hangs_ms, lambda: progress(25))
 
-        def progress(pct: int) -> None:
-            report(level, CompEvt(progress=CompEvt.Progress(pct=pct)))
-            after(quarter_ms, (lambda: progress(pct + 25)) if pct < 75 else finish)
+        def progress(percent: int) -> None:
+            replica.report_compaction(level, CompEvt(progress=CompEvt.Progress(pct=percent)))
+            if percent < 75:
+                replica.after(quarter_ms, lambda: progress(percent + 25))
+            else:
+                replica.after(quarter_ms, finish)
 
         def finish() -> None:
-            report(level, CompEvt(finish=CompEvt.Finish(in_bytes=in_bytes, out_bytes=out_bytes)))
-            self._report_reward(level, slot, out_bytes, 1 - out_bytes / in_bytes)
+            replica.report_compaction(level, CompEvt(finish=CompEvt.Finish(in_bytes=in_bytes, out_bytes=out_bytes)))
+            self._report_reward(level, slot, bytes_written=out_bytes, reward=1 - out_bytes / in_bytes)
             self._adjust_guards(level)
             then()
 
-        after(rng.uniform(20, 150), start)
+        replica.after(self._rng.uniform(20, 150), start)
 
     def start_failing_compaction(self, level: int) -> None:
         """Start a compaction that fails. Nodes do not report the failure itself.
@@ -90,9 +103,9 @@ class Compactor:
         self._replica.report_compaction(level, CompEvt(start=CompEvt.Start()))
 
     def _choose_slot(self, level: int) -> int:
-        rng = self._rng
-        explored = rng.random() < _EXPLORING_CHANCE
-        slot = rng.randrange(SLOTS) if explored else max(range(SLOTS), key=self._rewards.__getitem__)
+        explored = self._rng.random() < _EXPLORING_CHANCE
+        best_slot = self._rewards.index(max(self._rewards))
+        slot = self._rng.randrange(SLOTS) if explored else best_slot
         self._selections[slot] += 1
         self._replica.report_compaction(level, CompEvt(bandit_selection=self._selection_event(slot, explored)))
         return slot
@@ -108,23 +121,27 @@ class Compactor:
         )
 
     def _report_reward(self, level: int, slot: int, bytes_written: int, reward: float) -> None:
+        # A running mean, in which the initial value counts as one reward.
         self._rewards[slot] += (reward - self._rewards[slot]) / (self._selections[slot] + 1)
-        given = CompEvt.BanditReward(
+        event = CompEvt.BanditReward(
             slot_id=slot, reward=reward, bytes_written=bytes_written, heat_score=self._heat.heat_of_slot(slot)
         )
-        self._replica.report_compaction(level, CompEvt(bandit_reward=given))
+        self._replica.report_compaction(level, CompEvt(bandit_reward=event))
 
     def _adjust_guards(self, level: int) -> None:
         rng = self._rng
         if rng.random() >= _ADJUSTING_CHANCE:
             return
-        before = self._guards[level]
-        self._guards[level] = after = min(32, max(4, before + rng.choice((-2, -1, 1, 2))))
+        old_count = self._guards[level]
+        change = rng.choice((-2, -1, 1, 2))
+        new_count = max(_MIN_GUARDS, min(_MAX_GUARDS, old_count + change))
+        self._guards[level] = new_count
         rebalance = CompEvt.GuardRebalance(
-            old_guard_count=before,
-            new_guard_count=after,
-            total_files=after * rng.randint(2, 5),
+            old_guard_count=old_count,
+            new_guard_count=new_count,
+            total_files=new_count * rng.randint(2, 5),
             imbalance_ratio=rng.uniform(1.2, 3.0),
         )
         self._replica.report_compaction(level, CompEvt(guard_rebalance=rebalance))
-        self._replica.report_lsm(LsmEvt(guard_adjustment=LsmEvt.GuardAdjustment(level=level, new_guard_count=after)))
+        adjustment = LsmEvt.GuardAdjustment(level=level, new_guard_count=new_count)
+        self._replica.report_lsm(LsmEvt(guard_adjustment=adjustment))

@@ -1,11 +1,7 @@
-"""The objects that all parts of a simulated cluster share: time, randomness, and the sink for events.
+"""What all parts of a simulated cluster share: simulated time, random numbers, and the sink for events.
 
-There is no clock. The caller advances the time, in whole milliseconds since the Unix epoch.
-
-Rare events, such as elections, are a little more frequent than in a real cluster, so that viewers see them. If they
-would be too large a part of the requested rate, the intervals between them grow. Readings make up the rest of the rate.
-
-Scenarios change these settings, and ``NodeProcess`` applies them.
+A part never waits. It asks the ``Scheduler`` to call it later, and ``SimulatedCluster`` makes these calls as it
+advances the time. Times are whole milliseconds since the Unix epoch.
 """
 
 from collections.abc import Callable
@@ -15,17 +11,22 @@ from random import Random
 
 from vizd.wire.vizd_pb2 import VizEvent
 
-__all__ = ["Report", "SimulationContext", "Scheduler", "Pace", "Uplink"]
+__all__ = ["Report", "SimulationContext", "Scheduler", "Pace"]
 
 _CYCLE_EVENTS = 18
 """The approximate number of events of a memtable flush and the compaction that follows."""
 _ELECTION_EVENTS = 5
+"""A request for votes, three votes, and the result."""
 _MOVE_EVENTS = 4
+"""The plan, the start and the end of the snapshot, and the cutover."""
 
 
 @dataclass(frozen=True, slots=True)
 class Pace:
     """Average times between two occurrences in the whole cluster, in milliseconds.
+
+    Rare events, such as elections, are a little more frequent than in a real cluster, so that viewers see them. If they
+    would be too large a part of the requested rate, the intervals between them grow. Readings make up the rest.
 
     :ivar cycle_ms: flushes, each with the compaction that follows.
     :ivar election_ms: elections; the shortest time between two.
@@ -55,19 +56,19 @@ class Pace:
         :param rate: events per second of the whole cluster.
         """
 
-        def taking(share: float, events: int) -> float:
-            """Return the interval in ms at which things of ``events`` events each use ``share`` of the rate."""
+        def interval_ms(events: int, share: float) -> float:
+            """Return the interval at which an occurrence with so many events uses ``share`` of the rate."""
             return events * 1000 / (share * rate)
 
         return cls(
-            cycle_ms=max(30_000 / engines, taking(0.25, _CYCLE_EVENTS)),
-            election_ms=max(20, taking(0.15, _ELECTION_EVENTS)),
-            transfer_ms=max(20_000, taking(0.05, _ELECTION_EVENTS)),
-            move_ms=max(20_000, taking(0.05, _MOVE_EVENTS)),
+            cycle_ms=max(30_000 / engines, interval_ms(_CYCLE_EVENTS, share=0.25)),
+            election_ms=max(20, interval_ms(_ELECTION_EVENTS, share=0.15)),
+            transfer_ms=max(20_000, interval_ms(_ELECTION_EVENTS, share=0.05)),
+            move_ms=max(20_000, interval_ms(_MOVE_EVENTS, share=0.05)),
             disturbance_ms=40_000,
             pressure_ms=25_000,
             heat_ms=max(2_000 / shards, 10),
-            stall_ms=max(1, taking(0.1, 1)),
+            stall_ms=max(1, interval_ms(1, share=0.1)),
         )
 
 
@@ -78,19 +79,23 @@ class Scheduler:
     """
 
     def __init__(self, start_ms: int) -> None:
-        """:param start_ms: the time at the start."""
         self.now_ms = start_ms
         self._due: list[tuple[int, int, Callable[[], object]]] = []
+        """A heap of the calls, each after its time and its serial number."""
         self._scheduled_count = 0
 
     def after(self, delay_ms: float, call: Callable[[], object]) -> None:
         """Schedule ``call`` in ``delay_ms``, rounded to whole milliseconds."""
         self._scheduled_count += 1
-        heappush(self._due, (self.now_ms + max(0, round(delay_ms)), self._scheduled_count, call))
+        due_ms = self.now_ms + max(0, round(delay_ms))
+        heappush(self._due, (due_ms, self._scheduled_count, call))
 
     def next_due_ms(self) -> int | None:
         """Return when the next call is due; ``None`` if there is none."""
-        return self._due[0][0] if self._due else None
+        if not self._due:
+            return None
+        due_ms, _, _ = self._due[0]
+        return due_ms
 
     def run_next_call(self) -> None:
         """Advance to the time of the next call and make it.
@@ -112,7 +117,7 @@ Report = Callable[[int, VizEvent], None]
 
 @dataclass(frozen=True, slots=True)
 class SimulationContext:
-    """The shared objects.
+    """The objects that each part of the cluster receives.
 
     :ivar scheduler: the scheduled calls.
     :ivar rng: the only random number generator of the simulation.
@@ -128,30 +133,12 @@ class SimulationContext:
     def every(self, interval_ms: float, call: Callable[[], object]) -> None:
         """Call ``call`` repeatedly, about every ``interval_ms``, and for the first time after about half of it."""
 
-        def again() -> None:
+        def repeat() -> None:
             call()
-            self.scheduler.after(interval_ms * self.rng.uniform(0.7, 1.3), again)
+            self.scheduler.after(interval_ms * self.rng.uniform(0.7, 1.3), repeat)
 
-        self.scheduler.after(interval_ms * self.rng.uniform(0.3, 0.7), again)
+        self.scheduler.after(interval_ms * self.rng.uniform(0.3, 0.7), repeat)
 
-
-@dataclass(slots=True)
-class Uplink:
-    """The settings of one node.
-
-    :ivar is_paused: nothing reaches the daemon, not even heartbeats, though the stream stays open.
-    :ivar is_frozen: the process is stopped, with the same effect.
-    :ivar has_duplicate: a second process publishes under its identity while the first one is still running.
-    :ivar max_buffered_events: the size of the publisher's buffer; ``None`` for the default. It is read when a process
-        starts.
-    """
-
-    is_paused: bool = False
-    has_duplicate: bool = False
-    max_buffered_events: int | None = None
-    is_frozen: bool = False
-
-    @property
-    def is_silent(self) -> bool:
-        """Whether the process sends nothing."""
-        return self.is_paused or self.is_frozen
+    def after_random(self, range_ms: tuple[float, float], call: Callable[[], object]) -> None:
+        """Call ``call`` once, after a random delay in ``range_ms``."""
+        self.scheduler.after(self.rng.uniform(*range_ms), call)

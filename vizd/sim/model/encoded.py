@@ -1,6 +1,7 @@
-"""Serialized events with their class, the form that costs a publisher the least CPU.
+"""The form in which the simulation hands over its events: serialized, and with their class.
 
-Nearly all events of a simulation are readings, and most bytes of a reading are equal to those of an earlier one.
+This form costs a publisher the least CPU. It also lets the simulation reuse bytes: most events differ from an earlier
+one only in their timestamp, and protobuf merges the fields of two messages that are concatenated.
 """
 
 from vizd.client.encode import event_class_of
@@ -10,6 +11,7 @@ from vizd.wire.vizd_pb2 import VizEvent
 __all__ = ["EncodedEvent", "decode_event", "encode_event", "shift_timestamp", "encode_timestamp"]
 
 EncodedEvent = tuple[bytes, EventClass]
+"""A serialized ``VizEvent`` and its class. It is a plain tuple, because one is made for each event."""
 
 
 def encode_event(event: VizEvent) -> EncodedEvent:
@@ -19,14 +21,16 @@ def encode_event(event: VizEvent) -> EncodedEvent:
 
 def decode_event(event: EncodedEvent) -> VizEvent:
     """Parse a serialized event."""
-    return VizEvent.FromString(event[0])
+    serialized, _ = event
+    return VizEvent.FromString(serialized)
 
 
 def shift_timestamp(event: EncodedEvent, by_ms: int) -> EncodedEvent:
     """Return the event with ``by_ms`` added to its timestamp."""
-    message = decode_event(event)
+    serialized, event_class = event
+    message = VizEvent.FromString(serialized)
     message.ts_ms += by_ms
-    return message.SerializeToString(), event[1]
+    return message.SerializeToString(), event_class
 
 
 def encode_timestamp(ts_ms: int) -> bytes:

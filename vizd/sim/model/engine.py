@@ -22,20 +22,40 @@ from vizd.wire.vizd_pb2 import (
 __all__ = ["HIGH_PRESSURE", "L0_STALL_THRESHOLD", "StorageEngine"]
 
 HEAT_LEVELS = 2
+"""The number of levels, from L1 on, whose slots report their heat."""
+
 HIGH_PRESSURE = 0.8
-_CALM_PRESSURE = 0.25
+"""Write pressure is a ratio from 0 to 1. Above this one, the engine reports it as high."""
 _HIGH_PRESSURE_SLOWNESS = 6
-_L0_FILES_USUAL, L0_STALL_THRESHOLD, _MAX_L0_FILES = 8, 12, 36
+"""The factor by which fsyncs take longer under high pressure."""
+_CALM_PRESSURE = 0.25
+"""The usual pressure of an engine is at most this."""
+_PRESSURE_OFFSETS = (0.0, 0.02, -0.01, 0.03, -0.02, 0.01, -0.03, 0.0, 0.04, -0.04)
+"""The noise of the pressure readings, which is used in rotation."""
+
+_USUAL_L0_FILES = 8
+L0_STALL_THRESHOLD = 12
+"""With more files in L0, writes stall."""
+_MAX_L0_FILES = 36
+
 _MEMTABLE_BYTES = 64 * 1024 * 1024
 _FLUSH_REASONS = (FLUSH_REASON_MEMTABLE_SIZE,) * 6 + (FLUSH_REASON_WAL_AGE,) * 2 + (FLUSH_REASON_MANUAL,)
-_FLUSHED_LEVELS = (0, *range(1, LEVELS), 1)
-_PRESSURE_OFFSETS = (0.0, 0.02, -0.01, 0.03, -0.02, 0.01, -0.03, 0.0, 0.04, -0.04)
+"""Each flush draws one of these."""
+_COMPACTED_LEVELS = (*range(LEVELS), 1)
+"""The compaction after a flush draws one of these, so L1 is twice as likely as each other level."""
+
 _BUSY_RETRY_MS = 500
+"""A fault that waits for a busy engine tries again after this time."""
 _QUICK_QUARTER_MS = 500
+"""A quarter of the compaction that ends a fault."""
 _FAILED_RETRY_MS = 10_000
-_TRIES_PER_FLUSH = 3
+"""The time from a failed compaction to the next attempt."""
+_ATTEMPTS_PER_FLUSH = 3
+"""While compactions fail, the engine flushes at every third attempt."""
 _PILE_UP_MS = 2_000
+"""While compactions are delayed, L0 grows by one file in this time."""
 _PILE_UP_EVENTS = 6
+"""The approximate number of events for such a file. At a low rate, L0 grows slower to leave room for them."""
 
 
 class StorageEngine:
@@ -67,14 +87,18 @@ class StorageEngine:
         self._heat = Heat(rng)
         self._compactor = self.compactor_type(self._replica, self._heat)
         self._segment = rng.randint(1, 40)
-        self._encoded_fsyncs: dict[int, bytes] = {}
-        self._encoded_heat: dict[int, bytes] = {}
         self._file = rng.randint(100, 400)
         self._seqno = rng.randint(10_000, 90_000)
-        self._pressure = self._usual_pressure = rng.uniform(0.1, _CALM_PRESSURE)
-        self._waiting_files: list[int] = []
+        self._usual_pressure = rng.uniform(0.1, _CALM_PRESSURE)
+        self._pressure = self._usual_pressure
         self._pressure_offset_index = rng.randrange(len(_PRESSURE_OFFSETS))
         self._heat_index = rng.randrange(SLOTS * HEAT_LEVELS)
+        self._waiting_files: list[int] = []
+        """The flushed files that L0 has not admitted yet."""
+        self._encoded_fsyncs: dict[int, bytes] = {}
+        """The fsyncs of the current segment, by duration."""
+        self._encoded_heat: dict[int, bytes] = {}
+        """The heat readings since the hot slot has moved, by ``_heat_index``."""
 
     # Readings. Nearly all events come from these methods, so they are optimised for speed. Each returns a serialized
     # VizEvent without a timestamp.
@@ -84,9 +108,9 @@ class StorageEngine:
 
         :param usual_ms: the duration on a normal disk without write pressure.
         """
-        slowness = (
-            self._disk.slowness if self._pressure <= HIGH_PRESSURE else _HIGH_PRESSURE_SLOWNESS * self._disk.slowness
-        )
+        slowness = self._disk.slowness
+        if self._pressure > HIGH_PRESSURE:
+            slowness *= _HIGH_PRESSURE_SLOWNESS
         duration_ms = round(usual_ms * slowness)
         encoded = self._encoded_fsyncs.get(duration_ms)
         if encoded is None:
@@ -97,14 +121,16 @@ class StorageEngine:
 
     def encode_slot_heat(self) -> bytes:
         """Return a SlotHeat event of the next slot, in rotation."""
-        turn = self._heat_index = (self._heat_index + 1) % (SLOTS * HEAT_LEVELS)
-        encoded = self._encoded_heat.get(turn)
+        self._heat_index = (self._heat_index + 1) % (SLOTS * HEAT_LEVELS)
+        encoded = self._encoded_heat.get(self._heat_index)
         if encoded is None:
-            level, slot = divmod(turn, SLOTS)
-            heat = self._heat.heat_of_slot(slot) / (1 + level)
-            reading = SlotHeatEvt(node=self.node, level=level + 1, slot=slot, heat=heat, k=1 if heat > 0.5 else 4)
+            level = 1 + self._heat_index // SLOTS
+            slot = self._heat_index % SLOTS
+            heat = self._heat.heat_of_slot(slot) / level
+            k = 1 if heat > 0.5 else 4
+            reading = SlotHeatEvt(node=self.node, level=level, slot=slot, heat=heat, k=k)
             encoded = VizEvent(owner_shard=self.shard, slot_heat=reading).SerializeToString()
-            self._encoded_heat[turn] = encoded
+            self._encoded_heat[self._heat_index] = encoded
         return encoded
 
     def encode_write_pressure(self) -> bytes:
@@ -112,8 +138,9 @@ class StorageEngine:
         return VizEvent(owner_shard=self.shard, lsm=self._write_pressure_event()).SerializeToString()
 
     def _write_pressure_event(self) -> LsmEvt:
-        turn = self._pressure_offset_index = (self._pressure_offset_index + 1) % len(_PRESSURE_OFFSETS)
-        ratio = round(min(1.0, max(0.0, self._pressure + _PRESSURE_OFFSETS[turn])), 2)
+        self._pressure_offset_index = (self._pressure_offset_index + 1) % len(_PRESSURE_OFFSETS)
+        noisy_pressure = self._pressure + _PRESSURE_OFFSETS[self._pressure_offset_index]
+        ratio = round(min(1.0, max(0.0, noisy_pressure)), 2)
         reading = LsmEvt.WritePressureUpdate(ratio=ratio, high=ratio > HIGH_PRESSURE, threshold=HIGH_PRESSURE)
         return LsmEvt(node=self.node, write_pressure_update=reading)
 
@@ -127,7 +154,7 @@ class StorageEngine:
     def reset(self) -> None:
         """Reset the engine because the node's process has ended. Scheduled work is cancelled."""
         self._replica.cancel_calls()
-        self.is_busy = self.is_behind = False
+        self._become_idle()
         self._pressure = self._usual_pressure
         self._waiting_files.clear()
 
@@ -158,14 +185,14 @@ class StorageEngine:
         :param compacting: the cause of the delay: ``True`` for one slow compaction, ``False`` for no compaction at all.
         """
 
-        def begin() -> None:
+        def start() -> None:
             if compacting:
                 self._compactor.compact(0, for_ms / 4, then=self._compact_waiting_files)
             else:
                 self._replica.after(for_ms, self._compact_waiting_files)
-            self._accumulate_l0_files(_L0_FILES_USUAL)
+            self._accumulate_l0_files(_USUAL_L0_FILES)
 
-        self._start_when_idle(begin)
+        self._start_when_idle(start)
 
     def hang_compaction(self, for_ms: float) -> None:
         """Run a compaction that makes no progress for ``for_ms`` and then finishes. If busy, wait first."""
@@ -179,30 +206,32 @@ class StorageEngine:
         Wait first if the engine is busy.
         """
 
-        def compact(tries: int) -> None:
-            if tries * _FAILED_RETRY_MS > for_ms:
+        def compact(attempt: int) -> None:
+            if attempt * _FAILED_RETRY_MS > for_ms:
                 self._compactor.compact(0, _QUICK_QUARTER_MS, then=self._compact_waiting_files)
                 return
             self._compactor.start_failing_compaction(0)
-            if tries % _TRIES_PER_FLUSH == 0:
+            if attempt % _ATTEMPTS_PER_FLUSH == 0:
                 self._flush_memtable(then=self._waiting_files.append)
-            self._replica.after(_FAILED_RETRY_MS, lambda: compact(tries + 1))
+            self._replica.after(_FAILED_RETRY_MS, lambda: compact(attempt + 1))
 
         self._start_when_idle(lambda: compact(1))
 
-    def _start_when_idle(self, begin: Callable[[], object]) -> None:
+    def _start_when_idle(self, start_fault: Callable[[], object]) -> None:
         if self.is_busy:
-            self._replica.after(_BUSY_RETRY_MS, lambda: self._start_when_idle(begin))
+            self._replica.after(_BUSY_RETRY_MS, lambda: self._start_when_idle(start_fault))
         else:
-            self.is_busy = self.is_behind = True
-            begin()
+            self.is_busy = True
+            self.is_behind = True
+            start_fault()
 
     def _become_idle(self) -> None:
-        self.is_busy = self.is_behind = False
+        self.is_busy = False
+        self.is_behind = False
 
     def _flush_memtable(self, then: Callable[[int], object]) -> None:
         """Flush the memtable in steps, then call ``then`` with the number of the new file."""
-        rng, after = self._context.rng, self._replica.after
+        rng = self._context.rng
         memtable_bytes = round(_MEMTABLE_BYTES * rng.uniform(0.6, 1.0))
         first_seqno = self._seqno
         self._seqno += rng.randint(2_000, 20_000)
@@ -216,30 +245,33 @@ class StorageEngine:
             self._segment += 1
             self._encoded_fsyncs.clear()
             self._replica.report_wal(WalEvt(seg=self._segment, segment_roll=WalEvt.SegmentRoll(bytes=memtable_bytes)))
-            after(rng.uniform(80, 500), complete)
+            self._replica.after(rng.uniform(80, 500), complete)
 
         def complete() -> None:
             self._file += 1
-            file, entries = self._file, self._seqno - first_seqno
+            file = self._file
+            entries = self._seqno - first_seqno
             written = LsmEvt.FlushComplete(file_number=file, bytes=memtable_bytes // 2, entries=entries)
             self._replica.report_lsm(LsmEvt(flush_complete=written))
             self._replica.report_lsm(LsmEvt(l0_admission_start=LsmEvt.L0AdmissionStart(file_number=file)))
             then(file)
 
-        after(rng.uniform(2, 10), start)
+        self._replica.after(rng.uniform(2, 10), start)
 
     def _admit_and_compact(self, file: int) -> None:
-        rng, after = self._context.rng, self._replica.after
+        """Admit a flushed file to L0, remove the WAL segment that it replaces, and compact a level."""
+        rng = self._context.rng
 
-        def admitted() -> None:
+        def admit() -> None:
             self._report_admitted(file)
-            after(rng.uniform(50, 200), collected)
+            self._replica.after(rng.uniform(50, 200), remove_segment_and_compact)
 
-        def collected() -> None:
+        def remove_segment_and_compact() -> None:
             self._replica.report_wal(WalEvt(seg=self._segment - 1, segment_gc=WalEvt.SegmentGc()))
-            self._compactor.compact(rng.choice(_FLUSHED_LEVELS), rng.uniform(300, 1_500), then=self._become_idle)
+            level = rng.choice(_COMPACTED_LEVELS)
+            self._compactor.compact(level, quarter_ms=rng.uniform(300, 1_500), then=self._become_idle)
 
-        after(rng.uniform(5, 40), admitted)
+        self._replica.after(rng.uniform(5, 40), admit)
 
     def _report_admitted(self, file: int) -> None:
         slot = self._context.rng.randrange(SLOTS)
@@ -251,9 +283,8 @@ class StorageEngine:
         if self._pressure < max_pressure:
             self._replica.after(500, lambda: self._raise_pressure_step(max_pressure, stalled_ms))
         else:
-            self._report_stalls_until(
-                self._l0_files_at_stall(), self._context.scheduler.now_ms + stalled_ms, then=self._relieve_pressure
-            )
+            until_ms = self._context.scheduler.now_ms + stalled_ms
+            self._report_stalls_until(self._l0_files_at_stall(), until_ms, then=self._relieve_pressure)
 
     def _l0_files_at_stall(self) -> int:
         """Return the number of L0 files at which write pressure ends in a stall."""
@@ -275,6 +306,7 @@ class StorageEngine:
         self._replica.after(self._context.pace.stall_ms, lambda: self._report_stalls_until(files, until_ms, then))
 
     def _accumulate_l0_files(self, files: int) -> None:
+        """Add a file to the ``files`` in L0, raise the pressure, and repeat this while the engine is behind."""
         if not self.is_behind:
             return
         step_ms = max(_PILE_UP_MS, _PILE_UP_EVENTS * self._context.pace.stall_ms)
@@ -283,18 +315,20 @@ class StorageEngine:
             files += 1
             self._flush_memtable(then=self._waiting_files.append)
         if files > L0_STALL_THRESHOLD:
-            self._report_stalls_until(files, self._context.scheduler.now_ms + 0.6 * step_ms, then=lambda: None)
+            # Writes stall in bursts: only for a part of each step.
+            until_ms = self._context.scheduler.now_ms + 0.6 * step_ms
+            self._report_stalls_until(files, until_ms, then=lambda: None)
         self._replica.after(step_ms, lambda: self._accumulate_l0_files(files))
 
     def _compact_waiting_files(self) -> None:
         """Run short compactions until L0 has admitted all waiting files and the pressure is back to normal."""
         self.is_behind = False
-        rng, waiting = self._context.rng, self._waiting_files
-        for file in waiting[:L0_STALL_THRESHOLD]:
+        for file in self._waiting_files[:L0_STALL_THRESHOLD]:
             self._report_admitted(file)
-        del waiting[:L0_STALL_THRESHOLD]
+        del self._waiting_files[:L0_STALL_THRESHOLD]
         self._set_pressure(max(self._usual_pressure, self._pressure - 0.2))
-        if waiting or self._pressure > self._usual_pressure:
-            self._compactor.compact(0, rng.uniform(150, 300), then=self._compact_waiting_files)
+        if self._waiting_files or self._pressure > self._usual_pressure:
+            quarter_ms = self._context.rng.uniform(150, 300)
+            self._compactor.compact(0, quarter_ms, then=self._compact_waiting_files)
         else:
             self._become_idle()

@@ -1,6 +1,7 @@
-"""The faults of the nodes of a simulated cluster: they crash, leave, freeze, are cut off, and return.
+"""The faults of the nodes of a simulated cluster: they crash, leave, freeze, are partitioned, and return.
 
-This module has the truth, and ``swim`` what the nodes report about it. The callbacks change leaders and engines.
+``Membership`` knows the true state of each node; ``swim`` decides what the other nodes notice and report. Through
+callbacks, the cluster learns of each change, and applies it to its leaders and engines.
 """
 
 from collections.abc import Callable, Collection, Sequence
@@ -43,7 +44,9 @@ class Membership:
         self.unreachable_nodes: set[int] = set()
         self.isolated_nodes: set[int] = set()
         self._cut_off_nodes: set[int] = set()
+        """The nodes that run, but reach no other node."""
         self._hung_nodes: set[int] = set()
+        """The nodes whose disks hang."""
         self._silent_nodes: set[int] = set()
         """The nodes that answer no probe."""
         self._context = context
@@ -53,8 +56,9 @@ class Membership:
         self._on_changed = on_changed
         self._swim = Swim(context, nodes, self._reaches)
         # Each fault occurs once within the first minutes, so that a viewer sees all of them. Later, most are harmless.
-        stories = (self.suspect_temporarily, self.crash, self.leave)
-        self._faults = chain(stories, cycle((*stories, self.suspect_temporarily, self.suspect_temporarily)))
+        first_faults = (self.suspect_temporarily, self.crash, self.leave)
+        later_faults = (*first_faults, self.suspect_temporarily, self.suspect_temporarily)
+        self._faults = chain(first_faults, cycle(later_faults))
 
     def report_all_alive(self) -> None:
         """Report each node as alive."""
@@ -63,7 +67,8 @@ class Membership:
     def disturb_random_node(self) -> None:
         """Apply the next fault to a random node, unless a node is away or the cluster has only one."""
         if len(self._nodes) > 1 and not self.unreachable_nodes:
-            next(self._faults)(self._context.rng.choice(self._nodes))
+            apply_fault = next(self._faults)
+            apply_fault(self._context.rng.choice(self._nodes))
 
     def suspect_temporarily(self, node: int) -> None:
         """Make ``node`` unreachable for 2 to 5 s, too short for a confirmation. It continues to run."""
@@ -87,32 +92,40 @@ class Membership:
         :param for_ms: the time until then; ``None``: 8 to 15 s.
         :param then: called when it has returned.
         """
-        self._end_process(node, for_ms or self._context.rng.uniform(8_000, 15_000), then, crashed=True)
+        if not for_ms:
+            for_ms = self._context.rng.uniform(8_000, 15_000)
+        self._end_process(node, for_ms, then, crashed=True)
 
     def leave(self, node: int) -> None:
         """Restart ``node`` in an orderly way: it gives up its shards, reports that it leaves, and returns later."""
 
-        def go() -> None:
-            if node not in self._silent_nodes:
-                self._swim.leave(node, [each for each in self._nodes if each != node and self._reaches(each, node)])
-                self._end_process(node, self._context.rng.uniform(4_500, 8_500), lambda: None, crashed=False)
+        def depart() -> None:
+            # Another fault has hit the node during the handover.
+            if node in self._silent_nodes:
+                return
+            observers = [other for other in self._nodes if other != node and self._reaches(other, node)]
+            self._swim.leave(node, observers)
+            away_ms = self._context.rng.uniform(4_500, 8_500)
+            self._end_process(node, away_ms, then=lambda: None, crashed=False)
 
+        # While the node is cut off, its shards elect other leaders.
         self._add_for(self._cut_off_nodes, {node}, _HANDOVER_MS)
-        self._context.scheduler.after(_HANDOVER_MS, go)
+        self._context.scheduler.after(_HANDOVER_MS, depart)
 
-    def _add_for(self, faulty: set[int], nodes: set[int], for_ms: float) -> None:
-        nodes -= faulty
+    def _add_for(self, faulty_nodes: set[int], nodes: set[int], for_ms: float) -> None:
+        """Add ``nodes`` to ``faulty_nodes`` for ``for_ms``. Those that are in it already keep their own time."""
+        added_nodes = nodes - faulty_nodes
 
         def recover() -> None:
-            faulty.difference_update(nodes)
+            faulty_nodes.difference_update(added_nodes)
             self._process_change()
 
-        faulty.update(nodes)
+        faulty_nodes.update(added_nodes)
         self._context.scheduler.after(for_ms, recover)
         self._process_change()
 
     def _end_process(self, node: int, for_ms: float, then: Callable[[], object], *, crashed: bool) -> None:
-        def start() -> None:
+        def restart() -> None:
             self.down_nodes.discard(node)
             self._update_sets()
             self._swim.join(node)
@@ -123,21 +136,27 @@ class Membership:
         if node not in self.down_nodes:
             self.down_nodes.add(node)
             self.frozen_nodes.discard(node)
-            self._context.scheduler.after(for_ms, start)
+            self._context.scheduler.after(for_ms, restart)
             self._on_ended(node)
             self._process_change()
 
     def _update_sets(self) -> None:
         self._silent_nodes = self.down_nodes | self.frozen_nodes | self._cut_off_nodes
-        self.unreachable_nodes.clear()  # Raft groups have a reference to it.
+        # This set is changed in place, because Raft groups have a reference to it.
+        self.unreachable_nodes.clear()
         self.unreachable_nodes.update(self._silent_nodes, self._hung_nodes)
 
     def _process_change(self) -> None:
         self._update_sets()
-        self._swim.probe(self._nodes if self.isolated_nodes else self._silent_nodes)
+        if self.isolated_nodes:
+            # In a partition, each node is missed by the other side.
+            self._swim.probe(self._nodes)
+        else:
+            self._swim.probe(self._silent_nodes)
         self._on_changed()
 
     def _reaches(self, observer: int, subject: int) -> bool | None:
+        """Return whether ``subject`` answers the probes of ``observer``; ``None`` if that sends none."""
         if observer in self._silent_nodes:
             return None
         is_same_side = (observer in self.isolated_nodes) == (subject in self.isolated_nodes)

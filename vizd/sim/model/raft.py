@@ -1,17 +1,28 @@
-"""Raft leadership of simulated shards: terms, votes, elections and leaders that step down."""
+"""Raft leadership of simulated shards: terms, votes, elections and leaders that step down.
+
+This is no implementation of Raft. A group knows which of its replicas reach each other, decides what would happen, and
+reports the events that real nodes would.
+"""
 
 from collections.abc import Set
 
 from vizd.sim.model.context import SimulationContext
 from vizd.wire.vizd_pb2 import RaftEvt, VizEvent
 
-__all__ = ["ElectionSchedule", "RaftGroup"]
+__all__ = ["ELECTION_TIMEOUT_MS", "ElectionSchedule", "RaftGroup"]
 
+ELECTION_TIMEOUT_MS = (150, 300)
+"""The range of the time after which a replica without a leader asks for votes."""
+_TRANSFER_MS = (5, 30)
+"""The same for the replica to which a leader hands over."""
+_VOTING_MS = (1, 8)
+"""The range of the time from a request for votes to the result."""
 _WITHOUT_QUORUM_MS = 1_000
 """The time until a group without a majority tries again."""
 _CONTENTION_PACE = 0.4
-"""An election without a winner has two events, one with a winner has five."""
-_STORM_PAUSE_MS = 300, 800
+"""The share of ``Pace.election_ms`` for an election without a winner, which has two events instead of five."""
+_STORM_PAUSE_MS = (300, 800)
+"""The range of the time between two elections of a storm."""
 _OLD_TERM_DISTANCE = 3
 """The simulated node is restored from a copy that is a few elections old. The next election continues from there."""
 
@@ -27,9 +38,10 @@ class ElectionSchedule:
     def reserve_delay_ms(self) -> float:
         """Reserve the next time for an election and return the delay until then."""
         now_ms = self._context.scheduler.now_ms
-        begins_ms = max(self._free_ms, now_ms + self._context.rng.uniform(150, 300))
-        self._free_ms = begins_ms + self._context.pace.election_ms
-        return begins_ms - now_ms
+        timeout_ms = self._context.rng.uniform(*ELECTION_TIMEOUT_MS)
+        start_ms = max(self._free_ms, now_ms + timeout_ms)
+        self._free_ms = start_ms + self._context.pace.election_ms
+        return start_ms - now_ms
 
 
 class RaftGroup:
@@ -70,22 +82,27 @@ class RaftGroup:
         """The nodes that take themselves for the leader of an earlier term, each with that term."""
 
     @property
+    def followers(self) -> list[int]:
+        """The replicas other than the leader, whether they can be reached or not."""
+        return [node for node in self.replicas if node != self.leader]
+
+    @property
     def reachable_replicas(self) -> list[int]:
         """The replicas that are up and reach each other; in a network partition, those on the larger side."""
-        there = [node for node in self.replicas if node not in self._unreachable_nodes]
+        reachable = [node for node in self.replicas if node not in self._unreachable_nodes]
         if not self._isolated_nodes:
-            return there
-        sides = (
-            [node for node in there if node not in self._isolated_nodes],
-            [node for node in there if node in self._isolated_nodes],
-        )
-        return max(sides, key=len)
+            return reachable
+        main_side = [node for node in reachable if node not in self._isolated_nodes]
+        isolated_side = [node for node in reachable if node in self._isolated_nodes]
+        return max(main_side, isolated_side, key=len)
 
     @property
     def majority(self) -> list[int]:
         """The ``reachable_replicas`` if they are a majority; else empty."""
-        present = self.reachable_replicas
-        return present if 2 * len(present) > len(self.replicas) else []
+        reachable = self.reachable_replicas
+        if 2 * len(reachable) > len(self.replicas):
+            return reachable
+        return []
 
     @property
     def takes_writes(self) -> bool:
@@ -102,12 +119,14 @@ class RaftGroup:
 
         :param to: the new leader; ``None``: any. Nothing happens if it has no replica or cannot be reached.
         """
-        others = [node for node in self.majority if node != self.leader and to in (node, None)]
-        if self.leader is not None and others:
+        candidates = [node for node in self.majority if node != self.leader]
+        if to is not None:
+            candidates = [node for node in candidates if node == to]
+        if self.leader is not None and candidates:
             self._report(self.leader, RaftEvt(step_down=RaftEvt.StepDown()))
             self.leader = None
-            heir = self._context.rng.choice(others)
-            self._context.scheduler.after(self._context.rng.uniform(5, 30), lambda: self._request_votes(heir))
+            successor = self._context.rng.choice(candidates)
+            self._context.after_random(_TRANSFER_MS, lambda: self._request_votes(successor))
 
     def step_down(self) -> None:
         """Let the leader step down. Another one is elected soon."""
@@ -119,13 +138,16 @@ class RaftGroup:
         """React to a change of the nodes that reach each other, as the timeouts of Raft do."""
         majority = self.majority
         for node in majority:
+            # An old leader that is back learns of the newer term.
             if node in self._old_leaders:
-                self._report(node, RaftEvt(step_down=RaftEvt.StepDown()), self._old_leaders.pop(node))
+                old_term = self._old_leaders.pop(node)
+                self._report(node, RaftEvt(step_down=RaftEvt.StepDown()), old_term)
         if self.leader is None or self.leader in majority:
             return
         if self.checks_quorum:
             self.step_down()
         elif majority:
+            # The others elect a new leader, and this one does not notice.
             self._old_leaders[self.leader] = self.term
             self.remove_leader()
 
@@ -138,19 +160,21 @@ class RaftGroup:
     def remove_leader(self) -> None:
         """Remove the leader without a report from it. Another one is elected soon."""
         if self.leader is not None:
-            former, self.leader = self.leader, None
-            self._context.scheduler.after(self._elections.reserve_delay_ms(), lambda: self._start_election(former))
+            former_leader = self.leader
+            self.leader = None
+            delay_ms = self._elections.reserve_delay_ms()
+            self._context.scheduler.after(delay_ms, lambda: self._start_election(former_leader))
 
     def start_election_storm(self, for_ms: float) -> None:
         """Elect one leader after another for ``for_ms``, about two in a second."""
         until_ms = self._context.scheduler.now_ms + for_ms
 
-        def again() -> None:
+        def elect() -> None:
             if self._context.scheduler.now_ms < until_ms:
                 self._elect_again()
-                self._context.scheduler.after(self._context.rng.uniform(*_STORM_PAUSE_MS), again)
+                self._context.after_random(_STORM_PAUSE_MS, elect)
 
-        again()
+        elect()
 
     def split_votes(self, for_ms: float) -> None:
         """Let the leader step down, and let each candidate receive only its own vote for ``for_ms``."""
@@ -176,41 +200,53 @@ class RaftGroup:
         """
         if self.leader is None or self.term < 2:
             return
-        highest, self.term = self.term, max(0, self.term - _OLD_TERM_DISTANCE)
+        highest_term = self.term
+        self.term = max(0, self.term - _OLD_TERM_DISTANCE)
 
         def recover() -> None:
             self.step_down()
-            self.term = max(self.term, highest)
+            self.term = max(self.term, highest_term)
 
-        candidate, self.leader = self.leader, None
+        candidate = self.leader
+        self.leader = None
         self._request_votes(candidate)
         self._context.scheduler.after(for_ms, recover)
 
     def _elect_again(self) -> None:
+        """Hold an election although there is a leader. ``TodaysRaftGroup`` does this in another way."""
         self.transfer_leadership()
 
-    def _start_election(self, former: int | None) -> None:
-        present = self.majority
-        if not present:
-            self._context.scheduler.after(_WITHOUT_QUORUM_MS, lambda: self._start_election(former))
+    def _start_election(self, avoided_node: int | None) -> None:
+        """Let a replica ask for votes, as soon as there is a majority.
+
+        :param avoided_node: the last leader or candidate. It is only chosen if there is no other.
+        """
+        majority = self.majority
+        if not majority:
+            self._context.scheduler.after(_WITHOUT_QUORUM_MS, lambda: self._start_election(avoided_node))
             return
-        self._request_votes(self._context.rng.choice([node for node in present if node != former] or present))
+        others = [node for node in majority if node != avoided_node]
+        candidate = self._context.rng.choice(others or majority)
+        self._request_votes(candidate)
 
     def _request_votes(self, candidate: int) -> None:
         self.term += 1
         self._report(candidate, RaftEvt(vote_req=RaftEvt.VoteReq(from_node=candidate)))
-        self._context.scheduler.after(self._context.rng.uniform(1, 8), lambda: self._count_votes(candidate))
+        self._context.after_random(_VOTING_MS, lambda: self._count_votes(candidate))
 
     def _count_votes(self, candidate: int) -> None:
-        scheduler, rng, present = self._context.scheduler, self._context.rng, self.majority
-        if candidate not in present:
+        scheduler = self._context.scheduler
+        majority = self.majority
+        is_contended = scheduler.now_ms < self._contended_until_ms and len(majority) > 1
+        if candidate not in majority:
             self._start_election(candidate)
-        elif scheduler.now_ms < self._contended_until_ms and len(present) > 1:
-            self._report_vote(candidate, candidate)
-            again_ms = max(rng.uniform(150, 300), _CONTENTION_PACE * self._context.pace.election_ms)
-            scheduler.after(again_ms, lambda: self._start_election(candidate))
+        elif is_contended:
+            self._report_vote(candidate, voter=candidate)
+            timeout_ms = self._context.rng.uniform(*ELECTION_TIMEOUT_MS)
+            delay_ms = max(timeout_ms, _CONTENTION_PACE * self._context.pace.election_ms)
+            scheduler.after(delay_ms, lambda: self._start_election(candidate))
         else:
-            for voter in present:
+            for voter in majority:
                 self._report_vote(candidate, voter)
             self.leader = candidate
             self._old_leaders.pop(candidate, None)

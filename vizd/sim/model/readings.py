@@ -1,4 +1,4 @@
-"""Readings, which are nearly all events of a cluster: fsyncs, slot heat, write pressure and cache hit ratios.
+"""Readings: the fsyncs, slot heat, write pressure and cache hit ratios that are nearly all events of a cluster.
 
 The caller sets their number and times. The expensive parts are prepared: most readings cost a few list lookups and the
 concatenation of two byte strings.
@@ -6,24 +6,44 @@ concatenation of two byte strings.
 
 from collections.abc import Iterable, Sequence
 from random import Random
+from typing import NamedTuple
 
 from vizd.events.catalogue import EventClass
 from vizd.sim.model.encoded import EncodedEvent, encode_timestamp
 from vizd.sim.model.engine import StorageEngine
 from vizd.wire.vizd_pb2 import CacheEvt, VizEvent
 
-__all__ = ["Readings"]
+__all__ = ["ReadingSource", "Readings"]
 
-_PATTERN = 1_000
-_DURATIONS = 4_096
-_FSYNC_MEDIAN_LOG_MS, _FSYNC_SIGMA = 0.7, 0.6
-"""The median is 2 ms, and one in a hundred takes more than 8 ms."""
-_OUTLIERS_MS = (27.0, 34.0, 45.0, 62.0)
-"""One in a thousand waits for other work of the disk."""
-_CACHES = (("block", 0.93), ("row", 0.71), ("index", 0.985))
 _FSYNC, _HEAT, _PRESSURE, _CACHE = range(4)
+"""The kinds of readings."""
 _GAUGE = EventClass.GAUGE
 """The class of all readings."""
+
+_PATTERN_LENGTH = 1_000
+"""The sequence of kinds is drawn once, and repeats after this many readings."""
+_DURATION_COUNT = 4_096
+"""The same for the durations of fsyncs."""
+
+_FSYNC_MU = 0.7
+_FSYNC_SIGMA = 0.6
+"""Durations are log-normal: p50 is 2 ms, and p99 is 8 ms."""
+_OUTLIERS_MS = (27.0, 34.0, 45.0, 62.0)
+"""One fsync in a thousand waits for other work of the disk."""
+_CACHES = (("block", 0.93), ("row", 0.71), ("index", 0.985))
+"""The caches of each node, with their highest hit ratios."""
+
+
+class ReadingSource(NamedTuple):
+    """A running engine.
+
+    :ivar weight: an engine of weight 3 has three times as many readings as one of weight 1.
+    :ivar stores_writes: only such an engine has fsyncs.
+    """
+
+    engine: StorageEngine
+    weight: int
+    stores_writes: bool
 
 
 class Readings:
@@ -36,7 +56,6 @@ class Readings:
         :param rate: events per second. A few shards have few heat and pressure readings, and fsyncs make up the rest.
         :param as_of_today: generate mostly fsyncs, and no cache readings.
         """
-        self._rng = rng
         if as_of_today:
             shares = {_HEAT: 0.02, _PRESSURE: 0.03}
         else:
@@ -45,31 +64,22 @@ class Readings:
                 _PRESSURE: min(0.05, 0.5 * shards / rate),
                 _CACHE: min(0.03, 1.5 * nodes / rate),
             }
-        pattern = [kind for kind, share in shares.items() for _ in range(max(1, round(share * _PATTERN)))]
-        pattern += [_FSYNC] * (_PATTERN - len(pattern))
-        rng.shuffle(pattern)
-        self._pattern = pattern
-        usual_ms = [rng.lognormvariate(_FSYNC_MEDIAN_LOG_MS, _FSYNC_SIGMA) for _ in range(_DURATIONS)]
-        usual_ms[:: _DURATIONS // len(_OUTLIERS_MS)] = _OUTLIERS_MS
-        self._durations = usual_ms
+        self._rng = rng
+        self._pattern = _draw_pattern(rng, shares)
+        self._durations_ms = _draw_fsync_durations(rng)
         self._engines: list[StorageEngine] = []
         self._writing_engines: list[StorageEngine] = []
         self._nodes: list[int] = []
-        # Separate counters, so that each kind of reading covers all engines, whatever the pattern is.
-        self._turn = 0
-        self._engine_turns = [0, 0, 0]
-        self._cache_turn = 0
+        self._count = 0
+        # Each kind has its own counter, so that it covers all engines, whatever the pattern is.
+        self._counts_by_kind = [0, 0, 0, 0]
 
-    def set_sources(self, sources: Sequence[tuple[StorageEngine, int, bool]], nodes: Sequence[int]) -> None:
-        """Set the engines and nodes for the next readings; at least one node.
-
-        :param sources: each engine with its weight, and whether it stores writes. Weight 3 gives three times as many
-            readings as weight 1. Only engines that store writes have fsyncs.
-        """
-        turns = [(engine, is_writing) for engine, weight, is_writing in sources for _ in range(weight)]
-        self._rng.shuffle(turns)
-        self._engines = [engine for engine, _ in turns]
-        self._writing_engines = [engine for engine, is_writing in turns if is_writing]
+    def set_sources(self, sources: Sequence[ReadingSource], nodes: Sequence[int]) -> None:
+        """Set the engines and nodes for the next readings."""
+        rotation = [source for source in sources for _ in range(source.weight)]
+        self._rng.shuffle(rotation)
+        self._engines = [source.engine for source in rotation]
+        self._writing_engines = [source.engine for source in rotation if source.stores_writes]
         self._nodes = list(nodes)
 
     def append_readings(self, times_ms: Iterable[int], into: list[tuple[int, EncodedEvent]]) -> None:
@@ -79,32 +89,60 @@ class Readings:
         """
         if not self._engines:
             return
-        pattern, durations, engines, engine_turns = self._pattern, self._durations, self._engines, self._engine_turns
-        turn, now_ms, ts, append, writing = self._turn, -1, b"", into.append, self._writing_engines
+        # The loop runs up to 100,000 times a second, so it uses local variables.
+        pattern = self._pattern
+        durations_ms = self._durations_ms
+        engines = self._engines
+        writing_engines = self._writing_engines
+        counts_by_kind = self._counts_by_kind
+        count = self._count
+        previous_ms = -1
+        timestamp = b""
         for ts_ms in times_ms:
-            if ts_ms != now_ms:
-                now_ms, ts = ts_ms, encode_timestamp(ts_ms)
-            turn += 1
-            kind = pattern[turn % _PATTERN]
+            if ts_ms != previous_ms:
+                previous_ms = ts_ms
+                timestamp = encode_timestamp(ts_ms)
+            count += 1
+            kind = pattern[count % _PATTERN_LENGTH]
+            if kind == _FSYNC and not writing_engines:
+                continue
+            turn = counts_by_kind[kind] + 1
+            counts_by_kind[kind] = turn
             if kind == _FSYNC:
-                if not writing:
-                    continue
-                engine_turn = engine_turns[kind] = engine_turns[kind] + 1
-                engine = writing[engine_turn % len(writing)]
-                node, reading = engine.node, engine.encode_fsync(durations[turn % _DURATIONS])
+                engine = writing_engines[turn % len(writing_engines)]
+                node = engine.node
+                reading = engine.encode_fsync(durations_ms[count % _DURATION_COUNT])
             elif kind == _CACHE:
-                node, reading = self._read_cache()
+                node, reading = self._read_cache(turn)
             else:
-                engine_turn = engine_turns[kind] = engine_turns[kind] + 1
-                engine = engines[engine_turn % len(engines)]
+                engine = engines[turn % len(engines)]
                 node = engine.node
                 reading = engine.encode_slot_heat() if kind == _HEAT else engine.encode_write_pressure()
-            append((node, (ts + reading, _GAUGE)))
-        self._turn = turn
+            into.append((node, (timestamp + reading, _GAUGE)))
+        self._count = count
 
-    def _read_cache(self) -> tuple[int, bytes]:
-        turn = self._cache_turn = self._cache_turn + 1
-        node = self._nodes[turn // len(_CACHES) % len(self._nodes)]
-        name, usual = _CACHES[turn % len(_CACHES)]
-        ratio = round(usual - self._rng.uniform(0, 0.05), 3)
+    def _read_cache(self, turn: int) -> tuple[int, bytes]:
+        """Return a node and a reading of one of its caches. Each node reports all its caches, then the next follows."""
+        node_turn, cache_index = divmod(turn, len(_CACHES))
+        node = self._nodes[node_turn % len(self._nodes)]
+        name, highest_ratio = _CACHES[cache_index]
+        ratio = round(highest_ratio - self._rng.uniform(0, 0.05), 3)
         return node, VizEvent(cache=CacheEvt(name=name, hit_ratio=ratio)).SerializeToString()
+
+
+def _draw_pattern(rng: Random, shares: dict[int, float]) -> list[int]:
+    """Return kinds in random order: those in ``shares`` with their share but at least once, and otherwise fsyncs."""
+    pattern = []
+    for kind, share in shares.items():
+        occurrences = max(1, round(share * _PATTERN_LENGTH))
+        pattern += [kind] * occurrences
+    pattern += [_FSYNC] * (_PATTERN_LENGTH - len(pattern))
+    rng.shuffle(pattern)
+    return pattern
+
+
+def _draw_fsync_durations(rng: Random) -> list[float]:
+    durations_ms = [rng.lognormvariate(_FSYNC_MU, _FSYNC_SIGMA) for _ in range(_DURATION_COUNT)]
+    outlier_distance = _DURATION_COUNT // len(_OUTLIERS_MS)
+    durations_ms[::outlier_distance] = _OUTLIERS_MS
+    return durations_ms

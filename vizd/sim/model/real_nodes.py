@@ -1,6 +1,9 @@
 """Nodes that report only what real NoriKV nodes report, for ``--as-of-today``.
 
-Nodes report all Wal, Lsm and SlotHeat events, Compaction events without schedules and progress, and of Raft only
+By default, the simulation has *planned* nodes, which report all kinds of events. The classes here change its parts into
+those of *today's* nodes.
+
+They report all Wal, Lsm and SlotHeat events, Compaction events without schedules and progress, and of Raft only
 ``LeaderElected``. They do not report Swim, Shard and Cache yet. The node number in engine events is a hash of the node
 name. In ``LeaderElected`` it is a hash of the name of the node's Raft server, which differs for each shard, so the two
 never match.
@@ -17,7 +20,7 @@ from zlib import crc32
 from vizd.sim.model.compaction import Compactor
 from vizd.sim.model.context import Pace, SimulationContext
 from vizd.sim.model.engine import L0_STALL_THRESHOLD, StorageEngine
-from vizd.sim.model.raft import ElectionSchedule, RaftGroup
+from vizd.sim.model.raft import ELECTION_TIMEOUT_MS, ElectionSchedule, RaftGroup
 from vizd.sim.model.replica import Disk
 from vizd.wire.vizd_pb2 import CompEvt, LsmEvt, VizEvent, WalEvt
 
@@ -33,7 +36,9 @@ __all__ = [
 ]
 
 _RATE_AT_REST = 25 / 3
+"""The events per second of one idle node."""
 _COMPACTION_KINDS = {"start", "finish", "bandit_selection", "bandit_reward"}
+"""The kinds of Compaction events that today's nodes report."""
 _READINGS_SHARE = 0.9
 """Fsyncs are nine tenths of all events, so everything else has to be slower than with planned nodes."""
 
@@ -52,12 +57,12 @@ def todays_pace(engines: int, shards: int, rate: int) -> Pace:
 
 def is_reported_today(event: VizEvent) -> bool:
     """Return whether real nodes report this kind of event."""
-    arm = event.WhichOneof("event")
-    if arm == "compaction":
+    event_type = event.WhichOneof("event")
+    if event_type == "compaction":
         return event.compaction.WhichOneof("kind") in _COMPACTION_KINDS
-    if arm == "raft":
+    if event_type == "raft":
         return event.raft.HasField("leader_elected")
-    return arm in ("wal", "lsm", "slot_heat")
+    return event_type in ("wal", "lsm", "slot_heat")
 
 
 def node_number(node_name: str) -> int:
@@ -76,11 +81,13 @@ def raft_server_number(node_name: str, shard: int) -> int:
 _RAFT_LOG_NODE = 0
 """The node number in WAL events of a Raft log, which does not know its node."""
 _HIGH_SHARE = 0.5
+"""Today's write pressure is the share of writes among all operations. Above this one, it is reported as high."""
 _MOST_WRITES = 0.52
 """The share of writes at the highest pressure. It is never 1, because clients always read, too."""
 _READ_SHARE = 0.1
 """The part of the distance to the target share that each read removes."""
 _MAX_ENCODED_FSYNCS = 1_000
+"""The cache of fsyncs of the Raft log is cleared at this size, because each new segment adds entries."""
 
 
 class TodaysCompactor(Compactor):
@@ -90,7 +97,8 @@ class TodaysCompactor(Compactor):
         selection = super()._selection_event(slot, explored)
         selection.selection_count -= 1
         if not selection.selection_count:
-            selection.ucb_score, selection.avg_reward = inf, 0
+            selection.ucb_score = inf
+            selection.avg_reward = 0
         return selection
 
 
@@ -103,14 +111,19 @@ class TodaysEngine(StorageEngine):
         """Create a closed engine. The parameters are those of ``StorageEngine``."""
         super().__init__(context, node, shard, disk)
         self.is_open = False
-        self.is_busy = True  # Until it is open, scenarios wait for it or leave it out.
-        self._segment = self._file = 0
+        # Until it is open, scenarios wait for it or leave it out.
+        self.is_busy = True
+        self._segment = 0
+        self._file = 0
         self._seqno = 1
         self._has_logs = False
         self._truncated: dict[int, int] = {}
+        """For both logs, by the node number in their events, the segment that was truncated last."""
         self._write_share = _MOST_WRITES * self._pressure
         self._is_raft_log = False
+        """Whether the last fsync was one of the Raft log."""
         self._raft_log_fsyncs: dict[bytes, bytes] = {}
+        """The fsyncs of the Raft log, by the equal fsync of the engine's log."""
 
     def open(self, after_kill: bool) -> None:
         """Start the engine.
@@ -147,14 +160,16 @@ class TodaysEngine(StorageEngine):
             if len(self._raft_log_fsyncs) >= _MAX_ENCODED_FSYNCS:
                 self._raft_log_fsyncs.clear()
             event = VizEvent.FromString(encoded)
-            event.wal.node, event.wal.seg = _RAFT_LOG_NODE, 0
+            event.wal.node = _RAFT_LOG_NODE
+            event.wal.seg = 0
             self._raft_log_fsyncs[encoded] = event.SerializeToString()
         return self._raft_log_fsyncs[encoded]
 
     def move_hot_slot(self) -> None:
         """Let clients read: the hot slot moves, and the share of writes falls."""
         super().move_hot_slot()
-        self._write_share += _READ_SHARE * (_MOST_WRITES * self._pressure - self._write_share)
+        target_share = _MOST_WRITES * self._pressure
+        self._write_share += _READ_SHARE * (target_share - self._write_share)
 
     def _write_pressure_event(self) -> LsmEvt:
         """Return the share of writes among all operations. It only changes when there are operations."""
@@ -168,8 +183,8 @@ class TodaysEngine(StorageEngine):
         return self._context.rng.randrange(L0_STALL_THRESHOLD)
 
 
-_ELECTION_MS = 150, 300
-_SECOND_ELECTION_MS = 600, 1_200
+_SECOND_ELECTION_MS = (600, 1_200)
+"""The range of the time from the opening of a shard to its second election."""
 
 
 class TodaysRaftGroup(RaftGroup):
@@ -196,60 +211,64 @@ class TodaysRaftGroup(RaftGroup):
         self.term = 0
         self.checks_quorum = False
         self.finds_peers = True
-        self._open: set[int] = set()
-        self._know_term: set[int] = set()
-        self._has_begun = False
+        self._open_replicas: set[int] = set()
+        self._replicas_with_term: set[int] = set()
+        """The replicas that have the current term in their memory."""
+        self._has_started = False
 
     @property
     def reachable_replicas(self) -> list[int]:
         """The open replicas that can be reached and reach each other."""
-        present = [node for node in super().reachable_replicas if node in self._open]
-        return present if self.finds_peers else present[:1]
+        reachable = [node for node in super().reachable_replicas if node in self._open_replicas]
+        return reachable if self.finds_peers else reachable[:1]
 
     def open(self, node: int) -> None:
         """Add the replica on ``node`` to the group. The first replica ever starts an election."""
-        self._open.add(node)
-        if self._know_term:
-            self._know_term.add(node)
+        self._open_replicas.add(node)
+        # It learns the term from the others.
+        if self._replicas_with_term:
+            self._replicas_with_term.add(node)
         self.check_quorum()
-        if not self._has_begun:
-            self._has_begun = True
-            after, uniform = self._context.scheduler.after, self._context.rng.uniform
-            after(uniform(*_ELECTION_MS), lambda: self._start_election(None))
+        if not self._has_started:
+            self._has_started = True
+            self._context.after_random(ELECTION_TIMEOUT_MS, lambda: self._start_election(None))
             # The shortest election timeout is as long as the heartbeat interval, so a second election follows.
-            after(uniform(*_SECOND_ELECTION_MS), self._elect_again)
+            self._context.after_random(_SECOND_ELECTION_MS, self._elect_again)
 
     def close(self, node: int) -> None:
         """Remove the replica on ``node``, whose process has ended. The term was only in its memory."""
         super().close(node)
-        self._open.discard(node)
-        self._know_term.discard(node)
-        if not self._know_term:
+        self._open_replicas.discard(node)
+        self._replicas_with_term.discard(node)
+        if not self._replicas_with_term:
             self.term = 0
 
     def _elect_again(self) -> None:
         """Elect a random open replica in the next term, or in the one after it if an election had no winner."""
-        present = self.majority
-        if self.leader is not None and present:
+        majority = self.majority
+        if self.leader is not None and majority:
             self.term += self._context.rng.randint(1, 2)
-            self._know_term.update(present)
-            self.leader = self._context.rng.choice(present)
+            self._replicas_with_term.update(majority)
+            self.leader = self._context.rng.choice(majority)
             self.report_leader()
 
     def _request_votes(self, candidate: int) -> None:
-        self._know_term.update(self.reachable_replicas)
+        self._replicas_with_term.update(self.reachable_replicas)
         super()._request_votes(candidate)
 
 
-_FIRST_REQUEST_MS = 500, 30_000
-_NEXT_REQUEST_MS = 20_000, 60_000
-_SPREAD_MS = 150
+_FIRST_REQUEST_MS = (500, 30_000)
+"""The range of the time from the start of the cluster to the first request for a shard."""
+_NEXT_REQUEST_MS = (20_000, 60_000)
+"""The same after the restart of a node."""
+_OPENING_MS = (0, 150)
 """The replicas of a requested shard open within this time."""
 _NOTIFICATION_DELAY_MS = 100
+"""Replicas that open within this time share one call of ``on_opened``, which visits all engines."""
 
 
 class ShardOpener:
-    """Opens the shards of one cluster."""
+    """Opens shards as today's nodes do: shard 0 at the start of a node, and each other one at its first request."""
 
     def __init__(
         self,
@@ -279,30 +298,27 @@ class ShardOpener:
                 for node in group.replicas:
                     self._open_replica(group, node)
             else:
-                self._context.scheduler.after(
-                    self._context.rng.uniform(*_FIRST_REQUEST_MS), partial(self._request_shard, group)
-                )
+                self._context.after_random(_FIRST_REQUEST_MS, partial(self._request_shard, group))
 
     def restart_node(self, node: int, killed: bool) -> None:
         """Start a new process on ``node``. Clients request its shards within a minute.
 
         :param killed: whether the previous process was killed and therefore did not close its logs.
         """
-        (self._killed_nodes.add if killed else self._killed_nodes.discard)(node)
+        if killed:
+            self._killed_nodes.add(node)
+        else:
+            self._killed_nodes.discard(node)
         for group in self._groups:
             if node in group.replicas:
                 if group.shard == 0:
                     self._open_replica(group, node)
                 else:
-                    self._context.scheduler.after(
-                        self._context.rng.uniform(*_NEXT_REQUEST_MS), partial(self._request_shard, group)
-                    )
+                    self._context.after_random(_NEXT_REQUEST_MS, partial(self._request_shard, group))
 
     def _request_shard(self, group: TodaysRaftGroup) -> None:
         for node in group.replicas:
-            self._context.scheduler.after(
-                self._context.rng.uniform(0, _SPREAD_MS), partial(self._open_replica, group, node)
-            )
+            self._context.after_random(_OPENING_MS, partial(self._open_replica, group, node))
 
     def _open_replica(self, group: TodaysRaftGroup, node: int) -> None:
         engine = self._engines[node, group.shard]

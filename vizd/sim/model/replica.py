@@ -1,34 +1,45 @@
-"""The replica of one shard on one node, and the disk of the node, which can become slow."""
+"""What a simulated storage engine runs on: its replica, and the disk of its node.
+
+An engine and its compactor schedule their work and report their events through the ``Replica``.
+"""
 
 from collections.abc import Callable
+from functools import partial
 
 from vizd.sim.model.context import Scheduler, SimulationContext
 from vizd.wire.vizd_pb2 import CompEvt, LsmEvt, VizEvent, WalEvt
 
-__all__ = ["Replica", "Disk"]
+__all__ = ["Disk", "Replica"]
+
+_SLOWDOWN_STEPS = 12
+_SLOWDOWN_STEP_MS = 1_000
 
 
 class Replica:
-    """The identity of a replica, which its events contain.
+    """One shard on one node. It adds both to events, and cancels scheduled work when the node's process ends.
 
     :ivar context: the objects that all parts of the cluster share.
     """
 
     def __init__(self, context: SimulationContext, node: int, shard: int) -> None:
-        """:param node: the node on which it runs. :param shard: the shard that it stores."""
         self.context = context
         self.node = node
         self.shard = shard
-        self._life = 1
+        self._incarnation = 1
 
     def after(self, delay_ms: float, call: Callable[[], object]) -> None:
         """Schedule a call as ``Scheduler.after`` does. It is cancelled when the process ends."""
-        life = self._life
-        self.context.scheduler.after(delay_ms, lambda: call() if life == self._life else None)
+        incarnation = self._incarnation
+
+        def call_unless_cancelled() -> None:
+            if incarnation == self._incarnation:
+                call()
+
+        self.context.scheduler.after(delay_ms, call_unless_cancelled)
 
     def cancel_calls(self) -> None:
         """Cancel all scheduled calls, because the process has ended."""
-        self._life += 1
+        self._incarnation += 1
 
     def report_wal(self, wal: WalEvt) -> None:
         """Report an event of the write-ahead log."""
@@ -51,10 +62,6 @@ class Replica:
         self.context.report(self.node, event)
 
 
-_STEPS = 12
-_STEP_MS = 1_000
-
-
 class Disk:
     """The disk that all engines of a node share.
 
@@ -69,13 +76,13 @@ class Disk:
 
         :param slowness: the highest ``slowness``.
         """
-        for step in range(1, _STEPS + 1):
+        recovery_ms = _SLOWDOWN_STEPS * _SLOWDOWN_STEP_MS + for_ms
+        for step in range(1, _SLOWDOWN_STEPS + 1):
+            delay_ms = step * _SLOWDOWN_STEP_MS
+            progress = step / _SLOWDOWN_STEPS
             # Equal factors per step, because charts show latencies on a logarithmic scale.
-            self._schedule_slowness(scheduler, step * _STEP_MS, slowness ** (step / _STEPS))
-            self._schedule_slowness(scheduler, (_STEPS + step) * _STEP_MS + for_ms, slowness ** (1 - step / _STEPS))
+            scheduler.after(delay_ms, partial(self._set_slowness, slowness**progress))
+            scheduler.after(recovery_ms + delay_ms, partial(self._set_slowness, slowness ** (1 - progress)))
 
-    def _schedule_slowness(self, scheduler: Scheduler, delay_ms: float, slowness: float) -> None:
-        def become() -> None:
-            self.slowness = slowness
-
-        scheduler.after(delay_ms, become)
+    def _set_slowness(self, slowness: float) -> None:
+        self.slowness = slowness

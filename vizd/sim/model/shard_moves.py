@@ -1,4 +1,8 @@
-"""Shard moves: a replica is planned, copied as a snapshot, and cut over to."""
+"""Moves of replicas between the nodes of a simulated cluster.
+
+A move has four events: its plan, the start and the end of the snapshot that copies the data, and the cutover, after
+which the new replica replaces an old one.
+"""
 
 from collections.abc import Callable, Sequence, Set
 
@@ -16,9 +20,14 @@ from vizd.wire.vizd_pb2 import (
 
 __all__ = ["ShardMoves"]
 
+_STEP_MS = 500
+"""The time from the plan to the snapshot, and from its end to the cutover."""
+_SNAPSHOT_MS = (3_000, 8_000)
+"""The range of the duration of a snapshot."""
 _REPAIRED_AFTER_MS = 20_000
 """The time until an incomplete move is noticed and repeated."""
 _RETRY_MS = 500
+"""A step that is not possible at present is tried again after this time."""
 
 
 class ShardMoves:
@@ -36,6 +45,7 @@ class ShardMoves:
     ) -> None:
         """
         :param nodes: all nodes of the cluster.
+        :param groups: the shards that may move.
         :param unreachable_nodes: nodes that cannot be reached. The caller updates this set.
         :param isolated_nodes: nodes that reach each other, but not the rest. The caller updates this set.
         :param on_moved: called with the group, the node that lost its replica and the node that received it.
@@ -61,23 +71,27 @@ class ShardMoves:
             self._move(self._context.rng.choice(movable), with_lead, torn)
 
     def _can_move(self, group: RaftGroup) -> bool:
-        has_time = group.shard not in self._moving and not self._is_behind(group)
-        return group.takes_writes and has_time and not self._isolated_nodes
+        is_busy = group.shard in self._moving or self._is_behind(group)
+        return group.takes_writes and not is_busy and not self._isolated_nodes
 
     def _move(self, group: RaftGroup, with_lead: bool = False, torn: bool = False) -> None:
-        rng = self._context.rng
-        free = [node for node in self._nodes if node not in group.replicas and node not in self._unreachable_nodes]
-        target = rng.choice(free or [node for node in group.replicas if node != group.leader] or group.replicas)
+        target = self._context.rng.choice(self._possible_targets(group))
         self._moving.add(group.shard)
         self._report(group, target, SHARD_KIND_PLAN)
         after = self._context.scheduler.after
-        snapshot_ms = 500 + rng.uniform(3_000, 8_000)
-        after(500, lambda: self._report(group, target, SHARD_KIND_SNAPSHOT_START))
+        snapshot_done_ms = _STEP_MS + self._context.rng.uniform(*_SNAPSHOT_MS)
+        cutover_ms = snapshot_done_ms + _STEP_MS
+        after(_STEP_MS, lambda: self._report(group, target, SHARD_KIND_SNAPSHOT_START))
         if torn:
-            after(snapshot_ms + 500 + _REPAIRED_AFTER_MS, lambda: self._repeat_move(group))
+            after(cutover_ms + _REPAIRED_AFTER_MS, lambda: self._repeat_move(group))
         else:
-            after(snapshot_ms, lambda: self._report(group, target, SHARD_KIND_SNAPSHOT_DONE))
-        after(snapshot_ms + 500, lambda: self._cut_over(group, target, with_lead))
+            after(snapshot_done_ms, lambda: self._report(group, target, SHARD_KIND_SNAPSHOT_DONE))
+        after(cutover_ms, lambda: self._cut_over(group, target, with_lead))
+
+    def _possible_targets(self, group: RaftGroup) -> list[int]:
+        """Return the reachable nodes without a replica; else the followers; else the only replica."""
+        free = [node for node in self._nodes if node not in group.replicas and node not in self._unreachable_nodes]
+        return free or group.followers or group.replicas
 
     def _repeat_move(self, group: RaftGroup) -> None:
         if self._can_move(group):
@@ -86,22 +100,29 @@ class ShardMoves:
             self._context.scheduler.after(_RETRY_MS, lambda: self._repeat_move(group))
 
     def _cut_over(self, group: RaftGroup, target: int, with_lead: bool) -> None:
-        if not group.majority or self._isolated_nodes or target in self._unreachable_nodes:
+        is_possible = group.majority and not self._isolated_nodes and target not in self._unreachable_nodes
+        if not is_possible:
             self._context.scheduler.after(_RETRY_MS, lambda: self._cut_over(group, target, with_lead))
             return
         self._report(group, target, SHARD_KIND_CUTOVER)
         self._moving.discard(group.shard)
-        leader = group.leader
-        followers = [node for node in group.replicas if node != leader]
-        if target not in group.replicas and followers:
-            source = leader if with_lead and leader is not None else self._context.rng.choice(followers)
+        if target not in group.replicas and group.followers:
+            if with_lead and group.leader is not None:
+                source = group.leader
+            else:
+                source = self._context.rng.choice(group.followers)
             group.replicas[group.replicas.index(source)] = target
             self._on_moved(group, source, target)
         if with_lead:
             group.transfer_leadership(target)
 
     def _report(self, group: RaftGroup, target: int, kind: ShardKind) -> None:
-        # The leader reports. Without a leader, the first reachable replica does.
-        sayers = [group.leader, target, *group.replicas]
-        node = next((node for node in sayers if node is not None and node not in self._unreachable_nodes), target)
-        self._context.report(node, VizEvent(shard=ShardEvt(shard=group.shard, kind=kind)))
+        event = VizEvent(shard=ShardEvt(shard=group.shard, kind=kind))
+        self._context.report(self._reporting_node(group, target), event)
+
+    def _reporting_node(self, group: RaftGroup, target: int) -> int:
+        """Return the first node that can be reached, of the leader, the target and the replicas."""
+        for node in (group.leader, target, *group.replicas):
+            if node is not None and node not in self._unreachable_nodes:
+                return node
+        return target

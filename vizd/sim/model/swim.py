@@ -22,9 +22,13 @@ __all__ = ["Swim"]
 
 _MAX_OBSERVERS = 8
 """The most nodes that report the same node, so that the reports of a large cluster do not exceed its rate."""
-_FIRST_PROBE_MS, _LAST_PROBE_MS = 500, 4_500
-_CONFIRM_MS = 4_500, 5_500
-_ALIVE_MS = 10, 400
+_FIRST_PROBE_MS = 500
+_LAST_PROBE_MS = 4_500
+"""An observer suspects a missing node between these two times."""
+_CONFIRM_MS = (4_500, 5_500)
+"""The range of the time from a suspicion to its confirmation."""
+_ALIVE_MS = (10, 400)
+"""The range of the time until an observer notices that a node is back."""
 
 
 class Swim:
@@ -44,17 +48,16 @@ class Swim:
 
     def probe(self, subjects: Iterable[int]) -> None:
         """Let the others notice a change: these nodes may be missing, and the missed ones may be back."""
-        rng, after = self._context.rng, self._context.scheduler.after
-        observers = rng.sample(self._nodes, len(self._nodes))
+        rng = self._context.rng
+        shuffled_nodes = rng.sample(self._nodes, len(self._nodes))
         for subject in sorted({*subjects, *self._missed}):
-            known = self._missed.get(subject, {})
-            new = (each for each in observers if each not in known and self._reaches(each, subject) is False)
-            for observer in (*known, *islice(new, max(0, _MAX_OBSERVERS - len(known)))):
+            for observer in self._choose_observers(subject, shuffled_nodes):
                 if self._reaches(observer, subject):
                     delay_ms = rng.uniform(*_ALIVE_MS)
-                else:  # Half of the nodes notice it within a second.
+                else:
+                    # With the third power, half of the nodes notice it within a second.
                     delay_ms = _FIRST_PROBE_MS + (_LAST_PROBE_MS - _FIRST_PROBE_MS) * rng.random() ** 3
-                after(delay_ms, partial(self._update_view, observer, subject))
+                self._context.scheduler.after(delay_ms, partial(self._update_view, observer, subject))
 
     def join(self, node: int) -> None:
         """Start a new process of ``node``. It reports nothing about other nodes until it has reached them."""
@@ -76,19 +79,43 @@ class Swim:
         for node in self._nodes:
             self._report(node, node, SWIM_KIND_ALIVE)
 
-    def _update_view(self, observer: int, subject: int) -> None:
-        reaches, scheduler = self._reaches(observer, subject), self._context.scheduler
+    def _choose_observers(self, subject: int, candidates: Sequence[int]) -> list[int]:
+        """Return the nodes that miss ``subject`` already, and the first ``candidates`` that can't reach it either."""
         missed = self._missed.get(subject, {})
-        if reaches and observer in missed:
-            self._forget(observer, subject)
-            self._report(observer, subject, SWIM_KIND_ALIVE)
-        elif reaches is False and observer not in missed and len(missed) < _MAX_OBSERVERS:
-            delay_ms = round(self._context.rng.uniform(*_CONFIRM_MS))
-            self._missed.setdefault(subject, {})[observer] = scheduler.now_ms + delay_ms
-            self._report(observer, subject, SWIM_KIND_SUSPECT)
-            scheduler.after(delay_ms, partial(self._update_view, observer, subject))
-        elif reaches is False and (due_ms := missed.get(observer)) is not None and due_ms <= scheduler.now_ms:
-            missed[observer] = None
+        observers = list(missed)
+        for candidate in candidates:
+            if len(observers) >= _MAX_OBSERVERS:
+                break
+            if candidate not in missed and self._reaches(candidate, subject) is False:
+                observers.append(candidate)
+        return observers
+
+    def _update_view(self, observer: int, subject: int) -> None:
+        """Let ``observer`` probe ``subject``, and report it if its view changes."""
+        reaches = self._reaches(observer, subject)
+        if reaches is None:
+            return
+        missed = self._missed.get(subject, {})
+        if reaches:
+            if observer in missed:
+                self._forget(observer, subject)
+                self._report(observer, subject, SWIM_KIND_ALIVE)
+        elif observer in missed:
+            self._confirm_if_due(observer, subject)
+        elif len(missed) < _MAX_OBSERVERS:
+            self._suspect(observer, subject)
+
+    def _suspect(self, observer: int, subject: int) -> None:
+        scheduler = self._context.scheduler
+        delay_ms = round(self._context.rng.uniform(*_CONFIRM_MS))
+        self._missed.setdefault(subject, {})[observer] = scheduler.now_ms + delay_ms
+        self._report(observer, subject, SWIM_KIND_SUSPECT)
+        scheduler.after(delay_ms, partial(self._update_view, observer, subject))
+
+    def _confirm_if_due(self, observer: int, subject: int) -> None:
+        due_ms = self._missed[subject][observer]
+        if due_ms is not None and due_ms <= self._context.scheduler.now_ms:
+            self._missed[subject][observer] = None
             self._report(observer, subject, SWIM_KIND_CONFIRM)
 
     def _forget(self, observer: int, subject: int) -> None:

@@ -1,7 +1,7 @@
 """The scenarios of simulated clusters. Each one repeats until the simulation ends.
 
-A scenario is a function that takes a ``ScenarioCluster``. The scenarios are in modules by subject, each with a sentence
-that describes it. This module gives them their names.
+A ``Scenario`` is a function that schedules faults in a cluster, and a sentence that describes them. Each module of this
+package has the scenarios of one subject. Here they are collected under the names that ``--scenario`` accepts.
 """
 
 from collections.abc import Mapping
@@ -29,6 +29,5 @@ def possible_scenarios(as_of_today: bool) -> Mapping[str, Scenario]:
     """Return the scenarios that today's nodes can have, or else those of nodes with all planned features."""
     if not as_of_today:
         return SCENARIOS
-    return {
-        name: each for name, each in (*SCENARIOS.items(), *TODAYS_SCENARIOS.items()) if not each.needs_planned_nodes
-    }
+    scenarios = {**SCENARIOS, **TODAYS_SCENARIOS}
+    return {name: scenario for name, scenario in scenarios.items() if not scenario.needs_planned_nodes}

@@ -1,51 +1,76 @@
 """Scenarios without a fault that lasts: flushes, compactions, moving heat, leadership transfers and shard moves.
 
-This activity also continues in all other scenarios.
+All other scenarios add their fault to this activity, most of them with ``repeat_fault``.
 """
 
 from collections.abc import Callable, Mapping
 
 from vizd.sim.model.engine import StorageEngine
-from vizd.sim.scenarios.scenario import MINUTE_MS, Scenario, ScenarioCluster
+from vizd.sim.scenarios.scenario import MINUTE_MS, Action, Scenario, ScenarioCluster
 
-__all__ = ["SCENARIOS", "start_healthy_activity"]
-
-
-def _on_random_engines(cluster: ScenarioCluster, interval_ms: float, act: Callable[[StorageEngine], object]) -> None:
-    cluster.context.every(interval_ms, lambda: cluster.has_open_engine and act(cluster.random_engine()))
-
-
-def _start_activity(cluster: ScenarioCluster) -> None:
-    context, pace = cluster.context, cluster.context.pace
-    _on_random_engines(cluster, pace.cycle_ms, lambda engine: engine.flush())
-    _on_random_engines(cluster, pace.heat_ms, lambda engine: engine.move_hot_slot())
-    context.every(pace.transfer_ms, lambda: context.rng.choice(cluster.groups).transfer_leadership())
-    context.every(pace.move_ms, cluster.shard_moves.start_move)
+__all__ = ["SCENARIOS", "repeat_fault", "start_healthy_activity"]
 
 
 def start_healthy_activity(cluster: ScenarioCluster) -> None:
-    """Start the normal activity of a healthy cluster, to which the other scenarios add their fault."""
-    _start_activity(cluster)
-    rng = cluster.context.rng
-    _on_random_engines(
-        cluster, cluster.context.pace.pressure_ms, lambda engine: engine.raise_write_pressure(rng.uniform(0.4, 0.7), 0)
-    )
+    """Start the normal activity of a healthy cluster. Its write pressure rises at times, but is never high."""
+
+    def raise_pressure(engine: StorageEngine) -> None:
+        max_pressure = cluster.context.rng.uniform(0.4, 0.7)
+        engine.raise_write_pressure(max_pressure, stalled_ms=0)
+
+    _start_routine_work(cluster)
+    _on_random_engines(cluster, cluster.context.pace.pressure_ms, raise_pressure)
+
+
+def repeat_fault(fault: Action, *, first_ms: float, every_ms: float) -> Action:
+    """Return the start of a scenario: normal activity, with ``fault`` after ``first_ms`` and then each ``every_ms``."""
+
+    def start(cluster: ScenarioCluster) -> None:
+        start_healthy_activity(cluster)
+        cluster.schedule_repeatedly(first_ms, every_ms, fault)
+
+    return start
+
+
+def _start_lively_activity(cluster: ScenarioCluster) -> None:
+    context = cluster.context
+
+    def stall(engine: StorageEngine) -> None:
+        max_pressure = context.rng.uniform(0.9, 1.0)
+        stalled_ms = context.rng.uniform(2_000, 4_000)
+        engine.raise_write_pressure(max_pressure, stalled_ms)
+
+    _start_routine_work(cluster)
+    _on_random_engines(cluster, context.pace.pressure_ms, stall)
+    context.every(context.pace.disturbance_ms, cluster.membership.disturb_random_node)
 
 
 def _start_batch_jobs(cluster: ScenarioCluster) -> None:
     start_healthy_activity(cluster)
-    cluster.schedule_repeatedly(3 * MINUTE_MS, 5 * MINUTE_MS, lambda cluster: cluster.pause_clients(2 * MINUTE_MS))
+    cluster.schedule_repeatedly(first_ms=3 * MINUTE_MS, every_ms=5 * MINUTE_MS, act=_pause_clients)
 
 
-def _start_lively_activity(cluster: ScenarioCluster) -> None:
-    _start_activity(cluster)
-    context, uniform = cluster.context, cluster.context.rng.uniform
-    _on_random_engines(
-        cluster,
-        context.pace.pressure_ms,
-        lambda engine: engine.raise_write_pressure(uniform(0.9, 1.0), uniform(2_000, 4_000)),
-    )
-    context.every(context.pace.disturbance_ms, cluster.membership.disturb_random_node)
+def _pause_clients(cluster: ScenarioCluster) -> None:
+    cluster.pause_clients(2 * MINUTE_MS)
+
+
+def _start_routine_work(cluster: ScenarioCluster) -> None:
+    context = cluster.context
+    pace = context.pace
+    _on_random_engines(cluster, pace.cycle_ms, lambda engine: engine.flush())
+    _on_random_engines(cluster, pace.heat_ms, lambda engine: engine.move_hot_slot())
+    context.every(pace.transfer_ms, lambda: cluster.random_group().transfer_leadership())
+    context.every(pace.move_ms, cluster.shard_moves.start_move)
+
+
+def _on_random_engines(cluster: ScenarioCluster, interval_ms: float, act: Callable[[StorageEngine], object]) -> None:
+    """Call ``act`` about every ``interval_ms``, each time with a newly drawn engine."""
+
+    def act_on_one() -> None:
+        if cluster.has_open_engine:
+            act(cluster.random_engine())
+
+    cluster.context.every(interval_ms, act_on_one)
 
 
 SCENARIOS: Mapping[str, Scenario] = {

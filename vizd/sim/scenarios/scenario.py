@@ -4,16 +4,20 @@ from collections import Counter
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass
 
-from vizd.sim.model.context import SimulationContext, Uplink
+from vizd.sim.model.context import SimulationContext
 from vizd.sim.model.engine import StorageEngine
 from vizd.sim.model.membership import Membership
 from vizd.sim.model.raft import RaftGroup
 from vizd.sim.model.replica import Disk
 from vizd.sim.model.shard_moves import ShardMoves
+from vizd.sim.model.uplink import Uplink
 
-__all__ = ["MINUTE_MS", "ScenarioCluster", "Scenario"]
+__all__ = ["MINUTE_MS", "Action", "Scenario", "ScenarioCluster"]
 
 MINUTE_MS = 60_000
+
+Action = Callable[["ScenarioCluster"], object]
+"""Does something to a cluster: it starts a scenario, or causes a fault."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -21,6 +25,7 @@ class ScenarioCluster:
     """The parts of a simulated cluster.
 
     :ivar nodes: the node numbers.
+    :ivar groups: the Raft groups, by shard.
     :ivar engines: the storage engines by node and shard. They change when replicas move.
     :ivar disks: by node.
     :ivar uplinks: by node.
@@ -44,25 +49,32 @@ class ScenarioCluster:
     @property
     def has_open_engine(self) -> bool:
         """Whether a running node has an open engine."""
-        down = self.membership.down_nodes
-        return any(engine.is_open and engine.node not in down for engine in self.engines.values())
+        return any(self._is_running(engine) for engine in self.engines.values())
+
+    def random_node(self) -> int:
+        """Return a random node, which may be down."""
+        return self.context.rng.choice(self.nodes)
+
+    def random_group(self) -> RaftGroup:
+        """Return the Raft group of a random shard."""
+        return self.context.rng.choice(self.groups)
 
     def random_engine(self) -> StorageEngine:
         """Return a random open engine of a running node. There must be one."""
-        rng, down = self.context.rng, self.membership.down_nodes
         while True:
-            group = rng.choice(self.groups)
-            node = rng.choice(group.replicas)
-            if node not in down and self.engines[node, group.shard].is_open:
-                return self.engines[node, group.shard]
-
-    def random_uplink(self) -> Uplink:
-        """Return the uplink of a random node."""
-        return self.uplinks[self.context.rng.choice(self.nodes)]
+            group = self.random_group()
+            node = self.context.rng.choice(group.replicas)
+            engine = self.engines[node, group.shard]
+            if self._is_running(engine):
+                return engine
 
     def engines_of(self, node: int) -> list[StorageEngine]:
         """Return the engines of ``node``."""
-        return [engine for (where, _), engine in self.engines.items() if where == node]
+        return [engine for engine in self.engines.values() if engine.node == node]
+
+    def groups_with_leader(self) -> list[RaftGroup]:
+        """Return the groups of the shards that have a leader."""
+        return [group for group in self.groups if group.leader is not None]
 
     def groups_led_by(self, node: int) -> list[RaftGroup]:
         """Return the groups of the shards that ``node`` leads."""
@@ -70,17 +82,20 @@ class ScenarioCluster:
 
     def busiest_leader(self) -> int:
         """Return the node that leads most shards, because a fault of this node has the most visible effects."""
-        leaders = Counter(group.leader for group in self.groups if group.leader is not None)
-        return max(self.nodes, key=leaders.__getitem__)
+        led_shards = Counter(group.leader for group in self.groups)
+        return max(self.nodes, key=lambda node: led_shards[node])
 
-    def schedule_repeatedly(self, first_ms: float, every_ms: float, act: Callable[["ScenarioCluster"], object]) -> None:
+    def schedule_repeatedly(self, first_ms: float, every_ms: float, act: Action) -> None:
         """Call ``act`` after ``first_ms``, and then every ``every_ms``."""
 
-        def once() -> None:
+        def repeat() -> None:
             act(self)
-            self.context.scheduler.after(every_ms, once)
+            self.context.scheduler.after(every_ms, repeat)
 
-        self.context.scheduler.after(first_ms, once)
+        self.context.scheduler.after(first_ms, repeat)
+
+    def _is_running(self, engine: StorageEngine) -> bool:
+        return engine.is_open and engine.node not in self.membership.down_nodes
 
 
 @dataclass(frozen=True, slots=True)
@@ -97,7 +112,7 @@ class Scenario:
     """
 
     description: str
-    start: Callable[[ScenarioCluster], object]
+    start: Action
     findings: tuple[str, ...] = ()
     min_nodes: int = 1
     needs_planned_nodes: bool = False

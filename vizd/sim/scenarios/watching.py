@@ -1,97 +1,95 @@
-"""Scenarios with the events that a watcher adds to those of the nodes."""
+"""Scenarios with the events that a watcher adds to those of the nodes: request counts, and its own trouble."""
 
-from collections.abc import Mapping
+from collections.abc import Callable, Mapping
 from functools import partial
+from random import Random
 
-from vizd.sim.scenarios.healthy import start_healthy_activity
+from vizd.sim.scenarios.healthy import repeat_fault, start_healthy_activity
 from vizd.sim.scenarios.scenario import MINUTE_MS, Scenario, ScenarioCluster
 from vizd.wire.vizd_pb2 import RequestsEvt, VizEvent, WatchEvt
 
 __all__ = ["SCENARIOS"]
 
 _FAULT_MS = 20_000
+_REPORT_INTERVAL_MS = 1_000
 _ADDRESS = "192.0.2.1:7447"
+"""An address that is reserved for documentation (RFC 5737)."""
+
+_DrawRequests = Callable[[Random, bool], RequestsEvt]
+"""Returns the request counts of one node and interval. The second argument is whether the node has the fault."""
 
 
-def _failing_requests(cluster: ScenarioCluster) -> None:
-    start_healthy_activity(cluster)
-    context, failing = cluster.context, set[int]()
-
-    def report(_: ScenarioCluster) -> None:
-        for node in cluster.nodes:
-            count, is_failing = context.rng.randint(180, 220), node in failing
-            failed, mean_ms = (count // 3, 400.0) if is_failing else (0, 4.0)
-            requests = RequestsEvt(
-                node=node, interval_ms=1_000, succeeded=count - failed, failed=failed, total_ms=count * mean_ms
-            )
-            context.report(node, VizEvent(requests=requests))
-
-    def fail(_: ScenarioCluster) -> None:
-        failing.add(cluster.busiest_leader())
-        context.scheduler.after(_FAULT_MS, failing.clear)
-
-    cluster.schedule_repeatedly(1_000, 1_000, report)
-    cluster.schedule_repeatedly(5_000, MINUTE_MS, fail)
-
-
-def _hanging_writes(cluster: ScenarioCluster) -> None:
+def _start_requests(cluster: ScenarioCluster, draw_requests: _DrawRequests) -> None:
+    """Let all nodes report their requests each second, and give one of them a fault each minute."""
     start_healthy_activity(cluster)
     context = cluster.context
-    hanging: set[int] = set()
+    faulty_nodes: set[int] = set()
 
     def report(_: ScenarioCluster) -> None:
         for node in cluster.nodes:
-            writes = context.rng.randint(40, 60)
-            reads = context.rng.randint(900, 1_100)
-            unanswered = writes // 2 if node in hanging else 0
-            succeeded = writes - unanswered + reads
-            requests = RequestsEvt(
-                node=node,
-                interval_ms=1_000,
-                succeeded=succeeded,
-                total_ms=succeeded * 2.0,
-                writes_succeeded=writes - unanswered,
-                writes_unanswered=unanswered,
-                reads_succeeded=reads,
-            )
+            requests = draw_requests(context.rng, node in faulty_nodes)
+            requests.node = node
+            requests.interval_ms = _REPORT_INTERVAL_MS
             context.report(node, VizEvent(requests=requests))
 
-    def hang(_: ScenarioCluster) -> None:
-        hanging.add(cluster.busiest_leader())
-        context.scheduler.after(_FAULT_MS, hanging.clear)
+    def start_fault(_: ScenarioCluster) -> None:
+        faulty_nodes.add(cluster.busiest_leader())
+        context.scheduler.after(_FAULT_MS, faulty_nodes.clear)
 
-    cluster.schedule_repeatedly(1_000, 1_000, report)
-    cluster.schedule_repeatedly(5_000, MINUTE_MS, hang)
+    cluster.schedule_repeatedly(first_ms=_REPORT_INTERVAL_MS, every_ms=_REPORT_INTERVAL_MS, act=report)
+    cluster.schedule_repeatedly(first_ms=5_000, every_ms=MINUTE_MS, act=start_fault)
 
 
-def _wrong_address(cluster: ScenarioCluster) -> None:
-    start_healthy_activity(cluster)
+def _failing_requests(rng: Random, is_faulty: bool) -> RequestsEvt:
+    count = rng.randint(180, 220)
+    if is_faulty:
+        failed = count // 3
+        mean_ms = 400.0
+    else:
+        failed = 0
+        mean_ms = 4.0
+    return RequestsEvt(succeeded=count - failed, failed=failed, total_ms=count * mean_ms)
+
+
+def _hanging_writes(rng: Random, is_faulty: bool) -> RequestsEvt:
+    writes = rng.randint(40, 60)
+    reads = rng.randint(900, 1_100)
+    unanswered = writes // 2 if is_faulty else 0
+    succeeded = writes - unanswered + reads
+    mean_ms = 2.0
+    return RequestsEvt(
+        succeeded=succeeded,
+        total_ms=succeeded * mean_ms,
+        writes_succeeded=writes - unanswered,
+        writes_unanswered=unanswered,
+        reads_succeeded=reads,
+    )
+
+
+def _refuse_connections(cluster: ScenarioCluster) -> None:
     report = partial(cluster.context.report, cluster.nodes[0])
-
-    def refuse(_: ScenarioCluster) -> None:
-        report(VizEvent(watch=WatchEvt(trouble=WatchEvt.Trouble(address=_ADDRESS, reason="refuses connections"))))
-        over = VizEvent(watch=WatchEvt(trouble_over=WatchEvt.TroubleOver(address=_ADDRESS)))
-        cluster.context.scheduler.after(_FAULT_MS, partial(report, over))
-
-    cluster.schedule_repeatedly(5_000, MINUTE_MS, refuse)
+    trouble = WatchEvt(trouble=WatchEvt.Trouble(address=_ADDRESS, reason="refuses connections"))
+    trouble_over = WatchEvt(trouble_over=WatchEvt.TroubleOver(address=_ADDRESS))
+    report(VizEvent(watch=trouble))
+    cluster.context.scheduler.after(_FAULT_MS, lambda: report(VizEvent(watch=trouble_over)))
 
 
 SCENARIOS: Mapping[str, Scenario] = {
     "failing-requests": Scenario(
         "all nodes report their requests; after 5 s and then every minute, a third of those of one node fail for 20 s",
-        _failing_requests,
+        partial(_start_requests, draw_requests=_failing_requests),
         findings=("requests-failing",),
         needs_planned_nodes=True,
     ),
     "hanging-writes": Scenario(
         "all nodes report their requests; after 5 s and then every minute, half the writes to one node hang for 20 s",
-        _hanging_writes,
+        partial(_start_requests, draw_requests=_hanging_writes),
         findings=("writes-failing", "shard-at-risk"),
         needs_planned_nodes=True,
     ),
     "wrong-address": Scenario(
         "after 5 s and then every minute, a watcher reports for 20 s that an address refuses connections",
-        _wrong_address,
+        repeat_fault(_refuse_connections, first_ms=5_000, every_ms=MINUTE_MS),
         findings=("watch-failing",),
         needs_planned_nodes=True,
     ),
