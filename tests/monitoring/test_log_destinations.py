@@ -1,4 +1,4 @@
-"""Tests of ``vizd.monitoring.log_output``."""
+"""Tests of ``vizd.monitoring.log_destinations``."""
 
 import os
 import signal
@@ -8,8 +8,8 @@ from typing import Any
 
 from twisted.trial.unittest import SynchronousTestCase
 
-from vizd.monitoring import log_output
-from vizd.monitoring.log_output import MAX_OLD_FILES, select_output
+from vizd.monitoring import log_destinations
+from vizd.monitoring.log_destinations import MAX_OLD_FILES, select_output
 
 
 class Reactor:
@@ -61,7 +61,7 @@ class FileTests(SynchronousTestCase):
         self.assertEqual((self.path.read_text(), moved.read_text()), ("newest\n", "old\nnewer\n"))
 
     def test_the_size_of_all_files_is_limited(self) -> None:
-        self.patch(log_output, "MAX_FILE_BYTES", 1_000)
+        self.patch(log_destinations, "MAX_FILE_BYTES", 1_000)
         write = select_output({"logfile": str(self.path)}, Reactor())
         for _ in range(1_000):
             write("info", "x" * 99 + "\n")

@@ -1,4 +1,4 @@
-"""Tests of ``vizd.monitoring.log_output``."""
+"""Tests of ``vizd.monitoring.log_rate_limit``."""
 
 from typing import Any
 
@@ -7,7 +7,7 @@ from twisted.logger import Logger, LogLevel
 from twisted.trial.unittest import SynchronousTestCase
 
 from vizd.monitoring.log_format import message_of
-from vizd.monitoring.log_output import LogRateLimiter
+from vizd.monitoring.log_rate_limit import LogRateLimiter
 
 
 class LogRateLimiterTests(SynchronousTestCase):

@@ -1,4 +1,8 @@
-"""The status of the daemon: ``/health``, ``/ready`` and ``/api/stats``."""
+"""The status of the daemon itself: the answers to ``/health``, ``/ready`` and ``/api/stats``.
+
+An unhealthy daemon should be restarted. One that is not ready should get no new clients. A degraded one has a problem
+that its operator should know of, but it still answers ``/health`` with 200.
+"""
 
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass
@@ -55,7 +59,7 @@ class DaemonStatus:
     :ivar started_s: when the daemon started, by ``monotonic``.
     :ivar is_http_listening: whether the HTTP port is open; ``Vizd`` sets it.
     :ivar log_time: ``None`` for the log of a file, which follows no clock.
-    :ivar certificate_problem: returns that the daemon's certificate expires soon, if it does.
+    :ivar certificate_problem: returns a sentence if the daemon's certificate expires soon, or has expired.
     """
 
     log: ILog
@@ -82,16 +86,26 @@ class DaemonStatus:
         if late_s > MAX_LATE_S:
             reasons = [f"the tick, which stores events, is {late_s:.1f} s late"]
             return 503, {"status": "unhealthy", "version": __version__, "reasons": reasons}
-        failed = self.coalescer.recent_failure
-        reasons = self._stall_reasons() + ([f"{failed}; its events are lost"] if failed else [])
-        reasons += [each.detail for each in self.insight.open_findings() if each.rule == DaemonLate.name]
-        if self.log_time is not None and (problem := self.log_time.problem):
-            reasons.append(problem)
-        if problem := self.certificate_problem():
-            reasons.append(problem)
+        reasons = self._degraded_reasons()
         if reasons:
             return 200, {"status": "degraded", "version": __version__, "reasons": reasons}
         return 200, {"status": "ok", "version": __version__}
+
+    def _degraded_reasons(self) -> list[str]:
+        reasons = self._stall_reasons()
+        tick_failure = self.coalescer.recent_failure
+        if tick_failure:
+            reasons.append(f"{tick_failure}; its events are lost")
+        for finding in self.insight.open_findings():
+            if finding.rule == DaemonLate.name:
+                reasons.append(finding.detail)
+        clock_problem = self.log_time.problem if self.log_time else None
+        if clock_problem:
+            reasons.append(clock_problem)
+        certificate_problem = self.certificate_problem()
+        if certificate_problem:
+            reasons.append(certificate_problem)
+        return reasons
 
     @property
     def stall(self) -> Stall | None:
@@ -107,7 +121,9 @@ class DaemonStatus:
     def _stall_reasons(self) -> list[str]:
         """Return the reason in a list if the log cannot store events, else an empty list."""
         stall = self.stall
-        return [f"nothing has been stored for {stall.duration_s:.0f} s: {stall.reason}"] if stall else []
+        if stall is None:
+            return []
+        return [f"nothing has been stored for {stall.duration_s:.0f} s: {stall.reason}"]
 
     def ready(self) -> tuple[int, dict[str, Any]]:
         """Return the HTTP status and the body of ``/ready``."""

@@ -21,10 +21,13 @@ MAX_TRACEBACK_CHARS = 20_000
 """Of a longer traceback the end is logged, which contains the cause. Deep recursion makes tracebacks long."""
 MAX_FIELDS = 30
 MAX_FIELD_CHARS = 1_000
+MAX_NAME_CHARS = 60
+"""These keep a line of JSON short, whatever a library puts into its events. Names are those of fields and sources."""
 
 _UNPRINTABLE = re.compile("[\0-\x1f\x7f-\x9f\u061c\u200b-\u200f\u2028-\u202e\u2066-\u2069\ufeff\ud800-\udfff]")
 """Control characters, line breaks, surrogates, and characters that are invisible or change the direction of text."""
 _SECRET = re.compile(r"(?i)(\bbearer(?:[.:=]|\s|%20|\+)+|token=)[\w.~+/%=-]+")
+"""A token after ``Bearer`` or ``token=``, as in a header, a WebSocket subprotocol or a URL."""
 _LEGACY_FIELDS = frozenset(("debug", "failure", "format", "isError", "message", "system", "time", "why"))
 """Fields that ``twisted.python.log`` adds to events that it forwards."""
 
@@ -37,21 +40,26 @@ def level_of(event: LogEvent) -> Any:
 def message_of(event: LogEvent) -> str:
     """Return the message in one line, without the traceback."""
     if "log_failure" in event and event.get("log_format") == "{log_text}":
-        text = str(event.get("why") or "Unhandled error")  # ``log_text`` is the traceback, which is added later.
+        # This is an error from ``twisted.python.log``. Its ``log_text`` is the traceback, which is added later.
+        text = str(event.get("why") or "Unhandled error")
     else:
         text = formatEvent(event)
-    return _escape_unprintable(_truncate(_remove_secrets(text), MAX_MESSAGE_CHARS))
+    text = _remove_secrets(text)
+    text = _truncate(text, MAX_MESSAGE_CHARS)
+    return _escape_unprintable(text)
 
 
 def _text(event: LogEvent) -> str:
     """Return a line and, for a failure, its traceback. Those lines are indented, so none looks like a new message."""
-    line = f"{_time(event)} {level_of(event).name:<5} {_source(event):<9} {message_of(event)}\n"
+    lines = [f"{_time(event)} {level_of(event).name:<5} {_source(event):<9} {message_of(event)}\n"]
     traceback = _traceback(event)
-    return line + "".join(f"    {_escape_unprintable(each)}\n" for each in (traceback or "").splitlines())
+    if traceback is not None:
+        lines += [f"    {_escape_unprintable(line)}\n" for line in traceback.splitlines()]
+    return "".join(lines)
 
 
 def _json(event: LogEvent) -> str:
-    """Return a line in ASCII."""
+    """Return a JSON object in one line of printable ASCII."""
     line: dict[str, Any] = {
         "time": _time(event),
         "level": level_of(event).name,
@@ -82,9 +90,10 @@ def _source(event: LogEvent) -> str:
 
     Users filter log lines by source. So each logger names its source, which then does not depend on its module.
     """
-    namespace = str(event.get("log_namespace") or "-")
-    source = namespace.rpartition(".")[2] if namespace.startswith("vizd.") else namespace
-    return _escape_unprintable(_truncate(source, 60))
+    source = str(event.get("log_namespace") or "-")
+    if source.startswith("vizd."):
+        _, _, source = source.rpartition(".")
+    return _escape_unprintable(_truncate(source, MAX_NAME_CHARS))
 
 
 def _traceback(event: LogEvent) -> str | None:
@@ -93,31 +102,36 @@ def _traceback(event: LogEvent) -> str | None:
         return None
     try:
         text = failure.getTraceback()
-    except Exception as why:  # For example, __str__ of the exception raises.
-        text = f"the traceback can't be shown: {type(why).__name__}"
+    except Exception as error:
+        # For example, __str__ of the exception raises.
+        text = f"the traceback can't be shown: {type(error).__name__}"
     return _remove_secrets(text)[-MAX_TRACEBACK_CHARS:]
 
 
 def _fields(event: LogEvent) -> dict[str, Any]:
     names = [name for name in event if not name.startswith("log_") and name not in _LEGACY_FIELDS]
-    return {_truncate(name, 60): _field(event[name]) for name in names[:MAX_FIELDS]}
+    return {_truncate(name, MAX_NAME_CHARS): _field(event[name]) for name in names[:MAX_FIELDS]}
 
 
 def _field(value: object) -> Any:
+    """Return the value of a field as JSON can represent it: as it is, or as text."""
     if value is None or isinstance(value, bool | int):
         return value
     if isinstance(value, float):
         return value if math.isfinite(value) else str(value)
     if isinstance(value, bytes):
-        return _truncate(_remove_secrets(value.decode(errors="backslashreplace")), MAX_FIELD_CHARS)
+        value = value.decode(errors="backslashreplace")
     try:
-        return _truncate(_remove_secrets(str(value)), MAX_FIELD_CHARS)
-    except Exception as why:
-        return f"<{type(value).__name__} that can't be shown: {type(why).__name__}>"
+        text = str(value)
+    except Exception as error:
+        return f"<{type(value).__name__} that can't be shown: {type(error).__name__}>"
+    return _truncate(_remove_secrets(text), MAX_FIELD_CHARS)
 
 
 def _truncate(text: str, max_chars: int) -> str:
-    return text if len(text) <= max_chars else f"{text[: max_chars - 3]}..."
+    if len(text) <= max_chars:
+        return text
+    return f"{text[: max_chars - 3]}..."
 
 
 def _remove_secrets(text: str) -> str:
@@ -125,8 +139,8 @@ def _remove_secrets(text: str) -> str:
 
 
 def _escape_unprintable(text: str) -> str:
-    def escaped(found: re.Match[str]) -> str:
-        code = ord(found[0])
+    def escape(match: re.Match[str]) -> str:
+        code = ord(match[0])
         return f"\\x{code:02x}" if code < 0x100 else f"\\u{code:04x}"
 
-    return _UNPRINTABLE.sub(escaped, text)
+    return _UNPRINTABLE.sub(escape, text)

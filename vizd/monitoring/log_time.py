@@ -33,7 +33,8 @@ class LogTimeCheck:
     @property
     def ahead_ms(self) -> int:
         """The time of the log minus the wall clock; 0 if the log is not ahead."""
-        return max(0, (self._log.head.end_ms or 0) - self._wall_ms())
+        log_ms = self._log.head.end_ms or 0
+        return max(0, log_ms - self._wall_ms())
 
     @property
     def problem(self) -> str | None:
@@ -48,11 +49,13 @@ class LogTimeCheck:
         )
 
     def log_changes(self, _: Window) -> None:
-        """Log when the problem begins and when it ends. A listener of the log."""
-        # Windows vary by some milliseconds, so the end has a lower limit than the beginning.
-        if self._is_logged and self.ahead_ms < MAX_AHEAD_MS // 2:
+        """Log when the problem starts and when it ends. A listener of the log."""
+        if not self._is_logged:
+            problem = self.problem
+            if problem is not None:
+                self._is_logged = True
+                _logger.warn("{text}", text=problem)
+        # The difference varies by some milliseconds, so the problem ends at a lower limit than it starts.
+        elif self.ahead_ms < MAX_AHEAD_MS // 2:
             self._is_logged = False
             _logger.info("the times that the daemon shows are near those of the clock again")
-        elif not self._is_logged and (problem := self.problem):
-            self._is_logged = True
-            _logger.warn("{text}", text=problem)

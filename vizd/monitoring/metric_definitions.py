@@ -33,11 +33,11 @@ class Metric:
     meaning: str
 
 
-def _counter(name: str, meaning: str, *labels: str) -> Metric:
+def _counter(name: str, meaning: str, labels: tuple[str, ...] = ()) -> Metric:
     return Metric(f"norikv_vizd_{name}_total", MetricType.COUNTER, labels, meaning)
 
 
-def _gauge(name: str, meaning: str, *labels: str) -> Metric:
+def _gauge(name: str, meaning: str, labels: tuple[str, ...] = ()) -> Metric:
     return Metric(f"norikv_vizd_{name}", MetricType.GAUGE, labels, meaning)
 
 
@@ -45,20 +45,22 @@ def _histogram(name: str, meaning: str) -> Metric:
     return Metric(f"norikv_vizd_{name}", MetricType.HISTOGRAM, (), meaning)
 
 
-BUILD_INFO = _gauge("build_info", "Always 1. The labels contain the running versions.", "version", "python")
+BUILD_INFO = _gauge("build_info", "Always 1. The labels contain the running versions.", labels=("version", "python"))
 READY = _gauge("ready", "1 if /ready returns 200, else 0.")
 
-EVENTS = _counter("events", "Events stored in the log.", "type")
+EVENTS = _counter("events", "Events stored in the log.", labels=("type",))
 EVENTS_DUPLICATE = _counter("events_duplicate", "Events that were received again. They are stored once.")
 EVENTS_INVALID = _counter("events_invalid", "Events rejected because a field was invalid.")
 EVENTS_UNKNOWN = _counter("events_unknown", "Events of kinds that this version does not know. They are not stored.")
 EVENTS_LOST = _counter(
     "events_lost",
     "Events that a node dropped or that never arrived. Beyond 1,000 nodes, further nodes are `other`.",
-    "node",
+    labels=("node",),
 )
 WINDOWS = _counter("windows", "Windows appended to the log.")
-PUBLISHERS = _gauge("publishers", "Open streams of nodes. `silent`: the daemon has received nothing for 5 s.", "state")
+PUBLISHERS = _gauge(
+    "publishers", "Open streams of nodes. `silent`: the daemon has received nothing for 5 s.", labels=("state",)
+)
 
 TICK_LATENESS = _histogram("tick_lateness_seconds", "Delay of a tick beyond --coalesce-ms after the previous tick.")
 TICK_DURATION = _histogram("tick_duration_seconds", "Duration of a tick, which appends the received events to the log.")
@@ -66,7 +68,7 @@ TICK_FAILURES = _counter("tick_failures", "Failed ticks. Their events are lost, 
 INBOX_EVENTS = _gauge("inbox_events", "Events that are waiting for the next tick.")
 INBOX_LIMIT = _gauge("inbox_limit_events", "Number of waiting events at which the daemon stops reading from nodes.")
 
-LOG_INFO = _gauge("log_info", "Always 1. Daemons that share a log in Redis have the same label.", "log")
+LOG_INFO = _gauge("log_info", "Always 1. Daemons that share a log in Redis have the same label.", labels=("log",))
 LOG_BYTES = _gauge("log_bytes", "Estimated size of the log, in memory or on disk.")
 LOG_LIMIT = _gauge("log_limit_bytes", "Maximum size of the log (--buffer-mb).")
 LOG_WINDOWS = _gauge("log_windows", "Windows in the log.")
@@ -78,104 +80,96 @@ LOG_STALLED = _gauge("log_stalled_seconds", "Time since the daemon could last st
 LOG_AHEAD = _gauge("log_ahead_seconds", "How far the time of the log is ahead of the clock, after that has gone back.")
 LOG_WAITING = _gauge("log_waiting_windows", "Windows that are waiting to be stored.")
 
-CLIENTS = _gauge("clients", "Connected WebSocket clients.", "encoding")
+CLIENTS = _gauge("clients", "Connected WebSocket clients.", labels=("encoding",))
 CLIENTS_LIMIT = _gauge("clients_limit", "Maximum number of clients (--max-clients).")
 CLIENT_LAG = _gauge(
     "client_lag_seconds",
     "Lag of clients: the time that the next window of a client has been in the log. `rank` 0.5 is the median of all"
     " clients, and 1 the slowest client.",
-    "rank",
+    labels=("rank",),
 )
-GAPS = _counter("gaps", "Gaps reported to clients.", "reason")
-CLOSES = _counter("client_closes", "Closed connections of clients, by WebSocket close code.", "code")
-SENT_BYTES = _counter("sent_bytes", "Bytes sent to clients, without the framing of WebSocket and TLS.", "encoding")
-SENT_FRAMES = _counter("sent_frames", "Messages sent to clients.", "encoding")
-SENT_BATCHES = _counter("sent_batches", "Messages with events that were sent to clients.", "encoding")
-SENT_EVENTS = _counter("sent_events", "Events sent to clients.", "encoding")
+GAPS = _counter("gaps", "Gaps reported to clients.", labels=("reason",))
+CLOSES = _counter("client_closes", "Closed connections of clients, by WebSocket close code.", labels=("code",))
+SENT_BYTES = _counter(
+    "sent_bytes", "Bytes sent to clients, without the framing of WebSocket and TLS.", labels=("encoding",)
+)
+SENT_FRAMES = _counter("sent_frames", "Messages sent to clients.", labels=("encoding",))
+SENT_BATCHES = _counter("sent_batches", "Messages with events that were sent to clients.", labels=("encoding",))
+SENT_EVENTS = _counter("sent_events", "Events sent to clients.", labels=("encoding",))
 
 STALE = _gauge("stale", "1 while the daemon stores no new events, so that the state of the cluster is not known.")
 NODES = _gauge(
     "nodes",
     "Members of the cluster by their verdict, see docs/reference/verdicts.md. While the daemon is stale, those that"
     " were `up` count as `stale`.",
-    "verdict",
+    labels=("verdict",),
 )
 SHARDS = _gauge(
     "shards",
     "Shards by whether they take writes, and the reason; see docs/reference/verdicts.md. While the daemon is stale,"
     " those that took writes count as `unknown`, with the reason `stale`.",
-    "writes",
-    "reason",
+    labels=("writes", "reason"),
 )
 SHARDS_AT_RISK = _gauge("shards_at_risk", "Shards whose `writes` is `unknown`, and that probably take no writes.")
-LED_SHARDS = _gauge("node_led_shards", "Shards that a node leads.", "node", "number")
+LED_SHARDS = _gauge("node_led_shards", "Shards that a node leads.", labels=("node", "number"))
 FSYNC = _gauge(
     "node_fsync_seconds",
     "Duration of the fsyncs of a node in the last 50 to 60 s. `rank` 0.5 is the median, and 1 the slowest. A node"
     " without fsyncs has no series.",
-    "node",
-    "number",
-    "rank",
+    labels=("node", "number", "rank"),
 )
 REQUESTS = _gauge(
     "node_requests_per_second",
     "gRPC requests that a watched node has answered in the last 50 to 60 s. `status` is `success`, `not_leader` or"
     " `error`.",
-    "node",
-    "number",
-    "status",
+    labels=("node", "number", "status"),
 )
 OPERATIONS = _gauge(
     "node_operations_per_second",
     "The same requests by `operation`: `write` or `read`. `status` can also be `unanswered`: they hang, were cancelled"
     " or were invalid.",
-    "node",
-    "number",
-    "operation",
-    "status",
+    labels=("node", "number", "operation", "status"),
 )
 REQUEST_DURATION = _gauge(
     "node_request_mean_seconds",
     "Mean duration of these requests. A node without requests has no series.",
-    "node",
-    "number",
+    labels=("node", "number"),
 )
 
-FINDINGS = _gauge("findings_open", "Open findings, see docs/reference/insight.md.", "rule", "severity")
-FINDINGS_OPENED = _counter("findings_opened", "Findings opened since the start of the daemon.", "rule", "severity")
-INCIDENTS = _gauge("incidents_open", "Open incidents.", "severity")
+FINDINGS = _gauge("findings_open", "Open findings, see docs/reference/insight.md.", labels=("rule", "severity"))
+FINDINGS_OPENED = _counter(
+    "findings_opened", "Findings opened since the start of the daemon.", labels=("rule", "severity")
+)
+INCIDENTS = _gauge("incidents_open", "Open incidents.", labels=("severity",))
 INCIDENT_INFO = _gauge(
     "incident_info",
     "Always 1. There is a series for each open incident, but for at most 20: the worst ones, and of these the newest.",
-    "id",
-    "severity",
-    "title",
+    labels=("id", "severity", "title"),
 )
 SILENCE = _gauge("silence_remaining_seconds", "Time until the silence for the whole cluster ends; 0 without one.")
 NODE_SILENCE = _gauge(
     "node_silence_remaining_seconds",
     "Time until the last silence that names a node ends. A node without one has no series.",
-    "node",
-    "number",
+    labels=("node", "number"),
 )
 NOTIFICATIONS = _counter(
     "notifications",
     "Messages to the receiver in a line of --notify-file. `result` is `sent`, `failed` for each attempt, or `dropped`"
     " for an incident whose end it has not accepted for a day.",
-    "line",
-    "service",
-    "result",
+    labels=("line", "service", "result"),
 )
 HEARTBEATS = _counter(
     "heartbeats",
     "Requests to --heartbeat-url. `result` is `sent`, `failed`, or `withheld` for each minute in which the daemon could"
     " not store, judge or notify.",
-    "result",
+    labels=("result",),
 )
 ARCHIVE_ERRORS = _counter("archive_errors", "Failures to write, read or delete a file of the archive of incidents.")
-RULE_HAS_DATA = _gauge("rule_has_data", "1 if the rule has received input. With 0 it cannot detect anything.", "rule")
+RULE_HAS_DATA = _gauge(
+    "rule_has_data", "1 if the rule has received input. With 0 it cannot detect anything.", labels=("rule",)
+)
 
-REFUSALS = _counter("refusals", "Refused requests, connections and streams, by error code.", "reason")
+REFUSALS = _counter("refusals", "Refused requests, connections and streams, by error code.", labels=("reason",))
 
 METRICS = tuple(value for value in vars().values() if isinstance(value, Metric))
-"""In the order of this module."""
+"""All metrics above, in their order, which is also that of the table in the manual."""

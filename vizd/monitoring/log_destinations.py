@@ -1,0 +1,102 @@
+"""Where the daemon's log lines go: to standard output, to a rotated file, or to syslog.
+
+The options of ``twistd`` select the destination, as they do for any other Twisted application.
+"""
+
+import os
+import signal
+import sys
+import syslog
+from collections.abc import Callable, Mapping
+from io import TextIOWrapper
+from pathlib import Path
+from typing import Any
+
+from twisted.python.logfile import LogFile
+
+__all__ = ["Output", "select_output"]
+
+Output = Callable[[str, str], None]
+"""Writes a message. The arguments are the name of its level, and one or more lines."""
+
+MAX_FILE_BYTES = 10 << 20
+MAX_OLD_FILES = 10
+"""A file is rotated at ``MAX_FILE_BYTES``, and ``MAX_OLD_FILES`` old ones are kept: at most 110 MiB, enough for days
+of normal operation."""
+_PRIORITIES = {
+    "debug": syslog.LOG_DEBUG,
+    "info": syslog.LOG_INFO,
+    "warn": syslog.LOG_WARNING,
+    "error": syslog.LOG_ERR,
+    "critical": syslog.LOG_CRIT,
+}
+
+
+class _LogFile(LogFile):
+    """A log file that other programs may move."""
+
+    def rotate_or_reopen(self) -> None:
+        """Rotate the file. If another program has moved it, create a new one under its name."""
+        if not self.reopen_if_moved():
+            self.rotate()
+
+    def reopen_if_moved(self) -> bool:
+        """If another program has moved the file, create a new one under its name. Return whether it has."""
+        try:
+            is_in_place = os.path.samestat(Path(self.path).stat(), os.fstat(self._file.fileno()))
+        except FileNotFoundError:
+            is_in_place = False
+        if is_in_place:
+            return False
+        self.reopen()
+        return True
+
+
+def select_output(twistd: Mapping[str, Any], reactor: Any) -> Output:
+    """Return the output that the options of ``twistd`` select.
+
+    :param twistd: its options ``syslog``, ``prefix``, ``logfile`` and ``nodaemon``.
+    :raises SystemExit: the file cannot be opened, or the output would be lost; with a message of one line.
+    """
+    if twistd.get("syslog"):
+        syslog.openlog(twistd.get("prefix") or "norikv-vizd", syslog.LOG_PID, syslog.LOG_DAEMON)
+        return _to_syslog
+    path = twistd.get("logfile") or ""
+    if twistd.get("nodaemon") and path in ("", "-"):
+        return _to_stdout()
+    if path == "-":
+        raise SystemExit("vizd: --logfile: '-' is wrong: a background process has no stdout; use a file, or --nodaemon")
+    return _to_log_file(path, reactor)
+
+
+def _to_log_file(path: str, reactor: Any) -> Output:
+    """Open the log file. From now on, SIGUSR1 rotates it, and SIGHUP reopens it if it has been moved."""
+    try:
+        file = _LogFile.fromFullPath(path or "twistd.log", rotateLength=MAX_FILE_BYTES, maxRotatedFiles=MAX_OLD_FILES)
+    except OSError as error:
+        raise SystemExit(
+            f"vizd: --logfile: {path!r} is wrong: {error.strerror}; use a file that can be written"
+        ) from None
+    signal.signal(signal.SIGUSR1, lambda *_: reactor.callFromThread(file.rotate_or_reopen))
+    signal.signal(signal.SIGHUP, lambda *_: reactor.callFromThread(file.reopen_if_moved))
+    return _to_file(file)
+
+
+def _to_file(file: Any) -> Output:
+    def write(_: str, lines: str) -> None:
+        file.write(lines)
+        file.flush()
+
+    return write
+
+
+def _to_stdout() -> Output:
+    if isinstance(sys.stdout, TextIOWrapper):
+        # Some terminals cannot show all characters.
+        sys.stdout.reconfigure(errors="backslashreplace")
+    return _to_file(sys.stdout)
+
+
+def _to_syslog(level: str, lines: str) -> None:
+    for line in lines.splitlines():
+        syslog.syslog(_PRIORITIES.get(level, syslog.LOG_INFO), line)
