@@ -29,4 +29,6 @@ class DurationHistogram:
 
     def cumulative(self) -> Iterator[tuple[str, int]]:
         """Return each bound as text, ``+Inf`` last, with the number of durations that are not above it."""
-        return zip((*map(str, BOUNDS_S), "+Inf"), accumulate(self._counts), strict=True)
+        labels = [str(bound) for bound in BOUNDS_S]
+        labels.append("+Inf")
+        return zip(labels, accumulate(self._counts), strict=True)

@@ -1,10 +1,10 @@
-"""Measure for how long this process has received messages, to decide whether others are silent."""
+"""A clock that runs only while this process can receive messages, to decide whether its peers are silent."""
 
 __all__ = ["ListeningTime"]
 
 
 class ListeningTime:
-    """Count the seconds in which this process received messages.
+    """Counts the seconds in which this process was able to receive messages.
 
     A process that was paused has received nothing in the meantime, and its peers may have been paused with it.
     Therefore at most ``max_step_s`` counts between two calls of ``count_until``.
@@ -15,7 +15,7 @@ class ListeningTime:
 
     def __init__(self, now_s: float, max_step_s: float) -> None:
         """
-        :param now_s: a clock that does not jump.
+        :param now_s: the current time, by a clock that does not jump.
         :param max_step_s: a little more than the usual time between two calls of ``count_until``.
         """
         self.counted_until_s = now_s
@@ -24,5 +24,6 @@ class ListeningTime:
 
     def count_until(self, now_s: float) -> None:
         """Count the time until ``now_s``. Everything that was sent until then must have been received."""
-        self.seconds += max(0.0, min(now_s - self.counted_until_s, self._max_step_s))
+        elapsed_s = max(0.0, now_s - self.counted_until_s)
+        self.seconds += min(elapsed_s, self._max_step_s)
         self.counted_until_s = now_s

@@ -35,23 +35,35 @@ async def connect_to_host(
     :raises Exception: all attempts have failed. The error of a server that was reached is preferred to a
         ``ConnectError``.
     """
-    attempts = []
-    for index, address in enumerate((await _resolve(reactor, host, port, timeout_s))[:MAX_ADDRESSES]):
-        kind = TCP6ClientEndpoint if isinstance(address, IPv6Address) else TCP4ClientEndpoint
-        endpoint = kind(reactor, address.host, address.port, timeout_s)
-        attempts.append(
-            deferLater(reactor, index * NEXT_ATTEMPT_S, lambda each: ensureDeferred(attempt(each)), endpoint)
-        )
+
+    def start_attempt(address: Any) -> Deferred[T]:
+        endpoint_type = TCP6ClientEndpoint if isinstance(address, IPv6Address) else TCP4ClientEndpoint
+        endpoint = endpoint_type(reactor, address.host, address.port, timeout_s)
+        return ensureDeferred(attempt(endpoint))
+
+    addresses = await _resolve(reactor, host, port, timeout_s)
+    attempts = [
+        deferLater(reactor, index * NEXT_ATTEMPT_S, start_attempt, address)
+        for index, address in enumerate(addresses[:MAX_ADDRESSES])
+    ]
+    # The outcome is a tuple of the first result and its index, or else a list with the failures of all attempts.
     outcome: Any = await DeferredList(attempts, fireOnOneCallback=True, consumeErrors=True)
-    if isinstance(outcome, tuple):
-        for each in attempts:
-            each.cancel()
-        result: T = outcome[0]
-        return result
-    errors = [failure.value for _, failure in outcome]
-    if any(isinstance(each, CancelledError | error.ConnectingCancelledError) for each in errors):
-        raise CancelledError
-    raise min(errors, key=lambda each: isinstance(each, error.ConnectError))
+    if not isinstance(outcome, tuple):
+        raise _error_to_report([failure.value for _, failure in outcome])
+    for deferred in attempts:
+        deferred.cancel()
+    result: T = outcome[0]
+    return result
+
+
+def _error_to_report(errors: list[BaseException]) -> BaseException:
+    """Return a cancellation if there was one; else the error of a server that was reached; else the first error."""
+    if any(isinstance(cause, CancelledError | error.ConnectingCancelledError) for cause in errors):
+        return CancelledError()
+    for cause in errors:
+        if not isinstance(cause, error.ConnectError):
+            return cause
+    return errors[0]
 
 
 @implementer(IResolutionReceiver)
@@ -77,12 +89,13 @@ class _Addresses:
 
 async def _resolve(reactor: Any, host: str, port: int, timeout_s: float) -> list[Any]:
     try:
-        host.encode("idna")  # With this error, Twisted's resolver would never answer.
+        # For a name that can't be encoded, Twisted's resolver would never answer.
+        host.encode("idna")
     except UnicodeError:
         raise error.DNSLookupError(f"invalid host name: {host}") from None
-    addresses = _Addresses()
-    reactor.nameResolver.resolveHostName(addresses, host, port)
-    found = await addresses.complete.addTimeout(timeout_s, reactor, lambda *_: [])
-    if not found:
+    receiver = _Addresses()
+    reactor.nameResolver.resolveHostName(receiver, host, port)
+    addresses = await receiver.complete.addTimeout(timeout_s, reactor, onTimeoutCancel=lambda *_: [])
+    if not addresses:
         raise error.DNSLookupError(f"no address was found for {host}")
-    return found
+    return addresses

@@ -1,4 +1,4 @@
-"""The content of text files as editors and shells on any system save them."""
+"""Reads text files that users write, such as token files, in the encodings that editors and shells save them in."""
 
 import codecs
 
@@ -16,5 +16,6 @@ def to_utf8(content: bytes) -> bytes:
     if content.startswith((codecs.BOM_UTF16_LE, codecs.BOM_UTF16_BE)):
         return content.decode("utf-16", errors="replace").encode()
     if len(content) >= 2 and content[:2].count(0) == 1:
-        return content.decode("utf-16-le" if content[0] else "utf-16-be", errors="replace").encode()
+        encoding = "utf-16-be" if content[0] == 0 else "utf-16-le"
+        return content.decode(encoding, errors="replace").encode()
     return content
