@@ -32,11 +32,12 @@ ONEOF_FIELDS = """\
     PinCount pin_count = 102;
 """
 ENTRY = """\
-        _kind("FilterRebuild", "level u8, size u64, complete bool", PHASE, "node shard level",
+        _kind("FilterRebuild", PHASE, fields="level u8, size u64, complete bool", key="node shard level",
               text="L{level} filter rebuilt, complete: {complete}, [{size:bytes}]"),
-        _kind("SnapshotPin", "size u64, level u8, name string", TRANSITION, "name node", expires_after_ms=1_000,
-              text="snapshot {name} pinned, [{size:bytes}]"),
-        _kind("PinCount", "slot u32, count u32, level u8", GAUGE, "publisher level slot", text="{count} pins"),
+        _kind("SnapshotPin", TRANSITION, fields="size u64, level u8, name string", key="name node",
+              expires_after_ms=1_000, text="snapshot {name} pinned, [{size:bytes}]"),
+        _kind("PinCount", GAUGE, fields="slot u32, count u32, level u8", key="publisher level slot",
+              text="{count} pins"),
 """
 """The keys of the second and third kind contain a field after others, the last field, and values in another order."""
 EVENT = {
@@ -87,7 +88,7 @@ class NewEventTests(SynchronousTestCase):
         self.tree = CopiedTree(Path(self.mktemp()))
         self.tree.insert(PROTO, MESSAGE, before="  message L0Stall {\n")
         self.tree.insert(PROTO, ONEOF_FIELDS, before="  }\n}\n\nmessage RaftEvt {\n")
-        self.tree.insert("vizd/events/catalogue.py", ENTRY, before='    )),\n    EventType("Raft"')
+        self.tree.insert("vizd/events/catalogue.py", ENTRY, before="    ),\n)\n\n_RAFT = ")
         self.tree.run("python", "tools/generate.py")
 
     def test_an_event_of_a_new_kind_reaches_all_clients_and_documents(self) -> None:

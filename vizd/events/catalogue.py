@@ -22,7 +22,10 @@ __all__ = [
     "TYPES_BY_NAME",
 ]
 
-TRANSITION, PHASE, GAUGE, LOG = EventClass
+TRANSITION = EventClass.TRANSITION
+PHASE = EventClass.PHASE
+GAUGE = EventClass.GAUGE
+LOG = EventClass.LOG
 
 REASON_TEXTS = {"MemtableSize": "memtable full", "WalAge": "WAL old", "Manual": "manual"}
 """How the values of type ``reason`` are described to people."""
@@ -30,123 +33,328 @@ REASON_TEXTS = {"MemtableSize": "memtable full", "WalAge": "WAL old", "Manual": 
 
 def _kind(
     name: str,
-    fields: str,
     event_class: EventClass,
+    *,
+    fields: str = "",
     key: str = "",
     lifecycle: str = "",
-    *,
     text: str,
     page_text: str = "",
     subject: str = "",
     matches_publisher: bool = False,
     expires_after_ms: int | None = None,
 ) -> Kind:
-    """Return a kind; ``fields`` and ``key`` are texts such as ``"seg u64, ms u32"`` and ``"node shard"``."""
+    """Return a ``Kind``, whose docstring describes the parameters.
+
+    :param name: empty for a type that has only this kind.
+    :param fields: a text such as ``"seg u64, ms u32"``.
+    :param key: a text such as ``"node shard"``.
+    """
     return Kind(
-        name,
-        parse_fields(fields),
-        event_class,
-        text,
-        tuple(key.split()),
-        lifecycle or name,
-        subject,
-        matches_publisher,
-        expires_after_ms,
-        page_text,
+        name=name,
+        fields=parse_fields(fields),
+        event_class=event_class,
+        text=text,
+        key=tuple(key.split()),
+        lifecycle=lifecycle or name,
+        subject=subject,
+        matches_publisher=matches_publisher,
+        expires_after_ms=expires_after_ms,
+        page_text=page_text,
     )
 
 
-TYPES = (
-    EventType("Wal", "wal", parse_fields("node u32, seg u64"), subject="node", shard=OWNER_SHARD, kinds=(
-        _kind("SegmentRoll", "bytes u64", LOG, text="segment rolled, [{bytes:bytes}]"),
-        _kind("Fsync", "ms u32", GAUGE, "node shard", text="fsync [{ms:ms}]"),
-        _kind("CorruptionTruncated", "", TRANSITION, "node shard", expires_after_ms=LOG_AGE,
-              text="corrupt tail truncated", page_text="tail cut after a crash"),
-        _kind("SegmentGc", "", LOG, text="segment removed"),
-    )),
-    EventType("Compaction", "compaction", parse_fields("node u32, level u8"), subject="node", shard=OWNER_SHARD,
-              label="Comp", kinds=(
-        _kind("Scheduled", "", PHASE, "node shard level", "compaction", text="{level:levels} queued"),
-        _kind("Start", "", PHASE, "node shard level", "compaction", text="{level:levels} started"),
-        _kind("Progress", "pct u8", PHASE, "node shard level", "compaction", text="{level:levels} {pct:percent}"),
-        _kind("Finish", "in_bytes u64, out_bytes u64", PHASE, "node shard level", "compaction",
-              text="{level:levels} done, [{in_bytes,out_bytes:bytes_change}]"),
-        _kind("BanditSelection",
-              "slot_id u32, explored bool, ucb_score f64, avg_reward f64, selection_count u64",
-              GAUGE, "node shard level slot_id", text="L{level} selects slot {slot_id}"),
-        _kind("BanditReward", "slot_id u32, reward f64, bytes_written u64, heat_score f32",
-              GAUGE, "node shard level slot_id", text="L{level} slot {slot_id} reward [{reward}]"),
-        _kind("GuardRebalance",
-              "old_guard_count u64, new_guard_count u64, total_files u64, imbalance_ratio f64",
-              LOG, text="L{level} guards, [{old_guard_count,new_guard_count:change}]"),
-    )),
-    EventType("Lsm", "lsm", parse_fields("node u32"), subject="node", shard=OWNER_SHARD, kinds=(
-        _kind("FlushTriggered", "reason reason, memtable_bytes u64", LOG, text="flush requested: [{reason}]"),
-        _kind("FlushStart", "seqno_min u64, seqno_max u64", PHASE, "node shard", "flush", text="flush started"),
-        _kind("FlushComplete", "file_number u64, bytes u64, entries u64", PHASE, "node shard", "flush",
-              text="flush done, [{bytes:bytes}]"),
+_WAL = EventType(
+    name="Wal",
+    oneof_field="wal",
+    fields=parse_fields("node u32, seg u64"),
+    subject="node",
+    shard=OWNER_SHARD,
+    kinds=(
+        _kind("SegmentRoll", LOG, fields="bytes u64", text="segment rolled, [{bytes:bytes}]"),
+        _kind("Fsync", GAUGE, fields="ms u32", key="node shard", text="fsync [{ms:ms}]"),
+        _kind(
+            "CorruptionTruncated",
+            TRANSITION,
+            key="node shard",
+            expires_after_ms=LOG_AGE,
+            text="corrupt tail truncated",
+            page_text="tail cut after a crash",
+        ),
+        _kind("SegmentGc", LOG, text="segment removed"),
+    ),
+)
+
+_COMPACTION = EventType(
+    name="Compaction",
+    oneof_field="compaction",
+    fields=parse_fields("node u32, level u8"),
+    subject="node",
+    shard=OWNER_SHARD,
+    label="Comp",
+    kinds=(
+        _kind("Scheduled", PHASE, key="node shard level", lifecycle="compaction", text="{level:levels} queued"),
+        _kind("Start", PHASE, key="node shard level", lifecycle="compaction", text="{level:levels} started"),
+        _kind(
+            "Progress",
+            PHASE,
+            fields="pct u8",
+            key="node shard level",
+            lifecycle="compaction",
+            text="{level:levels} {pct:percent}",
+        ),
+        _kind(
+            "Finish",
+            PHASE,
+            fields="in_bytes u64, out_bytes u64",
+            key="node shard level",
+            lifecycle="compaction",
+            text="{level:levels} done, [{in_bytes,out_bytes:bytes_change}]",
+        ),
+        _kind(
+            "BanditSelection",
+            GAUGE,
+            fields="slot_id u32, explored bool, ucb_score f64, avg_reward f64, selection_count u64",
+            key="node shard level slot_id",
+            text="L{level} selects slot {slot_id}",
+        ),
+        _kind(
+            "BanditReward",
+            GAUGE,
+            fields="slot_id u32, reward f64, bytes_written u64, heat_score f32",
+            key="node shard level slot_id",
+            text="L{level} slot {slot_id} reward [{reward}]",
+        ),
+        _kind(
+            "GuardRebalance",
+            LOG,
+            fields="old_guard_count u64, new_guard_count u64, total_files u64, imbalance_ratio f64",
+            text="L{level} guards, [{old_guard_count,new_guard_count:change}]",
+        ),
+    ),
+)
+
+_LSM = EventType(
+    name="Lsm",
+    oneof_field="lsm",
+    fields=parse_fields("node u32"),
+    subject="node",
+    shard=OWNER_SHARD,
+    kinds=(
+        _kind("FlushTriggered", LOG, fields="reason reason, memtable_bytes u64", text="flush requested: [{reason}]"),
+        _kind(
+            "FlushStart",
+            PHASE,
+            fields="seqno_min u64, seqno_max u64",
+            key="node shard",
+            lifecycle="flush",
+            text="flush started",
+        ),
+        _kind(
+            "FlushComplete",
+            PHASE,
+            fields="file_number u64, bytes u64, entries u64",
+            key="node shard",
+            lifecycle="flush",
+            text="flush done, [{bytes:bytes}]",
+        ),
         # A stall is reported repeatedly while it lasts; its end is not reported.
-        _kind("L0Stall", "file_count u64, threshold u64", PHASE, "node shard", expires_after_ms=5_000,
-              text="L0 stall, {file_count} files"),
-        _kind("L0AdmissionStart", "file_number u64", LOG, text="L0 admission started"),
-        _kind("L0AdmissionComplete", "file_number u64, target_slot u32", LOG, text="L0 file in slot {target_slot}"),
-        _kind("GuardAdjustment", "level u8, new_guard_count u64", PHASE, "node shard level",
-              text="L{level} has {new_guard_count} guards"),
-        _kind("WritePressureUpdate", "ratio f32, high bool, threshold f32", GAUGE, "node shard",
-              expires_after_ms=60_000, text="pressure {ratio}"),
-    )),
-    EventType("Raft", "raft", parse_fields("shard u32, term u64"), shard="shard", kinds=(
-        _kind("VoteReq", "from u32 = from_node", LOG, subject="from",
-              text="{from:node} asks for votes, [term {term}]"),
-        _kind("VoteGranted", "from u32 = from_node", LOG, subject="from",
-              text="{from:node} grants {publisher:node}, [term {term}]"),
-        _kind("LeaderElected", "node u32", TRANSITION, "shard", "leadership", subject="node", matches_publisher=True,
-              text="{node,publisher:node} elected, [term {term}]"),
-        _kind("StepDown", "", TRANSITION, "shard", "leadership", text="{publisher:node} steps down, [term {term}]"),
-    )),
-    EventType("Swim", "swim", parse_fields("node u32"), subject="node", has_enum_kind=True, kinds=(
-        _kind("Alive", "", TRANSITION, "node", "membership", text="alive"),
-        _kind("Suspect", "", TRANSITION, "node", "membership", text="suspect"),
-        _kind("Confirm", "", TRANSITION, "node", "membership", expires_after_ms=LOG_AGE, text="confirmed dead"),
-        _kind("Leave", "", TRANSITION, "node", "membership", expires_after_ms=LOG_AGE, text="left"),
-    )),
-    EventType("Shard", "shard", parse_fields("shard u32"), shard="shard", has_enum_kind=True, kinds=(
-        _kind("Plan", "", TRANSITION, "shard", "move", text="move planned"),
-        _kind("SnapshotStart", "", TRANSITION, "shard", "move", text="snapshot started"),
-        _kind("SnapshotDone", "", TRANSITION, "shard", "move", text="snapshot done"),
-        _kind("Cutover", "", TRANSITION, "shard", "move", text="cut over"),
-    )),
-    EventType("Cache", "cache", parse_fields("name string, hit_ratio f32"), kinds=(
-        _kind("", "", GAUGE, "publisher name", "cache", text="{name} cache, [{hit_ratio} hit]"),
-    )),
-    EventType("SlotHeat", "slot_heat", parse_fields("node u32, level u8, slot u32, heat f32, k u8"),
-              subject="node", shard=OWNER_SHARD, count_name="heat", label="Heat", kinds=(
-        _kind("", "", GAUGE, "node shard level slot", "heat", text="L{level} slot {slot} heat [{heat}]"),
-    )),
-    EventType("Requests", "requests",
-              parse_fields("node u32, interval_ms u32, succeeded u32, not_leader u32, failed u32, total_ms f64,"
-                           " writes_succeeded u32?, writes_not_leader u32?, writes_failed u32?, writes_unanswered u32?,"
-                           " reads_succeeded u32?, reads_not_leader u32?, reads_failed u32?, reads_unanswered u32?"),
-              subject="node", label="Req", kinds=(
-        _kind("", "", GAUGE, "node", "requests", expires_after_ms=60_000,
-              text="requests: {succeeded} succeeded, {not_leader} not leader, {failed} failed; writes:"
-                   " {writes_succeeded} succeeded, {writes_failed} failed, [{writes_unanswered} unanswered]",
-              page_text="requests: {succeeded} succeeded, {not_leader} not leader, [{failed} failed]"),
-    )),
-    EventType("Watch", "watch", parse_fields("node u32"), subject="node", shard=OWNER_SHARD, kinds=(
-        _kind("Leads", "", TRANSITION, "node shard", "role", text="seen as leader"),
-        _kind("Follows", "", TRANSITION, "node shard", "role", text="seen open, not leader"),
-        _kind("Position", "term u64, commit_index u64", GAUGE, "node shard",
-              text="commit index {commit_index}, [term {term}]"),
-        _kind("Peer", "name string", TRANSITION, "node", expires_after_ms=LOG_AGE,
-              text="listed as a member by {publisher:node}"),
-        _kind("Trouble", "address string, reason string, cause string?", PHASE, "address", "trouble",
-              expires_after_ms=60_000, text="{address} {reason}"),
-        _kind("TroubleOver", "address string", PHASE, "address", "trouble", expires_after_ms=60_000,
-              text="{address} can be watched"),
-        _kind("Located", "address string", TRANSITION, "node", expires_after_ms=LOG_AGE, text="watched at {address}"),
-    )),
-)  # fmt: skip
+        _kind(
+            "L0Stall",
+            PHASE,
+            fields="file_count u64, threshold u64",
+            key="node shard",
+            expires_after_ms=5_000,
+            text="L0 stall, {file_count} files",
+        ),
+        _kind("L0AdmissionStart", LOG, fields="file_number u64", text="L0 admission started"),
+        _kind(
+            "L0AdmissionComplete", LOG, fields="file_number u64, target_slot u32", text="L0 file in slot {target_slot}"
+        ),
+        _kind(
+            "GuardAdjustment",
+            PHASE,
+            fields="level u8, new_guard_count u64",
+            key="node shard level",
+            text="L{level} has {new_guard_count} guards",
+        ),
+        _kind(
+            "WritePressureUpdate",
+            GAUGE,
+            fields="ratio f32, high bool, threshold f32",
+            key="node shard",
+            expires_after_ms=60_000,
+            text="pressure {ratio}",
+        ),
+    ),
+)
+
+_RAFT = EventType(
+    name="Raft",
+    oneof_field="raft",
+    fields=parse_fields("shard u32, term u64"),
+    shard="shard",
+    kinds=(
+        _kind(
+            "VoteReq",
+            LOG,
+            fields="from u32 = from_node",
+            subject="from",
+            text="{from:node} asks for votes, [term {term}]",
+        ),
+        _kind(
+            "VoteGranted",
+            LOG,
+            fields="from u32 = from_node",
+            subject="from",
+            text="{from:node} grants {publisher:node}, [term {term}]",
+        ),
+        _kind(
+            "LeaderElected",
+            TRANSITION,
+            fields="node u32",
+            key="shard",
+            lifecycle="leadership",
+            subject="node",
+            matches_publisher=True,
+            text="{node,publisher:node} elected, [term {term}]",
+        ),
+        _kind(
+            "StepDown",
+            TRANSITION,
+            key="shard",
+            lifecycle="leadership",
+            text="{publisher:node} steps down, [term {term}]",
+        ),
+    ),
+)
+
+_SWIM = EventType(
+    name="Swim",
+    oneof_field="swim",
+    fields=parse_fields("node u32"),
+    subject="node",
+    has_enum_kind=True,
+    kinds=(
+        _kind("Alive", TRANSITION, key="node", lifecycle="membership", text="alive"),
+        _kind("Suspect", TRANSITION, key="node", lifecycle="membership", text="suspect"),
+        _kind(
+            "Confirm", TRANSITION, key="node", lifecycle="membership", expires_after_ms=LOG_AGE, text="confirmed dead"
+        ),
+        _kind("Leave", TRANSITION, key="node", lifecycle="membership", expires_after_ms=LOG_AGE, text="left"),
+    ),
+)
+
+_SHARD = EventType(
+    name="Shard",
+    oneof_field="shard",
+    fields=parse_fields("shard u32"),
+    shard="shard",
+    has_enum_kind=True,
+    kinds=(
+        _kind("Plan", TRANSITION, key="shard", lifecycle="move", text="move planned"),
+        _kind("SnapshotStart", TRANSITION, key="shard", lifecycle="move", text="snapshot started"),
+        _kind("SnapshotDone", TRANSITION, key="shard", lifecycle="move", text="snapshot done"),
+        _kind("Cutover", TRANSITION, key="shard", lifecycle="move", text="cut over"),
+    ),
+)
+
+_CACHE = EventType(
+    name="Cache",
+    oneof_field="cache",
+    fields=parse_fields("name string, hit_ratio f32"),
+    kinds=(_kind("", GAUGE, key="publisher name", lifecycle="cache", text="{name} cache, [{hit_ratio} hit]"),),
+)
+
+_SLOT_HEAT = EventType(
+    name="SlotHeat",
+    oneof_field="slot_heat",
+    fields=parse_fields("node u32, level u8, slot u32, heat f32, k u8"),
+    subject="node",
+    shard=OWNER_SHARD,
+    count_name="heat",
+    label="Heat",
+    kinds=(_kind("", GAUGE, key="node shard level slot", lifecycle="heat", text="L{level} slot {slot} heat [{heat}]"),),
+)
+
+_REQUESTS = EventType(
+    name="Requests",
+    oneof_field="requests",
+    fields=parse_fields(
+        "node u32, interval_ms u32, succeeded u32, not_leader u32, failed u32, total_ms f64,"
+        " writes_succeeded u32?, writes_not_leader u32?, writes_failed u32?, writes_unanswered u32?,"
+        " reads_succeeded u32?, reads_not_leader u32?, reads_failed u32?, reads_unanswered u32?"
+    ),
+    subject="node",
+    label="Req",
+    kinds=(
+        _kind(
+            "",
+            GAUGE,
+            key="node",
+            lifecycle="requests",
+            expires_after_ms=60_000,
+            text="requests: {succeeded} succeeded, {not_leader} not leader, {failed} failed; writes:"
+            " {writes_succeeded} succeeded, {writes_failed} failed, [{writes_unanswered} unanswered]",
+            page_text="requests: {succeeded} succeeded, {not_leader} not leader, [{failed} failed]",
+        ),
+    ),
+)
+
+_WATCH = EventType(
+    name="Watch",
+    oneof_field="watch",
+    fields=parse_fields("node u32"),
+    subject="node",
+    shard=OWNER_SHARD,
+    kinds=(
+        _kind("Leads", TRANSITION, key="node shard", lifecycle="role", text="seen as leader"),
+        _kind("Follows", TRANSITION, key="node shard", lifecycle="role", text="seen open, not leader"),
+        _kind(
+            "Position",
+            GAUGE,
+            fields="term u64, commit_index u64",
+            key="node shard",
+            text="commit index {commit_index}, [term {term}]",
+        ),
+        _kind(
+            "Peer",
+            TRANSITION,
+            fields="name string",
+            key="node",
+            expires_after_ms=LOG_AGE,
+            text="listed as a member by {publisher:node}",
+        ),
+        _kind(
+            "Trouble",
+            PHASE,
+            fields="address string, reason string, cause string?",
+            key="address",
+            lifecycle="trouble",
+            expires_after_ms=60_000,
+            text="{address} {reason}",
+        ),
+        _kind(
+            "TroubleOver",
+            PHASE,
+            fields="address string",
+            key="address",
+            lifecycle="trouble",
+            expires_after_ms=60_000,
+            text="{address} can be watched",
+        ),
+        _kind(
+            "Located",
+            TRANSITION,
+            fields="address string",
+            key="node",
+            expires_after_ms=LOG_AGE,
+            text="watched at {address}",
+        ),
+    ),
+)
+
+TYPES = (_WAL, _COMPACTION, _LSM, _RAFT, _SWIM, _SHARD, _CACHE, _SLOT_HEAT, _REQUESTS, _WATCH)
 """All types, in the order of the counts in a summary and in stored data. Add a new type at the end."""
 
 for _index, _type in enumerate(TYPES):
@@ -155,5 +363,5 @@ for _index, _type in enumerate(TYPES):
 KINDS = tuple(kind for event_type in TYPES for kind in event_type.kinds)
 """All kinds, in the order of ``TYPES``."""
 
-TYPES_BY_NAME = {name: each for each in TYPES for name in (each.name.lower(), each.count_name)}
+TYPES_BY_NAME = {name: event_type for event_type in TYPES for name in (event_type.name.lower(), event_type.count_name)}
 """Types by the names that a filter accepts, in lower case."""

@@ -1,9 +1,13 @@
-"""What an entry of the event catalogue consists of, and checks that find mistakes in it at import."""
+"""What an entry of the event catalogue consists of, and checks that find mistakes in it at import.
 
+An event has a type, such as ``Wal``, and a kind within this type, such as ``Fsync``. Both can have fields.
+"""
+
+import dataclasses
 import enum
 import keyword
 import re
-from dataclasses import dataclass, field
+from dataclasses import dataclass
 from functools import cache
 
 __all__ = ["LOG_AGE", "OWNER_SHARD", "EventClass", "EventType", "Field", "Kind", "parse_fields"]
@@ -54,20 +58,21 @@ def parse_fields(text: str) -> tuple[Field, ...]:
 
     :raises ValueError: the text is invalid. The message says what would be valid.
     """
-    found = []
-    for spec in filter(None, text.split(", ")):
-        declared, _, proto_name = spec.partition(" = ")
-        name, _, value_type = declared.partition(" ")
-        is_optional = value_type.endswith("?")
-        value_type = value_type.removesuffix("?")
-        if value_type not in _VALUE_TYPES:
-            raise ValueError(f"field {spec!r}: write its name and its type, which is one of {', '.join(_VALUE_TYPES)}")
-        if name in _RESERVED_NAMES or not name.isidentifier():
-            raise ValueError(f"field {spec!r}: {name!r} cannot be the name of a field: use another one")
-        if keyword.iskeyword(proto_name or name):
-            raise ValueError(f"field {spec!r}: Python needs another name in the proto: '{declared} = {name}_node'")
-        found.append(Field(name, value_type, proto_name or name, is_optional))
-    return tuple(found)
+    return tuple(_parse_field(spec) for spec in text.split(", ") if spec)
+
+
+def _parse_field(spec: str) -> Field:
+    declaration, _, other_name = spec.partition(" = ")
+    name, _, declared_type = declaration.partition(" ")
+    value_type = declared_type.removesuffix("?")
+    proto_name = other_name or name
+    if value_type not in _VALUE_TYPES:
+        raise ValueError(f"field {spec!r}: write its name and its type, which is one of {', '.join(_VALUE_TYPES)}")
+    if name in _RESERVED_NAMES or not name.isidentifier():
+        raise ValueError(f"field {spec!r}: {name!r} cannot be the name of a field: use another one")
+    if keyword.iskeyword(proto_name):
+        raise ValueError(f"field {spec!r}: Python needs another name in the proto: '{declaration} = {name}_node'")
+    return Field(name, value_type, proto_name, is_optional=declared_type.endswith("?"))
 
 
 @dataclass(slots=True, eq=False)
@@ -98,7 +103,12 @@ class Kind:
     matches_publisher: bool = False
     expires_after_ms: int | None = None
     page_text: str = ""
-    type: "EventType" = field(init=False, repr=False)
+    type: "EventType" = dataclasses.field(init=False, repr=False)
+
+    @property
+    def all_fields(self) -> tuple[Field, ...]:
+        """The fields of its type, and then its own."""
+        return self.type.fields + self.fields
 
     @property
     def proto_name(self) -> str:
@@ -133,7 +143,7 @@ class EventType:
     has_enum_kind: bool = False
     count_name: str = ""
     label: str = ""
-    index: int = field(init=False)
+    index: int = dataclasses.field(init=False)
 
     def __post_init__(self) -> None:
         self.count_name = self.count_name or self.name.lower()
@@ -142,6 +152,7 @@ class EventType:
             kind.type = self
             _check_fields(kind)
             _check_key(kind)
+            _check_lifecycle(kind)
 
     @property
     def subject_shard(self) -> str:
@@ -152,7 +163,7 @@ class EventType:
 def _check_fields(kind: Kind) -> None:
     if kind.fields and kind.type.has_enum_kind:
         raise ValueError(f"{kind}: it cannot have fields, because the kinds of {kind.type.name} are values of an enum")
-    names = [each.name for each in (*kind.type.fields, *kind.fields)]
+    names = [field.name for field in kind.all_fields]
     for name in names:
         if names.count(name) > 1:
             raise ValueError(
@@ -166,13 +177,23 @@ def _check_key(kind: Kind) -> None:
         if key:
             raise ValueError(f"{kind}: an event of class log has no key: remove {key!r}, or use another class")
         return
-    possible = dict.fromkeys([*(each.name for each in (*kind.type.fields, *kind.fields)), "publisher"])
-    if kind.type.shard:
-        possible["shard"] = None
-    if not key or not possible.keys() >= set(kind.key) or len(set(kind.key)) < len(kind.key):
-        raise ValueError(f"{kind}: key {key!r}: write one or more of these names, each once: {' '.join(possible)}")
+    allowed = [field.name for field in kind.all_fields]
+    allowed.append("publisher")
+    if kind.type.shard and "shard" not in allowed:
+        allowed.append("shard")
+    has_unknown_name = any(name not in allowed for name in kind.key)
+    has_repeated_name = len(set(kind.key)) < len(kind.key)
+    if not key or has_unknown_name or has_repeated_name:
+        raise ValueError(f"{kind}: key {key!r}: write one or more of these names, each once: {' '.join(allowed)}")
+
+
+def _check_lifecycle(kind: Kind) -> None:
+    if kind.event_class is EventClass.LOG:
+        return
+    key = " ".join(kind.key)
     for other in kind.type.kinds:
-        if other.lifecycle == kind.lifecycle and (other.event_class, other.key) != (kind.event_class, kind.key):
+        differs = other.event_class is not kind.event_class or other.key != kind.key
+        if other.lifecycle == kind.lifecycle and differs:
             raise ValueError(
                 f"{kind}: class {kind.event_class.value} and key {key!r}: {other.name} has the same lifecycle"
                 f" {kind.lifecycle!r}, so both need the same class and key, here {other.event_class.value}"

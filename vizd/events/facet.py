@@ -1,7 +1,10 @@
-"""Facets: the properties of an event that filters test.
+"""Facets: what a filter needs to know about an event, which is its kind, its node and its shard.
 
-Events with the same properties share one facet, and a window has one reference per event to it. A filter tests each
-facet once and then selects events by a dict lookup, which is its only cost per event.
+The log keeps each event as finished JSON. To find the events that a client has asked for, a filter would have to parse
+this text again. So each event has a ``Facet`` beside it, such as "a Wal.Fsync of node 2 on shard 7".
+
+A cluster has far fewer such combinations than events, and all events with the same one share an object. A filter
+therefore tests each facet once and remembers the result. Its only cost per event is a dict lookup.
 """
 
 from collections.abc import Callable, Iterable
@@ -15,20 +18,9 @@ __all__ = ["Facet", "FacetRow", "Facets", "kind_table", "kinds_of_types"]
 FacetRow = tuple[str, tuple[int, ...], int | None]
 """The stored form of a facet: the name of its kind, its nodes, its shard."""
 
-_NAMES = {kind: str(kind) for kind in KINDS}
-_KINDS = {name: kind for kind, name in _NAMES.items()}
-_INDEXES = {kind: index for index, kind in enumerate(KINDS)}
-
-
-def kind_table(value_of: Callable[[Kind], int]) -> bytes:
-    """Return a table for ``bytes.translate`` that replaces the index of each kind by its value, 0 to 255."""
-    return bytes(map(value_of, KINDS)).ljust(256, b"\0")
-
-
-@cache
-def kinds_of_types(types: int) -> bytes:
-    """Return the ``kind_table`` with 1 for the kinds of some types, a bit mask."""
-    return kind_table(lambda kind: types >> kind.type.index & 1)
+_KIND_NAMES = {kind: str(kind) for kind in KINDS}
+_KINDS_BY_NAME = {name: kind for kind, name in _KIND_NAMES.items()}
+_KIND_INDEXES = {kind: index for index, kind in enumerate(KINDS)}
 
 
 @dataclass(frozen=True, slots=True, eq=False)
@@ -51,21 +43,24 @@ class Facet:
     kind_index: int = field(init=False, repr=False)
 
     def __post_init__(self) -> None:
-        object.__setattr__(self, "kind_index", _INDEXES[self.kind])
+        object.__setattr__(self, "kind_index", _KIND_INDEXES[self.kind])
 
     def to_row(self) -> FacetRow:
         """Return the stored form."""
-        return _NAMES[self.kind], self.nodes, self.shard
+        return _KIND_NAMES[self.kind], self.nodes, self.shard
 
 
 _Key = tuple[Kind, int | tuple[int, ...], int | None] | FacetRow
 
 
 class Facets(dict[_Key, Facet]):
-    """Returns one shared facet for each combination: ``facets[kind, node, shard]``, or with a tuple of several nodes.
+    """Hands out one shared facet for each combination, and creates it at the first request.
 
-    A stored form is a key, too; it raises ``LookupError`` if this version does not know its kind. The class is a dict
-    because there is a lookup for each event.
+    The class is a dict because there is a lookup for each event. It accepts three kinds of keys::
+
+        facets[kind, node, shard]
+        facets[kind, (leader, publisher), shard]
+        facets[row]  # Raises LookupError if this version does not know the kind.
 
     :cvar MAX_KEPT: the dict is cleared when it has this many combinations, about 20 MB. A cluster of 100 nodes and
         1,000 shards has far fewer. If a node sends invented ids, fewer facets are shared, but no event is lost.
@@ -77,14 +72,21 @@ class Facets(dict[_Key, Facet]):
         if len(self) >= self.MAX_KEPT:
             self.clear()
         kind, nodes, shard = key
-        nodes = nodes if isinstance(nodes, tuple) else (nodes,)
-        facet = self.facet_of(_KINDS[kind], nodes, shard) if isinstance(kind, str) else Facet(kind, nodes, shard)
+        if not isinstance(nodes, tuple):
+            nodes = (nodes,)
+        if isinstance(kind, str):
+            # A stored event shares its facet with the new events of the same combination.
+            facet = self.facet_of(_KINDS_BY_NAME[kind], nodes, shard)
+        else:
+            facet = Facet(kind, nodes, shard)
         self[key] = facet
         return facet
 
     def facet_of(self, kind: Kind, nodes: tuple[int, ...], shard: int | None) -> Facet:
         """Return the shared facet for these properties; ``nodes`` is not empty."""
-        return self[kind, nodes if len(nodes) > 1 else nodes[0], shard]
+        if len(nodes) > 1:
+            return self[kind, nodes, shard]
+        return self[kind, nodes[0], shard]
 
     def facets_of_rows(self, rows: Iterable[FacetRow]) -> list[Facet]:
         """Return the facets for their stored forms.
@@ -92,3 +94,21 @@ class Facets(dict[_Key, Facet]):
         :raises LookupError: this version does not know a kind.
         """
         return list(map(self.__getitem__, rows))
+
+
+def kind_table(value_of: Callable[[Kind], int]) -> bytes:
+    """Return a table for ``bytes.translate`` that replaces each ``kind_index`` by the value of its kind, 0 to 255.
+
+    A window has the kinds of its events as one byte each. With a table, they are classified without a loop in Python.
+    """
+    values = bytes(value_of(kind) for kind in KINDS)
+    return values.ljust(256, b"\0")
+
+
+@cache
+def kinds_of_types(types: int) -> bytes:
+    """Return the ``kind_table`` with 1 for the kinds of some types, and 0 for all others.
+
+    :param types: a bit mask, in which each type has the bit of its ``index``.
+    """
+    return kind_table(lambda kind: (types >> kind.type.index) & 1)

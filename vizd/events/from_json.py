@@ -4,17 +4,18 @@ import math
 from collections.abc import Mapping
 from typing import Any
 
-from vizd.events.catalogue import TYPES, Field, Kind
+from vizd.events.catalogue import KINDS, TYPES, Field, Kind
 from vizd.events.decode import enum_kinds
 from vizd.events.to_json import FLUSH_REASONS
 from vizd.wire.vizd_pb2 import VizEvent
 
 __all__ = ["event_from_json"]
 
-_TYPES = {each.name: each for each in TYPES}
-_KINDS = {(each.name, kind.name): kind for each in TYPES for kind in each.kinds}
-_REASONS = {name: number for number, name in FLUSH_REASONS.items()}
-_ENUM_NUMBERS = {kind: number for each in TYPES if each.has_enum_kind for number, kind in enum_kinds(each).items()}
+_TYPE_NAMES = [event_type.name for event_type in TYPES]
+_KINDS = {(kind.type.name, kind.name): kind for kind in KINDS}
+_REASON_NUMBERS = {name: number for number, name in FLUSH_REASONS.items()}
+_ENUM_TYPES = [event_type for event_type in TYPES if event_type.has_enum_kind]
+_ENUM_NUMBERS = {kind: number for event_type in _ENUM_TYPES for number, kind in enum_kinds(event_type).items()}
 
 
 def event_from_json(decoded: Mapping[str, Any]) -> VizEvent:
@@ -26,36 +27,43 @@ def event_from_json(decoded: Mapping[str, Any]) -> VizEvent:
     :raises ValueError: the event is invalid or this version does not know its kind. The text names the field.
     """
     try:
-        name, data = decoded["event"]["type"], decoded["event"]["data"]
+        type_name = decoded["event"]["type"]
+        data = decoded["event"]["data"]
         ts_ms = decoded["ts"]
     except (KeyError, TypeError):
         raise ValueError("an event has the keys ts, node and event, and event has the keys type and data") from None
-    if not isinstance(name, str) or name not in _TYPES or not isinstance(data, Mapping):
-        raise ValueError(f"event.type {name!r}: the type is one of {', '.join(_TYPES)}, and data is an object")
-    kind = _kind_of(name, data)
+    if type_name not in _TYPE_NAMES or not isinstance(data, Mapping):
+        known_types = ", ".join(_TYPE_NAMES)
+        raise ValueError(f"event.type {type_name!r}: the type is one of {known_types}, and data is an object")
+    kind = _kind_of(type_name, data.get("kind", ""))
+
     event = VizEvent()
-    _set(event, "ts_ms", ts_ms, "ts")
+    _set(event, "ts_ms", ts_ms, where="ts")
     if "shard" in decoded:
-        _set(event, "owner_shard", decoded["shard"], "shard")
+        _set(event, "owner_shard", decoded["shard"], where="shard")
     message = getattr(event, kind.type.oneof_field)
     message.SetInParent()
-    _fill(message, kind.type.fields, data, f"event.data of {kind}")
+    _fill(message, kind.type.fields, data, where=f"event.data of {kind}")
     if kind.type.has_enum_kind:
         message.kind = _ENUM_NUMBERS[kind]
     elif kind.name:
-        inside = getattr(message, kind.proto_name)
-        inside.SetInParent()
-        _fill(inside, kind.fields, data["kind"], f"event.data.kind of {kind}")
+        kind_message = getattr(message, kind.proto_name)
+        # This selects the kind even if it has no fields.
+        kind_message.SetInParent()
+        _fill(kind_message, kind.fields, data["kind"], where=f"event.data.kind of {kind}")
     return event
 
 
-def _kind_of(type_name: str, data: Mapping[str, Any]) -> Kind:
-    kind = data.get("kind", "")
-    name = kind.get("kind") if isinstance(kind, Mapping) else kind
-    found = _KINDS.get((type_name, name)) if isinstance(name, str) else None
-    if found is None or (bool(found.name) and found.type.has_enum_kind is isinstance(kind, Mapping)):
-        raise ValueError(f"event.data.kind {kind!r}: {type_name} has no such kind")
-    return found
+def _kind_of(type_name: str, value: Any) -> Kind:
+    """Return the kind for the value of ``event.data.kind``: a name if the type has an enum, otherwise an object."""
+    is_object = isinstance(value, Mapping)
+    name = value.get("kind") if is_object else value
+    if isinstance(name, str) and (type_name, name) in _KINDS:
+        kind = _KINDS[type_name, name]
+        needs_object = not kind.type.has_enum_kind
+        if not kind.name or is_object == needs_object:
+            return kind
+    raise ValueError(f"event.data.kind {value!r}: {type_name} has no such kind")
 
 
 def _fill(message: Any, fields: tuple[Field, ...], data: Mapping[str, Any], where: str) -> None:
@@ -64,20 +72,25 @@ def _fill(message: Any, fields: tuple[Field, ...], data: Mapping[str, Any], wher
             if field.is_optional:
                 continue
             raise ValueError(f"{where}: {field.name} is missing")
-        value = data[field.name]
-        if field.value_type in ("f32", "f64") and value is None:
-            value = math.nan
-        if field.value_type == "reason":
-            value = _REASONS.get(value) if isinstance(value, str) else None
-        if field.value_type == "bool" and not isinstance(value, bool):
-            value = None
-        _set(message, field.proto_name, value, f"{where}: {field.name}")
+        value = _proto_value(field, data[field.name])
+        _set(message, field.proto_name, value, where=f"{where}: {field.name}")
+
+
+def _proto_value(field: Field, value: Any) -> Any:
+    """Return what to assign to a field for a JSON value; ``None`` for an invalid value that protobuf would accept."""
+    if field.value_type in ("f32", "f64") and value is None:
+        return math.nan
+    if field.value_type == "reason":
+        return _REASON_NUMBERS.get(value) if isinstance(value, str) else None
+    if field.value_type == "bool" and not isinstance(value, bool):
+        return None
+    return value
 
 
 def _set(message: Any, name: str, value: Any, where: str) -> None:
+    if value is None:
+        raise ValueError(f"{where} has an invalid value")
     try:
-        if value is None:
-            raise TypeError
         setattr(message, name, value)
     except (TypeError, ValueError):
         raise ValueError(f"{where} has an invalid value") from None

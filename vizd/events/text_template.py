@@ -37,6 +37,7 @@ _FIELD_COUNTS = {"node": (1, 2), "change": (2,), "bytes_change": (2,)}
 """The number of fields that a format accepts; one for all others."""
 
 _TEMPLATE = re.compile(r"(?P<text>[^][]+?)((?P<separator>[,:]? )\[(?P<value>[^][]+)\])?")
+"""A text without brackets, optionally followed by a separator and a value in brackets."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -68,32 +69,39 @@ def parse_template(kind: Kind, template: str) -> TextTemplate:
 
     :raises ValueError: the template is invalid. The message says what would be valid.
     """
-    found = _TEMPLATE.fullmatch(template)
-    if found is None:
+    match = _TEMPLATE.fullmatch(template)
+    if match is None:
         raise ValueError(f"{kind}: text {template!r}: it is a text, optionally with a value in brackets at its end")
     try:
-        text, value = (_parse_parts(kind, found[name] or "") for name in ("text", "value"))
-    except ValueError as why:
-        raise ValueError(f"{kind}: text {template!r}: {why}") from None
-    return TextTemplate(text, found["separator"] or "", value)
+        text = _parse_parts(kind, match["text"])
+        value = _parse_parts(kind, match["value"] or "")
+    except ValueError as error:
+        raise ValueError(f"{kind}: text {template!r}: {error}") from None
+    return TextTemplate(text, match["separator"] or "", value)
 
 
 def _parse_parts(kind: Kind, template: str) -> tuple[Part, ...]:
-    value_types = {each.name: each.value_type for each in (*kind.type.fields, *kind.fields)} | {"publisher": "u32"}
     parts: list[Part] = []
     for literal, names, format_name, _ in Formatter().parse(template):
         if literal:
             parts.append(literal)
-        if names is None:
-            continue
-        fields = tuple(names.split(","))
-        for name in fields:
-            if name not in value_types:
-                raise ValueError(f"no field {name!r}: use one of {', '.join(value_types)}")
-        format_name = format_name or _DEFAULT_FORMATS.get(value_types[fields[0]], "plain")
-        if format_name not in FORMATS:
-            raise ValueError(f"no format {format_name!r}: use one of {', '.join(FORMATS)}")
-        if len(fields) not in _FIELD_COUNTS.get(format_name, (1,)):
-            raise ValueError(f"the format {format_name!r} does not accept {len(fields)} fields")
-        parts.append(Placeholder(format_name, fields))
+        if names is not None:
+            parts.append(_parse_placeholder(kind, names, format_name))
     return tuple(parts)
+
+
+def _parse_placeholder(kind: Kind, names: str, format_name: str | None) -> Placeholder:
+    """Parse ``{names:format_name}``."""
+    value_types = {field.name: field.value_type for field in kind.all_fields}
+    value_types["publisher"] = "u32"
+    fields = tuple(names.split(","))
+    for name in fields:
+        if name not in value_types:
+            raise ValueError(f"no field {name!r}: use one of {', '.join(value_types)}")
+    if not format_name:
+        format_name = _DEFAULT_FORMATS.get(value_types[fields[0]], "plain")
+    if format_name not in FORMATS:
+        raise ValueError(f"no format {format_name!r}: use one of {', '.join(FORMATS)}")
+    if len(fields) not in _FIELD_COUNTS.get(format_name, (1,)):
+        raise ValueError(f"the format {format_name!r} does not accept {len(fields)} fields")
+    return Placeholder(format_name, fields)

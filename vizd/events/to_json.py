@@ -1,89 +1,33 @@
-"""Generates a function for each kind of the catalogue. It checks an event and returns its JSON.
+"""Generates a function for each kind of the catalogue, which checks an event and returns its JSON.
 
-These functions run once per event, and nothing else in the daemon costs as much per event. Like ``dataclasses``, the
-module therefore generates Python code at import: it reads fields by name and inserts them into an f-string. A general
-function would look up how to read and write each field, and take more than twice as long
-(``docs/internals/architecture.md``). ``source`` returns the code for a kind.
+These *writers* run once per event, and nothing else in the daemon costs as much. A general function would have to look
+up how to read and write each field, and takes more than twice as long. Like ``dataclasses``, this module therefore
+generates Python code at import. For ``Swim.Alive``, ``writer_source`` returns this, shortened::
 
-An f32 becomes the shortest decimal number that converts back to the same f32, as in Rust's ``serde_json``: ``0.9``.
-Python has only f64 and would write ``0.8999999761581421``.
+    def bind(node, facet_of):
+        def write(event, message, now_ms, facets):
+            value_0 = message.node
+            facets.append(facet_of[kind, value_0, None])
+            return f'{{"ts":{event.ts_ms or now_ms},"node":{node},"event":{{"type":"Swim", ...'
+        return write
 """
 
 import json
-import math
-import struct
-from collections.abc import Callable, Mapping
-from typing import Any
+from collections.abc import Callable, Mapping, Sequence
+from typing import Any, NamedTuple
 
 from vizd.events.catalogue import OWNER_SHARD, Field, Kind
-from vizd.events.facet import Facet
-from vizd.wire.vizd_pb2 import FlushReason
+from vizd.events.facet import Facet, Facets
+from vizd.events.float_text import f32_text, f64_text
+from vizd.wire.vizd_pb2 import FLUSH_REASON_UNSPECIFIED, FlushReason
 
-__all__ = [
-    "FLUSH_REASONS",
-    "MAX_STRING_BYTES",
-    "InvalidEvent",
-    "UnknownEvent",
-    "compile_writer",
-    "writer_source",
-    "f32_text",
-    "f64_text",
-]
-
-_F32 = struct.Struct("<f")
-_SMALLEST_NORMAL = 2.0**-126
-_MAX_CACHED = 65_536
-"""The maximum number of cached texts, about 8 MB; the cache is then cleared. Ratios and heats often repeat."""
-
-_cached: dict[float, str] = {}
-
-
-def f64_text(value: float) -> str:
-    """Return ``value`` as JSON; ``null`` for NaN and the infinities, which JSON numbers can't represent."""
-    return repr(value) if math.isfinite(value) else "null"
-
-
-def f32_text(value: float) -> str:
-    """Return the shortest JSON number that converts back to the f32 ``value``; ``null`` for NaN and the infinities."""
-    if value == 0.0 or not math.isfinite(value):  # 0.0 and -0.0 are the same key of a dict.
-        return f64_text(value)
-    text = _cached.get(value)
-    if text is None:
-        if len(_cached) >= _MAX_CACHED:
-            _cached.clear()
-        text = _cached[value] = repr(_shortest(value))
-    return text
-
-
-def _shortest(value: float) -> float:
-    """Return the f64 with the fewest decimal digits that rounds to the f32 ``value``."""
-    # Six digits survive decimal -> f32 -> decimal, so this also finds shorter numbers. Denormals are less precise.
-    fewest = 6 if abs(value) >= _SMALLEST_NORMAL else 1
-    for digits in range(fewest, 9):
-        candidates = [float(f"{value:.{digits}g}")]
-        if math.frexp(value)[0] in (0.5, -0.5):
-            # At a power of two the gap below is half the gap above: the nearest decimal of this
-            # length can round to another f32 although its neighbour rounds to this one.
-            unit = 10.0 ** (math.floor(math.log10(abs(value))) - digits + 1)
-            candidates += [float(f"{value + side * unit:.{digits}g}") for side in (1, -1)]
-        for candidate in candidates:
-            if _as_f32(candidate) == value:
-                return candidate
-    return float(f"{value:.9g}")  # Nine digits always suffice.
-
-
-def _as_f32(value: float) -> float:
-    try:
-        return float(_F32.unpack(_F32.pack(value))[0])
-    except OverflowError:
-        return math.inf
-
+__all__ = ["FLUSH_REASONS", "MAX_STRING_BYTES", "InvalidEvent", "UnknownEvent", "compile_writer", "writer_source"]
 
 MAX_STRING_BYTES = 256
 """The maximum length of a string in an event, in bytes of UTF-8 (``docs/reference/grpc.md``, "Rejected events")."""
 
 WriteEvent = Callable[[Any, Any, int, list[Facet]], str]
-"""Returns an event as JSON and appends its facet to the list.
+"""A writer. It returns an event as JSON, and appends its facet (the properties that filters test) to a list.
 
 The arguments are the ``VizEvent``, the message in its oneof, the ``ts`` for an event without one, and the list.
 """
@@ -97,6 +41,22 @@ class UnknownEvent(Exception):
     """The event has a type, kind or enum value that only a newer daemon knows."""
 
 
+def _reason_name(enum_name: str) -> str:
+    """Return ``WalAge`` for ``FLUSH_REASON_WAL_AGE``."""
+    words = enum_name.removeprefix("FLUSH_REASON_").split("_")
+    return "".join(word.capitalize() for word in words)
+
+
+FLUSH_REASONS = {
+    number: _reason_name(name) for name, number in FlushReason.items() if number != FLUSH_REASON_UNSPECIFIED
+}
+"""The JSON values by enum number."""
+_QUOTED_REASONS = {number: f'"{name}"' for number, name in FLUSH_REASONS.items()}
+
+
+# The generated code calls the next three functions. ``path`` is the place of the field in ``VizEvent``.
+
+
 def _u8_error(path: str, value: int) -> InvalidEvent:
     return InvalidEvent(path, f"{value} does not fit in 8 bits: 0 to 255")
 
@@ -108,90 +68,20 @@ def _string_json(path: str, value: str) -> str:
     return json.dumps(value, ensure_ascii=False)
 
 
-FLUSH_REASONS = {
-    number: "".join(word.capitalize() for word in name.removeprefix("FLUSH_REASON_").split("_"))
-    for name, number in FlushReason.items()
-    if number
-}
-"""The JSON values by enum number."""
-_REASONS = {number: f'"{name}"' for number, name in FLUSH_REASONS.items()}
-
-
 def _reason_json(path: str, value: int) -> str:
-    if not value:
+    if value == FLUSH_REASON_UNSPECIFIED:
         raise InvalidEvent(path, "FLUSH_REASON_UNSPECIFIED: a reason is needed")
-    if value not in _REASONS:
+    if value not in _QUOTED_REASONS:
         raise UnknownEvent
-    return _REASONS[value]
+    return _QUOTED_REASONS[value]
 
 
-_EXPRESSIONS = {
-    "f32": "f32_text({0})",
-    "f64": "f64_text({0})",
-    "bool": "'true' if {0} else 'false'",
-    "string": "string({1!r}, {0})",
-    "reason": "reason({1!r}, {0})",
-}
-"""The expression that formats a field, by width; {0} is its value and {1} its path. Integers need none."""
-
-
-def writer_source(kind: Kind) -> str:
-    """Return the code for a kind: ``bind(node, facet_of)``, which returns its write function."""
-    arm = kind.type.oneof_field
-    outer = [(each, f"message.{each.proto_name}", f"{arm}.{each.proto_name}") for each in kind.type.fields]
-    inner = [(each, f"inside.{each.proto_name}", f"{arm}.{kind.proto_name}.{each.proto_name}") for each in kind.fields]
-    body = [f"inside = message.{kind.proto_name}"] if inner else []
-    values: dict[str, str] = {}
-    for number, (each, getter, path) in enumerate(outer + inner):
-        values[each.name] = f"value_{number}"
-        body.append(f"value_{number} = {getter}")
-        if each.value_type == "u8":
-            body.append(f"if value_{number} > 255: raise not_u8({path!r}, value_{number})")
-        elif each.value_type in _EXPRESSIONS:
-            values[each.name] = f"text_{number}"
-            body.append(f"text_{number} = {_EXPRESSIONS[each.value_type].format(f'value_{number}', path)}")
-
-    subject = kind.subject or kind.type.subject
-    node = values[subject] if subject else "node"
-    shard = "None" if kind.type.shard == "" else values.get(kind.type.shard, "shard")
-    text = _json_template(kind, [each for each, _, _ in outer], [each for each, _, _ in inner], values)
-    has_owner = kind.type.shard == OWNER_SHARD
-    if has_owner:
-        body.append("shard = event.owner_shard or (0 if event.HasField('owner_shard') else None)")
-        node = f"({node} or node)"  # An engine that does not know its node reports 0, such as the log of a Raft group.
-    nodes = f"{node} if {node} == node else ({node}, node)" if kind.matches_publisher else node
-    body.append(f"facets.append(facet_of[kind, {nodes}, {shard}])")
-    if has_owner:
-        body.append(f"if shard is not None: return f'{text},\"shard\":{{shard}}}}}}'")
-    body.append(f"return f'{text}}}}}'")
-    lines = "\n        ".join(body)
-    return (
-        "def bind(node, facet_of):\n"
-        f"    def write(event, message, now_ms, facets):\n        {lines}\n    return write\n"
-    )
-
-
-def _json_template(kind: Kind, outer: list[Field], inner: list[Field], values: Mapping[str, str]) -> str:
-    """Return the f-string for the JSON of an event, up to the place of its optional shard."""
-
-    def members(fields: list[Field]) -> str:
-        return "".join(f',"{each.name}":{{{values[each.name]}}}' for each in fields)
-
-    data = members(outer)
-    if kind.type.has_enum_kind:
-        data += f',"kind":"{kind.name}"'
-    elif kind.name:
-        data += f',"kind":{{{{"kind":"{kind.name}"{members(inner)}}}}}'
-    head = '{{"ts":{event.ts_ms or now_ms},"node":{node},"event":'
-    return f'{head}{{{{"type":"{kind.type.name}","data":{{{{{data[1:]}}}}}}}}}'
-
-
-def compile_writer(kind: Kind) -> Callable[..., WriteEvent]:
-    """Return ``bind(node, facets)``, which returns the write function for the events of a publishing node.
+def compile_writer(kind: Kind) -> Callable[[int, Facets], WriteEvent]:
+    """Return ``bind(node, facets)``, which returns the writer for the events of a publishing node.
 
     :raises SyntaxError: a name in the catalogue is not a valid Python name.
     """
-    names: dict[str, Any] = {
+    namespace: dict[str, Any] = {
         "kind": kind,
         "not_u8": _u8_error,
         "f32_text": f32_text,
@@ -199,6 +89,120 @@ def compile_writer(kind: Kind) -> Callable[..., WriteEvent]:
         "string": _string_json,
         "reason": _reason_json,
     }
-    exec(compile(writer_source(kind), f"<events of {kind}>", "exec"), names)  # noqa: S102 -- generated from the catalogue only
-    bind: Callable[..., WriteEvent] = names["bind"]
+    code = compile(writer_source(kind), f"<events of {kind}>", "exec")
+    exec(code, namespace)  # noqa: S102 -- generated from the catalogue only
+    bind: Callable[[int, Facets], WriteEvent] = namespace["bind"]
     return bind
+
+
+_SOURCE = """\
+def bind(node, facet_of):
+    def write(event, message, now_ms, facets):
+        {body}
+    return write
+"""
+
+_FORMATTERS = {
+    "f32": "f32_text({value})",
+    "f64": "f64_text({value})",
+    "bool": "'true' if {value} else 'false'",
+    "string": "string({path!r}, {value})",
+    "reason": "reason({path!r}, {value})",
+}
+"""The expression that converts a value to JSON, by its type. Integers need none."""
+
+
+class _FieldCode(NamedTuple):
+    """The statements that read and check a field, and the variable that then has its value for the JSON."""
+
+    statements: list[str]
+    variable: str
+
+
+def writer_source(kind: Kind) -> str:
+    """Return the Python code of ``bind`` for a kind."""
+    body = []
+    if kind.fields:
+        body.append(f"inside = message.{kind.proto_name}")
+    variables = {}
+    for number, field in enumerate(kind.all_fields):
+        code = _read_field(kind, field, number)
+        body += code.statements
+        variables[field.name] = code.variable
+    # The facet comes after all checks, so that an invalid event adds none.
+    body += _append_facet(kind, variables)
+    body += _return_json(kind, variables)
+    return _SOURCE.format(body="\n        ".join(body))
+
+
+def _read_field(kind: Kind, field: Field, number: int) -> _FieldCode:
+    value = f"value_{number}"
+    if field in kind.fields:
+        path = f"{kind.type.oneof_field}.{kind.proto_name}.{field.proto_name}"
+        read = f"{value} = inside.{field.proto_name}"
+    else:
+        path = f"{kind.type.oneof_field}.{field.proto_name}"
+        read = f"{value} = message.{field.proto_name}"
+
+    # Protobuf has no integers of 8 bits.
+    if field.value_type == "u8":
+        check = f"if {value} > 255: raise not_u8({path!r}, {value})"
+        return _FieldCode([read, check], value)
+    if field.value_type in _FORMATTERS:
+        text = f"text_{number}"
+        expression = _FORMATTERS[field.value_type].format(value=value, path=path)
+        return _FieldCode([read, f"{text} = {expression}"], text)
+    return _FieldCode([read], value)
+
+
+def _append_facet(kind: Kind, variables: Mapping[str, str]) -> list[str]:
+    """Return the statements that append the facet. For a type with an ``OWNER_SHARD``, they also set ``shard``."""
+    statements = []
+    subject_field = kind.subject or kind.type.subject
+    subject = variables[subject_field] if subject_field else "node"
+    if kind.type.shard == OWNER_SHARD:
+        # ``HasField`` is needed only to tell shard 0 from no shard.
+        statements.append("shard = event.owner_shard or (0 if event.HasField('owner_shard') else None)")
+        shard = "shard"
+        # An engine that does not know its node reports 0, such as the log of a Raft group.
+        subject = f"({subject} or node)"
+    elif kind.type.shard:
+        shard = variables[kind.type.shard]
+    else:
+        shard = "None"
+    nodes = subject
+    if kind.matches_publisher:
+        nodes = f"{subject} if {subject} == node else ({subject}, node)"
+    statements.append(f"facets.append(facet_of[kind, {nodes}, {shard}])")
+    return statements
+
+
+def _return_json(kind: Kind, variables: Mapping[str, str]) -> list[str]:
+    """Return the statements that return the JSON, each with one f-string."""
+    data = _field_members(kind.type.fields, variables)
+    if kind.type.has_enum_kind:
+        data["kind"] = f'"{kind.name}"'
+    elif kind.name:
+        data["kind"] = _json_object({"kind": f'"{kind.name}"', **_field_members(kind.fields, variables)})
+    members = {
+        "ts": "{event.ts_ms or now_ms}",
+        "node": "{node}",
+        "event": _json_object({"type": f'"{kind.type.name}"', "data": _json_object(data)}),
+    }
+    statements = []
+    if kind.type.shard == OWNER_SHARD:
+        with_shard = _json_object({**members, "shard": "{shard}"})
+        statements.append(f"if shard is not None: return f'{with_shard}'")
+    statements.append(f"return f'{_json_object(members)}'")
+    return statements
+
+
+def _field_members(fields: Sequence[Field], variables: Mapping[str, str]) -> dict[str, str]:
+    """Return, by the name of each field, the placeholder for its value in an f-string."""
+    return {field.name: "{" + variables[field.name] + "}" for field in fields}
+
+
+def _json_object(members: Mapping[str, str]) -> str:
+    """Return a JSON object as a part of an f-string, in which its own braces are doubled."""
+    pairs = [f'"{name}":{value}' for name, value in members.items()]
+    return "{{" + ",".join(pairs) + "}}"

@@ -1,17 +1,22 @@
-"""How the streams of watchers are told from those of nodes: by the upper 40 bits of their incarnation.
+"""Distinguishes the streams of watchers from those of nodes, by the upper 40 bits of their incarnation.
 
 A *watcher* has one stream for each address that it watches. This stream is no member of the cluster. For a node that
 does not publish itself, the watcher also opens a *stand-in*: a stream with the name and the number of the node.
 
-The incarnation is part of every mark, so logs, keyframes and incident files need no further field. The random
+Logs and incident files store the incarnation of each stream anyway, so they need no further field for this. The random
 incarnation of a node has one of the two prefixes with a probability of 2 ** -39.
 """
 
 __all__ = ["FREE_BITS", "REFUSED", "STAND_IN", "UNANSWERED", "WATCHER", "is_stand_in", "is_watcher"]
 
 FREE_BITS = 24
+"""The lower bits of an incarnation, which the watcher chooses."""
+_PREFIX_MASK = -1 << FREE_BITS
 WATCHER = int.from_bytes(b"WATCH") << FREE_BITS
+"""The prefix of a watcher's own stream."""
 STAND_IN = int.from_bytes(b"STAND") << FREE_BITS
+"""The prefix of a stand-in."""
+
 REFUSED = "refused"
 """The ``cause`` of a ``Watch.Trouble``: no process listens on the gRPC port."""
 UNANSWERED = "unanswered"
@@ -20,9 +25,9 @@ UNANSWERED = "unanswered"
 
 def is_watcher(incarnation: int | None) -> bool:
     """Return whether this is the incarnation of a watcher's own stream."""
-    return incarnation is not None and not (incarnation ^ WATCHER) >> FREE_BITS
+    return incarnation is not None and (incarnation & _PREFIX_MASK) == WATCHER
 
 
 def is_stand_in(incarnation: int | None) -> bool:
     """Return whether this is the incarnation of a stream that a watcher has opened for a node."""
-    return incarnation is not None and not (incarnation ^ STAND_IN) >> FREE_BITS
+    return incarnation is not None and (incarnation & _PREFIX_MASK) == STAND_IN

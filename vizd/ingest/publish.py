@@ -17,8 +17,9 @@ from twisted.logger import Logger
 
 from vizd.eventlog.window import CLOSED, INTERRUPTED, PublisherId, PublisherMark
 from vizd.eventlog.window_builder import ReceivedMessage
-from vizd.events.decode import Decoder, FsyncTemplates
+from vizd.events.decode import Decoder
 from vizd.events.facet import Facets
+from vizd.events.fsync_templates import FsyncTemplates
 from vizd.events.watchers import is_watcher
 from vizd.ingest.errors import StreamError, parse_request
 from vizd.ingest.inbox import Inbox

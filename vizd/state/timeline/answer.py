@@ -24,7 +24,7 @@ from operator import add
 from typing import Any
 
 from vizd.events.catalogue import TYPES
-from vizd.events.to_json import f32_text
+from vizd.events.float_text import f32_text
 from vizd.state.timeline.fold import LIVENESS, Timeline, TimelineNode, unpack_counts
 from vizd.state.timeline.readings import Operations, StorageReading
 from vizd.state.timeline.series import Steps

@@ -1,4 +1,4 @@
-"""Tests of ``vizd.events.to_json``."""
+"""Tests of ``vizd.events.float_text``."""
 
 import json
 import math
@@ -11,8 +11,8 @@ from hypothesis import strategies as st
 from twisted.trial.unittest import TestCase
 
 from tests.support.search import examples, given
-from vizd.events import to_json
-from vizd.events.to_json import f32_text, f64_text
+from vizd.events import float_text
+from vizd.events.float_text import f32_text, f64_text
 
 MAX_BITS = 0x7F7F_FFFF
 """The bits of the greatest finite f32. Positive f32 values have the same order as their bits."""
@@ -100,8 +100,8 @@ class F32(TestCase):
 
     def test_the_cache_is_bounded(self) -> None:
         cached: dict[float, str] = {}
-        self.patch(to_json, "_cached", cached)
-        self.patch(to_json, "_MAX_CACHED", 10)
+        self.patch(float_text, "_cached", cached)
+        self.patch(float_text, "_MAX_CACHED", 10)
         for bits in range(1, 100):
             self.assertEqual(f32_text(from_bits(bits)), f32_text(from_bits(bits)))
             self.assertLessEqual(len(cached), 10)

@@ -1,0 +1,123 @@
+"""A shortcut that converts most fsyncs to JSON without reading their fields.
+
+Nine events of ten are fsyncs, and those of one WAL segment differ only in their time and duration. When the protobuf
+library serializes one, the time is at the beginning and the duration is the last byte::
+
+    | ts_ms: TS_BYTES | key: node, segment, shard and tags | ms: 1 byte |
+
+The first fsync with a key is decoded as usual, and its JSON is kept as a template. ``Decoder.decode_message`` makes the
+JSON of the following ones from this template and the two numbers, in a third of the time.
+"""
+
+from typing import Any
+
+from google.protobuf import descriptor_pb2, message_factory
+from google.protobuf.descriptor_pool import DescriptorPool
+
+from vizd.events.facet import Facet
+from vizd.wire.vizd_pb2 import Events, VizEvent, WalEvt
+
+__all__ = ["DURATION_TEXTS", "TS_BYTES", "FsyncTemplates", "serialize_events"]
+
+TS_BYTES = 7
+"""The size of a serialized ``ts_ms`` from 1971 to 2109, with its tag."""
+_TS_TAG = 0x08
+"""The tag of field 1 as a varint."""
+_VARINT_CONTINUES = 0x80
+"""This bit is set in each byte of a varint except the last."""
+
+_MAX_DURATION_MS = 127
+"""The largest varint of one byte. Slower fsyncs have no template."""
+DURATION_TEXTS = [b'"ms":%d' % ms for ms in range(_MAX_DURATION_MS + 1)]
+"""The JSON of each duration."""
+_SERIALIZED_ENDS = [WalEvt(fsync={"ms": ms}).SerializeToString() for ms in range(_MAX_DURATION_MS + 1)]
+"""How a serialized fsync of each duration ends. A duration of 0 is left out; then the last byte is a length of 0."""
+
+Template = tuple[Facet, bytes, bytes]
+"""The facet of an fsync, its JSON between the time and the duration, and its JSON after the duration.
+
+It is a plain tuple, which is the fastest to unpack.
+"""
+
+
+class _TsTexts(dict[bytes, bytes]):
+    """The beginning of an event's JSON, by its first ``TS_BYTES``; empty if these are not exactly a ``ts_ms``.
+
+    :cvar MAX_KEPT: the milliseconds of four seconds. Then all texts are removed, since times do not return.
+    """
+
+    MAX_KEPT = 4_096
+
+    def __missing__(self, head: bytes) -> bytes:
+        if len(self) >= self.MAX_KEPT:
+            self.clear()
+        text = b""
+        is_ts_field = len(head) == TS_BYTES and head[0] == _TS_TAG
+        ends_at_last_byte = is_ts_field and min(head[1:-1]) >= _VARINT_CONTINUES and 0 < head[-1] < _VARINT_CONTINUES
+        if ends_at_last_byte:
+            text = b'{"ts":%d' % VizEvent.FromString(head).ts_ms
+        self[head] = text
+        return text
+
+
+class FsyncTemplates:
+    """The templates of recent fsyncs. All decoders of one thread share them.
+
+    :ivar by_node: the templates by publishing node and key.
+    :ivar ts_texts: the JSON of the time of a serialized event, by its first ``TS_BYTES``.
+    :cvar MAX_KEPT: about 15 MB, and enough for 5,000 shards with three replicas. Beyond it, all are removed.
+    """
+
+    MAX_KEPT = 32_768
+
+    def __init__(self) -> None:
+        self.by_node: dict[int, dict[bytes, Template]] = {}
+        self.ts_texts = _TsTexts()
+        self._count = 0
+
+    def add(self, node: int, event: VizEvent, serialized: bytes, facet: Facet, fragment: bytes) -> None:
+        """Make a template of a decoded fsync, if it has the usual form. This removes the unknown fields of ``event``.
+
+        :param fragment: its JSON.
+        """
+        ms = event.wal.fsync.ms
+        ts_text = self.ts_texts[serialized[:TS_BYTES]]
+        event.DiscardUnknownFields()
+        if not ts_text or ms > _MAX_DURATION_MS or not serialized.endswith(_SERIALIZED_ENDS[ms]):
+            return
+        # An unknown field may come last, and only look like a duration.
+        if event.ByteSize() != len(serialized):
+            return
+        if self._count >= self.MAX_KEPT:
+            self.by_node = {}
+            self._count = 0
+        key = serialized[TS_BYTES:-1]
+        before, _, after = fragment[len(ts_text) :].partition(DURATION_TEXTS[ms])
+        self.by_node.setdefault(node, {})[key] = (facet, before, after)
+        self._count += 1
+
+
+def _serialized_events_class() -> Any:
+    """Return a message class that reads ``Events.events`` as a list of bytes."""
+    file = descriptor_pb2.FileDescriptorProto(name="serialized_events.proto")
+    message = file.message_type.add(name="SerializedEvents")
+    message.field.add(
+        name="events",
+        number=Events.EVENTS_FIELD_NUMBER,
+        type=descriptor_pb2.FieldDescriptorProto.TYPE_BYTES,
+        label=descriptor_pb2.FieldDescriptorProto.LABEL_REPEATED,
+    )
+    descriptor = DescriptorPool().AddSerializedFile(file.SerializeToString())
+    return message_factory.GetMessageClass(descriptor.message_types_by_name[message.name])
+
+
+_SerializedEvents = _serialized_events_class()
+
+
+def serialize_events(message: Events, first: int) -> list[bytes]:
+    """Return each event of ``message``, from the index ``first`` on, as the protobuf library serializes it.
+
+    The bytes that the node has sent would not do: it may write fields in any order, and repeat them.
+    """
+    serialized: list[bytes] = _SerializedEvents.FromString(message.SerializeToString()).events[first:]
+    return serialized
