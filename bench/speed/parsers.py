@@ -22,6 +22,7 @@ from websockets.sync.client import connect
 from bench.harness.daemon import Daemon, cpu_s
 from vizd.client.stream import PUBLISH_METHOD
 from vizd.incident_file import chunks
+from vizd.incident_file.decoded_size import MAX_VALUES
 from vizd.monitoring.log_format import message_of
 from vizd.web.http_channel import MAX_HEADER_BYTES
 from vizd.web.websocket.protocol import MAX_CLIENT_MESSAGE_BYTES
@@ -162,7 +163,9 @@ def _local_inputs() -> Iterator[Input]:
         read(chunks._pack_prefix(head, len(body), zlib.crc32(body)) + head + body)
 
     yield "incident file: markers", INCIDENT_BYTES, lambda size: read(chunks._MARKER * (size // 8))
-    yield "incident file: nested arrays", INCIDENT_BYTES, lambda size: read_body(b"\x91" * size)
+    # The values of a body are counted only if it has more than MAX_VALUES bytes. That step is no growth.
+    for largest in (MAX_VALUES, STEP * (MAX_VALUES + 1)):
+        yield "incident file: nested arrays", largest, lambda size: read_body(b"\x91" * size)
     yield "incident file: announced arrays", INCIDENT_BYTES, lambda size: read_body(_announced_arrays(size))
     for text in ("bearer", "bearer ", " ", "+", "%20", "token="):
         yield (
