@@ -12,7 +12,8 @@ The delivered windows and the declared gaps of each client have to be the whole 
     transcript  the file format
     log         the log, as received by the reference client
     walk        matches a transcript with the log
-    validators, gaps, histories
+    validators, gaps, histories, budgets, http_history
                 one validator for each invariant
+    conditions  the validators for the whole run
     run, report the whole run, and its report
 """

@@ -47,6 +47,8 @@ def _parsed(arguments: Sequence[str] | None) -> argparse.Namespace:
         help="inject a fault. killed, slow, full: history is on disk, and the daemon is killed, or its disk is slow or"
         " full. daemons, redis, links: two daemons share a log, and they, Redis or their connections to it fail",
     )
+    parser.add_argument("--steady", action="store_true", help="inject no fault, and check that the rate is kept")
+    parser.add_argument("--no-budgets", action="store_true", help="leave out the nine further clients with a budget")
     parser.add_argument(
         "--forked", action="store_true", help="fork the daemons from one process: they start sooner, but are larger"
     )
@@ -56,6 +58,8 @@ def _parsed(arguments: Sequence[str] | None) -> argparse.Namespace:
     options.seconds = options.seconds or options.minutes * 60
     if options.clients < 2 or options.seconds < MIN_SECONDS or not 0 < options.nodes <= MAX_NODES:
         parser.error(f"at least 2 clients, {MIN_SECONDS:g} seconds and 1 node are needed")
+    if options.steady and (options.fault or options.retention_s):
+        parser.error("--steady excludes --fault and --retention-s")
     return options
 
 
@@ -70,7 +74,8 @@ def main(arguments: Sequence[str] | None = None) -> int:
         options = Options(
             seconds=parsed.seconds, clients=parsed.clients, rate=parsed.rate, nodes=parsed.nodes, seed=seed,
             buffer_mb=parsed.buffer_mb, retention_s=parsed.retention_s, max_events_per_s=parsed.max_events,
-            fault=parsed.fault, forked=parsed.forked,
+            fault=parsed.fault, forked=parsed.forked, steady=parsed.steady,
+            budgets=not parsed.no_budgets and not parsed.steady,
         )  # fmt: skip
         with _place(parsed.keep, seed) as directory:
             ran = run(options, Path(directory))

@@ -11,6 +11,7 @@ from pathlib import Path
 from bench.harness.filters import SUMMARY_NAMES
 from bench.invariants.client import Plan
 from bench.invariants.events import Forms
+from bench.invariants.http_history import History, history_is_the_log
 from bench.invariants.log import Log
 from bench.invariants.transcript import Record, read
 from bench.invariants.validators import violations
@@ -24,6 +25,7 @@ class Row:
     """The summary of one kind of client.
 
     :ivar messages: messages from the daemon.
+    :ivar batches: live batches.
     :ivar shown: provisional batches.
     :ivar gaps: number of gaps, by reason.
     :ivar late_ms: time of receipt minus ``window_end`` of live batches, for clients that read without delay.
@@ -32,6 +34,7 @@ class Row:
     kind: str
     clients: int = 0
     messages: int = 0
+    batches: int = 0
     shown: int = 0
     events: int = 0
     past_events: int = 0
@@ -55,12 +58,15 @@ class Checked:
     stored: dict[int, int]
 
 
-def check(plans: Sequence[Plan], nodes: int, oldest: Sequence[tuple[int, int]], directory: Path) -> Checked:
+def check(
+    plans: Sequence[Plan], nodes: int, oldest: Sequence[tuple[int, int]], directory: Path, history: History | None
+) -> Checked:
     """Check the transcripts of all clients.
 
     :param plans: the plans of all clients, the reference first.
     :param oldest: see ``Log``.
     :param directory: the directory of the transcripts, which have the names of the clients.
+    :param history: the answer of ``/api/history``, if it is to be compared, too.
     """
     forms = Forms(nodes, list(SUMMARY_NAMES))
     with _records(directory / plans[0].name) as records:
@@ -68,11 +74,14 @@ def check(plans: Sequence[Plan], nodes: int, oldest: Sequence[tuple[int, int]], 
     found = [f"the reference: {text}" for text in log.faults]
     if log.faults:
         found.append("the reference: it did not receive all events, so no client can be compared with it")
+    elif history is not None:
+        found += [f"/api/history: {text}" for text in history_is_the_log(history, log)]
     rows: dict[str, Row] = {}
     for plan in plans:
         with _records(directory / plan.name) as records:
             walk = Walk(plan.name, records, log)
-        found += violations(walk) if not log.faults else []
+        if not log.faults:
+            found += violations(walk, has_budget=plan.max_kbps is not None)
         kind = f"{plan.kind}, all" if plan.asked.is_open and plan.kind != "reference" else plan.kind
         _add(rows.setdefault(kind, Row(kind)), walk, plan)
         del walk  # It can be as large as the log, so free it before the next one is created.
@@ -98,12 +107,16 @@ def _add(row: Row, walk: Walk, plan: Plan) -> None:
     for step in walk.steps:
         if step.batch is not None:
             row.messages += 1
+            row.batches += 1
             row.events += step.batch.events
             if plan.kind in _PROMPT:
                 row.late_ms.append(step.batch.at_us / 1000 - step.batch.end_ms)
         elif step.past is not None:
             row.messages += 1
             row.past_events += step.past.events
+        elif (budgeted := step.note("budgeted")) is not None:
+            row.messages += 1
+            row.events += len(budgeted["ids"])
         elif step.note(*_SENT) is not None:
             row.messages += 1
         if (fields := step.note("gap")) is not None:

@@ -39,6 +39,7 @@ class Plan:
     :ivar others: filters to which it can change.
     :ivar max_lag_ms: the value in its query; ``None`` for no value.
     :ivar interval_ms: the same.
+    :ivar max_kbps: the same. A client with a budget also requests the state.
     :ivar receive_bytes: see ``Wire``.
     :ivar survives: whether the daemon may be killed. The client then reconnects with its position until it succeeds.
     :ivar bytes_per_s: the reading speed of a slow client.
@@ -52,6 +53,7 @@ class Plan:
     others: tuple[Asked, ...] = ()
     max_lag_ms: int | None = None
     interval_ms: int | None = None
+    max_kbps: int | None = None
     receive_bytes: int | None = None
     bytes_per_s: int = 0
     retention_s: float = 60.0
@@ -125,11 +127,13 @@ class Client:
             query["max_lag_ms"] = self.plan.max_lag_ms
         if self.plan.interval_ms is not None:
             query["interval_ms"] = self.plan.interval_ms
+        if self.plan.max_kbps is not None:
+            query |= {"max_kbps": self.plan.max_kbps, "state": "true"}
         self._pings, self._is_held, self.is_history_open = [], False, False
         self.note("connect", {
             "position": position, "is_stranger": is_stranger, "max_lag_ms": self.plan.max_lag_ms,
             "filter": _axes(self.asked) if by_query or position is not None else {},
-            "is_json": self.asked.is_json, "takes_always": self.plan.takes_always,
+            "is_json": self.asked.is_json, "takes_always": self.plan.takes_always, "max_kbps": self.plan.max_kbps,
         })  # fmt: skip
         wire = Wire(f"{self._url}?{urlencode(query, safe=',')}", self.plan.receive_bytes)
         self._connections += 1
@@ -252,7 +256,8 @@ class Client:
             await self.idle(1 / SLOW_READS_PER_S)
 
     def _took(self, payload: bytes, is_text: bool) -> None:
-        record = record_of(payload, is_text, self.asked.is_json, _now_us(), self._forms)
+        has_budget = self.plan.max_kbps is not None
+        record = record_of(payload, is_text, self.asked.is_json, _now_us(), self._forms, has_budget=has_budget)
         if isinstance(record, Note):
             self._told(record)
             self._transcript.note(record.at_us, record.word, record.fields)
@@ -268,7 +273,7 @@ class Client:
                 behind = self._pings.pop(0) if self._pings else _NOTHING
                 self._pongs[behind] = self._pongs.get(behind, 0) + 1
                 note.fields["behind"] = behind
-            case "connected" | "gap" | "position":
+            case "connected" | "gap" | "position" | "budgeted":
                 self.position = note.fields.get("position") or self.position
                 self._positions += note.word == "position"
             case "history_end":

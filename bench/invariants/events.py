@@ -157,6 +157,8 @@ class Forms:
     :ivar nodes: number of nodes, which are numbered from 1.
     :ivar facets: the facet of each slot; ``None`` for slots without a node.
     :ivar counts_at: for each slot, the index of its type in a summary.
+    :ivar is_transition: for each slot, whether its events are transitions.
+    :ivar keys: for each slot, the key of its phase or gauge; ``None`` for other classes.
     """
 
     def __init__(self, nodes: int, types: Sequence[str]) -> None:
@@ -167,6 +169,8 @@ class Forms:
         size = (nodes + 1) * SLOTS
         self.facets: list[Facet | None] = [None] * size
         self.counts_at = [0] * size
+        self.is_transition = [False] * size
+        self.keys: list[tuple[object, ...] | None] = [None] * size
         self._protos: list[VizEvent | None] = [None] * size
         self._json = [b""] * size
         self._packed = [b""] * size
@@ -175,6 +179,8 @@ class Forms:
                 text = msgspec.json.encode(said)
                 self.facets[slot] = facet_of(msgspec.json.decode(text, type=Event))
                 self.counts_at[slot] = types.index(said["event"]["type"])
+                self.is_transition[slot] = _is_transition(event)
+                self.keys[slot] = _key_of(said, event)
                 self._protos[slot] = event
                 self._json[slot] = text[len(b'{"ts":0,') : -len(b"}")]
                 self._packed[slot] = _without_id(msgspec.msgpack.encode(said | {"ts": _FIRST_ID}))
@@ -241,6 +247,19 @@ class Forms:
             if rest and msgspec.json.decode(b'{"ts":%d,%b}' % (event_id, rest)) == said:
                 return event_id
         raise StrayEvent(f"no publisher has sent {msgspec.json.encode(said)[:300]!r}")
+
+
+def _is_transition(event: VizEvent) -> bool:
+    return event.HasField("swim") or event.HasField("shard") or event.raft.HasField("leader_elected")
+
+
+def _key_of(as_json: dict[str, Any], event: VizEvent) -> tuple[object, ...] | None:
+    """Return the key of a phase or gauge, as in ``docs/reference/events.md``. No type has two such kinds here."""
+    is_log_event = event.raft.HasField("vote_granted") or event.compaction.HasField("guard_rebalance")
+    if is_log_event or _is_transition(event):
+        return None
+    data = as_json["event"]["data"]
+    return as_json["event"]["type"], as_json["node"], as_json.get("shard"), data.get("slot"), data.get("name")
 
 
 def _without_id(packed: bytes) -> bytes:

@@ -4,14 +4,15 @@ Each client has its own random number generator with its own seed.
 """
 
 from collections.abc import Awaitable, Callable, Sequence
+from dataclasses import replace
 from itertools import cycle
 from random import Random
 
-from bench.harness.filters import SUMMARY_NAMES, Asked
+from bench.harness.filters import SUMMARY_NAMES, Asked, asked_by
 from bench.invariants.client import Client, Plan
 from bench.invariants.events import SHARDS, Forms
 
-__all__ = ["KINDS", "plans"]
+__all__ = ["KINDS", "budget_plans", "plans", "steady_plans"]
 
 REFERENCE = "reference"
 _SMALL_BUFFER_BYTES = 4096
@@ -118,6 +119,17 @@ def _ask(client: Client, from_ms: int, to_ms: int, chance: Random) -> None:
     client.say(message)
 
 
+async def budgeted(client: Client) -> None:
+    """Join a log that already has a state. Then read without delay, or stall at times if the buffer is small."""
+    client.leave()
+    await client.idle(client.plan.seconds * client.random.uniform(0.1, 0.3))
+    await client.connect()
+    if client.plan.receive_bytes is None:
+        await reading(client)
+    else:
+        await stalled(client)
+
+
 KINDS: dict[str, Callable[[Client], Awaitable[None]]] = {
     REFERENCE: reading,
     "reading": reading,
@@ -127,6 +139,7 @@ KINDS: dict[str, Callable[[Client], Awaitable[None]]] = {
     "reconnecting": reconnecting,
     "pausing": pausing,
     "history": looking_back,
+    "budget": budgeted,
 }
 
 _OPEN = ("reading", "reconnecting", "stalled", "pausing")
@@ -161,6 +174,39 @@ def plans(
         is_json = number % 2 == 0
         found.append(_planned(kind, number, _in(asked, is_json), chance, rate, max_events_per_s, forms, found[0]))
     return found
+
+
+def steady_plans(clients: int, nodes: int, seed: int) -> list[Plan]:
+    """Return the plans of clients that read without delay, the reference first. Their filters can pass any share."""
+    everything, *others = asked_by(clients, nodes, SHARDS, seed)
+    reference = Plan(REFERENCE, REFERENCE, everything, seed, takes_always=True)
+    return [reference, *(Plan(f"reading-{asked.name}", "reading", asked, seed, takes_always=True) for asked in others)]
+
+
+_NO_TRANSITIONS = ("wal", "compaction", "lsm", "cache", "heat")
+"""Transitions are so frequent here that most batches are exempt from the budget, unless the filter excludes them."""
+_BUDGETS = (
+    (Asked("all"), 150),
+    (Asked("packed", is_json=False), 2_000),
+    (Asked("membership", types=("raft", "swim", "shard")), 150),
+    (Asked("node", nodes=(1,)), 150),
+    (Asked("shards", shards=(1, 2, 3), is_json=False), 150),
+    (Asked("thin", types=("lsm", "compaction", "shard"), nodes=(2,)), 20),
+    (Asked("gauges", types=_NO_TRANSITIONS), 150),
+    (Asked("packed-gauges", types=_NO_TRANSITIONS, is_json=False), 150),
+)
+"""The subscription and the ``max_kbps`` of each client with a budget."""
+
+
+def budget_plans(seed: int, seconds: float) -> list[Plan]:
+    """Return the plans of the clients with a budget. One of them stalls."""
+    chance = Random(seed)
+    found = [
+        Plan(f"budget-{asked.name}", "budget", asked, chance.getrandbits(32), max_kbps=kbps, seconds=seconds)
+        for asked, kbps in _BUDGETS
+    ]
+    stalling = replace(found[0], name="budget-stalled", receive_bytes=_SMALL_BUFFER_BYTES)
+    return [*found, stalling]
 
 
 def _planned(

@@ -59,6 +59,10 @@ class Everything:
         """Return whether the events from ``number`` on have these ids."""
         return self._ids[number * ID_BYTES : number * ID_BYTES + len(ids)] == ids
 
+    def ids_between(self, first: int, behind: int) -> list[int]:
+        """Return the ids of the events from the number ``first`` up to, but without, ``behind``."""
+        return array("q", self._ids[first * ID_BYTES : behind * ID_BYTES]).tolist()
+
 
 class Passing(Everything):
     """The events for a client with a filter, numbered from 0."""
@@ -151,6 +155,11 @@ class Log:
 
     # Events.
 
+    @property
+    def everything(self) -> Everything:
+        """The events for a client without a filter."""
+        return Everything(self._ids)
+
     def index_of(self, event_id: int) -> int | None:
         """Return the index of an event; ``None`` if the log does not have it."""
         node, seq = node_of(event_id), seq_of(event_id)
@@ -170,7 +179,7 @@ class Log:
 
     def _select(self, asked: Asked) -> Everything:
         if asked.is_open:
-            return Everything(self._ids)
+            return self.everything
         slots = self.forms.passing(asked)
         facets = {facet for facet, passes in zip(self.forms.facets, slots, strict=True) if passes and facet}
         indexes = array("I", sorted(index for facet in facets for index in self._by_facet[facet]))

@@ -34,6 +34,7 @@ LIFE_S = 8.0
 DOWN_S = 1.5
 """The longest time until it restarts."""
 _PROGRESS = struct.Struct("<QQ")
+"""The file of a publisher: its highest acked seq, and the number of its streams."""
 
 
 class Publisher:
@@ -88,8 +89,8 @@ class Publisher:
         return int(_PROGRESS.unpack(self._path.read_bytes())[0])
 
     @property
-    def sent(self) -> int:
-        """The highest seq that was sent, over all of its processes."""
+    def streams(self) -> int:
+        """The number of streams that a daemon has welcomed, over all of its processes."""
         return int(_PROGRESS.unpack(self._path.read_bytes())[1])
 
 
@@ -118,6 +119,11 @@ class Publishers:
         for each in self.all:
             each.start(self._began_s)
             self._next_s[each] = self._began_s + self._random.expovariate(1 / LIFE_S)
+
+    @property
+    def elapsed_s(self) -> float:
+        """The time since the first event was due."""
+        return time.monotonic() - self._began_s
 
     def turn(self) -> None:
         """Kill and restart the publishers that are due. Call this often."""
@@ -182,7 +188,7 @@ class _Stream:
         self._welcome: PublishResponse | None = None
         self._received = 0
         self._stored = 0
-        self._acked, self._sent = _PROGRESS.unpack(os.pread(progress, _PROGRESS.size, 0))
+        self._acked, self._streams = _PROGRESS.unpack(os.pread(progress, _PROGRESS.size, 0))
 
     def run(self, channel: grpc.Channel) -> bool:
         """Publish until all events are stored (return true) or the stream ends."""
@@ -195,6 +201,7 @@ class _Stream:
             with self._changed:
                 if response.HasField("welcome"):
                     self._welcome = response
+                    self._streams += 1
                     self._stored = self._received = response.welcome.stored_through
                 else:
                     self._stored = max(self._stored, response.ack.stored_through)
@@ -207,7 +214,7 @@ class _Stream:
 
     def _write_down(self) -> None:
         self._acked = max(self._acked, self._stored)
-        os.pwrite(self._progress, _PROGRESS.pack(self._acked, self._sent), 0)
+        os.pwrite(self._progress, _PROGRESS.pack(self._acked, self._streams), 0)
 
     def _requests(self) -> Iterator[PublishRequest]:
         # Every third node sends no ``acked_through``, so the daemon has to know it. Another third ignores
@@ -233,7 +240,6 @@ class _Stream:
             count = min(due - following + 1, room, MAX_BATCH_EVENTS)
             if count > 0 or now_s - said_s >= HEARTBEAT_S:
                 seqs = range(following, following + max(0, count))
-                self._sent = max(self._sent, following + len(seqs) - 1)
                 events = [self._forms.event(id_of(self._node, seq)) for seq in seqs]
                 yield PublishRequest(
                     events=Events(first_seq=following, sent_ms=time.time_ns() // 1_000_000, events=events)

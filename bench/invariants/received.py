@@ -31,6 +31,8 @@ class _Message(msgspec.Struct):
     history: bool = False
     snapshot: bool = False
     provisional: bool = False
+    sent: int | None = None
+    of: int | None = None
 
 
 _JSON = msgspec.json.Decoder(_Message)
@@ -38,7 +40,9 @@ _PACKED = msgspec.msgpack.Decoder(_Message)
 _PACKED_EVENTS = msgspec.msgpack.Decoder(list[msgspec.Raw])
 
 
-def record_of(payload: bytes, is_text: bool, is_json: bool, at_us: int, forms: Forms) -> Record:
+def record_of(
+    payload: bytes, is_text: bool, is_json: bool, at_us: int, forms: Forms, *, has_budget: bool = False
+) -> Record:
     """Return the record for a message.
 
     :param is_json: whether the client requested JSON.
@@ -48,6 +52,8 @@ def record_of(payload: bytes, is_text: bool, is_json: bool, at_us: int, forms: F
         if is_text != is_json:
             raise StrayEvent(f"a {'text' if is_text else 'binary'} message")
         message = (_JSON if is_text else _PACKED).decode(payload)
+        if message.type == "batch" and has_budget:
+            return Note(at_us, "budgeted", _budgeted(message, len(payload), is_text, forms))
         if message.type == "batch":
             return _batch(message, is_text, at_us, forms)
         fields: dict[str, Any] = msgspec.json.decode(payload) if is_text else msgspec.msgpack.decode(payload)
@@ -65,12 +71,38 @@ def _batch(message: _Message, is_text: bool, at_us: int, forms: Forms) -> Record
         return Note(at_us, "provisional", {"start_ms": data.window_start, "end_ms": data.window_end})
     if data is None or message.snapshot or message.provisional:
         raise StrayEvent(f"a batch that was not requested, with data: {data is not None}")
+    counts = _counts(data)
+    ids = _ids(data, is_text, forms)
+    return Batch(at_us, data.window_start, data.window_end, message.position, counts, ids.tobytes(), message.history)
+
+
+def _budgeted(message: _Message, size_bytes: int, is_text: bool, forms: Forms) -> dict[str, Any]:
+    """Return the fields of the note for a batch to a client with a budget."""
+    data = message.data
+    if data is None or message.history:
+        raise StrayEvent(f"a batch that was not requested, with data: {data is not None}")
+    if message.position is None and not message.snapshot and not message.provisional:
+        raise StrayEvent("a live batch without a position")
+    return {
+        "end_ms": data.window_end,
+        "position": message.position,
+        "is_state": message.snapshot,
+        "is_provisional": message.provisional,
+        "bytes": size_bytes,
+        "sent": message.sent,
+        "of": message.of,
+        "counts": _counts(data),
+        "ids": _ids(data, is_text, forms).tolist(),
+    }
+
+
+def _counts(data: _Data) -> tuple[int, ...]:
     if set(data.summary) != set(_COUNT_NAMES):
         raise StrayEvent(f"a summary with {list(data.summary)}")
-    ids: array[int]
+    return tuple(data.summary[name] for name in _COUNT_NAMES)
+
+
+def _ids(data: _Data, is_text: bool, forms: Forms) -> "array[int]":
     if is_text:
-        ids = forms.ids_from_json(bytes(data.events))
-    else:
-        ids = forms.ids_from_messagepack(_PACKED_EVENTS.decode(data.events))
-    counts = tuple(map(data.summary.__getitem__, _COUNT_NAMES))
-    return Batch(at_us, data.window_start, data.window_end, message.position, counts, ids.tobytes(), message.history)
+        return forms.ids_from_json(bytes(data.events))
+    return forms.ids_from_messagepack(_PACKED_EVENTS.decode(data.events))

@@ -1,5 +1,6 @@
 """The report of a run, as text and as JSON."""
 
+import os
 from dataclasses import asdict
 from typing import Any
 
@@ -36,6 +37,8 @@ def as_dict(ran: Ran) -> dict[str, Any]:
         "ingest": ran.stats.get("ingest"),
         "rss": dict(zip(("first", "median", "last"), ran.rss_minutes, strict=True)) | {"peak": ran.rss_peak_bytes},
         "daemon_cpu": round(ran.cpu_share, 3),
+        "busy_cores": round(ran.busy_cores, 2),
+        "events_per_s": round(ran.events_per_s),
         "check_s": round(ran.check_s, 1),
         "violations": ran.violations,
     }
@@ -78,6 +81,7 @@ def as_text(ran: Ran) -> str:
         *_fault(ran),
         f"daemon      {first:,.0f} MiB in the first minute, {median:,.0f} median, {last:,.0f} in the last one, "
         f"peak {ran.rss_peak_bytes / MIB:,.0f} of {ran.rss_bound_bytes / MIB:,.0f}; {ran.cpu_share:.0%} of a core",
+        f"machine     {ran.events_per_s:,.0f} events/s acked; {ran.busy_cores:.1f} of {os.cpu_count()} cores busy",
         f"log         {ran.stats.get('buffer_events', 0):,} events left, in "
         f"{ran.stats.get('buffer_bytes', 0) / MIB:.1f} MiB",
         f"check       {ran.check_s:.1f} s",

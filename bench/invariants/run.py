@@ -7,14 +7,17 @@ from dataclasses import dataclass, field, replace
 from pathlib import Path
 from typing import Any
 
-from bench.harness.daemon import Daemon, cpu_s, rss_bytes, rss_peak_bytes
+from bench.harness.daemon import Daemon, busy_cpu_s, cpu_s, rss_bytes, rss_peak_bytes
 from bench.harness.figures import MIB, RSS_ALLOWANCE_MIB, RSS_ALLOWANCE_SHARE
 from bench.harness.filters import SUMMARY_NAMES
 from bench.invariants.check import Checked, check
+from bench.invariants.client import Plan
+from bench.invariants.conditions import broken_conditions
 from bench.invariants.events import Forms
 from bench.invariants.faults import Lives
 from bench.invariants.fleet import Fleet
-from bench.invariants.kinds import plans
+from bench.invariants.http_history import read_last_minute
+from bench.invariants.kinds import budget_plans, plans, steady_plans
 from bench.invariants.publishers import Publishers
 from bench.invariants.shared import SHARED_FAULTS, SharedLives
 
@@ -28,9 +31,6 @@ MIN_KILLS = 2
 """A short run on a busy machine continues until so many daemons were killed."""
 _KILLING_FAULTS = ("killed", "daemons")
 DELIVER_S = 60.0
-FLAT_SHARE = 0.15
-"""The permitted excess of the memory in the last minute over the median of the run."""
-FLAT_FROM_S = 240.0
 
 _KEEP_LESS = """
 from vizd.eventlog.segment import Segment
@@ -51,6 +51,8 @@ class Options:
     :ivar max_events_per_s: events per second of a client with a filter.
     :ivar fault: a key of ``faults.FAULTS`` (history is then on disk), one of ``shared.SHARED_FAULTS``, or ``None``.
     :ivar forked: see ``Daemon``.
+    :ivar budgets: whether there are clients with a budget, in addition to ``clients``.
+    :ivar steady: no publisher is killed, and all clients read without delay.
     """
 
     seconds: float
@@ -63,6 +65,8 @@ class Options:
     max_events_per_s: int
     fault: str | None = None
     forked: bool = False
+    budgets: bool = False
+    steady: bool = False
 
     @property
     def assumed_retention_s(self) -> float:
@@ -72,11 +76,17 @@ class Options:
 
 @dataclass(frozen=True, slots=True)
 class Sample:
-    """A sample of the daemon's memory and CPU time."""
+    """A sample of the daemon's memory and CPU time.
+
+    :ivar log_bytes: the daemon's own estimate, which ``--buffer-mb`` limits.
+    :ivar machine_cpu_s: the CPU time of all processes.
+    """
 
     at_s: float
     rss_bytes: int
     cpu_s: float
+    log_bytes: int = 0
+    machine_cpu_s: float = 0.0
 
 
 @dataclass(slots=True)
@@ -85,6 +95,8 @@ class Ran:
 
     :ivar samples: samples taken while the publishers were running.
     :ivar acked: acked events, by node.
+    :ivar streams: the number of streams that the daemon has welcomed, by node.
+    :ivar published_s: the time from the first event until all were acked.
     :ivar daemon_kills: how often a daemon was killed.
     :ivar stalled_looks: number of samples in which the daemon could not store events.
     """
@@ -93,6 +105,8 @@ class Ran:
     samples: list[Sample] = field(default_factory=list)
     oldest: list[tuple[int, int]] = field(default_factory=list)
     acked: dict[int, int] = field(default_factory=dict)
+    streams: dict[int, int] = field(default_factory=dict)
+    published_s: float = 0.0
     expected: int = 0
     kills: int = 0
     daemon_kills: int = 0
@@ -108,30 +122,12 @@ class Ran:
     @property
     def violations(self) -> list[str]:
         """The violations of the whole run and of all clients."""
-        return [*self._of_the_whole(), *self.checked.violations]
+        return [*broken_conditions(self), *self.checked.violations]
 
-    def _of_the_whole(self) -> list[str]:
-        found = []
-        if self.acked != self.checked.stored:
-            found.append(f"the acked events are not those of the log: acked {self.acked}, stored {self.checked.stored}")
-        if sum(self.acked.values()) != self.expected:
-            found.append(f"events were not acked in time: {sum(self.acked.values()):,} acked of {self.expected:,}")
-        received = self.stats.get("total_events_received")
-        if received != sum(self.acked.values()):
-            found.append(f"/api/stats: {received} events received, {sum(self.acked.values())} acked")
-        ingest = self.stats.get("ingest", {})
-        found += [
-            f"/api/stats: {ingest[name]} events {name}" for name in ("lost", "invalid", "unknown") if ingest.get(name)
-        ]
-        if self.rss_peak_bytes > self.rss_bound_bytes:
-            found.append(
-                f"memory is not bounded: {self.rss_peak_bytes / MIB:,.0f} MiB, limit {self.rss_bound_bytes / MIB:,.0f}"
-            )
-        if self.options.seconds >= FLAT_FROM_S and self.rss_minutes[2] > self.rss_minutes[1] * (1 + FLAT_SHARE):
-            found.append("memory grows: the last minute is above the median of the run")
-        if self.exit_status != 0:
-            found.append(f"the daemon's exit status is {self.exit_status}")
-        return found + [f"the daemon's log: {line}" for line in self.complaints[:5]]
+    @property
+    def events_per_s(self) -> float:
+        """The rate at which the daemon has acked events."""
+        return sum(self.acked.values()) / self.published_s
 
     @property
     def rss_bound_bytes(self) -> int:
@@ -151,6 +147,12 @@ class Ran:
         first, last = self.samples[0], self.samples[-1]
         return (last.cpu_s - first.cpu_s) / max(0.001, last.at_s - first.at_s)
 
+    @property
+    def busy_cores(self) -> float:
+        """The CPU time of all processes on the machine, in cores."""
+        first, last = self.samples[0], self.samples[-1]
+        return (last.machine_cpu_s - first.machine_cpu_s) / max(0.001, last.at_s - first.at_s)
+
 
 def _median(values: Sequence[int]) -> int:
     return sorted(values)[len(values) // 2]
@@ -167,15 +169,12 @@ def run(options: Options, directory: Path, beside: Beside = nullcontext) -> Ran:
         the first event is published.
     """
     forms = Forms(options.nodes, list(SUMMARY_NAMES))
-    planned = plans(
-        options.clients, options.rate, options.max_events_per_s, forms, options.seed, options.assumed_retention_s,
-        options.seconds,
-    )  # fmt: skip
+    planned = _plans(options, forms)
     ran = Ran(options)
+    history = None
     age_ms = int(options.retention_s * 1000)
     before = _KEEP_LESS.format(age_ms=age_ms, segment_ms=max(500, age_ms // 4)) if age_ms else ""
     lives = _lives(options, directory, before)
-    planned = [replace(each, survives=options.fault in _KILLING_FAULTS) for each in planned]
     daemon = lives.daemon
     ports = [each.grpc_port for each in lives.daemons]
     publishers = Publishers(ports, options.nodes, options.rate, options.seconds, options.seed, directory)
@@ -204,6 +203,8 @@ def run(options: Options, directory: Path, beside: Beside = nullcontext) -> Ran:
             fleet.wait_finished()
         _look(daemon, ran)
         ran.stats = daemon.stats()
+        if options.steady:
+            history = read_last_minute(daemon, forms, now_ms=time.time_ns() // 1_000_000)
         ran.rss_peak_bytes = rss_peak_bytes(daemon.pid)
         ran.exit_status = lives.stop()
         ran.complaints = lives.complaints
@@ -213,9 +214,26 @@ def run(options: Options, directory: Path, beside: Beside = nullcontext) -> Ran:
             fleet.kill()
         lives.kill()
     began_s = time.monotonic()
-    ran.checked = check(planned, options.nodes, ran.oldest, directory)
+    ran.checked = check(planned, options.nodes, ran.oldest, directory, history)
     ran.check_s = time.monotonic() - began_s
     return ran
+
+
+def _plans(options: Options, forms: Forms) -> list[Plan]:
+    if options.steady:
+        return steady_plans(options.clients, options.nodes, options.seed)
+    planned = plans(
+        clients=options.clients,
+        rate=options.rate,
+        max_events_per_s=options.max_events_per_s,
+        forms=forms,
+        seed=options.seed,
+        retention_s=options.assumed_retention_s,
+        seconds=options.seconds,
+    )
+    if options.budgets:
+        planned += budget_plans(options.seed, options.seconds)
+    return [replace(plan, survives=options.fault in _KILLING_FAULTS) for plan in planned]
 
 
 def _lives(options: Options, directory: Path, before: str) -> Lives | SharedLives:
@@ -230,7 +248,8 @@ def _publish(publishers: Publishers, lives: Lives | SharedLives, ran: Ran) -> No
     began_s = sampled_s = time.monotonic()
     calm_s = began_s + ran.options.seconds * (1 - CALM_SHARE)
     while time.monotonic() < calm_s:
-        publishers.turn()
+        if not ran.options.steady:
+            publishers.turn()
         lives.turn()
         if time.monotonic() >= sampled_s:
             sampled_s += SAMPLE_EVERY_S
@@ -242,8 +261,10 @@ def _publish(publishers: Publishers, lives: Lives | SharedLives, ran: Ran) -> No
         time.sleep(TURN_S)
     lives.heal()
     publishers.finish(ran.options.seconds * CALM_SHARE + DELIVER_S)
+    ran.published_s = publishers.elapsed_s
     _look(lives.daemon, ran)
     ran.acked = {each.node: each.acked for each in publishers.all}
+    ran.streams = {each.node: each.streams for each in publishers.all}
     ran.expected = publishers.expected
     ran.kills = sum(each.kills for each in publishers.all)
 
@@ -251,6 +272,13 @@ def _publish(publishers: Publishers, lives: Lives | SharedLives, ran: Ran) -> No
 def _look(daemon: Daemon, ran: Ran) -> None:
     asked_us = time.time_ns() // 1000  # What was trimmed before this time is missing in the answer.
     stats = daemon.stats()
-    ran.samples.append(Sample(time.monotonic(), rss_bytes(daemon.pid), cpu_s(daemon.pid)))
+    sample = Sample(
+        at_s=time.monotonic(),
+        rss_bytes=rss_bytes(daemon.pid),
+        cpu_s=cpu_s(daemon.pid),
+        log_bytes=stats["buffer_bytes"],
+        machine_cpu_s=busy_cpu_s(),
+    )
+    ran.samples.append(sample)
     if stats["oldest_event_ms"] is not None:
         ran.oldest.append((asked_us, stats["oldest_event_ms"]))

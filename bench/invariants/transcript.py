@@ -5,6 +5,7 @@ and the ids of its events. Everything else is a note: a word, and its fields as 
 ``connect``, ``filter``, ``pause``, ``resume``, ``history``, ``history_cancel``, ``left``, ``finished`` and
 ``unfinished``. For messages of the daemon there are ``pong`` (with the message that the ping followed), ``connected``,
 ``gap``, ``position``, ``history_end``, ``error`` and ``closed``. A message that violates the protocol is a ``fault``.
+A batch to a client with a budget is small and has further fields, so it is the note ``budgeted``.
 """
 
 import struct

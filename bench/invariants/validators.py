@@ -1,11 +1,12 @@
 """The delivery invariants. Each has a validator that finds its violations in the transcript of a client.
 
 A validator is a pure function that takes a ``Walk`` and yields texts. One error can violate several invariants. The
-validators for gaps and for histories have their own modules.
+validators for gaps, histories and budgets have their own modules.
 """
 
 from collections.abc import Callable, Iterator
 
+from bench.invariants.budgets import BUDGET_VALIDATORS
 from bench.invariants.gaps import gaps_are_true, reasons_are_where_they_may_be
 from bench.invariants.histories import histories_are_the_log
 from bench.invariants.transcript import Batch
@@ -251,10 +252,13 @@ VALIDATORS: tuple[tuple[str, Callable[[Walk], Iterator[str]]], ...] = (
 )
 
 
-def violations(walk: Walk) -> list[str]:
+def violations(walk: Walk, *, has_budget: bool) -> list[str]:
     """Return all violations, each with the invariant and the name of the client."""
+    validators = VALIDATORS
+    if has_budget:
+        validators = (*BUDGET_VALIDATORS, ("protocol", the_conversation_is_the_contract_s))
     found = []
-    for invariant, validator in VALIDATORS:
+    for invariant, validator in validators:
         texts = list(validator(walk))
         found += [f"{invariant}: {walk.name}: {text}" for text in texts[:MAX_PER_VALIDATOR]]
         if len(texts) > MAX_PER_VALIDATOR:

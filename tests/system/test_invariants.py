@@ -21,11 +21,13 @@ from tests.support.programs import program
 class InvariantTests(SynchronousTestCase):
     """Every client receives the log in order, each event once, or a gap."""
 
-    def check(self, *more: str) -> dict[str, Any]:
+    def check(self, *more: str, budgets: bool = False) -> dict[str, Any]:
         """Run it, and return its report, which must not contain violations."""
         if any(f"--fault={fault}" in more for fault in SHARED_FAULTS):
             program("redis-server")
         options = ["--seconds=5", "--clients=13", "--rate=1200", "--seed=4", "--json", "--forked", *more]
+        if not budgets:
+            options.append("--no-budgets")
         with patch.dict(os.environ, environment(), clear=True), redirect_stdout(io.StringIO()) as output:
             status = main(options)
         report: dict[str, Any] = json.loads(output.getvalue())
@@ -60,10 +62,11 @@ class InvariantTests(SynchronousTestCase):
         self.assertGreater(report["stalled_looks"], 0)
 
     def test_windows_and_gaps_are_the_whole_log_in_order_and_once(self) -> None:
-        report = self.check("--retention-s=2.4")
+        report = self.check("--retention-s=2.4", budgets=True)
         # All these cases have occurred in the run.
         for kind in report["clients"]:
             self.assertGreater(kind["events"], 0, kind)
         self.assertEqual(report["clients"][0]["events"], 6_000)
-        self.assertGreater(sum(kind["reconnects"] for kind in report["clients"]), 0)
+        without_budget = [kind for kind in report["clients"] if not kind["kind"].startswith("budget")]
+        self.assertGreater(sum(kind["reconnects"] for kind in without_budget), 0)
         self.assertGreater(report["publishers"]["kills"], 0)

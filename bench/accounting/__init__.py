@@ -1,1 +1,0 @@
-"""Checks that every event reaches every client that requested it."""

@@ -1,1 +1,0 @@
-"""Checks the guarantees for clients with a budget."""
