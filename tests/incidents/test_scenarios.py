@@ -1,6 +1,7 @@
 """The incidents in each simulated scenario are the faults that the simulation has caused, and no others.
 
 The subjects and times of the faults are computed from a second simulation of the same scenario, without a daemon.
+The simulations with a daemon are those of ``tests/insight/test_scenarios.py``, which tests their findings.
 """
 
 import re
@@ -13,163 +14,226 @@ from tests.support.sim.daemon import SEED, Simulation
 from tests.support.sim.event_record import Entry
 from tests.support.sim.incidents import START_MS, Run, run
 from tests.support.sim.stories import STORIES, Story, Subject
+from vizd.incidents.incident import Summary
 from vizd.sim.cluster import SimulatedCluster
 
-Begin = Callable[[Story, Subject], float]
+FindStart = Callable[[Story, Subject], float]
+"""Finds in the events of a scenario when its fault started, in seconds."""
+
+SLOW_DISK_S = 30
+"""At this time, the disk in the scenario ``slow-disk`` is slow."""
 
 
-def _first_of(kind: str) -> Begin:
+def _is_about(entry: Entry, subject: Subject) -> bool:
+    """Return whether an event is about a shard, an engine or a level of an engine."""
+    if "node" not in subject:
+        return bool(entry.event.shard.shard == subject["shard"])
+    if "level" in subject and entry.event.compaction.level != subject["level"]:
+        return False
+    return (entry.node, entry.event.owner_shard) == (subject["node"], subject["shard"])
+
+
+def _first_of(kind: str) -> FindStart:
     """Return the function that finds when the subject first had an event of a kind."""
-
-    def is_about(entry: Entry, subject: Subject) -> bool:
-        if "node" not in subject:
-            return bool(entry.event.shard.shard == subject["shard"])
-        return (entry.node, entry.event.owner_shard) == (subject["node"], subject["shard"])
-
-    return lambda story, subject: next(entry.at_s for entry in story.record.of(kind) if is_about(entry, subject))
+    return lambda story, subject: next(entry.at_s for entry in story.record.of(kind) if _is_about(entry, subject))
 
 
 def _first_high_pressure(story: Story, subject: Subject) -> float:
     """Return when the write pressure of the engine was first high after writes had stalled."""
     has_stalled = False
     for entry in story.record.of("Lsm"):
-        if (entry.node, entry.event.owner_shard) == (subject["node"], subject["shard"]):
-            has_stalled |= entry.kind == "Lsm.L0Stall"
-            if has_stalled and entry.event.lsm.write_pressure_update.high:
-                return entry.at_s
-    raise AssertionError("none")
+        if not _is_about(entry, subject):
+            continue
+        if entry.kind == "Lsm.L0Stall":
+            has_stalled = True
+        elif has_stalled and entry.event.lsm.write_pressure_update.high:
+            return entry.at_s
+    raise AssertionError("the pressure is never high after a stall")
 
 
 def _first_failed_compaction(story: Story, subject: Subject) -> float:
     """Return when the first compaction of the level started that did not finish."""
     started_s: float | None = None
     for entry in story.record.of("Compaction"):
-        place = {"node": entry.node, "shard": entry.event.owner_shard, "level": entry.event.compaction.level}
-        if place == subject and entry.kind == "Compaction.Start":
+        if not _is_about(entry, subject):
+            continue
+        if entry.kind == "Compaction.Start":
             if started_s is not None:
                 return started_s
             started_s = entry.at_s
-        elif place == subject and entry.kind == "Compaction.Finish":
+        elif entry.kind == "Compaction.Finish":
             started_s = None
-    raise AssertionError("none")
+    raise AssertionError("each compaction finishes")
 
 
 def _last_compaction(story: Story, subject: Subject) -> float:
     """Return when the last compaction of the level started within 10 minutes."""
     starts = story.record.of("Compaction.Start", until_s=600)
-    return max(
-        entry.at_s
-        for entry in starts
-        if (entry.node, entry.event.owner_shard, entry.event.compaction.level) == tuple(subject.values())
-    )
+    return max(entry.at_s for entry in starts if _is_about(entry, subject))
 
 
 def _first_slow_second(story: Story, subject: Subject) -> float:
-    """Return the end of the second since which 1% of the fsyncs of the node always take longer than 100 ms.
-
-    The percentiles of the daemon can be wrong by 1/16.
-    """
+    """Return the end of the second since which 1% of the fsyncs of the node always take longer than 100 ms."""
+    # The percentiles of the daemon can be wrong by 1/16.
+    limit_ms = 100 * 17 / 16
     cluster = SimulatedCluster(5, 24, story.rate, SEED, START_MS, story.scenario)
-    began_s = 0
-    for second in range(story.seconds or 0):
-        events = cluster.advance(START_MS + 1_000 * (second + 1))
-        times_ms = sorted(
-            each.wal.fsync.ms for node, each in events if node == subject["node"] and each.HasField("wal")
-        )
-        if times_ms[-1 - len(times_ms) // 100] <= 100 * 17 / 16:
-            began_s = second + 1
-    return began_s + 1
+    last_fast_s = 0
+    for second in range(1, SLOW_DISK_S + 1):
+        events = cluster.advance(START_MS + 1_000 * second)
+        node_events = [event for node, event in events if node == subject["node"]]
+        longest_ms = sorted((event.wal.fsync.ms for event in node_events if event.HasField("wal")), reverse=True)
+        p99_ms = longest_ms[len(longest_ms) // 100]
+        if p99_ms <= limit_ms:
+            last_fast_s = second
+    return last_fast_s + 1
 
 
-@dataclass(frozen=True)
+@dataclass(frozen=True, kw_only=True)
 class Expected:
-    """The first incident of a scenario, while its fault lasts.
+    """The first incident of a scenario, while its fault lasts. All times are seconds after the start of the scenario.
 
-    :ivar cause: the rule; its story in ``tests/support/sim/stories.py`` computes the subject.
+    :ivar cause: the rule. Its story in ``tests/support/sim/stories.py`` computes the subject, and says how the scenario
+        is simulated.
+    :ivar at_s: when the incident is checked.
     :ivar title: with ``{node}`` and ``{shard}`` for the subject.
-    :ivar began_s: when the fault began, in seconds after the start, or a function that finds it in the events.
-    :ivar seconds: how long the scenario is simulated.
-    :ivar named_after_s: the summary names the fault within this time.
-    :ivar effect: the beginning of one of the effects.
-    :ivar lasts_s: after this time the events show the subject; at least ``seconds``.
-    :ivar from_s: when the incident begins, if the events can't show ``began_s``.
+    :ivar rest: how its second sentence starts.
+    :ivar effect: how one of its effects starts.
+    :ivar fault_s: when the fault starts, or a function that finds this in the events.
+    :ivar from_s: when the incident starts, if the events can't show ``fault_s``.
+    :ivar named_after_s: the summary names the fault within this time after ``fault_s``.
     :ivar named: how the summary names the subject, if not by its node or shard.
     """
 
     cause: str
+    at_s: int
     title: str
-    began_s: float | Begin
-    seconds: int
     rest: str = ""
     effect: str = ""
-    named_after_s: float = 5
-    rate: int = 100
-    tick_ms: int = 100
-    lasts_s: int = 20
+    fault_s: float | FindStart = 5
     from_s: float | None = None
+    named_after_s: float = 5
     named: str = ""
+
+    def subject_text(self, subject: Subject) -> str:
+        """Return how the summary names the subject."""
+        if self.named:
+            return self.named
+        if "node" in subject:
+            return f"node {subject['node']}"
+        return f"shard {subject['shard']}"
 
 
 EXPECTED: Mapping[str, Expected] = {
     "node-crash": Expected(
-        "node-dead", "Node {node} died.", 5, 12, "Its 5 shards have new leaders.", "14 shards have 2 of 3 replicas."
+        cause="node-dead",
+        at_s=12,
+        title="Node {node} died.",
+        rest="Its 5 shards have new leaders.",
+        effect="14 shards have 2 of 3 replicas.",
     ),
     "node-freeze": Expected(
-        "node-dead", "Node {node} does not answer.", 5, 14, "It is down, frozen or cut off. Its 5 shards have new"
+        cause="node-dead",
+        at_s=14,
+        title="Node {node} does not answer.",
+        rest="It is down, frozen or cut off. Its 5 shards have new",
     ),
-    "flapping": Expected("swim-flapping", "Node {node} is flapping.", 5, 32, "It was suspected 4 times in 2"),
+    "flapping": Expected(
+        cause="swim-flapping", at_s=32, title="Node {node} is flapping.", rest="It was suspected 4 times in 2"
+    ),
     # The first election of the shard is one of those that are counted.
     "election-storm": Expected(
-        "election-storm", "Shard {shard} has had repeated elections.", 5, 10, "There were 6 elections in ", from_s=0
+        cause="election-storm",
+        at_s=10,
+        title="Shard {shard} has had repeated elections.",
+        rest="There were 6 elections in ",
+        from_s=0,
     ),
     "split-vote": Expected(
-        "shard-without-leader", "Shard {shard} has no leader.", 5, 10, "It takes no writes.",
-        "1 shard has no leader and takes no writes",
+        cause="shard-without-leader",
+        at_s=10,
+        title="Shard {shard} has no leader.",
+        rest="It takes no writes.",
+        effect="1 shard has no leader and takes no writes",
     ),
     "split-brain": Expected(
-        "two-leaders", "Shard {shard} has elected two leaders: nodes 1 and 3.", 5, 10, "Writes may be lost."
+        cause="two-leaders",
+        at_s=10,
+        title="Shard {shard} has elected two leaders: nodes 1 and 3.",
+        rest="Writes may be lost.",
     ),
-    "old-term": Expected("term-back", "Shard {shard} went back to an older term.", 5, 10, "Writes may be lost."),
+    "old-term": Expected(
+        cause="term-back", at_s=10, title="Shard {shard} went back to an older term.", rest="Writes may be lost."
+    ),
     "torn-move": Expected(
-        "cutover-without-snapshot", "Shard {shard} moved before its snapshot was done.", _first_of("Shard.Cutover"), 16
+        cause="cutover-without-snapshot",
+        at_s=16,
+        title="Shard {shard} moved before its snapshot was done.",
+        fault_s=_first_of("Shard.Cutover"),
     ),
     "compaction-backlog": Expected(
-        "write-pressure", "Shards 5, 13 and 23 on node {node} get more writes than they can store.",
-        _first_high_pressure, 50, effect="Writes to shards 5, 13 and 23 on node {node} wait.", named_after_s=40,
+        cause="write-pressure",
+        at_s=50,
+        title="Shards 5, 13 and 23 on node {node} get more writes than they can store.",
+        effect="Writes to shards 5, 13 and 23 on node {node} wait.",
+        fault_s=_first_high_pressure,
+        named_after_s=40,
     ),
     "l0-stall": Expected(
-        "stall-without-compaction", "Shard {shard} on node {node} has stopped taking writes.", _first_of("Lsm.L0Stall"),
-        20, "No compaction runs.", "Writes to shard {shard} on node {node} wait.",
+        cause="stall-without-compaction",
+        at_s=20,
+        title="Shard {shard} on node {node} has stopped taking writes.",
+        rest="No compaction runs.",
+        effect="Writes to shard {shard} on node {node} wait.",
+        fault_s=_first_of("Lsm.L0Stall"),
     ),
     "stuck-compaction": Expected(
-        "compaction-unfinished", "A compaction on node {node} reports no progress.", _last_compaction, 610,
-        named_after_s=610, rate=20, tick_ms=1_000, lasts_s=680,
+        cause="compaction-unfinished",
+        at_s=610,
+        title="A compaction on node {node} reports no progress.",
+        fault_s=_last_compaction,
+        named_after_s=610,
     ),
     "failing-compaction": Expected(
-        "compaction-failing", "Compactions on node {node} fail.", _first_failed_compaction, 40,
-        named_after_s=40, rate=50, tick_ms=200,
+        cause="compaction-failing",
+        at_s=40,
+        title="Compactions on node {node} fail.",
+        fault_s=_first_failed_compaction,
+        named_after_s=40,
     ),
     "slow-disk": Expected(
-        "fsync-slow", "fsync is slow on node {node}.", _first_slow_second, 30, effect="Writes to shards ", rate=500
+        cause="fsync-slow",
+        at_s=SLOW_DISK_S,
+        title="fsync is slow on node {node}.",
+        effect="Writes to shards ",
+        fault_s=_first_slow_second,
     ),
     "hung-disk": Expected(
-        "fsync-stopped", "Fsyncs have stopped on node {node}.", 5, 16, "Its disk may hang", named_after_s=8
+        cause="fsync-stopped",
+        at_s=16,
+        title="Fsyncs have stopped on node {node}.",
+        rest="Its disk may hang",
+        named_after_s=8,
     ),
     # The daemon notices after 5 s that a node is silent whose stream stays open.
     "silent-node": Expected(
-        "node-silent", "Node {node} sends no data.", 5, 16, "It may still work.", named_after_s=6
+        cause="node-silent", at_s=16, title="Node {node} sends no data.", rest="It may still work.", named_after_s=6
     ),
     # The daemon learns of the loss when the node sends again.
     "lossy-node": Expected(
-        "node-lossy", "Some events of node {node} were lost.", 5, 10, "Findings for this period may be incomplete.",
-        rate=500, from_s=9,
+        cause="node-lossy",
+        at_s=10,
+        title="Some events of node {node} were lost.",
+        rest="Findings for this period may be incomplete.",
+        from_s=9,
     ),
-    "twin": Expected("two-processes", "Two processes publish as node {node}.", 5, 10),
-    "clock-skew": Expected("clock-skew", "The clock of node {node} is 3 s behind.", 5, 12, named_after_s=6),
+    "twin": Expected(cause="two-processes", at_s=10, title="Two processes publish as node {node}."),
+    "clock-skew": Expected(
+        cause="clock-skew", at_s=12, title="The clock of node {node} is 3 s behind.", named_after_s=6
+    ),
     "late-daemon": Expected(
-        "daemon-late", "The daemon reads the events of the nodes 3 s late.", 5, 12, named="the daemon"
+        cause="daemon-late", at_s=12, title="The daemon reads the events of the nodes 3 s late.", named="the daemon"
     ),
-}  # fmt: skip
+}
 """By scenario. The other scenarios are in the tests below."""
 
 
@@ -178,35 +242,34 @@ class ScenarioTests(SynchronousTestCase):
 
     def check(self, scenario: str) -> None:
         expected = EXPECTED[scenario]
-        story = replace(
-            STORIES[expected.cause],
-            scenario=scenario,
-            rate=expected.rate,
-            seconds=max(expected.lasts_s, expected.seconds),
-        )
+        story = replace(STORIES[expected.cause], scenario=scenario)
         assert story.subject is not None
+        assert story.seconds is not None
         subject = story.subject(story)
-        began_s = expected.began_s if isinstance(expected.began_s, int) else expected.began_s(story, subject)
-        simulated = run(scenario, expected.seconds, expected.rate, expected.tick_ms)
-        incident = simulated.one()
+        fault_s = expected.fault_s(story, subject) if callable(expected.fault_s) else expected.fault_s
+        from_s = fault_s if expected.from_s is None else expected.from_s
+        simulated = run(scenario, story.seconds, story.rate, story.tick_ms)
+
+        [incident] = simulated.incidents_after_s[expected.at_s - 1]
         self.assertEqual((incident.title, incident.cause), (expected.title.format(**subject), expected.cause))
         self.assertTrue(incident.rest.startswith(expected.rest), incident.rest)
-        from_s = began_s if expected.from_s is None else expected.from_s
         self.assertLess(abs(incident.from_ms - START_MS - 1_000 * from_s), 1_000)
         self.assertTrue(incident.open)
-        effects = [effect.text for effect in incident.effects]
-        self.assertTrue(any(each.startswith(expected.effect.format(**subject)) for each in [*effects, ""]), effects)
-        what = expected.named or (f"node {subject['node']}" if "node" in subject else f"shard {subject['shard']}")
-        self.check_summaries(simulated, what, began_s, began_s + expected.named_after_s)
+        if expected.effect:
+            effects = [effect.text for effect in incident.effects]
+            self.assertTrue(any(text.startswith(expected.effect.format(**subject)) for text in effects), effects)
+        self.check_summaries(simulated, expected, subject, fault_s)
 
-    def check_summaries(self, simulated: Run, what: str, began_s: float, named_s: float) -> None:
-        """Check that the summary names the subject and the duration in time, and nothing before the fault began."""
-        for second, summary in enumerate(simulated.summaries, 1):
+    def check_summaries(self, simulated: Run, expected: Expected, subject: Subject, fault_s: float) -> None:
+        """Check that the summary names the subject and the duration in time, and nothing before the fault started."""
+        # The daemon needs up to two windows to notice that the time has passed.
+        named_s = fault_s + expected.named_after_s + 0.2
+        for second, summary in enumerate(simulated.summaries[: expected.at_s], 1):
             text = f"{summary.title} {summary.rest} {summary.also}"
-            if second < began_s:
+            if second < fault_s:
                 self.assertEqual((summary.severity, summary.title[:18]), (None, "All 5 nodes are up"))
-            elif second >= named_s + 0.2:  # The windows in which it is noticed.
-                self.assertIn(what, text.lower(), f"after {second} s")
+            elif second >= named_s:
+                self.assertIn(expected.subject_text(subject), text.lower(), f"after {second} s")
                 self.assertRegex(summary.also, r"\d+ (s|min)( \d+ s)? ago", f"after {second} s")
             if summary.title.startswith("All 5"):
                 self.assertEqual(simulated.open_findings[second - 1], 0, f"after {second} s")
@@ -221,7 +284,7 @@ for _scenario in EXPECTED:
 
 
 def _lively() -> Run:
-    return run("lively", 720, 100, 500, seed=5)
+    return run("lively", seconds=720, rate=100, tick_ms=500, seed=5)
 
 
 class OtherScenarioTests(SynchronousTestCase):
@@ -238,7 +301,7 @@ class OtherScenarioTests(SynchronousTestCase):
         simulated = run("shard-move", 60)
         self.check_healthy(simulated)
         moved = [
-            window for window in simulated.windows if any(str(each.kind) == "Shard.Cutover" for each in window.facets)
+            window for window in simulated.windows if any(str(facet.kind) == "Shard.Cutover" for facet in window.facets)
         ]
         self.assertGreater(len(moved), 3)
 
@@ -248,20 +311,36 @@ class OtherScenarioTests(SynchronousTestCase):
 
     def test_a_death_that_joins_an_older_incident_has_its_own_duration_and_the_steps_are_in_order(self) -> None:
         simulated = _lively()
-        joined = 0
+        has_joined = False
         for incident in simulated.incidents.between(None, None):
             times_ms = [step.at_ms for step in incident.steps]
             self.assertEqual(times_ms, sorted(times_ms), incident.title)
-            joined += incident.title.endswith(" died.") and "disconnected" not in incident.steps[0].text
-        self.assertGreater(joined, 0, "no death has joined an older incident; choose another seed")
-        down_s = lasted_s = 0
-        for summary, down in zip(simulated.summaries, simulated.down_after_s, strict=True):
-            down_s, lasted_s = (down_s + 1, down_s + 1) if down else (0, lasted_s)
-            if found := re.fullmatch(r"Node (\d) died\.", summary.title):
-                self.assertEqual(({int(found[1])}, summary.severity), (down or {int(found[1])}, "critical"))
-                self.assertApproximates(int(re.findall(r"began (\d+) s ago", summary.also)[0]), lasted_s, 2)
-            if found := re.match(r"Last incident [0-3] s ago: node \d died\. It lasted (\d+) s", summary.also):
-                self.assertApproximates(int(found[1]), lasted_s, 2)
+            if incident.title.endswith(" died.") and "disconnected" not in incident.steps[0].text:
+                has_joined = True
+        self.assertTrue(has_joined, "no death has joined an older incident; choose another seed")
+
+        down_s = 0
+        last_death_s = 0
+        for summary, down_nodes in zip(simulated.summaries, simulated.down_after_s, strict=True):
+            if down_nodes:
+                down_s += 1
+                last_death_s = down_s
+            else:
+                down_s = 0
+            self.check_death(summary, down_nodes, last_death_s)
+
+    def check_death(self, summary: Summary, down_nodes: set[int], lasted_s: int) -> None:
+        """Check what a summary says about a death that lasts or has just ended, if it names one."""
+        ongoing = re.fullmatch(r"Node (\d) died\.", summary.title)
+        if ongoing:
+            self.assertEqual(summary.severity, "critical")
+            # The node may run again, and not have connected yet.
+            self.assertIn(down_nodes, ({int(ongoing[1])}, set()))
+            ages_s = re.findall(r"began (\d+) s ago", summary.also)
+            self.assertApproximates(int(ages_s[0]), lasted_s, 2)
+        ended = re.match(r"Last incident [0-3] s ago: node \d died\. It lasted (\d+) s", summary.also)
+        if ended:
+            self.assertApproximates(int(ended[1]), lasted_s, 2)
 
     def test_nodes_that_are_suspected_one_after_another_are_no_partition(self) -> None:
         simulation = Simulation("healthy", 50, tick_ms=250)
@@ -297,7 +376,8 @@ class OtherScenarioTests(SynchronousTestCase):
 
     def test_lost_majority(self) -> None:
         simulated = run("lost-majority", 30)
-        during, incident = simulated.summaries[19], simulated.one()
+        during = simulated.summaries[19]
+        incident = simulated.one()
         self.assertEqual((during.title, during.rest), ("Nodes 2 and 3 died.", "10 shards take no writes."))
         self.assertEqual((incident.severity, incident.cause, incident.impact.shards), ("critical", "node-dead", 10))
         self.assertApproximates(incident.impact.no_writes_ms, 20_000, 2_000)
@@ -305,16 +385,17 @@ class OtherScenarioTests(SynchronousTestCase):
 
     def test_partition(self) -> None:
         simulated = run("partition", 60)
-        [(opened_s, _, _), *_] = simulated.told
+        opened_s, _, _ = simulated.told[0]
         self.assertLess(opened_s, 7)
         during = simulated.summaries[9]
         minority, majority = simulated.sides_after_s[9]
-        texts = [f"nodes {', '.join(map(str, side[:-1]))} and {side[-1]}" for side in (minority, majority)]
-        self.assertEqual(during.title, f"The cluster is partitioned: {texts[0]} can't reach {texts[1]}.")
+        smaller = "nodes {} and {}".format(*minority)
+        larger = "nodes {}, {} and {}".format(*majority)
+        self.assertEqual(during.title, f"The cluster is partitioned: {smaller} can't reach {larger}.")
         self.assertEqual((during.also, during.nodes), ("The problem began 4 s ago.", {"total": 5, "up": 5}))
         self.assertEqual({summary.severity for summary in simulated.summaries[6:19]}, {"warning"})
         incident = simulated.one()
-        self.assertEqual(incident.title, f"The cluster was partitioned: {texts[0]} could not reach {texts[1]}.")
+        self.assertEqual(incident.title, f"The cluster was partitioned: {smaller} could not reach {larger}.")
         self.assertEqual((incident.cause, incident.impact.shards), ("node-suspected", 0))
         self.assertEqual(incident.sides, (minority, majority))
         self.assertLess(abs(incident.from_ms - START_MS - 5_000), 1_000)
@@ -322,17 +403,17 @@ class OtherScenarioTests(SynchronousTestCase):
         earlier = simulated.incidents.at(START_MS + 10_000)[0]
         self.assertEqual(earlier.title, during.title)
         for at_ms in range(START_MS + 370, START_MS + 60_000, 370):
-            incidents, summary = simulated.incidents.at(at_ms), simulated.incidents.summary(at_ms)
-            self.assertEqual(bool(incidents), at_ms >= incident.from_ms)
-            is_cut = incident.from_ms <= at_ms < (incident.to_ms or 0)
-            self.assertEqual(summary.title.startswith("All 5 nodes are up"), not is_cut, at_ms - START_MS)
+            self.assertEqual(bool(simulated.incidents.at(at_ms)), at_ms >= incident.from_ms)
+            summary = simulated.incidents.summary(at_ms)
+            is_partitioned = incident.from_ms <= at_ms < (incident.to_ms or 0)
+            self.assertEqual(summary.title.startswith("All 5 nodes are up"), not is_partitioned, at_ms - START_MS)
         led = [len(effect.shards) for effect in earlier.effects]
         self.assertEqual((len(led), sum(led)), (2, 24))
 
     def test_a_partition_that_has_occurred_often_is_still_named_as_one(self) -> None:
         summaries = run("partition", 252, 20, 500).summaries
         self.assertRegex(summaries[230].title, "are flapping")
-        self.assertEqual({each.title.split(":")[0] for each in summaries[9::60]}, {"The cluster is partitioned"})
+        self.assertEqual({summary.title.split(":")[0] for summary in summaries[9::60]}, {"The cluster is partitioned"})
 
     # With the events that real nodes send today.
 

@@ -8,6 +8,7 @@ from twisted.trial.unittest import TestCase
 from tests.support.events.kinds import EMITTED
 from tests.support.search import SEARCH
 from tests.support.sim.daemon import Simulation
+from tests.support.sim.incidents import run
 from tests.support.sim.stories import STORIES, Evidence, Story, story_of
 from vizd.insight.finding import Finding
 from vizd.insight.rules import RULES
@@ -17,27 +18,33 @@ HEALTHY_S = 3_600 if SEARCH > 1 else 1_200
 """How long nothing may be found in a healthy cluster."""
 MAX_SECONDS = 300
 """The longest simulation for a rule without a story."""
-OF_WATCHERS = ["writes-failing", "requests-failing"]
+WATCHER_RULES = ["writes-failing", "requests-failing"]
 """The rules whose inputs only a watcher sends."""
 INPUTS_TODAY = EMITTED | {kind.partition(".")[0] for kind in EMITTED} | {"Hello", "sent_ms"}
 """The inputs of rules that real nodes send already."""
 
 
-def _simulated(story: Story, as_of_today: bool = False) -> Simulation:
-    return _run(story.scenario, story.seconds, story.rate, story.tick_ms, as_of_today)
+def _simulated(story: Story, *, as_of_today: bool = False) -> Simulation:
+    """Return the simulation of a story. ``tests/incidents/test_scenarios.py`` uses the same ones."""
+    if story.seconds is None:
+        return _run_until_closed(story.scenario, story.rate, story.tick_ms, as_of_today)
+    return run(story.scenario, story.seconds, story.rate, story.tick_ms, as_of_today=as_of_today).simulation
 
 
 @cache
-def _run(scenario: str, seconds: int | None, rate: int, tick_ms: int, as_of_today: bool) -> Simulation:
+def _run_until_closed(scenario: str, rate: int, tick_ms: int, as_of_today: bool) -> Simulation:
+    """Simulate a scenario until all its findings have opened and closed."""
     simulation = Simulation(scenario, rate, tick_ms=tick_ms, as_of_today=as_of_today)
-    if seconds is not None:
-        return simulation.run(seconds).end()
     for _ in range(0, MAX_SECONDS, 10):
         simulation.run(10)
-        found = {finding.rule for finding, _ in simulation.told}
-        if found.issuperset(SCENARIOS[scenario].findings) and not simulation.insight.open_findings():
+        have_all_opened = _rules_with_findings(simulation).issuperset(SCENARIOS[scenario].findings)
+        if have_all_opened and not simulation.insight.open_findings():
             break
     return simulation.end()
+
+
+def _rules_with_findings(simulation: Simulation) -> set[str]:
+    return {finding.rule for finding, _ in simulation.told}
 
 
 class RuleTests(TestCase):
@@ -55,7 +62,7 @@ class RuleTests(TestCase):
         story = story_of(rule)
         simulation = _simulated(story)
         self.assertEqual(
-            {finding.rule for finding, _ in simulation.told},
+            _rules_with_findings(simulation),
             set(SCENARIOS[story.scenario].findings),
             f"these rules have findings in the scenario {story.scenario} within {story.seconds or MAX_SECONDS} s, and"
             " these are in its `findings` in vizd/sim/. Correct the rule, the scenario or `findings`, or set a longer"
@@ -70,11 +77,12 @@ class RuleTests(TestCase):
 
     def check_first(self, rule: str, story: Story, simulation: Simulation) -> Finding:
         """Check that the first finding of a rule opens, closes and has its evidence. Return its first version."""
-        told = [each for each in simulation.told if each[0].rule == rule]
-        opened, word = told[0]
-        self.assertEqual((word, opened.open, opened.conclusive), ("opened", True, True))
-        closed, word = [each for each in told if each[0].id == opened.id][-1]
-        self.assertEqual((word, closed.open), ("closed", False), closed)
+        first_id = next(finding.id for finding, _ in simulation.told if finding.rule == rule)
+        versions = [(finding, transition) for finding, transition in simulation.told if finding.id == first_id]
+        opened, transition = versions[0]
+        self.assertEqual((transition, opened.open, opened.conclusive), ("opened", True, True))
+        closed, transition = versions[-1]
+        self.assertEqual((transition, closed.open), ("closed", False), closed)
         self.assertIn(closed, simulation.insight.findings())
         for finding in (opened, closed):
             evidence = Evidence(map(simulation.window, finding.positions))
@@ -85,10 +93,11 @@ class RuleTests(TestCase):
         for rule in ("two-leaders", "term-back", "node-silent", "stall-without-compaction"):
             story = story_of(rule)
             simulation = _simulated(story, as_of_today=True)
-            # These terms begin at 1, so the daemon may know another leader of an old term.
-            also = {"two-leaders"} if rule == "term-back" else set()
-            found = {finding.rule for finding, _ in simulation.told}
-            self.assertEqual(found - also, set(SCENARIOS[story.scenario].findings))
+            found = _rules_with_findings(simulation)
+            # These terms start at 1, so the daemon may know another leader of an old term.
+            if rule == "term-back":
+                found.discard("two-leaders")
+            self.assertEqual(found, set(SCENARIOS[story.scenario].findings))
             opened = self.check_first(rule, story, simulation)
             if "node" in opened.subject:
                 self.assertEqual(opened.subject["name"], simulation.cluster.names[opened.subject["node"]])
@@ -98,8 +107,8 @@ def _test_of(rule: str) -> Callable[[RuleTests], None]:
     return lambda self: self.check(rule)
 
 
-for _rule in (rule.name for rule in RULES):
-    setattr(RuleTests, f"test_{_rule.replace('-', '_')}", _test_of(_rule))
+for _rule in RULES:
+    setattr(RuleTests, f"test_{_rule.name.replace('-', '_')}", _test_of(_rule.name))
 
 
 class HealthyTests(TestCase):
@@ -112,7 +121,7 @@ class HealthyTests(TestCase):
         self.assertEqual(simulation.told, [])
         self.assertEqual(simulation.insight.findings(), [])
         self.assertEqual(
-            simulation.insight.no_data, OF_WATCHERS, "`inputs` of a rule need a kind that healthy nodes send"
+            simulation.insight.no_data, WATCHER_RULES, "`inputs` of a rule need a kind that healthy nodes send"
         )
 
     def test_with_the_events_of_real_nodes_there_are_no_findings_and_some_rules_have_no_data(self) -> None:

@@ -1,4 +1,4 @@
-"""Simulated scenarios with their incidents. Each one is simulated once for all tests."""
+"""Simulated scenarios with their findings and incidents. Each one is simulated once for all tests."""
 
 from functools import cache
 
@@ -13,7 +13,9 @@ class Run:
     """A scenario that has been simulated.
 
     :ivar told: each version of each incident, with the time after the start in seconds and ``opened``, ``updated`` or
-        ``closed``. :ivar summaries: the summary after each second.
+        ``closed``.
+    :ivar summaries: the summary after each second.
+    :ivar incidents_after_s: all incidents after each second, open and ended.
     :ivar open_findings: the number of open findings after each second.
     :ivar sides_after_s: the nodes of both sides of a network partition after each second.
     :ivar down_after_s: the nodes whose processes do not run after each second.
@@ -27,6 +29,7 @@ class Run:
         self.windows: list[Window] = []
         self.told: list[tuple[float, str, Incident]] = []
         self.summaries: list[Summary] = []
+        self.incidents_after_s: list[list[Incident]] = []
         self.open_findings: list[int] = []
         self.sides_after_s: list[tuple[tuple[int, ...], ...]] = []
         self.down_after_s: list[set[int]] = []
@@ -35,6 +38,7 @@ class Run:
         for _ in range(seconds):
             self.simulation.run(1)
             self.summaries.append(self.incidents.summary())
+            self.incidents_after_s.append(self.incidents.between(None, None))
             self.open_findings.append(len(self.simulation.insight.open_findings()))
             self.down_after_s.append(set(self.simulation.cluster.down_nodes))
             isolated = self.simulation.cluster.parts.membership.isolated_nodes
