@@ -8,7 +8,7 @@ from tests.support.stream.conversation import append
 from vizd.eventlog.memory import MemoryLog
 from vizd.eventlog.segment import Segment
 from vizd.eventlog.window import START, Gap, Position
-from vizd.stream.frames import gap_fields, skipped_gap, trimmed_gap
+from vizd.stream.gaps import gap_fields, skipped_gap, trimmed_gap
 
 
 class GapTests(SynchronousTestCase):

@@ -15,7 +15,7 @@ from vizd.stream.encoding import MESSAGEPACK
 from vizd.stream.filter import Filter
 from vizd.stream.frames import FrameCache
 from vizd.stream.groups import ClientGroups
-from vizd.stream.live import POSITION_INTERVAL_MS
+from vizd.stream.head_reader import POSITION_INTERVAL_MS
 
 
 class ClientGroupTests(SynchronousTestCase):

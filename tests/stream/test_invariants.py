@@ -22,8 +22,8 @@ from tests.support.stream.reference_filter import passes
 from vizd.eventlog.segment import Segment
 from vizd.eventlog.window import PageLimits, Position, WindowDraft
 from vizd.state.newest.projection import Projection
+from vizd.stream import head_reader, live, snapshot, state_scan
 from vizd.stream import history as history_module
-from vizd.stream import live, snapshot
 from vizd.stream.encoding import JSON, MESSAGEPACK
 from vizd.stream.filter import Filter
 from vizd.stream.history import PageRequest, ReadSlots
@@ -137,7 +137,7 @@ class AnyClient(RuleBasedStateMachine):
         is_near = self.cursor >= max(self.log.tail.seq, len(self.windows) - NEAR_WINDOWS)
         if self.interval_ms and self.cursor >= self.log.tail.seq:
             behind_ms = self.head_ms - (self.windows[self.cursor - 1].end_ms if self.cursor else 0)
-            is_near |= behind_ms <= self.interval_ms + live.NEAR_MS
+            is_near |= behind_ms <= self.interval_ms + head_reader.NEAR_MS
         has_moved = self.postponed_at is not None and self.cursor > self.postponed_at
         if has_moved and (self.cursor == len(self.windows) or not is_near):
             self.held_up_since_ms = None
@@ -686,10 +686,10 @@ class RandomClientTests(SynchronousTestCase):
         seal_early(self.patch)
         self.patch(Segment, "MAX_AGE_MS", 300)
         self.patch(snapshot, "BATCH_EVENTS", BATCH_EVENTS)
-        self.patch(snapshot, "ENTRIES_PER_STEP", 4)
-        self.patch(live, "MAX_EVENTS", MERGED_EVENTS)
+        self.patch(state_scan, "ENTRIES_PER_STEP", 4)
+        self.patch(head_reader, "MAX_EVENTS", MERGED_EVENTS)
         self.patch(live, "CATCH_UP_WINDOWS", PAGE_WINDOWS)
-        self.patch(live, "NEAR_WINDOWS", NEAR_WINDOWS)
+        self.patch(head_reader, "NEAR_WINDOWS", NEAR_WINDOWS)
         self.patch(live, "MAX_STATE_DELAY_MS", MAX_HELD_UP_MS)
         self.patch(history_module, "PAGE_LIMITS", PageLimits(windows=PAGE_WINDOWS, scanned=9))
         run_state_machine_as_test(AnyClient, settings=examples(37, steps=40))

@@ -8,7 +8,7 @@ from twisted.trial.unittest import SynchronousTestCase
 from tests.support.events.decoded import WindowEvent, draft, followed, memory_log, window_event
 from tests.support.stream.conversation import Conversation
 from vizd.eventlog.window import Position
-from vizd.stream import snapshot
+from vizd.stream import snapshot, state_scan
 from vizd.stream.encoding import JSON, MESSAGEPACK
 from vizd.stream.filter import Filter
 from vizd.stream.frames import FrameCache
@@ -151,7 +151,7 @@ class StateFirstTests(SynchronousTestCase):
         self.assertEqual((len(events_of([batch])), batch["truncated"]), (10, True))
 
     def test_a_large_state_is_scanned_in_steps_and_does_not_change_meanwhile(self) -> None:
-        self.patch(snapshot, "ENTRIES_PER_STEP", 512)
+        self.patch(state_scan, "ENTRIES_PER_STEP", 512)
         for first in range(0, 20_000, 1_000):
             self.append(*[heat(slot, node=1 + slot % 2) for slot in range(first, first + 1_000)])
         as_of = self.head
@@ -216,7 +216,7 @@ class FilterWithStateTests(SynchronousTestCase):
         self.assertEqual(["snapshot" in each for each in heard], [True, False])
 
     def test_live_events_are_sent_however_often_the_filter_changes(self) -> None:
-        self.patch(snapshot, "ENTRIES_PER_STEP", 512)
+        self.patch(state_scan, "ENTRIES_PER_STEP", 512)
         self.log.append(draft(1_050, [heat(slot, node=1) for slot in range(3_000)]))
         conversation = Conversation(self.log, state=StateRequest.NEWEST, projection=self.projection)
         heard: list[dict[str, Any]] = []

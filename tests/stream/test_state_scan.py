@@ -3,9 +3,9 @@
 from twisted.trial.unittest import SynchronousTestCase
 
 from tests.support.events.decoded import WindowEvent, draft, followed, memory_log, window_event
-from vizd.stream import snapshot
+from vizd.stream import state_scan
 from vizd.stream.filter import Filter
-from vizd.stream.snapshot import StateScan
+from vizd.stream.state_scan import StateScan
 
 EVERYTHING = 2**63
 
@@ -54,7 +54,7 @@ class StateScanTests(SynchronousTestCase):
         self.assertFalse(walk.is_complete)
 
     def test_a_step_ends_after_a_number_of_entries(self) -> None:
-        self.patch(snapshot, "ENTRIES_PER_STEP", 600)
+        self.patch(state_scan, "ENTRIES_PER_STEP", 600)
         for first in range(0, 4_000, 1_000):
             self.append(*self.heats(1_000, first))
         walk = self.scan(nodes=[7])

@@ -1,6 +1,7 @@
 """Encode messages to clients as JSON or MessagePack.
 
-The MessagePack of an event is made from its JSON, so both encodings have the same content.
+The log has each event as JSON. Its MessagePack is made from that, so both encodings have the same content. A batch is
+joined from encoded events, and is never built as a Python object.
 """
 
 from collections.abc import Sequence
@@ -18,14 +19,16 @@ __all__ = ["JSON", "MESSAGEPACK"]
 
 _parse_json = msgspec.json.Decoder().decode
 _pack_messagepack = msgspec.msgpack.Encoder().encode
-_COUNTS = [f"{each.count_name}_count" for each in TYPES]
+_COUNT_KEYS = [f"{event_type.count_name}_count" for event_type in TYPES]
+_JSON_SUMMARY = b",".join(b'"%s":%%d' % key.encode() for key in _COUNT_KEYS)
+_JSON_DATA_END = b'],"summary":{' + _JSON_SUMMARY + b"}}"
+"""What follows the events in ``data``, with a ``%d`` for each count."""
 
 
 @implementer(IEncoder)
 class _Json:
     name = "json"
     is_binary = False
-    _tail = '],"summary":{' + ",".join(f'"{name}":%d' for name in _COUNTS) + "}}"
 
     def message(self, fields: dict[str, Any]) -> bytes:
         return msgspec.json.encode(fields)
@@ -40,12 +43,16 @@ class _Json:
         self, start_ms: int, end_ms: int, events: Sequence[bytes], counts: Sequence[int]
     ) -> tuple[bytes, bytes, bytes]:
         """Return ``data`` in three pieces, so that a caller that adds more copies a long text of events only once."""
-        begin = b'{"window_start":%d,"window_end":%d,"events":[' % (start_ms, end_ms)
-        return begin, b",".join(events), (self._tail % tuple(counts)).encode()
+        start = b'{"window_start":%d,"window_end":%d,"events":[' % (start_ms, end_ms)
+        end = _JSON_DATA_END % tuple(counts)
+        return start, b",".join(events), end
 
     def batch(self, data: bytes, extras: dict[str, Any]) -> bytes:
-        tail = b"," + msgspec.json.encode(extras)[1:] if extras else b"}"
-        return b"".join((b'{"type":"batch","data":', data, tail))
+        if extras:
+            end = b"," + msgspec.json.encode(extras).removeprefix(b"{")
+        else:
+            end = b"}"
+        return b"".join((b'{"type":"batch","data":', data, end))
 
 
 @implementer(IEncoder)
@@ -62,18 +69,35 @@ class _MessagePack:
         return [_pack_messagepack(_parse_json(event)) for text in fragments for event in split_events(text)]
 
     def data(self, start_ms: int, end_ms: int, events: Sequence[bytes], counts: Sequence[int]) -> bytes:
-        pack = msgpack.Packer()
-        bounds = msgpack.packb({"window_start": start_ms, "window_end": end_ms})[1:]
-        array = pack.pack_array_header(len(events))
-        summary = msgpack.packb(dict(zip(_COUNTS, counts, strict=True)))
-        return b"".join((
-            pack.pack_map_header(4), bounds, msgpack.packb("events"), array, *events, msgpack.packb("summary"), summary,
-        ))  # fmt: skip
+        packer = msgpack.Packer()
+        summary = dict(zip(_COUNT_KEYS, counts, strict=True))
+        pieces = (
+            packer.pack_map_header(4),
+            packer.pack("window_start"),
+            packer.pack(start_ms),
+            packer.pack("window_end"),
+            packer.pack(end_ms),
+            packer.pack("events"),
+            packer.pack_array_header(len(events)),
+            *events,
+            packer.pack("summary"),
+            packer.pack(summary),
+        )
+        return b"".join(pieces)
 
     def batch(self, data: bytes, extras: dict[str, Any]) -> bytes:
-        header = msgpack.Packer().pack_map_header(2 + len(extras))
-        kind = msgpack.packb({"type": "batch"})[1:]
-        return b"".join((header, kind, msgpack.packb("data"), data, msgpack.packb(extras)[1:]))
+        packer = msgpack.Packer()
+        # The header of a map with fewer than 16 keys is one byte.
+        extra_pairs = packer.pack(extras)[1:]
+        pieces = (
+            packer.pack_map_header(2 + len(extras)),
+            packer.pack("type"),
+            packer.pack("batch"),
+            packer.pack("data"),
+            data,
+            extra_pairs,
+        )
+        return b"".join(pieces)
 
 
 JSON = _Json()

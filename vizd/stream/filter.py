@@ -1,6 +1,9 @@
 """Select events by type, node and shard.
 
 The rules are in ``docs/reference/websocket.md``, "Filters". An empty list matches all events.
+
+A filter does not read events. It tests their facets: the kind, nodes and shard, which similar events share as one
+object. Each facet is tested once, and a further event costs one lookup in a dict.
 """
 
 from collections.abc import Iterable
@@ -15,25 +18,32 @@ __all__ = ["MAX_ID", "Filter", "ids_from_text"]
 
 MAX_ID = 2**32 - 1
 """Ids of nodes and shards are u32."""
+_MAX_ID_DIGITS = len(str(MAX_ID))
 
 
 class _FacetMatches(dict[Facet, bool]):
-    """Whether a facet passes one filter. It is read for each event, so it is a plain dict that fills itself."""
+    """Whether a facet passes one filter. It is read for each event, so it is a plain dict that fills itself.
+
+    :cvar MAX_KEPT: the dict is cleared at this size, because a node that invents ids makes any number of facets.
+    """
 
     MAX_KEPT = 65_536
 
     def __init__(self, event_filter: "Filter") -> None:
-        self._types, self._nodes, self._shards = event_filter.types, event_filter.nodes, event_filter.shards
+        self._types = event_filter.types
+        self._nodes = event_filter.nodes
+        self._shards = event_filter.shards
 
     def __missing__(self, facet: Facet) -> bool:
         if len(self) >= self.MAX_KEPT:
             self.clear()
-        verdict = self[facet] = (
-            (not self._types or bool(self._types >> facet.kind.type.index & 1))
-            and (not self._nodes or not self._nodes.isdisjoint(facet.nodes))
-            and (not self._shards or facet.shard is None or facet.shard in self._shards)
-        )
-        return verdict
+        type_bit = 1 << facet.kind.type.index
+        type_passes = not self._types or bool(self._types & type_bit)
+        node_passes = not self._nodes or not self._nodes.isdisjoint(facet.nodes)
+        shard_passes = not self._shards or facet.shard is None or facet.shard in self._shards
+        passes = type_passes and node_passes and shard_passes
+        self[facet] = passes
+        return passes
 
 
 class _TransitionMatches(dict[Facet, bool]):
@@ -45,8 +55,9 @@ class _TransitionMatches(dict[Facet, bool]):
     def __missing__(self, facet: Facet) -> bool:
         if len(self) >= _FacetMatches.MAX_KEPT:
             self.clear()
-        verdict = self[facet] = facet.kind.event_class is EventClass.TRANSITION and self._matches[facet]
-        return verdict
+        passes = facet.kind.event_class is EventClass.TRANSITION and self._matches[facet]
+        self[facet] = passes
+        return passes
 
 
 @dataclass(frozen=True, slots=True, weakref_slot=True)
@@ -56,8 +67,8 @@ class Filter:
     Equal filters made by ``of`` are one object, so their readers share results and frames.
 
     :ivar types: a bit mask of type indexes.
-    :ivar nodes: ids.
-    :ivar shards: ids.
+    :ivar nodes: the ids of nodes.
+    :ivar shards: the ids of shards.
     :ivar matches: whether a facet passes.
     :ivar transition_matches: whether a facet passes and its events are transitions.
     """
@@ -83,7 +94,7 @@ class Filter:
         for name in types:
             event_type = TYPES_BY_NAME.get(name.strip().lower())
             if event_type is None:
-                known = ", ".join(each.name for each in TYPES)
+                known = ", ".join(known_type.name for known_type in TYPES)
                 raise ValueError(f"types: {name[:40]!r} is not an event type: use {known}")
             mask |= 1 << event_type.index
         limits = mask, frozenset(nodes), frozenset(shards)
@@ -96,28 +107,34 @@ class Filter:
 
     def matches_types(self, types: int) -> bool:
         """Return whether one of these types, a bit mask, passes; ``False`` if there are none."""
-        return bool(types & self.types if self.types else types)
+        if not self.types:
+            return types != 0
+        return bool(types & self.types)
 
-    def may_match(self, summary: WindowContents) -> bool:
-        """Return whether events with this summary may pass. ``False`` is certain."""
-        return bool(
-            self.matches_types(summary.types)
-            and (not self.nodes or not self.nodes.isdisjoint(summary.nodes))
-            and (not self.shards or None in (shards := summary.shards) or not self.shards.isdisjoint(shards))
-        )
+    def may_match(self, contents: WindowContents) -> bool:
+        """Return whether windows with these contents may have an event that passes. ``False`` is certain."""
+        if not self.matches_types(contents.types):
+            return False
+        if self.nodes and self.nodes.isdisjoint(contents.nodes):
+            return False
+        if not self.shards:
+            return True
+        shards = contents.shards
+        # An event without a shard passes every filter by shards.
+        return None in shards or not self.shards.isdisjoint(shards)
 
     def stats_fields(self) -> dict[str, list[str] | list[int]]:
         """Return the limits for ``/api/stats``; empty lists are left out."""
-        axes: dict[str, list[str] | list[int]] = {
-            "types": [each.name for each in TYPES if self.types >> each.index & 1],
+        limits: dict[str, list[str] | list[int]] = {
+            "types": [event_type.name for event_type in TYPES if self.types & (1 << event_type.index)],
             "nodes": sorted(self.nodes),
             "shards": sorted(self.shards),
         }
-        return {axis: values for axis, values in axes.items() if values}
+        return {name: values for name, values in limits.items() if values}
 
 
 _interned: WeakValueDictionary[tuple[int, frozenset[int], frozenset[int]], Filter] = WeakValueDictionary()
-"""By their limits: a filter that is its own key would never be released."""
+"""The filters in use, by their limits. A filter that is its own key would never be released."""
 
 
 def ids_from_text(name: str, text: str) -> list[int]:
@@ -127,9 +144,14 @@ def ids_from_text(name: str, text: str) -> list[int]:
     :raises ValueError: an id is invalid.
     """
     ids = []
-    for part in filter(None, map(str.strip, text.split(","))):
+    for item in text.split(","):
+        part = item.strip()
+        if not part:
+            continue
         digits = part.lstrip("0") or "0"
-        if not (part.isascii() and part.isdigit()) or len(digits) > 10 or int(digits) > MAX_ID:
+        # The length is checked first, because ``int`` refuses thousands of digits with an error of its own.
+        is_number = part.isascii() and part.isdigit() and len(digits) <= _MAX_ID_DIGITS
+        if not is_number or int(digits) > MAX_ID:
             raise ValueError(f"{name}: {part[:40]!r} is not an id: use numbers from 0 to {MAX_ID}, separated by commas")
         ids.append(int(digits))
     return ids

@@ -1,15 +1,14 @@
 """Make each message once for all clients that receive the same one.
 
-The first reader that needs a frame makes it, and equal readers get it from a cache.
+A frame is one encoded message. The first reader that needs a frame makes it, and equal readers get it from a cache.
 """
 
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Iterable, Sequence
 from dataclasses import dataclass, field
 from typing import Any
 
 import msgspec
 
-from vizd.eventlog.interfaces import ILog
 from vizd.eventlog.window import Gap, Position, Window
 from vizd.incidents.incident import Incident, Summary
 from vizd.insight.finding import Finding
@@ -17,6 +16,7 @@ from vizd.messages import websocket as messages
 from vizd.messages.fields import message_fields
 from vizd.stream.encoding import JSON
 from vizd.stream.filter import Filter
+from vizd.stream.gaps import gap_fields
 from vizd.stream.interfaces import IEncoder
 from vizd.stream.position import position_to_text
 from vizd.util.bounded import BoundedCache
@@ -33,45 +33,9 @@ __all__ = [
     "make_message",
     "make_position_message",
     "select_events",
-    "gap_fields",
-    "skipped_gap",
-    "trimmed_gap",
+    "select_from_windows",
+    "sum_counts",
 ]
-
-
-def gap_fields(gap: Gap) -> dict[str, Any]:
-    """Return the fields that describe ``gap`` in a message."""
-    return {
-        "from_ms": gap.from_ms,
-        "to_ms": gap.to_ms,
-        "windows": gap.windows,
-        "events": gap.events,
-        "reason": gap.reason,
-    }
-
-
-def skipped_gap(log: ILog, position: Position, next_position: Position, reason: str) -> Gap | None:
-    """Return the gap for a live reader that continues at ``next_position``; ``None``: it misses nothing.
-
-    :param position: the position of the reader.
-    :param next_position: the oldest position, the head, or the position after damaged windows.
-    """
-    is_oldest = next_position.seq == log.oldest.seq
-    to_ms = log.oldest_start_ms if is_oldest else next_position.end_ms  # At the head there is no next window.
-    return Gap.between(position, next_position, to_ms, reason)
-
-
-def trimmed_gap(log: ILog, from_ms: int, to_ms: int | None) -> Gap | None:
-    """Return the gap for what was trimmed from a range before it was requested; ``None``: nothing was.
-
-    The size is not known: the log remembers where it was trimmed, not what was before that.
-
-    :param to_ms: the end of the range; ``None``: the head.
-    """
-    oldest_ms = log.oldest_start_ms
-    if log.oldest.end_ms is None or log.oldest.end_ms <= from_ms or from_ms == to_ms or oldest_ms is None:
-        return None
-    return Gap(from_ms, oldest_ms if to_ms is None else min(oldest_ms, to_ms), None, None, "trimmed")
 
 
 MAX_EVENTS = 10_000
@@ -79,7 +43,7 @@ MAX_BYTES = 1 << 20
 """A message ends with the window that brings it to one of these limits (``docs/reference/websocket.md``, "Batches")."""
 
 _FRAGMENT_OVERHEAD_BYTES = 33 + 8
-"""Of a ``bytes`` object and its pointer."""
+"""The memory of a ``bytes`` object without its content, and of the pointer to it."""
 
 
 @dataclass(slots=True, eq=False)
@@ -100,7 +64,8 @@ class Frame:
 class SelectedEvents:
     """The events of one window that pass a filter.
 
-    It does not hold the window itself: parts are cached for a while, and the memory of the log is bounded.
+    A batch is joined from such parts. A part does not refer to its window, because it stays in a cache for a while and
+    would keep the window in memory after the log has released it.
 
     :ivar fragments: events as JSON. Those of an older window may be one text, with commas between the events.
     :ivar counts: by type, in the order of the catalogue.
@@ -127,16 +92,38 @@ def select_events(window: Window, event_filter: Filter) -> SelectedEvents | None
     if not event_filter.matches_types(window.types):
         return None
     if event_filter.matches_all:
-        return _selected_events(window, window.chunks, window.counts)
+        return _make_part(window, window.chunks, window.counts)
     fragments, counts = window.select_events(event_filter.matches)
-    return _selected_events(window, fragments, counts) if fragments else None
+    if not fragments:
+        return None
+    return _make_part(window, fragments, counts)
 
 
-def _selected_events(window: Window, fragments: Sequence[bytes], counts: Sequence[int]) -> SelectedEvents:
-    size_bytes = sum(map(len, fragments))
+def _make_part(window: Window, fragments: Sequence[bytes], counts: Sequence[int]) -> SelectedEvents:
     return SelectedEvents(
-        window.seq, window.start_ms, window.end_ms, window.memory_bytes, fragments, counts, size_bytes
+        seq=window.seq,
+        start_ms=window.start_ms,
+        end_ms=window.end_ms,
+        window_bytes=window.memory_bytes,
+        fragments=fragments,
+        counts=counts,
+        size_bytes=sum(map(len, fragments)),
     )
+
+
+def select_from_windows(windows: Iterable[Window], event_filter: Filter) -> list[SelectedEvents]:
+    """Return the events that pass ``event_filter``, for each window that has any."""
+    parts = []
+    for window in windows:
+        part = select_events(window, event_filter)
+        if part is not None:
+            parts.append(part)
+    return parts
+
+
+def sum_counts(all_counts: Iterable[Sequence[int]]) -> list[int]:
+    """Add up several lists of counts by type."""
+    return list(map(sum, zip(*all_counts, strict=True)))
 
 
 def make_batch(
@@ -147,7 +134,10 @@ def make_batch(
     :param events: the events of ``parts`` in order, as encoded by ``encoder``.
     :param extras: more keys of the message, such as ``{"history": True}``.
     """
-    counts = parts[0].counts if len(parts) == 1 else list(map(sum, zip(*(part.counts for part in parts), strict=True)))
+    if len(parts) == 1:
+        counts = parts[0].counts
+    else:
+        counts = sum_counts([part.counts for part in parts])
     data = encoder.data(parts[0].start_ms, parts[-1].end_ms, events, counts)
     return Frame(encoder.batch(data, extras), encoder.is_binary, sum(counts))
 
@@ -182,6 +172,8 @@ class EncodedPage:
 class FrameCache:
     """Makes messages, and caches the newest ones for other readers.
 
+    The parameter ``is_before_state`` of its methods is that of ``position_to_text``.
+
     :cvar MAX_KEPT: the items of each cache; 200 different filters in both encodings fit for two ticks.
     :cvar MAX_KEPT_BYTES: the size of each cache of new events.
     :cvar MAX_PAST_BYTES: the same for pages behind the head, for snapshots, and for findings and incidents.
@@ -206,12 +198,14 @@ class FrameCache:
         self._encoded = BoundedCache[int, dict[bytes, bytes]](self.MAX_WINDOWS, self.MAX_KEPT_BYTES)
 
     def selected_events(self, window: Window, event_filter: Filter) -> SelectedEvents | None:
-        """Return ``select_events(window, by)``, from a cache."""
+        """Return ``select_events(window, event_filter)``, from a cache."""
         key = (event_filter, window.seq)
         if key in self._parts:
             return self._parts[key]
         part = select_events(window, event_filter)
-        size_bytes = part.size_bytes + _FRAGMENT_OVERHEAD_BYTES * len(part.fragments) if part else 0
+        size_bytes = 0
+        if part is not None:
+            size_bytes = part.size_bytes + _FRAGMENT_OVERHEAD_BYTES * len(part.fragments)
         return self._parts.store(key, part, size_bytes)
 
     def live_batch(
@@ -226,7 +220,6 @@ class FrameCache:
         """Return one batch of new events, from a cache.
 
         :param parts: all events that pass ``event_filter``, from the window of the first part up to ``position``.
-        :param is_before_state: see ``position_to_text``, here and below.
         """
         key = (event_filter, encoder.name, parts[0].seq, position.seq, is_before_state)
         text = self.position_text(position, is_before_state=is_before_state)
@@ -266,20 +259,19 @@ class FrameCache:
         :param start: the position before the page.
         :param end: the position after the page.
         """
-        parts = [part for window in windows if (part := select_events(window, event_filter))]
-        frame = None
-        if parts:
-            events = [event for part in parts for event in encoder.events(part.fragments)]
-            text = self.position_text(end, is_before_state=is_before_state)
-            frame = make_batch(parts, events, encoder, {"position": text})
-        page = EncodedPage(frame, end)
         key = event_filter, encoder.name, start.seq, is_before_state
-        return self._pages.store(key, page, len(frame.payload) if frame else 0)
+        parts = select_from_windows(windows, event_filter)
+        if not parts:
+            return self._pages.store(key, EncodedPage(None, end), size_bytes=0)
+        events = [event for part in parts for event in encoder.events(part.fragments)]
+        text = self.position_text(end, is_before_state=is_before_state)
+        frame = make_batch(parts, events, encoder, {"position": text})
+        return self._pages.store(key, EncodedPage(frame, end), len(frame.payload))
 
     def cached_page(
         self, start: Position, event_filter: Filter, encoder: IEncoder, *, is_before_state: bool = False
     ) -> EncodedPage | None:
-        """Return the page that begins at ``start``; ``None``: it is not in the cache."""
+        """Return the page that starts at ``start``; ``None``: it is not in the cache."""
         return self._pages.get((event_filter, encoder.name, start.seq, is_before_state))
 
     def state_batch(
@@ -325,16 +317,19 @@ class FrameCache:
 
     def position_message(self, position: Position, encoder: IEncoder, *, is_before_state: bool = False) -> Frame:
         """Return a ``position`` message."""
-        return make_position_message(self.position_text(position, is_before_state=is_before_state), encoder)
+        text = self.position_text(position, is_before_state=is_before_state)
+        return make_position_message(text, encoder)
 
     def position_text(self, position: Position, *, is_before_state: bool = False) -> str:
+        """Encode a position of this log for a client."""
         return position_to_text(self._epoch, position, is_before_state=is_before_state)
 
     def _encode_events(self, part: SelectedEvents, encoder: IEncoder) -> Sequence[bytes]:
         """Return the events of ``part``, each of which is encoded once, whatever the filters of the readers."""
         if encoder is JSON:
             return part.fragments
-        if len(part.fragments) < part.events:  # Joined texts, which only readers without a filter have.
+        # Only readers without a filter have fragments with several events, and those readers share whole frames.
+        if len(part.fragments) < part.events:
             return encoder.events(part.fragments)
         encoded = self._encoded.get(part.seq)
         if encoded is None:

@@ -12,10 +12,10 @@ the totals of the group when the client leaves and when it joined.
 
 from collections import OrderedDict
 from collections.abc import Callable, Hashable
-from typing import Any, Protocol
+from typing import Protocol
 
 from vizd.stream.frames import Frame
-from vizd.stream.interfaces import TooFarBehind
+from vizd.stream.interfaces import IReader, TooFarBehind
 from vizd.stream.traffic import SentCounts
 
 __all__ = ["MAX_BYTES_PER_ITERATION", "ClientGroups", "GroupClient", "GroupMembership"]
@@ -36,14 +36,11 @@ class GroupClient(Protocol):
 
 
 class GroupMembership:
-    """The membership of one client, until it leaves.
-
-    :ivar client: the client.
-    """
+    """The membership of one client, until it leaves. Meanwhile its own reader and counts are updated only on demand."""
 
     __slots__ = ("_group", "_reader", "_sent", "_sent_before", "client")
 
-    def __init__(self, group: "ClientGroup", reader: Any, sent: SentCounts, client: GroupClient) -> None:
+    def __init__(self, group: "ClientGroup", reader: IReader, sent: SentCounts, client: GroupClient) -> None:
         """
         :param reader: the client's own reader.
         :param sent: the client's own counts.
@@ -70,10 +67,10 @@ class ClientGroup:
     """Clients that share one reader.
 
     :ivar reader: the shared reader.
-    :ivar sent: what was sent to each member since the group began.
+    :ivar sent: what was sent to each member since the group was made.
     """
 
-    def __init__(self, reader: Any) -> None:
+    def __init__(self, reader: IReader) -> None:
         self.reader = reader.copy()
         self.sent = SentCounts()
         self._members: dict[GroupMembership, Callable[[Frame], None]] = {}
@@ -83,8 +80,9 @@ class ClientGroup:
         return len(self._members)
 
     def add_member(
-        self, reader: Any, sent: SentCounts, send: Callable[[Frame], None], client: GroupClient
+        self, reader: IReader, sent: SentCounts, send: Callable[[Frame], None], client: GroupClient
     ) -> GroupMembership:
+        """Add a client whose reader is at the position of the group. See ``ClientGroups.join_group``."""
         self.reader.merge_reader(reader)
         membership = GroupMembership(self, reader, sent, client)
         self._members[membership] = send
@@ -98,29 +96,40 @@ class ClientGroup:
 
     def send_frames(self, now_ms: float) -> None:
         """Send all available frames to all members."""
-        given_bytes = 0
+        sent_bytes = 0
         try:
-            while self._members and (frame := self.reader.pull(now_ms)):
+            while self._members:
+                frame = self.reader.pull(now_ms)
+                if frame is None:
+                    return
                 self.sent.add_frame(frame)
                 self._send_frame(frame)
-                given_bytes += len(frame.payload)
-                if given_bytes >= MAX_BYTES_PER_ITERATION:
-                    return self._dissolve()
+                sent_bytes += len(frame.payload)
+                if sent_bytes >= MAX_BYTES_PER_ITERATION:
+                    self._dissolve()
+                    return
         except TooFarBehind:
             self._dissolve()
-        except Exception as error:  # The reader may have moved, so its clients would miss events without a gap.
+        except Exception as error:
+            # The reader may have moved, so its clients would miss events without a gap.
             for membership in list(self._members):
                 membership.client.on_send_failed(error)
 
     def _send_frame(self, frame: Frame) -> None:
-        if self._senders is None:  # A copy, because members leave during the loop if their sockets are full.
+        # The loop needs a copy, because a member leaves as soon as its socket is full.
+        if self._senders is None:
             self._senders = tuple(self._members.values())
         for send in self._senders:
             try:
                 send(frame)
-            except Exception as error:  # An error of one client must not affect the others.
-                for membership in [each for each, own in self._members.items() if own is send]:
-                    membership.client.on_send_failed(error)
+            except Exception as error:
+                # An error of one client must not affect the others.
+                self._report_failure(send, error)
+
+    def _report_failure(self, failed_send: Callable[[Frame], None], error: Exception) -> None:
+        for membership, send in list(self._members.items()):
+            if send is failed_send:
+                membership.client.on_send_failed(error)
 
     def _dissolve(self) -> None:
         for membership in list(self._members):
@@ -135,22 +144,26 @@ class ClientGroups:
         self._due: OrderedDict[ClientGroup, None] = OrderedDict()
 
     def join_group(
-        self, reader: Any, sent: SentCounts, send: Callable[[Frame], None], client: GroupClient
+        self, reader: IReader, sent: SentCounts, send: Callable[[Frame], None], client: GroupClient
     ) -> GroupMembership | None:
         """Add a client to the group of those at the position of ``reader``.
 
-        :param reader: an ``IReader``.
+        :param reader: the client's own reader.
         :param sent: the client's own counts, updated by ``GroupMembership.update_client``.
         :param send: sends a frame to the client.
-        :returns: the membership; ``None``: the group is about to continue, so the client has to try again.
+        :return: the membership; ``None``: the group has not reached this position yet, so the client has to try again.
         """
         group = self._groups.get(reader.key)
         if group is None or not len(group):
-            self._groups = {key: each for key, each in self._groups.items() if len(each)}
-            group = self._groups[reader.key] = ClientGroup(reader)
+            self._remove_empty_groups()
+            group = ClientGroup(reader)
+            self._groups[reader.key] = group
         elif not group.reader.is_at_position_of(reader):
             return None
         return group.add_member(reader, sent, send, client)
+
+    def _remove_empty_groups(self) -> None:
+        self._groups = {key: group for key, group in self._groups.items() if len(group)}
 
     def wake(self) -> None:
         """Make all groups due: the log has grown, or a budget or an interval may allow more.
@@ -171,5 +184,5 @@ class ClientGroups:
 
     def due_in_ms(self, now_ms: float) -> float | None:
         """Return in how many milliseconds to call ``wake`` if the log does not grow; ``None``: no group needs it."""
-        dues_ms = [group.reader.due_in_ms(now_ms) for group in self._groups.values() if len(group)]
-        return min((each for each in dues_ms if each is not None), default=None)
+        delays_ms = [group.reader.due_in_ms(now_ms) for group in self._groups.values() if len(group)]
+        return min((delay_ms for delay_ms in delays_ms if delay_ms is not None), default=None)

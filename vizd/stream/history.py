@@ -6,32 +6,32 @@ The cursor does no I/O. Its owner reads the pages that ``next_request`` returns,
 from collections import deque
 from collections.abc import Callable
 from dataclasses import dataclass
+from typing import NamedTuple
 
 from vizd.eventlog.interfaces import ILog
 from vizd.eventlog.window import Page, PageLimits, Position, WindowContents
 from vizd.messages import websocket as messages
 from vizd.stream.filter import Filter
-from vizd.stream.frames import (
-    Frame,
-    FrameCache,
-    SelectedEvents,
-    gap_fields,
-    make_batch,
-    make_message,
-    select_events,
-    trimmed_gap,
-)
+from vizd.stream.frames import Frame, FrameCache, SelectedEvents, make_batch, make_message, select_from_windows
+from vizd.stream.gaps import gap_fields, trimmed_gap
 from vizd.stream.interfaces import IEncoder
 from vizd.stream.snapshot import ScanStep, Snapshot, StateRequest, ViewRequest
 
-__all__ = ["PAGE_LIMITS", "HistoryCursor", "ReadSlots", "PageRequest"]
+__all__ = ["PAGE_LIMITS", "HistoryCursor", "ReadSlots", "PageRequest", "ReadRequest", "end_of_range"]
 
 PAGE_LIMITS = PageLimits()
 """One page is read in each reactor iteration, for all readers behind the head together."""
 
 
+def end_of_range(log: ILog, to_ms: int | None) -> Position:
+    """Return the position after the windows that start before ``to_ms``; for ``None``, the head."""
+    if to_ms is None:
+        return log.head
+    return log.position_before_ms(to_ms)
+
+
 class ReadSlots:
-    """The limit of histories that are read at the same time, by WebSocket and HTTP together.
+    """Limits how many histories are read at the same time, by WebSocket and HTTP together.
 
     :cvar MAX: keeps histories from delaying live streams (``docs/reference/websocket.md``, "History").
     """
@@ -63,8 +63,24 @@ class PageRequest:
     limits: PageLimits
 
 
+ReadRequest = PageRequest | ViewRequest | ScanStep
+"""What a cursor can need to continue. Its owner serves the request when the reactor has time."""
+
+
+class _FirstBatch(NamedTuple):
+    """From where a history with a speed measures time: the start of a window, and when it was sent."""
+
+    start_ms: int
+    sent_ms: float
+
+
 class HistoryCursor:
-    """One requested history, with the log and the filter as they were at the time of the request."""
+    """One requested history, with the log and the filter as they were at the time of the request.
+
+    It sends a gap if the start of the range was trimmed, then the state if requested, then one batch for each window.
+
+    :ivar ended: ``history_end`` was made.
+    """
 
     def __init__(
         self,
@@ -88,29 +104,32 @@ class HistoryCursor:
         self._holds_slot = True
         self._filter = event_filter
         self._encoder = encoder
-        self._range_ms = (from_ms, to_ms)
+        self._from_ms = from_ms
+        self._to_ms = to_ms
         self._speed = speed
         self._position = log.position_before_ms(from_ms)
         self._stop = log.position_before_ms(to_ms)
         self._gap = trimmed_gap(log, from_ms, to_ms)
         self._parts: deque[SelectedEvents] = deque()
-        self._snapshot = (
-            Snapshot(self._position, event_filter, state_request, encoder, frames)
-            if state_request is not StateRequest.NONE
-            else None
-        )
-        self._started_at: tuple[int, float] | None = None
-        self._batches = 0
-        self._events = 0
+        self._snapshot: Snapshot | None = None
+        if state_request is not StateRequest.NONE:
+            self._snapshot = Snapshot(self._position, event_filter, state_request, encoder, frames)
+        self._first_batch: _FirstBatch | None = None
+        self._batch_count = 0
+        self._event_count = 0
         self.ended = False
 
-    def next_request(self) -> PageRequest | ViewRequest | ScanStep | None:
+    @property
+    def _has_read_all(self) -> bool:
+        return self._position.seq >= self._stop.seq
+
+    def next_request(self) -> ReadRequest | None:
         """Return what the cursor needs to continue; ``None``: nothing, or no slot is free."""
         if self.ended or self._gap or self._parts:
             return None
         if self._snapshot:
             return self._snapshot.next_request()
-        if self._position.seq >= self._stop.seq:
+        if self._has_read_all:
             return None
         if not self._holds_slot:
             self._holds_slot = self._slots.take_slot()
@@ -127,46 +146,56 @@ class HistoryCursor:
         if self.ended:
             return
         self._gap = page.gap
-        self._parts.extend(part for window in page.windows if (part := select_events(window, self._filter)))
+        self._parts += select_from_windows(page.windows, self._filter)
         self._position = page.position
-        if self._speed is not None:  # A history with a speed needs a slot only while it reads.
+        # A history with a speed mostly waits, so it holds a slot only while it reads.
+        if self._speed is not None:
             self._release_slot()
 
     def due_in_ms(self, now_ms: float) -> float | None:
-        """Return in how many milliseconds, from 0, ``pull`` has a message; ``None``: not before ``add_page``.
+        """Return in how many milliseconds ``pull`` has a message; ``None``: not before ``next_request`` is served.
 
         :param now_ms: by the monotonic clock.
         """
         if self.ended:
             return None
-        if self._snapshot and not self._gap:
-            return 0 if self._snapshot.is_due() else None
-        if self._gap or not self._parts:
-            return 0 if self._gap or self._position.seq >= self._stop.seq else None
-        if self._speed is None or self._started_at is None:
+        if self._gap:
             return 0
-        first_ms, began_ms = self._started_at
-        return max(0, began_ms + (self._parts[0].start_ms - first_ms) / self._speed - now_ms)
+        if self._snapshot:
+            return 0 if self._snapshot.is_due() else None
+        if not self._parts:
+            return 0 if self._has_read_all else None
+        if self._speed is None or self._first_batch is None:
+            return 0
+        offset_ms = self._parts[0].start_ms - self._first_batch.start_ms
+        due_ms = self._first_batch.sent_ms + offset_ms / self._speed
+        return max(0, due_ms - now_ms)
 
     def pull(self, now_ms: float) -> Frame | None:
         """Return the next message, if one is due; the last one is ``history_end``."""
         if self.due_in_ms(now_ms) != 0:
             return None
         if self._gap:
-            gap, self._gap = self._gap, None
-            return make_message(messages.Gap(**gap_fields(gap), history=True), self._encoder)
+            message = messages.Gap(**gap_fields(self._gap), history=True)
+            self._gap = None
+            return make_message(message, self._encoder)
         if self._snapshot:
             frame = self._snapshot.pull(in_history=True)
             if self._snapshot.ended:
                 self._snapshot = None
             return frame
-        if not self._parts:
-            return self.end(cancelled=False)
+        if self._parts:
+            return self._pull_batch(now_ms)
+        return self.end(cancelled=False)
+
+    def _pull_batch(self, now_ms: float) -> Frame:
         part = self._parts.popleft()
-        self._started_at = self._started_at or (part.start_ms, now_ms)
-        frame = make_batch([part], self._encoder.events(part.fragments), self._encoder, {"history": True})
-        self._batches += 1
-        self._events += frame.events
+        if self._first_batch is None:
+            self._first_batch = _FirstBatch(part.start_ms, now_ms)
+        events = self._encoder.events(part.fragments)
+        frame = make_batch([part], events, self._encoder, {"history": True})
+        self._batch_count += 1
+        self._event_count += frame.events
         return frame
 
     def end(self, *, cancelled: bool) -> Frame:
@@ -175,11 +204,14 @@ class HistoryCursor:
         self._parts.clear()
         self._snapshot = None
         self._release_slot()
-        from_ms, to_ms = self._range_ms
-        end = messages.HistoryEnd(
-            from_ms=from_ms, to_ms=to_ms, batches=self._batches, events=self._events, cancelled=cancelled
+        message = messages.HistoryEnd(
+            from_ms=self._from_ms,
+            to_ms=self._to_ms,
+            batches=self._batch_count,
+            events=self._event_count,
+            cancelled=cancelled,
         )
-        return make_message(end, self._encoder)
+        return make_message(message, self._encoder)
 
     def _release_slot(self) -> None:
         if self._holds_slot:

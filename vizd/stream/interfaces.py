@@ -1,9 +1,22 @@
-"""The interfaces of encodings, live streams and shared readers."""
+"""The interfaces of encodings, live streams and shared readers.
 
-from collections.abc import Sequence
-from typing import Any
+``now_ms`` is always the time by a monotonic clock, in milliseconds.
+"""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Hashable, Sequence
+from typing import TYPE_CHECKING, Any
 
 from zope.interface import Attribute, Interface
+
+if TYPE_CHECKING:
+    from vizd.eventlog.window import Page, Position
+    from vizd.stream.filter import Filter
+    from vizd.stream.frames import Frame
+    from vizd.stream.history import ReadRequest
+    from vizd.stream.snapshot import StateRequest
 
 __all__ = ["ICursor", "IEncoder", "IReader", "TooFarBehind"]
 
@@ -42,61 +55,57 @@ class ICursor(Interface):
     too far behind, a ``gap`` reports what is missing.
     """
 
-    filter = Attribute("The current ``Filter``.")
-    position = Attribute("The ``Position`` after the last message.")
-    is_paused = Attribute("Whether the client has paused it.")
-    gaps = Attribute("A ``Counter`` of the gaps sent so far, by reason.")
-    explicit_state_request = Attribute("The ``StateRequest`` when the client requests the state.")
+    filter: Filter = Attribute("Which events the client receives.")
+    position: Position = Attribute("The position after the last message.")
+    is_paused: bool = Attribute("Whether the client has paused the stream.")
+    gaps: Counter[str] = Attribute("The number of gaps that were sent so far, by reason.")
+    explicit_state_request: StateRequest = Attribute("How much of the state is sent if a message requests it.")
 
-    def start_at(text: str | None, now_ms: float) -> Any:
-        """Begin at the head, or after the position that the client has sent.
+    def start_at(text: str | None, now_ms: float) -> tuple[str | None, Frame | None]:
+        """Start at the head, or after the position that the client has sent.
 
         :param text: that position; ``None``: the client has none.
-        :param now_ms: by the monotonic clock, here and below.
-        :return: the position for ``connected``, ``None`` if a gap or the state comes first; and that gap, if there is
-            one.
+        :return: the position for ``connected``, which is ``None`` if a gap or the state comes first; and that gap, if
+            there is one.
         """
 
-    def set_filter(event_filter: Any, *, with_state: bool) -> None:
-        """Replace the filter, and send the state first if requested.
-
-        :param event_filter: a ``Filter``.
-        """
+    def set_filter(event_filter: Filter, *, with_state: bool) -> None:
+        """Replace the filter, and send the state first if requested."""
 
     def pause() -> None:
         """Pause the stream."""
 
-    def resume(*, catch_up: bool) -> Any:
+    def resume(*, catch_up: bool) -> Frame | None:
         """Continue at the head or, to ``catch_up``, at the position of the pause.
 
         :return: the ``gap`` frame to send first, if there is one.
         """
 
-    def due_in_ms(now_ms: float) -> Any:
-        """Return in how many milliseconds, from 0, ``pull`` may have a message; ``None``: it waits for an event."""
+    def due_in_ms(now_ms: float) -> float | None:
+        """Return in how many milliseconds ``pull`` may have a message; 0: now; ``None``: not by waiting alone."""
 
     def send_immediately() -> None:
         """Hold nothing back any more: the daemon is shutting down."""
 
-    def pull(now_ms: float) -> Any:
-        """Return the next ``Frame``; ``None``: there is none, or the stream first needs its ``next_request``."""
+    def pull(now_ms: float) -> Frame | None:
+        """Return the next message; ``None``: there is none, or the stream first needs its ``next_request``."""
 
-    def shared_reader() -> Any:
-        """Return the ``IReader`` that reads all the client needs until it sends a message; ``None``: it needs more."""
+    def shared_reader() -> IReader | None:
+        """Return a reader with which the client can join a group; ``None``: it needs messages of its own."""
 
-    def next_request() -> Any:
-        """Return what the stream needs to continue: a ``PageRequest``, ``ViewRequest``, ``ScanStep`` or ``None``."""
+    def next_request() -> ReadRequest | None:
+        """Return what the stream needs to continue; ``None``: nothing."""
 
     def is_blocked() -> bool:
         """Return whether new windows change nothing for ``pull`` until ``next_request`` has been served."""
 
-    def add_page(page: Any) -> None:
-        """Add the requested ``Page``."""
+    def add_page(page: Page) -> None:
+        """Add the requested page."""
 
     def use_cached_page() -> bool:
         """Use the requested page if another client has read the same one; return whether it was available."""
 
-    def skip_state() -> Any:
+    def skip_state() -> Frame | None:
         """Continue without the requested state, which is no longer available.
 
         :return: the ``gap`` frame to send, if there is one.
@@ -118,25 +127,25 @@ class ICursor(Interface):
 class IReader(Interface):
     """The part of a live stream that is the same for all clients with the same position and options."""
 
-    key = Attribute("Hashable; equal for readers with the same options, at any position.")
+    key: Hashable = Attribute("Equal for readers with the same options, at any position.")
 
-    def copy() -> Any:
+    def copy() -> IReader:
         """Return a copy at the same position."""
 
     def is_at_position_of(other: Any) -> bool:
         """Return whether ``other``, which has the same key, is at the same position."""
 
     def merge_reader(other: Any) -> None:
-        """Read for ``other``, too, which is at the same position."""
+        """Read from now on also for ``other``, which has the same key and is at the same position."""
 
     def move_to(other: Any) -> None:
         """Move to the position of ``other``, which has the same key and has read more."""
 
-    def due_in_ms(now_ms: float) -> Any:
+    def due_in_ms(now_ms: float) -> float | None:
         """Return in how many milliseconds ``pull`` may have a batch without a new window; ``None``: never."""
 
-    def pull(now_ms: float) -> Any:
-        """Return the next ``Frame``; ``None``: there is none.
+    def pull(now_ms: float) -> Frame | None:
+        """Return the next message; ``None``: there is none.
 
-        :raises TooFarBehind: the reader is too far behind.
+        :raises TooFarBehind: what comes next is no longer in memory.
         """

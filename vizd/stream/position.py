@@ -1,6 +1,8 @@
-"""Positions in the log as text for clients, which do not interpret it.
+"""Positions in the log as text. A client does not interpret the text; it sends it back to resume its stream.
 
-    8 bytes   epoch of the log; a log that begins anew has another one
+The text contains these fields:
+
+    8 bytes   epoch of the log; a log that starts anew has another one
     8 bytes   seq
     8 bytes   number of events up to here, so that the size of a gap is known after its windows were deleted
     8 bytes   end of the window in ms; 0 before the first window
@@ -16,6 +18,7 @@ import base64
 import re
 import struct
 import zlib
+from typing import NamedTuple
 
 from vizd.eventlog.interfaces import EPOCH_BYTES, ILog
 from vizd.eventlog.window import Position
@@ -31,7 +34,7 @@ __all__ = [
 ]
 
 _FIELDS = struct.Struct(f">{EPOCH_BYTES}sQQQ")
-_CHECK = struct.Struct(">I")
+_CHECKSUM = struct.Struct(">I")
 _BEFORE_STATE = 1
 """The initial value of the CRC for a position that was sent before the state; it is 0 for all others."""
 _TEXT = re.compile(r"[A-Za-z0-9_-]{48}(?:[A-Za-z0-9_-]{8})?")
@@ -54,19 +57,20 @@ def position_to_text(
     fields = _FIELDS.pack(epoch, position.seq, position.total_events, position.end_ms or 0)
     if unsent_after_ms is not None:
         fields += min(unsent_after_ms, _MAX_UNSENT_MS).to_bytes(_UNSENT_BYTES)
-    check = zlib.crc32(fields, _BEFORE_STATE if is_before_state else 0)
-    return base64.urlsafe_b64encode(fields + _CHECK.pack(check)).decode()
+    initial_crc = _BEFORE_STATE if is_before_state else 0
+    checksum = _CHECKSUM.pack(zlib.crc32(fields, initial_crc))
+    return base64.urlsafe_b64encode(fields + checksum).decode()
 
 
 def position_from_text(epoch: bytes, text: str) -> Position:
     """Parse a position that a client has sent.
 
-    :raises ValueError: it is malformed, or belongs to another log.
+    :raises ValueError: it is malformed, or belongs to a log with another epoch.
     """
-    theirs, seq, total_events, end_ms = _FIELDS.unpack_from(_parse_text(text)[0])
-    if theirs != epoch:
+    decoded = _decode(text)
+    if decoded.epoch != epoch:
         raise ValueError("it belongs to another log")
-    return Position(seq, total_events, end_ms or None)
+    return decoded.position
 
 
 def is_before_state(text: str) -> bool:
@@ -74,7 +78,7 @@ def is_before_state(text: str) -> bool:
 
     :raises ValueError: it is malformed.
     """
-    return _parse_text(text)[1]
+    return _decode(text).is_before_state
 
 
 def unsent_after_ms(text: str) -> int | None:
@@ -82,24 +86,41 @@ def unsent_after_ms(text: str) -> int | None:
 
     :raises ValueError: it is malformed.
     """
-    field = _parse_text(text)[0][_FIELDS.size :]
-    return int.from_bytes(field) if field else None
+    return _decode(text).unsent_after_ms
 
 
-def _parse_text(text: str) -> tuple[bytes, bool]:
-    """Return the packed fields, and whether the state was still to be sent."""
+class _Decoded(NamedTuple):
+    """The arguments of ``position_to_text``."""
+
+    epoch: bytes
+    position: Position
+    is_before_state: bool
+    unsent_after_ms: int | None
+
+
+def _decode(text: str) -> _Decoded:
     if not _TEXT.fullmatch(text):
         raise ValueError("malformed: use one that this daemon has sent")
-    packed = base64.b64decode(text, altchars=b"-_")
-    fields = packed[: -_CHECK.size]
-    (check,) = _CHECK.unpack(packed[-_CHECK.size :])
-    if check not in (zlib.crc32(fields), zlib.crc32(fields, _BEFORE_STATE)):
+    packed = base64.urlsafe_b64decode(text)
+    fields = packed[: -_CHECKSUM.size]
+    (checksum,) = _CHECKSUM.unpack(packed[-_CHECKSUM.size :])
+    before_state_checksum = zlib.crc32(fields, _BEFORE_STATE)
+    if checksum not in (zlib.crc32(fields), before_state_checksum):
         raise ValueError("malformed: its checksum is wrong")
-    return fields, check != zlib.crc32(fields)
+
+    epoch, seq, total_events, end_ms = _FIELDS.unpack_from(fields)
+    unsent_field = fields[_FIELDS.size :]
+    unsent_ms = int.from_bytes(unsent_field) if unsent_field else None
+    return _Decoded(
+        epoch=epoch,
+        position=Position(seq, total_events, end_ms or None),
+        is_before_state=checksum == before_state_checksum,
+        unsent_after_ms=unsent_ms,
+    )
 
 
 def is_after_head(log: ILog, text: str) -> bool:
-    """Return whether ``log`` has not reached this position yet."""
+    """Return whether this is a position of ``log`` that it has not reached yet."""
     try:
         return position_from_text(log.epoch, text).seq > log.head.seq
     except ValueError:
@@ -109,20 +130,29 @@ def is_after_head(log: ILog, text: str) -> bool:
 def parse_position_of(log: ILog, text: str) -> Position:
     """Parse a position that a client has sent, and check that it belongs to ``log``; its windows may have been trimmed.
 
-    A log that was restored from a copy has used the seqs after the copy twice. So the number of events up to the
-    position and the end of its window have to match, too.
-
     :raises ValueError: it is malformed, or not a position of ``log``.
     """
     position = position_from_text(log.epoch, text)
     if position.seq > log.head.seq:
         raise ValueError("it is after the head of the log")
-    known, oldest = log.position_after(position.seq), log.oldest
-    is_trimmed = (
-        position.seq < oldest.seq
-        and position.total_events <= oldest.total_events
-        and (position.end_ms or 0) <= (oldest.end_ms or 0)
-    )
-    if (known is not None and known != position) or (position.seq < oldest.seq and not is_trimmed):
+    if _contradicts_log(position, log):
         raise ValueError("it belongs to windows that were lost when the log was restored from a copy")
     return position
+
+
+def _contradicts_log(position: Position, log: ILog) -> bool:
+    """Return whether the log has had another window with the seq of ``position``.
+
+    A log that was restored from a copy has used the seqs after the copy twice. So the number of events up to the
+    position and the end of its window have to match, too.
+    """
+    stored = log.position_after(position.seq)
+    if stored is not None and stored != position:
+        return True
+    oldest = log.oldest
+    if position.seq >= oldest.seq:
+        return False
+    # Of a trimmed window, the log only knows that it came before the oldest one.
+    has_more_events = position.total_events > oldest.total_events
+    ends_later = (position.end_ms or 0) > (oldest.end_ms or 0)
+    return has_more_events or ends_later

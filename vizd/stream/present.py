@@ -1,6 +1,7 @@
-"""What answers about the present say beside the results of the folds: that these are old, and which silences hold.
+"""Adds to the summary what is only true of the present: whether the daemon is stale, and which silences hold.
 
-Neither is a part of a stored summary. An answer about an earlier time says what was known about the cluster then.
+The folds compute their results from stored windows, so they can't notice that no more windows arrive. Stored summaries
+contain neither fact, because an answer about an earlier time says what was known about the cluster then.
 """
 
 from dataclasses import dataclass, field, fields
@@ -24,7 +25,7 @@ class PresentSummary(Summary):
 
 
 class Present:
-    """The present of one daemon.
+    """Whether one daemon is stale, and its silences.
 
     :ivar stale: why the results of the folds are old; ``None``: they are current. The daemon sets it.
     """
@@ -37,7 +38,9 @@ class Present:
     @property
     def stale_until_ms(self) -> int:
         """The time of the last check that has found the daemon stale; 0 if it is not."""
-        return 0 if self.stale is None else self.stale["since_ms"] + self.stale["duration_ms"]
+        if self.stale is None:
+            return 0
+        return self.stale["since_ms"] + self.stale["duration_ms"]
 
     @property
     def silences(self) -> tuple[Silence, ...]:
@@ -45,22 +48,27 @@ class Present:
         if self.stale is None:
             return self._silences.current
         # Without new windows, the fold does not notice that a silence ends.
-        return tuple(each for each in self._silences.current if each.until_ms > self.stale_until_ms)
+        return tuple(silence for silence in self._silences.current if silence.until_ms > self.stale_until_ms)
 
-    def summary(self, of_folds: Summary) -> PresentSummary:
+    def summary(self, newest: Summary) -> PresentSummary:
         """Return the summary for clients.
 
-        :param of_folds: the summary as of the newest window.
+        :param newest: the summary as of the newest window.
         """
-        shown = of_folds if self.stale is None else _not_known(of_folds, self.stale)
-        values = {each.name: getattr(shown, each.name) for each in fields(Summary)}
-        silences = [self._describe(each) for each in self.silences]
+        summary = newest
+        if self.stale is not None:
+            summary = _not_known(newest, self.stale)
+        values = {summary_field.name: getattr(summary, summary_field.name) for summary_field in fields(Summary)}
+        silences = [self._describe(silence) for silence in self.silences]
         return PresentSummary(**values, stale=self.stale, silences=silences)
 
     def _describe(self, silence: Silence) -> declared.Silence:
+        about = ""
+        if silence.nodes:
+            about = self._cluster.members.labels.text(silence.nodes)
         return {
             "nodes": list(silence.nodes),
-            "about": self._cluster.members.labels.text(silence.nodes) if silence.nodes else "",
+            "about": about,
             "from_ms": silence.from_ms,
             "until_ms": silence.until_ms,
             "reason": silence.reason,
@@ -73,8 +81,9 @@ def _not_known(last: Summary, stale: declared.Stale) -> Summary:
     They take a summary without a severity, in which no node is known to be up, as "not known". A critical problem
     stays critical, because nothing has shown that it is over.
     """
+    severity = last.severity if last.severity == "critical" else None
     return Summary(
-        severity="critical" if last.severity == "critical" else None,
+        severity=severity,
         title=_NOT_KNOWN,
         rest=stale["text"],
         also=f"Before that: {last.title} {last.rest}".rstrip(),

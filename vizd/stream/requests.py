@@ -4,7 +4,8 @@ A message is JSON text or MessagePack binary, whatever the encoding of the clien
 schema. Unknown keys are ignored, so that newer clients work with older daemons.
 """
 
-from typing import Annotated, Any
+import math
+from typing import Annotated, Any, get_args
 
 import msgpack
 import msgspec
@@ -26,6 +27,7 @@ __all__ = [
 _Id = Annotated[int, msgspec.Meta(ge=0, le=MAX_ID)]
 
 _MAX_MS = 2**64 - 1
+"""Times are u64."""
 
 
 class InvalidMessage(ValueError):
@@ -81,7 +83,16 @@ class PingMessage(_Message, tag="ping"):
 
 
 ClientMessage = FilterMessage | PauseMessage | ResumeMessage | HistoryMessage | HistoryCancelMessage | PingMessage
-_TYPES = [str(each.__struct_config__.tag) for each in ClientMessage.__args__]
+_TYPES = [str(message_class.__struct_config__.tag) for message_class in get_args(ClientMessage)]
+_VALUE_NAMES = {
+    type(None): "null",
+    list: "an array",
+    str: "a string",
+    bool: "a boolean",
+    int: "a number",
+    float: "a number",
+}
+"""What an error calls a value of each type."""
 
 
 def parse_message(payload: bytes, is_binary: bool) -> ClientMessage:
@@ -89,18 +100,19 @@ def parse_message(payload: bytes, is_binary: bool) -> ClientMessage:
 
     :raises InvalidMessage: it is invalid.
     """
-    encoding = "MessagePack" if is_binary else "JSON"
-    try:
-        fields = _unpack(payload) if is_binary else msgspec.json.decode(payload)
-    except (ValueError, RecursionError) as why:
-        # Many errors of msgpack have an empty text.
-        raise InvalidMessage("malformed", f"not {encoding}: {str(why) or type(why).__name__}") from None
+    fields = _decode(payload, is_binary)
     if not isinstance(fields, dict):
-        raise InvalidMessage("malformed", f'a message is a map such as {{"type":"ping"}}, not {_type_name(fields)}')
+        value_name = _VALUE_NAMES.get(type(fields), "a value")
+        raise InvalidMessage("malformed", f'a message is a map such as {{"type":"ping"}}, not {value_name}')
+
     kind = fields.get("type")
     if kind not in _TYPES:
-        problem = f"unknown type {kind[:40]!r}" if isinstance(kind, str) else "type is missing or not a string"
+        if isinstance(kind, str):
+            problem = f"unknown type {kind[:40]!r}"
+        else:
+            problem = "type is missing or not a string"
         raise InvalidMessage("unknown_type", f"{problem}: use one of {', '.join(_TYPES)}")
+
     try:
         message = msgspec.convert(fields, ClientMessage)
     except (msgspec.ValidationError, RecursionError) as why:
@@ -110,35 +122,47 @@ def parse_message(payload: bytes, is_binary: bool) -> ClientMessage:
     return message
 
 
+def _decode(payload: bytes, is_binary: bool) -> Any:
+    try:
+        if is_binary:
+            return _unpack(payload)
+        return msgspec.json.decode(payload)
+    except (ValueError, RecursionError) as why:
+        encoding = "MessagePack" if is_binary else "JSON"
+        # Many errors of msgpack have an empty text.
+        reason = str(why) or type(why).__name__
+        raise InvalidMessage("malformed", f"not {encoding}: {reason}") from None
+
+
 def _unpack(payload: bytes) -> Any:
     """Parse MessagePack, after checking that it is complete.
 
     ``unpackb`` allocates each array with the length that it announces. For a thousand nested arrays that announce items
     which do not follow, this would take 500 MB and 0.2 s.
     """
-    skipping = msgpack.Unpacker()
-    skipping.feed(payload)
+    unpacker = msgpack.Unpacker()
+    unpacker.feed(payload)
     try:
-        skipping.skip()
+        unpacker.skip()
     except msgpack.OutOfData:
         raise ValueError("the message ends within a value") from None
     return msgpack.unpackb(payload)
 
 
-def _type_name(value: Any) -> str:
-    names = {list: "an array", str: "a string", bool: "a boolean", int: "a number", float: "a number"}
-    return "null" if value is None else names.get(type(value), "a value")
-
-
 def _check_history(message: HistoryMessage) -> None:
-    for name in ("from_ms", "to_ms"):
-        value = getattr(message, name)
-        if not (0 <= value <= _MAX_MS and value == int(value)):  # NaN fails each comparison.
-            raise InvalidMessage(
-                "invalid", f"history: {name} is {str(value)[:40]}: use whole milliseconds since the Unix epoch"
-            )
-        setattr(message, name, int(value))
+    """Check the range and the speed, and replace the times by integers."""
+    message.from_ms = _whole_ms("from_ms", message.from_ms)
+    message.to_ms = _whole_ms("to_ms", message.to_ms)
     if message.from_ms > message.to_ms:
         raise InvalidMessage("invalid", f"history: from_ms {message.from_ms} is after to_ms {message.to_ms}")
-    if message.speed is not None and not 0 < message.speed < float("inf"):
+    if message.speed is not None and not 0 < message.speed < math.inf:
         raise InvalidMessage("invalid", f"history: speed is {message.speed}: use a number above 0, 1 for real time")
+
+
+def _whole_ms(name: str, value: float) -> int:
+    # NaN fails each comparison, so it does not reach ``int``.
+    if 0 <= value <= _MAX_MS and value == int(value):
+        return int(value)
+    raise InvalidMessage(
+        "invalid", f"history: {name} is {str(value)[:40]}: use whole milliseconds since the Unix epoch"
+    )

@@ -25,7 +25,7 @@ from vizd.state.newest.view import View
 from vizd.stream.filter import Filter
 from vizd.stream.frames import Frame, FrameCache, make_message
 from vizd.stream.groups import ClientGroups, GroupClient, GroupMembership
-from vizd.stream.history import HistoryCursor, PageRequest, ReadSlots
+from vizd.stream.history import HistoryCursor, PageRequest, ReadRequest, ReadSlots
 from vizd.stream.interfaces import ICursor, IEncoder
 from vizd.stream.requests import (
     ClientMessage,
@@ -48,7 +48,7 @@ Cursor = ICursor | HistoryCursor
 
 
 class Session:
-    """The session of one client."""
+    """The session of one client. ``monotonic_ms`` is always the time by a monotonic clock."""
 
     def __init__(
         self,
@@ -60,6 +60,7 @@ class Session:
         updates: ClientUpdates | None = None,
     ) -> None:
         """
+        :param live: the cursor of the live stream.
         :param updates: ``None``: the client has requested neither findings nor incidents.
         """
         self._updates = updates
@@ -79,10 +80,10 @@ class Session:
         """Send ``greeting`` with the position, and start the live stream.
 
         :param position: the position that the client has sent, to continue after it.
-        :param is_paused: begin as after a ``pause``.
+        :param is_paused: start as after a ``pause``.
         """
-        begins_at, gap = self._live.start_at(position, monotonic_ms)
-        self.send_message(replace(greeting, position=begins_at))
+        start_position, gap = self._live.start_at(position, monotonic_ms)
+        self.send_message(replace(greeting, position=start_position))
         if gap:
             self._replies.append(gap)
         if is_paused:
@@ -110,13 +111,8 @@ class Session:
         match message:
             case PingMessage():
                 self.send_message(Pong(timestamp_ms=wall_ms))
-            case FilterMessage(nodes, types, shards, state):
-                try:
-                    by = Filter.of(types or (), nodes or (), shards or ())
-                except ValueError as why:
-                    raise InvalidMessage("invalid", f"filter: {why}") from None
-                if state or by != self._live.filter:
-                    self._live.set_filter(by, with_state=bool(state))
+            case FilterMessage():
+                self._set_filter(message)
             case PauseMessage():
                 self._live.pause()
             case ResumeMessage(catch_up):
@@ -128,20 +124,30 @@ class Session:
             case HistoryCancelMessage():
                 self.cancel_history()
 
+    def _set_filter(self, message: FilterMessage) -> None:
+        try:
+            event_filter = Filter.of(message.types or (), message.nodes or (), message.shards or ())
+        except ValueError as why:
+            raise InvalidMessage("invalid", f"filter: {why}") from None
+        # Setting a filter restarts a state that is being sent, so a message that changes nothing is ignored.
+        if message.state or event_filter != self._live.filter:
+            self._live.set_filter(event_filter, with_state=bool(message.state))
+
     def _start_history(self, message: HistoryMessage) -> None:
         self.cancel_history()
         if not self._slots.take_slot():
             raise InvalidMessage("busy", f"history: {self._slots.MAX} histories are being read: try again in a moment")
+        state_request = self._live.explicit_state_request if message.state else StateRequest.NONE
         self._history = HistoryCursor(
-            self._log,
-            self._slots,
-            self._frames,
-            self._live.filter,
-            self._encoder,
-            int(message.from_ms),
-            int(message.to_ms),
-            message.speed,
-            self._live.explicit_state_request if message.state else StateRequest.NONE,
+            log=self._log,
+            slots=self._slots,
+            frames=self._frames,
+            event_filter=self._live.filter,
+            encoder=self._encoder,
+            from_ms=int(message.from_ms),
+            to_ms=int(message.to_ms),
+            speed=message.speed,
+            state_request=state_request,
         )
 
     def cancel_history(self) -> None:
@@ -152,7 +158,8 @@ class Session:
 
     def finish(self) -> None:
         """Send the rest of the live stream immediately, and cancel the history: the daemon is shutting down."""
-        self.cancel_history()  # A history with a ``speed`` could take longer than the shutdown.
+        # A history with a ``speed`` could take longer than the shutdown.
+        self.cancel_history()
         self._live.send_immediately()
 
     def close(self) -> None:
@@ -166,7 +173,9 @@ class Session:
 
         ``None``: there is none now, see ``due_in_ms`` and ``cursors``.
         """
-        frame = self._replies.popleft() if self._replies else None
+        frame = None
+        if self._replies:
+            frame = self._replies.popleft()
         if frame is None and self._updates:
             frame = self._updates.pull()
         if frame is None:
@@ -188,7 +197,9 @@ class Session:
         if self._replies or self._history:
             return False
         reader = self._live.shared_reader()
-        self._membership = groups.join_group(reader, self._sent, send, client) if reader else None
+        if reader is None:
+            return False
+        self._membership = groups.join_group(reader, self._sent, send, client)
         return self._membership is not None
 
     def leave_group(self) -> None:
@@ -198,14 +209,14 @@ class Session:
             self._membership = None
 
     def due_in_ms(self, monotonic_ms: float) -> float | None:
-        """Return in how many milliseconds, from 0, ``pull`` has a frame; ``None``: not before something happens.
+        """Return in how many milliseconds ``pull`` has a frame; 0: now; ``None``: not before something happens.
 
         That is a message of the client, an append to the log, or a call of ``complete_request``.
         """
         if self._replies or (self._updates and self._updates.is_due()):
             return 0
-        dues_ms = [each.due_in_ms(monotonic_ms) for each in self.cursors]
-        return min((each for each in dues_ms if each is not None), default=None)
+        delays_ms = [cursor.due_in_ms(monotonic_ms) for cursor in self.cursors]
+        return min((delay_ms for delay_ms in delays_ms if delay_ms is not None), default=None)
 
     @property
     def is_blocked(self) -> bool:
@@ -220,33 +231,41 @@ class Session:
     @property
     def cursors(self) -> tuple[Cursor, ...]:
         """The live stream, and the history if there is one. Their ``next_request`` returns what they need."""
-        return (self._live, self._history) if self._history else (self._live,)
+        if self._history:
+            return self._live, self._history
+        return (self._live,)
 
-    def use_cached_page(self, wanted: PageRequest | ViewRequest | ScanStep) -> bool:
+    def use_cached_page(self, request: ReadRequest) -> bool:
         """Use what another client has read for the same request; return whether it was available."""
-        if not isinstance(wanted, PageRequest) or self._live.next_request() != wanted:
+        if not isinstance(request, PageRequest) or self._live.next_request() != request:
             return False
         return self._live.use_cached_page()
 
-    def complete_request(self, wanted: PageRequest | ViewRequest | ScanStep, result: Page | View | None) -> None:
+    def complete_request(self, request: ReadRequest, result: Page | View | None) -> None:
         """Pass on what a cursor has requested. It is ignored if no cursor needs it any more.
 
         :param result: a page; a view, or ``None`` if it is no longer available; ``None`` for a ``ScanStep``.
         """
-        cursor: Cursor | None = self._live if self._live.next_request() == wanted else self._history
-        if cursor is None or cursor.next_request() != wanted:
+        cursor = self._cursor_with_request(request)
+        if cursor is None:
             return
-        match wanted, result:
+        match request, result:
             case PageRequest(), Page():
                 cursor.add_page(result)
             case ViewRequest(), View():
-                wanted.snapshot.set_view(result)
+                request.snapshot.set_view(result)
             case ViewRequest(), _:
                 gap = cursor.skip_state()
                 if gap:
                     self._replies.append(gap)
             case ScanStep(), _:
-                wanted.scanner.scan_entries()
+                request.scanner.scan_entries()
+
+    def _cursor_with_request(self, request: ReadRequest) -> Cursor | None:
+        for cursor in self.cursors:
+            if cursor.next_request() == request:
+                return cursor
+        return None
 
     # Statistics.
 
@@ -264,6 +283,7 @@ class Session:
 
     def stats_fields(self) -> dict[str, Any]:
         """Return the fields for ``/api/stats``."""
+        # First, because this also updates the position of a client in a group.
         sent = self.sent
         return {
             "encoding": self._encoder.name,
@@ -279,10 +299,11 @@ class Session:
         }
 
     def lag_ms(self) -> int:
+        """Return how long the next window for the client has been in the log; 0 at the head."""
         if self._membership:
             self._membership.update_client()
         return self._live.lag_ms()
 
-    def add_to(self, traffic: Traffic) -> None:
-        """Add what the client was sent."""
+    def add_traffic_to(self, traffic: Traffic) -> None:
+        """Add what the client was sent to ``traffic``."""
         traffic.add_client(self._encoder.name, self.sent, self._live.gaps)

@@ -11,7 +11,7 @@ __all__ = ["SentCounts", "Traffic"]
 
 @dataclass(slots=True)
 class SentCounts:
-    """Messages and their content.
+    """How much was sent to a client, or to several.
 
     :ivar frames: messages of any type.
     :ivar batches: messages with events, of live streams, states and histories.
@@ -27,7 +27,8 @@ class SentCounts:
     def add_frame(self, frame: Frame) -> None:
         """Add one message."""
         self.frames += 1
-        self.batches += frame.events > 0
+        if frame.events:
+            self.batches += 1
         self.events += frame.events
         self.size_bytes += len(frame.payload)
 
@@ -41,10 +42,10 @@ class SentCounts:
     def difference_to(self, earlier: "SentCounts") -> "SentCounts":
         """Return what was sent since the counts were ``earlier``."""
         return SentCounts(
-            self.frames - earlier.frames,
-            self.batches - earlier.batches,
-            self.events - earlier.events,
-            self.size_bytes - earlier.size_bytes,
+            frames=self.frames - earlier.frames,
+            batches=self.batches - earlier.batches,
+            events=self.events - earlier.events,
+            size_bytes=self.size_bytes - earlier.size_bytes,
         )
 
     def copy(self) -> "SentCounts":
@@ -71,12 +72,12 @@ class Traffic:
     @property
     def batches(self) -> int:
         """The number of batches, in all encodings."""
-        return sum(each.batches for each in self.sent.values())
+        return sum(counts.batches for counts in self.sent.values())
 
     @property
     def events(self) -> int:
         """The number of events in these batches."""
-        return sum(each.events for each in self.sent.values())
+        return sum(counts.events for counts in self.sent.values())
 
     def copy(self) -> "Traffic":
         """Return an independent copy."""

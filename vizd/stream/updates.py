@@ -6,6 +6,7 @@ the client does not read, only the newest version is sent.
 
 from collections import deque
 from collections.abc import Callable, Iterable, Iterator
+from functools import partial
 from typing import Generic, Protocol, TypeVar
 
 from vizd.incidents.fold import Incidents
@@ -19,14 +20,17 @@ __all__ = ["ClientUpdates", "ClusterUpdates"]
 
 
 class LatestSummary:
-    """The newest version of the summary, with its durations as of the time at which versions were last made."""
+    """The summary for all clients. It is made again only if the incidents, the staleness or the silences have changed.
+
+    So the durations in its sentences are those of the last such change.
+    """
 
     def __init__(self, incidents: Incidents, present: Present) -> None:
         self._incidents = incidents
         self._present = present
         self._summary: Summary | None = None
         self._seen_inputs: object = None
-        self._changes = 0
+        self._change_count = 0
 
     def newest(self) -> Summary:
         """Return the summary."""
@@ -34,14 +38,15 @@ class LatestSummary:
         if self._summary is None or inputs != self._seen_inputs:
             self._seen_inputs = inputs
             summary = self._present.summary(self._incidents.newest_summary())
-            self._changes += summary != self._summary
+            if summary != self._summary:
+                self._change_count += 1
             self._summary = summary
         return self._summary
 
     def change_count(self) -> int:
         """Return the number of the newest summary. It increases when the summary changes."""
         self.newest()
-        return self._changes
+        return self._change_count
 
 
 class _Versioned(Protocol):
@@ -83,7 +88,8 @@ class _ItemUpdates(Generic[T]):
     def __init__(self, source: _Source[T], open_items: Iterable[T], make_frame: Callable[[T], Frame]) -> None:
         self._source = source
         self._make_frame = make_frame
-        self._initial_items = deque(open_items)  # No more than can be open at the same time.
+        # This queue is bounded, because the number of open findings and incidents is.
+        self._initial_items = deque(open_items)
         self._sent_change = source.change_count
 
     def is_due(self) -> bool:
@@ -95,8 +101,11 @@ class _ItemUpdates(Generic[T]):
         if not self.is_due():
             return None
         item = next(self._source.changed_since(self._sent_change), None)
-        self._sent_change = item.change if item else self._source.change_count
-        return self._make_frame(item) if item else None
+        if item is None:
+            self._sent_change = self._source.change_count
+            return None
+        self._sent_change = item.change
+        return self._make_frame(item)
 
 
 class _SummaryUpdates:
@@ -121,25 +130,29 @@ class _SummaryUpdates:
 class ClientUpdates:
     """All updates that one client has requested."""
 
-    def __init__(self, parts: Iterable[_Updates]) -> None:
+    def __init__(self, kinds: Iterable[_Updates]) -> None:
         """
-        :param parts: those whose messages are sent first come first.
+        :param kinds: in the order in which their messages are sent.
         """
-        self._parts = tuple(parts)
+        self._kinds = tuple(kinds)
 
     def is_due(self) -> bool:
         """Return whether ``pull`` may have a message."""
-        return any(each.is_due() for each in self._parts)
+        return any(updates.is_due() for updates in self._kinds)
 
     def pull(self) -> Frame | None:
         """Return the next message; ``None``: there is none."""
-        return next((frame for each in self._parts if (frame := each.pull())), None)
+        for updates in self._kinds:
+            frame = updates.pull()
+            if frame is not None:
+                return frame
+        return None
 
 
 class ClusterUpdates:
     """The sources of the updates for all clients.
 
-    :ivar present: what the summary says beside the results of the folds.
+    :ivar present: adds the staleness and the silences to the summary.
     """
 
     def __init__(self, insight: Insight, incidents: Incidents, present: Present, frames: FrameCache) -> None:
@@ -158,22 +171,14 @@ class ClusterUpdates:
 
         :param incidents: the incidents and the summary.
         """
-        frames, parts = self._frames, list[_Updates]()
+        if not (findings or incidents):
+            return None
+        kinds: list[_Updates] = []
         if incidents:
-            parts.append(_SummaryUpdates(self._summary, frames, encoder))
-            parts.append(
-                _ItemUpdates(
-                    self._incidents,
-                    self._incidents.newest_open(),
-                    lambda incident: frames.incident_message(incident, encoder),
-                )
-            )
+            incident_message = partial(self._frames.incident_message, encoder=encoder)
+            kinds.append(_SummaryUpdates(self._summary, self._frames, encoder))
+            kinds.append(_ItemUpdates(self._incidents, self._incidents.newest_open(), incident_message))
         if findings:
-            parts.append(
-                _ItemUpdates(
-                    self._insight,
-                    self._insight.open_findings(),
-                    lambda finding: frames.finding_message(finding, encoder),
-                )
-            )
-        return ClientUpdates(parts) if parts else None
+            finding_message = partial(self._frames.finding_message, encoder=encoder)
+            kinds.append(_ItemUpdates(self._insight, self._insight.open_findings(), finding_message))
+        return ClientUpdates(kinds)

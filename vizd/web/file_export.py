@@ -18,7 +18,7 @@ from vizd.state.newest.keyframe import encode_view
 from vizd.state.newest.view import View
 from vizd.state.timeline.fold import Timeline
 from vizd.stream.encoding import MESSAGEPACK
-from vizd.stream.frames import gap_fields, trimmed_gap
+from vizd.stream.gaps import gap_fields, trimmed_gap
 from vizd.web.parts import DaemonParts
 
 __all__ = ["STATE_EVERY_EVENTS", "NoWindows", "write_file"]

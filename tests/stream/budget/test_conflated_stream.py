@@ -9,7 +9,7 @@ from tests.support.events.decoded import fsyncs, window_event
 from tests.support.stream.budget_case import StreamCase, batches, events_of, heats, slots_of, swims
 from tests.support.stream.conversation import Conversation
 from vizd.stream.budget import conflated_stream as shared
-from vizd.stream.budget.conflated_stream import KEPT_FRAMES, min_batch_bytes
+from vizd.stream.budget.conflated_stream import KEPT_BATCHES, min_batch_bytes
 from vizd.stream.encoding import MESSAGEPACK
 from vizd.stream.filter import Filter
 from vizd.stream.frames import Frame
@@ -338,25 +338,25 @@ class StallTests(StreamCase):
     def test_it_receives_the_frames_of_the_others_while_these_are_kept(self) -> None:
         ours, theirs = self.client(20), self.client(20)
         taken = []
-        for turn in range(KEPT_FRAMES):
+        for turn in range(KEPT_BATCHES):
             self.window(*swims(1, turn))
             taken += frames_of(ours)
         late = frames_of(theirs)
-        self.assertEqual(len(late), KEPT_FRAMES)
+        self.assertEqual(len(late), KEPT_BATCHES)
         for one, other in zip(taken, late, strict=True):
             self.assertIs(one, other)
 
     def test_further_behind_it_receives_all_transitions_and_counts_and_joins_again(self) -> None:
         ours, theirs = self.client(20), self.client(20)
         heard = []
-        for turn in range(KEPT_FRAMES * 2):
+        for turn in range(KEPT_BATCHES * 2):
             self.window(*swims(1, turn), *fsyncs(4))
             heard += ours.hear_all()
         late = theirs.hear_all()
         for each in (heard, late):
             transitions = [event["ts"] for event in events_of(each) if event["event"]["type"] == "Swim"]
-            self.assertEqual(transitions, list(range(1, KEPT_FRAMES * 2 + 1)))
-            self.assertEqual(sum(batch["of"] for batch in batches(each)), KEPT_FRAMES * 2 * 5)
+            self.assertEqual(transitions, list(range(1, KEPT_BATCHES * 2 + 1)))
+            self.assertEqual(sum(batch["of"] for batch in batches(each)), KEPT_BATCHES * 2 * 5)
         self.assertLess(len(late), 5)
         self.silence(30, ours, theirs)
         self.window(*swims(1))
@@ -368,16 +368,16 @@ class StallTests(StreamCase):
         self.client(50, state=StateRequest.NEWEST)
         self.window(*heats(range(10)))
         self.silence(5, *self.clients)
-        for turn in range(KEPT_FRAMES + 5):
+        for turn in range(KEPT_BATCHES + 5):
             self.window(*swims(1, turn), *heats(range(5), ts=turn + 2))
             self.clients[1].hear_all()
         [heard] = self.silence(10, ours)
         newest = {each["event"]["data"]["slot"]: each["ts"] for each in events_of(heard) if "slot" in str(each)}
-        self.assertEqual({slot: newest[slot] for slot in range(5)}, dict.fromkeys(range(5), KEPT_FRAMES + 6))
+        self.assertEqual({slot: newest[slot] for slot in range(5)}, dict.fromkeys(range(5), KEPT_BATCHES + 6))
 
     def test_it_does_not_delay_others(self) -> None:
         ours, _ = self.client(20), self.client(20)
-        for turn in range(KEPT_FRAMES * 3):
+        for turn in range(KEPT_BATCHES * 3):
             self.window(*swims(1, turn))
             self.assertEqual(len(events_of(ours.hear_all())), 1)
 

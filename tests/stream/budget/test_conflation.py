@@ -7,7 +7,8 @@ from twisted.trial.unittest import SynchronousTestCase
 
 from tests.support.search import given
 from vizd.events.catalogue import TYPES
-from vizd.stream.budget.conflation import MAX_LOGS, Conflation, WindowDigest
+from vizd.stream.budget.conflation import MAX_LOGS, Conflation
+from vizd.stream.budget.window_digest import WindowDigest
 
 EVENT_BYTES = 20
 PLENTY = 1 << 30

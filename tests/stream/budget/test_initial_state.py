@@ -8,7 +8,8 @@ from tests.support.stream.budget_case import StreamCase, heats, swims
 from vizd.eventlog.window import Position
 from vizd.stream.budget.client_budget import ClientBudget
 from vizd.stream.budget.conflated_stream import STATE_BUDGET_SHARE
-from vizd.stream.budget.unsent_state import InitialState, RemainingState, UnsentState
+from vizd.stream.budget.initial_state import InitialState, RemainingState
+from vizd.stream.budget.unsent_state import UnsentState
 from vizd.stream.encoding import JSON, MESSAGEPACK
 from vizd.stream.filter import Filter
 from vizd.stream.frames import Frame
@@ -72,7 +73,9 @@ class InitialStateTests(StreamCase):
         heard = self.all_of(first)
         self.assertEqual([len(each["data"]["events"]) for each in heard], [1_000, 1_000, 500])
         self.assertEqual(["position" in each for each in heard], [False, False, True])
-        self.assertEqual((heard[-1]["truncated"], self.unsent.is_partial, self.unsent.sent), (True, True, frozenset()))
+        self.assertEqual(
+            (heard[-1]["truncated"], self.unsent.needs_remaining_state, self.unsent.sent), (True, True, frozenset())
+        )
         self.assertLess(self.budget.state_bytes(0), -100_000)
 
     def test_other_events_are_sent_as_far_as_the_budget_allows(self) -> None:
@@ -81,21 +84,21 @@ class InitialStateTests(StreamCase):
         [batch] = self.all_of(first)
         self.assertGreater(len(self.unsent.sent), 5)
         self.assertEqual(len(self.unsent.sent), len(batch["data"]["events"]) - 1)
-        self.assertTrue(self.unsent.is_partial and batch["truncated"])
+        self.assertTrue(self.unsent.needs_remaining_state and batch["truncated"])
         self.assertGreaterEqual(self.budget.state_bytes(0), -len(swims(1)[0][1]), "only the transition is a debt")
 
     def test_an_empty_state_is_a_position(self) -> None:
         for limits in ({}, {"nodes": [99]}):
             first = self.first(**limits)
             self.assertEqual(self.all_of(first), [{"type": "position", "position": self.head}])
-            self.assertFalse(self.unsent.is_partial)
+            self.assertFalse(self.unsent.needs_remaining_state)
             self.window(*heats(range(3)))
 
     def test_if_the_budget_allows_no_event_a_position_is_sent_and_the_rest_follows(self) -> None:
         self.window(*heats(range(3)))
         first = self.first(kbps=1)
         self.assertEqual([each["type"] for each in self.all_of(first)], ["position"])
-        self.assertTrue(self.unsent.is_partial)
+        self.assertTrue(self.unsent.needs_remaining_state)
 
     def test_no_more_events_are_sent_than_requested(self) -> None:
         self.window(*heats(range(10)))
@@ -124,7 +127,7 @@ class RemainingStateTests(StreamCase):
         budget = ClientBudget(kbps / STATE_BUDGET_SHARE, self.now_ms)
         self.position = self.log.head
         self.unsent = UnsentState(self.log.epoch, is_in_positions=True)
-        self.unsent.is_partial = since is None
+        self.unsent.needs_remaining_state = since is None
         if since:
             self.unsent.add_values_after(since)
         return RemainingState(self.source, Filter.of(), ALL, JSON, budget, self.unsent)

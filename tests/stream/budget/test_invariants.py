@@ -24,8 +24,8 @@ from tests.support.stream.reference_filter import passes
 from vizd.eventlog.segment import Segment
 from vizd.events.catalogue import TYPES, EventClass
 from vizd.state.newest.keys import Keys
-from vizd.stream import snapshot
-from vizd.stream.budget import conflated_stream, unsent_state
+from vizd.stream import state_scan
+from vizd.stream.budget import conflated_stream, initial_state
 from vizd.stream.budget.conflated_stream import ConflatedStreams
 from vizd.stream.budget.source import ConflationSource
 from vizd.stream.encoding import JSON, MESSAGEPACK
@@ -506,9 +506,9 @@ class RandomClientTests(SynchronousTestCase):
     def test_events_are_counted_and_transitions_are_sent_within_the_budget(self) -> None:
         seal_early(self.patch)
         self.patch(Segment, "MAX_AGE_MS", 300)
-        self.patch(snapshot, "ENTRIES_PER_STEP", 4)
-        self.patch(unsent_state, "PREPARED_EVENTS", 5)
-        self.patch(unsent_state, "BATCH_EVENTS", 5)
-        self.patch(conflated_stream, "KEPT_FRAMES", 3)
+        self.patch(state_scan, "ENTRIES_PER_STEP", 4)
+        self.patch(initial_state, "PREPARED_EVENTS", 5)
+        self.patch(initial_state, "BATCH_EVENTS", 5)
+        self.patch(conflated_stream, "KEPT_BATCHES", 3)
         self.patch(conflated_stream, "MAX_EVENTS", 12)
         run_state_machine_as_test(BudgetClients, settings=examples(15, steps=25))

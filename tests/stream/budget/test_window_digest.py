@@ -12,8 +12,8 @@ from tests.support.stream.reference_filter import EVENTS, LIMITS, passes
 from vizd.eventlog.window import START, Page, Window
 from vizd.events.catalogue import TYPES, EventClass
 from vizd.state.newest.keys import Keys
-from vizd.stream.budget.conflation import WindowClasses, WindowDigest
 from vizd.stream.budget.source import ConflationSource
+from vizd.stream.budget.window_digest import WindowClasses, WindowDigest
 from vizd.stream.filter import Filter
 from vizd.stream.frames import FrameCache
 

@@ -15,7 +15,7 @@ from tests.support.folds.windows import mark
 from tests.support.processes.daemon import TIMEOUT_S, hear
 from tests.support.stream.budget_case import events_of, heats, slots_of, swims
 from tests.support.web.port_case import UPGRADE, PortCase, read_frame
-from vizd.stream.budget.conflated_stream import KEPT_FRAMES
+from vizd.stream.budget.conflated_stream import KEPT_BATCHES
 from vizd.web.websocket import dashboard
 
 reactor: Any = installed_reactor
@@ -152,7 +152,7 @@ class BudgetStreamTests(BudgetCase):
                     while (batch := self.until(ours, "batch")[-1])["sent"] < events:
                         self.assertLess(batch["sent"], 20, "events that were waiting")
                 described = blockingCallFromThread(reactor, self.clients.stats_fields)
-                self.assertGreater(max(each["lag_windows"] for each in described), KEPT_FRAMES)
+                self.assertGreater(max(each["lag_windows"] for each in described), KEPT_BATCHES)
                 times: list[int] = []
                 counted = 0
                 while counted < windows * (events + 5):

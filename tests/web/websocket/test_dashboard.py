@@ -12,7 +12,7 @@ from tests.support.web.memory_http import step
 from vizd import __version__
 from vizd.eventlog.memory import MemoryLog
 from vizd.eventlog.window import PageLimits, Position
-from vizd.stream import groups
+from vizd.stream import groups, head_reader
 from vizd.stream import live as live_module
 from vizd.stream.budget import cursor as budget_cursor
 from vizd.stream.encoding import MESSAGEPACK
@@ -201,7 +201,7 @@ class FullSocketTests(SynchronousTestCase):
         peer.tell(type="pause")
         for _ in range(40):
             server.append(250)
-        self.patch(live_module, "CATCH_UP_BYTES", {(True, False): 300_000})
+        self.patch(live_module, "CATCH_UP_BYTES", {"json": 300_000})
         peer.tell(type="resume", catch_up=True)
         self.assertEqual(peer.numbers(), [], "nothing is read in the iteration of the request")
         numbers: list[int] = []
@@ -218,7 +218,7 @@ class FullSocketTests(SynchronousTestCase):
     def test_the_bytes_that_are_sent_in_one_iteration_are_limited(self) -> None:
         self.patch(dashboard, "MAX_BYTES_PER_ITERATION", 70_000)
         self.patch(groups, "MAX_BYTES_PER_ITERATION", 70_000)
-        self.patch(live_module, "MAX_EVENTS", 500)
+        self.patch(head_reader, "MAX_EVENTS", 500)
         server = FakeSocketServer()
         peer = FakeSocketClient(server)
         peer.heard()

@@ -1,1 +1,15 @@
-"""The live stream of clients with a budget (``max_kbps``)."""
+"""The live stream of clients with a budget: a limit of their bandwidth, ``max_kbps``.
+
+Such a client receives every transition, and the count of all events. Of phases and gauges, which this package calls
+values, it receives the newest of each key as soon as the budget allows. Merging them in this way is called conflation.
+``docs/reference/websocket.md``, "Budgets", has the promises.
+
+    cursor              one client, in all its states; start here
+    catch_up_reader     behind the head: transitions and counts
+    initial_state       at the head: the state
+    conflated_stream    then: the batches that equal clients share; ``conflation`` has the events that wait
+    budget_reader       the place of a client in that stream
+
+A client changes streams with each filter, pause and connection. ``unsent_state`` and ``client_budget`` carry over what
+it still has to receive, and what it was sent recently.
+"""

@@ -12,12 +12,13 @@ from zope.interface import implementer
 
 from vizd.eventlog.window import Position
 from vizd.stream.budget.client_budget import ClientBudget
-from vizd.stream.budget.conflated_stream import ConflatedBatch, ConflatedStream, JoinPoint
+from vizd.stream.budget.conflated_batch import ConflatedBatch, JoinPoint
+from vizd.stream.budget.conflated_stream import ConflatedStream
 from vizd.stream.budget.source import ConflationSource
 from vizd.stream.budget.unsent_state import UnsentState
 from vizd.stream.frames import Frame, make_position_message
+from vizd.stream.head_reader import POSITION_INTERVAL_MS
 from vizd.stream.interfaces import IEncoder, IReader
-from vizd.stream.live import POSITION_INTERVAL_MS
 
 __all__ = ["BudgetReader"]
 
@@ -26,10 +27,13 @@ _seq = attrgetter("seq")
 
 @implementer(IReader)
 class BudgetReader:
-    """See the module docstring and ``IReader``. The owner joins and leaves the stream.
+    """A place in a conflated stream, and the messages that follow it. See ``IReader``.
+
+    Its cursor joins and leaves the stream for it.
 
     :ivar stream: the stream that it reads.
     :ivar position: the last position that was sent.
+    :ivar position_sent_ms: when the client last received its position, by the monotonic clock.
     :ivar waiting_since: phases or gauges after this position were counted and not sent; ``None``: all were sent.
     """
 
@@ -42,18 +46,17 @@ class BudgetReader:
         unsent: UnsentState,
         position_sent_ms: float,
     ) -> None:
-        """
-        :param position_sent_ms: when the client last received its position.
-        """
         self.stream = stream
+        self.position = join_point.position
+        self.position_sent_ms = position_sent_ms
+        self.waiting_since: Position | None = None
         self._source = source
         self._encoder = encoder
         self._unsent = unsent
-        self._join_point = join_point if stream.has_unsent_events else None
         self._next_number = join_point.number
-        self.position = join_point.position
-        self.waiting_since: Position | None = None
-        self.position_sent_ms = position_sent_ms
+        # It is kept only while the batches may have events from before it.
+        self._join_point = join_point if stream.has_unsent_events else None
+        # The reader's own part of the next batch and its frame, while they wait for the client's budget.
         self._delayed: tuple[ConflatedBatch, Frame] | None = None
 
     # Groups.
@@ -68,9 +71,10 @@ class BudgetReader:
         return self.stream, self._unsent.is_in_positions
 
     def copy(self) -> "BudgetReader":
-        twin = copy(self)
-        twin._unsent = copy(self._unsent)  # The client's own changes after it has left the group.
-        return twin
+        reader = copy(self)
+        # The client's own record changes after it has left the group.
+        reader._unsent = copy(self._unsent)
+        return reader
 
     def is_at_position_of(self, other: "BudgetReader") -> bool:
         return self._next_number == other._next_number
@@ -78,12 +82,17 @@ class BudgetReader:
     def merge_reader(self, other: "BudgetReader") -> None:
         """See ``IReader``. No event between the two positions is for these clients."""
         self.position = max(self.position, other.position, key=_seq)
-        self.waiting_since = min(filter(None, (self.waiting_since, other.waiting_since)), key=_seq, default=None)
+        if self.waiting_since is None:
+            self.waiting_since = other.waiting_since
+        elif other.waiting_since is not None:
+            self.waiting_since = min(self.waiting_since, other.waiting_since, key=_seq)
         self.position_sent_ms = min(self.position_sent_ms, other.position_sent_ms)
 
     def move_to(self, other: "BudgetReader") -> None:
-        self._next_number, self.waiting_since = other._next_number, other.waiting_since
-        self.position, self.position_sent_ms = other.position, other.position_sent_ms
+        self._next_number = other._next_number
+        self.position = other.position
+        self.position_sent_ms = other.position_sent_ms
+        self.waiting_since = other.waiting_since
 
     def due_in_ms(self, now_ms: float) -> None:
         """See ``IReader``. ``BudgetWaker`` wakes these readers."""
@@ -101,7 +110,9 @@ class BudgetReader:
     @property
     def is_due(self) -> bool:
         """Whether ``pull`` may have a message."""
-        return self.stream.has_windows_to_read() or not (self.has_read_all or self.is_delayed)
+        if self.stream.has_windows_to_read():
+            return True
+        return not self.has_read_all and not self.is_delayed
 
     @property
     def has_read_all(self) -> bool:
@@ -119,44 +130,67 @@ class BudgetReader:
         :raises TooFarBehind: the stream no longer has this batch.
         """
         self.stream.read_windows(now_ms)
-        while shared := self.stream.get_batch(self._next_number):
-            batch, frame = self._delayed or self._select_own_part(shared)
-            can_wait = bool(batch.others) or not batch.transitions
-            if frame and budget and not budget.spend_on_stream(len(frame.payload), now_ms, can_wait=can_wait):
-                self._delayed = batch, frame
-                return None
+        while shared_batch := self.stream.get_batch(self._next_number):
+            batch, frame = self._delayed or self._select_own_part(shared_batch)
+            has_only_transitions = bool(batch.transitions) and not batch.others
+            if frame and budget:
+                may_be_sent = budget.spend_on_stream(len(frame.payload), now_ms, can_wait=not has_only_transitions)
+                if not may_be_sent:
+                    self._delayed = batch, frame
+                    return None
+
             self._next_number += 1
             self._delayed = None
             if self._join_point:
-                self._join_point = self._join_point.after_batch(shared)
-            if frame and not batch.is_provisional:  # A provisional batch has no position.
-                self.position, self.position_sent_ms = batch.position, now_ms
+                self._join_point = self._join_point.after_batch(shared_batch)
+            if frame is None:
+                continue
+            # A provisional batch has no position.
+            if not batch.is_provisional:
+                self.position = batch.position
+                self.position_sent_ms = now_ms
                 self.waiting_since = batch.values_since
-            if frame:
-                return frame
+            return frame
         return None
 
-    def _select_own_part(self, shared: ConflatedBatch) -> tuple[ConflatedBatch, Frame | None]:
-        batch = shared.without_events_before(self._join_point) if self._join_point else shared
-        return batch, None if batch.is_empty else self._make_frame(batch)
+    def _select_own_part(self, batch: ConflatedBatch) -> tuple[ConflatedBatch, Frame | None]:
+        """Return what of a batch is for this reader, and its frame; ``None``: nothing is."""
+        if self._join_point:
+            batch = batch.without_events_before(self._join_point)
+        if batch.is_empty:
+            return batch, None
+        return batch, self._make_frame(batch)
 
     def _make_frame(self, batch: ConflatedBatch) -> Frame:
+        """Return the frame that the stream has made, unless this reader needs other events or another position."""
         unsent = self._unsent
-        has_own_position = unsent.is_in_positions and (unsent.has_values or batch.values_since)
+        has_own_position = unsent.is_in_positions and (unsent.has_values or batch.has_waiting_values)
         if batch.frame and (batch.is_provisional or not has_own_position):
             return batch.frame
+
         text = unsent.position_text(batch.position, batch.values_since)
-        frame = batch.frames_by_position.get(text) or self._source.make_batch(
-            batch.start_ms, batch.position, batch.events, batch.counts, self._encoder, text
-        )
-        if not unsent.has_values:  # Then all readers have the same text, so a batch keeps at most one.
+        frame = batch.frames_by_position.get(text)
+        if frame is None:
+            frame = self._source.make_batch(
+                start_ms=batch.start_ms,
+                position=batch.position,
+                events=batch.events,
+                counts=batch.counts,
+                encoder=self._encoder,
+                position_text=text,
+            )
+        # All readers without unsent values of their own have the same text, so a batch keeps at most one such frame.
+        if not unsent.has_values:
             batch.frames_by_position[text] = frame
         return frame
 
     def pull_position(self, now_ms: float) -> Frame | None:
         """Return a ``position`` message if one is due and no event since the last batch was for this client."""
-        is_time = now_ms - self.position_sent_ms >= POSITION_INTERVAL_MS
-        if not is_time or self.stream.has_unreported_events or self.stream.position.seq == self.position.seq:
+        if now_ms - self.position_sent_ms < POSITION_INTERVAL_MS:
             return None
-        self.position, self.position_sent_ms = self.stream.position, now_ms
-        return make_position_message(self._unsent.position_text(self.position, self.waiting_since), self._encoder)
+        if self.stream.has_unreported_events or self.stream.position.seq == self.position.seq:
+            return None
+        self.position = self.stream.position
+        self.position_sent_ms = now_ms
+        text = self._unsent.position_text(self.position, self.waiting_since)
+        return make_position_message(text, self._encoder)

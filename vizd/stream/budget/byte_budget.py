@@ -37,7 +37,9 @@ REMEMBERED_MS = _SPAN_MS + _MARGIN_MS + _ENTRY_MS
 
 def max_credit_bytes(kbps: float) -> float:
     """Return the maximum credit of an idle stream with this budget, in bytes."""
-    return max(kbps / 8 * _MAX_CREDIT_MS, min(_MAX_CREDIT_BYTES, kbps / 8 * 1_000))
+    bytes_per_ms = kbps / 8
+    useful_bytes = min(_MAX_CREDIT_BYTES, bytes_per_ms * 1_000)
+    return max(bytes_per_ms * _MAX_CREDIT_MS, useful_bytes)
 
 
 class ByteBudget:
@@ -52,14 +54,15 @@ class ByteBudget:
         self._credit_bytes = max_credit_bytes(kbps)
         self._max_credit_bytes = self._credit_bytes
         self._as_of_ms = now_ms
+        # The entries of the last two seconds, each with its start and its bytes; and the sum of these bytes.
         self._recent_sends: deque[tuple[float, int]] = deque()
         self._recent_bytes = 0
 
     def copy(self) -> "ByteBudget":
         """Return a copy with the same credit or debt."""
-        twin = copy(self)
-        twin._recent_sends = self._recent_sends.copy()
-        return twin
+        budget = copy(self)
+        budget._recent_sends = self._recent_sends.copy()
+        return budget
 
     def set_kbps(self, kbps: float) -> None:
         """Change the budget; debts remain."""
@@ -90,14 +93,17 @@ class ByteBudget:
         self._credit_bytes -= size_bytes
         self._recent_bytes += size_bytes
         if self._recent_sends and now_ms - self._recent_sends[-1][0] < _ENTRY_MS:
-            began_ms, before = self._recent_sends.pop()
-            self._recent_sends.append((began_ms, before + size_bytes))
+            start_ms, entry_bytes = self._recent_sends.pop()
+            self._recent_sends.append((start_ms, entry_bytes + size_bytes))
         else:
             self._recent_sends.append((now_ms, size_bytes))
 
     def _advance_to(self, now_ms: float) -> None:
-        gained = _CREDITED_SHARE * self._bytes_per_ms * max(0.0, now_ms - self._as_of_ms)
+        """Add the credit for the time since the last call, and drop the entries that no longer count."""
+        elapsed_ms = max(0.0, now_ms - self._as_of_ms)
         self._as_of_ms = now_ms
-        self._credit_bytes = min(self._max_credit_bytes, self._credit_bytes + gained)
+        gained_bytes = _CREDITED_SHARE * self._bytes_per_ms * elapsed_ms
+        self._credit_bytes = min(self._max_credit_bytes, self._credit_bytes + gained_bytes)
         while self._recent_sends and now_ms - self._recent_sends[0][0] > REMEMBERED_MS:
-            self._recent_bytes -= self._recent_sends.popleft()[1]
+            _, entry_bytes = self._recent_sends.popleft()
+            self._recent_bytes -= entry_bytes

@@ -1,6 +1,6 @@
 """The budget of one client, over all streams that it reads and the state beside them.
 
-A conflated stream keeps the budget for a client that receives nothing else. That is not enough while the client
+A conflated stream enforces the budget for a client that receives nothing else. That is not enough while the client
 receives the state, and for two seconds after it came from another stream. In these times each frame is recorded here,
 and has to fit beside the other frames of the last two seconds.
 """
@@ -17,27 +17,29 @@ MIN_STATE_KBPS = 4
 
 
 class ClientBudget:
-    """See the module docstring.
+    """What one client was sent recently. ``now_ms`` is always the time by a monotonic clock.
 
     :ivar allows_remaining_state: the budget is large enough to send phases and gauges beside the stream.
     :ivar min_state_batch_bytes: the smallest useful size of a batch beside the stream.
-    :ivar of_previous_stream: the budget with which a new stream begins; ``None``: the client has read no stream yet.
-    :ivar is_kept_by_stream: the client receives only its stream, so its frames need not be recorded.
+    :ivar previous_stream_budget: the budget with which a new stream starts; ``None``: it has read no stream yet.
+    :ivar is_enforced_by_stream: the client receives only its stream, so its frames need not be recorded.
     """
 
     def __init__(self, kbps: float, now_ms: float) -> None:
         state_kbps = kbps * STATE_BUDGET_SHARE
         self.allows_remaining_state = state_kbps >= MIN_STATE_KBPS
         self.min_state_batch_bytes = min_batch_bytes(state_kbps)
-        self.of_previous_stream: ByteBudget | None = None
-        self.is_kept_by_stream = False
+        self.previous_stream_budget: ByteBudget | None = None
+        self.is_enforced_by_stream = False
         self._state = ByteBudget(state_kbps, now_ms)
         self._total = ByteBudget(kbps, now_ms)
         self._record_until_ms = now_ms
 
     def max_frame_bytes(self, now_ms: float) -> float:
         """Return the size of the largest frame that need not wait. After two seconds without a frame, none waits."""
-        return self._total.bytes_left_in_span(now_ms) if self._total.has_recent_sends(now_ms) else math.inf
+        if not self._total.has_recent_sends(now_ms):
+            return math.inf
+        return self._total.bytes_left_in_span(now_ms)
 
     # Beside the stream.
 
@@ -57,23 +59,24 @@ class ClientBudget:
     def spend_on_catching_up(self, size_bytes: int, now_ms: float) -> None:
         """Record a frame that is sent between two streams."""
         self.spend_on_state(size_bytes, now_ms)
-        if self.of_previous_stream:
-            self.of_previous_stream.spend(size_bytes, now_ms)
+        if self.previous_stream_budget:
+            self.previous_stream_budget.spend(size_bytes, now_ms)
 
     # The stream.
 
     def join_stream(self, stream: ConflatedStream, now_ms: float) -> None:
         """Reserve a share of the stream's budget, until ``release_share`` or ``leave_stream``."""
-        stream.change_catching_up(1)
+        stream.reserve_share()
+        # The stream does not know what the client has received before it.
         if self._total.has_recent_sends(now_ms):
             self._record_until_ms = now_ms + REMEMBERED_MS
 
     def spend_on_stream(self, size_bytes: int, now_ms: float, *, can_wait: bool) -> bool:
         """Record a frame of the stream, unless it has to wait; return whether it may be sent now."""
-        if self.is_kept_by_stream:
+        if self.is_enforced_by_stream:
             return True
         if can_wait and size_bytes > self.max_frame_bytes(now_ms):
-            # It is sent within one span, and then is closer to the next batches than the stream assumes.
+            # The frame is sent within two seconds, and then is closer to the next batches than the stream assumes.
             self._record_until_ms = now_ms + 2 * REMEMBERED_MS
             return False
         self._total.spend(size_bytes, now_ms)
@@ -81,15 +84,17 @@ class ClientBudget:
 
     def release_share(self, stream: ConflatedStream, now_ms: float) -> None:
         """Leave the whole budget to the stream, if the client was sent nothing else recently."""
-        if not self.is_kept_by_stream and now_ms >= self._record_until_ms and self.is_state_unused(now_ms):
-            self.is_kept_by_stream = True
-            stream.change_catching_up(-1)
+        if self.is_enforced_by_stream or now_ms < self._record_until_ms:
+            return
+        if self.is_state_unused(now_ms):
+            self.is_enforced_by_stream = True
+            stream.release_share()
 
     def leave_stream(self, stream: ConflatedStream) -> None:
         """Take over what the stream has sent recently."""
-        if self.is_kept_by_stream:
+        if self.is_enforced_by_stream:
             self._total = stream.copy_budget()
         else:
-            stream.change_catching_up(-1)
-        self.is_kept_by_stream = False
-        self.of_previous_stream = stream.copy_budget()
+            stream.release_share()
+        self.is_enforced_by_stream = False
+        self.previous_stream_budget = stream.copy_budget()

@@ -1,115 +1,35 @@
-"""Live streams for clients with a budget, each shared by all clients with the same filter, encoding, budget and
-interval.
+"""Live streams for clients with a budget. Clients with the same filter, encoding, budget and interval share one.
 
 A stream follows the head of the log and makes batches that fit the budget, see ``Conflation``. A batch is made once,
 and each reader takes one after the other. The stream keeps some batches for readers whose socket is full for a moment.
 A reader that is further behind has to leave, and joins again at the head.
 
 Invariants (``docs/reference/websocket.md``, "Budgets"): each event is counted, and each transition is sent.
-
-A window is digested once for each filter, whatever the budgets of its readers.
 """
 
 from collections import deque
 from collections.abc import Callable, Sequence
-from dataclasses import dataclass, field, replace
 
 from vizd.eventlog.window import Position, Window
 from vizd.events.catalogue import TYPES
 from vizd.stream.budget.byte_budget import ByteBudget, max_credit_bytes
-from vizd.stream.budget.conflation import Conflation, PlacedEvent
+from vizd.stream.budget.conflated_batch import ConflatedBatch, JoinPoint
+from vizd.stream.budget.conflation import Conflation
 from vizd.stream.budget.source import ConflationSource
+from vizd.stream.budget.window_digest import PlacedEvent
 from vizd.stream.filter import Filter
-from vizd.stream.frames import MAX_BYTES, MAX_EVENTS, Frame
+from vizd.stream.frames import MAX_BYTES, MAX_EVENTS
 from vizd.stream.interfaces import IEncoder, TooFarBehind
 from vizd.stream.position import UNSENT_CHARACTERS
 
-__all__ = ["ConflatedStream", "min_batch_bytes", "ConflatedStreams", "ConflatedBatch", "JoinPoint"]
-
-
-@dataclass(frozen=True, slots=True, eq=False)
-class ConflatedBatch:
-    """One batch, and what it is made of.
-
-    :ivar frame: the batch as a message; ``None``: the reader has to make it.
-    :ivar transitions: encoded.
-    :ivar others: phases, gauges and logs, encoded, in order of arrival.
-    :ivar counts: the events since the previous batch, by type.
-    :ivar start_ms: the start of the first window since the previous batch.
-    :ivar position: the position after the last window.
-    :ivar is_provisional: the windows are not in the log yet, and the message has no position.
-    :ivar waiting_since: all events that still wait came after this position.
-    :ivar has_waiting_values: some of them are phases or gauges.
-    :ivar frames_by_position: the same message with other texts of its position, for all readers that need them.
-    """
-
-    frame: Frame | None
-    transitions: Sequence[bytes]
-    others: Sequence[PlacedEvent]
-    counts: Sequence[int]
-    start_ms: int
-    position: Position
-    is_provisional: bool
-    waiting_since: Position
-    has_waiting_values: bool
-    frames_by_position: dict[str, Frame] = field(default_factory=dict, init=False)
-
-    @property
-    def events(self) -> list[bytes]:
-        """All events, in the order of the message."""
-        return [*self.transitions, *(event for _, event in self.others)]
-
-    @property
-    def size_bytes(self) -> int:
-        """The size of ``frame``."""
-        return len(self.frame.payload) if self.frame else 0
-
-    @property
-    def is_empty(self) -> bool:
-        """Whether it neither has nor counts an event."""
-        return not self.others and not any(self.counts)
-
-    @property
-    def values_since(self) -> Position | None:
-        """The phases and gauges that still wait came after this position; ``None``: none wait."""
-        return self.waiting_since if self.has_waiting_values else None
-
-    def without_events_before(self, join_point: "JoinPoint") -> "ConflatedBatch":
-        """Return the batch for a reader: it neither has nor counts events from before the reader joined."""
-        if self.is_provisional:
-            return self
-        joined = join_point.position
-        others = [each for each in self.others if each[0] >= joined.total_events]
-        is_same = len(others) == len(self.others) and not any(join_point.counts)
-        counts = [count - before for count, before in zip(self.counts, join_point.counts, strict=True)]
-        return replace(
-            self,
-            frame=self.frame if is_same else None,
-            others=others,
-            counts=counts,
-            start_ms=max(self.start_ms, joined.end_ms or 0),
-            waiting_since=joined if self.waiting_since.seq < joined.seq else self.waiting_since,
-        )
-
-
-@dataclass(frozen=True, slots=True)
-class JoinPoint:
-    """Where a reader has joined a stream.
-
-    :ivar number: the number of its first batch.
-    :ivar counts: the events that the next batch counts and that came before the reader joined, by type.
-    :ivar position: the position of the stream at that time.
-    """
-
-    number: int
-    counts: Sequence[int]
-    position: Position
-
-    def after_batch(self, batch: ConflatedBatch) -> "JoinPoint | None":
-        """Return the join point for the next batches; ``None``: they have no events from before it."""
-        if batch.is_provisional:
-            return self
-        return None if batch.waiting_since.seq >= self.position.seq else replace(self, counts=[0] * len(self.counts))
+__all__ = [
+    "CHECK_INTERVAL_MS",
+    "MAX_MEASURED_EVENTS",
+    "STATE_BUDGET_SHARE",
+    "ConflatedStream",
+    "min_batch_bytes",
+    "ConflatedStreams",
+]
 
 
 MIN_BATCH_BYTES = 2_000
@@ -120,7 +40,7 @@ MIN_BATCH_CREDIT_SHARE = 0.7
 is sent beside the stream."""
 MAX_MEASURED_EVENTS = 16
 """Up to this number of waiting events, their sizes are added up to see whether all of them fit."""
-KEPT_FRAMES = 64
+KEPT_BATCHES = 64
 KEPT_BYTES = 1 << 20
 """Limits of the newest batches, which are kept for slow readers. The last batch is always kept. The bytes are those
 of the messages. A batch also holds its events, and at most one copy of its message with another position."""
@@ -132,6 +52,9 @@ MAX_UNREPORTED_MS = 5_000
 position after the counted events."""
 STATE_BUDGET_SHARE = 0.25
 """The share of the budget for the state that a reader still receives beside the stream. The stream uses the rest."""
+MAX_WAITING_KEYS = 500_000
+"""For all streams together, about 100 MB. Each has an equal share, but at least ``MIN_WAITING_KEYS``."""
+MIN_WAITING_KEYS = 500
 
 _LONGEST_MS = 10**12
 _LONGEST_COUNTS = [10**6] * len(TYPES)
@@ -143,6 +66,20 @@ def min_batch_bytes(kbps: float) -> int:
     return min(MIN_BATCH_BYTES, int(max_credit_bytes(kbps) * MIN_BATCH_CREDIT_SHARE))
 
 
+def _measure_empty_batch(source: ConflationSource, encoder: IEncoder) -> int:
+    """Return the size of a batch without its events, in bytes."""
+    position = Position(0, 0, _LONGEST_MS)
+    frame = source.make_batch(
+        start_ms=_LONGEST_MS,
+        position=position,
+        events=[],
+        counts=_LONGEST_COUNTS,
+        encoder=encoder,
+        position_text=source.frames.position_text(position),
+    )
+    return len(frame.payload)
+
+
 class _UnsentEvents:
     """Events that were read and not sent yet.
 
@@ -150,19 +87,24 @@ class _UnsentEvents:
     :ivar position: the position after the last window that was read.
     :ivar waiting_since: all waiting events came after this position. Events do not have their positions, so it
         advances in steps: to one remembered position, as soon as no event before that one waits.
+    :ivar is_provisional: the windows wait to be stored, because the log stalls.
     """
 
     def __init__(self, position: Position, *, is_provisional: bool = False) -> None:
         self.conflation = Conflation()
         self.start_ms: int | None = None
-        self.position = self.waiting_since = self._next_waiting_since = position
-        self._events_since_check = 0
+        self.position = position
+        self.waiting_since = position
         self.is_provisional = is_provisional
+        self._next_waiting_since = position
+        self._events_since_check = 0
 
     @property
     def batch_start_ms(self) -> int:
         """The start of the next batch. If it has only events that were counted before, it starts where it ends."""
-        return (self.position.end_ms or 0) if self.start_ms is None else self.start_ms
+        if self.start_ms is None:
+            return self.position.end_ms or 0
+        return self.start_ms
 
     @property
     def transition_bytes(self) -> int:
@@ -172,71 +114,81 @@ class _UnsentEvents:
     def move_to(self, position: Position) -> None:
         """Continue with the window before ``position``. Its events are added afterwards."""
         if not len(self.conflation):
-            self.waiting_since, self._next_waiting_since = self.position, position
+            self.waiting_since = self.position
+            self._next_waiting_since = position
         self.position = position
 
     def end_batch(self, sent_count: int) -> None:
-        """Begin new counts after a batch has reported the old ones, and advance ``waiting_since``."""
+        """Start new counts after a batch has reported the old ones, and advance ``waiting_since``."""
         self._events_since_check += self.conflation.events + sent_count
         self.conflation.reset_counts()
         self.start_ms = None
-        if not len(self.conflation):
+        waiting_count = len(self.conflation)
+        if not waiting_count:
             self.waiting_since = self.position
-        elif self._events_since_check >= len(self.conflation):  # So the check costs one step for each event.
-            self._events_since_check = 0
-            if self.conflation.oldest_place() >= self._next_waiting_since.total_events:
-                self.waiting_since, self._next_waiting_since = self._next_waiting_since, self.position
+            return
+
+        # The check reads all waiting events. Done this seldom, it costs one step for each event that passes.
+        if self._events_since_check < waiting_count:
+            return
+        self._events_since_check = 0
+        if self.conflation.oldest_place() >= self._next_waiting_since.total_events:
+            self.waiting_since = self._next_waiting_since
+            self._next_waiting_since = self.position
 
 
 class ConflatedStream:
-    """One stream, for all clients that share it.
+    """One stream, for all clients that share it. Its batches are numbered from 0.
 
-    :ivar reader_count: how many have joined and not left.
-    :ivar catching_up_count: how many of them receive the state beside the stream.
+    :ivar reader_count: how many readers have joined and not left.
+    :ivar reserved_share_count: how many of them need a share of the budget for messages beside the stream.
     :ivar last_transition_batch: the number of the newest batch with a transition; -1: there is none.
     """
 
     def __init__(
         self,
+        *,
         source: ConflationSource,
         event_filter: Filter,
         encoder: IEncoder,
         kbps: int,
+        interval_ms: int,
         now_ms: float,
+        previous_budget: ByteBudget | None,
         max_waiting_keys: Callable[[], int],
         on_left: Callable[["ConflatedStream"], None],
-        previous_budget: ByteBudget | None = None,
-        interval_ms: int = 0,
     ) -> None:
         """
+        :param interval_ms: see ``HeadReader``.
+        :param now_ms: by the monotonic clock, here and below.
+        :param previous_budget: what the first reader was sent recently; ``None``: nothing.
         :param max_waiting_keys: returns the present limit.
         :param on_left: called when the last reader has left.
-        :param previous_budget: what the first reader was sent recently; ``None``: nothing.
-        :param interval_ms: see ``HeadReader``.
         """
+        self.reader_count = 0
+        self.reserved_share_count = 0
+        self.last_transition_batch = -1
         self._source = source
-        self._max_waiting_keys = max_waiting_keys
-        self._on_left = on_left
         self._filter = event_filter
         self._encoder = encoder
-        self._kbps = kbps
         self._interval_ms = interval_ms
+        self._max_waiting_keys = max_waiting_keys
+        self._on_left = on_left
+
+        self._kbps = kbps
         self._budget = previous_budget.copy() if previous_budget else ByteBudget(kbps, now_ms)
         self._min_batch_bytes = min_batch_bytes(kbps)
-        longest = Position(0, 0, _LONGEST_MS)
-        text = source.frames.position_text(longest)
-        empty_batch = source.make_batch(_LONGEST_MS, longest, [], _LONGEST_COUNTS, encoder, text)
-        self._empty_batch_bytes = len(empty_batch.payload)
+        self._empty_batch_bytes = _measure_empty_batch(source, encoder)
+
         self._unsent = _UnsentEvents(source.log.head)
         self._provisional = _UnsentEvents(source.log.head, is_provisional=True)
-        self._checked_ms = self._reported_ms = now_ms
+        self._checked_ms = now_ms
+        self._reported_ms = now_ms
         self._batch_made_ms = float("-inf")
+
         self._batches: deque[ConflatedBatch] = deque()
         self._batch_bytes = 0
         self._next_number = 0
-        self.last_transition_batch = -1
-        self.reader_count = 0
-        self.catching_up_count = 0
 
     @property
     def position(self) -> Position:
@@ -246,14 +198,15 @@ class ConflatedStream:
     @property
     def has_unsent_events(self) -> bool:
         """Whether the next batches may have or count events that were read by now."""
-        return self.has_unreported_events or bool(len(self._unsent.conflation))
+        return self.has_unreported_events or len(self._unsent.conflation) > 0
 
     @property
     def is_waiting(self) -> bool:
         """Whether something waits until the budget or the interval allows it, in the stream or beside it."""
-        unsent, provisional = self._unsent.conflation, self._provisional.conflation
-        has_transitions = unsent.transitions or provisional.transitions
-        return bool(has_transitions or len(unsent) or len(provisional) or self.catching_up_count)
+        for unsent in (self._unsent, self._provisional):
+            if unsent.conflation.transitions or len(unsent.conflation):
+                return True
+        return self.reserved_share_count > 0
 
     @property
     def has_unreported_events(self) -> bool:
@@ -265,16 +218,11 @@ class ConflatedStream:
     def add_reader(self, now_ms: float) -> JoinPoint:
         """Add a reader at the head."""
         self.read_windows(now_ms)
-        if self._unsent.conflation.transitions:  # Held back by the interval. The new reader has them already.
+        # The interval may have held transitions back. The new reader has them already, so they can't be in its batches.
+        if self._unsent.conflation.transitions:
             self._make_batch(self._unsent, now_ms)
         self.reader_count += 1
         return JoinPoint(self._next_number, self._unsent.conflation.counts, self.position)
-
-    def copy_budget(self) -> ByteBudget:
-        """Return a budget with what a leaving reader was sent recently."""
-        line = self._budget.copy()
-        line.set_kbps(self._kbps)
-        return line
 
     def remove_reader(self) -> None:
         """Remove a reader."""
@@ -282,21 +230,34 @@ class ConflatedStream:
         if not self.reader_count:
             self._on_left(self)
 
-    def change_catching_up(self, change: int) -> None:
-        """Change the number of readers that receive the state beside the stream."""
-        self.catching_up_count += change
-        share = 1 - STATE_BUDGET_SHARE if self.catching_up_count else 1
-        self._budget.set_kbps(self._kbps * share)
+    def copy_budget(self) -> ByteBudget:
+        """Return a whole budget, without a reserved share, with what a leaving reader was sent recently."""
+        budget = self._budget.copy()
+        budget.set_kbps(self._kbps)
+        return budget
+
+    def reserve_share(self) -> None:
+        """Leave ``STATE_BUDGET_SHARE`` of the budget unused, because a reader receives messages beside the stream."""
+        self.reserved_share_count += 1
+        self._budget.set_kbps(self._kbps * (1 - STATE_BUDGET_SHARE))
+
+    def release_share(self) -> None:
+        """Undo one call of ``reserve_share``."""
+        self.reserved_share_count -= 1
+        if not self.reserved_share_count:
+            self._budget.set_kbps(self._kbps)
 
     def get_batch(self, number: int) -> ConflatedBatch | None:
         """Return the batch with this number; ``None``: there is none yet.
 
         :raises TooFarBehind: it is no longer kept.
         """
-        at = number - self._next_number + len(self._batches)
-        if at < 0:
+        if number >= self._next_number:
+            return None
+        oldest_number = self._next_number - len(self._batches)
+        if number < oldest_number:
             raise TooFarBehind(f"batch {number} is no longer kept")
-        return self._batches[at] if at < len(self._batches) else None
+        return self._batches[number - oldest_number]
 
     def has_made_batch(self, number: int) -> bool:
         """Return whether the batch with this number was made."""
@@ -310,91 +271,136 @@ class ConflatedStream:
 
     def read_windows(self, now_ms: float) -> None:
         """Read the new windows, and make batches of events that can't wait or that the budget allows."""
-        log = self._source.log
         if not self.has_windows_to_read() and now_ms - self._checked_ms < CHECK_INTERVAL_MS:
             return
         self._checked_ms = now_ms
+        log = self._source.log
         if self.position.seq < log.tail.seq:
             self._restart_at_head()
         while window := log.window_after(self.position):
             self._add_window(self._unsent, window, now_ms)
         self._make_batch_if_useful(self._unsent, now_ms)
-        if (
-            self.has_unreported_events
-            and now_ms - self._reported_ms >= MAX_UNREPORTED_MS
-            and self._allows_empty_batch(now_ms)
-        ):
+
+        are_counts_overdue = self.has_unreported_events and now_ms - self._reported_ms >= MAX_UNREPORTED_MS
+        if are_counts_overdue and self._allows_empty_batch(now_ms):
             self._make_batch(self._unsent, now_ms)
+
         if self._source.stalling.stall is None:
-            self._provisional = _UnsentEvents(self._source.log.head, is_provisional=True)
-            return
+            # Provisional events that still wait are dropped. They are read again from the log.
+            self._provisional = _UnsentEvents(log.head, is_provisional=True)
+        else:
+            self._read_waiting_windows(now_ms)
+
+    def _read_waiting_windows(self, now_ms: float) -> None:
         while window := self._next_waiting_window():
             self._add_window(self._provisional, window, now_ms)
         self._make_batch_if_useful(self._provisional, now_ms)
 
     def _next_waiting_window(self) -> Window | None:
         """Return the next window that waits to be stored, while the log stalls."""
-        return self._source.stalling.waiting_window_after(max(self._provisional.position.seq, self.position.seq))
+        last_read_seq = max(self._provisional.position.seq, self.position.seq)
+        return self._source.stalling.waiting_window_after(last_read_seq)
 
     def _restart_at_head(self) -> None:
         """Continue at the head: the next windows are no longer in memory, so no reader can follow."""
-        self._next_number += 1  # So that each reader gets a ``TooFarBehind``.
+        # A number is skipped, so that even a reader that has read all batches gets ``TooFarBehind``.
+        self._next_number += 1
         self._batches.clear()
         self._batch_bytes = 0
         self._unsent = _UnsentEvents(self._source.log.head)
 
     def _add_window(self, unsent: _UnsentEvents, window: Window, now_ms: float) -> None:
         unsent.move_to(window.position)
-        found = self._source.get_digest(window, self._filter)
+        digest = self._source.get_digest(window, self._filter)
         if not unsent.is_provisional:
-            self._source.leave_step(window, self._filter, found)
-        if found is None:
+            self._source.store_live_step(window, self._filter, digest)
+        if digest is None:
             return
         if unsent.start_ms is None:
             unsent.start_ms = window.start_ms
-        unsent.conflation.add_digest(found, self._max_waiting_keys())
-        if len(unsent.conflation.transitions) >= MAX_EVENTS or unsent.transition_bytes >= MAX_BYTES:
+        unsent.conflation.add_digest(digest, self._max_waiting_keys())
+        is_message_full = len(unsent.conflation.transitions) >= MAX_EVENTS or unsent.transition_bytes >= MAX_BYTES
+        if is_message_full:
             self._make_batch(unsent, now_ms)
 
+    # Batches.
+
     def _make_batch_if_useful(self, unsent: _UnsentEvents, now_ms: float) -> None:
-        if self._interval_ms and self._batch_made_ms // self._interval_ms == now_ms // self._interval_ms:
+        interval_ms = self._interval_ms
+        has_batch_in_interval = interval_ms > 0 and self._batch_made_ms // interval_ms == now_ms // interval_ms
+        if has_batch_in_interval:
             return
-        waits = len(unsent.conflation)
-        if unsent.conflation.transitions or (waits and self._allows_useful_batch(unsent.conflation, now_ms)):
+        conflation = unsent.conflation
+        # Transitions do not wait for the budget.
+        if conflation.transitions or (len(conflation) and self._allows_useful_batch(conflation, now_ms)):
             self._make_batch(unsent, now_ms)
 
     def _allows_useful_batch(self, conflation: Conflation, now_ms: float) -> bool:
-        room = self._budget.available_bytes(now_ms) - self._empty_batch_bytes
-        enough = self._min_batch_bytes - self._empty_batch_bytes
+        """Return whether the budget allows a batch of the minimum size, or one with all waiting events."""
+        room_bytes = self._budget.available_bytes(now_ms) - self._empty_batch_bytes
+        needed_bytes = self._min_batch_bytes - self._empty_batch_bytes
         if len(conflation) <= MAX_MEASURED_EVENTS:
-            enough = min(enough, conflation.waiting_bytes())
-        return 0 < enough <= room
+            needed_bytes = min(needed_bytes, conflation.waiting_bytes())
+        # With the smallest budgets, a batch of the minimum size has no room for any event.
+        return 0 < needed_bytes <= room_bytes
 
     def _allows_empty_batch(self, now_ms: float) -> bool:
         """Return whether a batch without events fits. With the smallest budgets, the maximum credit is enough."""
-        return self._budget.available_bytes(now_ms) >= min(self._empty_batch_bytes, int(max_credit_bytes(self._kbps)))
+        needed_bytes = min(self._empty_batch_bytes, int(max_credit_bytes(self._kbps)))
+        return self._budget.available_bytes(now_ms) >= needed_bytes
 
     def _make_batch(self, unsent: _UnsentEvents, now_ms: float) -> None:
-        conflation, encoder, is_provisional = unsent.conflation, self._encoder, unsent.is_provisional
-        transitions = encoder.events(conflation.transitions)
-        transition_bytes = sum(map(len, transitions)) + len(transitions)
-        room = self._budget.available_bytes(now_ms) - self._empty_batch_bytes - transition_bytes
-        largest = self._min_batch_bytes - self._empty_batch_bytes
-        others = conflation.take_events(
-            min(room, MAX_BYTES), largest, MAX_EVENTS - len(transitions), lambda event: encoder.events([event])[0]
+        """Make a batch of all transitions, and of as many other events as the budget allows."""
+        conflation = unsent.conflation
+        transitions = self._encoder.events(conflation.transitions)
+        others = self._take_others(conflation, transitions, now_ms)
+        counts = conflation.counts
+        start_ms = unsent.batch_start_ms
+
+        position_text = None
+        if not unsent.is_provisional:
+            position_text = self._source.frames.position_text(unsent.position)
+            self._reported_ms = now_ms
+        frame = self._source.make_batch(
+            start_ms=start_ms,
+            position=unsent.position,
+            events=[*transitions, *(event for _, event in others)],
+            counts=counts,
+            encoder=self._encoder,
+            position_text=position_text,
         )
-        counts, start_ms, position = conflation.counts, unsent.batch_start_ms, unsent.position
-        text = None if is_provisional else self._source.frames.position_text(position)
-        events = [*transitions, *(event for _, event in others)]
-        frame = self._source.make_batch(start_ms, position, events, counts, encoder, text)
-        self._budget.spend(len(frame.payload) + UNSENT_CHARACTERS * conflation.has_values, now_ms)
+
+        size_bytes = len(frame.payload)
+        # While values wait, clients with ``state=false`` receive this batch with a longer position.
+        if conflation.has_values:
+            size_bytes += UNSENT_CHARACTERS
+        self._budget.spend(size_bytes, now_ms)
         self._batch_made_ms = now_ms
         unsent.end_batch(len(others))
-        if not is_provisional:
-            self._reported_ms = now_ms
-        since, has_values = unsent.waiting_since, conflation.has_values
-        self._keep_batch(
-            ConflatedBatch(frame, transitions, others, counts, start_ms, position, is_provisional, since, has_values)
+
+        batch = ConflatedBatch(
+            frame=frame,
+            transitions=transitions,
+            others=others,
+            counts=counts,
+            start_ms=start_ms,
+            position=unsent.position,
+            is_provisional=unsent.is_provisional,
+            waiting_since=unsent.waiting_since,
+            has_waiting_values=conflation.has_values,
+        )
+        self._keep_batch(batch)
+
+    def _take_others(self, conflation: Conflation, transitions: Sequence[bytes], now_ms: float) -> list[PlacedEvent]:
+        """Remove the phases, gauges and logs that fit in a batch beside these transitions, and return them encoded."""
+        encoder = self._encoder
+        transition_bytes = sum(map(len, transitions)) + len(transitions)
+        room_bytes = self._budget.available_bytes(now_ms) - self._empty_batch_bytes - transition_bytes
+        return conflation.take_events(
+            available_bytes=min(room_bytes, MAX_BYTES),
+            max_available_bytes=self._min_batch_bytes - self._empty_batch_bytes,
+            max_events=MAX_EVENTS - len(transitions),
+            encode=lambda event: encoder.events([event])[0],
         )
 
     def _keep_batch(self, batch: ConflatedBatch) -> None:
@@ -403,13 +409,8 @@ class ConflatedStream:
         self._batches.append(batch)
         self._next_number += 1
         self._batch_bytes += batch.size_bytes
-        while len(self._batches) > 1 and (len(self._batches) > KEPT_FRAMES or self._batch_bytes > KEPT_BYTES):
+        while len(self._batches) > 1 and (len(self._batches) > KEPT_BATCHES or self._batch_bytes > KEPT_BYTES):
             self._batch_bytes -= self._batches.popleft().size_bytes
-
-
-MAX_WAITING_KEYS = 500_000
-"""For all streams together, about 100 MB. Each has an equal share, but at least ``MIN_WAITING_KEYS``."""
-MIN_WAITING_KEYS = 500
 
 
 class ConflatedStreams:
@@ -435,7 +436,8 @@ class ConflatedStreams:
     @property
     def max_waiting_keys(self) -> int:
         """The limit of each stream."""
-        return max(MIN_WAITING_KEYS, MAX_WAITING_KEYS // max(1, len(self._streams)))
+        equal_share = MAX_WAITING_KEYS // max(1, len(self._streams))
+        return max(MIN_WAITING_KEYS, equal_share)
 
     def get_stream(
         self,
@@ -453,20 +455,20 @@ class ConflatedStreams:
         key = event_filter, encoder.name, kbps, interval_ms
         stream = self._streams.get(key)
         if stream is None:
-            stream = self._streams[key] = ConflatedStream(
-                self.source,
-                event_filter,
-                encoder,
-                kbps,
-                now_ms,
-                lambda: self.max_waiting_keys,
-                self._remove_stream,
-                previous_budget,
-                interval_ms,
+            stream = ConflatedStream(
+                source=self.source,
+                event_filter=event_filter,
+                encoder=encoder,
+                kbps=kbps,
+                interval_ms=interval_ms,
+                now_ms=now_ms,
+                previous_budget=previous_budget,
+                max_waiting_keys=lambda: self.max_waiting_keys,
+                on_left=self._remove_stream,
             )
+            self._streams[key] = stream
             self.on_created()
         return stream
 
-    def _remove_stream(self, stream: ConflatedStream) -> None:
-        """Remove a stream without readers."""
-        self._streams = {key: each for key, each in self._streams.items() if each is not stream}
+    def _remove_stream(self, unused: ConflatedStream) -> None:
+        self._streams = {key: stream for key, stream in self._streams.items() if stream is not unused}

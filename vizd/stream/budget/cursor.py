@@ -14,98 +14,31 @@ Invariants: each event is counted, and each transition is sent. A ``gap`` is sen
 were trimmed or damaged, or the client chose to skip them.
 """
 
-from collections import Counter, deque
-from collections.abc import Sequence
+from collections import Counter
 from typing import Any
 
 from zope.interface import implementer
 
 from vizd.eventlog.interfaces import ILog
 from vizd.eventlog.window import END, Gap, Page, PageLimits, Position
-from vizd.events.catalogue import TYPES
 from vizd.stream.budget.budget_reader import BudgetReader
+from vizd.stream.budget.catch_up_reader import CatchUpReader
 from vizd.stream.budget.client_budget import ClientBudget
 from vizd.stream.budget.conflated_stream import CHECK_INTERVAL_MS, ConflatedStreams
-from vizd.stream.budget.source import CatchUpStep, ConflationSource
-from vizd.stream.budget.unsent_state import InitialState, RemainingState, UnsentState
+from vizd.stream.budget.initial_state import InitialState, RemainingState
+from vizd.stream.budget.source import CatchUpStep
+from vizd.stream.budget.unsent_state import UnsentState
 from vizd.stream.filter import Filter
-from vizd.stream.frames import MAX_BYTES, MAX_EVENTS, Frame, make_gap_message, skipped_gap
+from vizd.stream.frames import Frame, make_gap_message
+from vizd.stream.gaps import restart_gap, skipped_gap
+from vizd.stream.head_reader import NEAR_WINDOWS
 from vizd.stream.history import PageRequest
 from vizd.stream.interfaces import ICursor, IEncoder, TooFarBehind
-from vizd.stream.live import CATCH_UP_WINDOWS, NEAR_WINDOWS
+from vizd.stream.live import CATCH_UP_WINDOWS
 from vizd.stream.position import parse_position_of
 from vizd.stream.snapshot import ScanStep, StateRequest
 
-__all__ = ["BudgetCursor", "CatchUpReader"]
-
-
-class CatchUpReader:
-    """Reads the windows behind the head, in steps.
-
-    :ivar steps: the next ones, which begin at the position of the cursor. They can be dropped and made again.
-    :ivar unreported_since: events after this position were counted and not reported yet; ``None``: all were reported.
-    """
-
-    def __init__(self, source: ConflationSource, encoder: IEncoder, unsent: UnsentState) -> None:
-        """
-        :param unsent: records the events that are counted and not sent.
-        """
-        self._unsent = unsent
-        self._source = source
-        self._encoder = encoder
-        self.steps: deque[CatchUpStep] = deque()
-        self.reset()
-
-    def reset(self) -> None:
-        """Drop the steps and all counts, to continue at another position."""
-        self.steps.clear()
-        self._reset_counts()
-
-    def _reset_counts(self) -> None:
-        self._counts: Sequence[int] = [0] * len(TYPES)
-        self._counts_from_ms: int | None = None
-        self.unreported_since: Position | None = None
-
-    def read_message(self, start: Position) -> tuple[Position, Frame | None]:
-        """Read the steps up to the end of one message.
-
-        :param start: the position before them.
-        :returns: the position after the steps that were read, and a message if they have transitions.
-        """
-        transitions: list[bytes] = []
-        position, counts, size_bytes = start, [self._counts], 0
-        while self.steps and len(transitions) < MAX_EVENTS and size_bytes < MAX_BYTES:
-            step = self.steps.popleft()
-            position = step.position
-            if self._counts_from_ms is None:
-                self._counts_from_ms = step.start_ms
-            counts.append(step.counts)
-            transitions += step.transitions
-            size_bytes += sum(map(len, step.transitions))
-        self._counts = list(map(sum, zip(*counts, strict=True)))
-        if any(self._counts) and self.unreported_since is None:
-            self.unreported_since = start
-        if sum(self._counts) > len(transitions):
-            self._unsent.add_values_after(start)
-        if not transitions:
-            return position, None
-        frame = self._make_batch(transitions, position)
-        self._reset_counts()
-        return position, frame
-
-    def pull_counts(self, position: Position, max_bytes: float) -> Frame | None:
-        """Return a batch with the counts up to ``position``; ``None``: all were reported, or it is too large."""
-        if self.unreported_since is None:
-            return None
-        frame = self._make_batch([], position)
-        if len(frame.payload) > max_bytes:
-            return None
-        self._reset_counts()
-        return frame
-
-    def _make_batch(self, transitions: Sequence[bytes], position: Position) -> Frame:
-        events, text = self._encoder.events(transitions), self._unsent.position_text(position)
-        return self._source.make_batch(self._counts_from_ms or 0, position, events, self._counts, self._encoder, text)
+__all__ = ["BudgetCursor"]
 
 
 PAGE_LIMITS = PageLimits(CATCH_UP_WINDOWS, memory_bytes=384 << 10)
@@ -114,9 +47,10 @@ PAGE_LIMITS = PageLimits(CATCH_UP_WINDOWS, memory_bytes=384 << 10)
 
 @implementer(ICursor)
 class BudgetCursor:
-    """See the module docstring and ``ICursor``.
+    """The live stream of one client with a budget. ``ICursor`` describes its methods.
 
     :ivar kbps: the budget, in kilobits (of 1000 bits) a second.
+    :ivar state_request: how much of the state the client receives at the head.
     """
 
     def __init__(
@@ -130,25 +64,27 @@ class BudgetCursor:
         interval_ms: int = 0,
     ) -> None:
         """
-        :param state_request: how much of the state the client receives at the head.
         :param interval_ms: see ``HeadReader``.
         """
-        self._log = log
-        self._streams = streams
-        self._interval_ms = interval_ms
-        self._encoder = encoder
         self.filter = event_filter
         self.kbps = kbps
         self.state_request = state_request
-        self._position = log.head
-        self.is_paused = self._is_shutting_down = False
+        self.is_paused = False
         self.gaps: Counter[str] = Counter()
+        self._log = log
+        self._streams = streams
+        self._source = streams.source
+        self._encoder = encoder
+        self._interval_ms = interval_ms
+        self._position = log.head
         self._position_sent_ms = 0.0
-        self._budget = ClientBudget(kbps, 0)
+        self._is_shutting_down = False
+        # ``start_at`` replaces it when the time is known.
+        self._budget = ClientBudget(kbps, now_ms=0)
         self._unsent = UnsentState(log.epoch, is_in_positions=state_request is StateRequest.NONE)
         self._request_state()
         # Behind the head.
-        self._catch_up_reader = CatchUpReader(streams.source, encoder, self._unsent)
+        self._catch_up_reader = CatchUpReader(self._source, encoder, self._unsent)
         self._after_damage: Position | None = None
         # At the head.
         self._initial_state: InitialState | None = None
@@ -159,38 +95,47 @@ class BudgetCursor:
     def position(self) -> Position:
         return self._stream_reader.position if self._stream_reader else self._position
 
+    @property
+    def explicit_state_request(self) -> StateRequest:
+        return self.state_request.explicit
+
     # Requests of the client.
 
     def start_at(self, text: str | None, now_ms: float) -> tuple[str | None, Frame | None]:
-        gap = None
         self._position_sent_ms = now_ms
         self._budget = ClientBudget(self.kbps, now_ms)
-        if text is None:
-            return (None if self._unsent.is_due else self._unsent.position_text(self.position)), None
+        if text is not None:
+            gap = self._resume_at(text)
+            if gap:
+                return None, gap
+            return text, None
+        if self._unsent.needs_whole_state:
+            return None, None
+        return self._unsent.position_text(self.position), None
+
+    def _resume_at(self, text: str) -> Frame | None:
+        """Continue after the position of an earlier connection. Return the ``gap`` frame if events are missing."""
         try:
             self._position = parse_position_of(self._log, text)
         except ValueError:
-            gap = self._make_gap(Gap(None, self._log.head.end_ms, None, None, "restart"))
-        else:
-            self._unsent.restore(text)
-            self._unsent.use_snapshots_until(self.position)
-            if self.position.seq < self._log.oldest.seq:
-                gap = self._skip_to(self._log.oldest, "budget")
-        return (None if gap else text), gap
+            return self._report_gap(restart_gap(self._log))
+        self._unsent.restore(text)
+        self._unsent.use_snapshots_until(self.position)
+        if self._is_position_trimmed:
+            return self._skip_to(self._log.oldest, "budget")
+        return None
 
     def set_filter(self, event_filter: Filter, *, with_state: bool) -> None:
         self._leave_stream()
-        self._unsent.is_due |= with_state or self._unsent.is_partial
+        # A state that is not complete starts again under the new filter.
+        if with_state or self._unsent.needs_remaining_state:
+            self._unsent.needs_whole_state = True
         self._initial_state = None
         # Events that were not reported yet are counted again.
         self._position = self._catch_up_reader.unreported_since or self.position
         self._unsent.use_snapshots_until(self.position)
         self._catch_up_reader.reset()
         self.filter = event_filter
-
-    @property
-    def explicit_state_request(self) -> StateRequest:
-        return self.state_request.explicit
 
     def pause(self) -> None:
         self._leave_stream()
@@ -201,17 +146,26 @@ class BudgetCursor:
         if not self.is_paused:
             return None
         self.is_paused = False
-        self._initial_state = None  # It is as of the position of the pause, and the stream continues at another one.
+        # That state is as of the position of the pause, and the stream continues at another one.
+        self._initial_state = None
         self._request_state()
         if not catch_up:
             return self._skip_to(self._log.head, "paused")
-        return self._skip_to(self._log.oldest, "paused") if self.position.seq < self._log.oldest.seq else None
+        if self._is_position_trimmed:
+            return self._skip_to(self._log.oldest, "paused")
+        return None
+
+    def close(self) -> None:
+        self._leave_stream()
 
     # Sending.
 
     def due_in_ms(self, now_ms: float) -> float | None:
-        if self._catch_up_reader.unreported_since and self.position.seq == self._log.head.seq:  # The counts wait.
-            return None if self.is_paused or self._is_shutting_down else CHECK_INTERVAL_MS
+        # At the head, a batch with only counts waits until it fits in the budget.
+        if self._catch_up_reader.unreported_since and self.position.seq == self._log.head.seq:
+            if self.is_paused or self._is_shutting_down:
+                return None
+            return CHECK_INTERVAL_MS
         return 0 if self._is_due() else None
 
     def send_immediately(self) -> None:
@@ -223,37 +177,32 @@ class BudgetCursor:
             return self._initial_state.is_due()
         if self.is_paused:
             return False
-        if self._stream_reader is None:
-            return not self._needs_page or self._after_damage is not None or self.position.seq < self._log.oldest.seq
-        return self._stream_reader.is_due
-
-    @property
-    def _needs_page(self) -> bool:
-        """Whether it can only continue behind the head with a ``PageRequest``."""
-        source = self._streams.source
-        return not (self._catch_up_reader.steps or self._is_near or source.cached_step(self.position, self.filter))
-
-    @property
-    def _is_near(self) -> bool:
-        return self.position.seq >= max(self._log.tail.seq, self._log.head.seq - NEAR_WINDOWS)
+        if self._stream_reader:
+            return self._stream_reader.is_due
+        may_have_gap = self._after_damage is not None or self._is_position_trimmed
+        return may_have_gap or not self._needs_page
 
     def pull(self, now_ms: float) -> Frame | None:
-        frame = None
+        # A state that has started is completed even during a pause.
         if self._initial_state:
             frame = self._pull_initial_state(self._initial_state, now_ms)
-        elif not self.is_paused:
-            frame = (
-                self._pull_from_stream(self._stream_reader, now_ms)
-                if self._stream_reader
-                else self._pull_behind_head(now_ms)
-            )
+        elif self.is_paused:
+            frame = None
+        elif self._stream_reader:
+            frame = self._pull_from_stream(self._stream_reader, now_ms)
+        else:
+            frame = self._pull_behind_head(now_ms)
         if frame is not None:
             self._position_sent_ms = now_ms
         return frame
 
     def shared_reader(self) -> BudgetReader | None:
         reader = self._stream_reader
-        return reader if reader and reader.can_be_shared and self._budget.is_kept_by_stream else None
+        if reader and reader.can_be_shared and self._budget.is_enforced_by_stream:
+            return reader
+        return None
+
+    # Reads that the owner does for the cursor.
 
     def next_request(self) -> PageRequest | ScanStep | None:
         if self._initial_state:
@@ -268,73 +217,101 @@ class BudgetCursor:
         return self._stream_reader is None and self.next_request() is not None
 
     def add_page(self, page: Page) -> None:
-        if not page.gap:
-            self._catch_up_reader.steps += self._streams.source.make_steps(self.position, page, self.filter)
-        elif page.gap.reason == "corrupt":  # ``pull`` itself notices windows that were trimmed.
+        if page.gap is None:
+            self._catch_up_reader.steps += self._source.make_steps(self.position, page, self.filter)
+        elif page.gap.reason == "corrupt":
+            # The next ``pull`` reports the gap. It notices trimmed windows by itself.
             self._after_damage = page.position
 
     def use_cached_page(self) -> bool:
+        """See ``ICursor``. Clients with a budget share steps instead, and request no page if there are any."""
         return False
 
     def skip_state(self) -> None:
         """See ``ICursor``. Does nothing, because the state is always that of the head."""
 
-    def close(self) -> None:
-        self._leave_stream()
-
     # Behind the head.
 
-    def _request_state(self) -> None:
-        """Send the state at the head, unless the client has connected without it."""
-        self._unsent.is_due |= self.state_request is not StateRequest.NONE
+    @property
+    def _is_position_trimmed(self) -> bool:
+        return self.position.seq < self._log.oldest.seq
+
+    @property
+    def _is_near(self) -> bool:
+        """Whether the windows up to the head are few, and in memory."""
+        return self.position.seq >= max(self._log.tail.seq, self._log.head.seq - NEAR_WINDOWS)
+
+    @property
+    def _needs_page(self) -> bool:
+        """Whether it can only continue behind the head with a ``PageRequest``."""
+        if self._catch_up_reader.steps or self._is_near:
+            return False
+        return self._source.cached_step(self.position, self.filter) is None
 
     def _pull_behind_head(self, now_ms: float) -> Frame | None:
-        if self.position.seq < self._log.oldest.seq:
+        if self._is_position_trimmed:
             return self._skip_to(self._log.oldest, "budget")
         if self._after_damage and self._after_damage.seq > self.position.seq:
             return self._skip_to(self._after_damage, "corrupt")
         if self._needs_page:
             return None
+
         reader = self._catch_up_reader
         if not reader.steps:
-            reader.steps += self._steps_to_head() if self._is_near else self._cached_steps()
+            reader.steps += self._next_steps()
         self._position, frame = reader.read_message(self.position)
         is_at_head = self.position.seq >= self._log.head.seq
-        if is_at_head and not frame:
+        if frame is None and is_at_head:
             frame = reader.pull_counts(self.position, self._budget.max_frame_bytes(now_ms))
-        if frame:
+        if frame is not None:
             self._budget.spend_on_catching_up(len(frame.payload), now_ms)
-        if frame or reader.unreported_since or not is_at_head:
             return frame
-        if self._unsent.is_due:
-            view = self._streams.source.view()
-            self._initial_state = InitialState(
-                view, self.filter, self._max_state_events, self._encoder, self._budget, self._unsent
-            )
-            return self._pull_initial_state(self._initial_state, now_ms)
+
+        has_caught_up = is_at_head and reader.unreported_since is None
+        if not has_caught_up:
+            return None
+        if self._unsent.needs_whole_state:
+            return self._pull_initial_state(self._start_initial_state(), now_ms)
         return self._pull_from_stream(self._join_stream(now_ms), now_ms)
 
-    @property
-    def _max_state_events(self) -> int:
-        return self.explicit_state_request.max_events
+    def _next_steps(self) -> list[CatchUpStep]:
+        """Return the steps that need no read: all up to the head if it is near, else those of other clients."""
+        position = self.position
+        if self._is_near:
+            windows = []
+            while window := self._log.window_after(position):
+                windows.append(window)
+                position = window.position
+            page = Page(gap=None, windows=windows, position=position)
+            return self._source.make_steps(self.position, page, self.filter)
 
-    def _steps_to_head(self) -> list[CatchUpStep]:
-        """Return all steps up to the head, which is at most ``NEAR_WINDOWS`` away."""
-        windows, position = [], self.position
-        while window := self._log.window_after(position):
-            windows.append(window)
-            position = window.position
-        return self._streams.source.make_steps(self.position, Page(None, windows, position), self.filter)
-
-    def _cached_steps(self) -> list[CatchUpStep]:
-        """Return the next steps that other clients have made, as many as a page may check windows."""
-        steps, position = list[CatchUpStep](), self.position
-        while len(steps) < PAGE_LIMITS.scanned and (step := self._streams.source.cached_step(position, self.filter)):
+        steps: list[CatchUpStep] = []
+        # As many as a page may check windows, so that this takes no longer than a read.
+        while len(steps) < PAGE_LIMITS.scanned:
+            step = self._source.cached_step(position, self.filter)
+            if step is None:
+                break
             steps.append(step)
             position = step.position
         return steps
 
-    # At the head.
+    # The state at the head.
+
+    def _request_state(self) -> None:
+        """Send the state at the head, unless the client has connected without it."""
+        if self.state_request is not StateRequest.NONE:
+            self._unsent.needs_whole_state = True
+
+    def _start_initial_state(self) -> InitialState:
+        self._initial_state = InitialState(
+            view=self._source.view(),
+            event_filter=self.filter,
+            max_events=self.explicit_state_request.max_events,
+            encoder=self._encoder,
+            budget=self._budget,
+            unsent=self._unsent,
+        )
+        return self._initial_state
 
     def _pull_initial_state(self, initial_state: InitialState, now_ms: float) -> Frame | None:
         frame = initial_state.pull(now_ms)
@@ -342,44 +319,76 @@ class BudgetCursor:
             self._initial_state = None
         return frame
 
+    def _start_remaining_state(self) -> None:
+        """Send the unsent phases and gauges beside the stream, or drop them if the budget is too small for that."""
+        if not (self._unsent.has_values and self._budget.allows_remaining_state):
+            self._unsent.clear()
+            return
+        self._remaining_state = RemainingState(
+            source=self._source,
+            event_filter=self.filter,
+            max_events=self.explicit_state_request.max_events,
+            encoder=self._encoder,
+            budget=self._budget,
+            unsent=self._unsent,
+        )
+
+    # The conflated stream.
+
     def _join_stream(self, now_ms: float) -> BudgetReader:
-        source, encoder, budget, unsent = self._streams.source, self._encoder, self._budget, self._unsent
         stream = self._streams.get_stream(
-            self.filter, encoder, self.kbps, now_ms, budget.of_previous_stream, self._interval_ms
+            event_filter=self.filter,
+            encoder=self._encoder,
+            kbps=self.kbps,
+            now_ms=now_ms,
+            previous_budget=self._budget.previous_stream_budget,
+            interval_ms=self._interval_ms,
         )
         join_point = stream.add_reader(now_ms)
-        self._stream_reader = BudgetReader(stream, source, encoder, join_point, unsent, self._position_sent_ms)
-        budget.join_stream(stream, now_ms)
-        if unsent.has_values and budget.allows_remaining_state:
-            self._remaining_state = RemainingState(source, self.filter, self._max_state_events, encoder, budget, unsent)
-        else:
-            unsent.clear()
+        self._stream_reader = BudgetReader(
+            stream=stream,
+            source=self._source,
+            encoder=self._encoder,
+            join_point=join_point,
+            unsent=self._unsent,
+            position_sent_ms=self._position_sent_ms,
+        )
+        self._budget.join_stream(stream, now_ms)
+        self._start_remaining_state()
         return self._stream_reader
 
     def _leave_stream(self) -> None:
-        """Leave the stream, and record what was still to be sent in it."""
-        reader, self._stream_reader, self._remaining_state = self._stream_reader, None, None
-        if reader:
-            self._position, self._position_sent_ms = reader.position, reader.position_sent_ms
-            if reader.waiting_since:
-                self._unsent.add_values_after(reader.waiting_since)
-            self._unsent.use_snapshots_until(reader.position)
-            self._budget.leave_stream(reader.stream)
-            reader.stream.remove_reader()
+        """Leave the stream if it has joined one, and record what was still to be sent in it."""
+        reader = self._stream_reader
+        self._stream_reader = None
+        self._remaining_state = None
+        if reader is None:
+            return
+        self._position = reader.position
+        self._position_sent_ms = reader.position_sent_ms
+        if reader.waiting_since:
+            self._unsent.add_values_after(reader.waiting_since)
+        self._unsent.use_snapshots_until(reader.position)
+        self._budget.leave_stream(reader.stream)
+        reader.stream.remove_reader()
 
     def _pull_from_stream(self, reader: BudgetReader, now_ms: float) -> Frame | None:
         try:
             frame = reader.pull_batch(now_ms, self._budget)
         except TooFarBehind:
             self._leave_stream()
-            if not reader.is_delayed:  # Another state would use up the budget again.
+            # If the client is behind because of its budget, another state would use that up again.
+            if not reader.is_delayed:
                 self._request_state()
             return self._pull_behind_head(now_ms)
-        if reader.is_delayed and reader.has_unread_transitions:  # They must not wait, so they are read from the log.
+
+        # Transitions must not wait behind a delayed batch, so they are read from the log.
+        if reader.is_delayed and reader.has_unread_transitions:
             self._leave_stream()
             return self._pull_behind_head(now_ms)
         if frame or reader.is_delayed:
             return frame
+
         if self._remaining_state:
             frame = self._remaining_state.pull(reader.position, reader.waiting_since, now_ms)
             if self._remaining_state.ended:
@@ -391,13 +400,18 @@ class BudgetCursor:
     # Lag.
 
     def lag_windows(self) -> int:
-        return 0 if self._has_read_all() else self._log.head.seq - self.position.seq
+        if self._has_read_all():
+            return 0
+        return self._log.head.seq - self.position.seq
 
     def lag_ms(self) -> int:
-        return 0 if self._has_read_all() else max(0, (self._log.head.end_ms or 0) - (self.position.end_ms or 0))
+        if self._has_read_all():
+            return 0
+        lag_ms = (self._log.head.end_ms or 0) - (self.position.end_ms or 0)
+        return max(0, lag_ms)
 
     def _has_read_all(self) -> bool:
-        """Return whether it has read all batches of its stream."""
+        """Return whether it has read all batches of its stream. Events that wait for the budget are no lag."""
         return self._stream_reader is not None and self._stream_reader.has_read_all
 
     def stats_fields(self) -> dict[str, Any]:
@@ -406,16 +420,21 @@ class BudgetCursor:
     # Gaps.
 
     def _skip_to(self, position: Position, reason: str) -> Frame | None:
+        """Continue at ``position``. Return the ``gap`` frame if events are missing."""
         # The gap includes events that were counted but not reported.
-        left = self._catch_up_reader.unreported_since or self.position
-        gap = skipped_gap(self._log, left, position, reason)
+        gap_start = self._catch_up_reader.unreported_since or self.position
+        gap = skipped_gap(self._log, gap_start, position, reason)
         self._position = position
         self._after_damage = None
         self._catch_up_reader.reset()
-        return self._make_gap(gap) if gap and (gap.events or reason == "budget") else None
+        if gap and (gap.events or reason == "budget"):
+            return self._report_gap(gap)
+        return None
 
-    def _make_gap(self, gap: Gap) -> Frame:
+    def _report_gap(self, gap: Gap) -> Frame:
+        """Count a gap that ends at the position, request the state that follows it, and return its frame."""
         self.gaps[gap.reason] += 1
         self._request_state()
         self._unsent.use_snapshots_until(self.position)
-        return make_gap_message(gap, self._unsent.gap_position_text(self.position), self._encoder)
+        text = self._unsent.gap_position_text(self.position)
+        return make_gap_message(gap, text, self._encoder)

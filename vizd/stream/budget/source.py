@@ -1,4 +1,8 @@
-"""What all clients with a budget share: the log, the state, and what was already extracted from each window."""
+"""What all clients with a budget share: the log, the state, and what was already extracted from each window.
+
+A window is examined once for each filter, whatever the budgets. The result is a ``WindowDigest`` for the streams at the
+head, or a ``CatchUpStep`` for the clients behind it.
+"""
 
 from collections.abc import Callable, Sequence
 from typing import Any, NamedTuple
@@ -9,7 +13,7 @@ from vizd.events.catalogue import TYPES
 from vizd.events.facet import Facet
 from vizd.state.newest.keys import Keys
 from vizd.state.newest.view import View
-from vizd.stream.budget.conflation import WindowClasses, WindowDigest
+from vizd.stream.budget.window_digest import WindowClasses, WindowDigest
 from vizd.stream.filter import Filter
 from vizd.stream.frames import Frame, FrameCache
 from vizd.stream.interfaces import IEncoder
@@ -21,10 +25,10 @@ __all__ = ["CatchUpStep", "ConflationSource"]
 class CatchUpStep(NamedTuple):
     """What a reader behind the head needs of the next windows. Only the last of them can have events for it.
 
-    :ivar position: after these windows.
-    :ivar start_ms: of the last one; ``None``: it has no events of the filter's types.
-    :ivar counts: the events that pass the filter, by type.
-    :ivar transitions: those among them.
+    :ivar position: the position after these windows.
+    :ivar start_ms: the start of the last one; ``None``: it has no events of the filter's types.
+    :ivar counts: the number of events that pass the filter, by type.
+    :ivar transitions: the transitions among these events, as JSON.
     """
 
     position: Position
@@ -36,8 +40,12 @@ class CatchUpStep(NamedTuple):
 def _step_of(window: Window, event_filter: Filter) -> CatchUpStep:
     if not event_filter.matches_types(window.types):
         return CatchUpStep(window.position)
-    counts = window.counts if event_filter.matches_all else window.count_events(event_filter.matches)
-    transitions = window.select_events(event_filter.transition_matches)[0]
+    counts: Sequence[int]
+    if event_filter.matches_all:
+        counts = window.counts
+    else:
+        counts = window.count_events(event_filter.matches)
+    transitions, _ = window.select_events(event_filter.transition_matches)
     return CatchUpStep(window.position, window.start_ms, counts, transitions)
 
 
@@ -47,7 +55,8 @@ class ConflationSource:
     :ivar log: the log that they follow.
     :ivar stalling: its ``IStalling``.
     :ivar view: returns the state at the head.
-    :ivar are_newest: returns for each event whether the state at the head has nothing newer of its key.
+    :ivar are_newest: returns for each event, given by its facet and its JSON, whether the state at the head has nothing
+        newer of its key.
     :ivar frames: shared with clients without a budget.
     :cvar MAX_DIGESTS: how many are cached, with ``MAX_DIGEST_BYTES``; 200 different filters fit for two ticks.
     :cvar MAX_WINDOWS: how many are cached by class, with ``MAX_WINDOW_BYTES``: those of a tick with a full inbox.
@@ -86,14 +95,19 @@ class ConflationSource:
         key = event_filter, window.seq
         if key in self._digests:
             return self._digests[key]
-        found = None
-        if event_filter.matches_types(window.types):
-            classes = self._classes.get(window.seq) or self._classes.store(
-                window.seq, WindowClasses(window, self._keys), window.memory_bytes
-            )
-            found = classes.digest(event_filter)
-            found = found if found.events else None
-        return self._digests.store(key, found, found.memory_bytes if found else 0)
+        digest = self._make_digest(window, event_filter)
+        size_bytes = digest.memory_bytes if digest else 0
+        return self._digests.store(key, digest, size_bytes)
+
+    def _make_digest(self, window: Window, event_filter: Filter) -> WindowDigest | None:
+        if not event_filter.matches_types(window.types):
+            return None
+        classes = self._classes.get(window.seq)
+        if classes is None:
+            classes = WindowClasses(window, self._keys)
+            self._classes.store(window.seq, classes, window.memory_bytes)
+        digest = classes.digest(event_filter)
+        return digest if digest.events else None
 
     def cached_step(self, start: Position, event_filter: Filter) -> CatchUpStep | None:
         """Return the step that another reader has made from ``start`` on; ``None``: there is none.
@@ -104,22 +118,25 @@ class ConflationSource:
         key = event_filter, start.seq
         return self._steps.get(key) or self._live_steps.get(key)
 
-    def leave_step(self, window: Window, event_filter: Filter, digest: WindowDigest | None) -> None:
+    def store_live_step(self, window: Window, event_filter: Filter, digest: WindowDigest | None) -> None:
         """Keep the step over a window that a stream has read.
 
         A new client is behind by the time it has its state. With these steps it joins the stream without a read, for
         which an overloaded daemon has little time.
         """
-        step = CatchUpStep(window.position)
-        if digest is not None:
+        if digest is None:
+            step = CatchUpStep(window.position)
+        else:
             step = CatchUpStep(window.position, window.start_ms, digest.counts, digest.transitions)
-        self._live_steps.store((event_filter, window.seq - 1), step, sum(map(len, step.transitions)))
+        size_bytes = sum(map(len, step.transitions))
+        self._live_steps.store((event_filter, window.seq - 1), step, size_bytes)
 
     def make_steps(self, start: Position, page: Page, event_filter: Filter) -> list[CatchUpStep]:
         """Return the steps from ``start`` to the end of a page, and cache them."""
         steps = []
         for window in page.windows:
             step = self.cached_step(start, event_filter)
+            # A page leaves out windows that can't match, so a cached step may end before this window.
             if step is None or step.position.seq != window.seq:
                 step = self._store_step(start, event_filter, _step_of(window, event_filter))
             steps.append(step)
@@ -129,10 +146,12 @@ class ConflationSource:
         return steps
 
     def _store_step(self, start: Position, event_filter: Filter, step: CatchUpStep) -> CatchUpStep:
-        return self._steps.store((event_filter, start.seq), step, sum(map(len, step.transitions)))
+        size_bytes = sum(map(len, step.transitions))
+        return self._steps.store((event_filter, start.seq), step, size_bytes)
 
     def make_batch(
         self,
+        *,
         start_ms: int,
         position: Position,
         events: Sequence[bytes],
@@ -143,13 +162,17 @@ class ConflationSource:
         """Return a batch for clients with a budget.
 
         :param position: the position after the last window.
-        :param events: encoded.
+        :param events: as encoded by ``encoder``.
         :param counts: all events that have passed the filter, by type, whether they are sent or not.
         :param position_text: ``position`` as the client receives it; ``None``: the batch is provisional.
         """
+        extras: dict[str, Any] = {}
+        if position_text is None:
+            extras["provisional"] = True
+        else:
+            extras["position"] = position_text
+        extras["sent"] = len(events)
+        extras["of"] = sum(counts)
         end_ms = position.end_ms or start_ms
-        place: dict[str, Any] = {"provisional": True} if position_text is None else {"position": position_text}
         data = encoder.data(start_ms, end_ms, events, counts)
-        return Frame(
-            encoder.batch(data, place | {"sent": len(events), "of": sum(counts)}), encoder.is_binary, len(events)
-        )
+        return Frame(encoder.batch(data, extras), encoder.is_binary, len(events))

@@ -29,7 +29,8 @@ from vizd.schema.schema import (
 )
 from vizd.stream.encoding import JSON, MESSAGEPACK
 from vizd.stream.filter import Filter
-from vizd.stream.frames import SelectedEvents, gap_fields, select_events, trimmed_gap
+from vizd.stream.frames import SelectedEvents, select_events
+from vizd.stream.gaps import gap_fields, trimmed_gap
 from vizd.stream.history import PAGE_LIMITS, ReadSlots
 from vizd.web.admission import Refused
 from vizd.web.query import FILTER, FROM, OUTSIDE, TO, number, parse_weights

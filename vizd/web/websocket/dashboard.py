@@ -457,7 +457,7 @@ class Dashboard:
         return self._session.lag_ms()
 
     def add_traffic_to(self, traffic: Traffic) -> None:
-        self._session.add_to(traffic)
+        self._session.add_traffic_to(traffic)
 
     def stats_fields(self) -> dict[str, Any]:
         return {"peer": self._peer, **self._session.stats_fields()}

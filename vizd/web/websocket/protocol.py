@@ -35,7 +35,8 @@ from vizd.schema.schema import (
 from vizd.stream.budget.byte_budget import MAX_KBPS, MIN_KBPS
 from vizd.stream.encoding import JSON, MESSAGEPACK
 from vizd.stream.frames import Frame
-from vizd.stream.live import MAX_INTERVAL_MS, MAX_LAG_MS
+from vizd.stream.head_reader import MAX_INTERVAL_MS
+from vizd.stream.live import MAX_LAG_MS
 from vizd.stream.snapshot import StateRequest
 from vizd.web.admission import Refused
 from vizd.web.http_channel import HttpConnection

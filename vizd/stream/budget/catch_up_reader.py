@@ -1,0 +1,98 @@
+"""Makes the messages of a client with a budget that is behind the head of the log.
+
+Such a client receives all transitions that it has missed, and only the count of the other events. The newest phases and
+gauges follow when it has reached the head.
+"""
+
+from collections import deque
+from collections.abc import Sequence
+
+from vizd.eventlog.window import Position
+from vizd.events.catalogue import TYPES
+from vizd.stream.budget.source import CatchUpStep, ConflationSource
+from vizd.stream.budget.unsent_state import UnsentState
+from vizd.stream.frames import MAX_BYTES, MAX_EVENTS, Frame, sum_counts
+from vizd.stream.interfaces import IEncoder
+
+__all__ = ["CatchUpReader"]
+
+
+class CatchUpReader:
+    """Joins the steps behind the head into batches. The cursor supplies the steps, and keeps the position.
+
+    :ivar steps: the next ones, which start at the position of the cursor. They can be dropped and made again.
+    :ivar unreported_since: events after this position were counted and not reported yet; ``None``: all were reported.
+    """
+
+    def __init__(self, source: ConflationSource, encoder: IEncoder, unsent: UnsentState) -> None:
+        """
+        :param unsent: records the events that are counted and not sent.
+        """
+        self._unsent = unsent
+        self._source = source
+        self._encoder = encoder
+        self.steps: deque[CatchUpStep] = deque()
+        self.reset()
+
+    def reset(self) -> None:
+        """Drop the steps and all counts, to continue at another position."""
+        self.steps.clear()
+        self._reset_counts()
+
+    def _reset_counts(self) -> None:
+        self._counts: Sequence[int] = [0] * len(TYPES)
+        self._counts_from_ms: int | None = None
+        self.unreported_since: Position | None = None
+
+    def read_message(self, start: Position) -> tuple[Position, Frame | None]:
+        """Read the steps up to the end of one message.
+
+        :param start: the position before them.
+        :return: the position after the steps that were read, and a message if they have transitions.
+        """
+        position = start
+        transitions: list[bytes] = []
+        size_bytes = 0
+        all_counts = [self._counts]
+        while self.steps and len(transitions) < MAX_EVENTS and size_bytes < MAX_BYTES:
+            step = self.steps.popleft()
+            position = step.position
+            if self._counts_from_ms is None:
+                self._counts_from_ms = step.start_ms
+            all_counts.append(step.counts)
+            transitions += step.transitions
+            size_bytes += sum(map(len, step.transitions))
+        self._counts = sum_counts(all_counts)
+
+        event_count = sum(self._counts)
+        if event_count and self.unreported_since is None:
+            self.unreported_since = start
+        has_other_events = event_count > len(transitions)
+        if has_other_events:
+            self._unsent.add_values_after(start)
+        # Without transitions, the counts wait for a later batch.
+        if not transitions:
+            return position, None
+        frame = self._make_batch(transitions, position)
+        self._reset_counts()
+        return position, frame
+
+    def pull_counts(self, position: Position, max_bytes: float) -> Frame | None:
+        """Return a batch with the counts up to ``position``; ``None``: all were reported, or it is too large."""
+        if self.unreported_since is None:
+            return None
+        frame = self._make_batch([], position)
+        if len(frame.payload) > max_bytes:
+            return None
+        self._reset_counts()
+        return frame
+
+    def _make_batch(self, transitions: Sequence[bytes], position: Position) -> Frame:
+        return self._source.make_batch(
+            start_ms=self._counts_from_ms or 0,
+            position=position,
+            events=self._encoder.events(transitions),
+            counts=self._counts,
+            encoder=self._encoder,
+            position_text=self._unsent.position_text(position),
+        )

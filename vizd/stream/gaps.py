@@ -1,0 +1,59 @@
+"""Gaps: the parts of the log that a reader does not receive, and how a message describes them."""
+
+from typing import Any
+
+from vizd.eventlog.interfaces import ILog
+from vizd.eventlog.window import Gap, Position
+
+__all__ = ["gap_fields", "restart_gap", "skipped_gap", "trimmed_gap"]
+
+
+def gap_fields(gap: Gap) -> dict[str, Any]:
+    """Return the fields that describe ``gap`` in a message."""
+    return {
+        "from_ms": gap.from_ms,
+        "to_ms": gap.to_ms,
+        "windows": gap.windows,
+        "events": gap.events,
+        "reason": gap.reason,
+    }
+
+
+def skipped_gap(log: ILog, position: Position, next_position: Position, reason: str) -> Gap | None:
+    """Return the gap for a live reader that continues at ``next_position``; ``None``: it misses nothing.
+
+    :param position: the position of the reader.
+    :param next_position: the oldest position, the head, or the position after damaged windows.
+    """
+    if next_position.seq == log.oldest.seq:
+        to_ms = log.oldest_start_ms
+    else:
+        # A gap ends where the next window starts, but at the head there is none yet.
+        to_ms = next_position.end_ms
+    return Gap.between(position, next_position, to_ms, reason)
+
+
+def trimmed_gap(log: ILog, from_ms: int, to_ms: int | None) -> Gap | None:
+    """Return the gap for what was trimmed from a range before it was requested; ``None``: nothing was.
+
+    The size is not known: the log remembers where it was trimmed, not what was before that.
+
+    :param to_ms: the end of the range; ``None``: the head.
+    """
+    trimmed_until_ms = log.oldest.end_ms
+    oldest_start_ms = log.oldest_start_ms
+    if trimmed_until_ms is None or oldest_start_ms is None:
+        return None
+    is_empty_range = from_ms == to_ms
+    if is_empty_range or from_ms >= trimmed_until_ms:
+        return None
+
+    gap_end_ms = oldest_start_ms
+    if to_ms is not None:
+        gap_end_ms = min(gap_end_ms, to_ms)
+    return Gap(from_ms, gap_end_ms, windows=None, events=None, reason="trimmed")
+
+
+def restart_gap(log: ILog) -> Gap:
+    """Return the gap for a client whose position does not belong to ``log``. It continues at the head."""
+    return Gap(from_ms=None, to_ms=log.head.end_ms, windows=None, events=None, reason="restart")

@@ -1,0 +1,216 @@
+"""Reads the newest windows from memory, and makes the live batches of clients without a budget.
+
+This is the usual path of an event to a dashboard. A ``LiveCursor`` uses its reader while it is near the head of the
+log, and a group of equal clients shares one reader. ``pull`` runs for each window and group, so it is hot.
+
+While the log stalls, windows wait to be stored. The reader sends them at once in provisional batches, which have no
+position, and again in ordinary batches when they are stored.
+"""
+
+from collections.abc import Callable, Hashable
+from copy import copy
+
+from zope.interface import implementer
+
+from vizd.eventlog.interfaces import ILog, as_stalling
+from vizd.eventlog.window import Position, Window
+from vizd.stream.filter import Filter
+from vizd.stream.frames import MAX_BYTES, MAX_EVENTS, Frame, FrameCache, SelectedEvents
+from vizd.stream.interfaces import IEncoder, IReader, TooFarBehind
+
+__all__ = ["MAX_INTERVAL_MS", "NEAR_WINDOWS", "POSITION_INTERVAL_MS", "HeadReader"]
+
+POSITION_INTERVAL_MS = 5_000
+"""The interval of ``position`` messages to a client whose filter matches nothing. Without them, its position would
+become so old that it could not resume."""
+MAX_INTERVAL_MS = 5_000
+"""The maximum of ``interval_ms``: the windows of this time are in memory, and clients have a position every 5 s."""
+NEAR_WINDOWS = 20
+"""Up to this distance from the head, a second with windows of 50 ms, a reader takes each window from memory, in the
+reactor iteration in which the log has grown. It shares its frames with the readers at the head."""
+NEAR_MS = 1_000
+"""The same distance for a reader with an interval, in addition to that interval."""
+
+
+@implementer(IReader)
+class HeadReader:
+    """A position near the head of the log, and the messages that follow it. See ``IReader``.
+
+    :ivar filter: the current filter.
+    :ivar position: the position after the last window that was sent or had no event for the client.
+    :ivar interval_ms: at most one batch is sent in each interval of this length, unless a batch reaches its limits; 0:
+        no limit. The intervals start at the same times for all readers, so that these share their frames.
+    :ivar is_before_state: a client that reconnects with one of its positions receives the state.
+    """
+
+    def __init__(
+        self,
+        log: ILog,
+        frames: FrameCache,
+        encoder: IEncoder,
+        event_filter: Filter,
+        position: Position,
+        interval_ms: int = 0,
+    ) -> None:
+        self.filter = event_filter
+        self.position = position
+        self.interval_ms = interval_ms
+        self.is_before_state = False
+        self._log = log
+        self._stalling = as_stalling(log)
+        self._frames = frames
+        self._encoder = encoder
+        # Before the first interval, so that the first batch is not held back.
+        self._batch_sent_ms = -1.0
+        self._provisional_seq = 0
+        self._position_sent_ms = 0.0
+        self._position_sent_seq = 0
+
+    # Groups.
+
+    @property
+    def key(self) -> Hashable:
+        return HeadReader, self.filter, self._encoder.name, self.interval_ms
+
+    def copy(self) -> "HeadReader":
+        return copy(self)
+
+    def is_at_position_of(self, other: "HeadReader") -> bool:
+        # A reader joins a group only after it has sent all provisional windows, so this one must have, too.
+        return self.position.seq == other.position.seq and not self.has_provisional_windows
+
+    def merge_reader(self, other: "HeadReader") -> None:
+        # No client may get its position later, or its next batch sooner, than it would alone.
+        self._position_sent_ms = min(self._position_sent_ms, other._position_sent_ms)
+        self._position_sent_seq = min(self._position_sent_seq, other._position_sent_seq)
+        self._batch_sent_ms = max(self._batch_sent_ms, other._batch_sent_ms)
+
+    def move_to(self, other: "HeadReader") -> None:
+        self.position = other.position
+        self._position_sent_ms = other._position_sent_ms
+        self._position_sent_seq = other._position_sent_seq
+        self._provisional_seq = other._provisional_seq
+        self._batch_sent_ms = other._batch_sent_ms
+
+    # The place in the log.
+
+    @property
+    def is_near(self) -> bool:
+        """Whether the next windows are in memory and near the head, so no page has to be read."""
+        if self.position.seq < self._log.tail.seq:
+            return False
+        head = self._log.head
+        if head.seq - self.position.seq <= NEAR_WINDOWS:
+            return True
+        # A reader with an interval is behind on purpose.
+        lag_ms = (head.end_ms or 0) - (self.position.end_ms or 0)
+        return self.interval_ms > 0 and lag_ms <= self.interval_ms + NEAR_MS
+
+    @property
+    def is_at_head(self) -> bool:
+        """Whether it has read all windows of the log."""
+        return self.position.seq == self._log.head.seq
+
+    @property
+    def has_provisional_windows(self) -> bool:
+        """Whether it is at the head, and there are windows to send that are not in the log yet."""
+        return self.is_at_head and self._stalling.waiting_window_after(self._last_sent_seq) is not None
+
+    @property
+    def _last_sent_seq(self) -> int:
+        """The seq of the last window that was sent, in a provisional batch or an ordinary one."""
+        return max(self._provisional_seq, self.position.seq)
+
+    # Messages.
+
+    def due_in_ms(self, now_ms: float) -> float | None:
+        if self.is_at_head and not self.has_provisional_windows:
+            return None
+        if not self.interval_ms:
+            return 0
+        is_new_interval = self._batch_sent_ms // self.interval_ms < now_ms // self.interval_ms
+        if is_new_interval:
+            return 0
+        return self.interval_ms - now_ms % self.interval_ms
+
+    def pull(self, now_ms: float) -> Frame | None:
+        if not self.is_near:
+            raise TooFarBehind(f"window {self.position.seq + 1} is no longer near the head")
+        wait_ms = self.due_in_ms(now_ms)
+        if wait_ms:
+            return self.pull_position(now_ms)
+
+        frame = self._make_batch()
+        if frame is not None:
+            self.record_position_sent(now_ms)
+        elif self.has_provisional_windows:
+            frame = self._make_provisional_batch()
+        if frame is None:
+            return self.pull_position(now_ms)
+
+        # If the batch has reached its limits before the head, the rest follows in the same interval.
+        if self.is_at_head and not self.has_provisional_windows:
+            self._batch_sent_ms = now_ms
+        return frame
+
+    def pull_position(self, now_ms: float) -> Frame | None:
+        """Return a ``position`` message if one is due."""
+        has_moved = self.position.seq > self._position_sent_seq
+        if not has_moved or now_ms - self._position_sent_ms < POSITION_INTERVAL_MS:
+            return None
+        self.record_position_sent(now_ms)
+        return self._frames.position_message(self.position, self._encoder, is_before_state=self.is_before_state)
+
+    def record_position_sent(self, now_ms: float | None = None) -> None:
+        """Record that the client has received its position.
+
+        :param now_ms: the next ``position`` message is due ``POSITION_INTERVAL_MS`` later; ``None``: that does not
+            change.
+        """
+        self._position_sent_seq = self.position.seq
+        if now_ms is not None:
+            self._position_sent_ms = now_ms
+
+    def _make_batch(self) -> Frame | None:
+        """Return the new windows as one batch; ``None``: they have no event for the client."""
+        parts = self._select_parts(self._read_stored_window)
+        if not parts:
+            return None
+        return self._frames.live_batch(
+            parts, self.filter, self._encoder, self.position, is_before_state=self.is_before_state
+        )
+
+    def _make_provisional_batch(self) -> Frame | None:
+        """Return the windows that wait to be stored as one batch; ``None``: they have no event for the client."""
+        parts = self._select_parts(self._read_waiting_window)
+        if not parts:
+            return None
+        return self._frames.provisional_batch(parts, self.filter, self._encoder, self._last_sent_seq)
+
+    def _read_stored_window(self) -> Window | None:
+        window = self._log.window_after(self.position)
+        if window is not None:
+            self.position = window.position
+        return window
+
+    def _read_waiting_window(self) -> Window | None:
+        window = self._stalling.waiting_window_after(self._last_sent_seq)
+        if window is not None:
+            self._provisional_seq = window.seq
+        return window
+
+    def _select_parts(self, read_window: Callable[[], Window | None]) -> list[SelectedEvents]:
+        """Read windows until a batch is full or there are no more, and return their events that pass the filter."""
+        parts: list[SelectedEvents] = []
+        event_count = 0
+        size_bytes = 0
+        while event_count < MAX_EVENTS and size_bytes < MAX_BYTES:
+            window = read_window()
+            if window is None:
+                break
+            part = self._frames.selected_events(window, self.filter)
+            if part is not None:
+                parts.append(part)
+                event_count += part.events
+                size_bytes += part.size_bytes
+        return parts

@@ -1,0 +1,148 @@
+"""Finds the events of a state that pass a filter, in steps that are short enough for the reactor.
+
+A state can have hundreds of thousands of events. So they are kept as parallel lists and selected with ``map`` and
+``compress``, which run no Python code for each event. One list has the facets: the properties that filters test.
+"""
+
+from bisect import bisect_left
+from collections.abc import Sequence
+from itertools import compress, pairwise
+
+from vizd.events.facet import Facet
+from vizd.state.newest.keys import KEYED_CLASSES
+from vizd.state.newest.view import Slice, View, slices_oldest_first
+from vizd.stream.filter import Filter
+
+__all__ = ["OrderedStateScan", "StateScan"]
+
+ENTRIES_PER_STEP = 4_096
+"""Entries of a view in one step: about 0.4 ms."""
+
+
+class StateScan:
+    """A scan of one view: transitions, then phases, then gauges, the newest first in each class.
+
+    :ivar fragments: the events that were found and not taken yet, as JSON.
+    :ivar facets: the facet of each of these events.
+    :ivar ends_ms: the time of each of these events, as in ``Slice``.
+    :ivar is_complete: the scan will find no further events.
+    :ivar is_truncated: the state of the cluster has more events than the scan finds.
+    """
+
+    def __init__(self, view: View, event_filter: Filter, max_events: int, newer_than_ms: int | None = None) -> None:
+        """
+        :param max_events: the maximum number of events to find.
+        :param newer_than_ms: only find events of windows that ended later.
+        """
+        self.fragments: list[bytes] = []
+        self.facets: list[Facet] = []
+        self.ends_ms: list[int] = []
+        self.is_complete = False
+        self.is_truncated = view.truncated
+        self._slices = view.slices()
+        self._filter = event_filter
+        self._newer_than_ms = newer_than_ms
+        self._remaining_count = max_events
+
+    def __len__(self) -> int:
+        """Return how many events were found and not taken yet."""
+        return len(self.facets)
+
+    def scan_entries(self, enough: int) -> None:
+        """Scan the next entries, until ``enough`` events can be taken or the step is complete."""
+        scanned_count = 0
+        while scanned_count < ENTRIES_PER_STEP and len(self) < enough and not self.is_complete:
+            entries = next(self._slices, None)
+            if entries is None:
+                self.is_complete = True
+                return
+            # An empty slice takes time, too.
+            scanned_count += max(1, len(entries.facets))
+            self._add_slice(entries)
+
+    def _add_slice(self, entries: Slice) -> None:
+        if self._newer_than_ms is not None:
+            are_newer = list(map(self._newer_than_ms.__lt__, entries.ends_ms))
+            entries = _select(entries, are_newer)
+        if not self._filter.matches_all:
+            are_matching = list(map(self._filter.matches.__getitem__, entries.facets))
+            entries = _select(entries, are_matching)
+
+        count = len(entries.facets)
+        if count > self._remaining_count:
+            count = self._remaining_count
+            self.is_truncated = True
+            self.is_complete = True
+        self.facets += entries.facets[:count]
+        self.fragments += entries.fragments[:count]
+        self.ends_ms += entries.ends_ms[:count]
+        self._remaining_count -= count
+
+    def take_events(self, count: int) -> tuple[Sequence[Facet], Sequence[bytes]]:
+        """Remove the next ``count`` events that were found, and return their facets and their JSON."""
+        facets = self.facets[:count]
+        fragments = self.fragments[:count]
+        self.facets = self.facets[count:]
+        self.fragments = self.fragments[count:]
+        self.ends_ms = self.ends_ms[count:]
+        return facets, fragments
+
+    def keep_events(self, are_kept: Sequence[bool]) -> None:
+        """Drop each event that was found and whose item in ``are_kept`` is false."""
+        self.facets = list(compress(self.facets, are_kept))
+        self.fragments = list(compress(self.fragments, are_kept))
+        self.ends_ms = list(compress(self.ends_ms, are_kept))
+
+
+class OrderedStateScan(StateScan):
+    """A scan that finds the same events in the order of their windows, the oldest first.
+
+    If the view has more events than the scan may find, it first finds the newest ones and then puts them in order.
+    Otherwise it reads the view in this order, so that a state of any size needs little memory.
+    """
+
+    def __init__(self, view: View, event_filter: Filter, max_events: int, newer_than_ms: int | None = None) -> None:
+        super().__init__(view, event_filter, max_events, newer_than_ms)
+        self._max_events = max_events
+        self._is_in_order = view.max_events <= max_events
+        if self._is_in_order:
+            self._slices = slices_oldest_first(view)
+
+    def can_take(self, count: int) -> bool:
+        """Return whether the next ``count`` events were found, or all that there are."""
+        return self.is_complete or (self._is_in_order and len(self) >= count)
+
+    def scan_entries(self, enough: int) -> None:
+        if self._is_in_order:
+            super().scan_entries(enough)
+            return
+        # No number of events is enough, because the oldest one may be found last.
+        super().scan_entries(self._max_events + 1)
+        if self.is_complete:
+            self._put_in_order()
+
+    def _put_in_order(self) -> None:
+        """Sort the events by time. They were found class by class, the newest first in each class."""
+        class_bounds = [bisect_left(self.facets, rank, key=_class_rank) for rank in range(len(KEYED_CLASSES) + 1)]
+        order: list[int] = []
+        for start, end in pairwise(class_bounds):
+            order += reversed(range(start, end))
+        # The sort is stable, so the events of one class and window stay in their order of arrival.
+        order.sort(key=self.ends_ms.__getitem__)
+
+        self.facets = [self.facets[index] for index in order]
+        self.fragments = [self.fragments[index] for index in order]
+        self.ends_ms = [self.ends_ms[index] for index in order]
+        self._is_in_order = True
+
+
+def _class_rank(facet: Facet) -> int:
+    return KEYED_CLASSES.index(facet.kind.event_class)
+
+
+def _select(entries: Slice, are_selected: Sequence[bool]) -> Slice:
+    return Slice(
+        facets=list(compress(entries.facets, are_selected)),
+        fragments=list(compress(entries.fragments, are_selected)),
+        ends_ms=list(compress(entries.ends_ms, are_selected)),
+    )
