@@ -10,7 +10,7 @@ from tests.support.search import given
 from vizd.stream.filter import Filter
 from vizd.web.endpoints.history import HistoryEndpoint
 from vizd.web.query import AT, Query
-from vizd.web.websocket.protocol import EventsEndpoint
+from vizd.web.websocket.endpoint import EventsEndpoint
 
 DECLARED = {each.name: each for endpoint in (HistoryEndpoint, EventsEndpoint) for each in endpoint.operation.parameters}
 

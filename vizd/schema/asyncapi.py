@@ -7,15 +7,8 @@ import msgspec
 
 from vizd import __version__
 from vizd.messages.fields import message_fields
-from vizd.schema.messages import (
-    CLIENT_EXAMPLES,
-    SERVER_EXAMPLES,
-    SERVER_MESSAGES,
-    client_schemas,
-    schema_of,
-    shared_schemas,
-    summary_of,
-)
+from vizd.schema.examples import CLIENT_EXAMPLES, SERVER_EXAMPLES
+from vizd.schema.messages import SERVER_MESSAGES, client_schemas, schema_of, shared_schemas, summary_of
 from vizd.schema.openapi import SECURITY_SCHEMES, Operation, Parameter
 from vizd.schema.schema import STRING, Schema, object_with, with_description
 
@@ -38,12 +31,21 @@ def asyncapi_document(opening: Operation) -> dict[str, Any]:
 
     :param opening: the request that opens a connection.
     """
-    server, client = {name: _server_schema(name) for name in SERVER_MESSAGES}, client_schemas()
-    messages = {
-        **{name: _message(name, summary_of(each), _server_example(name)) for name, each in SERVER_MESSAGES.items()},
-        **{name: _message(name, schema["description"], CLIENT_EXAMPLES[name]) for name, schema in client.items()},
-    }
-    query = object_with({}, {each.name: _parameter_schema(each) for each in opening.parameters})
+    server_schemas = {name: _server_schema(name) for name in SERVER_MESSAGES}
+    request_schemas = client_schemas()
+
+    messages = {}
+    for name, declaration in SERVER_MESSAGES.items():
+        messages[name] = _message(name, summary_of(declaration), _server_example(name))
+    for name, schema in request_schemas.items():
+        messages[name] = _message(name, schema["description"], CLIENT_EXAMPLES[name])
+
+    schemas = shared_schemas()
+    for name, schema in (server_schemas | request_schemas).items():
+        schemas[_schema_name(name)] = schema
+
+    parameters = {parameter.name: _parameter_schema(parameter) for parameter in opening.parameters}
+    query = object_with({}, optional=parameters)
     return {
         "asyncapi": "3.0.0",
         "info": {
@@ -69,21 +71,19 @@ def asyncapi_document(opening: Operation) -> dict[str, Any]:
             }
         },
         "operations": {
-            "toClient": _operation("send", "Messages that a client receives", list(server)),
-            "fromClient": _operation("receive", "Messages that a client can send", list(client)),
+            "toClient": _operation("send", "Messages that a client receives", list(server_schemas)),
+            "fromClient": _operation("receive", "Messages that a client can send", list(request_schemas)),
         },
         "components": {
             "messages": messages,
-            "schemas": {
-                **shared_schemas(),
-                **{_schema_name(name): schema for name, schema in {**server, **client}.items()},
-            },
+            "schemas": schemas,
             "securitySchemes": SECURITY_SCHEMES,
         },
     }
 
 
 def _schema_name(name: str) -> str:
+    """Return a name such as ``HistoryEndMessage`` for ``history_end``."""
     return name.title().replace("_", "") + "Message"
 
 
@@ -114,11 +114,13 @@ def _server_schema(name: str) -> Schema:
 
 
 def _server_example(name: str) -> dict[str, Any]:
-    return message_fields(msgspec.convert(SERVER_EXAMPLES[name], SERVER_MESSAGES[name]))
+    """Return the example as the daemon would send it. An example that does not fit its declaration raises an error."""
+    message = msgspec.convert(SERVER_EXAMPLES[name], SERVER_MESSAGES[name])
+    return message_fields(message)
 
 
 def _parameter_schema(parameter: Parameter[Any]) -> Schema:
-    """AsyncAPI has no style for lists in a query, so they are described as strings."""
-    if "items" in parameter.schema:
+    # AsyncAPI has no style for lists in a query, so they are described as strings.
+    if parameter.is_list:
         return with_description(STRING, f"separated by commas, each one of {json.dumps(parameter.schema['items'])}")
     return with_description(parameter.schema, parameter.description)

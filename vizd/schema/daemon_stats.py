@@ -69,7 +69,7 @@ _INGEST_FIELDS = (
         "waiting", COUNT, "received events that are not in a window yet", lambda daemon: daemon.inbox.event_count
     ),
 )
-"""The fields of ``ingest``. Their source is the same as of ``STATS``."""
+"""The fields of ``ingest``. Their source is that of ``STATS``."""
 
 _ARCHIVE_FIELDS = (
     Statistic("incidents", COUNT, "number of incidents", lambda archive: len(archive.catalog.entries)),
@@ -93,11 +93,15 @@ PUBLISHER_FIELDS = (
 )
 """The fields of each item of ``publishers``. Their source is a ``Stream`` of ``vizd/ingest/registry.py``."""
 
-_FILTER_LISTS = {"types": array(string_enum([each.name for each in TYPES])), "nodes": array(U32), "shards": array(U32)}
+_FILTER_LISTS = {
+    "types": array(string_enum([event_type.name for event_type in TYPES])),
+    "nodes": array(U32),
+    "shards": array(U32),
+}
 CLIENT_SCHEMA = object_with(
     {
         "peer": with_description(STRING, "address of the client"),
-        "encoding": string_enum(("json", "messagepack")) | {"description": "`json` or `messagepack`"},
+        "encoding": with_description(string_enum(("json", "messagepack")), "`json` or `messagepack`"),
         "filter": object_with({}, _FILTER_LISTS, "`types`, `nodes` and `shards`, without empty lists"),
         "paused": with_description(BOOLEAN, "whether the client has paused the stream"),
         "lag_windows": with_description(COUNT, "windows of the log that the client has not received yet"),
@@ -107,7 +111,7 @@ CLIENT_SCHEMA = object_with(
         "events_sent": with_description(COUNT, "events in these batches"),
         "bytes_sent": with_description(COUNT, "bytes sent to the client, without the framing of WebSocket and TLS"),
     },
-    {"max_kbps": with_description(COUNT, "its budget, if it has one")},
+    optional={"max_kbps": with_description(COUNT, "its budget, if it has one")},
 )
 """Each item of ``clients``. ``Session.stats_fields`` in ``vizd/stream/session.py`` returns the values."""
 
@@ -152,7 +156,7 @@ STATS = (
     ),
     Statistic(
         "grpc",
-        object_with({"interfaces": array(STRING), "port": integer(most=65535)}),
+        object_with({"interfaces": array(STRING), "port": integer(maximum=65535)}),
         "`interfaces` and `port` of the gRPC server",
         lambda daemon: {"interfaces": list(daemon.ingest.hosts), "port": daemon.ingest.port},
     ),

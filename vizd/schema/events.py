@@ -1,4 +1,4 @@
-"""The schemas of events, from their catalogue."""
+"""The JSON Schemas of events, made from their catalogue in ``vizd.events.catalogue``."""
 
 from collections.abc import Iterable
 
@@ -22,8 +22,8 @@ from vizd.schema.schema import (
 
 __all__ = ["event_schemas"]
 
-_SCHEMAS_BY_WIDTH: dict[str, Schema] = {
-    "u8": integer(most=2**8 - 1),
+_SCHEMAS_BY_VALUE_TYPE: dict[str, Schema] = {
+    "u8": integer(maximum=2**8 - 1),
     "u32": U32,
     "u64": integer(),
     # JSON has no NaN and no infinities: they are null.
@@ -37,47 +37,54 @@ _SCHEMAS_BY_WIDTH: dict[str, Schema] = {
 
 def event_schemas() -> dict[str, Schema]:
     """Return schemas for ``components``, by name."""
-    return {
-        "Event": _event_schema(),
-        **{f"{each.name}Event": _event_type_schema(each) for each in TYPES},
-        "Summary": object_with(
-            {f"{each.count_name}_count": COUNT for each in TYPES}, description="the number of events of each type"
-        ),
-    }
+    schemas = {"Event": _event_schema()}
+    for event_type in TYPES:
+        schemas[_schema_name(event_type)] = _event_type_schema(event_type)
+    counts = {f"{event_type.count_name}_count": COUNT for event_type in TYPES}
+    schemas["Summary"] = object_with(counts, description="the number of events of each type")
+    return schemas
+
+
+def _schema_name(event_type: EventType) -> str:
+    return f"{event_type.name}Event"
 
 
 def _event_schema() -> Schema:
-    described_as = "something that happened in a node"
-    return {"oneOf": [ref(f"{each.name}Event") for each in TYPES], "description": described_as}
+    choices = [ref(_schema_name(event_type)) for event_type in TYPES]
+    return {"oneOf": choices, "description": "something that happened in a node"}
 
 
 def _event_type_schema(event_type: EventType) -> Schema:
-    properties = _field_schemas(event_type.fields, are_optional=False)
+    required = {
+        "ts": with_description(MS, "the clock of the node, in milliseconds since the Unix epoch"),
+        "node": with_description(U32, "the node that published the event"),
+        "event": object_with({"type": {"const": event_type.name}, "data": _data_schema(event_type)}),
+    }
+    optional = {}
+    if event_type.shard == OWNER_SHARD:
+        optional["shard"] = with_description(U32, "the shard whose engine produced the event")
+    return object_with(required, optional)
+
+
+def _data_schema(event_type: EventType) -> Schema:
+    required = _field_schemas(event_type.fields, are_optional=False)
     optional = _field_schemas(event_type.fields, are_optional=True)
+    # A type without kinds has a single one without a name.
+    has_kinds = bool(event_type.kinds[0].name)
     if event_type.has_enum_kind:
-        properties["kind"] = string_enum([kind.name for kind in event_type.kinds])
-    elif event_type.kinds[0].name:
-        properties["kind"] = {"oneOf": [_kind_schema(kind) for kind in event_type.kinds]}
-    owner = (
-        {"shard": with_description(U32, "the shard whose engine produced the event")}
-        if event_type.shard == OWNER_SHARD
-        else {}
-    )
-    event = object_with({"type": {"const": event_type.name}, "data": object_with(properties, optional)})
-    return object_with(
-        {
-            "ts": with_description(MS, "the clock of the node, in milliseconds since the Unix epoch"),
-            "node": with_description(U32, "the node that published the event"),
-            "event": event,
-        },
-        owner,
-    )
+        required["kind"] = string_enum([kind.name for kind in event_type.kinds])
+    elif has_kinds:
+        required["kind"] = {"oneOf": [_kind_schema(kind) for kind in event_type.kinds]}
+    return object_with(required, optional)
 
 
 def _kind_schema(kind: Kind) -> Schema:
-    required = {"kind": {"const": kind.name}, **_field_schemas(kind.fields, are_optional=False)}
-    return object_with(required, _field_schemas(kind.fields, are_optional=True))
+    required = _field_schemas(kind.fields, are_optional=False)
+    optional = _field_schemas(kind.fields, are_optional=True)
+    return object_with({"kind": {"const": kind.name}, **required}, optional)
 
 
 def _field_schemas(fields: Iterable[Field], *, are_optional: bool) -> dict[str, Schema]:
-    return {each.name: _SCHEMAS_BY_WIDTH[each.value_type] for each in fields if each.is_optional == are_optional}
+    """Return the schemas of the optional fields, or of the required ones."""
+    selected = [field for field in fields if field.is_optional == are_optional]
+    return {field.name: _SCHEMAS_BY_VALUE_TYPE[field.value_type] for field in selected}

@@ -2,7 +2,7 @@
 
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field
-from typing import Any, Generic, TypeVar
+from typing import Any, Generic, NamedTuple, TypeVar
 
 from vizd import __version__
 from vizd.schema.messages import shared_schemas
@@ -26,18 +26,25 @@ Every endpoint also answers HEAD and OPTIONS. The answer to other methods is 405
 `Error`. Unknown parameters are ignored. Repeated lists are joined; of other parameters, the last value is used. The
 answer to a request whose Origin or Host is not allowed is 403. Later versions may add properties to objects."""
 
+
+class _ErrorResponse(NamedTuple):
+    name: str
+    description: str
+
+
 _ERRORS = {
-    "400": ("BadRequest", "A parameter is invalid; the message names it and describes valid values."),
-    "401": ("Unauthorized", "The token is missing or invalid."),
-    "403": ("Forbidden", "The Origin or the Host is not allowed. With UNAUTHENTICATED: see 401."),
-    "404": ("NotFound", "There is no such path, or no such incident."),
-    "405": ("MethodNotAllowed", "Only GET, HEAD and OPTIONS are supported."),
-    "410": ("Gone", "The requested time is too old; the message contains the oldest available time."),
-    "429": ("TooManyRequests", "There were too many requests or invalid tokens from this address."),
-    "503": ("Unavailable", "Too many requests of this kind are in progress; try again."),
+    "400": _ErrorResponse("BadRequest", "A parameter is invalid; the message names it and describes valid values."),
+    "401": _ErrorResponse("Unauthorized", "The token is missing or invalid."),
+    "403": _ErrorResponse("Forbidden", "The Origin or the Host is not allowed. With UNAUTHENTICATED: see 401."),
+    "404": _ErrorResponse("NotFound", "There is no such path, or no such incident."),
+    "405": _ErrorResponse("MethodNotAllowed", "Only GET, HEAD and OPTIONS are supported."),
+    "410": _ErrorResponse("Gone", "The requested time is too old; the message contains the oldest available time."),
+    "429": _ErrorResponse("TooManyRequests", "There were too many requests or invalid tokens from this address."),
+    "503": _ErrorResponse("Unavailable", "Too many requests of this kind are in progress; try again."),
 }
+"""By HTTP status."""
 _LICENSE = {"name": "MIT", "identifier": "MIT"}
-_RETRY_AFTER = {"Retry-After": {"description": "seconds", "schema": integer(1), "required": True}}
+_RETRY_AFTER = {"Retry-After": {"description": "seconds", "schema": integer(minimum=1), "required": True}}
 _ERROR_FIELDS = {
     "code": with_description(STRING, "identifies the kind of error"),
     "message": with_description(STRING, "the error, and how to correct it"),
@@ -57,6 +64,11 @@ class Parameter(Generic[T]):
     schema: Schema
     description: str
     parse: Callable[[str | None], T]
+
+    @property
+    def is_list(self) -> bool:
+        """Whether its value is a list, separated by commas."""
+        return "items" in self.schema
 
 
 @dataclass(frozen=True, slots=True)
@@ -83,39 +95,72 @@ class Operation:
 
 def openapi_document(operations: Sequence[Operation]) -> dict[str, Any]:
     """Return the document as JSON values."""
-    schemas = {name: schema for each in operations for name, schema in each.schemas.items()}
+    schemas = {**shared_schemas(), "Error": _ERROR}
+    for operation in operations:
+        schemas.update(operation.schemas)
     return {
         "openapi": "3.1.0",
         "info": {"title": "norikv-vizd", "version": __version__, "description": _DESCRIPTION, "license": _LICENSE},
         "servers": [{"url": "/"}],
+        # The empty alternative says that a daemon may need no token.
         "security": [{"token": []}, {}],
-        "paths": {each.path: {"get": _operation(each)} for each in operations},
+        "paths": {operation.path: {"get": _describe_operation(operation)} for operation in operations},
         "components": {
-            "schemas": {**shared_schemas(), "Error": _ERROR, **schemas},
-            "responses": {name: _error_response(status, text) for status, (name, text) in _ERRORS.items()},
+            "schemas": schemas,
+            "responses": {error.name: _error_response(status, error.description) for status, error in _ERRORS.items()},
             "securitySchemes": SECURITY_SCHEMES,
         },
     }
 
 
-def _operation(operation: Operation) -> dict[str, Any]:
-    content = operation.content or {"application/json": {"schema": ref(next(iter(operation.schemas)))}}
-    parameters = [_parameter(each, operation.path) for each in operation.parameters]
+def _describe_operation(operation: Operation) -> dict[str, Any]:
+    description: dict[str, Any] = {
+        "operationId": operation.name,
+        "summary": operation.summary,
+        "parameters": [_describe_parameter(parameter, operation) for parameter in operation.parameters],
+        "responses": _describe_responses(operation),
+    }
+    if not operation.requires_token:
+        description["security"] = []
+    return description
+
+
+def _describe_parameter(parameter: Parameter[Any], operation: Operation) -> dict[str, Any]:
+    description = {"name": parameter.name, "description": parameter.description, "schema": parameter.schema}
+    if _is_in_path(parameter, operation):
+        return description | {"in": "path", "required": True}
+    if parameter.is_list:
+        return description | {"in": "query", "style": "form", "explode": False}
+    return description | {"in": "query"}
+
+
+def _is_in_path(parameter: Parameter[Any], operation: Operation) -> bool:
+    return "{" + parameter.name + "}" in operation.path
+
+
+def _describe_responses(operation: Operation) -> dict[str, Any]:
+    content = operation.content
+    if content is None:
+        answer_schema = next(iter(operation.schemas))
+        content = {"application/json": {"schema": ref(answer_schema)}}
     responses: dict[str, Any] = {"200": {"description": operation.summary, "content": content}}
-    refusals = {"429", *operation.refusals, *(() if operation.failure else ("401", "403"))}
-    for status in sorted(refusals | {"400" for each in parameters if each["in"] == "query"}):
-        responses[status] = {"$ref": f"#/components/responses/{_ERRORS[status][0]}"}
+    for status in _error_statuses(operation):
+        responses[status] = {"$ref": f"#/components/responses/{_ERRORS[status].name}"}
     if operation.failure:
         responses["503"] = {"description": operation.failure, "content": content}
-    described = {"operationId": operation.name, "summary": operation.summary, "parameters": parameters}
-    return described | {"responses": responses} | ({} if operation.requires_token else {"security": []})
+    return responses
 
 
-def _parameter(parameter: Parameter[Any], path: str) -> dict[str, Any]:
-    described = {"name": parameter.name, "description": parameter.description, "schema": parameter.schema}
-    if f"{{{parameter.name}}}" in path:
-        return described | {"in": "path", "required": True}
-    return described | {"in": "query"} | ({"style": "form", "explode": False} if "items" in parameter.schema else {})
+def _error_statuses(operation: Operation) -> list[str]:
+    statuses = {"429", *operation.refusals}
+    # A health check needs no token, and may use any Host and Origin.
+    is_health_check = operation.failure is not None
+    if not is_health_check:
+        statuses |= {"401", "403"}
+    has_query = any(not _is_in_path(parameter, operation) for parameter in operation.parameters)
+    if has_query:
+        statuses.add("400")
+    return sorted(statuses)
 
 
 def _error_response(status: str, text: str) -> dict[str, Any]:

@@ -31,16 +31,19 @@ Schema = dict[str, Any]
 MAX_U64 = 2**64 - 1
 
 
-def integer(least: int = 0, most: int | None = MAX_U64) -> Schema:
-    """Return the schema of an integer; ``most=None`` means no upper limit."""
-    return {"type": "integer", "minimum": least} | ({} if most is None else {"maximum": most})
+def integer(minimum: int = 0, maximum: int | None = MAX_U64) -> Schema:
+    """Return the schema of an integer; ``maximum=None`` means no upper limit."""
+    schema: Schema = {"type": "integer", "minimum": minimum}
+    if maximum is not None:
+        schema["maximum"] = maximum
+    return schema
 
 
 BOOLEAN: Schema = {"type": "boolean"}
 STRING: Schema = {"type": "string"}
 NUMBER: Schema = {"type": "number"}
-COUNT = integer(most=None)
-U32 = integer(most=2**32 - 1)
+COUNT = integer(maximum=None)
+U32 = integer(maximum=2**32 - 1)
 MS = integer() | {"description": "milliseconds since the Unix epoch"}
 POSITION: Schema = {
     "type": "string",
@@ -56,9 +59,9 @@ def ref(name: str) -> Schema:
     return {"$ref": f"#/components/schemas/{name}"}
 
 
-def array(items: Schema, most: int | None = None) -> Schema:
-    """Return the schema of an array with at most ``most`` items."""
-    return {"type": "array", "items": items} | ({} if most is None else {"maxItems": most})
+def array(items: Schema) -> Schema:
+    """Return the schema of an array."""
+    return {"type": "array", "items": items}
 
 
 def nullable(schema: Schema) -> Schema:
@@ -83,4 +86,6 @@ def object_with(
     schema: Schema = {"type": "object", "properties": {**required, **(optional or {})}}
     if required:
         schema["required"] = list(required)
-    return with_description(schema, description) if description else schema
+    if description:
+        schema["description"] = description
+    return schema

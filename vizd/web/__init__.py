@@ -1,1 +1,5 @@
-"""The HTTP port: endpoints, WebSocket, access control and the built-in page."""
+"""The HTTP port: the API, the WebSocket and the built-in page.
+
+A request passes through ``http_channel``, which has the limits of connections, and ``site``, which checks access. Then
+it reaches one of the ``endpoints`` that ``routes`` lists, or opens a ``websocket``.
+"""

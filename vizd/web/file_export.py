@@ -1,13 +1,14 @@
 """Writes a time span of the log as an incident file, in slices that do not delay live windows.
 
-The log has no folds of earlier times, only the state. But coverage, verdicts and incidents contain their own history,
-so the file stores them as they are now, and its reader rewinds them to the end of the file. They come before the
-windows, so that an incomplete file has them, too.
+Folds are what the daemon computes from the log, and a keyframe is their saved content at one position. For earlier
+times, the log has keyframes only of the state. But coverage, verdicts and incidents contain their own history, so the
+file stores them as they are now, and its reader rewinds them to the end of the file. They come before the windows, so
+that an incomplete file has them, too.
 """
 
 from collections.abc import Awaitable, Callable, Iterable, Mapping
 from operator import attrgetter
-from typing import Any
+from typing import Any, NamedTuple
 
 from vizd.eventlog.keyframe import STATE
 from vizd.eventlog.window import Gap, PageLimits, Position, Window
@@ -19,6 +20,7 @@ from vizd.state.newest.view import View
 from vizd.state.timeline.fold import Timeline
 from vizd.stream.encoding import MESSAGEPACK
 from vizd.stream.gaps import gap_fields, trimmed_gap
+from vizd.stream.history import end_of_range
 from vizd.web.parts import DaemonParts
 
 __all__ = ["STATE_EVERY_EVENTS", "NoWindows", "write_file"]
@@ -30,10 +32,13 @@ STATE_EVERY_EVENTS = 100_000
 _MAX_ATTEMPTS = 5
 """The log may delete the oldest window while the state before it is computed."""
 _NODES_PER_SLICE = 50
+"""Of the coverage in the header."""
 _PAGE_LIMITS = PageLimits(windows=16, memory_bytes=48 * 1024)
 """Converted in one slice: about 3 ms."""
 _INDEX_WINDOWS = 200
+"""The maximum of one block, which windows without events would never fill."""
 _MARK_BYTES = 100
+"""The estimated size of a mark: a note in a window beside its events, such as that a node has connected."""
 
 
 class NoWindows(LookupError):
@@ -48,60 +53,110 @@ async def write_file(
     :param from_ms: ``None``: from the oldest window.
     :param to_ms: ``None``: until now.
     :param wait: is awaited before each slice.
+    :param url: the address of the daemon, for the header of the file.
     :raises NoWindows: nothing was written then.
     """
-    view, first_ms = await _find_beginning(parts, from_ms, to_ms, wait)
-    await _Export(parts, IncidentWriter(file), view, first_ms, wait).write(from_ms, to_ms, url)
+    start = await _find_start(parts, from_ms, to_ms, wait)
+    export = _Export(parts, IncidentWriter(file), start, wait)
+    await export.write(from_ms, to_ms, url)
 
 
-async def _find_beginning(parts: DaemonParts, from_ms: int | None, to_ms: int | None, wait: Wait) -> tuple[View, int]:
-    """Return the state before the first window, and the start of this window.
+class _Start(NamedTuple):
+    """The state before the first window of a file, and the start of that window."""
+
+    state: View
+    first_ms: int
+
+
+class _PackedWindow(NamedTuple):
+    """A window, and its events as the ``data`` of a batch in MessagePack; empty if it has none."""
+
+    window: Window
+    data: bytes
+
+
+async def _find_start(parts: DaemonParts, from_ms: int | None, to_ms: int | None, wait: Wait) -> _Start:
+    """Find the first window of the time span for which the log has the state before it.
 
     The oldest windows of a log can lack their keyframe, such as after a stop that was longer than the history. The
-    state before them is not known, so the file begins at the next keyframe.
+    state before them is not known, so the file starts at the next keyframe.
     """
     log = parts.log
     earliest = log.oldest
     for _ in range(_MAX_ATTEMPTS):
         await wait()
         position = max(log.position_before_ms(from_ms or 0), earliest, key=attrgetter("seq"))
-        end = log.head if to_ms is None else log.position_before_ms(to_ms)
+        end = end_of_range(log, to_ms)
         if position.seq >= end.seq:
             break
         try:
-            view = await parts.past_states.view_at(position)
+            state = await parts.past_states.view_at(position)
         except LookupError:
             earliest = log.next_keyframe_position(position) or earliest
             continue
         page = await log.read_page(position, end, lambda _: True, PageLimits(windows=1))
-        if page.gap is None or page.gap.reason != "trimmed":
-            return view, page.windows[0].start_ms if page.windows else position.end_ms or 0
+        if page.gap and page.gap.reason == "trimmed":
+            continue
+        if page.windows:
+            return _Start(state, page.windows[0].start_ms)
+        return _Start(state, position.end_ms or 0)
     raise NoWindows("the log has no window of this time span")
 
 
 class _Export:
-    """One file.
+    """Writes one file. Its windows are written in blocks: an index of some windows, followed by their events."""
 
-    :ivar _position: the position after the windows that were added.
-    """
-
-    def __init__(self, parts: DaemonParts, writer: IncidentWriter, state: View, first_ms: int, wait: Wait) -> None:
-        """:param state: the state before the first window, which starts at ``first_ms``."""
+    def __init__(self, parts: DaemonParts, writer: IncidentWriter, start: _Start, wait: Wait) -> None:
         self._parts = parts
         self._writer = writer
-        self._state = state
-        self._first_ms = first_ms
+        self._first_state = start.state
+        self._first_ms = start.first_ms
         self._wait = wait
-        self._position = self._before = self._state_position = state.position
         self._timeline = Timeline(parts.coverage)
-        self._block: list[tuple[Window, bytes]] = []
+        # The positions after the windows that were added, and of the newest state in the file.
+        self._position = start.state.position
+        self._state_position = start.state.position
+        # The windows that were added and are not written yet, and the position before them.
+        self._block: list[_PackedWindow] = []
         self._block_bytes = 0
+        self._block_start = start.state.position
 
     async def write(self, from_ms: int | None, to_ms: int | None, url: str) -> None:
-        parts, log, state = self._parts, self._parts.log, self._state
-        end = log.head if to_ms is None else log.position_before_ms(to_ms)
-        last_state = parts.past_states.current_view() if end == log.head else None
-        folds = self._current_folds(to_ms)
+        log = self._parts.log
+        # These are taken before the first wait, in which the log grows.
+        end = end_of_range(log, to_ms)
+        last_state = self._parts.past_states.current_view() if end == log.head else None
+        folds_position, folds = self._current_folds(to_ms)
+
+        await self._write_header(to_ms, url)
+        await self._add_first_state()
+        await self._add_keyframe(folds_position, folds)
+        if from_ms is not None:
+            gap = trimmed_gap(log, from_ms, self._first_ms)
+            if gap:
+                self._add_gap(gap)
+        begin_timeline(self._timeline, self._first_state, self._first_ms)
+        await self._add_windows(end)
+
+        if last_state is None:
+            await self._add_newer_state()
+        else:
+            await self._add_keyframe(last_state.position, {STATE: encode_view(last_state)})
+        # With the timeline, the reader of the file need not compute it from all windows.
+        await self._add_keyframe(end, self._timeline.keyframe(whole=True))
+        self._writer.end()
+
+    def _current_folds(self, to_ms: int | None) -> StoredFolds:
+        parts = self._parts
+        if parts.stored_folds is not None:
+            return parts.stored_folds
+        keyframes = parts.coverage.keyframe(), parts.insight.keyframe(), parts.incidents.keyframe(self._first_ms, to_ms)
+        return parts.log.head, dict(zip(FOLD_PARTS, keyframes, strict=True))
+
+    async def _write_header(self, to_ms: int | None, url: str) -> None:
+        parts = self._parts
+        state = self._first_state
+        is_exact = parts.file is None or parts.file.exact
         self._writer.begin(
             url=url,
             from_ms=self._first_ms,
@@ -110,31 +165,8 @@ class _Export:
             state_is_truncated=state.truncated,
             unknown=sorted(number for number, node in state.nodes.items() if not node.connected),
             coverage=await self._describe_coverage(self._first_ms, to_ms),
-            log=LogHeader(log.epoch, state.position, parts.settings, parts.file is None or parts.file.exact),
+            log=LogHeader(parts.log.epoch, before=state.position, settings=parts.settings, exact=is_exact),
         )
-        for part in state.slices():
-            await self._wait()
-            for event in MESSAGEPACK.events(part.fragments):
-                self._writer.add_state(event)
-        await self._add_keyframe(state.position, {STATE: encode_view(state)})
-        await self._add_keyframe(*folds)
-        if from_ms is not None and (gap := trimmed_gap(log, from_ms, self._first_ms)):
-            self._add_gap(gap)
-        begin_timeline(self._timeline, state, self._first_ms)
-        await self._add_windows(end)
-        if last_state is None:
-            await self._add_newer_state()
-        else:
-            await self._add_keyframe(last_state.position, {STATE: encode_view(last_state)})
-        await self._add_keyframe(end, self._timeline.keyframe(whole=True))  # So the reader need not compute it.
-        self._writer.end()
-
-    def _current_folds(self, to_ms: int | None) -> StoredFolds:
-        parts = self._parts
-        if parts.stored_folds is not None:
-            return parts.stored_folds
-        made = parts.coverage.keyframe(), parts.insight.keyframe(), parts.incidents.keyframe(self._first_ms, to_ms)
-        return parts.log.head, dict(zip(FOLD_PARTS, made, strict=True))
 
     async def _describe_coverage(self, from_ms: int, to_ms: int | None) -> dict[str, Any]:
         """Return the answer of ``/api/coverage`` for the time of the file."""
@@ -143,50 +175,70 @@ class _Export:
             nodes.append(node)
             if len(nodes) % _NODES_PER_SLICE == 0:
                 await self._wait()
-        return {"nodes": nodes} | ({"truncated": True} if self._parts.coverage.truncated else {})
+        if self._parts.coverage.truncated:
+            return {"nodes": nodes, "truncated": True}
+        return {"nodes": nodes}
+
+    async def _add_first_state(self) -> None:
+        """Write the state twice: as events, to replay the file, and as a keyframe, to open it."""
+        state = self._first_state
+        for entries in state.slices():
+            await self._wait()
+            for event in MESSAGEPACK.events(entries.fragments):
+                self._writer.add_state(event)
+        await self._add_keyframe(state.position, {STATE: encode_view(state)})
 
     async def _add_windows(self, end: Position) -> None:
         """Write the windows up to ``end``. Those that the log has deleted meanwhile are a gap."""
-        log, checked = self._parts.log, self._position
+        last_state_check = self._position
         while self._position.seq < end.seq:
             await self._wait()
-            page = await log.read_page(self._position, end, lambda _: True, _PAGE_LIMITS)
+            page = await self._parts.log.read_page(self._position, end, lambda _: True, _PAGE_LIMITS)
             if page.gap:
                 self._add_gap(page.gap)
-                self._position = _before(page.windows[0]) if page.windows else page.position
+                if page.windows:
+                    self._position = _position_before(page.windows[0])
             for window in page.windows:
                 self._add_window(window)
             self._position = page.position
-            if page.gap or self._position.total_events - checked.total_events >= STATE_EVERY_EVENTS:
-                checked = self._position
+
+            events_since_check = self._position.total_events - last_state_check.total_events
+            if page.gap or events_since_check >= STATE_EVERY_EVENTS:
+                last_state_check = self._position
                 await self._add_newer_state()
         self._write_block()
 
     def _add_window(self, window: Window) -> None:
-        packed = b""
+        data = b""
         if window.types:
             events = MESSAGEPACK.events(window.fragments)
-            packed = MESSAGEPACK.data(window.start_ms, window.end_ms, events, window.counts)
+            data = MESSAGEPACK.data(window.start_ms, window.end_ms, events, window.counts)
         self._timeline.fold(window)
         if not self._block:
-            self._before = self._position
+            self._block_start = self._position
         self._position = window.position
-        self._block.append((window, packed))
-        self._block_bytes += len(packed) + _MARK_BYTES * len(window.marks)
+        self._block.append(_PackedWindow(window, data))
+        self._block_bytes += len(data) + _MARK_BYTES * len(window.marks)
         if self._block_bytes >= CHUNK_BYTES or len(self._block) >= _INDEX_WINDOWS:
             self._write_block()
 
     def _write_block(self) -> None:
-        block, self._block, self._block_bytes = self._block, [], 0
+        block = self._block
         if not block:
             return
-        windows = [window for window, _ in block]
-        events = windows[-1].position.total_events - self._before.total_events
-        span = {"from_ms": windows[0].start_ms, "to_ms": windows[-1].end_ms, "events": events}
-        self._writer.add_chunk("index", [Index.of(self._before, windows)], **span)
-        for window, packed in block:
-            if packed:
-                self._writer.add_window(packed, window.start_ms, window.end_ms, sum(window.counts))
+        self._block = []
+        self._block_bytes = 0
+        windows = [packed.window for packed in block]
+        self._writer.add_chunk(
+            "index",
+            [Index.of(self._block_start, windows)],
+            from_ms=windows[0].start_ms,
+            to_ms=windows[-1].end_ms,
+            events=windows[-1].position.total_events - self._block_start.total_events,
+        )
+        for window, data in block:
+            if data:
+                self._writer.add_window(data, window.start_ms, window.end_ms, sum(window.counts))
         self._writer.flush()
 
     def _add_gap(self, gap: Gap) -> None:
@@ -203,19 +255,22 @@ class _Export:
             self._state_position = keyframe.position
             await self._add_keyframe(keyframe.position, {STATE: keyframe.pieces()})
 
-    async def _add_keyframe(self, position: Position, parts: Mapping[str, Iterable[bytes]]) -> None:
-        items, size = list[Piece](), 0
-        for part, piece in ((part, piece) for part, pieces in parts.items() for piece in pieces):
-            items.append(Piece(position, part, piece))
-            size += len(piece)
-            if size >= CHUNK_BYTES:
-                self._writer.add_chunk("keyframe", items)
-                items, size = [], 0
-            await self._wait()
+    async def _add_keyframe(self, position: Position, pieces_by_part: Mapping[str, Iterable[bytes]]) -> None:
+        items: list[Piece] = []
+        size_bytes = 0
+        for part, pieces in pieces_by_part.items():
+            for piece in pieces:
+                items.append(Piece(position, part, piece))
+                size_bytes += len(piece)
+                if size_bytes >= CHUNK_BYTES:
+                    self._writer.add_chunk("keyframe", items)
+                    items = []
+                    size_bytes = 0
+                await self._wait()
         if items:
             self._writer.add_chunk("keyframe", items)
 
 
-def _before(window: Window) -> Position:
+def _position_before(window: Window) -> Position:
     """Return the position before a window that follows a gap. The end of the window before it is not known."""
     return Position(window.seq - 1, window.position.total_events - sum(window.counts), window.start_ms)

@@ -40,18 +40,21 @@ MAX_INVALID_ESCAPES = 1_024
 Further ones are replaced by ``^``. No valid path or value contains either character, so the answer is the same."""
 REQUESTS_PER_ITERATION = 16
 """Started in one reactor iteration, for all connections together: at most about 5 ms of small answers."""
+SPARE_CONNECTIONS = 256
+"""In addition to ``--max-clients``: a browser opens up to six, and a health check must always get one."""
 
 _TLS_HANDSHAKE = b"\x16"
 """The first byte of a client that uses TLS."""
 _INVALID_ESCAPE = re.compile(rb"%(?![0-9A-Fa-f]{2})")
-_ABSOLUTE_TARGET = re.compile(rb"https?://([^/?#]*)([^#]*)(?:#.*)?", re.IGNORECASE | re.DOTALL)
+_ABSOLUTE_TARGET = re.compile(rb"https?://(?P<host>[^/?#]*)(?P<path>[^#]*)(?:#.*)?", re.IGNORECASE | re.DOTALL)
 """The form of a request target that clients of HTTP proxies send."""
 
 
 class HttpConnection(HTTPChannel):
-    """An HTTP connection. Its timeouts begin with the request, so that single bytes do not keep it open."""
+    """An HTTP connection. Its timeouts start with the request, so that single bytes do not keep it open."""
 
-    MAX_LENGTH = totalHeadersSize = MAX_HEADER_BYTES
+    MAX_LENGTH = MAX_HEADER_BYTES
+    totalHeadersSize = MAX_HEADER_BYTES
 
     # Twisted would log a line for each connection that times out, and there may be thousands.
     _log = Logger(observer=LogPublisher())
@@ -70,6 +73,7 @@ class HttpConnection(HTTPChannel):
             self._send_error(b"503 Service Unavailable\r\nRetry-After: 5")
 
     def close_immediately(self) -> None:
+        """Close the connection without an answer, and drop what it has not sent."""
         self.transport.abortConnection()
 
     def release_to_websocket(self) -> None:
@@ -81,7 +85,8 @@ class HttpConnection(HTTPChannel):
             return
         if self._is_new:
             self._is_new = False
-            if data.startswith(_TLS_HANDSHAKE):  # It has no line end, so the client would wait for the timeout.
+            # A TLS handshake on a port without TLS has no line end, so the client would wait for the timeout.
+            if data.startswith(_TLS_HANDSHAKE):
                 self._respondToBadRequestAndDisconnect()
                 return
         if self._is_idle:
@@ -92,7 +97,7 @@ class HttpConnection(HTTPChannel):
 
     def lineReceived(self, line: bytes) -> None:
         # Folded headers are obsolete, and thousands of folded lines are slow to join.
-        if line[:1] in (b" ", b"\t"):
+        if line.startswith((b" ", b"\t")):
             self._respondToBadRequestAndDisconnect()
         else:
             super().lineReceived(line)
@@ -120,9 +125,10 @@ class HttpConnection(HTTPChannel):
         super().allContentReceived()
 
     def checkPersistence(self, request: Any, version: bytes) -> bool:
-        """Return whether the connection stays open. Twisted reads only the first ``TrackedConnection`` header."""
-        options = b",".join(request.requestHeaders.getRawHeaders(b"Connection", [])).lower().split(b",")
-        if b"close" in (each.strip() for each in options):
+        """Return whether the connection stays open. Twisted reads only the first ``Connection`` header."""
+        values = request.requestHeaders.getRawHeaders(b"Connection", [])
+        options = b",".join(values).lower().split(b",")
+        if any(option.strip() == b"close" for option in options):
             request.responseHeaders.setRawHeaders(b"Connection", [b"close"])
             return False
         return bool(super().checkPersistence(request, version))
@@ -166,15 +172,16 @@ class BoundedRequest(Request):
 
     def requestReceived(self, command: bytes, path: bytes, version: bytes) -> None:
         """Start the request when the iteration limit allows it."""
-        if excess := next(islice(_INVALID_ESCAPE.finditer(path), MAX_INVALID_ESCAPES, None), None):
-            path = path[: excess.start()] + _INVALID_ESCAPE.sub(b"^", path[excess.start() :])
+        path = _limit_invalid_escapes(path)
         absolute = _ABSOLUTE_TARGET.fullmatch(path)
-        if absolute:  # Its host replaces the Host header (RFC 9112, 3.2.2).
-            self.requestHeaders.setRawHeaders(b"Host", [absolute[1]])
-            path = absolute[2] if absolute[2].startswith(b"/") else b"/" + absolute[2]
-        if path.count(b"&") + path.count(b";") >= MAX_PARAMETERS:
+        if absolute:
+            # Its host replaces the Host header (RFC 9112, 3.2.2).
+            self.requestHeaders.setRawHeaders(b"Host", [absolute["host"]])
+            path = b"/" + absolute["path"].removeprefix(b"/")
+        separator_count = path.count(b"&") + path.count(b";")
+        if separator_count >= MAX_PARAMETERS:
             self.has_too_many_parameters = True
-            path = path.partition(b"?")[0]
+            path, _, _ = path.partition(b"?")
         self.channel.site.request_limit.call_when_allowed(lambda: self._start_processing(command, path, version))
 
     def write(self, data: bytes) -> None:
@@ -194,12 +201,19 @@ class BoundedRequest(Request):
             self.responseHeaders.removeHeader(b"Content-Length")
 
     def _start_processing(self, command: bytes, path: bytes, version: bytes) -> None:
-        if self.channel is not None:  # The client may have disconnected meanwhile.
+        # The client may have disconnected meanwhile.
+        if self.channel is not None:
             super().requestReceived(command, path, version)
 
 
-SPARE_CONNECTIONS = 256
-"""In addition to ``--max-clients``: a browser opens up to six, and a health check must always get one."""
+def _limit_invalid_escapes(target: bytes) -> bytes:
+    """Return the request target with ``^`` for all invalid escapes after the first ``MAX_INVALID_ESCAPES``."""
+    excess_escapes = islice(_INVALID_ESCAPE.finditer(target), MAX_INVALID_ESCAPES, None)
+    first_excess = next(excess_escapes, None)
+    if first_excess is None:
+        return target
+    start = first_excess.start()
+    return target[:start] + _INVALID_ESCAPE.sub(b"^", target[start:])
 
 
 class TrackedConnection(Protocol):
@@ -210,7 +224,7 @@ class TrackedConnection(Protocol):
 
 
 class Connections:
-    """When there are too many connections, the one that has waited longest for its client is closed.
+    """The open HTTP connections. When there are too many, the one that has waited longest for its client is closed.
 
     It may wait for a TLS handshake, a request or the rest of one. Connections on which the daemon is answering are not
     closed. So connections of clients that send nothing displace each other, and a client that sends its request
@@ -224,7 +238,8 @@ class Connections:
         """
         self._max_connections = max_connections
         self._refusals = refusals
-        self._waiting: dict[TrackedConnection, None] = {}  # The one that has waited longest is first.
+        # An ordered set: the one that has waited longest is first.
+        self._waiting: dict[TrackedConnection, None] = {}
         self._answering: set[TrackedConnection] = set()
 
     def __len__(self) -> int:

@@ -30,16 +30,20 @@ __all__ = ["DaemonParts"]
 class DaemonParts:
     """Each endpoint receives this object, and reads what it needs.
 
+    The fields from ``coverage`` to ``availability`` are folds: what the daemon has computed from the log.
+
     :ivar position_text: returns a position as the text that clients use.
     :ivar wall_ms: returns the wall clock, in milliseconds since the Unix epoch.
     :ivar present: whether the results of the folds are old, and the silences.
     :ivar health: returns the HTTP status and the body of ``/health``.
     :ivar ready: the same for ``/ready``.
+    :ivar stats: returns the body of ``/api/stats``.
     :ivar metrics: returns a content type and a body: OpenMetrics if its argument is true, else Prometheus text.
     :ivar sessions: what the WebSocket clients share.
     :ivar settings: the options that an incident file stores.
     :ivar file: ``None`` unless the log is that of a file.
     :ivar stored_folds: the folds as that file stores them. Rewound folds cannot make keyframes.
+    :ivar archive: ``None``: the daemon has none.
     """
 
     admission: Admission
@@ -73,14 +77,20 @@ class DaemonParts:
 
     def stale_field(self) -> dict[str, Any]:
         """Return the field ``stale`` of an answer while the log stores no new events, or else no field."""
-        return {} if self.present.stale is None else {"stale": self.present.stale}
+        if self.present.stale is None:
+            return {}
+        return {"stale": self.present.stale}
 
     def outside_field(self, from_ms: int | None, to_ms: int | None) -> dict[str, Any]:
         """Return the field ``outside`` of an answer if a time range lies wholly outside the log, or else no field."""
         if from_ms is None and to_ms is None:
             return {}
         now_ms = self.now_ms()
-        oldest_ms = now_ms if self.log.oldest_start_ms is None else self.log.oldest_start_ms
-        if (from_ms or 0) <= now_ms and (to_ms is None or to_ms >= oldest_ms):
+        oldest_ms = self.log.oldest_start_ms
+        if oldest_ms is None:
+            oldest_ms = now_ms
+        is_in_future = from_ms is not None and from_ms > now_ms
+        is_before_log = to_ms is not None and to_ms < oldest_ms
+        if not (is_in_future or is_before_log):
             return {}
         return {"outside": {"from_ms": from_ms, "to_ms": to_ms, "stored_from_ms": oldest_ms, "stored_to_ms": now_ms}}

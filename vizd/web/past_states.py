@@ -1,8 +1,8 @@
 """The state at any position of the log.
 
-At the head it is available immediately. Elsewhere a keyframe is restored and the windows after it are folded, one page
-in each reactor iteration. Only one state is computed at a time, because each needs the memory of a whole state. The
-newest ones are kept for further requests.
+At the head it is available immediately. Elsewhere it is restored from a keyframe, a saved state of an earlier position,
+and the windows after that are applied to it, one page in each reactor iteration. Only one state is computed at a time,
+because each needs the memory of a whole state. The newest ones are kept for further requests.
 """
 
 from collections import OrderedDict
@@ -59,36 +59,37 @@ class PastStates:
 
         :raises LookupError: the log has deleted this position.
         """
+        # A state that is available does not wait for the lock.
         view = self._find_view(position)
-        if view is not None:  # Requests for the current state do not wait for past ones.
+        if view is not None:
             return view
         self.pending_count += 1
         try:
-            await self._lock.acquire()
-            try:
-                return self._find_view(position) or await self._compute_and_keep_view(position)
-            finally:
-                self._lock.release()
+            async with self._lock:
+                # Another request may have computed it meanwhile.
+                view = self._find_view(position)
+                if view is None:
+                    view = await self._compute_view(position)
+                    self._keep_view(position, view)
+                return view
         finally:
             self.pending_count -= 1
 
     def _find_view(self, position: Position) -> View | None:
         """Return the state if no window has to be folded for it."""
-        return (
-            self.current_view()
-            if position.seq == self._current_projection.position.seq
-            else self._kept_views.get(position.seq)
-        )
+        if position.seq == self._current_projection.position.seq:
+            return self.current_view()
+        return self._kept_views.get(position.seq)
 
-    async def _compute_and_keep_view(self, position: Position) -> View:
-        view = self._kept_views[position.seq] = await self._compute_view(position)
+    def _keep_view(self, position: Position, view: View) -> None:
+        self._kept_views[position.seq] = view
         if len(self._kept_views) > MAX_KEPT_VIEWS:
             self._kept_views.popitem(last=False)
-        return view
 
     async def _compute_view(self, position: Position) -> View:
         projection = self._create_empty_projection()
         keyframe = await self._log.read_keyframe(position)
+        # Before the first window, the state is empty.
         if keyframe.position.seq:
             for _ in restore_projection(projection, keyframe.pieces()):
                 await self._read_scheduler.schedule_read()

@@ -1,4 +1,4 @@
-"""Declares and parses query parameters, and the headers in which a client lists what it accepts.
+"""Declares and parses query parameters. The common ones are declared here, with the fields that answers share.
 
 Unknown parameters are ignored, like unknown keys of messages, so that a newer client works with an older daemon.
 """
@@ -24,55 +24,53 @@ from vizd.schema.schema import (
 )
 from vizd.stream.filter import Filter, ids_from_text
 
-__all__ = [
-    "AT",
-    "FILTER",
-    "FROM",
-    "NODES",
-    "OUTSIDE",
-    "STALE",
-    "SHARDS",
-    "TO",
-    "Query",
-    "accepts_gzip",
-    "flag",
-    "instant",
-    "number",
-    "parse_weights",
-]
+__all__ = ["AT", "FILTER", "FROM", "NODES", "OUTSIDE", "STALE", "SHARDS", "TO", "Query", "flag", "instant", "number"]
 
 T = TypeVar("T")
 
+_MAX_DIGITS = len(str(MAX_U64))
+_TEN_DIGITS = range(10**9, 10**10)
+
 
 def number(
-    name: str, description: str, expected: str = "", least: int = 0, most: int = MAX_U64
+    name: str, description: str, expected: str = "", minimum: int = 0, maximum: int = MAX_U64
 ) -> Parameter[int | None]:
     """Declare a whole number; ``None`` if it is not given.
 
     :param expected: describes valid values in an error.
     """
+    if not expected:
+        expected = f"a number of {minimum} or more"
 
     def parse(text: str | None) -> int | None:
         if text is None:
             return None
-        if not (text.isascii() and text.isdigit() and len(text) <= 20 and least <= int(text) <= most):
-            raise ValueError(f"{name}: {text[:40]!r} is wrong: use {expected or f'a number of {least} or more'}")
+        is_number = text.isascii() and text.isdigit() and len(text) <= _MAX_DIGITS
+        if not is_number or not minimum <= int(text) <= maximum:
+            raise ValueError(f"{name}: {text[:40]!r} is wrong: use {expected}")
         return int(text)
 
-    return Parameter(name, integer(least, most), description, parse)
+    return Parameter(name, integer(minimum, maximum), description, parse)
 
 
 def instant(name: str, remark: str = "") -> Parameter[int | None]:
-    """Declare a time in milliseconds since the Unix epoch, or in seconds if it has ten digits."""
+    """Declare a time in milliseconds since the Unix epoch, or in seconds if it has ten digits.
+
+    :param remark: is appended to the description.
+    """
     unit = "milliseconds since the Unix epoch"
     description = f"{unit}, or seconds with ten digits"
-    plain = number(name, f"{description}; {remark}" if remark else description, f"{unit}, such as 1765000000000")
+    if remark:
+        description += f"; {remark}"
+    as_number = number(name, description, expected=f"{unit}, such as 1765000000000")
 
     def parse(text: str | None) -> int | None:
-        value = plain.parse(text)
-        return value * 1_000 if value is not None and 10**9 <= value < 10**10 else value
+        value = as_number.parse(text)
+        if value is not None and value in _TEN_DIGITS:
+            return value * 1_000
+        return value
 
-    return replace(plain, parse=parse)
+    return replace(as_number, parse=parse)
 
 
 def flag(name: str, description: str) -> Parameter[bool]:
@@ -88,15 +86,36 @@ def flag(name: str, description: str) -> Parameter[bool]:
 
 
 def _ids(name: str, description: str) -> Parameter[list[int]]:
+    """Declare a list of nodes or shards; empty if it is not given."""
     return Parameter(name, array(U32), description, lambda text: ids_from_text(name, text or ""))
 
 
-def _names(text: str | None) -> list[str]:
-    return [name for each in (text or "").split(",") if (name := each.strip())]
+def _parse_names(text: str | None) -> list[str]:
+    names = [name.strip() for name in (text or "").split(",")]
+    return [name for name in names if name]
 
 
-FROM, TO = instant("from", "not after `to`"), instant("to", "not part of the range")
-_FROM_AS_GIVEN, _TO_AS_GIVEN = number("from", ""), number("to", "")
+def _type_names() -> list[str]:
+    """Return the usual spellings of the event types, each once."""
+    names = [event_type.name for event_type in TYPES]
+    names += [event_type.name.lower() for event_type in TYPES]
+    names += [event_type.count_name for event_type in TYPES]
+    return list(dict.fromkeys(names))
+
+
+AT = instant("at", "a time in the future means now")
+FROM = instant("from", "not after `to`")
+TO = instant("to", "not part of the range")
+_FROM_AS_GIVEN = number("from", "")
+_TO_AS_GIVEN = number("to", "")
+
+_TYPES = Parameter(
+    "types", array(string_enum(_type_names())), "only events of these types, in upper or lower case", _parse_names
+)
+NODES = _ids("nodes", "only events about these nodes")
+SHARDS = _ids("shards", "only events of these shards, and events without a shard")
+FILTER = (_TYPES, NODES, SHARDS)
+
 OUTSIDE = {
     "outside": object_with(
         {"from_ms": nullable(MS), "to_ms": nullable(MS), "stored_from_ms": MS, "stored_to_ms": MS},
@@ -106,17 +125,6 @@ OUTSIDE = {
 """An optional field of each answer about a time range."""
 STALE = {"stale": schema_of(Stale, "only while the daemon stores no new events")}
 """An optional field of each answer that is made from the folds."""
-AT = instant("at", "a time in the future means now")
-_TYPE_NAMES = [each.name for each in TYPES]
-_ACCEPTED_TYPES = list(
-    dict.fromkeys([*_TYPE_NAMES, *map(str.lower, _TYPE_NAMES), *(each.count_name for each in TYPES)])
-)
-_TYPES = Parameter(
-    "types", array(string_enum(_ACCEPTED_TYPES)), "only events of these types, in upper or lower case", _names
-)
-NODES = _ids("nodes", "only events about these nodes")
-SHARDS = _ids("shards", "only events of these shards, and events without a shard")
-FILTER = (_TYPES, NODES, SHARDS)
 
 
 class Query:
@@ -126,64 +134,33 @@ class Query:
     """
 
     def __init__(self, arguments: Mapping[bytes, list[bytes]], declared: Sequence[Parameter[Any]]) -> None:
-        self._values = {each.name: arguments.get(each.name.encode()) for each in declared}
+        self._values = {parameter.name: arguments.get(parameter.name.encode()) for parameter in declared}
 
     def __getitem__(self, parameter: Parameter[T]) -> T:
         values = self._values[parameter.name]
         if not values:
             return parameter.parse(None)
-        text = b",".join(values) if "items" in parameter.schema else values[-1]
+        text = b",".join(values) if parameter.is_list else values[-1]
         return parameter.parse(text.decode("utf-8", "replace").strip())
 
     def range_ms(self) -> tuple[int | None, int | None]:
-        """Return ``FROM`` and ``TO``."""
-        from_ms, to_ms = self[FROM], self[TO]
-        if from_ms is not None and to_ms is not None and from_ms > to_ms:
-            # Older versions accept seconds with a later `to` in milliseconds, because they read them as in 1970.
-            if self[_FROM_AS_GIVEN] != from_ms and self[_TO_AS_GIVEN] == to_ms >= from_ms // 1_000:
-                return from_ms, from_ms
-            raise ValueError(f"from: {from_ms} is after to, {to_ms}: use a from that is not after to")
-        return from_ms, to_ms
+        """Return ``FROM`` and ``TO``.
+
+        :raises ValueError: the range ends before it starts.
+        """
+        from_ms = self[FROM]
+        to_ms = self[TO]
+        if from_ms is None or to_ms is None or from_ms <= to_ms:
+            return from_ms, to_ms
+
+        # Older versions read every number as milliseconds. A request that they accepted must not become an error, so
+        # its range is empty if only the conversion of seconds has put `from` after `to`.
+        is_from_in_seconds = self[_FROM_AS_GIVEN] != from_ms
+        is_to_in_ms = self[_TO_AS_GIVEN] == to_ms
+        if is_from_in_seconds and is_to_in_ms and from_ms // 1_000 <= to_ms:
+            return from_ms, from_ms
+        raise ValueError(f"from: {from_ms} is after to, {to_ms}: use a from that is not after to")
 
     def filter(self) -> Filter:
         """Return the filter from the parameters ``FILTER``."""
         return Filter.of(self[_TYPES], self[NODES], self[SHARDS])
-
-
-MAX_READ_BYTES = 2_048
-"""Browsers and Prometheus send less than 400. Entries after these bytes are ignored: 128 KiB would take 0.1 s."""
-
-
-def parse_weights(values: Sequence[bytes]) -> dict[bytes, float]:
-    """Return the weight of each entry, in lower case. 0 means that the client does not accept it.
-
-    Entries that differ only in their parameters, such as a version, have the highest of their weights.
-
-    :param values: all values of the header.
-    """
-    weights: dict[bytes, float] = {}
-    text = b",".join(values)
-    if len(text) > MAX_READ_BYTES:
-        text = text[:MAX_READ_BYTES].rpartition(b",")[0]
-    for entry in text.split(b","):
-        name, *parameters = (part.strip().lower() for part in entry.split(b";"))
-        if name:
-            weight = next((_parse_weight(each) for each in parameters if each.startswith(b"q=")), 1.0)
-            weights[name] = max(weights.get(name, 0.0), weight)
-    return weights
-
-
-def _parse_weight(parameter: bytes) -> float:
-    try:
-        return float(parameter[2:])
-    except ValueError:
-        return 0.0
-
-
-def accepts_gzip(accept_encoding: Sequence[bytes]) -> bool:
-    """Return whether a client accepts gzip.
-
-    :param accept_encoding: the values of its ``Accept-Encoding`` headers.
-    """
-    weights = parse_weights(accept_encoding)
-    return weights.get(b"gzip", weights.get(b"*", 0.0)) > 0

@@ -1,6 +1,9 @@
-"""The base classes of the API's endpoints, and long answers that are written as fast as the client reads."""
+"""The base classes of the API's endpoints, and long answers that are written as fast as the client reads.
 
-from collections.abc import Coroutine, Iterable, Iterator
+A long answer is made in slices: pieces of its body that are quick enough for one reactor iteration.
+"""
+
+from collections.abc import Callable, Coroutine, Iterable, Iterator
 from itertools import islice
 from typing import Any, ClassVar, cast
 
@@ -13,6 +16,7 @@ from twisted.web.server import NOT_DONE_YET, Request
 from zope.interface import implementer
 
 from vizd.schema.openapi import Operation
+from vizd.web.admission import Refused
 from vizd.web.http_channel import HttpConnection
 from vizd.web.parts import DaemonParts
 from vizd.web.query import FROM, Query
@@ -21,16 +25,23 @@ from vizd.web.site import Endpoint
 from vizd.web.tcp_progress import INACTIVITY_TIMEOUT_S, acknowledged_bytes, socket_of
 
 __all__ = [
+    "BUSY_RETRY_S",
     "ApiEndpoint",
     "PacedEndpoint",
     "PacedResponse",
     "SlicedEndpoint",
     "json_items",
+    "last_fields",
     "with_fields",
     "write_slices",
 ]
 
 CHECK_EVERY_S = 10.0
+"""How often a full socket is checked for progress: several times within ``INACTIVITY_TIMEOUT_S``."""
+BUSY_RETRY_S = 1
+"""The ``Retry-After`` of a request that is refused because too many of its kind are in progress."""
+
+_Answering = Coroutine[Deferred[None], Any, None]
 
 
 @implementer(IPushProducer)
@@ -41,6 +52,7 @@ class PacedResponse:
         self._urgency = urgency
         self._request = request
         self._read_scheduler = read_scheduler
+        # While the socket is full: fires when it accepts data again.
         self._resumed: Deferred[None] | None = None
         self._acknowledged_bytes: int | None = None
         self._stalled_s = 0.0
@@ -53,13 +65,15 @@ class PacedResponse:
         """The socket is full."""
         if self._resumed is None:
             self._resumed = Deferred()
-            self._acknowledged_bytes, self._stalled_s = self._read_acknowledged_bytes(), 0.0
+            self._acknowledged_bytes = self._read_acknowledged_bytes()
+            self._stalled_s = 0.0
             self._check_loop.start(CHECK_EVERY_S, now=False)
 
     def resumeProducing(self) -> None:
         """The socket accepts data again."""
         self._stop_checks()
-        resumed, self._resumed = self._resumed, None
+        resumed = self._resumed
+        self._resumed = None
         if resumed is not None:
             resumed.callback(None)
 
@@ -72,15 +86,21 @@ class PacedResponse:
 
     def _read_acknowledged_bytes(self) -> int | None:
         connection = socket_of(self._request.channel.transport)
-        return None if connection is None else acknowledged_bytes(connection)
+        if connection is None:
+            return None
+        return acknowledged_bytes(connection)
 
     def _check_progress(self) -> None:
         """Close the connection if the client has acknowledged nothing for ``INACTIVITY_TIMEOUT_S``.
 
         This is only called while the socket is full, which can take long on a slow connection.
         """
-        before, self._acknowledged_bytes = self._acknowledged_bytes, self._read_acknowledged_bytes()
-        self._stalled_s = self._stalled_s + CHECK_EVERY_S if self._acknowledged_bytes == before else 0.0
+        acknowledged = self._read_acknowledged_bytes()
+        if acknowledged != self._acknowledged_bytes:
+            self._acknowledged_bytes = acknowledged
+            self._stalled_s = 0.0
+            return
+        self._stalled_s += CHECK_EVERY_S
         if self._stalled_s >= INACTIVITY_TIMEOUT_S:
             self._stop_checks()
             cast(HttpConnection, self._request.channel).close_immediately()
@@ -106,6 +126,7 @@ class PacedResponse:
 class ApiEndpoint(Endpoint):
     """An endpoint that declares its path, parameters and answer. ``routes`` lists them.
 
+    :cvar operation: this declaration.
     :cvar is_compressed: its answers are compressed if the client accepts this.
     """
 
@@ -135,11 +156,22 @@ class PacedEndpoint(ApiEndpoint):
             return False
         return True
 
-    def run_response(self, request: Request, answering: Coroutine[Deferred[None], Any, None]) -> Deferred[None]:
+    def run_response(self, request: Request, answering: _Answering) -> Deferred[None]:
         """Run ``answering`` until it ends or the client disconnects. The result then fires, always without an error."""
         running = ensureDeferred(answering)
         request.notifyFinish().addErrback(lambda _: running.cancel())
         return running.addErrback(self._on_error, request)
+
+    def run_in_read_slot(self, request: Request, answer: Callable[[], _Answering]) -> None:
+        """Run ``answer`` like ``run_response``, and meanwhile hold one of the slots for reading the log.
+
+        :raises Refused: 503: all slots are taken.
+        """
+        slots = self.parts.read_slots
+        if not slots.take_slot():
+            raise Refused(503, "busy", f"{slots.MAX} histories are being read: try again", BUSY_RETRY_S)
+        finished = self.run_response(request, answer())
+        finished.addBoth(lambda _: slots.release_slot())
 
     def _on_error(self, failure: Failure, request: Request) -> None:
         """Close the connection: after the status 200 there is no other way to report an error."""
@@ -159,22 +191,31 @@ async def write_slices(paced: PacedResponse, slices: Iterator[bytes]) -> None:
 
 def json_items(items: Iterable[Any], per_slice: int = 1) -> Iterator[bytes]:
     """Yield the items of a JSON array in slices, without the brackets. A slice should take less than 1 ms."""
-    remaining, separator = iter(items), b""
-    while some := list(islice(remaining, per_slice)):
-        yield separator + msgspec.json.encode(some)[1:-1]
+    remaining = iter(items)
+    separator = b""
+    while next_items := list(islice(remaining, per_slice)):
+        encoded_array = msgspec.json.encode(next_items)
+        yield separator + encoded_array[1:-1]
         separator = b","
 
 
+def last_fields(fields: dict[str, Any]) -> bytes:
+    """Return the end of a JSON object that has fields already: a comma, these fields, and the closing brace."""
+    return b"," + msgspec.json.encode(fields).removeprefix(b"{")
+
+
 def with_fields(fields: dict[str, Any], slices: Iterator[bytes]) -> Iterator[bytes]:
-    """Yield the slices of a JSON object that is not empty, with further fields at its beginning, if there are any."""
+    """Yield the slices of a JSON object that is not empty, with further fields at its start, if there are any."""
     if fields:
-        yield msgspec.json.encode(fields)[:-1] + b"," + next(filter(None, slices))[1:]
+        first_slice = next(text for text in slices if text)
+        yield msgspec.json.encode(fields).removesuffix(b"}") + b"," + first_slice.removeprefix(b"{")
     yield from slices
 
 
 class SlicedEndpoint(PacedEndpoint):
-    """An endpoint whose answer depends only on the query. ``STALE`` is added to it, and ``OUTSIDE`` if it has a time
-    range.
+    """An endpoint whose answer is a JSON object that depends only on the query.
+
+    This class adds the field ``stale`` to the answer and, if the query has a time range, the field ``outside``.
     """
 
     def slices(self, query: Query) -> Iterator[bytes]:

@@ -24,7 +24,7 @@ from vizd.web.endpoints.static_files import page_files
 from vizd.web.parts import DaemonParts
 from vizd.web.responses import ApiEndpoint
 from vizd.web.site import Root, send_body, with_gzip
-from vizd.web.websocket.protocol import EventsEndpoint
+from vizd.web.websocket.endpoint import EventsEndpoint
 
 __all__ = ["ENDPOINTS", "asyncapi", "create_root", "openapi"]
 
@@ -34,7 +34,8 @@ _PAGE = Operation("/", "page", "The built-in page", content={"text/html": {"sche
 
 def openapi() -> dict[str, Any]:
     """Return the OpenAPI document of the HTTP interface."""
-    return openapi_document([*(each.operation for each in ENDPOINTS), _PAGE])
+    operations = [endpoint.operation for endpoint in ENDPOINTS]
+    return openapi_document([*operations, _PAGE])
 
 
 def asyncapi() -> dict[str, Any]:
@@ -92,12 +93,16 @@ ENDPOINTS: tuple[type[ApiEndpoint], ...] = (
 
 def create_root(parts: DaemonParts, archived: archive.OpenedFiles | None = None) -> Root:
     """Return the root resource with the page, all endpoints, the WebSocket, and the files of the archive."""
-    root, page = Root(parts.admission), page_files(parts.admission)
+    root = Root(parts.admission)
+    page = page_files(parts.admission)
     if archived is not None:
         root.add_folder(archive.PREFIX, archive.ArchiveEndpoint(parts.admission, archived, page))
     for path, file in page.items():
         root.add_endpoint(path, file)
-    endpoints: list[type[ApiEndpoint]] = [*ENDPOINTS, EventsEndpoint]
-    for each in endpoints:
-        root.add_endpoint(each.operation.path, with_gzip(each(parts)) if each.is_compressed else each(parts))
+
+    endpoint_classes: list[type[ApiEndpoint]] = [*ENDPOINTS, EventsEndpoint]
+    for endpoint_class in endpoint_classes:
+        endpoint = endpoint_class(parts)
+        resource = with_gzip(endpoint) if endpoint.is_compressed else endpoint
+        root.add_endpoint(endpoint.operation.path, resource)
     return root

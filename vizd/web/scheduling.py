@@ -1,7 +1,8 @@
 """Divides long work among the iterations of the reactor, so that it does not delay live windows.
 
 However many clients read data behind the head, everything else (live batches, the tick, sockets) waits for at most one
-page. Readers of the same urgency take turns, and a reader waits for few pages of less urgent ones.
+page. A turn is the time in which one reader reads one page. Readers of the same urgency take turns, and a reader waits
+for few turns of less urgent ones.
 """
 
 import time
@@ -54,7 +55,7 @@ class ReadScheduler:
         self.is_overloaded: Callable[[], bool] = lambda: False
         self.cpu_s = 0.0
         self._thread_time = thread_time
-        self._waiting: dict[Urgency, deque[Deferred[None]]] = {each: deque() for each in Urgency}
+        self._waiting: dict[Urgency, deque[Deferred[None]]] = {urgency: deque() for urgency in Urgency}
         self._overtakes = dict.fromkeys(Urgency, 0)
         self._next_turn: IDelayedCall | None = None
         self._pause: IDelayedCall | None = None
@@ -62,15 +63,16 @@ class ReadScheduler:
     def schedule_read(self, urgency: Urgency = Urgency.PAST) -> Deferred[None]:
         """Return a Deferred that fires when the caller may read one page. It can be cancelled."""
         waiting = self._waiting[urgency]
-        turn: Deferred[None] = Deferred(waiting.remove)
+        turn: Deferred[None] = Deferred(canceller=waiting.remove)
         waiting.append(turn)
         self._schedule_next_turn()
         return turn
 
     def _ready_urgencies(self) -> list[Urgency]:
+        """Return the urgencies whose readers wait and may have a turn now, the most urgent first."""
         is_paused = self._pause is not None and self._pause.active()
         allowed = [Urgency.ANSWER] if is_paused else Urgency
-        return [each for each in allowed if self._waiting[each]]
+        return [urgency for urgency in allowed if self._waiting[urgency]]
 
     def _schedule_next_turn(self) -> None:
         if self._next_turn is None and self._ready_urgencies():
@@ -80,41 +82,53 @@ class ReadScheduler:
         self._next_turn = None
         if self.is_overloaded():
             self._run_burst()
-        elif ready := self._ready_urgencies():
-            self._run_turn(self._choose(ready))
+        else:
+            ready = self._ready_urgencies()
+            if ready:
+                self._run_turn(self._choose(ready))
         self._schedule_next_turn()
 
     def _run_burst(self) -> None:
+        """Run turns for ``OVERLOADED_BURST_S``. Then all but answers pause, to keep within ``OVERLOADED_SHARE``."""
         until_s = self.cpu_s + OVERLOADED_BURST_S
         limited_s = 0.0
-        while self.cpu_s < until_s and (ready := self._ready_urgencies()):
+        while self.cpu_s < until_s:
+            ready = self._ready_urgencies()
+            if not ready:
+                break
             urgency = self._choose(ready)
             used_s = self._run_turn(urgency)
             if urgency is not Urgency.ANSWER:
                 limited_s += used_s
         if limited_s:
-            pause_s = min(limited_s / OVERLOADED_SHARE - limited_s, MAX_PAUSE_S)
+            period_s = limited_s / OVERLOADED_SHARE
+            pause_s = min(period_s - limited_s, MAX_PAUSE_S)
             self._pause = self.reactor.callLater(pause_s, self._schedule_next_turn)
 
     def _choose(self, ready: list[Urgency]) -> Urgency:
-        overdue = [each for each in ready if self._overtakes[each] >= MAX_OVERTAKES]
-        chosen = (overdue or ready)[0]
-        for each in ready:
-            self._overtakes[each] += 1
+        """Return the urgency of the next turn, and count that it overtakes the others."""
+        overdue = [urgency for urgency in ready if self._overtakes[urgency] >= MAX_OVERTAKES]
+        chosen = overdue[0] if overdue else ready[0]
+        for urgency in ready:
+            self._overtakes[urgency] += 1
         self._overtakes[chosen] = 0
         return chosen
 
     def _run_turn(self, urgency: Urgency) -> float:
         """Run the next turn of this urgency, and return its CPU time."""
-        began_s = self._thread_time()
-        self._waiting[urgency].popleft().callback(None)
-        used_s = self._thread_time() - began_s
+        start_s = self._thread_time()
+        turn = self._waiting[urgency].popleft()
+        turn.callback(None)
+        used_s = self._thread_time() - start_s
         self.cpu_s += used_s
         return used_s
 
 
 class IterationLimit:
-    """The queue needs no limit of its own, because each connection has at most one waiting call."""
+    """Allows a number of calls in each reactor iteration, and queues the others.
+
+    The queue needs no limit of its own, because each connection has at most one waiting call.
+    """
 
     def __init__(self, max_calls: int, reactor: IReactorTime) -> None:
         self._max_calls = max_calls

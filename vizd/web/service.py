@@ -44,7 +44,8 @@ class HttpService(Service):
             try:
                 listening = self._reactor.listenTCP(self.port, self.factory, backlog=BACKLOG, interface=host)
             except CannotListenError as why:
-                raise OSError(f"can't listen on {join_address(host, self.port)} for HTTP: {why.socketError}") from None
+                address = join_address(host, self.port)
+                raise OSError(f"can't listen on {address} for HTTP: {why.socketError}") from None
             self.port = listening.getHost().port
             self._listening.append(listening)
         super().startService()
@@ -52,5 +53,6 @@ class HttpService(Service):
     def stopService(self) -> Deferred[Any]:
         """Close the port. Open connections continue."""
         super().stopService()
-        listening, self._listening = self._listening, []
-        return gatherResults([maybeDeferred(each.stopListening) for each in listening])
+        ports = self._listening
+        self._listening = []
+        return gatherResults([maybeDeferred(port.stopListening) for port in ports])

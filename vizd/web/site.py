@@ -1,4 +1,4 @@
-"""What all endpoints have in common: access control, methods, JSON errors, CORS and security headers.
+"""The Twisted site, and what all its endpoints have in common: access control, JSON errors, CORS and security headers.
 
 ``http_channel`` has the limits of connections.
 """
@@ -26,21 +26,10 @@ from vizd.web.http_channel import (
     Connections,
     HttpConnection,
 )
-from vizd.web.query import accepts_gzip
+from vizd.web.request_headers import accepts_gzip, header, headers
 from vizd.web.scheduling import IterationLimit
 
-__all__ = [
-    "Endpoint",
-    "Root",
-    "with_gzip",
-    "header",
-    "headers",
-    "list_header",
-    "make_site",
-    "peer_address",
-    "send_body",
-    "send_json",
-]
+__all__ = ["Endpoint", "Root", "with_gzip", "internal_error", "make_site", "peer_address", "send_body", "send_json"]
 
 _HEADERS = {
     b"Server": b"norikv-vizd",  # Without the version of Twisted.
@@ -54,6 +43,7 @@ _HEADERS = {
     b"Cross-Origin-Resource-Policy": b"same-origin",
     b"Cross-Origin-Opener-Policy": b"same-origin",
 }
+_METHODS = b"GET, HEAD, OPTIONS"
 TOKEN_HEADER = "vizd-token"  # noqa: S105 -- a name, no token
 _PASSWORD_SCHEMES = ("basic ", "digest ", "negotiate ", "ntlm ")
 _HSTS = b"max-age=86400"
@@ -61,6 +51,11 @@ _HSTS = b"max-age=86400"
 
 _logger = Logger("vizd.site")
 """For refusals, which are the same for all endpoints."""
+
+
+def internal_error() -> Refused:
+    """Return the refusal for an unexpected exception. Its details are only logged."""
+    return Refused(500, "internal", "error in the daemon: its log has the details")
 
 
 def send_json(request: Request, status: int, value: Any) -> bytes:
@@ -73,23 +68,9 @@ def send_body(request: Request, content_type: bytes, body: bytes) -> bytes:
     """Set the headers of an answer, and return its body; for HEAD an empty one."""
     request.setHeader(b"Content-Type", content_type)
     request.setHeader(b"Content-Length", b"%d" % len(body))
-    return b"" if request.method == b"HEAD" else body
-
-
-def header(request: Request, name: str) -> str | None:
-    """Return a header of ``request`` in any encoding; ``Request.getHeader`` raises an error if it is not UTF-8."""
-    values = headers(request, name)
-    return values[-1] if values else None
-
-
-def headers(request: Request, name: str) -> list[str]:
-    """Return all values of a header."""
-    return [value.decode("latin-1") for value in request.requestHeaders.getRawHeaders(name.encode(), [])]
-
-
-def list_header(request: Request, name: str) -> list[str]:
-    """Return the entries of a header that is a list separated by commas, in lower case."""
-    return [each.strip().lower() for each in ",".join(headers(request, name)).split(",")]
+    if request.method == b"HEAD":
+        return b""
+    return body
 
 
 def peer_address(request: Request) -> str:
@@ -101,8 +82,10 @@ def _is_password(authorization: str) -> bool:
     return authorization.lower().startswith(_PASSWORD_SCHEMES)
 
 
-def _is_browser(request: Request) -> bool:
-    return any(each.startswith("Mozilla/") for each in headers(request, "user-agent"))
+def _is_browser_with_password(request: Request) -> bool:
+    is_browser = any(agent.startswith("Mozilla/") for agent in headers(request, "user-agent"))
+    has_password = any(_is_password(value) for value in headers(request, "authorization"))
+    return is_browser and has_password
 
 
 class Endpoint(Resource):
@@ -145,52 +128,50 @@ class Endpoint(Resource):
     def authorization_values(self, request: Request) -> list[str]:
         """Return the tokens of the request, each as the value of an ``Authorization`` header.
 
-        The name and password that a browser sends to a proxy are ignored. They need this header, so there is another
-        one for tokens.
+        If a proxy asks for a name and a password, the browser sends them in ``Authorization``. They are ignored, and
+        the token is then in ``TOKEN_HEADER``.
         """
-        tokens = [each for each in headers(request, "authorization") if not _is_password(each)]
-        return tokens + [f"Bearer {each}" for each in headers(request, TOKEN_HEADER)]
+        values = [value for value in headers(request, "authorization") if not _is_password(value)]
+        values += [f"Bearer {token}" for token in headers(request, TOKEN_HEADER)]
+        return values
 
     def render(self, request: Request) -> bytes | int:
-        """Answer any request."""
+        """Answer any request, with a JSON error if it fails."""
         for name, value in _HEADERS.items():
             request.setHeader(name, value)
         try:
-            if self.checks_host_and_origin:
-                self._check_request(request)
-            if request.method == b"OPTIONS":  # A CORS preflight request has no token.
-                return self._preflight(request)
-            if self.requires_token:
-                self._admission.check_token(self.authorization_values(request), self.client_of(request).address)
-            if self.methods is not None and request.method not in self.methods:
-                request.setHeader(b"Allow", b"GET, HEAD, OPTIONS")
-                raise Refused(405, "method", f"{request.method[:20].decode('latin-1')} is not supported: use GET")
-            return self.get(request)
+            return self._check_and_answer(request)
         except Refused as why:
-            return self._send_refusal(request, why)
+            return self.send_refusal(request, why)
         except ValueError as why:
-            return self._send_refusal(request, Refused(400, "parameter", str(why)))
+            return self.send_refusal(request, Refused(400, "parameter", str(why)))
         except Exception:
             # Without the query, which may contain a token.
             self.logger.failure("{method} {path} failed", method=request.method, path=request.path)
-            return self._send_refusal(request, Refused(500, "internal", "error in the daemon: its log has the details"))
+            return self.send_refusal(request, internal_error())
+
+    def _check_and_answer(self, request: Request) -> bytes | int:
+        if self.checks_host_and_origin:
+            self._check_request(request)
+        # A CORS preflight request has no token.
+        if request.method == b"OPTIONS":
+            return self._answer_preflight(request)
+        if self.requires_token:
+            self._admission.check_token(self.authorization_values(request), self.client_of(request).address)
+        if self.methods is not None and request.method not in self.methods:
+            request.setHeader(b"Allow", _METHODS)
+            method = request.method[:20].decode("latin-1")
+            raise Refused(405, "method", f"{method} is not supported: use GET")
+        return self.get(request)
 
     def _check_request(self, request: Request) -> None:
-        hosts, origin = headers(request, "host"), header(request, "origin")
+        hosts = headers(request, "host")
         if len(hosts) != 1:
             raise Refused(400, "host", f"the request has {len(hosts)} Host headers: send one, as RFC 9112 requires")
         host = hosts[0]
         self._admission.check_host(host)
-        request.setHeader(b"Vary", b"Origin")
-        try:
-            self._admission.check_origin(origin, host, peer_address(request))
-        except Refused:
-            if not self.is_public:
-                raise
-        else:
-            if origin is not None:  # Also for the refusals below, so that a page can show them.
-                request.setHeader(b"Access-Control-Allow-Origin", origin.encode("latin-1"))
-                request.setHeader(b"Access-Control-Expose-Headers", b"retry-after")
+        # Before the other checks, so that a page of an allowed origin can show their refusals.
+        self._check_origin(request, host)
         if request.isSecure() and not is_loopback(host):
             request.setHeader(b"Strict-Transport-Security", _HSTS)
         if not self.is_public:
@@ -198,31 +179,56 @@ class Endpoint(Resource):
         if getattr(request, "has_too_many_parameters", False):
             raise Refused(400, "parameter", f"over {MAX_PARAMETERS} parameters: use fewer")
 
-    def _preflight(self, request: Request) -> int:
+    def _check_origin(self, request: Request, host: str) -> None:
+        """Check the Origin header, and set the CORS headers that let a page of an allowed origin read the answer."""
+        origin = header(request, "origin")
+        request.setHeader(b"Vary", b"Origin")
+        try:
+            self._admission.check_origin(origin, host, peer_address(request))
+        except Refused:
+            if self.is_public:
+                return
+            raise
+        if origin is not None:
+            request.setHeader(b"Access-Control-Allow-Origin", origin.encode("latin-1"))
+            request.setHeader(b"Access-Control-Expose-Headers", b"retry-after")
+
+    def _answer_preflight(self, request: Request) -> int:
         request.setResponseCode(204)
-        request.setHeader(b"Allow", b"GET, HEAD, OPTIONS")
-        request.setHeader(b"Access-Control-Allow-Methods", b"GET, HEAD, OPTIONS")
+        request.setHeader(b"Allow", _METHODS)
+        request.setHeader(b"Access-Control-Allow-Methods", _METHODS)
         request.setHeader(b"Access-Control-Allow-Headers", b"authorization, accept")
         request.setHeader(b"Access-Control-Max-Age", b"600")
-        request.finish()  # A body, even an empty one, would add a Content-Length, which a 204 must not have.
+        # A body, even an empty one, would add a Content-Length, which a 204 must not have.
+        request.finish()
         return NOT_DONE_YET
 
-    def _send_refusal(self, request: Request, why: Refused) -> bytes:
+    def finish_with_refusal(self, request: Request, why: Refused) -> None:
+        """Refuse a request after ``get`` has returned ``NOT_DONE_YET``. Nothing may have been written."""
+        request.write(self.send_refusal(request, why))
+        request.finish()
+
+    def send_refusal(self, request: Request, why: Refused) -> bytes:
+        """Count a refusal, set the status and the headers of its answer, and return the body."""
         self._admission.refusals[why.code] += 1
-        request.responseHeaders.removeHeader(b"Content-Disposition")  # An error is not the requested file.
-        if why.code in ("host", "origin"):  # The browser does not show the reason to the user of a page.
+        # The browser does not show these reasons to the user of a page.
+        if why.code in ("host", "origin"):
             client = self.client_of(request).address
             _logger.warn("refused a request from {client}: {text}", client=client, text=why.text)
+
         status = why.status
-        if status == 401 and _is_browser(request) and any(map(_is_password, headers(request, "authorization"))):
-            status = 403  # After a 401, a browser would forget the password, which the proxy has accepted.
+        # After a 401, the browser would forget the password, which the proxy has accepted.
+        if status == 401 and _is_browser_with_password(request):
+            status = 403
         if status == 401:
             request.setHeader(b"WWW-Authenticate", b"Bearer")
-        if why.status == 429:
+        if status == 429:
             request.setHeader(b"Connection", b"close")
             request.channel.persistent = False
         if why.retry_after_s is not None:
             request.setHeader(b"Retry-After", b"%d" % why.retry_after_s)
+        # An error is not the requested file.
+        request.responseHeaders.removeHeader(b"Content-Disposition")
         return send_json(request, status, {"error": {"code": why.code, "message": why.text}})
 
 
@@ -234,12 +240,14 @@ class _NotFoundEndpoint(Endpoint):
         self._paths = paths
 
     def get(self, request: Request) -> bytes:
-        known = ", ".join(each for each in self._paths if not each.startswith("/static/"))
-        raise Refused(404, "not_found", f"there is no {request.path[:80].decode('latin-1')}: see {known}")
+        path = request.path[:80].decode("latin-1")
+        known_paths = ", ".join(known for known in self._paths if not known.startswith("/static/"))
+        raise Refused(404, "not_found", f"there is no {path}: see {known_paths}")
 
 
 class _Gzip(GzipEncoderFactory):
-    compressLevel = 1  # A page of a history is compressed in one reactor iteration.
+    # The fastest level, because a page of a history is compressed in one reactor iteration.
+    compressLevel = 1
 
     def encoderForRequest(self, request: Request) -> Any:
         """Return an encoder if the client accepts gzip. Twisted ignores the weights in ``Accept-Encoding``."""
@@ -258,8 +266,8 @@ def with_gzip(resource: Resource) -> IResource:
 class Root(Resource):
     """Finds endpoints by their whole path."""
 
-    _SEGMENT = re.compile(rb"\\{\w+\\}")
-    """Such as ``{id}``, escaped for a regular expression."""
+    _PLACEHOLDER = re.compile(rb"\\{\w+\\}")
+    """Finds a part such as ``{id}`` in the result of ``re.escape``."""
 
     def __init__(self, admission: Admission) -> None:
         super().__init__()
@@ -275,29 +283,40 @@ class Root(Resource):
         """
         self._paths.append(path)
         if "{" in path:
-            pattern = re.compile(self._SEGMENT.sub(rb"[^/]+", re.escape(path.encode())))
-            self._patterns.append((pattern, endpoint))
+            escaped_path = re.escape(path.encode())
+            pattern = self._PLACEHOLDER.sub(rb"[^/]+", escaped_path)
+            self._patterns.append((re.compile(pattern), endpoint))
         else:
             self._endpoints[path.encode()] = endpoint
 
     def add_folder(self, prefix: str, endpoint: IResource) -> None:
-        """Serve ``endpoint`` at all paths that begin with ``prefix``."""
-        self._patterns.append((re.compile(re.escape(prefix.encode()) + b".*", re.DOTALL), endpoint))
+        """Serve ``endpoint`` at all paths that start with ``prefix``."""
+        pattern = re.escape(prefix.encode()) + b".*"
+        self._patterns.append((re.compile(pattern, re.DOTALL), endpoint))
 
     def getChildWithDefault(self, path: bytes, request: Request) -> IResource:
         """Return the endpoint at the whole path of the request."""
         request.postpath = []
-        path = b"/" + request.path.lstrip(b"/")  # Proxies that replace a prefix often double the first slash.
-        found = self._endpoints.get(path)
-        if found is None:
-            found = next((each for pattern, each in self._patterns if pattern.fullmatch(path)), None)
-        return found or self._not_found
+        # Proxies that replace a prefix often double the first slash.
+        path = b"/" + request.path.lstrip(b"/")
+        if path in self._endpoints:
+            return self._endpoints[path]
+        for pattern, endpoint in self._patterns:
+            if pattern.fullmatch(path):
+                return endpoint
+        return self._not_found
 
 
 class _Site(Site):
-    """:ivar connections: the open HTTP connections. :ivar request_limit: limits the requests in a reactor iteration."""
+    """The factory of HTTP connections, with what they share.
 
-    noisy = False  # The service that starts and stops it logs that.
+    :ivar connections: the open HTTP connections.
+    :ivar request_limit: limits the requests in a reactor iteration.
+    :ivar refusals: the number of refused requests, by reason.
+    """
+
+    # The service that starts and stops the site logs that.
+    noisy = False
     connections: Connections
     request_limit: IterationLimit
     refusals: Counter[str]

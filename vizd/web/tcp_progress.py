@@ -25,7 +25,9 @@ def socket_of(transport: Any) -> socket.socket | None:
     """Return the socket of a transport, also under TLS; ``None`` if the transport has none."""
     while isinstance(transport, ProtocolWrapper):
         transport = transport.transport
-    return cast(socket.socket, transport.getHandle()) if hasattr(transport, "getHandle") else None
+    if not hasattr(transport, "getHandle"):
+        return None
+    return cast(socket.socket, transport.getHandle())
 
 
 def acknowledged_bytes(connection: socket.socket) -> int | None:

@@ -1,4 +1,4 @@
-"""TLS for the HTTP port."""
+"""TLS for the HTTP port: a certificate that can be replaced while the daemon runs, and a limit for handshakes."""
 
 from collections import Counter
 from pathlib import Path
@@ -19,8 +19,6 @@ __all__ = ["TlsConnectionCreator", "tls_site"]
 
 HANDSHAKES_PER_ITERATION = 4
 """In one reactor iteration. With an RSA key of 2048 bits each takes about a millisecond."""
-
-
 _TLS_1_2_CIPHERS = b"ECDHE+AESGCM:ECDHE+CHACHA20"
 """Only ciphers with forward secrecy and authenticated encryption; TLS 1.3 has no others."""
 
@@ -50,13 +48,14 @@ class TlsConnectionCreator:
         # Session tickets arrive while the client writes its request. Clients that read in another thread, such as
         # ``websockets.sync``, then sometimes lose the request. OpenSSL before 4.1 still sends tickets in TLS 1.3.
         context.set_options(SSL.OP_NO_TICKET)
-        context.set_mode(SSL.MODE_RELEASE_BUFFERS)  # An idle connection keeps no buffer.
+        # An idle connection keeps no buffer.
+        context.set_mode(SSL.MODE_RELEASE_BUFFERS)
         context.set_session_cache_mode(SSL.SESS_CACHE_OFF)
         context.set_cipher_list(_TLS_1_2_CIPHERS)
-        first, *others = read_certificates(cert)
-        context.use_certificate(first)
-        for each in others:
-            context.add_extra_chain_cert(each)
+        own_certificate, *ca_certificates = read_certificates(cert)
+        context.use_certificate(own_certificate)
+        for ca_certificate in ca_certificates:
+            context.add_extra_chain_cert(ca_certificate)
         context.use_privatekey(read_key(key))  # type: ignore[arg-type] # It refuses unsupported kinds of keys.
         self._context = context
 
@@ -84,7 +83,8 @@ class _Transport(BufferingTLSTransport):
 
     def _continue_handshake(self) -> None:
         self._is_waiting_for_handshake = False
-        data, self._pending_data = self._pending_data, b""
+        data = self._pending_data
+        self._pending_data = b""
         if self.connected:
             self.transport.resumeProducing()
             super().dataReceived(data)
@@ -108,7 +108,7 @@ def tls_site(
 
     :param refusals: by reason; counts failed handshakes.
     """
-    factory = _Factory(connections, False, site, reactor)
+    factory = _Factory(connections, isClient=False, wrappedFactory=site, clock=reactor)
     factory.handshake_limit = IterationLimit(HANDSHAKES_PER_ITERATION, reactor)
     factory.refusals = refusals
     return factory

@@ -30,7 +30,7 @@ from vizd.web.site import Root, make_site
 from vizd.web.tls import TlsConnectionCreator, tls_site
 from vizd.web.websocket.clients import Clients
 from vizd.web.websocket.dashboard import DaemonServices
-from vizd.web.websocket.protocol import EventsEndpoint
+from vizd.web.websocket.endpoint import EventsEndpoint
 
 __all__ = []
 

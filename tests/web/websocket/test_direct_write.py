@@ -12,7 +12,7 @@ from twisted.internet.threads import deferToThread
 from twisted.trial.unittest import SynchronousTestCase, TestCase
 
 from vizd.stream.frames import Frame
-from vizd.web.websocket.protocol import frame_writer
+from vizd.web.websocket.direct_write import frame_writer
 
 MANY = 2_000_000
 

@@ -1,11 +1,15 @@
-"""``/archive/NAME/``: the page and the whole API for the file of an archived incident."""
+"""``/archive/NAME/``: the page and the whole API for the file of an archived incident.
+
+The first request loads the file into memory, where it has endpoints of its own, like a daemon. The request is then
+passed on to those. A long incident has several files, its parts, which are at ``/archive/NAME/PART/``.
+"""
 
 import re
 from collections import OrderedDict
 from collections.abc import Awaitable, Callable, Mapping
 from dataclasses import dataclass
 from functools import partial
-from typing import Any, BinaryIO
+from typing import Any, BinaryIO, NamedTuple
 
 from twisted.application.service import Service
 from twisted.internet.defer import Deferred, DeferredLock, ensureDeferred, gatherResults, maybeDeferred
@@ -16,14 +20,17 @@ from vizd.archive.catalog import PARTS, Entry, Span
 from vizd.archive.service import Archive
 from vizd.incident_file.chunks import MAX_FILE_BYTES
 from vizd.web.admission import Admission, Refused
-from vizd.web.site import Endpoint
-from vizd.web.websocket.protocol import subprotocol_tokens
+from vizd.web.responses import BUSY_RETRY_S
+from vizd.web.site import Endpoint, internal_error
+from vizd.web.websocket.endpoint import subprotocol_tokens
 
 __all__ = ["PREFIX", "ArchiveEndpoint", "OpenedFiles", "page_path", "part_of", "unreadable"]
 
 PREFIX = "/archive/"
-_PATH = re.compile(rb"/+archive/([^/]*)(?:/(%s)(?=/|$))?(.*)" % "|".join(PARTS).encode(), re.DOTALL)
-_MAX_FILES, _MAX_BYTES = 16, 128 << 20
+_ANY_PART = "|".join(PARTS).encode()
+_PATH = re.compile(rb"/+archive/(?P<name>[^/]*)(?:/(?P<part>%s)(?=/|$))?(?P<path>.*)" % _ANY_PART, re.DOTALL)
+_MAX_FILES = 16
+_MAX_BYTES = 128 << 20
 """The opened files, and their size in memory: about six of the largest. Beyond it the least recently used is closed."""
 _IDLE_S = 120
 """A file without requests and WebSockets is closed after one to two times this long."""
@@ -32,7 +39,7 @@ _IDLE_S = 120
 def page_path(entry: Entry, part: str) -> str:
     """Return the address of the page that shows a part of an incident, relative to the live page."""
     folder = "" if part == entry.last_part else f"{part}/"
-    return f"{PREFIX[1:]}{entry.name}/{folder}?incident={entry.incident.id}"
+    return f"{PREFIX.lstrip('/')}{entry.name}/{folder}?incident={entry.incident.id}"
 
 
 def part_of(entry: Entry, wanted: str | None) -> str:
@@ -41,15 +48,21 @@ def part_of(entry: Entry, wanted: str | None) -> str:
     :raises Refused: 410: its events are not in the archive.
     """
     part = wanted or entry.last_part
-    if part is None or part not in entry.parts:
-        merged = entry.incident.part_of and f"; it was merged into {entry.incident.part_of}"
-        raise Refused(410, "gone", f"the archive does not have these events of {entry.incident.id}{merged or ''}")
-    return part
+    if part is not None and part in entry.parts:
+        return part
+    text = f"the archive does not have these events of {entry.incident.id}"
+    if entry.incident.part_of:
+        text += f"; it was merged into {entry.incident.part_of}"
+    raise Refused(410, "gone", text)
 
 
 @dataclass(slots=True)
 class _Opened:
-    """:ivar file: an ``OpenedFile``. :ivar is_used: it has had a request since the last check."""
+    """A file in memory.
+
+    :ivar file: an ``OpenedFile`` of ``vizd.daemon``, which this package must not import.
+    :ivar is_used: it has had a request since the last check.
+    """
 
     file: Any
     is_used: bool = True
@@ -83,7 +96,8 @@ class OpenedFiles(Service):
 
     def _close_idle(self) -> None:
         for key, opened in list(self._opened.items()):
-            if not (opened.is_used or len(opened.file.parts.sessions.clients)):
+            has_websockets = len(opened.file.parts.sessions.clients) > 0
+            if not opened.is_used and not has_websockets:
                 self._close(key)
             opened.is_used = False
 
@@ -94,21 +108,21 @@ class OpenedFiles(Service):
         """
         key = entry.name, entry.parts[part]
         if key not in self._opened:
-            await self._lock.acquire()
-            try:
+            async with self._lock:
+                # Another request may have opened it meanwhile.
                 if key not in self._opened:
                     self._opened[key] = _Opened(await self._open(entry, part))
-            finally:
-                self._lock.release()
         opened = self._opened[key]
         opened.is_used = True
         self._opened.move_to_end(key)
-        while len(self._opened) > 1 and (
-            len(self._opened) > _MAX_FILES
-            or sum(each.file.loaded.memory_bytes for each in self._opened.values()) > _MAX_BYTES
-        ):
-            self._close(next(iter(self._opened)))
+        while len(self._opened) > 1 and self._exceeds_limits():
+            least_recently_used = next(iter(self._opened))
+            self._close(least_recently_used)
         return opened.file
+
+    def _exceeds_limits(self) -> bool:
+        memory_bytes = sum(opened.file.loaded.memory_bytes for opened in self._opened.values())
+        return len(self._opened) > _MAX_FILES or memory_bytes > _MAX_BYTES
 
     async def _open(self, entry: Entry, part: str) -> Any:
         directory = self.archive.directory
@@ -118,8 +132,9 @@ class OpenedFiles(Service):
         except (OSError, ValueError) as why:
             raise unreadable(self.archive, entry, part, why) from None
         if not self.running:
-            raise Refused(503, "busy", "the daemon stops: try again", 1)
-        if damage := file.loaded.info.damage:
+            raise Refused(503, "busy", "the daemon stops: try again", BUSY_RETRY_S)
+        damage = file.loaded.info.damage
+        if damage:
             self.archive.report_error(f"{directory.part_path(entry.name, part)} is damaged: {damage[0]}")
         file.startService()
         return file
@@ -147,38 +162,51 @@ class ArchiveEndpoint(Endpoint):
         return super().authorization_values(request) or subprotocol_tokens(request)
 
     def render(self, request: Request) -> bytes | int:
-        file = self._page.get(_split(request)[2].decode("latin-1"))
-        return super().render(request) if file is None else file.render(request)
+        target = _parse_target(request)
+        page_file = self._page.get(target.path.decode("latin-1"))
+        # The files of the page need no token, and no opened file.
+        if page_file is not None:
+            return page_file.render(request)
+        return super().render(request)
 
     def get(self, request: Request) -> int:
-        name, wanted, path = _split(request)
-        _, entry = self._files.archive.catalog.find(name)
+        target = _parse_target(request)
+        _, entry = self._files.archive.catalog.find(target.name)
         if entry is None:
-            raise Refused(404, "not_found", f"there is no incident {name[:128]!r} in the archive")
-        ensureDeferred(self._answer(request, entry, part_of(entry, wanted), path))
+            raise Refused(404, "not_found", f"there is no incident {target.name[:128]!r} in the archive")
+        part = part_of(entry, target.part)
+        ensureDeferred(self._answer(request, entry, part, target.path))
         return NOT_DONE_YET
 
     async def _answer(self, request: Request, entry: Entry, part: str, path: bytes) -> None:
-        """The file is opened even if the client leaves, since a page asks again after its timeout."""
+        """Open the file, and pass the request on to it.
+
+        The file is opened even if the client leaves, since a page asks again after its timeout.
+        """
         closed = request.notifyFinish().addErrback(lambda _: None)
         try:
             file = await self._files.get(entry, part)
             if not closed.called:
                 file.serve(request, path)
-            return
         except Refused as why:
-            refusal = why
+            if not closed.called:
+                self.finish_with_refusal(request, why)
         except Exception:
             self.logger.failure("{path} failed", path=request.path)
-            refusal = Refused(500, "internal", "error in the daemon: its log has the details")
-        if not closed.called:
-            request.write(self._send_refusal(request, refusal))
-            request.finish()
+            if not closed.called:
+                self.finish_with_refusal(request, internal_error())
 
 
-def _split(request: Request) -> tuple[str, str | None, bytes]:
-    """Return the name, the part, and the path below them."""
-    found = _PATH.fullmatch(request.path)
-    assert found is not None  # noqa: S101
-    part = found[2].decode() if found[2] else None
-    return found[1].decode("latin-1"), part, found[3] or b"/"
+class _Target(NamedTuple):
+    """The pieces of ``/archive/NAME/PART/PATH``. The part is optional, and the path starts with a slash."""
+
+    name: str
+    part: str | None
+    path: bytes
+
+
+def _parse_target(request: Request) -> _Target:
+    match = _PATH.fullmatch(request.path)
+    assert match is not None  # noqa: S101 -- it matches all paths below the prefix
+    part = match["part"].decode() if match["part"] else None
+    return _Target(name=match["name"].decode("latin-1"), part=part, path=match["path"] or b"/")

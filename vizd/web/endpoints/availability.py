@@ -1,6 +1,6 @@
-"""``GET /api/availability``."""
+"""``GET /api/availability``: for how long all shards took writes, as JSON or CSV."""
 
-from collections.abc import Iterable
+from collections.abc import Iterable, Sequence
 
 from twisted.web.server import Request
 
@@ -17,17 +17,20 @@ from vizd.web.site import send_body, send_json
 
 __all__ = ["AvailabilityEndpoint"]
 
-_USUAL_DAYS = 30
+_DEFAULT_DAYS = 30
+"""The range of a request without ``from``, if the daemon has an archive. Without one, it is the whole log."""
 _MAX_DAYS = 400
 """More than a year. Each day is an item of the answer."""
 _FORMATS = ("json", "csv")
-_DURATIONS = ("with_writes", "no_writes", "at_risk", "not_known", "judged")
+_CSV_HEADER = ("from", "to", "with_writes_s", "no_writes_s", "at_risk_s", "not_known_s", "judged_s", "share")
 
 
 def _parse_format(text: str | None) -> str:
-    if text is not None and text not in _FORMATS:
+    if text is None:
+        return "json"
+    if text not in _FORMATS:
         raise ValueError(f"format: {text[:40]!r} is wrong: use json or csv")
-    return text or "json"
+    return text
 
 
 _MIDNIGHT = instant("midnight", "the begin of any day; by default, days are those of UTC")
@@ -59,26 +62,35 @@ class AvailabilityEndpoint(ApiEndpoint):
         days = [totals.times(*day) for day in split_into_days(from_ms, to_ms, midnight_ms)]
         if is_csv:
             return send_body(request, b"text/csv; charset=utf-8", _csv(days))
-        return send_json(request, 200, self.parts.stale_field() | {"total": totals.times(from_ms, to_ms), "days": days})
+        answer = {"total": totals.times(from_ms, to_ms), "days": days}
+        return send_json(request, 200, self.parts.stale_field() | answer)
 
     def _range_ms(self, query: Query) -> tuple[int, int]:
-        """Return the range of a request, without the future."""
-        parts = self.parts
+        """Return the range of a request, without the future and of at most ``_MAX_DAYS``."""
         from_ms, to_ms = query.range_ms()
+        present_ms = self._present_ms()
+        if to_ms is None or to_ms > present_ms:
+            to_ms = present_ms
+        if from_ms is None:
+            from_ms = self._default_from_ms(to_ms)
+        from_ms = max(from_ms, to_ms - _MAX_DAYS * DAY_MS, 0)
+        return min(from_ms, to_ms), to_ms
+
+    def _present_ms(self) -> int:
         # The newest window is not stored yet. Only a stale daemon has really missed the time since the head of its log.
-        is_current = parts.present.stale is None and parts.log.head.end_ms is not None
-        now_ms = (parts.log.head.end_ms or 0) if is_current else parts.now_ms()
-        to_ms = now_ms if to_ms is None else min(to_ms, now_ms)
-        if from_ms is None and parts.archive is None:
-            from_ms = parts.log.oldest_start_ms or to_ms
-        elif from_ms is None:
-            from_ms = to_ms - _USUAL_DAYS * DAY_MS
-        earliest_ms = max(0, to_ms - _MAX_DAYS * DAY_MS)
-        return min(max(from_ms, earliest_ms), to_ms), to_ms
+        head_ms = self.parts.log.head.end_ms
+        if head_ms is None or self.parts.present.stale is not None:
+            return self.parts.now_ms()
+        return head_ms
+
+    def _default_from_ms(self, to_ms: int) -> int:
+        if self.parts.archive is None:
+            return self.parts.log.oldest_start_ms or to_ms
+        return to_ms - _DEFAULT_DAYS * DAY_MS
 
     def _totals(self, from_ms: int, to_ms: int) -> Totals:
         parts = self.parts
-        # Not cut to the range: it decides whether an incident is from before the record.
+        # The periods are not cut to the range, because they decide whether an incident is from before the record.
         periods = parts.availability.record.periods
         incidents = parts.incidents.between(from_ms, to_ms)
         if parts.archive is not None:
@@ -89,10 +101,19 @@ class AvailabilityEndpoint(ApiEndpoint):
 
 def _csv(days: Iterable[Times]) -> bytes:
     """Return CSV as in RFC 4180. No value needs quotes."""
-    rows = [["from", "to", *(f"{name}_s" for name in _DURATIONS), "share"]]
-    for day in days:
-        durations_ms = [day["with_writes_ms"], day["no_writes_ms"], day["at_risk_ms"], day["not_known_ms"]]
-        seconds = [f"{each / 1_000:.3f}" for each in (*durations_ms, day["judged_ms"])]
-        share = "" if day["share"] is None else f"{day['share']:.6f}"
-        rows.append([iso_time(day["from_ms"]), iso_time(day["to_ms"]), *seconds, share])
-    return "".join(",".join(row) + "\r\n" for row in rows).encode()
+    rows = [_CSV_HEADER, *map(_csv_row, days)]
+    lines = [",".join(row) + "\r\n" for row in rows]
+    return "".join(lines).encode()
+
+
+def _csv_row(day: Times) -> Sequence[str]:
+    durations_ms = [
+        day["with_writes_ms"],
+        day["no_writes_ms"],
+        day["at_risk_ms"],
+        day["not_known_ms"],
+        day["judged_ms"],
+    ]
+    seconds = [f"{duration_ms / 1_000:.3f}" for duration_ms in durations_ms]
+    share = "" if day["share"] is None else f"{day['share']:.6f}"
+    return [iso_time(day["from_ms"]), iso_time(day["to_ms"]), *seconds, share]

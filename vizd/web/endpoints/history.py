@@ -6,7 +6,8 @@ grow with the range. The reactor does other work between two pages, so live wind
 All formats have the same content: the batches, the gaps and, at the end, the totals.
 """
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Callable, Iterator, Sequence
+from functools import partial
 from typing import Any
 
 from twisted.web.server import NOT_DONE_YET, Request
@@ -31,12 +32,12 @@ from vizd.stream.encoding import JSON, MESSAGEPACK
 from vizd.stream.filter import Filter
 from vizd.stream.frames import SelectedEvents, select_events
 from vizd.stream.gaps import gap_fields, trimmed_gap
-from vizd.stream.history import PAGE_LIMITS, ReadSlots
-from vizd.web.admission import Refused
-from vizd.web.query import FILTER, FROM, OUTSIDE, TO, number, parse_weights
-from vizd.web.responses import PacedEndpoint, PacedResponse
+from vizd.stream.history import PAGE_LIMITS, end_of_range
+from vizd.web.query import FILTER, FROM, OUTSIDE, TO, number
+from vizd.web.request_headers import parse_weights
+from vizd.web.responses import PacedEndpoint, PacedResponse, last_fields
 
-__all__ = ["HistoryAnswer", "HistoryEndpoint", "take_slot", "write_answer", "FORMATS", "select_format", "IFormat"]
+__all__ = ["FORMATS", "HistoryEndpoint", "IFormat", "select_format"]
 
 
 class IFormat(Interface):
@@ -45,7 +46,7 @@ class IFormat(Interface):
     content_type: bytes = Attribute("The media type of the answer.")
 
     def format_start() -> bytes:
-        """Return the beginning of the answer."""
+        """Return the start of the answer."""
 
     def format_batch(part: SelectedEvents) -> Sequence[bytes]:
         """Return a window in pieces, because joining them would copy much data."""
@@ -59,6 +60,8 @@ class IFormat(Interface):
 
 @implementer(IFormat)
 class _Json:
+    """One object, with an array of batches and one of gaps."""
+
     content_type = b"application/json"
 
     def __init__(self) -> None:
@@ -69,7 +72,8 @@ class _Json:
         return b'{"batches":['
 
     def format_batch(self, part: SelectedEvents) -> Sequence[bytes]:
-        separator, self._separator = self._separator, b","
+        separator = self._separator
+        self._separator = b","
         return separator, *JSON.data_pieces(part.start_ms, part.end_ms, part.fragments, part.counts)
 
     def format_gap(self, gap: Gap) -> bytes:
@@ -78,11 +82,13 @@ class _Json:
         return b""
 
     def format_end(self, totals: dict[str, Any]) -> bytes:
-        return b"]," + JSON.message({"gaps": self._gaps, **totals})[1:]
+        return b"]" + last_fields({"gaps": self._gaps, **totals})
 
 
 @implementer(IFormat)
 class _Ndjson:
+    """A line of JSON for each batch and gap, and one for the totals."""
+
     content_type = b"application/x-ndjson"
 
     def format_start(self) -> bytes:
@@ -108,7 +114,8 @@ class _MessagePack:
         return b""
 
     def format_batch(self, part: SelectedEvents) -> Sequence[bytes]:
-        return (MESSAGEPACK.data(part.start_ms, part.end_ms, MESSAGEPACK.events(part.fragments), part.counts),)
+        events = MESSAGEPACK.events(part.fragments)
+        return [MESSAGEPACK.data(part.start_ms, part.end_ms, events, part.counts)]
 
     def format_gap(self, gap: Gap) -> bytes:
         return MESSAGEPACK.message({"gap": gap_fields(gap)})
@@ -117,8 +124,10 @@ class _MessagePack:
         return MESSAGEPACK.message(totals)
 
 
-FORMATS: dict[bytes, type[_Json | _Ndjson | _MessagePack]] = {
-    each.content_type: each for each in (_Json, _Ndjson, _MessagePack)
+FORMATS: dict[bytes, Callable[[], IFormat]] = {
+    _Json.content_type: _Json,
+    _Ndjson.content_type: _Ndjson,
+    _MessagePack.content_type: _MessagePack,
 }
 """By media type."""
 
@@ -129,16 +138,16 @@ def select_format(accept: Sequence[bytes]) -> IFormat:
     :param accept: the values of the ``Accept`` headers. The known media type with the highest weight is selected, or
         JSON if there is none.
     """
-    best, best_weight = _Json, 0.0
+    best_type = _Json.content_type
+    best_weight = 0.0
     for media_type, weight in parse_weights(accept).items():
         if media_type in FORMATS and weight > best_weight:
-            best, best_weight = FORMATS[media_type], weight  # type: ignore[assignment]
-    made: IFormat = best()
-    return made
+            best_type = media_type
+            best_weight = weight
+    return FORMATS[best_type]()
 
 
-RETRY_AFTER_S = 1
-_LIMIT = number("limit", "whole windows with at most this many events, but at least one window", least=1)
+_LIMIT = number("limit", "whole windows with at most this many events, but at least one window", minimum=1)
 
 
 class HistoryEndpoint(PacedEndpoint):
@@ -183,87 +192,98 @@ class HistoryEndpoint(PacedEndpoint):
 
     def get(self, request: Request) -> int:
         query = self.query(request)
-        (from_ms, to_ms), limit, by = query.range_ms(), query[_LIMIT], query.filter()
-        form = select_format(request.requestHeaders.getRawHeaders(b"Accept", []))
-        if self.start_response(request, form.content_type, b"Accept, Accept-Encoding"):
-            take_slot(self.parts.read_slots)
-            answer = HistoryAnswer(self.parts.log, by, from_ms, to_ms, limit, form)
-            answer.further_totals = self.parts.outside_field(from_ms, to_ms)
-            running = self.run_response(
-                request, write_answer(answer, PacedResponse(request, self.parts.read_scheduler))
-            )
-            running.addBoth(lambda _: self.parts.read_slots.release_slot())
+        from_ms, to_ms = query.range_ms()
+        answer_format = select_format(request.requestHeaders.getRawHeaders(b"Accept", []))
+        answer = _Answer(
+            log=self.parts.log,
+            from_ms=from_ms,
+            to_ms=to_ms,
+            limit=query[_LIMIT],
+            event_filter=query.filter(),
+            answer_format=answer_format,
+            further_totals=self.parts.outside_field(from_ms, to_ms),
+        )
+        if self.start_response(request, answer_format.content_type, vary=b"Accept, Accept-Encoding"):
+            self.run_in_read_slot(request, partial(self._write_answer, request, answer))
         return NOT_DONE_YET
 
+    async def _write_answer(self, request: Request, answer: "_Answer") -> None:
+        paced = PacedResponse(request, self.parts.read_scheduler)
+        paced.write(answer.format_start())
+        while not answer.is_complete:
+            await paced.wait_until_ready()
+            page = await answer.read_page()
+            paced.write(b"".join(answer.format_page(page)))
+        await paced.wait_until_ready()
+        paced.finish(answer.format_end())
 
-def take_slot(slots: ReadSlots) -> None:
-    """Take one of the slots for reading the log.
 
-    :raises Refused: 503: all are taken.
-    """
-    if not slots.take_slot():
-        raise Refused(503, "busy", f"{slots.MAX} histories are being read: try again", RETRY_AFTER_S)
-
-
-class HistoryAnswer:
-    """The content of an answer, page by page.
-
-    :ivar further_totals: further fields of the totals.
-    """
+class _Answer:
+    """The content of an answer, page by page."""
 
     def __init__(
-        self, log: ILog, event_filter: Filter, from_ms: int | None, to_ms: int | None, limit: int | None, form: IFormat
+        self,
+        *,
+        log: ILog,
+        from_ms: int | None,
+        to_ms: int | None,
+        limit: int | None,
+        event_filter: Filter,
+        answer_format: IFormat,
+        further_totals: dict[str, Any],
     ) -> None:
-        self.log = log
-        self.filter = event_filter
-        self.form = form
-        self.position = log.position_before_ms(from_ms or 0)
-        self.end_position = log.head if to_ms is None else log.position_before_ms(to_ms)
-        self._gap_before_range = None if from_ms is None else trimmed_gap(log, from_ms, to_ms)
-        self.further_totals: dict[str, Any] = {}
+        """
+        :param limit: the maximum number of events, unless the first window has more.
+        :param further_totals: further fields for the end of the answer.
+        """
+        self._log = log
         self._limit = limit
-        self._events = 0
-        self._batches = 0
+        self._filter = event_filter
+        self._format = answer_format
+        self._further_totals = further_totals
+        self._position = log.position_before_ms(from_ms or 0)
+        self._end = end_of_range(log, to_ms)
+        # Without ``from``, the client requests whatever the log has, so nothing is missing.
+        self._first_gap = None if from_ms is None else trimmed_gap(log, from_ms, to_ms)
+        self._event_count = 0
         self._next_from: int | None = None
 
     @property
     def is_complete(self) -> bool:
         """Whether nothing is left to read."""
-        return self._next_from is not None or self.position.seq >= self.end_position.seq
+        return self._next_from is not None or self._position.seq >= self._end.seq
+
+    async def read_page(self) -> Page:
+        """Read the next page."""
+        page = await self._log.read_page(self._position, self._end, self._filter.may_match, PAGE_LIMITS)
+        self._position = page.position
+        return page
 
     def format_start(self) -> bytes:
-        """Return the beginning of the answer."""
-        return self.form.format_start() + (
-            self.form.format_gap(self._gap_before_range) if self._gap_before_range else b""
-        )
+        """Return the start of the answer."""
+        start = self._format.format_start()
+        if self._first_gap:
+            start += self._format.format_gap(self._first_gap)
+        return start
 
     def format_page(self, page: Page) -> Iterator[bytes]:
         """Yield the windows of ``page``, in pieces."""
-        self.position = page.position
         if page.gap:
-            yield self.form.format_gap(page.gap)
+            yield self._format.format_gap(page.gap)
         for window in page.windows:
-            part = select_events(window, self.filter)
+            part = select_events(window, self._filter)
             if part is None:
                 continue
-            if self._limit is not None and self._batches and self._events + part.events > self._limit:
+            new_count = self._event_count + part.events
+            exceeds_limit = self._limit is not None and new_count > self._limit
+            # The first window is always sent. Otherwise a client that follows ``next_from`` would never get past it.
+            if exceeds_limit and self._event_count:
                 self._next_from = window.start_ms
                 return
-            self._batches += 1
-            self._events += part.events
-            yield from self.form.format_batch(part)
+            self._event_count = new_count
+            yield from self._format.format_batch(part)
 
     def format_end(self) -> bytes:
         """Return the end of the answer."""
-        return self.form.format_end({"total_events": self._events, "next_from": self._next_from, **self.further_totals})
-
-
-async def write_answer(answer: HistoryAnswer, paced: PacedResponse) -> None:
-    """Write the answer as fast as the client reads, and finish it."""
-    paced.write(answer.format_start())
-    while not answer.is_complete:
-        await paced.wait_until_ready()
-        page = await answer.log.read_page(answer.position, answer.end_position, answer.filter.may_match, PAGE_LIMITS)
-        paced.write(b"".join(answer.format_page(page)))
-    await paced.wait_until_ready()
-    paced.finish(answer.format_end())
+        totals = {"total_events": self._event_count, "next_from": self._next_from}
+        return self._format.format_end(totals | self._further_totals)

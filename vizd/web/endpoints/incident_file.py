@@ -16,14 +16,14 @@ from vizd.archive.service import Archive
 from vizd.incidents.incident import Incident
 from vizd.schema.openapi import Operation, Parameter
 from vizd.schema.schema import STRING, string_enum
+from vizd.stream.history import end_of_range
 from vizd.web.admission import Refused
 from vizd.web.endpoints.archive import part_of, unreadable
-from vizd.web.endpoints.history import take_slot
 from vizd.web.endpoints.incidents import ID, find_incident
 from vizd.web.file_export import NoWindows, write_file
 from vizd.web.query import FROM, TO
+from vizd.web.request_headers import header
 from vizd.web.responses import PacedEndpoint, PacedResponse
-from vizd.web.site import header
 
 __all__ = ["MARGIN_MS", "ExportEndpoint", "IncidentFileEndpoint"]
 
@@ -32,11 +32,13 @@ MARGIN_MS = 60_000
 before it."""
 _CONTENT = {"application/octet-stream": {"schema": STRING}}
 _PIECE_BYTES = 256 * 1024
+"""Of an archived file: read from disk and sent at a time."""
+_UNSAFE_CHARACTERS = re.compile(r"[^\w.-]+", re.ASCII)
 
 
 def _parse_part(text: str | None) -> str | None:
-    if text not in (None, *PARTS):
-        raise ValueError(f"part: {str(text)[:40]!r} is wrong: use {BEGIN}, {END}, or {OUTAGES[0]} to {OUTAGES[-1]}")
+    if text is not None and text not in PARTS:
+        raise ValueError(f"part: {text[:40]!r} is wrong: use {BEGIN}, {END}, or {OUTAGES[0]} to {OUTAGES[-1]}")
     return text
 
 
@@ -45,9 +47,10 @@ _PART = Parameter("part", string_enum(PARTS), "this file, if the incident is in 
 
 def _file_name(cluster_name: str | None, incident: Incident, part: str | None) -> str:
     """Return a name such as ``prod-eu_2026-01-31_143158Z_node-dead``, of characters that all file systems allow."""
-    began = time.strftime("%Y-%m-%d_%H%M%SZ", time.gmtime(incident.from_ms // 1_000))
-    words = (cluster_name, began, incident.cause, part)
-    return "_".join(filter(None, (re.sub(r"[^\w.-]+", "-", each or "", flags=re.ASCII).strip("-.") for each in words)))
+    start = time.strftime("%Y-%m-%d_%H%M%SZ", time.gmtime(incident.from_ms // 1_000))
+    words = [word for word in (cluster_name, start, incident.cause, part) if word]
+    safe_words = [_UNSAFE_CHARACTERS.sub("-", word).strip("-.") for word in words]
+    return "_".join(word for word in safe_words if word)
 
 
 class ExportEndpoint(PacedEndpoint):
@@ -67,32 +70,39 @@ class ExportEndpoint(PacedEndpoint):
     def get(self, request: Request) -> int:
         from_ms, to_ms = self.query(request).range_ms()
         if_empty = "the daemon has no events of this time span"
-        return self._send(request, "export", lambda: self._write_file(request, from_ms, to_ms, if_empty))
+        return self._send(request, "export", partial(self._write_file, request, from_ms, to_ms, if_empty))
 
     def _send(self, request: Request, name: str, write: Callable[[], Coroutine[Any, Any, None]]) -> int:
+        """Answer with a file to download, whose content is written by ``write``."""
         request.setHeader(b"Content-Disposition", b'attachment; filename="%s.vizd"' % name.encode())
         if self.start_response(request, b"application/octet-stream"):
-            take_slot(self.parts.read_slots)
-            running = self.run_response(request, write())
-            running.addBoth(lambda _: self.parts.read_slots.release_slot())
+            self.run_in_read_slot(request, write)
         return NOT_DONE_YET
 
     async def _write_file(self, request: Request, from_ms: int | None, to_ms: int | None, if_empty: str) -> None:
+        """Write a time span of the log.
+
+        :param if_empty: the text of the refusal if the span has no events.
+        """
         paced = PacedResponse(request, self.parts.read_scheduler)
-        url = f"{'https' if request.isSecure() else 'http'}://{header(request, 'host') or ''}"
+        scheme = "https" if request.isSecure() else "http"
+        host = header(request, "host") or ""
         try:
             self._check_events(from_ms, to_ms)
-            await write_file(self.parts, paced, from_ms, to_ms, paced.wait_until_ready, url)
+            await write_file(self.parts, paced, from_ms, to_ms, wait=paced.wait_until_ready, url=f"{scheme}://{host}")
         except NoWindows:
-            paced.write(self._send_refusal(request, Refused(410, "gone", if_empty)))
+            paced.write(self.send_refusal(request, Refused(410, "gone", if_empty)))
         paced.finish()
 
     def _check_events(self, from_ms: int | None, to_ms: int | None) -> None:
-        """:raises NoWindows: the time span has no event, so the file could not be replayed."""
+        """Check that the time span has an event, because a file without one could not be replayed.
+
+        :raises NoWindows: it has none.
+        """
         log = self.parts.log
-        position = log.position_before_ms(from_ms or 0)
-        end = log.head if to_ms is None else log.position_before_ms(to_ms)
-        if position.total_events >= end.total_events:
+        start = log.position_before_ms(from_ms or 0)
+        end = end_of_range(log, to_ms)
+        if start.total_events >= end.total_events:
             raise NoWindows
 
 
@@ -109,24 +119,34 @@ class IncidentFileEndpoint(ExportEndpoint):
     )
 
     def get(self, request: Request) -> int:
-        wanted, archive = self.query(request)[_PART], self.parts.archive
+        wanted_part = self.query(request)[_PART]
         incident, entry = find_incident(self.parts, request)
-        name = _file_name(self.parts.cluster_name, incident, wanted)
-        is_trimmed = (self.parts.log.oldest_start_ms or 0) > incident.from_ms
-        if archive and entry and (wanted or incident.archived or (is_trimmed and entry.is_final and entry.parts)):
-            part = part_of(entry, wanted)
-            return self._send(request, name, lambda: self._copy_file(request, archive, entry, part))
+        name = _file_name(self.parts.cluster_name, incident, wanted_part)
+
+        archive = self.parts.archive
+        if archive and entry and (wanted_part or self._needs_archive(incident, entry)):
+            part = part_of(entry, wanted_part)
+            return self._send(request, name, partial(self._copy_file, request, archive, entry, part))
+
         from_ms = max(0, incident.from_ms - MARGIN_MS)
         to_ms = incident.last_ms(MARGIN_MS)
         if_empty = f"the log no longer contains the events of the incident {incident.id}"
-        return self._send(request, name, lambda: self._write_file(request, from_ms, to_ms, if_empty))
+        return self._send(request, name, partial(self._write_file, request, from_ms, to_ms, if_empty))
+
+    def _needs_archive(self, incident: Incident, entry: Entry) -> bool:
+        """Return whether only the archive knows the incident, or has it complete while the log has lost its start."""
+        if incident.archived:
+            return True
+        is_trimmed = (self.parts.log.oldest_start_ms or 0) > incident.from_ms
+        return is_trimmed and entry.is_final and bool(entry.parts)
 
     async def _copy_file(self, request: Request, archive: Archive, entry: Entry, part: str) -> None:
         paced = PacedResponse(request, self.parts.read_scheduler)
         try:
             file = await archive.on_disk(lambda: archive.directory.part_path(entry.name, part).open("rb"))
         except OSError as why:
-            paced.finish(self._send_refusal(request, unreadable(archive, entry, part, why)))
+            refusal = unreadable(archive, entry, part, why)
+            paced.finish(self.send_refusal(request, refusal))
             return
         try:
             while piece := await archive.on_disk(partial(file.read, _PIECE_BYTES)):

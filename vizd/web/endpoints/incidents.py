@@ -1,4 +1,8 @@
-"""``GET /api/insight``, ``/api/incidents``, its reports, ``/api/reachability`` and ``/api/copies``."""
+"""The endpoints about problems in the cluster.
+
+``/api/insight`` has the findings, and ``/api/incidents`` the incidents with their reports. ``/api/reachability`` and
+``/api/copies`` have what explains an incident: which nodes reach each other, and where the replicas are.
+"""
 
 from collections.abc import Iterator
 from functools import partial
@@ -23,7 +27,7 @@ from vizd.web.admission import Refused
 from vizd.web.endpoints.archive import page_path
 from vizd.web.parts import DaemonParts
 from vizd.web.query import AT, FROM, OUTSIDE, STALE, Query, flag, instant
-from vizd.web.responses import ApiEndpoint, SlicedEndpoint, json_items
+from vizd.web.responses import ApiEndpoint, SlicedEndpoint, json_items, last_fields
 from vizd.web.site import send_body, send_json
 
 __all__ = [
@@ -37,6 +41,9 @@ __all__ = [
     "find_incident",
 ]
 
+_FINDINGS_PER_SLICE = 20
+_SHARDS_PER_SLICE = 500
+
 _OPEN = flag("open", "true: only open incidents")
 ID = Parameter("id", FORMATS[Format.INCIDENT_ID], "the `id` of an incident", str)
 
@@ -46,15 +53,30 @@ def find_incident(parts: DaemonParts, request: Request) -> tuple[Incident, Entry
 
     :raises Refused: 404: there is none.
     """
-    name = unquote_to_bytes(request.path.lstrip(b"/").split(b"/")[2]).decode("utf-8", "replace")
-    live, entry = (parts.incidents.get(name), None) if parts.archive is None else parts.archive.catalog.find(name)
-    if incident := live or (entry and entry.archived_incident()):
+    # The path is /api/incidents/ID, perhaps with a further segment.
+    segments = request.path.lstrip(b"/").split(b"/")
+    name = unquote_to_bytes(segments[2]).decode("utf-8", "replace")
+    entry = None
+    if parts.archive is None:
+        incident = parts.incidents.get(name)
+    else:
+        incident, entry = parts.archive.catalog.find(name)
+    if incident is None and entry is not None:
+        incident = entry.archived_incident()
+    if incident is not None:
         return incident, entry
     where = "the log" if parts.archive is None else "the log or in the archive"
     raise Refused(404, "not_found", f"there is no incident {name[:128]!r} in {where}: use an id from /api/incidents")
 
 
-def _fields(incident: Incident, entry: Entry) -> dict[str, Any]:
+def _past_ms(log: ILog, at_ms: int | None) -> int | None:
+    """Return ``at_ms`` if it is before the end of the log; otherwise ``None``, which means now."""
+    if at_ms is None or at_ms >= (log.head.end_ms or 0):
+        return None
+    return at_ms
+
+
+def _archived_fields(incident: Incident, entry: Entry) -> dict[str, Any]:
     """Return the fields of an archived incident. Its positions belong to the log in which it happened."""
     return incident.fields(partial(position_to_text, entry.epoch))
 
@@ -78,23 +100,28 @@ class IncidentsEndpoint(SlicedEndpoint):
     )
 
     def slices(self, query: Query) -> Iterator[bytes]:
-        (from_ms, to_ms), only_open = query.range_ms(), query[_OPEN]
-        at_ms = _past_ms(self.parts.log, query[AT])
+        parts = self.parts
+        from_ms, to_ms = query.range_ms()
+        only_open = query[_OPEN]
+        at_ms = _past_ms(parts.log, query[AT])
+
         if at_ms is None:
-            found = self.parts.incidents.between(from_ms, to_ms, only_open=only_open)
+            incidents = parts.incidents.between(from_ms, to_ms, only_open=only_open)
         else:
-            found = [
-                each
-                for each in self.parts.incidents.at(at_ms)
-                if (each.open or not only_open) and each.overlaps(from_ms, to_ms)
-            ]
-        fields: Iterator[dict[str, Any]] = (each.fields(self.parts.position_text) for each in found)
-        if self.parts.archive is not None and from_ms is not None and at_ms is None and not only_open:
-            fields = chain(fields, (_fields(*each) for each in self.parts.archive.catalog.between(from_ms, to_ms)))
-        summary = self.parts.incidents.summary(at_ms)
+            incidents = [incident for incident in parts.incidents.at(at_ms) if incident.overlaps(from_ms, to_ms)]
+            if only_open:
+                incidents = [incident for incident in incidents if incident.open]
+        items: Iterator[dict[str, Any]] = (incident.fields(parts.position_text) for incident in incidents)
+
+        needs_closed_ones = at_ms is None and not only_open
+        if needs_closed_ones and from_ms is not None and parts.archive is not None:
+            archived = parts.archive.catalog.between(from_ms, to_ms)
+            items = chain(items, (_archived_fields(incident, entry) for incident, entry in archived))
+
+        summary = parts.incidents.summary(at_ms)
         if at_ms is None:
-            summary = self.parts.present.summary(summary)
-        return self._answer_slices(summary, fields)
+            summary = parts.present.summary(summary)
+        return self._answer_slices(summary, items)
 
     def _answer_slices(self, summary: Summary, incidents: Iterator[dict[str, Any]]) -> Iterator[bytes]:
         yield b'{"summary":' + JSON.message(summary.fields()) + b',"incidents":['
@@ -127,16 +154,21 @@ class IncidentEndpoint(ApiEndpoint):
 
     def get(self, request: Request) -> bytes:
         incident, entry = find_incident(self.parts, request)
-        stale = self.parts.stale_field()
-        if entry is None:
+        if entry is not None and incident.archived:
+            fields = _archived_fields(incident, entry)
+        else:
             fields = incident.fields(self.parts.position_text)
-            return send_json(request, 200, stale | {"incident": fields, "parts": []})
-        parts = []
-        for part in entry.parts_in_order:
-            span = entry.parts[part]
-            parts.append({"part": part, "from_ms": span.from_ms, "to_ms": span.to_ms, "page": page_path(entry, part)})
-        fields = _fields(incident, entry) if incident.archived else incident.fields(self.parts.position_text)
-        return send_json(request, 200, stale | {"incident": fields, "parts": parts})
+        archived_parts = [] if entry is None else _describe_parts(entry)
+        return send_json(request, 200, self.parts.stale_field() | {"incident": fields, "parts": archived_parts})
+
+
+def _describe_parts(entry: Entry) -> list[dict[str, Any]]:
+    descriptions = []
+    for part in entry.parts_in_order:
+        span = entry.parts[part]
+        page = page_path(entry, part)
+        descriptions.append({"part": part, "from_ms": span.from_ms, "to_ms": span.to_ms, "page": page})
+    return descriptions
 
 
 class ReportEndpoint(ApiEndpoint):
@@ -177,7 +209,8 @@ class ReachabilityEndpoint(SlicedEndpoint):
 
     def slices(self, query: Query) -> Iterator[bytes]:
         at_ms = _past_ms(self.parts.log, query[AT])
-        return iter((JSON.message(self.parts.incidents.reachability(at_ms).fields()),))
+        reachability = self.parts.incidents.reachability(at_ms)
+        return iter([JSON.message(reachability.fields())])
 
 
 class CopiesEndpoint(SlicedEndpoint):
@@ -194,13 +227,8 @@ class CopiesEndpoint(SlicedEndpoint):
     def slices(self, query: Query) -> Iterator[bytes]:
         copies = [{"shard": shard, "nodes": nodes} for shard, nodes in self.parts.incidents.shard_copies().items()]
         yield b'{"copies":['
-        yield from json_items(copies, 500)
+        yield from json_items(copies, _SHARDS_PER_SLICE)
         yield b"]}"
-
-
-def _past_ms(log: ILog, at_ms: int | None) -> int | None:
-    """Return an instant; ``None`` if it is not before the end of the log, which means now."""
-    return None if at_ms is None or at_ms >= (log.head.end_ms or 0) else at_ms
 
 
 class InsightEndpoint(SlicedEndpoint):
@@ -232,11 +260,13 @@ class InsightEndpoint(SlicedEndpoint):
     )
 
     def slices(self, query: Query) -> Iterator[bytes]:
-        findings = self.parts.insight.findings()
-        thresholds = {rule.name: dict(rule.threshold_values) for rule in self.parts.insight.rules}
-        end = {"no_data": self.parts.insight.no_data, "thresholds": thresholds} | (
-            {"truncated": True} if self.parts.insight.truncated else {}
-        )
+        insight = self.parts.insight
+        findings = insight.findings()
+        thresholds = {rule.name: dict(rule.threshold_values) for rule in insight.rules}
+        other_fields: dict[str, Any] = {"no_data": insight.no_data, "thresholds": thresholds}
+        if insight.truncated:
+            other_fields["truncated"] = True
+        items = (finding.fields(self.parts.position_text) for finding in findings)
         yield b'{"findings":['
-        yield from json_items((each.fields(self.parts.position_text) for each in findings), 20)
-        yield b"]," + JSON.message(end)[1:]
+        yield from json_items(items, _FINDINGS_PER_SLICE)
+        yield b"]" + last_fields(other_fields)

@@ -13,7 +13,7 @@ from vizd.schema.schema import (
     object_with,
     string_enum,
 )
-from vizd.web.query import parse_weights
+from vizd.web.request_headers import parse_weights
 from vizd.web.responses import ApiEndpoint
 from vizd.web.site import send_body, send_json
 
@@ -26,10 +26,14 @@ class _Probe(ApiEndpoint):
     """For health checks, which have no token and may use any host name."""
 
     log_source = "status_endpoints"
-    checks_host_and_origin = requires_token = is_compressed = False
+    checks_host_and_origin = False
+    requires_token = False
+    is_compressed = False
 
 
 class HealthEndpoint(_Probe):
+    """See ``docs/reference/http.md``, "Health and readiness"."""
+
     operation = Operation(
         "/health",
         "health",
@@ -42,10 +46,13 @@ class HealthEndpoint(_Probe):
     )
 
     def get(self, request: Request) -> bytes:
-        return send_json(request, *self.parts.health())
+        status, body = self.parts.health()
+        return send_json(request, status, body)
 
 
 class ReadyEndpoint(_Probe):
+    """See ``docs/reference/http.md``, "Health and readiness"."""
+
     operation = Operation(
         "/ready",
         "ready",
@@ -56,15 +63,20 @@ class ReadyEndpoint(_Probe):
     )
 
     def get(self, request: Request) -> bytes:
-        return send_json(request, *self.parts.ready())
+        status, body = self.parts.ready()
+        return send_json(request, status, body)
 
 
 def _stats_schema() -> Schema:
     schema = fields_schema(STATS)
-    return schema | {"properties": schema["properties"] | {"file": schema_of(FileInfo, summary_of(FileInfo))}}
+    # It is optional: only the statistics of an opened file have it.
+    schema["properties"]["file"] = schema_of(FileInfo, summary_of(FileInfo))
+    return schema
 
 
 class StatsEndpoint(ApiEndpoint):
+    """See ``docs/reference/http.md``, "Statistics"."""
+
     log_source = "status_endpoints"
     is_compressed = False
     operation = Operation(
@@ -79,11 +91,15 @@ class StatsEndpoint(ApiEndpoint):
     )
 
     def get(self, request: Request) -> bytes:
-        file = self.parts.file
-        return send_json(request, 200, self.parts.stats() | ({} if file is None else {"file": file.fields()}))
+        stats = self.parts.stats()
+        if self.parts.file is not None:
+            stats = stats | {"file": self.parts.file.fields()}
+        return send_json(request, 200, stats)
 
 
 class MetricsEndpoint(ApiEndpoint):
+    """See ``docs/reference/metrics.md``."""
+
     log_source = "metrics"
     operation = Operation(
         "/metrics",
@@ -93,8 +109,15 @@ class MetricsEndpoint(ApiEndpoint):
     )
 
     def get(self, request: Request) -> bytes:
-        weights = parse_weights(request.requestHeaders.getRawHeaders(b"Accept", []))
-        text = next((weights[each] for each in (b"text/plain", b"text/*", b"*/*") if each in weights), 0.0)
-        openmetrics = weights.get(b"application/openmetrics-text", 0.0)
-        content_type, body = self.parts.metrics(openmetrics > 0 and openmetrics >= text)
+        content_type, body = self.parts.metrics(_prefers_openmetrics(request))
         return send_body(request, content_type.encode(), body)
+
+
+def _prefers_openmetrics(request: Request) -> bool:
+    """Return whether the client names OpenMetrics, with at least the weight of Prometheus text."""
+    weights = parse_weights(request.requestHeaders.getRawHeaders(b"Accept", []))
+    openmetrics_weight = weights.get(b"application/openmetrics-text", 0.0)
+    # The most specific entry decides.
+    text_weights = (weights[name] for name in (b"text/plain", b"text/*", b"*/*") if name in weights)
+    text_weight = next(text_weights, 0.0)
+    return openmetrics_weight > 0 and openmetrics_weight >= text_weight

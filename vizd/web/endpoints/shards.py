@@ -1,4 +1,7 @@
-"""``GET /api/shards``: the table of shards, with the measurements of their replicas."""
+"""``GET /api/shards``: the table of shards, with the measurements of their replicas.
+
+No fold keeps these measurements. They are read from the log, for the minute before the requested time.
+"""
 
 from bisect import bisect_left
 from collections.abc import Collection, Iterator
@@ -7,7 +10,8 @@ from dataclasses import replace
 from twisted.internet.defer import DeferredLock
 from twisted.web.server import NOT_DONE_YET, Request
 
-from vizd.eventlog.window import PageLimits
+from vizd.eventlog.interfaces import ILog
+from vizd.eventlog.window import PageLimits, WindowContents
 from vizd.schema.messages import schema_of
 from vizd.schema.openapi import Operation
 from vizd.schema.schema import COUNT, MS, NUMBER, U32, Schema, array, nullable, object_with, with_description
@@ -16,19 +20,21 @@ from vizd.verdicts.status import ShardStatus
 from vizd.web.admission import Refused
 from vizd.web.parts import DaemonParts
 from vizd.web.query import AT, SHARDS, STALE
-from vizd.web.responses import PacedEndpoint, PacedResponse, json_items, with_fields, write_slices
+from vizd.web.responses import BUSY_RETRY_S, PacedEndpoint, PacedResponse, json_items, with_fields, write_slices
 from vizd.web.scheduling import Urgency
 
 __all__ = ["ShardsEndpoint"]
 
 SPAN_MS = 60_000
+"""The time that the measurements of an answer cover."""
 MAX_EVENTS = 200_000
-"""Read for one answer, in about 0.3 s of CPU time. If the span has more, it begins later."""
+"""Read for one answer, in about 0.3 s of CPU time. If the span has more, it starts later."""
 SHARED_MS = 3_000
 """Requests for the present get the same measurements for this time, so the load does not grow with the viewers."""
 MAX_PENDING = 8
 """Requests for earlier times, of all clients together. Further ones are answered with 503."""
 _PAGE_LIMITS = PageLimits(memory_bytes=128 * 1024)
+_ROWS_PER_SLICE = 50
 _SHARDS = replace(SHARDS, description="only these shards")
 
 
@@ -61,58 +67,88 @@ class ShardsEndpoint(PacedEndpoint):
         super().__init__(parts)
         self._lock = DeferredLock()
         self._pending_count = 0
-        self._kept: dict[bool, ShardStorage] = {}
-        """The last result for the present, and the last one for an earlier time."""
+        self._present_storage: ShardStorage | None = None
+        self._past_storage: ShardStorage | None = None
 
     def get(self, request: Request) -> int:
-        query, log = self.query(request), self.parts.log
-        asked_ms, only = query[AT], frozenset(query[_SHARDS])
+        query = self.query(request)
+        requested_ms = query[AT]
+        shards = frozenset(query[_SHARDS])
         now_ms = self.parts.now_ms()
-        at_ms = now_ms if asked_ms is None else min(asked_ms, now_ms)
-        oldest_ms, is_present = min(log.oldest_start_ms or at_ms, now_ms), at_ms == now_ms
+        at_ms = now_ms if requested_ms is None else min(requested_ms, now_ms)
+        is_present = at_ms == now_ms
+        oldest_ms = min(self.parts.log.oldest_start_ms or at_ms, now_ms)
+
         if at_ms < oldest_ms:
             raise Refused(410, "gone", f"at: the log no longer contains this time: the oldest is {oldest_ms}")
         if not is_present and self._pending_count >= MAX_PENDING:
-            raise Refused(503, "busy", f"{MAX_PENDING} requests for past tables are waiting: try again", 1)
+            raise Refused(503, "busy", f"{MAX_PENDING} requests for past tables are waiting: try again", BUSY_RETRY_S)
         if self.start_response(request):
-            self.run_response(request, self._write_answer(request, oldest_ms, at_ms, is_present, only))
+            self.run_response(request, self._write_answer(request, oldest_ms, at_ms, is_present, shards))
         return NOT_DONE_YET
 
     async def _write_answer(
-        self, request: Request, oldest_ms: int, at_ms: int, is_present: bool, only: Collection[int]
+        self, request: Request, oldest_ms: int, at_ms: int, is_present: bool, shards: Collection[int]
     ) -> None:
-        self._pending_count += not is_present
+        from_ms = max(oldest_ms, at_ms - SPAN_MS)
+        if is_present:
+            storage = await self._measure_present(from_ms, at_ms)
+        else:
+            storage = await self._measure_past(from_ms, at_ms)
+        slices = with_fields(self.parts.stale_field(), self._slices(storage, oldest_ms, at_ms, shards))
+        paced = PacedResponse(request, self.parts.read_scheduler, Urgency.ANSWER)
+        await write_slices(paced, slices)
+
+    async def _measure_present(self, from_ms: int, to_ms: int) -> ShardStorage:
+        """Return the measurements of a span, or the last ones if they are at most ``SHARED_MS`` old."""
+        async with self._lock:
+            if self._present_storage is None or abs(to_ms - self._present_storage.to_ms) > SHARED_MS:
+                self._present_storage = await self._read(from_ms, to_ms, Urgency.ANSWER)
+            return self._present_storage
+
+    async def _measure_past(self, from_ms: int, to_ms: int) -> ShardStorage:
+        """Return the measurements of an earlier span. The last ones are kept for further requests."""
+        self._pending_count += 1
         try:
-            await self._lock.acquire()
-            try:
-                storage = self._kept.get(is_present)
-                if storage is None or abs(at_ms - storage.to_ms) > (SHARED_MS if is_present else 0):
-                    urgency = Urgency.ANSWER if is_present else Urgency.PAST
-                    storage = self._kept[is_present] = await self._read(max(oldest_ms, at_ms - SPAN_MS), at_ms, urgency)
-            finally:
-                self._lock.release()
+            async with self._lock:
+                if self._past_storage is None or self._past_storage.to_ms != to_ms:
+                    self._past_storage = await self._read(from_ms, to_ms, Urgency.PAST)
+                return self._past_storage
         finally:
-            self._pending_count -= not is_present
-        slices = with_fields(self.parts.stale_field(), self._slices(storage, oldest_ms, at_ms, only))
-        await write_slices(PacedResponse(request, self.parts.read_scheduler, Urgency.ANSWER), slices)
+            self._pending_count -= 1
 
     async def _read(self, from_ms: int, to_ms: int, urgency: Urgency) -> ShardStorage:
         log = self.parts.log
+        from_ms = _limit_start_ms(log, from_ms, to_ms)
+        storage = ShardStorage(from_ms, to_ms)
+        position = log.position_before_ms(from_ms)
         stop = log.position_before_ms(to_ms)
-        least = stop.total_events - MAX_EVENTS
-        from_ms += bisect_left(range(from_ms, to_ms), least, key=lambda ms: log.position_before_ms(ms).total_events)
-        storage, position = ShardStorage(from_ms, to_ms), log.position_before_ms(from_ms)
         while position.seq < stop.seq:
             await self.parts.read_scheduler.schedule_read(urgency)
-            page = await log.read_page(position, stop, lambda contents: bool(contents.types), _PAGE_LIMITS)
+            page = await log.read_page(position, stop, _has_events, _PAGE_LIMITS)
             position = page.position
             for window in page.windows:
                 storage.add_window(window)
         return storage
 
-    def _slices(self, storage: ShardStorage, oldest_ms: int, at_ms: int, only: Collection[int]) -> Iterator[bytes]:
+    def _slices(self, storage: ShardStorage, oldest_ms: int, at_ms: int, shards: Collection[int]) -> Iterator[bytes]:
         table = ShardTable(self.parts.statuses, oldest_ms, at_ms)
         times = storage.from_ms, storage.to_ms, table.elections_from_ms
         yield b'{"from_ms":%d,"to_ms":%d,"elections_from_ms":%d,"shards":[' % times
-        yield from json_items(table.rows(storage, only), 50)
+        yield from json_items(table.rows(storage, shards), _ROWS_PER_SLICE)
         yield b"]}"
+
+
+def _limit_start_ms(log: ILog, from_ms: int, to_ms: int) -> int:
+    """Return the earliest time in a span after which it has at most ``MAX_EVENTS``."""
+
+    def events_before(at_ms: int) -> int:
+        return log.position_before_ms(at_ms).total_events
+
+    skipped_events = events_before(to_ms) - MAX_EVENTS
+    skipped_ms = bisect_left(range(from_ms, to_ms), skipped_events, key=events_before)
+    return from_ms + skipped_ms
+
+
+def _has_events(contents: WindowContents) -> bool:
+    return bool(contents.types)

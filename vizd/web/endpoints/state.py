@@ -1,6 +1,6 @@
 """``GET /api/state`` and ``/api/cluster``: the newest events, and the verdicts, now or at an earlier time."""
 
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Collection, Iterable, Iterator, Sequence
 from itertools import compress, islice
 
 from twisted.web.server import NOT_DONE_YET, Request
@@ -10,16 +10,31 @@ from vizd.schema.messages import schema_of
 from vizd.schema.openapi import Operation
 from vizd.schema.schema import BOOLEAN, COUNT, MS, POSITION, U32, array, object_with, ref, with_description
 from vizd.state.newest.view import View
-from vizd.stream.encoding import JSON
 from vizd.stream.filter import Filter
 from vizd.stream.position import position_to_text
 from vizd.verdicts.status import NodeStatus, ShardStatus, SubjectStatus, status_fields
 from vizd.web.admission import Refused
 from vizd.web.query import AT, FILTER, FROM, OUTSIDE, STALE, TO, Query, number
-from vizd.web.responses import PacedEndpoint, PacedResponse, SlicedEndpoint, json_items, with_fields, write_slices
+from vizd.web.responses import (
+    BUSY_RETRY_S,
+    PacedEndpoint,
+    PacedResponse,
+    SlicedEndpoint,
+    json_items,
+    last_fields,
+    with_fields,
+    write_slices,
+)
 from vizd.web.scheduling import Urgency
 
 __all__ = ["StateEndpoint", "ClusterEndpoint"]
+
+MAX_PENDING_STATES = 8
+"""Requests for past states, of all clients together. Further ones are answered with 503."""
+SLICES_PER_ITERATION = 8
+"""Slices of a view, of up to 512 entries each, that are written in one reactor iteration: about 0.5 ms."""
+_STATUSES_PER_SLICE = 200
+_END_OF_TIME_MS = 2**64
 
 _AFTER = number("after", "a `change`: return only later changes, and ignore the range")
 
@@ -50,17 +65,22 @@ class ClusterEndpoint(SlicedEndpoint):
     )
 
     def slices(self, query: Query) -> Iterator[bytes]:
-        (from_ms, to_ms), after = query.range_ms(), query[_AFTER]
-        return self._answer_slices(self.parts.statuses.change_count, self._select_statuses(from_ms, to_ms, after))
+        from_ms, to_ms = query.range_ms()
+        statuses = self._select_statuses(from_ms, to_ms, query[_AFTER])
+        return self._answer_slices(self.parts.statuses.change_count, statuses)
 
     def _select_statuses(self, from_ms: int | None, to_ms: int | None, after: int | None) -> Sequence[SubjectStatus]:
         statuses = self.parts.statuses
         if after is not None:
             return statuses.changed_since(after)
         if from_ms is None:
-            return statuses.newest() if to_ms is None else statuses.at(to_ms)
-        known, changes = statuses.between(from_ms, 2**64 if to_ms is None else to_ms)
-        return known + changes
+            if to_ms is None:
+                return statuses.newest()
+            return statuses.at(to_ms)
+        if to_ms is None:
+            to_ms = _END_OF_TIME_MS
+        at_start, changes = statuses.between(from_ms, to_ms)
+        return at_start + changes
 
     @staticmethod
     def _answer_slices(change: int, statuses: Sequence[SubjectStatus]) -> Iterator[bytes]:
@@ -70,14 +90,7 @@ class ClusterEndpoint(SlicedEndpoint):
 
 
 def _status_items(statuses: Iterable[SubjectStatus]) -> Iterator[bytes]:
-    return json_items(map(status_fields, statuses), 200)
-
-
-MAX_PENDING_STATES = 8
-"""Requests for past states, of all clients together. Further ones are answered with 503."""
-RETRY_AFTER_S = 1
-SLICES_PER_ITERATION = 8
-"""Of up to 512 entries each, written in one reactor iteration: about 0.5 ms."""
+    return json_items(map(status_fields, statuses), _STATUSES_PER_SLICE)
 
 
 class StateEndpoint(PacedEndpoint):
@@ -109,73 +122,102 @@ class StateEndpoint(PacedEndpoint):
 
     def get(self, request: Request) -> int:
         query = self.query(request)
-        asked_ms, by = query[AT], query.filter()
+        requested_ms = query[AT]
+        event_filter = query.filter()
+        log = self.parts.log
         now_ms = self.parts.now_ms()
-        at_ms = now_ms if asked_ms is None else min(asked_ms, now_ms)
-        position = self.parts.log.head if at_ms == now_ms else self._position_at(at_ms)
-        if position != self.parts.log.head and self.parts.past_states.pending_count >= MAX_PENDING_STATES:
-            raise Refused(
-                503, "busy", f"{MAX_PENDING_STATES} requests for past states are waiting: try again", RETRY_AFTER_S
-            )
+        if requested_ms is None or requested_ms >= now_ms:
+            at_ms = now_ms
+            position = log.head
+        else:
+            at_ms = requested_ms
+            position = self._position_at(at_ms)
+
+        if position != log.head and self.parts.past_states.pending_count >= MAX_PENDING_STATES:
+            text = f"{MAX_PENDING_STATES} requests for past states are waiting: try again"
+            raise Refused(503, "busy", text, BUSY_RETRY_S)
         if self.start_response(request):
-            self.run_response(request, self._write_answer(request, at_ms, position, by))
+            self.run_response(request, self._write_answer(request, at_ms, position, event_filter))
         return NOT_DONE_YET
 
     def _position_at(self, at_ms: int) -> Position:
         """Return the position after the last window that had ended at ``at_ms``."""
-        oldest_ms = self.parts.log.oldest_start_ms
+        log = self.parts.log
+        oldest_ms = log.oldest_start_ms
         if oldest_ms is None:
-            return self.parts.log.head
-        if at_ms < oldest_ms and not self.parts.log.oldest.seq:
+            return log.head
+        # For a time before its first window, a log that was never trimmed would return the empty state.
+        was_never_trimmed = log.oldest.seq == 0
+        if was_never_trimmed and at_ms < oldest_ms:
             raise self._expired_error()
         try:
-            return self.parts.log.position_ended_by(at_ms)
+            return log.position_ended_by(at_ms)
         except LookupError:
             raise self._expired_error() from None
 
     def _expired_error(self) -> Refused:
         log = self.parts.log
-        # A window may begin shortly before the previous one has ended.
+        # A window may start shortly before the previous one has ended.
         oldest_ms = max(log.oldest_start_ms or 0, log.oldest.end_ms or 0)
         return Refused(410, "gone", f"at: the log no longer contains this time: the oldest is {oldest_ms}")
 
     async def _write_answer(self, request: Request, at_ms: int, position: Position, event_filter: Filter) -> None:
         try:
             view = await self.parts.past_states.view_at(position)
-        except LookupError:  # Deleted from the log meanwhile.
-            request.write(self._send_refusal(request, self._expired_error()))
-            request.finish()
+        except LookupError:
+            # The log has deleted the position meanwhile.
+            self.finish_with_refusal(request, self._expired_error())
             return
-        text = position_to_text(self.parts.log.epoch, view.position)
-        is_newest = view.position.seq == self.parts.log.head.seq
-        statuses = self.parts.statuses.newest() if is_newest else self.parts.statuses.at(view.as_of_ms or 0)
-        slices = with_fields(self.parts.stale_field(), _slices(view, at_ms, text, event_filter, statuses))
-        await write_slices(PacedResponse(request, self.parts.read_scheduler, Urgency.ANSWER), slices)
+        if view.position.seq == self.parts.log.head.seq:
+            statuses = self.parts.statuses.newest()
+        else:
+            statuses = self.parts.statuses.at(view.as_of_ms or 0)
+        position_text = position_to_text(self.parts.log.epoch, view.position)
+        slices = _state_slices(view, at_ms, position_text, event_filter, statuses)
+        slices = with_fields(self.parts.stale_field(), slices)
+        paced = PacedResponse(request, self.parts.read_scheduler, Urgency.ANSWER)
+        await write_slices(paced, slices)
 
 
-def _slices(
-    view: View, at_ms: int, position: str, event_filter: Filter, statuses: Sequence[SubjectStatus]
+def _state_slices(
+    view: View, at_ms: int, position_text: str, event_filter: Filter, statuses: Sequence[SubjectStatus]
 ) -> Iterator[bytes]:
-    yield b'{"at":%d,"position":"%s","events":[' % (at_ms, position.encode())
-    parts = view.slices()
+    yield b'{"at":%d,"position":"%s","events":[' % (at_ms, position_text.encode())
+    yield from _event_items(view, event_filter)
+    yield b'],"nodes":['
+    yield from _status_items(_node_statuses(statuses, event_filter.nodes))
+    yield b'],"shards":['
+    yield from _status_items(_shard_statuses(statuses, event_filter.shards))
+    unknown = sorted(number for number, node in view.nodes.items() if not node.connected)
+    yield b"]" + last_fields({"unknown": unknown, "truncated": view.truncated})
+
+
+def _event_items(view: View, event_filter: Filter) -> Iterator[bytes]:
+    """Yield the events of ``view`` that pass the filter, as the items of a JSON array."""
+    view_slices = view.slices()
     separator = b""
-    while some := list(islice(parts, SLICES_PER_ITERATION)):
+    while next_slices := list(islice(view_slices, SLICES_PER_ITERATION)):
         fragments: list[bytes] = []
-        for part in some:
-            fragments += compress(part.fragments, map(event_filter.matches.__getitem__, part.facets))
+        for entries in next_slices:
+            are_matching = map(event_filter.matches.__getitem__, entries.facets)
+            fragments += compress(entries.fragments, are_matching)
         if fragments:
             yield separator + b",".join(fragments)
             separator = b","
         else:
+            # The search has taken its time, so the reactor continues with other work.
             yield b""
-    nodes, shards = event_filter.nodes, event_filter.shards
-    yield b'],"nodes":['
-    yield from _status_items(
-        each for each in statuses if isinstance(each, NodeStatus) and (not nodes or each.node in nodes)
-    )
-    yield b'],"shards":['
-    yield from _status_items(
-        each for each in statuses if isinstance(each, ShardStatus) and (not shards or each.shard in shards)
-    )
-    unknown = sorted(number for number, node in view.nodes.items() if not node.connected)
-    yield b"]," + JSON.message({"unknown": unknown, "truncated": view.truncated})[1:]
+
+
+def _node_statuses(statuses: Iterable[SubjectStatus], nodes: Collection[int]) -> Iterator[NodeStatus]:
+    """Yield the statuses of these nodes; of all nodes if there are none."""
+    for status in statuses:
+        if isinstance(status, NodeStatus) and (not nodes or status.node in nodes):
+            yield status
+
+
+def _shard_statuses(statuses: Iterable[SubjectStatus], shards: Collection[int]) -> Iterator[ShardStatus]:
+    """Yield the statuses of these shards; of all shards if there are none."""
+    for status in statuses:
+        if isinstance(status, ShardStatus) and (not shards or status.shard in shards):
+            yield status

@@ -13,13 +13,14 @@ from collections.abc import Mapping
 from dataclasses import dataclass
 from functools import cache
 from pathlib import Path
+from typing import NamedTuple
 
 from twisted.web.server import NOT_DONE_YET, Request
 
 import vizd
 from vizd.web.admission import Admission
-from vizd.web.query import accepts_gzip
-from vizd.web.site import Endpoint, header, send_body
+from vizd.web.request_headers import accepts_gzip, header
+from vizd.web.site import Endpoint, send_body
 
 __all__ = ["STATIC_FOLDER", "FileEndpoint", "PageFile", "built_in_page", "page_files"]
 
@@ -42,18 +43,25 @@ _POLICY = (
 _INLINE_SCRIPT = re.compile(rb"<script>(.*?)</script>", re.DOTALL)
 
 
+class Variant(NamedTuple):
+    """A file in one content encoding."""
+
+    content: bytes
+    etag: bytes
+
+
 @dataclass(frozen=True, slots=True)
 class PageFile:
     """A file as it is sent.
 
-    :ivar plain: the content and its ETag. :ivar compressed: the same with gzip.
     :ivar policy: the Content-Security-Policy.
+    :ivar compressed: with gzip.
     """
 
     media_type: bytes
     policy: bytes
-    plain: tuple[bytes, bytes]
-    compressed: tuple[bytes, bytes]
+    plain: Variant
+    compressed: Variant
 
 
 class FileEndpoint(Endpoint):
@@ -68,21 +76,29 @@ class FileEndpoint(Endpoint):
         self._file = file
 
     def get(self, request: Request) -> bytes | int:
-        is_packed = accepts_gzip(request.requestHeaders.getRawHeaders(b"accept-encoding", []))
-        content, etag = self._file.compressed if is_packed else self._file.plain
+        is_compressed = accepts_gzip(request.requestHeaders.getRawHeaders(b"accept-encoding", []))
+        content, etag = self._file.compressed if is_compressed else self._file.plain
         # The browser revalidates each file, so after an upgrade it does not mix two versions of the page.
         request.setHeader(b"Cache-Control", b"no-cache")
         request.setHeader(b"Content-Security-Policy", self._file.policy)
         request.responseHeaders.addRawHeader(b"Vary", b"Accept-Encoding")
         request.setHeader(b"ETag", etag)
-        known = {each.removeprefix("W/") for each in _split_list(header(request, "if-none-match"))}
-        if etag.decode() in known or "*" in known:
+        if _is_cached(request, etag):
             request.setResponseCode(304)
-            request.finish()  # A body, even an empty one, would add a wrong Content-Length.
+            # A body, even an empty one, would add a wrong Content-Length.
+            request.finish()
             return NOT_DONE_YET
-        if is_packed:
+        if is_compressed:
             request.setHeader(b"Content-Encoding", b"gzip")
         return send_body(request, self._file.media_type, content)
+
+
+def _is_cached(request: Request, etag: bytes) -> bool:
+    """Return whether the client has the file with this ETag already."""
+    entries = (header(request, "if-none-match") or "").split(",")
+    # This header is compared weakly (RFC 9110, 13.1.2).
+    cached_etags = {entry.strip().removeprefix("W/") for entry in entries}
+    return etag.decode() in cached_etags or "*" in cached_etags
 
 
 def page_files(admission: Admission, folder: Path | None = None) -> dict[str, FileEndpoint]:
@@ -105,23 +121,28 @@ def _read_folder(folder: Path) -> dict[str, PageFile]:
     for file in sorted(folder.rglob("*")):
         if file.suffix in MEDIA_TYPES and file.is_file():
             name = file.relative_to(folder).as_posix()
-            files["/" if name == "index.html" else f"/static/{name}"] = _read(file)
+            path = "/" if name == "index.html" else f"/static/{name}"
+            files[path] = _read_file(file)
     return files
 
 
-def _read(file: Path) -> PageFile:
+def _read_file(file: Path) -> PageFile:
     content = file.read_bytes()
-    # Inline scripts of the file are allowed by their hashes, and no others.
-    hashes = [b64encode(hashlib.sha256(each).digest()) for each in _INLINE_SCRIPT.findall(content)]
+    compressed = gzip.compress(content, compresslevel=9, mtime=0)
     # A strong ETag identifies the bytes that are sent, so each encoding has its own.
     digest = hashlib.sha256(content).hexdigest()[:32].encode()
     return PageFile(
         media_type=MEDIA_TYPES[file.suffix].encode(),
-        policy=_POLICY % b" ".join([b"'self'", *(b"'sha256-%s'" % each for each in hashes)]),
-        plain=(content, b'"%s"' % digest),
-        compressed=(gzip.compress(content, 9, mtime=0), b'"%s-gzip"' % digest),
+        policy=_policy_for(content),
+        plain=Variant(content, b'"%s"' % digest),
+        compressed=Variant(compressed, b'"%s-gzip"' % digest),
     )
 
 
-def _split_list(text: str | None) -> list[str]:
-    return [each.strip() for each in (text or "").split(",")]
+def _policy_for(content: bytes) -> bytes:
+    """Return a Content-Security-Policy that allows the inline scripts of a file by their hashes, and no others."""
+    script_sources = [b"'self'"]
+    for script in _INLINE_SCRIPT.findall(content):
+        script_hash = b64encode(hashlib.sha256(script).digest())
+        script_sources.append(b"'sha256-%s'" % script_hash)
+    return _POLICY % b" ".join(script_sources)

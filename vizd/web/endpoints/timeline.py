@@ -30,7 +30,7 @@ from vizd.web.responses import SlicedEndpoint, json_items
 
 __all__ = ["TimelineEndpoint", "CoverageEndpoint"]
 
-_STEP = number("step_ms", "rounded up to a multiple of the resolution that is kept", least=1)
+_STEP = number("step_ms", "rounded up to a multiple of the resolution that is kept", minimum=1)
 _NODES = replace(NODES, description="only these nodes; the counts include all nodes")
 
 
@@ -48,17 +48,17 @@ def _timeline_schema() -> Schema:
             "liveness": array(nullable(string_enum(liveness))),
             "coverage": array(nullable(string_enum((COMPLETE, LOSSY, DISCONNECTED)))),
         },
-        dict.fromkeys(REQUEST_COLUMNS, array(nullable(NUMBER))),
+        optional=dict.fromkeys(REQUEST_COLUMNS, array(nullable(NUMBER))),
     )
     return object_with(
         {
             "from": with_description(nullable(integer()), "the start of the first step; null if there is none"),
             "step_ms": COUNT,
-            "counts": object_with({each.count_name: array(nullable(COUNT)) for each in TYPES}),
+            "counts": object_with({event_type.count_name: array(nullable(COUNT)) for event_type in TYPES}),
             "nodes": array(node),
         },
-        STALE | TRUNCATED | OUTSIDE,
-        "arrays with one value for each time step; null: no data",
+        optional=STALE | TRUNCATED | OUTSIDE,
+        description="arrays with one value for each time step; null: no data",
     )
 
 
@@ -92,7 +92,8 @@ class TimelineEndpoint(SlicedEndpoint):
     )
 
     def slices(self, query: Query) -> Iterator[bytes]:
-        steps = self.parts.timeline.steps(*query.range_ms(), query[_STEP])
+        from_ms, to_ms = query.range_ms()
+        steps = self.parts.timeline.steps(from_ms, to_ms, query[_STEP])
         return timeline_json(self.parts.timeline, steps, query[_NODES])
 
 
@@ -109,9 +110,13 @@ class CoverageEndpoint(SlicedEndpoint):
     )
 
     def slices(self, query: Query) -> Iterator[bytes]:
-        return self._answer_slices(*query.range_ms())
+        from_ms, to_ms = query.range_ms()
+        return self._answer_slices(from_ms, to_ms)
 
     def _answer_slices(self, from_ms: int | None, to_ms: int | None) -> Iterator[bytes]:
         yield b'{"nodes":['
         yield from json_items(self.parts.coverage.describe_nodes(from_ms, to_ms))
-        yield b'],"truncated":true}' if self.parts.coverage.truncated else b"]}"
+        if self.parts.coverage.truncated:
+            yield b'],"truncated":true}'
+        else:
+            yield b"]}"

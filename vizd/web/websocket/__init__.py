@@ -1,1 +1,5 @@
-"""``/ws/events``: the connections of dashboards."""
+"""``/ws/events``: connects the sessions of ``vizd.stream`` to their sockets.
+
+``endpoint`` checks the opening request, ``protocol`` speaks WebSocket, ``dashboard`` is one client, and ``clients``
+wakes all of them when the log grows.
+"""

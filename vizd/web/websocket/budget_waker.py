@@ -16,6 +16,7 @@ from vizd.stream.budget.conflated_stream import ConflatedStreams
 __all__ = ["BudgetWaker"]
 
 CHECK_EVERY_S = 0.1
+"""Two windows of the default length, so the log of a busy cluster has always grown between two checks."""
 
 
 class BudgetWaker(Service):
@@ -52,7 +53,8 @@ class BudgetWaker(Service):
         if not len(self._streams):
             self._check_loop.stop()
             return
-        seq, seen = self._log.head.seq, self._last_seq
-        self._last_seq = seq
-        if seq == seen and self._streams.has_waiting_events:
+        head_seq = self._log.head.seq
+        has_grown = head_seq != self._last_seq
+        self._last_seq = head_seq
+        if not has_grown and self._streams.has_waiting_events:
             self._wake()

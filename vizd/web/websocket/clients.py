@@ -1,7 +1,6 @@
 """The connected WebSocket clients: waking, pings, statistics and shutdown.
 
-Each new window wakes all clients. A silent cluster has one window a second, which is too few for the events that still
-wait for the budget.
+Each new window wakes all clients. They are served in slices of time, so that a thousand of them do not delay the tick.
 """
 
 import math
@@ -29,6 +28,7 @@ _logger = Logger("vizd.clients")
 DRAIN_TIMEOUT_S = 5.0
 """For all clients together to receive the remaining events and answer the close. Then the connections are cut."""
 RETRY_AFTER_S = 5
+"""The ``Retry-After`` for a client that is refused."""
 SLICE_S = 0.025
 """Groups, and then single clients, are served for this time before the tick and the answers have their turn."""
 
@@ -72,7 +72,8 @@ class Clients(Service):
     that takes longer than a window, each is served less often, with the events of several windows.
 
     :ivar cpu_s: the CPU time that serving them after appends has taken so far.
-    :ivar closes: closed connections by close code.
+    :ivar is_accepting: new clients may connect; false from the start of the drain.
+    :ivar closes: the number of closed connections, by close code.
     :ivar client_groups: the groups of clients that receive the same frames.
     """
 
@@ -92,31 +93,40 @@ class Clients(Service):
         :param count_updates: see ``ClusterUpdates.change_count``.
         :param reactor_limit: returns how many clients the reactor can serve at present.
         """
+        self.cpu_s = 0.0
+        self.is_accepting = True
+        self.closes: Counter[int] = Counter()
+        self.client_groups = ClientGroups()
         self._max_clients = max_clients
         self._reactor_limit = reactor_limit
         self._reactor = reactor
         self._monotonic = monotonic
+        self._count_updates = count_updates
+        self._update_count = 0
+        self._disconnected_traffic = Traffic()
+
+        # Ordered sets of clients.
         self._clients: dict[ConnectedClient, None] = {}
         self._woken_individually: dict[ConnectedClient, None] = {}
         self._woken_by_updates: dict[ConnectedClient, None] = {}
         self._due: OrderedDict[ConnectedClient, None] = OrderedDict()
-        self._next_slice: IDelayedCall | None = None
-        self.cpu_s = 0.0
-        self._count_updates = count_updates
-        self._update_count = 0
-        self.client_groups = ClientGroups()
-        self._liveness_loop = LoopingCall(self._check_liveness)
-        self._liveness_loop.clock = reactor
+
         self._scheduled_wake: IDelayedCall | None = None
         self._scheduled_group_wake: IDelayedCall | None = None
-        self._disconnected_traffic = Traffic()
-        self.is_accepting = True
-        self.closes: Counter[int] = Counter()
+        self._next_slice: IDelayedCall | None = None
+        self._liveness_loop = LoopingCall(self._check_liveness)
+        self._liveness_loop.clock = reactor
         log.listen(self._on_append)
         as_stalling(log).listen_stalled(self.schedule_wake)
 
     def __len__(self) -> int:
         return len(self._clients)
+
+    def startService(self) -> None:
+        super().startService()
+        self._start_liveness_loop()
+
+    # Statistics.
 
     def total_traffic(self) -> Traffic:
         """Return the traffic of all clients since the start, including disconnected ones."""
@@ -133,13 +143,7 @@ class Clients(Service):
         """Return the values of each client for ``/api/stats``."""
         return [client.stats_fields() for client in self._clients]
 
-    def startService(self) -> None:
-        super().startService()
-        self._start_liveness_loop()
-
-    def _start_liveness_loop(self) -> None:
-        if self.running and self._clients and not self._liveness_loop.running:
-            self._liveness_loop.start(1.0, now=False)
+    # Clients that come and go.
 
     def check_capacity(self) -> None:
         """Check whether another client can connect.
@@ -149,17 +153,30 @@ class Clients(Service):
         if not self.is_accepting:
             raise Refused(503, "draining", "the daemon is shutting down", RETRY_AFTER_S)
         if len(self._clients) >= self._max_clients:
-            raise Refused(
-                503, "max_clients", f"{self._max_clients} clients are connected (--max-clients)", RETRY_AFTER_S
-            )
+            text = f"{self._max_clients} clients are connected (--max-clients)"
+            raise Refused(503, "max_clients", text, RETRY_AFTER_S)
         if len(self._clients) >= self._reactor_limit():
             text = f"{len(self._clients)} clients are connected, the limit of the daemon's reactor (twistd --reactor)"
             raise Refused(503, "max_clients", text, RETRY_AFTER_S)
 
     def add_client(self, client: ConnectedClient) -> None:
         """Add a client that has connected."""
-        self._clients[client] = self._woken_individually[client] = None
+        self._clients[client] = None
+        self._woken_individually[client] = None
         self._start_liveness_loop()
+
+    def remove_client(self, client: ConnectedClient, code: int) -> None:
+        """Remove a client whose connection has ended with this close code."""
+        if client not in self._clients:
+            return
+        del self._clients[client]
+        self._woken_individually.pop(client, None)
+        self._woken_by_updates.pop(client, None)
+        self._due.pop(client, None)
+        self.closes[code] += 1
+        client.add_traffic_to(self._disconnected_traffic)
+
+    # Waking.
 
     def stop_waking(self, client: ConnectedClient, *, until_update: bool = False) -> None:
         """Stop waking ``client`` individually, because a group serves it, or it waits for a read.
@@ -177,16 +194,6 @@ class Clients(Service):
         if client in self._clients:
             self._woken_individually[client] = None
 
-    def remove_client(self, client: ConnectedClient, code: int) -> None:
-        """Remove a client whose connection has ended with this close code."""
-        if client in self._clients:
-            del self._clients[client]
-            self._woken_individually.pop(client, None)
-            self._woken_by_updates.pop(client, None)
-            self._due.pop(client, None)
-            self.closes[code] += 1
-            client.add_traffic_to(self._disconnected_traffic)
-
     def _on_append(self, _: Window) -> None:
         """Wake the clients once for all windows of a tick, so that they receive these as one batch."""
         self.schedule_wake()
@@ -198,10 +205,14 @@ class Clients(Service):
 
     def _wake_all(self) -> None:
         self._scheduled_wake = None
-        if self._woken_by_updates and (count := self._count_updates()) != self._update_count:
-            self._update_count = count
-            self._call_each(self._woken_by_updates, lambda client: client.leave_group())
-        self._due.update(self._woken_individually)  # One that is still due keeps its place.
+        # A group sends only batches, so its members leave it to receive an update.
+        if self._woken_by_updates:
+            update_count = self._count_updates()
+            if update_count != self._update_count:
+                self._update_count = update_count
+                self._call_each(self._woken_by_updates, lambda client: client.leave_group())
+        # A client that is still due keeps its place.
+        self._due.update(self._woken_individually)
         self._wake_groups()
 
     def _wake_groups(self) -> None:
@@ -213,10 +224,10 @@ class Clients(Service):
     def _serve_slice(self) -> None:
         """Serve the groups and the clients that are due, or as many as ``SLICE_S`` allows."""
         self._next_slice = None
-        began_s = time.thread_time()
+        start_s = time.thread_time()
         self._serve_groups()
         self._serve_single_clients()
-        self.cpu_s += time.thread_time() - began_s
+        self.cpu_s += time.thread_time() - start_s
         if self.client_groups.has_due_group or self._due:
             self._next_slice = self._reactor.callLater(0, self._serve_slice)
 
@@ -231,7 +242,8 @@ class Clients(Service):
             now_s = self._monotonic()
         if groups.has_due_group:
             return
-        due_ms = groups.due_in_ms(now_s * 1000)  # An ``interval_ms`` may hold events back.
+        # An ``interval_ms`` may hold events back.
+        due_ms = groups.due_in_ms(now_s * 1000)
         if due_ms is not None:
             self._scheduled_group_wake = self._reactor.callLater(due_ms / 1000, self._wake_groups)
 
@@ -239,7 +251,7 @@ class Clients(Service):
         until_s = math.inf
         while self._due and self._monotonic() < until_s:
             client, _ = self._due.popitem(last=False)
-            self._call_each([client], lambda each: each.wake())
+            self._call_each([client], lambda due_client: due_client.wake())
             # The first client does not count, because it reads the new windows for all others.
             until_s = min(until_s, self._monotonic() + SLICE_S)
 
@@ -247,6 +259,12 @@ class Clients(Service):
         if self._scheduled_group_wake is not None and self._scheduled_group_wake.active():
             self._scheduled_group_wake.cancel()
         self._scheduled_group_wake = None
+
+    # Liveness.
+
+    def _start_liveness_loop(self) -> None:
+        if self.running and self._clients and not self._liveness_loop.running:
+            self._liveness_loop.start(1.0, now=False)
 
     def _check_liveness(self) -> None:
         if not self._clients:
@@ -264,14 +282,16 @@ class Clients(Service):
                 _logger.failure("error in a client, closing its connection")
                 client.abort()
 
+    # Shutdown.
+
     async def drain(self) -> None:
         """Send the rest of the log to every client, close with 1001, and wait until all are disconnected."""
         self.is_accepting = False
-        gone = DeferredList([client.drain_and_close() for client in list(self._clients)], consumeErrors=True)
-        cut = self._reactor.callLater(DRAIN_TIMEOUT_S, self._abort_all)
-        await gone
-        if cut.active():
-            cut.cancel()
+        disconnections = [client.drain_and_close() for client in list(self._clients)]
+        timeout = self._reactor.callLater(DRAIN_TIMEOUT_S, self._abort_all)
+        await DeferredList(disconnections, consumeErrors=True)
+        if timeout.active():
+            timeout.cancel()
 
     def _abort_all(self) -> None:
         for client in list(self._clients):

@@ -3,118 +3,54 @@
 While the socket is full, no frames are created, and nothing is read from the client. This module knows the reactor and
 the time, but of the socket only ``Socket``.
 
-Each cursor has its own read, so the live stream does not wait for a slow state of a history. A read ends with its
-cursor: nothing is read for a client that has disconnected, or for a history that was cancelled.
+A client with nothing of its own to receive joins a group, which sends to its socket directly. Otherwise ``Clients``
+wakes it for each window, and it pulls its frames from the session.
 """
 
 from collections.abc import Callable
 from dataclasses import dataclass
 from typing import Any, Protocol
 
-from twisted.internet.defer import CancelledError, Deferred, ensureDeferred
+from twisted.internet.defer import CancelledError, Deferred
 from twisted.internet.interfaces import IDelayedCall, IReactorTime
 from twisted.logger import Logger
 from twisted.python.failure import Failure
 
 from vizd import __version__
 from vizd.eventlog.interfaces import ILog
-from vizd.eventlog.window import Page
 from vizd.messages.websocket import Connected, FileInfo
-from vizd.state.newest.view import View
 from vizd.stream.budget.conflated_stream import ConflatedStreams
 from vizd.stream.budget.cursor import BudgetCursor
 from vizd.stream.filter import Filter
 from vizd.stream.frames import Frame, FrameCache
 from vizd.stream.groups import MAX_BYTES_PER_ITERATION
-from vizd.stream.history import HistoryCursor, PageRequest, ReadSlots
+from vizd.stream.history import ReadSlots
 from vizd.stream.interfaces import ICursor, IEncoder
 from vizd.stream.live import MAX_LAG_MS, LiveCursor
 from vizd.stream.position import is_after_head
-from vizd.stream.session import Cursor, Session
-from vizd.stream.snapshot import ScanStep, StateRequest, ViewRequest
+from vizd.stream.session import Session
+from vizd.stream.snapshot import StateRequest
 from vizd.stream.traffic import Traffic
 from vizd.stream.updates import ClusterUpdates
 from vizd.web.past_states import PastStates
 from vizd.web.scheduling import ReadScheduler, Urgency
 from vizd.web.tcp_progress import INACTIVITY_TIMEOUT_S
 from vizd.web.websocket.clients import Clients
+from vizd.web.websocket.reads import ClientReads
 
 __all__ = ["Dashboard", "Socket", "ConnectionOptions", "DaemonServices"]
 
 _logger = Logger("vizd.dashboard")
 
+PING_AFTER_S = 20.0
+"""A third of ``INACTIVITY_TIMEOUT_S``, so a client that sends nothing by itself has several chances to answer."""
+START_RETRY_S = 0.02
+"""How often a client whose position is ahead of the log checks it again: more often than a window arrives."""
 
-class ClientReads:
-    """The reads of one session: at most one for the live stream and one for a history."""
-
-    def __init__(
-        self,
-        session: Session,
-        log: ILog,
-        past_states: PastStates,
-        read_scheduler: ReadScheduler,
-        on_read: Callable[[], None],
-        on_failed: Callable[[Failure], None],
-    ) -> None:
-        """
-        :param on_read: called when the session has received data.
-        :param on_failed: called when a read has failed.
-        """
-        self._session = session
-        self._log = log
-        self._past_states = past_states
-        self._read_scheduler = read_scheduler
-        self._on_read = on_read
-        self._on_failed = on_failed
-        self._reads: dict[Cursor, Deferred[None]] = {}
-
-    def start(self) -> bool:
-        """Start the reads that are needed, and return whether any read is in progress."""
-        cursors = self._session.cursors
-        self._cancel_all_but(cursors)
-        for cursor in cursors:
-            if cursor not in self._reads and cursor.next_request():
-                running = self._reads[cursor] = ensureDeferred(self._read_for_cursor(cursor))
-                running.addErrback(self._on_error)
-        return bool(self._reads)
-
-    def cancel(self) -> None:
-        """Cancel all reads."""
-        self._cancel_all_but(())
-
-    def _cancel_all_but(self, cursors: tuple[Cursor, ...]) -> None:
-        for cursor in [each for each in self._reads if each not in cursors]:
-            self._reads.pop(cursor).cancel()
-
-    async def _read_for_cursor(self, cursor: Cursor) -> None:
-        """Read what ``cursor`` needs when the scheduler allows it."""
-        try:
-            is_state = isinstance(cursor.next_request(), ScanStep) and not isinstance(cursor, HistoryCursor)
-            await self._read_scheduler.schedule_read(Urgency.STATE if is_state else Urgency.PAST)
-            if not cursor.next_request():
-                self._on_read()  # Other clients have read for it meanwhile. It uses its turn for what follows.
-            wanted = cursor.next_request()
-            if wanted and not self._session.use_cached_page(wanted):
-                self._session.complete_request(wanted, await self._load(wanted))
-        finally:
-            self._reads.pop(cursor, None)
-        self._on_read()
-
-    async def _load(self, wanted: PageRequest | ViewRequest | ScanStep) -> Page | View | None:
-        match wanted:
-            case PageRequest():
-                return await self._log.read_page(wanted.position, wanted.stop, wanted.wanted, wanted.limits)
-            case ViewRequest():
-                try:
-                    return await self._past_states.view_at(wanted.position)
-                except LookupError:
-                    return None
-            case ScanStep():
-                return None
-
-    def _on_error(self, failure: Failure) -> None:
-        if not failure.check(CancelledError):
-            self._on_failed(failure)
+# Close codes.
+GOING_AWAY = 1001
+INTERNAL_ERROR = 1011
+TOO_SLOW = 4008
 
 
 @dataclass(frozen=True, slots=True)
@@ -151,7 +87,7 @@ class ConnectionOptions:
     :ivar max_kbps: the budget; ``None``: no budget.
     :ivar findings: also send findings.
     :ivar incidents: also send incidents and the summary.
-    :ivar paused: begin as after a ``pause`` message.
+    :ivar paused: start as after a ``pause`` message.
     :ivar interval_ms: see ``HeadReader``.
     """
 
@@ -168,34 +104,26 @@ class ConnectionOptions:
 
     def create_cursor(self, services: DaemonServices) -> ICursor:
         """Return the cursor of the live stream."""
-        log, encoder = services.log, self.encoder
         if self.max_kbps is not None:
             return BudgetCursor(
-                log,
-                services.conflated_streams,
-                encoder,
-                self.filter,
-                self.max_kbps,
-                self.state,
-                self.interval_ms,
+                log=services.log,
+                streams=services.conflated_streams,
+                encoder=self.encoder,
+                event_filter=self.filter,
+                kbps=self.max_kbps,
+                state_request=self.state,
+                interval_ms=self.interval_ms,
             )
         return LiveCursor(
-            log,
-            services.past_states.current_view,
-            services.frames,
-            encoder,
-            self.filter,
-            self.max_lag_ms,
-            self.state,
-            self.interval_ms,
+            log=services.log,
+            view=services.past_states.current_view,
+            frames=services.frames,
+            encoder=self.encoder,
+            event_filter=self.filter,
+            max_lag_ms=self.max_lag_ms,
+            state_request=self.state,
+            interval_ms=self.interval_ms,
         )
-
-
-PING_AFTER_S = 20.0
-START_RETRY_S = 0.02
-GOING_AWAY = 1001
-INTERNAL_ERROR = 1011
-TOO_SLOW = 4008
 
 
 class Socket(Protocol):
@@ -221,7 +149,7 @@ class Socket(Protocol):
 
 
 class Dashboard:
-    """One connected client. Implements ``clients.Client`` and ``client_groups.GroupClient``."""
+    """One connected client. It is the ``ConnectedClient`` of ``Clients``, and the ``GroupClient`` of its group."""
 
     def __init__(self, services: DaemonServices, socket: Socket, peer: str, options: ConnectionOptions) -> None:
         """
@@ -233,34 +161,46 @@ class Dashboard:
         self._position = options.position
         self._starts_paused = options.paused
         self._session = Session(
-            services.log,
-            services.frames,
-            services.read_slots,
-            options.encoder,
-            options.create_cursor(services),
-            services.updates.for_client(options.encoder, findings=options.findings, incidents=options.incidents),
+            log=services.log,
+            frames=services.frames,
+            slots=services.read_slots,
+            encoder=options.encoder,
+            live=options.create_cursor(services),
+            updates=services.updates.for_client(
+                options.encoder, findings=options.findings, incidents=options.incidents
+            ),
+        )
+        self._reads = ClientReads(
+            session=self._session,
+            log=services.log,
+            past_states=services.past_states,
+            read_scheduler=services.read_scheduler,
+            on_read=self._continue_alone,
+            on_failed=self._on_read_failed,
         )
         self._is_full = False
-        self._reads = ClientReads(
-            self._session,
-            services.log,
-            services.past_states,
-            services.read_scheduler,
-            self._on_read,
-            self._on_read_failed,
-        )
-        self._is_finishing = False
-        self._is_closing = False
         self._scheduled_call: IDelayedCall | None = None
-        self._has_started = self._is_waiting_for_log = False
+
+        # The start. Early messages are few, because reading stops while the client waits for the log.
+        self._has_started = False
+        self._is_waiting_for_log = False
         self._start_deadline_s = 0.0
         self._start_turn: Deferred[None] | None = None
-        self._early_messages: list[
-            tuple[bytes, bool]
-        ] = []  # Received before the start. Reading has stopped, so they are few.
-        self._disconnected: Deferred[None] = Deferred()
-        self._last_received_s = self._last_progress_s = self._last_ping_s = services.monotonic()
+        self._early_messages: list[tuple[bytes, bool]] = []
+
+        # Liveness.
+        now_s = services.monotonic()
+        self._last_received_s = now_s
+        self._last_progress_s = now_s
+        self._last_ping_s = now_s
         self._acknowledged_bytes: int | None = None
+
+        # The end: the rest of the stream is sent, then a close frame, and then the connection ends.
+        self._is_finishing = False
+        self._is_closing = False
+        self._disconnected: Deferred[None] = Deferred()
+
+    # The start.
 
     def start(self) -> None:
         """Send ``connected`` and start the live stream.
@@ -273,7 +213,8 @@ class Dashboard:
         self._start_when_log_is_ready()
 
     def _start_when_log_is_ready(self) -> None:
-        services, self._scheduled_call = self._services, None
+        self._scheduled_call = None
+        services = self._services
         is_ahead = self._position is not None and is_after_head(services.log, self._position)
         if is_ahead and services.monotonic() < self._start_deadline_s:
             if not self._is_waiting_for_log:
@@ -284,8 +225,9 @@ class Dashboard:
         self._start_session()
         if self._is_waiting_for_log and not self._is_full:
             self._socket.set_reading(is_reading=True)
-        early, self._early_messages = self._early_messages, []
-        for payload, is_binary in early:
+        early_messages = self._early_messages
+        self._early_messages = []
+        for payload, is_binary in early_messages:
             self.on_message(payload, is_binary)
 
     def _start_session(self) -> None:
@@ -306,7 +248,7 @@ class Dashboard:
             self._send_frames()
 
     def _wait_for_start_turn(self) -> None:
-        """Send only ``connected`` for now. If a thousand clients began their states at once, none would finish."""
+        """Send only ``connected`` for now. If a thousand clients started their states at once, none would finish."""
         greeting = self._session.pull(self._services.monotonic() * 1000)
         assert greeting is not None  # noqa: S101
         self._socket.send(greeting)
@@ -316,7 +258,7 @@ class Dashboard:
 
     def _on_start_turn(self, _: None) -> None:
         self._start_turn = None
-        self._on_read()
+        self._continue_alone()
 
     def _cancel_start_turn(self) -> None:
         turn = self._start_turn
@@ -385,50 +327,45 @@ class Dashboard:
         """Send the available frames until the socket is full, then schedule the next call."""
         if self._is_closing or not self._has_started:
             return
-        self._cancel_start_turn()  # The client has sent a message, or the daemon is shutting down.
+        # A client that still waits for its turn gets here if it has sent a message, or the daemon is shutting down.
+        self._cancel_start_turn()
         session = self._session
         monotonic_ms = self._services.monotonic() * 1000
-        room = MAX_BYTES_PER_ITERATION
-        while room > 0 and not self._is_full:
+        sent_bytes = 0
+        while sent_bytes < MAX_BYTES_PER_ITERATION and not self._is_full:
             try:
                 frame = session.pull(monotonic_ms)
-            except Exception as error:  # The cursor may have moved, so the client would miss events without a gap.
+            except Exception as error:
+                # The cursor may have moved, so the client would miss events without a gap.
                 self.on_send_failed(error)
                 return
             if frame is None:
                 break
-            room -= len(frame.payload)
+            sent_bytes += len(frame.payload)
             self._socket.send(frame)
         if not self._is_full:
             self._schedule_next_call(session.due_in_ms(monotonic_ms))
 
     def _schedule_next_call(self, due_ms: float | None) -> None:
-        """Schedule the next call of ``_send_frames``, and read the old data that the session needs meanwhile."""
+        """Arrange what continues the stream: a timer, a read, a group, or else the next wake by ``Clients``.
+
+        :param due_ms: when the session has its next frame; ``None``: not by waiting alone.
+        """
         self._cancel_scheduled_call()
+        clients = self._services.clients
         is_reading = self._reads.start()
         if due_ms is not None:
             self._scheduled_call = self._services.reactor.callLater(due_ms / 1000, self._run_scheduled_call)
         elif is_reading:
-            if self._session.is_blocked:  # Waking a thousand such clients would leave no time for their reads.
-                self._services.clients.stop_waking(self, until_update=self._session.has_updates)
+            # Waking a thousand blocked clients would leave no time for their reads.
+            if self._session.is_blocked:
+                clients.stop_waking(self, until_update=self._session.has_updates)
         elif self._is_finishing:
             self._close(GOING_AWAY, "the daemon is shutting down")
-        elif self._session.join_group(self._services.clients.client_groups, self._socket.send, self):
-            self._services.clients.stop_waking(self, until_update=self._session.has_updates)
-
-    def leave_group(self) -> None:
-        self._session.leave_group()
-        self._services.clients.resume_waking(self)
-
-    # Called by client groups.
-
-    def on_group_dissolved(self) -> None:
-        self.leave_group()
-        self._schedule_next_call(0)
-
-    def on_send_failed(self, error: Exception) -> None:
-        _logger.failure("cannot send to {peer}, closing the connection", Failure(error), peer=self._peer)
-        self.abort()
+        else:
+            has_joined = self._session.join_group(clients.client_groups, self._socket.send, self)
+            if has_joined:
+                clients.stop_waking(self, until_update=self._session.has_updates)
 
     def _run_scheduled_call(self) -> None:
         self._scheduled_call = None
@@ -439,15 +376,26 @@ class Dashboard:
             self._scheduled_call.cancel()
             self._scheduled_call = None
 
-    def _on_read(self) -> None:
-        self.leave_group()  # It is woken again. It may also have joined a group, if it no longer needed the data.
+    def _continue_alone(self) -> None:
+        """Continue after a wait, in which the client was not woken. It may also have joined a group meanwhile."""
+        self.leave_group()
         self._send_frames()
 
     def _on_read_failed(self, failure: Failure) -> None:
         _logger.failure("cannot read the log for {peer}", failure, peer=self._peer)
         self._close(INTERNAL_ERROR, "the daemon cannot read the log")
 
-    # Called by ``clients.Clients``.
+    # Called by its group.
+
+    def on_group_dissolved(self) -> None:
+        self.leave_group()
+        self._schedule_next_call(0)
+
+    def on_send_failed(self, error: Exception) -> None:
+        _logger.failure("cannot send to {peer}, closing the connection", Failure(error), peer=self._peer)
+        self.abort()
+
+    # Called by ``Clients``.
 
     @property
     def encoding(self) -> str:
@@ -465,21 +413,34 @@ class Dashboard:
     def wake(self) -> None:
         self._send_frames()
 
+    def leave_group(self) -> None:
+        self._session.leave_group()
+        self._services.clients.resume_waking(self)
+
     def check_liveness(self, now_s: float) -> None:
+        # Nothing is read while the socket is full, so a pong could not arrive.
         if self._is_full:
-            taken = self._socket.acknowledged_bytes()
-            if taken != self._acknowledged_bytes:
-                self._acknowledged_bytes, self._last_progress_s = taken, now_s
-            if now_s - self._last_progress_s > INACTIVITY_TIMEOUT_S:
-                self._close(TOO_SLOW, f"read nothing for {INACTIVITY_TIMEOUT_S:g} s")
-        elif now_s - max(self._last_received_s, self._last_progress_s) > INACTIVITY_TIMEOUT_S:
+            self._check_progress(now_s)
+            return
+        silent_s = now_s - max(self._last_received_s, self._last_progress_s)
+        if silent_s > INACTIVITY_TIMEOUT_S:
             self._close(TOO_SLOW, f"sent nothing for {INACTIVITY_TIMEOUT_S:g} s, not even a pong")
         elif now_s - self._last_ping_s >= PING_AFTER_S and not self._is_closing:
             self._last_ping_s = now_s
             self._socket.ping()
 
+    def _check_progress(self, now_s: float) -> None:
+        """Disconnect the client if it has taken nothing from its full socket for too long."""
+        acknowledged = self._socket.acknowledged_bytes()
+        if acknowledged != self._acknowledged_bytes:
+            self._acknowledged_bytes = acknowledged
+            self._last_progress_s = now_s
+        if now_s - self._last_progress_s > INACTIVITY_TIMEOUT_S:
+            self._close(TOO_SLOW, f"read nothing for {INACTIVITY_TIMEOUT_S:g} s")
+
     def drain_and_close(self) -> Deferred[None]:
-        if not self._has_started:  # It has received nothing, so it can resume with its position.
+        # It has received nothing, so it can resume with its position.
+        if not self._has_started:
             self._close(GOING_AWAY, "the daemon is shutting down")
             return self._disconnected
         self._is_finishing = True
@@ -495,5 +456,6 @@ class Dashboard:
     def _close(self, code: int, reason: str) -> None:
         if not self._is_closing:
             self.on_close_sent()
-            self._socket.set_reading(is_reading=True)  # Otherwise the answer to the close frame would not be read.
+            # Otherwise the answer to the close frame would not be read.
+            self._socket.set_reading(is_reading=True)
             self._socket.close(code, reason)

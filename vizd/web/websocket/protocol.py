@@ -1,17 +1,11 @@
-"""``/ws/events``: everything that depends on Autobahn.
+"""The WebSocket protocol of one connection, and its limits. This is the only module that depends on Autobahn.
 
-``transport.write`` buffers its data, and the reactor sends it in the next iteration. With a frame to each of a thousand
-clients, this doubles the cost of a client (``python -m bench --only fanout`` measures it). The kernel accepts nearly
-all frames immediately.
-
-This module uses private attributes of Twisted's TCP transport: two buffers and the socket. TLS, other transports and a
-transport without these attributes use ``transport.write``.
+``Upgrader`` takes over an HTTP connection. From then on, ``_Protocol`` reports what arrives to a ``Dashboard``, and the
+dashboard sends through a ``_ProtocolSocket``.
 """
 
-import re
 import socket
 from collections import Counter
-from collections.abc import Callable
 from typing import Any, cast
 
 from autobahn.twisted.resource import WebSocketResource
@@ -19,7 +13,6 @@ from autobahn.twisted.websocket import WebSocketServerFactory, WebSocketServerPr
 from autobahn.websocket.protocol import PreparedMessage
 from autobahn.websocket.types import ConnectionRequest
 from twisted.internet.interfaces import IPushProducer
-from twisted.internet.tcp import Server
 from twisted.logger import Logger
 from twisted.web.server import Request
 from zope.interface import implementer
@@ -27,101 +20,35 @@ from zope.interface import implementer
 from vizd import __version__
 from vizd.access.forwarded import Client
 from vizd.access.rate_limits import RateLimits
-from vizd.schema.openapi import Operation, Parameter
-from vizd.schema.schema import (
-    STRING,
-    string_enum,
-)
-from vizd.stream.budget.byte_budget import MAX_KBPS, MIN_KBPS
-from vizd.stream.encoding import JSON, MESSAGEPACK
 from vizd.stream.frames import Frame
-from vizd.stream.head_reader import MAX_INTERVAL_MS
-from vizd.stream.live import MAX_LAG_MS
-from vizd.stream.snapshot import StateRequest
-from vizd.web.admission import Refused
 from vizd.web.http_channel import HttpConnection
-from vizd.web.parts import DaemonParts
-from vizd.web.query import FILTER, flag, number
-from vizd.web.responses import ApiEndpoint
-from vizd.web.site import header, headers, list_header
 from vizd.web.tcp_progress import acknowledged_bytes, socket_of
 from vizd.web.websocket.dashboard import ConnectionOptions, DaemonServices, Dashboard
+from vizd.web.websocket.direct_write import frame_writer
 
-__all__ = ["EventsEndpoint", "frame_writer", "subprotocol_tokens"]
+__all__ = ["MAX_CLIENT_MESSAGE_BYTES", "Upgrader"]
 
 _logger = Logger("vizd.websocket")
 
-_REQUIRED_ATTRIBUTES = ("socket", "dataBuffer", "_tempDataBuffer")
-
-
-def frame_writer(transport: Any, add_framing: Callable[[Frame], bytes]) -> Callable[[Frame], None]:
-    """Return a function that sends a frame after all that was written to ``transport`` before.
-
-    :param add_framing: sets and returns ``Frame.websocket_bytes``.
-    """
-    is_known = (
-        type(transport) is Server
-        and not transport.TLS
-        and all(hasattr(transport, each) for each in _REQUIRED_ATTRIBUTES)
-    )
-    if is_known:
-        return _DirectWriter(transport, add_framing).write
-    return lambda frame: transport.write(frame.websocket_bytes or add_framing(frame))
-
-
-class _DirectWriter:
-    """Reads as few objects as possible for each frame: with many clients, they are not in the processor's cache.
-
-    The buffers of the transport are examined only after it has called ``startWriting``, as it does for all new data.
-    """
-
-    __slots__ = ("_add_framing", "_may_have_buffered", "_socket", "_transport")
-
-    def __init__(self, transport: Any, add_framing: Callable[[Frame], bytes]) -> None:
-        self._transport = transport
-        self._socket = transport.socket
-        self._add_framing = add_framing
-        self._may_have_buffered = True
-        transport.startWriting = self._start_writing
-
-    def _start_writing(self) -> None:
-        self._may_have_buffered = True
-        Server.startWriting(self._transport)
-
-    def write(self, frame: Frame) -> None:
-        data = frame.websocket_bytes or self._add_framing(frame)
-        if self._may_have_buffered:
-            if self._transport.dataBuffer or self._transport._tempDataBuffer:
-                self._transport.write(data)
-                return
-            self._may_have_buffered = False
-        try:
-            sent = self._socket.send(data)
-        except OSError:  # The socket is full or closed; ``transport.write`` handles both.
-            sent = 0
-        if sent < len(data):
-            self._transport.write(data[sent:])
-
 
 SUBPROTOCOL = "norikv.viz.v1"
-TOKEN_PREFIX = "bearer."  # noqa: S105 -- a prefix, no token
-"""Prefix of a subprotocol that contains a token, because a page cannot set headers of its WebSocket."""
 MAX_CLIENT_MESSAGE_BYTES = 64 * 1024
 """A longer message closes the connection with 1009."""
 MAX_UNSENT_BYTES = 128 * 1024
 """In the kernel's send buffer of one client. With more, minutes of a slow stream would not count as lag."""
 HANDSHAKE_TIMEOUT_S = 5
 """For the opening handshake, and for the answer to a close frame."""
-ABNORMAL_CLOSURE = 1006
 FRAMES_PER_S = 100.0
 MAX_FRAME_BURST = 1_000
 """For one client, including pings, pongs and fragments of messages. A user of the page sends far fewer. A client that
 exceeds the limit is closed with 1008, because each frame costs about as much as a window that is sent."""
 MAX_FRAGMENTS = 512
 """In one message: 64 KiB in fragments of 128 bytes. Empty fragments would never reach the limit in bytes."""
-POLICY_VIOLATION = 1008
 
-_KEY = re.compile(r"[A-Za-z0-9+/]{22}==")
+ABNORMAL_CLOSURE = 1006
+POLICY_VIOLATION = 1008
+_FIRST_CONTROL_OPCODE = 8
+"""Close, ping and pong are control frames. They can come between the fragments of a message (RFC 6455, 5.5)."""
 
 
 @implementer(IPushProducer)
@@ -143,15 +70,17 @@ class _ProtocolSocket:
         self._protocol.sendPing()
 
     def set_reading(self, is_reading: bool) -> None:
-        if is_reading != self._is_reading and not self._protocol.is_ignoring_data:
-            self._is_reading = is_reading
-            if is_reading:
-                self._transport.resumeProducing()
-            else:
-                self._transport.pauseProducing()
+        if is_reading == self._is_reading or self._protocol.is_ignoring_data:
+            return
+        self._is_reading = is_reading
+        if is_reading:
+            self._transport.resumeProducing()
+        else:
+            self._transport.pauseProducing()
 
     def acknowledged_bytes(self) -> int | None:
-        return acknowledged_bytes(cast(socket.socket, socket_of(self._transport)))
+        handle = cast(socket.socket, socket_of(self._transport))
+        return acknowledged_bytes(handle)
 
     def close(self, code: int, reason: str) -> None:
         """See ``dashboard.Socket``. Autobahn's ``sendClose`` does not allow the codes 1001 and 1011."""
@@ -176,10 +105,12 @@ class _ProtocolSocket:
         self._is_full = False
         self.set_reading(is_reading=True)
         call_later = self._protocol.factory.reactor.callLater
+        # Twice, so that the sockets are polled in between.
         call_later(0, call_later, 0, self._report_drained)
 
     def _report_drained(self) -> None:
-        if self._protocol.dashboard is not None and not self._is_full:  # Answers to pings may have filled it again.
+        # Answers to pings may have filled it again.
+        if self._protocol.dashboard is not None and not self._is_full:
             self._protocol.dashboard.on_socket_drained()
 
     def stopProducing(self) -> None:
@@ -188,7 +119,8 @@ class _ProtocolSocket:
 
 def _add_framing(frame: Frame) -> bytes:
     """Create the bytes of a frame, once for all clients and without Autobahn's statistics."""
-    data: bytes = PreparedMessage(frame.payload, frame.is_binary, applyMask=False, doNotCompress=True).payloadHybi
+    message = PreparedMessage(frame.payload, frame.is_binary, applyMask=False, doNotCompress=True)
+    data: bytes = message.payloadHybi
     frame.websocket_bytes = data
     return data
 
@@ -203,7 +135,11 @@ def _limit_unsent_bytes(transport: Any) -> None:
 
 
 class _Protocol(WebSocketServerProtocol):
-    """Autobahn's protocol of one connection. It passes all events to ``dashboard``."""
+    """Autobahn's protocol of one connection.
+
+    :ivar dashboard: receives all that happens; ``None`` before the handshake is complete.
+    :ivar is_ignoring_data: the client has exceeded a limit, so nothing more is read from it.
+    """
 
     def __init__(
         self, services: DaemonServices, options: ConnectionOptions, refusals: Counter[str], client: Client
@@ -214,23 +150,27 @@ class _Protocol(WebSocketServerProtocol):
         """
         super().__init__()
         self.dashboard: Dashboard | None = None
+        self.is_ignoring_data = False
+        self._services = services
+        self._options = options
         self._refusals = refusals
+        self._client = client
         self._frame_rate_limit = RateLimits(FRAMES_PER_S, MAX_FRAME_BURST, services.monotonic)
         self._fragment_count = 0
-        self.is_ignoring_data = False
-        self._make_dashboard = lambda socket: Dashboard(
-            services, socket, f"{client.address} through {self.peer}" if client.is_proxied else str(self.peer), options
-        )
 
     def onConnect(self, request: ConnectionRequest) -> str | None:
         """Accept the connection, because ``EventsEndpoint`` has already checked the request."""
         return SUBPROTOCOL if SUBPROTOCOL in request.protocols else None
 
     def onOpen(self) -> None:
+        peer = str(self.peer)
+        if self._client.is_proxied:
+            peer = f"{self._client.address} through {peer}"
         try:
-            self.dashboard = self._make_dashboard(_ProtocolSocket(self))
+            self.dashboard = Dashboard(self._services, _ProtocolSocket(self), peer, self._options)
             self.dashboard.start()
-        except Exception:  # Autobahn would hide the error.
+        except Exception:
+            # Autobahn would hide the error.
             _logger.failure("the connection of {peer} could not be opened", peer=self.peer)
             self.dropConnection(abort=True)
 
@@ -245,11 +185,13 @@ class _Protocol(WebSocketServerProtocol):
 
     def onFrameBegin(self) -> None:
         """Count the frame, and close the connection if there are too many."""
-        is_control = self.current_frame.opcode > 7
-        self._fragment_count += not is_control
+        is_fragment = self.current_frame.opcode < _FIRST_CONTROL_OPCODE
+        if is_fragment:
+            self._fragment_count += 1
+        # The limit belongs to this connection alone, so it needs no address.
         if not self._frame_rate_limit.try_acquire(""):
             self._close_and_ignore_data(f"over {FRAMES_PER_S:g} frames a second")
-        elif self._fragment_count > MAX_FRAGMENTS and not is_control:
+        elif is_fragment and self._fragment_count > MAX_FRAGMENTS:
             self._close_and_ignore_data(f"over {MAX_FRAGMENTS} frames in a message")
         else:
             super().onFrameBegin()
@@ -293,14 +235,16 @@ class _Protocol(WebSocketServerProtocol):
             self.dashboard.on_close_sent()
 
     def onClose(self, wasClean: bool, code: int | None, reason: str | None) -> None:
-        """Report the close code of the side that closed first.
-
-        The reason is left out if the client has sent it, because it would be logged.
-        """
-        if self.dashboard is not None:
-            ours = self.closedByMe and self.localCloseCode
-            why = self.localCloseReason if ours else None if wasClean else reason
-            self.dashboard.on_disconnected(ours or code or ABNORMAL_CLOSURE, why or "")
+        """Report the close code of the side that closed first."""
+        if self.dashboard is None:
+            return
+        if self.closedByMe and self.localCloseCode:
+            code = self.localCloseCode
+            reason = self.localCloseReason
+        elif wasClean:
+            # This reason is a text of the client, which must not reach the log.
+            reason = None
+        self.dashboard.on_disconnected(code or ABNORMAL_CLOSURE, reason or "")
 
 
 class _SingleConnectionFactory:
@@ -315,88 +259,15 @@ class _SingleConnectionFactory:
         return self._protocol
 
 
-def _check_upgrade(request: Request, address: str) -> None:
-    """Refuse invalid upgrades with a JSON error, before Autobahn refuses them in its own format.
+class Upgrader:
+    """Turns HTTP connections into WebSockets."""
 
-    :param address: the URL of the WebSocket, for messages.
-    """
-
-    def says(name: str, word: str) -> bool:
-        return word in list_header(request, name)
-
-    if request.method != b"GET" or not says("upgrade", "websocket") or not says("connection", "upgrade"):
-        raise Refused(
-            400,
-            "upgrade",
-            f"this is a WebSocket: connect to {address}; a proxy in between must support WebSocket",
-        )
-    if not says("sec-websocket-version", "13"):
-        request.setHeader(b"Sec-WebSocket-Version", b"13")
-        raise Refused(400, "upgrade", "Sec-WebSocket-Version is missing or wrong: use 13")
-    if not _KEY.fullmatch((header(request, "sec-websocket-key") or "").strip()):
-        raise Refused(400, "upgrade", "Sec-WebSocket-Key is missing or wrong: use 16 random bytes in base64")
-
-
-def _parse_state(text: str | None) -> StateRequest:
-    text = (text or "true").lower()
-    try:
-        return StateRequest(text)
-    except ValueError:
-        raise ValueError(f"state: {text[:40]!r} is wrong: use true, all, once or false") from None
-
-
-_JSON = flag("json", "JSON in text frames, not MessagePack in binary frames")
-_POSITION: Parameter[str | None] = Parameter(
-    "position", STRING, "continue after this position; an invalid one causes a gap, not an error", lambda text: text
-)
-_STATE = Parameter(
-    "state",
-    string_enum(("true", "all", "once", "false")) | {"default": "true"},
-    "up to 5,000 events, without limit, after a gap only its changes, or none",
-    _parse_state,
-)
-_MAX_KBPS = number(
-    "max_kbps",
-    "a budget, in kilobits of 1000 a second",
-    f"kilobits a second, a number from {MIN_KBPS} to {MAX_KBPS}",
-    MIN_KBPS,
-    MAX_KBPS,
-)
-_MAX_LAG = number(
-    "max_lag_ms", "the maximum lag of the client; 0: no limit but the length of the log", "a number of milliseconds"
-)
-_INTERVAL = number(
-    "interval_ms",
-    "merge the windows of this time into one batch",
-    f"a number of milliseconds from 0 to {MAX_INTERVAL_MS}",
-    most=MAX_INTERVAL_MS,
-)
-_PAUSED = flag("paused", "begin as after a pause message")
-_FINDINGS = flag("findings", "also send findings")
-_INCIDENTS = flag("incidents", "also send incidents and the summary")
-
-
-def subprotocol_tokens(request: Request) -> list[str]:
-    """Return the tokens among the subprotocols of a request, each as the value of an ``Authorization`` header."""
-    protocols = [each.strip() for line in headers(request, "sec-websocket-protocol") for each in line.split(",")]
-    return [f"Bearer {each.removeprefix(TOKEN_PREFIX)}" for each in protocols if each.startswith(TOKEN_PREFIX)]
-
-
-class EventsEndpoint(ApiEndpoint):
-    """Checks the whole request while an HTTP error can still be sent, then passes the connection to Autobahn."""
-
-    log_source = "websocket"
-    is_compressed = False
-    operation = Operation(
-        "/ws/events",
-        "events",
-        "The live stream",
-        (_JSON, *FILTER, _POSITION, _STATE, _MAX_KBPS, _MAX_LAG, _INTERVAL, _PAUSED, _FINDINGS, _INCIDENTS),
-    )
-
-    def __init__(self, parts: DaemonParts) -> None:
-        super().__init__(parts)
-        self._services = services = parts.sessions
+    def __init__(self, services: DaemonServices, refusals: Counter[str]) -> None:
+        """
+        :param refusals: by reason; counts clients that send too many frames.
+        """
+        self._services = services
+        self._refusals = refusals
         self._factory = WebSocketServerFactory(server=f"norikv-vizd/{__version__}", reactor=services.reactor)
         self._factory.setProtocolOptions(
             maxFramePayloadSize=MAX_CLIENT_MESSAGE_BYTES,
@@ -406,30 +277,11 @@ class EventsEndpoint(ApiEndpoint):
             closeHandshakeTimeout=HANDSHAKE_TIMEOUT_S,
         )
 
-    def authorization_values(self, request: Request) -> list[str]:
-        return super().authorization_values(request) or subprotocol_tokens(request)
-
-    def get(self, request: Request) -> int:
-        query = self.query(request)
-        max_lag_ms = query[_MAX_LAG]
-        options = ConnectionOptions(
-            encoder=JSON if query[_JSON] else MESSAGEPACK,
-            filter=query.filter(),
-            position=query[_POSITION],
-            max_lag_ms=MAX_LAG_MS if max_lag_ms is None else max_lag_ms,
-            state=query[_STATE],
-            max_kbps=query[_MAX_KBPS],
-            findings=query[_FINDINGS],
-            incidents=query[_INCIDENTS],
-            paused=query[_PAUSED],
-            interval_ms=query[_INTERVAL] or 0,
-        )
-        client = self.client_of(request)
-        is_tls = request.isSecure() if client.scheme is None else client.scheme == "https"
-        _check_upgrade(request, f"{'wss' if is_tls else 'ws'}://{header(request, 'host')}/ws/events")
-        self._services.clients.check_capacity()
+    def upgrade(self, request: Request, options: ConnectionOptions, client: Client) -> int:
+        """Take over the connection of a valid request, and return ``NOT_DONE_YET``."""
         # The daemon has no extensions, and Autobahn would need 0.3 s to parse a long list of them.
         request.requestHeaders.removeHeader(b"Sec-WebSocket-Extensions")
-        protocol = _Protocol(self._services, options, self._admission.refusals, client)
+        protocol = _Protocol(self._services, options, self._refusals, client)
         cast(HttpConnection, request.channel).release_to_websocket()
-        return WebSocketResource(_SingleConnectionFactory(self._factory, protocol)).render(request)
+        resource = WebSocketResource(_SingleConnectionFactory(self._factory, protocol))
+        return resource.render(request)

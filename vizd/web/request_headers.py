@@ -1,0 +1,72 @@
+"""Reads the headers of a request: single values, lists, and what the client accepts.
+
+A client can send any bytes in a header, so these functions raise no error for them.
+"""
+
+from collections.abc import Sequence
+
+from twisted.web.server import Request
+
+__all__ = ["parse_weights", "accepts_gzip", "header", "headers", "list_header"]
+
+MAX_READ_BYTES = 2_048
+"""Of a header with weights. Browsers and Prometheus send less than 400, and 128 KiB would take 0.1 s to parse."""
+
+
+def header(request: Request, name: str) -> str | None:
+    """Return the last value of a header. ``Request.getHeader`` would raise an error if it is not UTF-8."""
+    values = headers(request, name)
+    return values[-1] if values else None
+
+
+def headers(request: Request, name: str) -> list[str]:
+    """Return all values of a header."""
+    return [value.decode("latin-1") for value in request.requestHeaders.getRawHeaders(name.encode(), [])]
+
+
+def list_header(request: Request, name: str) -> list[str]:
+    """Return the entries of a header that is a list separated by commas, in lower case."""
+    entries = ",".join(headers(request, name)).split(",")
+    return [entry.strip().lower() for entry in entries]
+
+
+def parse_weights(values: Sequence[bytes]) -> dict[bytes, float]:
+    """Parse a header such as ``Accept``. Return the weight of each entry, by its name in lower case.
+
+    A weight of 0 means that the client does not accept it. Entries that differ only in their parameters, such as a
+    version, have the highest of their weights.
+
+    :param values: all values of the header.
+    """
+    text = b",".join(values)
+    if len(text) > MAX_READ_BYTES:
+        # The entry that the limit cuts is dropped as a whole.
+        text, _, _ = text[:MAX_READ_BYTES].rpartition(b",")
+
+    weights: dict[bytes, float] = {}
+    for entry in text.lower().split(b","):
+        name, *parameters = [part.strip() for part in entry.split(b";")]
+        if name:
+            weights[name] = max(weights.get(name, 0.0), _weight_of(parameters))
+    return weights
+
+
+def _weight_of(parameters: Sequence[bytes]) -> float:
+    """Return the value of the parameter ``q``: 1 if there is none, and 0 if it is not a number."""
+    for parameter in parameters:
+        if parameter.startswith(b"q="):
+            try:
+                return float(parameter.removeprefix(b"q="))
+            except ValueError:
+                return 0.0
+    return 1.0
+
+
+def accepts_gzip(accept_encoding: Sequence[bytes]) -> bool:
+    """Return whether a client accepts gzip.
+
+    :param accept_encoding: the values of its ``Accept-Encoding`` headers.
+    """
+    weights = parse_weights(accept_encoding)
+    wildcard_weight = weights.get(b"*", 0.0)
+    return weights.get(b"gzip", wildcard_weight) > 0

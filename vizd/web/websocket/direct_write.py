@@ -1,0 +1,67 @@
+"""Writes frames directly to the socket of a client. This is the hottest code of the daemon: once per frame and client.
+
+``transport.write`` buffers its data, and the reactor sends it in the next iteration. With a frame to each of a thousand
+clients, this doubles the cost of a client (``python -m bench --only fanout`` measures it). The kernel accepts nearly
+all frames immediately.
+
+This module uses private attributes of Twisted's TCP transport: two buffers and the socket. TLS, other transports and a
+transport without these attributes use ``transport.write``.
+"""
+
+from collections.abc import Callable
+from typing import Any
+
+from twisted.internet.tcp import Server
+
+from vizd.stream.frames import Frame
+
+__all__ = ["frame_writer"]
+
+_REQUIRED_ATTRIBUTES = ("socket", "dataBuffer", "_tempDataBuffer")
+
+
+def frame_writer(transport: Any, add_framing: Callable[[Frame], bytes]) -> Callable[[Frame], None]:
+    """Return a function that sends a frame after all that was written to ``transport`` before.
+
+    :param add_framing: sets and returns ``Frame.websocket_bytes``.
+    """
+    is_plain_tcp = type(transport) is Server and not transport.TLS
+    if is_plain_tcp and all(hasattr(transport, name) for name in _REQUIRED_ATTRIBUTES):
+        return _DirectWriter(transport, add_framing).write
+    return lambda frame: transport.write(frame.websocket_bytes or add_framing(frame))
+
+
+class _DirectWriter:
+    """Reads as few objects as possible for each frame: with many clients, they are not in the processor's cache.
+
+    The buffers of the transport are examined only after it has called ``startWriting``, as it does for all new data.
+    """
+
+    __slots__ = ("_add_framing", "_may_have_buffered", "_socket", "_transport")
+
+    def __init__(self, transport: Any, add_framing: Callable[[Frame], bytes]) -> None:
+        self._transport = transport
+        self._socket = transport.socket
+        self._add_framing = add_framing
+        self._may_have_buffered = True
+        transport.startWriting = self._start_writing
+
+    def _start_writing(self) -> None:
+        self._may_have_buffered = True
+        Server.startWriting(self._transport)
+
+    def write(self, frame: Frame) -> None:
+        data = frame.websocket_bytes or self._add_framing(frame)
+        if self._may_have_buffered:
+            # The frame must not overtake data that waits in the transport.
+            if self._transport.dataBuffer or self._transport._tempDataBuffer:
+                self._transport.write(data)
+                return
+            self._may_have_buffered = False
+        try:
+            sent = self._socket.send(data)
+        except OSError:
+            # The socket is full or closed; ``transport.write`` handles both.
+            sent = 0
+        if sent < len(data):
+            self._transport.write(data[sent:])

@@ -1,0 +1,106 @@
+"""Does the I/O for the cursors of one session: pages of the log, past states, and steps of a scan.
+
+Each cursor has its own read, so the live stream does not wait for a slow state of a history. A read ends with its
+cursor: nothing is read for a client that has disconnected, or for a history that was cancelled.
+"""
+
+from collections.abc import Callable
+
+from twisted.internet.defer import CancelledError, Deferred, ensureDeferred
+from twisted.python.failure import Failure
+
+from vizd.eventlog.interfaces import ILog
+from vizd.eventlog.window import Page
+from vizd.state.newest.view import View
+from vizd.stream.history import HistoryCursor, PageRequest, ReadRequest
+from vizd.stream.session import Cursor, Session
+from vizd.stream.snapshot import ScanStep, ViewRequest
+from vizd.web.past_states import PastStates
+from vizd.web.scheduling import ReadScheduler, Urgency
+
+__all__ = ["ClientReads"]
+
+
+class ClientReads:
+    """The reads of one session: at most one for the live stream and one for a history."""
+
+    def __init__(
+        self,
+        session: Session,
+        log: ILog,
+        past_states: PastStates,
+        read_scheduler: ReadScheduler,
+        on_read: Callable[[], None],
+        on_failed: Callable[[Failure], None],
+    ) -> None:
+        """
+        :param on_read: called when the session has received data.
+        :param on_failed: called when a read has failed.
+        """
+        self._session = session
+        self._log = log
+        self._past_states = past_states
+        self._read_scheduler = read_scheduler
+        self._on_read = on_read
+        self._on_failed = on_failed
+        self._reads: dict[Cursor, Deferred[None]] = {}
+
+    def start(self) -> bool:
+        """Start the reads that are needed, and return whether any read is in progress."""
+        cursors = self._session.cursors
+        self._cancel_all_but(cursors)
+        for cursor in cursors:
+            if cursor not in self._reads and cursor.next_request():
+                read = ensureDeferred(self._read_for_cursor(cursor))
+                self._reads[cursor] = read
+                read.addErrback(self._on_error)
+        return bool(self._reads)
+
+    def cancel(self) -> None:
+        """Cancel all reads."""
+        self._cancel_all_but(())
+
+    def _cancel_all_but(self, cursors: tuple[Cursor, ...]) -> None:
+        ended_cursors = [cursor for cursor in self._reads if cursor not in cursors]
+        for cursor in ended_cursors:
+            self._reads.pop(cursor).cancel()
+
+    async def _read_for_cursor(self, cursor: Cursor) -> None:
+        """Read what ``cursor`` needs when the scheduler allows it."""
+        try:
+            await self._read_scheduler.schedule_read(_urgency_of(cursor))
+            # Other clients may have read for it meanwhile. Then it sends that, and uses its turn for what follows.
+            if not cursor.next_request():
+                self._on_read()
+            request = cursor.next_request()
+            if request and not self._session.use_cached_page(request):
+                result = await self._load(request)
+                self._session.complete_request(request, result)
+        finally:
+            self._reads.pop(cursor, None)
+        self._on_read()
+
+    async def _load(self, request: ReadRequest) -> Page | View | None:
+        """Return the result for ``Session.complete_request``."""
+        match request:
+            case PageRequest():
+                return await self._log.read_page(request.position, request.stop, request.wanted, request.limits)
+            case ViewRequest():
+                try:
+                    return await self._past_states.view_at(request.position)
+                except LookupError:
+                    return None
+            case ScanStep():
+                # It has only waited for its turn.
+                return None
+
+    def _on_error(self, failure: Failure) -> None:
+        if not failure.check(CancelledError):
+            self._on_failed(failure)
+
+
+def _urgency_of(cursor: Cursor) -> Urgency:
+    is_live_stream = not isinstance(cursor, HistoryCursor)
+    if is_live_stream and isinstance(cursor.next_request(), ScanStep):
+        return Urgency.STATE
+    return Urgency.PAST
