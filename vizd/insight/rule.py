@@ -99,7 +99,7 @@ class Guidance:
 
 def after_s(default: int) -> Threshold:
     """Return the threshold for how long the condition must hold before a finding opens."""
-    meaning = "seconds that the condition must hold before a finding opens"
+    meaning = "seconds for which the condition must hold"
     return Threshold("after_s", default, minimum=0, maximum=3_600, meaning=meaning)
 
 

@@ -175,7 +175,7 @@ class Silence(TypedDict):
     """A time of planned work in which no notifications are sent."""
 
     nodes: Annotated[list[U32], "the nodes that it is for; empty: the whole cluster"]
-    about: Annotated[str, "these nodes as sentences name them; empty for the whole cluster"]
+    about: Annotated[str, "these nodes as text, such as `nodes 2 and 3`; empty for the whole cluster"]
     from_ms: Annotated[Ms, "when it began"]
     until_ms: Annotated[Ms, "when it ends"]
     reason: Annotated[str, "the operator's text; can be empty"]
@@ -188,17 +188,16 @@ class Summary(msgspec.Struct, tag_field="type", tag="summary", frozen=True, kw_o
     title: Annotated[str, "the first sentence"]
     rest: Annotated[str, "the second sentence; can be empty"]
     also: Annotated[
-        str, "when the problem began, and other open incidents; or the last one that has ended; can be empty"
+        str, "when the problem began, and other open incidents; without a problem, the last incident; can be empty"
     ]
     short: Annotated[str, "a short form of the title, for the title of a window"]
     nodes: Annotated[dict[str, int], _NodeCounts, "numbers of nodes"]
     shards: Annotated[dict[str, int], _ShardCounts, "numbers of shards"]
     at_ms: Annotated[
-        Ms | None,
-        "it and the open incidents count the statuses that changed up to this time; `null` if it is not known",
+        Ms | None, "the time that this summary and the open incidents describe; `null` if it is not known"
     ] = None
     stale: Annotated[Stale | None, IF_SET, "only while the daemon stores no new events"] = None
-    silences: Annotated[list[Silence], IF_SET, "those that hold now; missing if there are none, and for the past"] = []
+    silences: Annotated[list[Silence], IF_SET, "the active silences; missing without any, and for the past"] = []
 
 
 class ClusterSummary(TypedDict):

@@ -238,8 +238,8 @@ class DaemonLate(Rule):
         "Look at the load and the clock of the daemon's host around {since}.",
     )
     opens_when = (
-        "For `after_s`, nodes have to wait because the daemon is overloaded, or the messages of most nodes arrive more"
-        " than `limit_ms` later than their fastest ones. Also if a node that has to wait drops events."
+        "The overloaded daemon makes nodes wait for `after_s`, or a waiting node drops events. It also opens if, for"
+        " `after_s`, the messages of most nodes take `limit_ms` longer than their fastest ones did."
     )
     closes_when = "No node has to wait, and the messages arrive earlier again."
     limitations = (

@@ -85,8 +85,8 @@ class WritesFailing(Rule):
         " while no other node serves them."
     )
     closes_when = (
-        "All succeed for 3 to 7 s, or fewer than 5 % fail; or the node has no write for 60 s, or for 12 s while"
-        " others have; or it sends no data, or restarts."
+        "All writes succeed for 3 to 7 s, or fewer than 5 % fail. It also closes if the node restarts, sends no data,"
+        " or gets no write for 60 s; 12 s are enough if other nodes get writes."
     )
     limitations = (
         "Only watched nodes report requests, and only those over gRPC. NoriKV counts no outcome for an invalid write"
@@ -99,7 +99,7 @@ class WritesFailing(Rule):
             default=10,
             minimum=5,
             maximum=3_600,
-            meaning="seconds from the first to the last failure that open a finding",
+            meaning="seconds for which writes must keep failing",
         ),
     )
 

@@ -121,8 +121,8 @@ class ShardWithoutLeader(_ShardRule):
         event_types="raft",
     )
     opens_when = (
-        "No node can be leading a shard, and no election was reported for `after_s`; for 7 s after a restart of its"
-        " leader; or for 15 s if there never was one."
+        "A shard has had no leader for `after_s`. The time is 7 s if its leader has restarted, and 15 s if it never"
+        " had one."
     )
     closes_when = _CLOSES_WHEN
     limitations = (
@@ -185,7 +185,7 @@ class ShardAtRisk(Rule):
         "Look at the logs of the replicas of {shard} around {since}.",
     )
     opens_when = (
-        "A shard is `at_risk` for `after_s`. Short times add up; the time between them takes back half as much."
+        "A shard is `at_risk` for `after_s`. Shorter times add up, and each second without a risk subtracts 0.5 s."
     )
     closes_when = "It takes writes again; or it is neither at risk nor known to take no writes."
     limitations = (

@@ -38,8 +38,8 @@ class StallWithoutCompaction(NodeRule):
         event_types="lsm,compaction",
     )
     opens_when = (
-        "Writes of an engine stall for `after_s`, and nothing ends the stall: level 0 has too many files and no"
-        " compaction runs; or level 0 does not have too many files, and no flush was reported for 10 s."
+        "Writes of an engine stall for `after_s`, and no compaction runs although level 0 has too many files. If level"
+        " 0 has few files, it opens when no flush was reported for 10 s."
     )
     closes_when = (
         "A compaction or flush starts; or no stall is reported for 5 s; or the node disconnects, restarts, leaves or"

@@ -61,8 +61,8 @@ class TermBack(Rule):
         event_types="raft",
     )
     opens_when = (
-        "A process reports a lower term of a shard than before; or a leader is elected in a lower term than in an"
-        " election that another node reported at least `late_s` earlier."
+        "A process reports a lower term of a shard than before. Or a leader is elected, although another node reported"
+        " an election in a higher term at least `late_s` earlier."
     )
     closes_when = "A leader is elected in a higher term than all before, or 10 minutes have passed."
     limitations = (

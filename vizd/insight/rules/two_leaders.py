@@ -55,8 +55,9 @@ class TwoLeaders(Rule):
     opens_when = "Two different leaders were elected in the same term of a shard."
     closes_when = "A leader is elected in a later term, or 10 minutes have passed."
     limitations = (
-        "No finding opens if the second election is only restated, or if the cluster may have been reset: the"
-        " processes that reported the first one have restarted, or are away and the second one is from a newer process."
+        "No finding opens if the second election is only restated, or if the cluster may have been reset. A reset is"
+        " possible if the nodes that reported the first election have restarted, or if they are away and a newer"
+        " process reports the second."
     )
     kinds = ("Raft.LeaderElected",)
     inputs = ("Raft.LeaderElected",)
