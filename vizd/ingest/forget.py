@@ -59,15 +59,11 @@ class ForgetCalls:
         member = find_member(await self._list_members(), text)
         if member.publisher.name:
             self._check_name(context, member.publisher.name)
-        still_sending = StreamError(
-            "FAILED_PRECONDITION", f"{member} is sending: stop its process before you forget it"
-        )
         if member.is_talking:
-            raise still_sending
+            raise _still_sending(member)
 
-        await self._marks.store(
-            PublisherMark(member.publisher, first_seq=1, last_seq=0, connected=False, end=FORGOTTEN)
-        )
+        request = PublisherMark(member.publisher, first_seq=1, last_seq=0, connected=False, end=FORGOTTEN)
+        await self._marks.store(request)
         # The node may have connected in the meantime, also to another daemon. Then the mark has had no effect.
         remaining_nodes = {remaining.publisher.node for remaining in await self._list_members()}
         if member.publisher.node in remaining_nodes:
