@@ -1,7 +1,8 @@
-"""norikv-vizd: a daemon that receives events from the nodes of a NoriKV cluster and sends them to dashboards.
+"""norikv-vizd: a live view into a running NoriKV cluster.
 
-The data passes the packages in this order: ``wire``, ``events``, ``ingest``, ``log``, ``state``, ``stream``, ``web``.
-``docs/internals/architecture.md`` describes them.
+Events arrive in ``ingest`` and are stored in ``eventlog``. From the log, ``state``, ``verdicts``, ``insight`` and
+``incidents`` compute what is true of the cluster. ``stream`` and ``web`` serve this to dashboards, and ``notify`` tells
+operators. ``docs/internals/architecture.md`` describes the design.
 """
 
-__version__ = "0.1.0"
+__version__ = "1.0.0"

@@ -55,8 +55,8 @@ spec:
           type: RuntimeDefault
       containers:
         - name: vizd
-          # Built from deploy/Containerfile, and pushed to a registry that the cluster can read.
-          image: registry.example/norikv-vizd:0.1.0
+          # Built from deploy/Containerfile, and pushed to a registry that the cluster can read. Put in its name and tag.
+          image: registry.example/norikv-vizd:VERSION
           env:
             # As --watch: a headless Service of the nodes. See docs/howto/watching.md.
             - name: VIZD_WATCH

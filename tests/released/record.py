@@ -1,4 +1,4 @@
-"""``python -m tests.released.record VERSION``: record the names and files of the installed version.
+"""``python -m tests.released.record``: record the names and files of this version.
 
 It runs daemons for about five minutes, with a data directory and with a Redis server, and writes the
 folder ``tests/released/VERSION``:
@@ -35,6 +35,7 @@ from tests.released.names import documented, public_names
 from tests.released.outages import export, record_outages
 from tests.support.processes.daemon import Daemon, hear
 from tests.support.processes.redis_server import RedisServer
+from vizd import __version__
 
 FOLDER = Path(__file__).parent
 NODES = {1: "node-1", 2: "node-2"}
@@ -157,6 +158,6 @@ def _write_json(path: Path, value: Any, indent: int | None = None) -> None:
 
 
 if __name__ == "__main__":
-    if len(sys.argv) != 2:
-        sys.exit("usage: python -m tests.released.record VERSION")
-    record(sys.argv[1])
+    if len(sys.argv) > 1:
+        sys.exit("usage: python -m tests.released.record")
+    record(__version__)
