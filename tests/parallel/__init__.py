@@ -39,8 +39,7 @@ SLOW_GROUPS = (
         "tests.insight.test_everywhere",
     ),
     ("tests.system.test_invariants",),
-    ("tests.insight.test_scenarios",),
-    ("tests.incidents.test_scenarios", "tests.incidents.test_restored"),
+    ("tests.insight.test_scenarios", "tests.incidents.test_scenarios", "tests.incidents.test_restored"),
     (
         "tests.page.test_tasks",
         "tests.page.test_comparison",
