@@ -1,4 +1,4 @@
-"""Tests of ``vizd.stream.frames``."""
+"""Tests of ``vizd.stream.gaps``."""
 
 from twisted.trial.unittest import SynchronousTestCase
 

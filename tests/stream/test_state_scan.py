@@ -1,4 +1,4 @@
-"""Tests of ``vizd.stream.snapshot``."""
+"""Tests of ``vizd.stream.state_scan``."""
 
 from twisted.trial.unittest import SynchronousTestCase
 

@@ -27,7 +27,7 @@ from vizd.schema.schema import (
     with_description,
 )
 
-__all__ = ["STATS", "PUBLISHER_FIELDS", "CLIENT_SCHEMA", "Statistic", "fields_schema", "read_fields"]
+__all__ = ["CLIENT_SCHEMA", "PUBLISHER_FIELDS", "STATS", "Statistic", "fields_schema", "read_fields"]
 
 
 @dataclass(frozen=True, slots=True)

@@ -5,7 +5,7 @@ from typing import Any
 from vizd import __version__
 from vizd.events.catalogue import TYPES
 
-__all__ = ["SERVER_EXAMPLES", "CLIENT_EXAMPLES"]
+__all__ = ["CLIENT_EXAMPLES", "SERVER_EXAMPLES"]
 
 _POSITION = "YtjfBmF8pmMAAAAAAAABIAAAAAAAADhJAAABogpxsJzo77bM"
 _FSYNC_EVENT = {

@@ -18,12 +18,12 @@ __all__ = [
     "U32",
     "Schema",
     "array",
-    "with_description",
     "integer",
-    "string_enum",
     "nullable",
     "object_with",
     "ref",
+    "string_enum",
+    "with_description",
 ]
 
 Schema = dict[str, Any]

@@ -24,10 +24,10 @@ from vizd.util.bounded import BoundedCache
 __all__ = [
     "MAX_BYTES",
     "MAX_EVENTS",
+    "EncodedPage",
     "Frame",
     "FrameCache",
     "SelectedEvents",
-    "EncodedPage",
     "make_batch",
     "make_gap_message",
     "make_message",
@@ -36,7 +36,6 @@ __all__ = [
     "select_from_windows",
     "sum_counts",
 ]
-
 
 MAX_EVENTS = 10_000
 MAX_BYTES = 1 << 20

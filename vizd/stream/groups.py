@@ -20,7 +20,6 @@ from vizd.stream.traffic import SentCounts
 
 __all__ = ["MAX_BYTES_PER_ITERATION", "ClientGroups", "GroupClient", "GroupMembership"]
 
-
 MAX_BYTES_PER_ITERATION = 1 << 20
 """The maximum that is sent to one client before others are served. A group that has more to send is dissolved."""
 

@@ -17,7 +17,7 @@ from vizd.stream.gaps import gap_fields, trimmed_gap
 from vizd.stream.interfaces import IEncoder
 from vizd.stream.snapshot import ScanStep, Snapshot, StateRequest, ViewRequest
 
-__all__ = ["PAGE_LIMITS", "HistoryCursor", "ReadSlots", "PageRequest", "ReadRequest", "end_of_range"]
+__all__ = ["PAGE_LIMITS", "HistoryCursor", "PageRequest", "ReadRequest", "ReadSlots", "end_of_range"]
 
 PAGE_LIMITS = PageLimits()
 """One page is read in each reactor iteration, for all readers behind the head together."""

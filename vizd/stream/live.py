@@ -29,8 +29,7 @@ from vizd.stream.interfaces import ICursor, IEncoder
 from vizd.stream.position import is_before_state, parse_position_of
 from vizd.stream.snapshot import Snapshot, StateRequest
 
-__all__ = ["CATCH_UP_WINDOWS", "LiveCursor", "MAX_LAG_MS", "LagLimit"]
-
+__all__ = ["CATCH_UP_WINDOWS", "MAX_LAG_MS", "LagLimit", "LiveCursor"]
 
 MAX_LAG_MS = 10_000
 """The default of ``max_lag_ms``."""

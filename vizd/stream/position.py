@@ -27,8 +27,8 @@ __all__ = [
     "UNSENT_CHARACTERS",
     "is_after_head",
     "is_before_state",
-    "position_from_text",
     "parse_position_of",
+    "position_from_text",
     "position_to_text",
     "unsent_after_ms",
 ]

@@ -21,7 +21,6 @@ from vizd.stream.state_scan import OrderedStateScan
 
 __all__ = ["BATCH_EVENTS", "ScanStep", "Snapshot", "StateRequest", "ViewRequest"]
 
-
 BATCH_EVENTS = 1_000
 """The maximum of one message (``docs/reference/websocket.md``, "State")."""
 
@@ -31,6 +30,7 @@ class StateRequest(enum.Enum):
 
     NONE = "false"
     NEWEST = "true"
+    """The newest events, up to a limit."""
     ALL = "all"
     ONCE = "once"
     """As ``NEWEST``, but after a gap only the keys that have changed in it."""

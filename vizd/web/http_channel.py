@@ -20,11 +20,11 @@ __all__ = [
     "MAX_PARAMETERS",
     "REQUESTS_PER_ITERATION",
     "REQUEST_TIMEOUT_S",
-    "BoundedRequest",
-    "HttpConnection",
     "SPARE_CONNECTIONS",
-    "TrackedConnection",
+    "BoundedRequest",
     "Connections",
+    "HttpConnection",
+    "TrackedConnection",
 ]
 
 HEADERS_TIMEOUT_S = 10

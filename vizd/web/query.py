@@ -11,20 +11,10 @@ from vizd.events.catalogue import TYPES
 from vizd.messages.incidents import Stale
 from vizd.schema.messages import schema_of
 from vizd.schema.openapi import Parameter
-from vizd.schema.schema import (
-    BOOLEAN,
-    MAX_U64,
-    MS,
-    U32,
-    array,
-    integer,
-    nullable,
-    object_with,
-    string_enum,
-)
+from vizd.schema.schema import BOOLEAN, MAX_U64, MS, U32, array, integer, nullable, object_with, string_enum
 from vizd.stream.filter import Filter, ids_from_text
 
-__all__ = ["AT", "FILTER", "FROM", "NODES", "OUTSIDE", "STALE", "SHARDS", "TO", "Query", "flag", "instant", "number"]
+__all__ = ["AT", "FILTER", "FROM", "NODES", "OUTSIDE", "SHARDS", "STALE", "TO", "Query", "flag", "instant", "number"]
 
 T = TypeVar("T")
 

@@ -7,7 +7,7 @@ from collections.abc import Sequence
 
 from twisted.web.server import Request
 
-__all__ = ["parse_weights", "accepts_gzip", "header", "headers", "list_header"]
+__all__ = ["accepts_gzip", "header", "headers", "list_header", "parse_weights"]
 
 MAX_READ_BYTES = 2_048
 """Of a header with weights. Browsers and Prometheus send less than 400, and 128 KiB would take 0.1 s to parse."""

@@ -13,7 +13,7 @@ from enum import IntEnum
 from twisted.internet.defer import Deferred
 from twisted.internet.interfaces import IDelayedCall, IReactorTime
 
-__all__ = ["ReadScheduler", "IterationLimit", "Urgency"]
+__all__ = ["IterationLimit", "ReadScheduler", "Urgency"]
 
 MAX_OVERTAKES = 7
 """After this many turns of more urgent readers, a waiting reader has one. So no flood of requests stops the others."""

@@ -29,7 +29,7 @@ from vizd.web.http_channel import (
 from vizd.web.request_headers import accepts_gzip, header, headers
 from vizd.web.scheduling import IterationLimit
 
-__all__ = ["Endpoint", "Root", "with_gzip", "internal_error", "make_site", "peer_address", "send_body", "send_json"]
+__all__ = ["Endpoint", "Root", "internal_error", "make_site", "peer_address", "send_body", "send_json", "with_gzip"]
 
 _HEADERS = {
     b"Server": b"norikv-vizd",  # Without the version of Twisted.

@@ -11,7 +11,7 @@ from typing import Any, cast
 
 from twisted.protocols.policies import ProtocolWrapper
 
-__all__ = ["INACTIVITY_TIMEOUT_S", "socket_of", "acknowledged_bytes"]
+__all__ = ["INACTIVITY_TIMEOUT_S", "acknowledged_bytes", "socket_of"]
 
 INACTIVITY_TIMEOUT_S = 60.0
 """A connection is closed when its client has acknowledged nothing for this time: the waiting data uses memory, and

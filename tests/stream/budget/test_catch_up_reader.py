@@ -1,4 +1,4 @@
-"""Tests of ``vizd.stream.budget.cursor``."""
+"""Tests of ``vizd.stream.budget.catch_up_reader``."""
 
 import json
 from typing import Any

@@ -1,4 +1,4 @@
-"""Tests of ``vizd.stream.budget.unsent_state``."""
+"""Tests of ``vizd.stream.budget.initial_state``."""
 
 import json
 from typing import Any

@@ -1,4 +1,4 @@
-"""Tests of ``vizd.stream.budget.conflation``."""
+"""Tests of ``vizd.stream.budget.window_digest``."""
 
 import json
 from collections import Counter

@@ -1,4 +1,4 @@
-"""Tests of ``vizd.web.websocket.clients``."""
+"""Tests of ``vizd.web.websocket.budget_waker``."""
 
 from twisted.internet.task import Clock
 

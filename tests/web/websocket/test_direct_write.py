@@ -1,4 +1,4 @@
-"""Tests of ``vizd.web.websocket.protocol``, over real sockets."""
+"""Tests of ``vizd.web.websocket.direct_write``, over real sockets."""
 
 import socket
 from collections.abc import Callable

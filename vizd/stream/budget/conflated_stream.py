@@ -27,10 +27,9 @@ __all__ = [
     "MAX_MEASURED_EVENTS",
     "STATE_BUDGET_SHARE",
     "ConflatedStream",
-    "min_batch_bytes",
     "ConflatedStreams",
+    "min_batch_bytes",
 ]
-
 
 MIN_BATCH_BYTES = 2_000
 """A batch without transitions waits until it can be this large, or hold all waiting events: it takes 350 bytes without

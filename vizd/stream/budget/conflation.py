@@ -20,7 +20,6 @@ from vizd.stream.budget.window_digest import PlacedEvent, WindowDigest
 
 __all__ = ["Conflation"]
 
-
 MAX_LOGS = 500
 """The maximum number of waiting log events. A newer one replaces the oldest."""
 

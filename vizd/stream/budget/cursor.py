@@ -40,7 +40,6 @@ from vizd.stream.snapshot import ScanStep, StateRequest
 
 __all__ = ["BudgetCursor"]
 
-
 PAGE_LIMITS = PageLimits(CATCH_UP_WINDOWS, memory_bytes=384 << 10)
 """The limits of a page behind the head. Only the transitions of a page are sent."""
 

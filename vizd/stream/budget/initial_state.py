@@ -28,9 +28,9 @@ from vizd.stream.state_scan import StateScan
 __all__ = ["InitialState", "RemainingState"]
 
 PREPARED_EVENTS = 200
-"""How many events are prepared: more than most budgets allow at once."""
+"""How many events of the remaining state are found in advance: more than most budgets allow at once."""
 MAX_SCANS_PER_STEP = 8
-"""Each finds about 500 events in a busy cluster. All together take about 2 ms."""
+"""Scans for one ``ScanStep``. Each finds about 500 events in a busy cluster. All together take about 2 ms."""
 
 
 def _make_state_batch(

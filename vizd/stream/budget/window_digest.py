@@ -20,7 +20,7 @@ from vizd.events.facet import kind_table, kinds_of_types
 from vizd.state.newest.keys import KEYS_IN_JSON, Keys
 from vizd.stream.filter import Filter
 
-__all__ = ["PlacedEvent", "WindowDigest", "WindowClasses"]
+__all__ = ["PlacedEvent", "WindowClasses", "WindowDigest"]
 
 _EMPTY_BYTES = 1_000
 """The approximate memory of a digest without events."""

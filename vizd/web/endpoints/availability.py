@@ -33,7 +33,7 @@ def _parse_format(text: str | None) -> str:
     return text
 
 
-_MIDNIGHT = instant("midnight", "the begin of any day; by default, days are those of UTC")
+_MIDNIGHT = instant("midnight", "the start of any day; by default, days are those of UTC")
 _FORMAT = Parameter("format", string_enum(_FORMATS), "`csv`: a line for each day", _parse_format)
 
 

@@ -18,16 +18,7 @@ from vizd.eventlog.window import Gap, Page
 from vizd.messages import websocket as messages
 from vizd.schema.messages import schema_of
 from vizd.schema.openapi import Operation
-from vizd.schema.schema import (
-    COUNT,
-    STRING,
-    array,
-    integer,
-    nullable,
-    object_with,
-    ref,
-    with_description,
-)
+from vizd.schema.schema import COUNT, STRING, array, integer, nullable, object_with, ref, with_description
 from vizd.stream.encoding import JSON, MESSAGEPACK
 from vizd.stream.filter import Filter
 from vizd.stream.frames import SelectedEvents, select_events

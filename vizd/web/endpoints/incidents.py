@@ -31,13 +31,13 @@ from vizd.web.responses import ApiEndpoint, SlicedEndpoint, json_items, last_fie
 from vizd.web.site import send_body, send_json
 
 __all__ = [
-    "CopiesEndpoint",
-    "IncidentsEndpoint",
-    "ReachabilityEndpoint",
-    "InsightEndpoint",
-    "ReportEndpoint",
-    "IncidentEndpoint",
     "ID",
+    "CopiesEndpoint",
+    "IncidentEndpoint",
+    "IncidentsEndpoint",
+    "InsightEndpoint",
+    "ReachabilityEndpoint",
+    "ReportEndpoint",
     "find_incident",
 ]
 

@@ -6,13 +6,7 @@ from vizd.messages.websocket import FileInfo
 from vizd.schema.daemon_stats import CLIENT_SCHEMA, PUBLISHER_FIELDS, STATS, fields_schema
 from vizd.schema.messages import schema_of, summary_of
 from vizd.schema.openapi import Operation
-from vizd.schema.schema import (
-    STRING,
-    Schema,
-    array,
-    object_with,
-    string_enum,
-)
+from vizd.schema.schema import STRING, Schema, array, object_with, string_enum
 from vizd.web.request_headers import parse_weights
 from vizd.web.responses import ApiEndpoint
 from vizd.web.site import send_body, send_json

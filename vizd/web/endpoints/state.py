@@ -27,7 +27,7 @@ from vizd.web.responses import (
 )
 from vizd.web.scheduling import Urgency
 
-__all__ = ["StateEndpoint", "ClusterEndpoint"]
+__all__ = ["ClusterEndpoint", "StateEndpoint"]
 
 MAX_PENDING_STATES = 8
 """Requests for past states, of all clients together. Further ones are answered with 503."""

@@ -28,7 +28,7 @@ from vizd.state.timeline.fold import LIVENESS
 from vizd.web.query import FROM, NODES, OUTSIDE, STALE, TO, Query, number
 from vizd.web.responses import SlicedEndpoint, json_items
 
-__all__ = ["TimelineEndpoint", "CoverageEndpoint"]
+__all__ = ["CoverageEndpoint", "TimelineEndpoint"]
 
 _STEP = number("step_ms", "rounded up to a multiple of the resolution that is kept", minimum=1)
 _NODES = replace(NODES, description="only these nodes; the counts include all nodes")

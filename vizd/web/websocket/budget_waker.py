@@ -16,7 +16,7 @@ from vizd.stream.budget.conflated_stream import ConflatedStreams
 __all__ = ["BudgetWaker"]
 
 CHECK_EVERY_S = 0.1
-"""Two windows of the default length, so the log of a busy cluster has always grown between two checks."""
+"""Two windows of the default length, so a log that grows with each window causes no further wakes."""
 
 
 class BudgetWaker(Service):

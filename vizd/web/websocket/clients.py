@@ -21,7 +21,7 @@ from vizd.stream.groups import ClientGroups
 from vizd.stream.traffic import Traffic
 from vizd.web.admission import Refused
 
-__all__ = ["ConnectedClient", "Clients"]
+__all__ = ["Clients", "ConnectedClient"]
 
 _logger = Logger("vizd.clients")
 

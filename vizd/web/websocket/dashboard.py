@@ -38,7 +38,7 @@ from vizd.web.tcp_progress import INACTIVITY_TIMEOUT_S
 from vizd.web.websocket.clients import Clients
 from vizd.web.websocket.reads import ClientReads
 
-__all__ = ["Dashboard", "Socket", "ConnectionOptions", "DaemonServices"]
+__all__ = ["ConnectionOptions", "DaemonServices", "Dashboard", "Socket"]
 
 _logger = Logger("vizd.dashboard")
 

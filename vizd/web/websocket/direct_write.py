@@ -1,4 +1,4 @@
-"""Writes frames directly to the socket of a client. This is the hottest code of the daemon: once per frame and client.
+"""Writes frames directly to the socket of a client. This code is hot: it runs for each frame and client.
 
 ``transport.write`` buffers its data, and the reactor sends it in the next iteration. With a frame to each of a thousand
 clients, this doubles the cost of a client (``python -m bench --only fanout`` measures it). The kernel accepts nearly

@@ -9,10 +9,7 @@ from twisted.web.server import Request
 
 from vizd.access.forwarded import Client
 from vizd.schema.openapi import Operation, Parameter
-from vizd.schema.schema import (
-    STRING,
-    string_enum,
-)
+from vizd.schema.schema import STRING, string_enum
 from vizd.stream.budget.byte_budget import MAX_KBPS, MIN_KBPS
 from vizd.stream.encoding import JSON, MESSAGEPACK
 from vizd.stream.head_reader import MAX_INTERVAL_MS
@@ -25,9 +22,7 @@ from vizd.web.query import FILTER, Query, flag, number
 from vizd.web.request_headers import header, headers, list_header
 from vizd.web.responses import ApiEndpoint
 from vizd.web.websocket.dashboard import ConnectionOptions
-from vizd.web.websocket.protocol import (
-    Upgrader,
-)
+from vizd.web.websocket.protocol import Upgrader
 
 __all__ = ["EventsEndpoint", "subprotocol_tokens"]
 
@@ -73,7 +68,7 @@ _INTERVAL = number(
     expected=f"a number of milliseconds from 0 to {MAX_INTERVAL_MS}",
     maximum=MAX_INTERVAL_MS,
 )
-_PAUSED = flag("paused", "begin as after a pause message")
+_PAUSED = flag("paused", "start as after a pause message")
 _FINDINGS = flag("findings", "also send findings")
 _INCIDENTS = flag("incidents", "also send incidents and the summary")
 

@@ -30,7 +30,6 @@ __all__ = ["MAX_CLIENT_MESSAGE_BYTES", "Upgrader"]
 
 _logger = Logger("vizd.websocket")
 
-
 SUBPROTOCOL = "norikv.viz.v1"
 MAX_CLIENT_MESSAGE_BYTES = 64 * 1024
 """A longer message closes the connection with 1009."""
