@@ -86,15 +86,21 @@ class SingleDamageTests(DamageCase):
         self.assertEqual((gaps, len(windows), log.head), ([], WINDOWS, self.head))
         now(log.close())
 
-    def test_a_block_with_damaged_events_is_a_gap_and_the_rest_is_readable(self) -> None:
-        for column in ("whole", "rest"):
-            self.change(f"UPDATE blocks SET {column} = randomblob(500) WHERE seq = 4")
-            log = self.open()
-            gaps, windows = self.read(log)
-            self.assertEqual(log.head, self.head)
-            self.assertEqual([(gap.windows, gap.to_ms) for gap in gaps], [(3, windows[3].start_ms)])
-            self.assertEqual(len(windows), WINDOWS - 3)
-            now(log.close())
+    def check_only_its_block_is_a_gap(self, column: str) -> None:
+        """Damage one column of the second block, and check that all other windows are readable."""
+        self.change(f"UPDATE blocks SET {column} = randomblob(500) WHERE seq = 4")
+        log = self.open()
+        gaps, windows = self.read(log)
+        self.assertEqual(log.head, self.head)
+        self.assertEqual([(gap.windows, gap.to_ms) for gap in gaps], [(3, windows[3].start_ms)])
+        self.assertEqual(len(windows), WINDOWS - 3)
+        now(log.close())
+
+    def test_a_block_with_damaged_events_is_a_gap_and_the_others_are_readable(self) -> None:
+        self.check_only_its_block_is_a_gap("whole")
+
+    def test_a_block_with_damaged_facets_and_marks_is_a_gap_and_the_others_are_readable(self) -> None:
+        self.check_only_its_block_is_a_gap("rest")
 
     def test_a_reader_with_small_pages_continues_after_the_gap(self) -> None:
         self.change("UPDATE blocks SET whole = x'00' WHERE seq = 4")
