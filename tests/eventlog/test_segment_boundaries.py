@@ -49,7 +49,7 @@ class Case(SynchronousTestCase):
 
     def begin_first(self) -> None:
         """Begin the first segment of the log."""
-        segment = self.borders.begin_segment(START)
+        segment = self.borders.start_segment(START)
         assert segment is not None and segment.keyframe is not None
         self.assertEqual(segment.keyframe.position, START)
 
@@ -85,14 +85,14 @@ class DrawTests(Case):
     def test_a_full_segment_causes_one_boundary_until_the_next_segment_begins(self) -> None:
         self.begin_first()
         self.assertEqual(self.drawn(behind(1), behind(2), behind(3), current=Filled(True)), [1])
-        self.assertIsNotNone(self.borders.begin_segment(behind(1)))
+        self.assertIsNotNone(self.borders.start_segment(behind(1)))
         self.assertEqual(self.drawn(behind(4), behind(5), current=Filled(True)), [4])
 
     def test_a_boundary_by_size_delays_the_next_one_by_age(self) -> None:
         self.begin_first()
         self.drawn(behind(1, 50))
         self.assertEqual(self.drawn(behind(2, 30_000), current=Filled(True)), [2])
-        self.borders.begin_segment(behind(2))
+        self.borders.start_segment(behind(2))
         self.assertEqual(self.drawn(behind(3, 60_050), behind(4, 89_999), behind(5, 90_000)), [5])
 
     def test_the_maximum_size_of_a_segment_is_used(self) -> None:
@@ -131,7 +131,7 @@ class PieceTests(Case):
     def test_a_keyframe_is_completed_after_its_segment_has_begun(self) -> None:
         self.borders.update_at_head(behind(1), None)
         self.borders.update_at_head(behind(2, HOUR_MS), None)
-        self.assertIsNotNone(self.borders.begin_segment(behind(2)))
+        self.assertIsNotNone(self.borders.start_segment(behind(2)))
         for _ in range(4):
             self.borders.update_at_head(behind(3, HOUR_MS), None)
         self.assertEqual(self.taken, 10)
@@ -142,7 +142,7 @@ class PieceTests(Case):
         self.assertEqual(self.borders.memory_bytes, 0)
         self.borders.update_at_head(behind(3, HOUR_MS), None)
         self.assertGreater(self.borders.memory_bytes, 4 * 41)
-        segment = self.borders.begin_segment(behind(2))
+        segment = self.borders.start_segment(behind(2))
         assert segment is not None
         self.assertEqual(self.borders.memory_bytes, 0)
         self.assertGreater(segment.own_bytes, 4 * 41)
@@ -166,7 +166,7 @@ class BeginTests(Case):
     def test_segments_begin_only_at_boundaries_and_have_their_keyframes(self) -> None:
         begun = {}
         for seq in range(12):
-            segment = self.borders.begin_segment(behind(seq) if seq else START)
+            segment = self.borders.start_segment(behind(seq) if seq else START)
             if segment:
                 assert segment.keyframe is not None
                 begun[seq] = list(segment.keyframe.pieces())
@@ -175,6 +175,6 @@ class BeginTests(Case):
         self.assertEqual(list(self.borders.pending_keyframes), [])
 
     def test_boundaries_in_trimmed_windows_are_removed(self) -> None:
-        self.assertIsNone(self.borders.begin_segment(behind(7)))
+        self.assertIsNone(self.borders.start_segment(behind(7)))
         self.assertEqual([keyframe.position.seq for keyframe in self.borders.pending_keyframes], [9])
-        self.assertIsNotNone(self.borders.begin_segment(behind(9)))
+        self.assertIsNotNone(self.borders.start_segment(behind(9)))

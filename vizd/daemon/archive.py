@@ -72,6 +72,6 @@ def create_archive(
 
 def space_of_log() -> int:
     """Return the bytes that the archive leaves free on the disk of the log, which must not get shorter for it."""
-    from vizd.eventlog.disk.store import MIN_FREE_BYTES
+    from vizd.eventlog.disk.free_space import MIN_FREE_BYTES
 
     return MIN_FREE_BYTES + _LONG_READS_BYTES

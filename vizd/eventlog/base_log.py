@@ -1,15 +1,15 @@
-"""What all logs have in common: plain windows and the headers of blocks in memory, and when they are deleted.
+"""What all logs have in common: which windows are compressed, which are deleted, and how a position is found.
 
-    oldest ◀── segments of compressed blocks ──▶ ◀── plain windows ──▶ head
+    oldest ◀── segments of compressed blocks ──▶ tail ◀── plain windows ──▶ head
 
-The newest windows are plain (not compressed), because every live reader needs them. Older windows are sealed: about a
+The newest windows are *plain*, not compressed, because every live reader needs them. Older ones are *sealed*: about a
 second of them is compressed into a block. Blocks are grouped into segments, which are trimmed as a whole. The only
 clock is the time of the windows.
 """
 
 from bisect import bisect_left, bisect_right
 from collections import deque
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Iterable, Iterator
 from dataclasses import dataclass
 from operator import attrgetter
 from typing import Literal
@@ -42,7 +42,9 @@ class Retention:
         """
         if end_ms < newest_end_ms - self.max_age_ms:
             return "age"
-        return "size" if memory_bytes > self.max_bytes else None
+        if memory_bytes > self.max_bytes:
+            return "size"
+        return None
 
 
 PLAIN_WINDOWS = 40
@@ -70,27 +72,27 @@ MAX_TRIMMED_AT_ONCE = 4
 """Segments that one append may trim. A jump of the clock makes all segments too old at once, and trimming one takes
 less than a millisecond.
 """
-SEGMENTS_IN_BOUND = 32
-"""A segment has at most 1/SEGMENTS_IN_BOUND of the limit in bytes, so that a small log is trimmed in small steps."""
-
-_start_ms = attrgetter("start_ms")
+MIN_SEGMENTS = 32
+"""A segment has at most 1/MIN_SEGMENTS of the limit in bytes, so that a small log is trimmed in small steps."""
 
 
 @dataclass(slots=True)
 class _PartialBlock:
-    """The oldest plain windows, as far as they are known not to fill a block. They are not counted at each append.
+    """The sums of the oldest plain windows, which do not fill a block yet. This saves counting them at each append.
 
-    :ivar bounds: the seq of the tail and the number of windows until the next segment, for which this holds.
+    :ivar tail_seq: the seq before these windows.
+    :ivar windows_to_boundary: the block must end after this many windows, because a segment starts there.
     """
 
-    bounds: tuple[int, int | None] = (0, None)
+    tail_seq: int = 0
+    windows_to_boundary: int | None = None
     windows: int = 0
     events: int = 0
     memory_bytes: int = 0
 
 
 class BaseLog:
-    """The methods of ``ILog`` that do not depend on where blocks are stored."""
+    """The methods of ``ILog`` that do not depend on where blocks are stored. ``ILog`` documents the public ones."""
 
     peer_lag_s = 0.0
 
@@ -104,24 +106,25 @@ class BaseLog:
     ) -> None:
         """
         :param origin: the name of this daemon, for the windows that it appends.
-        :param max_age_ms: see ``Retention``.
-        :param max_bytes: the same.
-        :param epoch: see ``ILog``; random if clients receive positions.
+        :param max_age_ms: with ``max_bytes``, the ``Retention`` of the log.
+        :param epoch: identifies the log. It must be random if clients receive positions.
         :param create_boundaries: creates the segment boundaries from the maximum size of a segment in bytes.
         """
         self.epoch = epoch
         self._origin = origin
         self._retention = Retention(max_age_ms, max_bytes)
         self._listeners: list[Callable[[Window], None]] = []
-        self._boundaries = create_boundaries(max_bytes // SEGMENTS_IN_BOUND)
+        self._boundaries = create_boundaries(max_bytes // MIN_SEGMENTS)
         self._segments: deque[Segment] = deque()
         self._older_bytes: int | None = None
         """The size of all segments but the last; ``None``: it has changed. A day has thousands of segments."""
         self._headers: list[BlockHeader] = []
+        """The blocks of all segments in one list, for bisection."""
         self._plain: list[Window] = []
         self._plain_bytes = 0
         self._partial_block = _PartialBlock()
         self._trimmed_latest_ms = 0
+        """The latest end of all trimmed windows."""
         self.head = START
         self.tail = START
         self.oldest = START
@@ -136,31 +139,57 @@ class BaseLog:
         :param segments: segments with blocks.
         :param plain: the windows after these segments.
         :param before: the position before ``plain``.
-        :param latest_before_ms: the latest end of all earlier windows.
+        :param latest_before_ms: the latest end of all windows before these segments.
         """
-        self._segments, self._older_bytes = deque(segments), None
-        self._headers = [head for segment in self._segments for head in segment.blocks]
+        self._segments = deque(segments)
+        self._older_bytes = None
+        self._headers = [header for segment in self._segments for header in segment.blocks]
         self._plain = plain
         self._plain_bytes = sum(window.memory_bytes for window in plain)
         self._trimmed_latest_ms = latest_before_ms
         self.tail = before
         self.oldest = self._headers[0].before if self._headers else before
         self.head = plain[-1].position if plain else before
-        sealed = ((head, index) for head in reversed(self._headers) for index in reversed(range(len(head))))
-        self.newest_event_ms = next((window.end_ms for window in reversed(plain) if window.types), None)
-        if self.newest_event_ms is None:
-            self.newest_event_ms = next((head.ends[index] for head, index in sealed if any(head.counts(index))), None)
+        self.newest_event_ms = self._find_newest_event_ms()
+
+    def _find_newest_event_ms(self) -> int | None:
+        for window in reversed(self._plain):
+            if window.types:
+                return window.end_ms
+        for header in reversed(self._headers):
+            for index in reversed(range(len(header))):
+                if any(header.counts(index)):
+                    return header.ends[index]
+        return None
+
+    def listen(self, listener: Callable[[Window], None]) -> None:
+        self._listeners.append(listener)
+
+    # Size and age.
 
     @property
     def retention_ms(self) -> int:
         oldest_ms = self.oldest_start_ms
-        return 0 if oldest_ms is None else (self.head.end_ms or 0) - oldest_ms
+        if oldest_ms is None:
+            return 0
+        return self._head_ms - oldest_ms
 
     @property
     def oldest_start_ms(self) -> int | None:
         if self._headers:
             return self._headers[0].starts[0]
-        return self._plain[0].start_ms if self._plain else None
+        if self._plain:
+            return self._plain[0].start_ms
+        return None
+
+    @property
+    def oldest_event_ms(self) -> int | None:
+        if not self._has_events:
+            return None
+        for header in self._headers:
+            if header.everything.types:
+                return next(header.starts[index] for index in range(len(header)) if any(header.counts(index)))
+        return next((window.start_ms for window in self._plain if window.types), None)
 
     @property
     def memory_bytes(self) -> int:
@@ -174,40 +203,34 @@ class BaseLog:
         return self._plain_bytes
 
     @property
-    def oldest_event_ms(self) -> int | None:
-        if self.head.total_events == self.oldest.total_events:
-            return None
-        for head in self._headers:
-            if head.everything.types:
-                return next(head.bounds(index)[0] for index in range(len(head)) if any(head.counts(index)))
-        return next((window.start_ms for window in self._plain if window.types), None)
+    def _head_ms(self) -> int:
+        """The end of the newest window; 0 before the first."""
+        return self.head.end_ms or 0
 
-    def listen(self, listener: Callable[[Window], None]) -> None:
-        self._listeners.append(listener)
+    @property
+    def _has_events(self) -> bool:
+        return self.head.total_events != self.oldest.total_events
 
-    # Writing.
+    # Appending.
 
     def _make_window(self, draft: WindowDraft, position: Position, newest_start_ms: int | None) -> Window:
         """Return ``draft`` as the window after ``position``. Its start is after ``newest_start_ms``."""
-        start_ms = draft.opened_ms if newest_start_ms is None else max(draft.opened_ms, newest_start_ms + 1)
+        start_ms = draft.opened_ms
+        if newest_start_ms is not None:
+            start_ms = max(start_ms, newest_start_ms + 1)
         return Window(position.seq + 1, start_ms, self._origin, draft, position.total_events)
 
     def _newest_start_ms(self) -> int | None:
         if self._plain:
             return self._plain[-1].start_ms
-        return self._headers[-1].starts[-1] if self._headers else None
-
-    @property
-    def has_unsealed_block(self) -> bool:
-        return False
-
-    def seal_block(self) -> None:
-        """See ``ILog``."""
+        if self._headers:
+            return self._headers[-1].starts[-1]
+        return None
 
     def _add_to_head(self, window: Window) -> None:
         """Make ``window`` the newest window of the log."""
-        gap_ms = window.start_ms - (self.head.end_ms or 0)
-        self._boundaries.update_at_head(self.head, self._segments[-1] if self._segments else None, gap_ms)
+        current_segment = self._segments[-1] if self._segments else None
+        self._boundaries.update_at_head(self.head, current_segment, gap_ms=window.start_ms - self._head_ms)
         self._plain.append(window)
         self._plain_bytes += window.memory_bytes
         if len(self._plain) > SEPARATE_WINDOWS:
@@ -220,50 +243,82 @@ class BaseLog:
         for listener in self._listeners:
             listener(window)
 
-    def _next_segment(self) -> Segment:
-        """Return the segment for the next block. Begin a new one if there is a boundary at the tail."""
-        segment = self._boundaries.begin_segment(self.tail)
-        if segment or not self._segments:
-            self._segments.append(segment or Segment())
-            self._older_bytes = None
-        return self._segments[-1]
+    # Sealing.
 
-    def _add_block(self, head: BlockHeader) -> None:
-        """Replace the oldest plain windows by the block ``head`` in the last segment."""
-        sealed, self._plain = self._plain[: len(head)], self._plain[len(head) :]
-        self._plain_bytes -= sum(window.memory_bytes for window in sealed)
-        self._segments[-1].add_block(head)
-        self._headers.append(head)
-        self.tail = head.after
+    @property
+    def has_unsealed_block(self) -> bool:
+        return False
 
-    def _latest_sealed_ms(self) -> int:
-        return self._headers[-1].latest_ms if self._headers else self._trimmed_latest_ms
+    def seal_block(self) -> None:
+        """Do nothing. Only a log that compresses in the caller's thread has something to do here."""
 
     def _next_block_size(self) -> int | None:
         """Return how many plain windows fill the next block; ``None`` if they are too few or too new."""
-        too_new = PLAIN_WINDOWS
-        too_new_ms = (self.head.end_ms or 0) - PLAIN_MS
         if self._plain_bytes > self._retention.max_bytes // PLAIN_SHARE:
-            too_new, too_new_ms = 1, self.head.end_ms or 0
-        room = self._boundaries.windows_to_next(self.tail)
-        if self._partial_block.bounds != (self.tail.seq, room):
-            self._partial_block = _PartialBlock((self.tail.seq, room))
-        block = self._partial_block
-        for count in range(block.windows + 1, len(self._plain) - too_new + 1):
+            # The plain windows are too large, so only the newest one has to stay plain.
+            max_windows = len(self._plain) - 1
+            max_end_ms = self._head_ms
+        else:
+            max_windows = len(self._plain) - PLAIN_WINDOWS
+            max_end_ms = self._head_ms - PLAIN_MS
+
+        block = self._current_partial_block()
+        max_length_ms = self._retention.max_age_ms // BLOCK_AGE_SHARE
+        for count in range(block.windows + 1, max_windows + 1):
             window = self._plain[count - 1]
-            if window.end_ms > too_new_ms:
+            if window.end_ms > max_end_ms:
                 return None
-            events, memory_bytes = block.events + sum(window.counts), block.memory_bytes + window.memory_bytes
-            if (
-                count == room
+            events = block.events + sum(window.counts)
+            memory_bytes = block.memory_bytes + window.memory_bytes
+            is_full = (
+                count == block.windows_to_boundary
                 or (count >= BLOCK_WINDOWS and events >= BLOCK_EVENTS)
                 or count >= BLOCK_WINDOWS_QUIET
                 or memory_bytes >= BLOCK_BYTES
-                or window.end_ms - self._plain[0].start_ms >= self._retention.max_age_ms // BLOCK_AGE_SHARE
-            ):
+                or window.end_ms - self._plain[0].start_ms >= max_length_ms
+            )
+            if is_full:
                 return count
-            block.windows, block.events, block.memory_bytes = count, events, memory_bytes
+            block.windows = count
+            block.events = events
+            block.memory_bytes = memory_bytes
         return None
+
+    def _current_partial_block(self) -> _PartialBlock:
+        """Return what earlier calls have counted, unless the tail or the next boundary has moved since."""
+        windows_to_boundary = self._boundaries.windows_to_next(self.tail)
+        block = self._partial_block
+        if block.tail_seq != self.tail.seq or block.windows_to_boundary != windows_to_boundary:
+            self._partial_block = _PartialBlock(self.tail.seq, windows_to_boundary)
+        return self._partial_block
+
+    def _next_segment(self) -> Segment:
+        """Return the segment for the next block. Start a new one if there is a boundary at the tail."""
+        segment = self._boundaries.start_segment(self.tail)
+        if segment is None and not self._segments:
+            # Trimming has deleted the segment of these windows, with its keyframe.
+            segment = Segment()
+        if segment is not None:
+            self._segments.append(segment)
+            self._older_bytes = None
+        return self._segments[-1]
+
+    def _add_block(self, header: BlockHeader) -> None:
+        """Replace the oldest plain windows by their block, in the last segment."""
+        sealed = self._plain[: len(header)]
+        self._plain = self._plain[len(header) :]
+        self._plain_bytes -= sum(window.memory_bytes for window in sealed)
+        self._segments[-1].add_block(header)
+        self._headers.append(header)
+        self.tail = header.after
+
+    def _latest_sealed_ms(self) -> int:
+        """Return the latest end of all windows before the tail."""
+        if self._headers:
+            return self._headers[-1].latest_ms
+        return self._trimmed_latest_ms
+
+    # Trimming.
 
     def _trim(self) -> None:
         """Trim windows that are too old, and the oldest ones while the log is too large."""
@@ -282,16 +337,17 @@ class BaseLog:
             memory_bytes -= segment.memory_bytes
         if not self._segments:
             self._trim_plain(newest_end_ms, memory_bytes)
-        if self.head.total_events == self.oldest.total_events:
+        if not self._has_events:
             self.newest_event_ms = None
 
     def _age_reference_ms(self) -> int:
         """Return the time from which the age of windows is counted."""
-        return self.head.end_ms or 0
+        return self._head_ms
 
     def _trim_segment(self) -> None:
         """Trim the oldest segment."""
-        segment, self._older_bytes = self._segments.popleft(), None
+        segment = self._segments.popleft()
+        self._older_bytes = None
         self._trimmed_latest_ms = segment.blocks[-1].latest_ms
         del self._headers[: len(segment.blocks)]
         self.oldest = segment.blocks[-1].after
@@ -301,10 +357,11 @@ class BaseLog:
         if len(self._segments) > 1:
             self.is_trimmed_by_size = True
             self._trim_segment()
-            if self.head.total_events == self.oldest.total_events:
+            if not self._has_events:
                 self.newest_event_ms = None
 
     def _trim_plain(self, newest_end_ms: int, memory_bytes: int) -> None:
+        """Trim plain windows, in a log without blocks. The newest window always stays."""
         count = 0
         for window in self._plain[:-1]:
             reason = self._retention.reason_to_trim(window.end_ms, newest_end_ms, memory_bytes)
@@ -334,9 +391,39 @@ class BaseLog:
             return self.oldest
         if seq > self.tail.seq:
             return self._plain[seq - self.tail.seq - 1].position
-        head = self._headers[self._block_index(seq)]
-        found = head.position(seq - head.before.seq - 1)
-        return found if found.seq == seq else None
+        header = self._headers[self._block_index(seq)]
+        position = header.position(seq - header.before.seq - 1)
+        # Of damaged blocks, only the position after the last one is known.
+        if position.seq != seq:
+            return None
+        return position
+
+    def position_before_ms(self, start_ms: int) -> Position:
+        earlier_plain = bisect_left(self._plain, start_ms, key=attrgetter("start_ms"))
+        if earlier_plain:
+            return self._plain[earlier_plain - 1].position
+        earlier_blocks = bisect_left(self._headers, start_ms, key=lambda header: header.starts[0])
+        if not earlier_blocks:
+            return self.oldest
+        header = self._headers[earlier_blocks - 1]
+        earlier_windows = bisect_left(header.starts, start_ms)
+        return header.position(earlier_windows - 1)
+
+    def position_ended_by(self, at_ms: int) -> Position:
+        if at_ms < self._trimmed_latest_ms:
+            raise LookupError(f"windows that ended after {at_ms} have been trimmed")
+        # The ends of windows need not increase, so only ``latest_ms`` of the blocks can be bisected.
+        ended_blocks = bisect_right(self._headers, at_ms, key=attrgetter("latest_ms"))
+        if ended_blocks < len(self._headers):
+            header = self._headers[ended_blocks]
+            first_later = next(index for index, end_ms in enumerate(header.ends) if end_ms > at_ms)
+            return header.position(first_later - 1)
+        position = self.tail
+        for window in self._plain:
+            if window.end_ms > at_ms:
+                break
+            position = window.position
+        return position
 
     def _skip_trimmed(self, position: Position, stop: Position) -> tuple[Gap | None, Position]:
         """Return the gap for a reader that reads from ``position`` to ``stop``, and the position where it continues."""
@@ -348,45 +435,26 @@ class BaseLog:
 
     def _block_index(self, seq: int) -> int:
         """Return the index of the block with the window ``seq``; the number of blocks if none has it."""
-        return bisect_left(self._headers, seq, key=lambda head: head.after.seq)
+        return bisect_left(self._headers, seq, key=lambda header: header.after.seq)
 
-    def position_before_ms(self, start_ms: int) -> Position:
-        at = bisect_left(self._plain, start_ms, key=_start_ms)
-        if at > 0:
-            return self._plain[at - 1].position
-        at = bisect_left(self._headers, start_ms, key=lambda head: head.starts[0])
-        if at == 0:
-            return self.oldest
-        head = self._headers[at - 1]
-        return head.position(bisect_left(head.starts, start_ms) - 1)
-
-    def position_ended_by(self, at_ms: int) -> Position:
-        if at_ms < self._trimmed_latest_ms:
-            raise LookupError(f"windows that ended after {at_ms} have been trimmed")
-        at = bisect_right(self._headers, at_ms, key=lambda head: head.latest_ms)
-        if at < len(self._headers):
-            head = self._headers[at]
-            return head.position(next(index for index in range(len(head)) if head.bounds(index)[1] > at_ms) - 1)
-        behind = self.tail
-        for window in self._plain:
-            if window.end_ms > at_ms:
-                break
-            behind = window.position
-        return behind
+    # Keyframes.
 
     def next_keyframe_position(self, position: Position) -> Position | None:
-        later = [each.position for each in self._keyframes_before(self.head) if each.position.seq > position.seq]
-        return later[-1] if later else None
+        oldest_later = None
+        for keyframe in self._keyframes_before(self.head):
+            if keyframe.position.seq > position.seq:
+                oldest_later = keyframe.position
+        return oldest_later
 
-    def _keyframes_before(self, position: Position) -> Iterable[Keyframe]:
-        """Return the usable keyframes at or before ``position``, newest first."""
-        for keyframe in reversed(self._boundaries.pending_keyframes):
-            if self.oldest.seq <= keyframe.position.seq <= position.seq and not keyframe.has_failed:
-                yield keyframe
+    def _keyframes_before(self, position: Position) -> Iterator[Keyframe]:
+        """Yield the usable keyframes at or before ``position``, newest first."""
+        for pending in reversed(self._boundaries.pending_keyframes):
+            if self.oldest.seq <= pending.position.seq <= position.seq and not pending.has_failed:
+                yield pending
         for segment in reversed(self._segments):
-            found = segment.keyframe
-            if found and found.position.seq <= position.seq and not found.has_failed:
-                yield found
+            keyframe = segment.keyframe
+            if keyframe is not None and keyframe.position.seq <= position.seq and not keyframe.has_failed:
+                yield keyframe
 
     def _first_keyframe(self, position: Position) -> Keyframe:
         """Return the empty keyframe of the start of the log.

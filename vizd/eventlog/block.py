@@ -1,34 +1,52 @@
-"""Blocks: about a second of windows, compressed.
+"""A block: about a second of windows, compressed. Logs keep all but their newest windows in this form.
 
     events    the JSON of all events in one zstd frame, separated by commas. Clients receive parts of it unchanged
-    facets    the facet of each event as an index into the segment's table, in a second frame
+    facets    what filters test of each event, as an index into a ``FacetTable``, in a second frame
     rare      both again for the rare events only: a reader of elections does not decompress thousands of fsyncs
-    marks     of all windows
+    marks     what happened to the streams of the publishers, for all windows
 
-The bounds and counts of each window, and the set of facets in the block, are not compressed. So a reader can skip
-windows without decompressing anything.
-
-Headers are small and stay in memory, wherever their blocks are stored.
+The header of a block has the bounds and counts of each window, and says which facets occur. It is small, is not
+compressed, and stays in memory wherever the block is stored. So a reader skips windows without decompressing anything.
 """
 
+import itertools
 from array import array
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
 from functools import cached_property, lru_cache
 from itertools import accumulate, chain
-from itertools import compress as compress_by
 
 import msgspec
 
-from vizd.eventlog.window import Position, PublisherMark, Window, WindowContents, known_counts
+from vizd.eventlog.window import Position, PublisherMark, Window, WindowContents, known_counts, type_mask
 from vizd.eventlog.zstd import compress, decompress
 from vizd.events.facet import Facet, kinds_of_types
 
-__all__ = ["Block", "FacetTable", "PackedEvents", "UnpackedEvents", "BlockHeader"]
+__all__ = ["Block", "BlockHeader", "FacetTable", "PackedEvents", "UnpackedEvents", "WINDOW_HEADER_BYTES"]
+
+RARE_SHARE = 0.05
+"""Types that together have at most this share of a block's events are also stored separately. This needs a twentieth
+more bytes and makes reading them twenty times faster.
+"""
+WINDOW_HEADER_BYTES = 3 * 8
+"""The start, the end and the origin of one window in a header."""
+_BLOCK_OVERHEAD_BYTES = 2_500
+"""The objects of a block: measured as about 2,300."""
+_FACET_BYTES = 400
+"""A facet and its entries in a table."""
+_SUMMARY_BYTES = 100
+"""A ``FacetSummary`` without its bits."""
+
+_DIGIT_ONE = ord("1")
+_DIGIT_VALUES = bytes.maketrans(b"01", bytes([0, 1]))
+_encode_marks = msgspec.msgpack.Encoder().encode
+_decode_marks = msgspec.msgpack.Decoder(list[list[PublisherMark]]).decode
+_split_marks = msgspec.msgpack.Decoder(list[msgspec.Raw]).decode
+_decode_window_marks = msgspec.msgpack.Decoder(list[PublisherMark]).decode
 
 
 class BlockHeader:
-    """The header of consecutive windows. Immutable.
+    """What is known about consecutive windows without decompressing them. Immutable.
 
     :ivar before: the position before the first window.
     :ivar after: the position after the last window.
@@ -40,8 +58,8 @@ class BlockHeader:
     :ivar ends: ``end_ms`` of each window.
     :ivar counts_by_type: the number of events of each type, for one window after the other. A stored block has
         the types of the version that wrote it.
-    :ivar everything: the summary of all events.
-    :ivar common: the summary of the events that are not rare.
+    :ivar everything: the types, nodes and shards of all events.
+    :ivar common: those of the events that are not rare.
     :ivar memory_bytes: the estimated size of the block, where it is stored.
     """
 
@@ -71,7 +89,6 @@ class BlockHeader:
         common: WindowContents,
         memory_bytes: int,
     ) -> None:
-        """For the parameters see the attributes."""
         self.before = before
         self.latest_before_ms = latest_before_ms
         self.latest_ms = max(latest_before_ms, *ends)
@@ -85,63 +102,50 @@ class BlockHeader:
         self.after = Position(before.seq + len(starts), before.total_events + sum(counts_by_type), ends[-1])
 
     def __len__(self) -> int:
+        """Return the number of windows."""
         return len(self.starts)
 
     @property
-    def _width(self) -> int:
-        """The number of counts of one window."""
+    def _counts_per_window(self) -> int:
         return len(self.counts_by_type) // len(self.starts)
 
-    def bounds(self, window: int) -> tuple[int, int]:
+    def bounds(self, index: int) -> tuple[int, int]:
         """Return ``start_ms`` and ``end_ms`` of the window with this index."""
-        return self.starts[window], self.ends[window]
+        return self.starts[index], self.ends[index]
 
-    def counts(self, window: int) -> Sequence[int]:
+    def counts(self, index: int) -> Sequence[int]:
         """Return the number of events of each type in the window with this index."""
-        width = self._width
-        return known_counts(self.counts_by_type[window * width : (window + 1) * width])
+        width = self._counts_per_window
+        return known_counts(self.counts_by_type[index * width : (index + 1) * width])
 
-    def position(self, window: int) -> Position:
+    def position(self, index: int) -> Position:
         """Return the position after the window with this index; -1: the position before the first window."""
-        if window < 0:
+        if index < 0:
             return self.before
-        events = sum(self.counts_by_type[: (window + 1) * self._width])
-        return Position(self.before.seq + window + 1, self.before.total_events + events, self.ends[window])
-
-
-RARE_SHARE = 0.05
-"""Types that together have at most this share of a block's events are also stored separately. This needs a twentieth
-more bytes and makes reading them twenty times faster.
-"""
-_BLOCK_OVERHEAD_BYTES = 2_500
-"""The objects of a block: measured as about 2,300."""
-_FACET_BYTES = 400
-"""A facet and its entries in a table."""
-
-_ONE = ord("1")
-_BITS = bytes.maketrans(b"01", bytes([0, 1]))
-_encode_marks = msgspec.msgpack.Encoder().encode
-_decode_marks = msgspec.msgpack.Decoder(list[list[PublisherMark]]).decode
-_split_marks = msgspec.msgpack.Decoder(list[msgspec.Raw]).decode
-_decode_window_marks = msgspec.msgpack.Decoder(list[PublisherMark]).decode
+        windows = index + 1
+        events = sum(self.counts_by_type[: windows * self._counts_per_window])
+        return Position(self.before.seq + windows, self.before.total_events + events, self.ends[index])
 
 
 class FacetTable(dict[Facet, int]):
     """The facets of a segment. ``table[facet]`` returns the index of a facet and adds it if it is new.
 
-    Equal facets have the same index. The table is a dict because it is used once for each event.
+    Facets with equal fields have the same index. The table is a dict because there is a lookup for each event.
 
     :ivar facets: by index.
     """
 
     def __init__(self) -> None:
         self.facets: list[Facet] = []
-        self._by_value: dict[tuple[object, ...], int] = {}
+        self._by_fields: dict[tuple[object, ...], int] = {}
 
     def __missing__(self, facet: Facet) -> int:
-        index = self[facet] = self._by_value.setdefault((facet.kind, facet.nodes, facet.shard), len(self.facets))
+        # Facets are compared by identity, so the table may have another object with the same fields.
+        fields = (facet.kind, facet.nodes, facet.shard)
+        index = self._by_fields.setdefault(fields, len(self.facets))
         if index == len(self.facets):
             self.facets.append(facet)
+        self[facet] = index
         return index
 
     @property
@@ -159,41 +163,51 @@ class FacetSummary:
         """:param indexes: of the facets in ``table``; they may repeat."""
         self._table = table
         self.types = types
-        digits = bytearray(b"0" * (len(table.facets) + 1))  # Setting each bit of a number would copy all others.
+        # The mask is built as binary digits, because setting a bit of an int would copy the whole int.
+        digits = bytearray(b"0" * (len(table.facets) + 1))
         for index in indexes:
-            digits[index] = _ONE
+            digits[index] = _DIGIT_ONE
         self._mask = int(digits[::-1], 2)
 
     def without(self, other: "FacetSummary") -> "FacetSummary":
-        """Return the summary without some types. :param other: the summary of all events of these types."""
+        """Return the summary without some types.
+
+        :param other: the summary of all events of these types.
+        """
         rest = FacetSummary((), self.types & ~other.types, self._table)
         rest._mask = self._mask & ~other._mask
         return rest
 
     def facets(self) -> Iterable[Facet]:
         """Return the facets that occur."""
-        bits = f"{self._mask:b}"[::-1].encode().translate(_BITS)  # Each shift would copy the whole mask.
-        return compress_by(self._table.facets, bits)
+        # The mask is read as binary digits, because each shift would copy the whole int.
+        digits = f"{self._mask:b}"[::-1]
+        occurs = digits.encode().translate(_DIGIT_VALUES)
+        return itertools.compress(self._table.facets, occurs)
 
     @property
     def nodes(self) -> frozenset[int]:
-        return _nodes_and_shards(self)[0]
+        nodes, _ = _nodes_and_shards(self)
+        return nodes
 
     @property
     def shards(self) -> frozenset[int | None]:
-        return _nodes_and_shards(self)[1]
+        _, shards = _nodes_and_shards(self)
+        return shards
 
     @property
     def memory_bytes(self) -> int:
         """The estimated size."""
-        return 100 + self._mask.bit_length() // 8
+        return _SUMMARY_BYTES + self._mask.bit_length() // 8
 
 
 @lru_cache(maxsize=32)
 def _nodes_and_shards(summary: FacetSummary) -> tuple[frozenset[int], frozenset[int | None]]:
-    """Many readers can check the same blocks. The sets are too large to keep them with each block."""
+    """Return both sets. They are too large to keep with each block, but many readers can check the same blocks."""
     facets = list(summary.facets())
-    return frozenset().union(*{facet.nodes for facet in facets}), frozenset({facet.shard for facet in facets})
+    nodes = frozenset[int]().union(*{facet.nodes for facet in facets})
+    shards = frozenset({facet.shard for facet in facets})
+    return nodes, shards
 
 
 class UnpackedEvents:
@@ -207,8 +221,8 @@ class UnpackedEvents:
         return decompress(self._packed.events)
 
     @cached_property
-    def _text_ends(self) -> Sequence[int]:
-        """The offsets in ``_text`` at which the events of each window begin, and the end of the last one."""
+    def _text_offsets(self) -> Sequence[int]:
+        """Where in ``_text`` each window starts, and where the last one ends."""
         return list(accumulate(self._packed.sizes, initial=0))
 
     @cached_property
@@ -218,20 +232,24 @@ class UnpackedEvents:
         return indexes
 
     @cached_property
-    def _facet_ends(self) -> Sequence[int]:
+    def _facet_offsets(self) -> Sequence[int]:
+        """Where in ``_facets`` each window starts, and where the last one ends."""
         return list(accumulate(self._packed.counts, initial=0))
 
     def unpack_all(self) -> None:
         """Decompress everything now, so that later calls do not block their thread."""
         _ = self._text, self._facets
 
-    def events_text(self, window: int) -> bytes:
+    def events_text(self, index: int) -> bytes:
         """Return the events of the window with this index, separated by commas."""
-        return self._text[self._text_ends[window] : max(self._text_ends[window], self._text_ends[window + 1] - 1)]
+        start = self._text_offsets[index]
+        # Without the comma after the last event. An empty window has none.
+        end = max(start, self._text_offsets[index + 1] - 1)
+        return self._text[start:end]
 
-    def facet_indexes(self, window: int) -> "array[int]":
-        """Return the facet indexes of these events."""
-        return self._facets[self._facet_ends[window] : self._facet_ends[window + 1]]
+    def facet_indexes(self, index: int) -> "array[int]":
+        """Return for each event of the window with this index where its facet is in the table."""
+        return self._facets[self._facet_offsets[index] : self._facet_offsets[index + 1]]
 
 
 @dataclass(frozen=True, slots=True)
@@ -254,13 +272,14 @@ class PackedEvents:
         :param events: the events of each window, as in ``Window.chunks``.
         :param facets: the indexes of their facets.
         """
-        texts = [b",".join(window) + b"," if window else b"" for window in events]
+        # The empty item adds the comma after the last event.
+        texts = [b",".join([*chunks, b""]) for chunks in events]
         indexes = array("I", chain.from_iterable(facets))
         return cls(
-            compress(b"".join(texts)),
-            compress(indexes.tobytes()),
-            array("I", map(len, texts)),
-            array("I", map(len, facets)),
+            events=compress(b"".join(texts)),
+            facets=compress(indexes.tobytes()),
+            sizes=array("I", map(len, texts)),
+            counts=array("I", map(len, facets)),
         )
 
     def unpack(self) -> UnpackedEvents:
@@ -270,7 +289,8 @@ class PackedEvents:
     @property
     def memory_bytes(self) -> int:
         """The estimated size."""
-        return len(self.events) + len(self.facets) + self.sizes.itemsize * 2 * len(self.sizes)
+        arrays_bytes = self.sizes.itemsize * (len(self.sizes) + len(self.counts))
+        return len(self.events) + len(self.facets) + arrays_bytes
 
 
 class Block(BlockHeader):
@@ -287,76 +307,123 @@ class Block(BlockHeader):
     def __init__(
         self, before: Position, windows: Sequence[Window], table: FacetTable, latest_before_ms: int = 0
     ) -> None:
-        """:param latest_before_ms: the latest end of all earlier windows."""
+        """Compress ``windows``, and add their facets to ``table``.
+
+        :param before: the position before the first window.
+        :param latest_before_ms: the latest end of all earlier windows.
+        """
         self.table = table
         self.packed_marks = compress(_encode_marks([window.marks for window in windows]))
-        indexes = [list(map(table.__getitem__, window.facets)) for window in windows]
-        counts = list(map(sum, zip(*(window.counts for window in windows), strict=True)))
-        types = sum(1 << index for index, count in enumerate(counts) if count)
-        everything = common = FacetSummary(chain.from_iterable(indexes), types, table)
-        self.all = PackedEvents.pack([window.chunks for window in windows], indexes)
-        self.rare = None
-        if rare_types := _rare_types(counts):
-            places = [window.indexes_of(kinds_of_types(rare_types)) for window in windows]
-            rare = [[window[at] for at in each] for window, each in zip(indexes, places, strict=True)]
-            self.rare = PackedEvents.pack(list(map(Window.fragments_at, windows, places)), rare)
-            common = everything.without(FacetSummary(chain.from_iterable(rare), rare_types, table))
-        counts_by_type = array("I", [count for window in windows for count in window.counts])
-        super().__init__(
-            before,
-            latest_before_ms,
-            tuple(window.origin for window in windows),
-            array("Q", [window.start_ms for window in windows]),
-            array("Q", [window.end_ms for window in windows]),
-            counts_by_type,
-            everything,
-            common,
-            self.all.memory_bytes
-            + (self.rare.memory_bytes if self.rare else 0)
-            + len(self.packed_marks)
-            + 4 * len(counts_by_type)
-            + 24 * len(windows)
+
+        facet_indexes = [list(map(table.__getitem__, window.facets)) for window in windows]
+        self.all = PackedEvents.pack([window.chunks for window in windows], facet_indexes)
+        window_counts = [window.counts for window in windows]
+        total_counts = [sum(counts) for counts in zip(*window_counts, strict=True)]
+        everything = FacetSummary(chain.from_iterable(facet_indexes), type_mask(total_counts), table)
+
+        self.rare: PackedEvents | None = None
+        common = everything
+        rare_types = _rare_types(total_counts)
+        if rare_types:
+            rare_events, rare_indexes = _select_types(windows, facet_indexes, rare_types)
+            self.rare = PackedEvents.pack(rare_events, rare_indexes)
+            rare_summary = FacetSummary(chain.from_iterable(rare_indexes), rare_types, table)
+            common = everything.without(rare_summary)
+
+        counts_by_type = array("I", chain.from_iterable(window_counts))
+        header_bytes = (
+            counts_by_type.itemsize * len(counts_by_type)
+            + WINDOW_HEADER_BYTES * len(windows)
             + everything.memory_bytes
             + common.memory_bytes
-            + _BLOCK_OVERHEAD_BYTES,
+        )
+        super().__init__(
+            before=before,
+            latest_before_ms=latest_before_ms,
+            origins=tuple(window.origin for window in windows),
+            starts=array("Q", [window.start_ms for window in windows]),
+            ends=array("Q", [window.end_ms for window in windows]),
+            counts_by_type=counts_by_type,
+            everything=everything,
+            common=common,
+            memory_bytes=header_bytes + self._packed_bytes() + _BLOCK_OVERHEAD_BYTES,
         )
 
-    def marks(self) -> list[list[PublisherMark]]:
-        """Return the marks of each window."""
-        return _decode_marks(decompress(self.packed_marks))
-
-    def marks_of(self, window: int) -> list[PublisherMark]:
-        """Return the marks of the window with this index. Those of the others are not decoded."""
-        return _decode_window_marks(_marks_by_window(self.packed_marks)[window])
-
     @classmethod
-    def from_parts(cls, head: BlockHeader, table: FacetTable, events: "PackedEvents", packed_marks: bytes) -> "Block":
-        """Return a block that was stored elsewhere.
+    def from_parts(cls, header: BlockHeader, table: FacetTable, events: PackedEvents, packed_marks: bytes) -> "Block":
+        """Return a block that is already compressed, because it was stored elsewhere.
 
         :param events: becomes ``all`` of the block. These are only the rare events if the reader needs no others.
         """
         block = cls.__new__(cls)
         BlockHeader.__init__(
-            block, head.before, head.latest_before_ms, head.origins, head.starts, head.ends, head.counts_by_type,
-            head.everything, head.common, head.memory_bytes,
-        )  # fmt: skip
-        block.table, block.all, block.rare, block.packed_marks = table, events, None, packed_marks
+            block,
+            before=header.before,
+            latest_before_ms=header.latest_before_ms,
+            origins=header.origins,
+            starts=header.starts,
+            ends=header.ends,
+            counts_by_type=header.counts_by_type,
+            everything=header.everything,
+            common=header.common,
+            memory_bytes=header.memory_bytes,
+        )
+        block.table = table
+        block.all = events
+        block.rare = None
+        block.packed_marks = packed_marks
         return block
+
+    def _packed_bytes(self) -> int:
+        size_bytes = self.all.memory_bytes + len(self.packed_marks)
+        if self.rare is not None:
+            size_bytes += self.rare.memory_bytes
+        return size_bytes
+
+    def marks(self) -> list[list[PublisherMark]]:
+        """Return the marks of each window."""
+        return _decode_marks(decompress(self.packed_marks))
+
+    def marks_of(self, index: int) -> list[PublisherMark]:
+        """Return the marks of the window with this index. Those of the others are not decoded."""
+        return _decode_window_marks(_marks_by_window(self.packed_marks)[index])
 
 
 @lru_cache(maxsize=2)
 def _marks_by_window(packed: bytes) -> list[msgspec.Raw]:
-    """The result is cached, because readers request the windows of a block one after the other."""
+    """Return the encoded marks of each window. Cached, because readers request these one after the other."""
     return _split_marks(decompress(packed))
 
 
 def _rare_types(counts: Sequence[int]) -> int:
-    """Return the types that are rare together, as a bit mask."""
+    """Return the least frequent types, as many as fit into ``RARE_SHARE``, as a bit mask.
+
+    :param counts: the number of events of each type.
+    """
     room = int(sum(counts) * RARE_SHARE)
+    rarest_first = sorted((count, type_index) for type_index, count in enumerate(counts) if count)
     mask = 0
-    for count, index in sorted((count, index) for index, count in enumerate(counts) if count):
+    for count, type_index in rarest_first:
         room -= count
         if room < 0:
             break
-        mask |= 1 << index
+        mask |= 1 << type_index
     return mask
+
+
+def _select_types(
+    windows: Sequence[Window], facet_indexes: Sequence[Sequence[int]], types: int
+) -> tuple[list[list[bytes]], list[list[int]]]:
+    """Return the arguments of ``PackedEvents.pack`` for only the events of some types.
+
+    :param facet_indexes: for each window, those of all its events.
+    :param types: a bit mask.
+    """
+    kinds = kinds_of_types(types)
+    selected_events = []
+    selected_facets = []
+    for window, window_facets in zip(windows, facet_indexes, strict=True):
+        event_indexes = window.indexes_of(kinds)
+        selected_events.append(window.fragments_at(event_indexes))
+        selected_facets.append([window_facets[index] for index in event_indexes])
+    return selected_events, selected_facets

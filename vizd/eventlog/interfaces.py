@@ -1,10 +1,9 @@
-"""The interfaces of all logs: in memory, on disk and in Redis. A stall is a time in which a log can't store.
+"""What the rest of the daemon can do with a log, whether it is in memory, on disk or in Redis.
 
-A waiting window is not in the log yet. No client receives its position, and its events are not acked. Live clients can
-receive its events before they are stored (``docs/reference/websocket.md``, "Batches": provisional batches).
-
-Logs that store windows immediately do not need this module. For them, ``as_stalling`` returns an object that never
-stalls.
+Every log provides ``ILog``. A log that has to wait for a disk or a server also provides ``IStalling``. A *stall* is a
+time in which it can't store windows. The windows that wait are not in the log yet: no client receives their positions,
+and their events are not acked. But live clients can receive the events as provisional batches
+(``docs/reference/websocket.md``, "Batches").
 """
 
 from collections.abc import Callable
@@ -15,18 +14,10 @@ from zope.interface import Attribute, Interface, implementer
 from vizd.eventlog.keyframe import Keyframe
 from vizd.eventlog.window import Page, PageLimits, Position, Window, WindowContents, WindowDraft
 
-__all__ = [
-    "EPOCH_BYTES",
-    "ILog",
-    "IStalling",
-    "Stall",
-    "UnusableDirectory",
-    "STALLED_AFTER_S",
-    "StallDetector",
-    "as_stalling",
-]
+__all__ = ["EPOCH_BYTES", "ILog", "IStalling", "Stall", "UnusableDirectory", "as_stalling"]
 
 EPOCH_BYTES = 8
+"""The length of ``ILog.epoch``."""
 
 
 class UnusableDirectory(Exception):
@@ -58,7 +49,7 @@ class ILog(Interface):
     newest_event_ms: int | None = Attribute("end_ms of the newest window with events; None if there is none.")
 
     peer_lag_s: float = Attribute(
-        "Clients of other daemons may have positions that this log reaches only up to this many seconds later."
+        "How many seconds this log may be behind those of other daemons, whose clients bring their positions here."
     )
     can_append: bool = Attribute("Whether windows can be appended now. False while too many bytes wait to be stored.")
 
@@ -102,7 +93,7 @@ class ILog(Interface):
         """Return the position of the oldest keyframe after ``position``; ``None`` if there is none."""
 
     async def read_keyframe(position: Position) -> Keyframe:
-        """Return the newest keyframe at or before ``position``.
+        """Return the newest keyframe, a saved state, at or before ``position``.
 
         :raises LookupError: there is none.
         """
@@ -112,10 +103,10 @@ class ILog(Interface):
     ) -> Page:
         """Return a page of the windows between ``position`` and ``stop`` for which ``wanted`` is true.
 
-        ``wanted`` may also be called with the summary of a part of the log. A window in the page may lack events with
-        types, nodes or shards for which ``wanted`` alone is false.
+        ``wanted`` may also be called with the contents of several windows together, to skip all of them. A window in
+        the page may lack events that the reader does not want.
 
-        If windows between the two positions have been trimmed, the page begins with a gap for them.
+        If windows between the two positions have been trimmed, the page starts with a gap for them.
         """
 
 
@@ -145,53 +136,12 @@ class IStalling(Interface):
         """While the log stalls, return the first waiting window after ``seq``. Its events are stored later."""
 
     def listen_stalled(listener: Callable[[], None]) -> None:
-        """Call ``listener`` when a stall begins, and for each window that is appended during the stall."""
-
-
-STALLED_AFTER_S = 1.0
-"""A log stalls if windows wait and none has been stored for this time (``docs/reference/websocket.md``, "Batches")."""
-
-
-class StallDetector:
-    """Detect stalls and notify listeners."""
-
-    def __init__(self, monotonic: Callable[[], float], default_reason: str) -> None:
-        """
-        :param monotonic: returns seconds from any start.
-        :param default_reason: the reason to report if no error is known.
-        """
-        self._monotonic = monotonic
-        self._default_reason = default_reason
-        self._made_s = monotonic()
-        self._listeners: list[Callable[[], None]] = []
-
-    def note_progress(self) -> None:
-        """Note that a window has been stored, or that the first one begins to wait."""
-        self._made_s = self._monotonic()
-
-    def current_stall(self, error: str | None, *, is_waiting: bool) -> Stall | None:
-        """See ``IStalling``.
-
-        :param error: the current error, if there is one.
-        :param is_waiting: whether windows wait.
-        """
-        for_s = self._monotonic() - self._made_s
-        if error is not None:
-            return Stall(error, for_s)
-        return Stall(self._default_reason, for_s) if is_waiting and for_s > STALLED_AFTER_S else None
-
-    def listen(self, listener: Callable[[], None]) -> None:
-        self._listeners.append(listener)
-
-    def notify_listeners(self) -> None:
-        """Notify the listeners of a stall."""
-        for listener in self._listeners:
-            listener()
+        """Call ``listener`` when a stall starts, and for each window that is appended during the stall."""
 
 
 @implementer(IStalling)
 class _NeverStalling:
-    """A log that stores windows immediately."""
+    """The ``IStalling`` of a log that stores windows immediately."""
 
     stall = None
     waiting_count = 0
@@ -201,7 +151,7 @@ class _NeverStalling:
         return None
 
     def listen_stalled(self, listener: Callable[[], None]) -> None:
-        """See ``IStalling``."""
+        pass
 
 
 _NEVER_STALLING = _NeverStalling()

@@ -1,7 +1,7 @@
-"""The state of the folds at a position of the log, so that readers do not have to begin at the start of the log.
+"""A keyframe: the saved content of the folds at one position, so that a reader need not start at the oldest window.
 
-A keyframe consists of pieces. They are made and compressed a few at a time, so that no append takes long. Their content
-is defined by the folds.
+A fold computes something from all windows in order, such as the state. It saves its content as *pieces*, whose format
+only the fold knows. The pieces are made and compressed a few at a time, so that no append takes long.
 """
 
 from collections.abc import Iterable, Iterator, Sequence
@@ -12,13 +12,16 @@ from vizd.eventlog.zstd import compress, decompress
 
 __all__ = ["BEGINNING", "Keyframe", "STATE", "MultipartKeyframe"]
 
-T = TypeVar("T")
+STATE = "state"
+"""The name of the part with the newest event of each key. ``ILog.read_keyframe`` returns only this part."""
 _PIECE_OVERHEAD_BYTES = 33 + 8
 """A ``bytes`` object and the pointer to it."""
 
+T = TypeVar("T")
+
 
 class Keyframe:
-    """The state of the folds at one position.
+    """The pieces of the state at one position.
 
     :ivar position: the keyframe includes all windows before this position.
     :ivar is_made: all pieces are made.
@@ -27,12 +30,10 @@ class Keyframe:
     """
 
     def __init__(self, position: Position, pieces: Iterable[bytes]) -> None:
-        """
-        :param pieces: are read one at a time, when they are needed. Their content must not change in the meantime.
-        """
+        """:param pieces: are read one at a time, when they are needed. Their content must not change until then."""
         self.position = position
-        self._left = iter(pieces)
-        self._made: list[bytes] = []
+        self._remaining = iter(pieces)
+        self._packed: list[bytes] = []
         self.is_made = False
         self.has_failed = False
         self.memory_bytes = 0
@@ -41,10 +42,19 @@ class Keyframe:
     def from_packed(cls, position: Position, packed: Sequence[bytes]) -> "Keyframe":
         """Return a keyframe that was stored elsewhere, from its compressed pieces."""
         keyframe = cls(position, ())
-        keyframe._made = list(packed)
-        keyframe.memory_bytes = sum(len(each) + _PIECE_OVERHEAD_BYTES for each in packed)
+        keyframe._packed = list(packed)
+        keyframe.memory_bytes = sum(len(piece) + _PIECE_OVERHEAD_BYTES for piece in packed)
         keyframe.is_made = True
         return keyframe
+
+    def pieces(self) -> Iterator[bytes]:
+        """Yield all pieces in order. Missing ones are made when they are needed."""
+        index = 0
+        while index < len(self._packed) or self.make_pieces(1):
+            # The new piece of a ``MultipartKeyframe`` can belong to another part.
+            if index < len(self._packed):
+                yield decompress(self._packed[index])
+                index += 1
 
     def make_pieces(self, count: int) -> bool:
         """Make up to ``count`` more pieces. Return whether there may be more.
@@ -52,71 +62,64 @@ class Keyframe:
         :raises ValueError: a piece can't be made.
         """
         for _ in range(count):
-            piece = self._next_piece(self._left)
-            if piece is None:
+            if not self._make_piece():
                 self.is_made = True
                 return False
-            packed = compress(piece)
-            self._made.append(packed)
-            self.memory_bytes += len(packed) + _PIECE_OVERHEAD_BYTES
         return True
 
-    def _next_piece(self, left: Iterator[T]) -> T | None:
-        """Return the next item of ``left``; ``None`` if there is none.
+    def _make_piece(self) -> bool:
+        """Compress and keep the next piece. Return whether there was one."""
+        piece = self._take_next(self._remaining)
+        if piece is None:
+            return False
+        packed = compress(piece)
+        self._packed.append(packed)
+        self.memory_bytes += len(packed) + _PIECE_OVERHEAD_BYTES
+        return True
+
+    def _take_next(self, remaining: Iterator[T]) -> T | None:
+        """Return the next item of ``remaining``; ``None`` if there is none.
 
         :raises ValueError: this item, or an earlier one, can't be made.
         """
+        if self.has_failed:
+            raise ValueError("the keyframe is unusable: one of its pieces could not be made")
         try:
-            if not self.has_failed:
-                return next(left, None)
+            return next(remaining, None)
         except Exception as why:
             self.has_failed = True
             raise ValueError(f"can't make a keyframe: {why}") from why
-        raise ValueError("the keyframe is unusable: one of its pieces could not be made")
-
-    def pieces(self) -> Iterator[bytes]:
-        """Yield all pieces in order. Missing ones are made when they are needed."""
-        at = 0
-        while at < len(self._made) or self.make_pieces(1):
-            if at < len(self._made):
-                yield decompress(self._made[at])
-                at += 1
 
 
 BEGINNING = Keyframe(START, ())
 """The keyframe at the start of a log. It has no pieces."""
 
 
-STATE = "state"
-"""The part with which readers of the history begin. ``ILog.read_keyframe`` returns only this part."""
-
-
 class MultipartKeyframe(Keyframe):
-    """A keyframe that is being made or waits to be stored.
+    """A keyframe with named parts for all folds, from which a daemon can restart. ``pieces`` yields the part ``STATE``.
 
     :ivar parts: the compressed pieces of each part.
     """
 
     def __init__(self, position: Position, pieces: Iterable[tuple[str, bytes]]) -> None:
-        """:param pieces: each with the name of its part."""
+        """:param pieces: pairs of the name of a part and a piece."""
         super().__init__(position, ())
-        self._parted: Iterator[tuple[str, bytes]] = iter(pieces)
-        self.parts: dict[str, list[bytes]] = {STATE: self._made}
+        self._remaining_pairs = iter(pieces)
+        self.parts: dict[str, list[bytes]] = {STATE: self._packed}
 
-    def make_pieces(self, count: int) -> bool:
-        for _ in range(count):
-            parted = self._next_piece(self._parted)
-            if parted is None:
-                self.is_made = True
-                return False
-            part, piece = parted
-            packed = compress(piece)
-            self.parts.setdefault(part, []).append(packed)
-            self.memory_bytes += len(packed)
+    def _make_piece(self) -> bool:
+        pair = self._take_next(self._remaining_pairs)
+        if pair is None:
+            return False
+        part, piece = pair
+        packed = compress(piece)
+        self.parts.setdefault(part, []).append(packed)
+        self.memory_bytes += len(packed)
         return True
 
     def drop_other_parts(self) -> None:
         """Drop all parts except ``STATE``, after they have been stored."""
-        others = [piece for part, pieces in self.parts.items() if part != STATE for piece in pieces]
-        self.memory_bytes -= sum(map(len, others))
-        self.parts = {STATE: self._made}
+        for part, pieces in self.parts.items():
+            if part != STATE:
+                self.memory_bytes -= sum(map(len, pieces))
+        self.parts = {STATE: self._packed}

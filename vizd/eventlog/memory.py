@@ -1,4 +1,7 @@
-"""The log in memory, limited by age and size."""
+"""The log in memory, limited by age and size. A daemon uses it if it has neither a data directory nor Redis.
+
+The log in Redis is built on it, because each daemon also keeps the shared windows in its own memory.
+"""
 
 from collections.abc import Callable, Iterable
 from functools import partial
@@ -8,7 +11,7 @@ from zope.interface import implementer
 
 from vizd.eventlog.base_log import BaseLog
 from vizd.eventlog.block import Block, BlockHeader
-from vizd.eventlog.interfaces import ILog
+from vizd.eventlog.interfaces import EPOCH_BYTES, ILog
 from vizd.eventlog.keyframe import Keyframe
 from vizd.eventlog.pages import PageBuilder, UnpackedCache
 from vizd.eventlog.segment import SegmentBoundaries
@@ -17,7 +20,7 @@ from vizd.eventlog.window import Page, PageLimits, Position, Window, WindowConte
 __all__ = ["MemoryLog"]
 
 MAX_SEALED_PER_APPEND = 2
-"""Blocks. This is enough for 200,000 events/s."""
+"""Blocks that one append may compress, so that it does not take long. This is enough for 200,000 events/s."""
 
 
 @implementer(ILog)
@@ -31,32 +34,33 @@ class MemoryLog(BaseLog):
         origin: str,
         max_age_ms: int,
         max_bytes: int,
-        epoch: bytes = bytes(8),
+        epoch: bytes = bytes(EPOCH_BYTES),
         keyframe: Callable[[], Iterable[Any]] = tuple,
-        kind: Callable[[Position, Iterable[Any]], Keyframe] = Keyframe,
+        keyframe_class: type[Keyframe] = Keyframe,
     ) -> None:
         """For the other parameters see ``BaseLog``.
 
         :param keyframe: returns the pieces of the state of all folds that listen. It is called between two appends.
-        :param kind: the class of the keyframes.
+        :param keyframe_class: makes a keyframe of these pieces.
         """
-        super().__init__(origin, max_age_ms, max_bytes, epoch, partial(SegmentBoundaries, keyframe, kind=kind))
+        create_boundaries = partial(SegmentBoundaries, keyframe, keyframe_class=keyframe_class)
+        super().__init__(origin, max_age_ms, max_bytes, epoch, create_boundaries)
         self._unpacker = UnpackedCache()
 
     def start(self) -> None:
-        """See ``ILog``."""
+        """Do nothing: the log is ready when it is created."""
 
     async def flush(self) -> None:
-        """See ``ILog``."""
+        """Do nothing: no window waits to be stored."""
 
     async def close(self) -> None:
-        """See ``ILog``."""
+        """Do nothing: the log has no resources but memory."""
 
     def append(self, draft: WindowDraft) -> None:
-        self._append_window(self._make_window(limit_marks(draft), self.head, self._newest_start_ms()))
+        window = self._make_window(limit_marks(draft), self.head, self._newest_start_ms())
+        self._append_window(window)
 
     def _append_window(self, window: Window) -> None:
-        """Append, seal, trim and notify."""
         self._add_to_head(window)
         for _ in range(MAX_SEALED_PER_APPEND):
             self.seal_block()
@@ -68,20 +72,22 @@ class MemoryLog(BaseLog):
         return self._next_block_size() is not None
 
     def seal_block(self) -> None:
-        """See ``ILog``: seal the oldest plain windows if they fill a block."""
+        """Compress the oldest plain windows, if they fill a block."""
         count = self._next_block_size()
         if count is not None:
             segment = self._next_segment()
-            self._add_block(Block(self.tail, self._plain[:count], segment.table, self._latest_sealed_ms()))
+            block = Block(self.tail, self._plain[:count], segment.table, self._latest_sealed_ms())
+            self._add_block(block)
 
-    def _block(self, head: BlockHeader) -> Block:
-        """Return the block with this header."""
-        return cast(Block, head)
+    def _block(self, header: BlockHeader) -> Block:
+        """Return the block with this header. In memory, a block is its own header."""
+        return cast(Block, header)
 
     async def read_keyframe(self, position: Position) -> Keyframe:
-        for keyframe in self._keyframes_before(position):
-            return keyframe
-        return self._first_keyframe(position)
+        newest = next(self._keyframes_before(position), None)
+        if newest is None:
+            return self._first_keyframe(position)
+        return newest
 
     async def read_page(
         self,
@@ -92,14 +98,20 @@ class MemoryLog(BaseLog):
     ) -> Page:
         gap, position = self._skip_trimmed(position, stop)
         page = PageBuilder(position, min(stop.seq, self.head.seq), wanted, limits)
-        at = self._block_index(position.seq + 1)
-        while page.has_more and page.position.seq < self.tail.seq:
-            head = self._headers[at]
-            if page.enter_block(head):
-                block = self._block(head)
-                packed = block.all if block.rare is None or page.wants_common(block) else block.rare
-                page.add_block(block, packed, self._unpacker)
-            at += 1
-        while page.has_more:
-            page.add_window(self._plain[page.position.seq - self.tail.seq])
+        self._read_blocks(page)
+        page.add_plain_windows(self._plain, self.tail)
         return Page(gap, page.windows, page.position)
+
+    def _read_blocks(self, page: PageBuilder) -> None:
+        """Add sealed windows to ``page``, until it is complete or has reached the tail."""
+        index = self._block_index(page.position.seq + 1)
+        while page.has_more and page.position.seq < self.tail.seq:
+            header = self._headers[index]
+            index += 1
+            if not page.enter_block(header):
+                continue
+            block = self._block(header)
+            if block.rare is None or page.wants_common(block):
+                page.add_block(block, block.all, self._unpacker)
+            else:
+                page.add_block(block, block.rare, self._unpacker)

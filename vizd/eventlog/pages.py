@@ -1,4 +1,8 @@
-"""Fill a page of the log from blocks and plain windows. As little as possible is decompressed."""
+"""Fills the pages that ``ILog.read_page`` returns, from compressed blocks and from plain windows.
+
+As little as possible is decompressed. A block that the reader does not want is skipped by its header. The windows of
+other blocks become ``SealedWindow`` objects, which decompress a part of the block only when the reader uses it.
+"""
 
 from array import array
 from collections import Counter, OrderedDict
@@ -8,10 +12,13 @@ from itertools import compress
 from typing import Any
 
 from vizd.eventlog.block import Block, BlockHeader, PackedEvents, UnpackedEvents
-from vizd.eventlog.window import PageLimits, Position, Window, WindowContents, count_by_type, split_events
+from vizd.eventlog.window import PageLimits, Position, Window, WindowContents, count_by_type, split_events, type_mask
 from vizd.events.facet import Facet
 
 __all__ = ["PageBuilder", "SealedWindow", "UnpackedCache"]
+
+SCANNED_PER_BLOCK = 100
+"""Checking a block counts as this many windows: checking its nodes or shards takes about 70 us."""
 
 
 class UnpackedCache:
@@ -24,12 +31,14 @@ class UnpackedCache:
     MAX_KEPT = 12
 
     def __init__(self) -> None:
-        self._kept: OrderedDict[int, tuple[PackedEvents, UnpackedEvents]] = OrderedDict()
+        self._kept: OrderedDict[int, UnpackedEvents] = OrderedDict()
+        """By the ``id`` of the packed events. The value refers to them, so no other object can get this id."""
 
     def unpack(self, packed: PackedEvents) -> UnpackedEvents:
-        """Return ``packed.unpack()`` from the cache."""
-        kept = self._kept.get(id(packed))
-        unpacked = packed.unpack() if kept is None else kept[1]
+        """Return ``packed.unpack()``, from the cache if it is there."""
+        unpacked = self._kept.get(id(packed))
+        if unpacked is None:
+            unpacked = packed.unpack()
         self.add(packed, unpacked)
         return unpacked
 
@@ -38,7 +47,7 @@ class UnpackedCache:
         self._kept.pop(id(packed), None)
         if len(self._kept) >= self.MAX_KEPT:
             self._kept.popitem(last=False)
-        self._kept[id(packed)] = (packed, unpacked)
+        self._kept[id(packed)] = unpacked
 
 
 class SealedWindow(Window):
@@ -64,7 +73,7 @@ class SealedWindow(Window):
         self.start_ms, self.end_ms = block.bounds(index)
         self.origin = block.origins[index]
         self.counts = tuple(block.counts(index))
-        self.types = sum(1 << each for each, count in enumerate(self.counts) if count)
+        self.types = type_mask(self.counts)
         self.memory_bytes = packed.sizes[index]
 
     @property
@@ -77,7 +86,8 @@ class SealedWindow(Window):
             case "fragments":
                 self.fragments = split_events(self._unpacked.events_text(self._index))
             case "facets":
-                self.facets = list(map(self._block.table.facets.__getitem__, self._unpacked.facet_indexes(self._index)))
+                indexes = self._unpacked.facet_indexes(self._index)
+                self.facets = list(map(self._block.table.facets.__getitem__, indexes))
             case "marks":
                 self.marks = tuple(self._block.marks_of(self._index))
             case _:
@@ -90,11 +100,12 @@ class SealedWindow(Window):
         return {index for index in set(indexes) if matches[facets[index]]}
 
     def _counts_of(self, indexes: Iterable[int]) -> Sequence[int]:
+        """Return the number of events by type, from the index of each event's facet."""
         facets = self._block.table.facets
         return count_by_type((facets[index], number) for index, number in Counter(indexes).items())
 
     def select_events(self, matches: Mapping[Facet, bool]) -> tuple[Sequence[bytes], Sequence[int]]:
-        """See ``Window``. The events are selected by the index of their facet."""
+        """Select the events by the indexes of their facets. If none passes, their JSON is not decompressed."""
         unpacked = self._unpacked
         indexes = unpacked.facet_indexes(self._index)
         passing = self._passing_indexes(indexes, matches)
@@ -106,17 +117,14 @@ class SealedWindow(Window):
 
     def count_events(self, matches: Mapping[Facet, bool]) -> Sequence[int]:
         indexes = self._unpacked.facet_indexes(self._index)
-        return self._counts_of(filter(self._passing_indexes(indexes, matches).__contains__, indexes))
+        passing = self._passing_indexes(indexes, matches)
+        return self._counts_of(filter(passing.__contains__, indexes))
 
     @property
     def chunks(self) -> list[bytes]:
-        """See ``Window``. All events are in one chunk."""
+        """All events in one chunk; no chunk if there are none."""
         text = self._unpacked.events_text(self._index)
         return [text] if text else []
-
-
-SCANNED_PER_BLOCK = 100
-"""Checking a block counts as this many windows: checking its nodes or shards takes about 70 us."""
 
 
 class _WindowOutline:
@@ -136,7 +144,11 @@ class _WindowOutline:
 
 
 class PageBuilder:
-    """Fill a page until it is full or the range ends."""
+    """Collects the windows of one page, until it is full or its range ends.
+
+    :ivar windows: the wanted windows so far.
+    :ivar position: after the last window that was added or skipped.
+    """
 
     def __init__(
         self, position: Position, stop_seq: int, wanted: Callable[[WindowContents], bool], limits: PageLimits
@@ -159,43 +171,53 @@ class PageBuilder:
             and self._room_bytes > 0
         )
 
-    def add_window(self, window: Window, summary: WindowContents | None = None) -> None:
+    def add_plain_windows(self, plain: Sequence[Window], tail: Position) -> None:
+        """Add the wanted ones of the windows that are not compressed, from ``position`` on.
+
+        :param tail: the position before ``plain``.
+        """
+        while self.has_more:
+            window = plain[self.position.seq - tail.seq]
+            self._add_window(window, contents=window)
+
+    def _add_window(self, window: Window, contents: WindowContents) -> None:
         """Add the next window if the reader wants it.
 
-        :param summary: what is known of the window without decompressing it.
+        :param contents: what is known of the window without decompressing it.
         """
         self.position = window.position
         self._room_scanned -= 1
-        if self._wanted(summary or window):
+        if self._wanted(contents):
             self.windows.append(window)
             self._room_windows -= 1
             self._room_bytes -= window.memory_bytes
 
-    def enter_block(self, head: BlockHeader) -> bool:
+    def enter_block(self, header: BlockHeader) -> bool:
         """Return whether the reader wants anything of the next block. If not, continue after the block."""
         self._room_scanned -= SCANNED_PER_BLOCK
-        if self._wanted(head.everything):
+        if self._wanted(header.everything):
             return True
-        self.position = head.position(self._end_index(head) - 1)
+        self.position = header.position(self._end_index(header) - 1)
         return False
 
-    def wants_common(self, head: BlockHeader) -> bool:
+    def wants_common(self, header: BlockHeader) -> bool:
         """Return whether the reader wants events of the block that are not rare."""
-        return self._wanted(head.common)
+        return self._wanted(header.common)
 
-    def _end_index(self, head: BlockHeader) -> int:
+    def _end_index(self, header: BlockHeader) -> int:
         """Return the index of the first window in the block that is after the range."""
-        return min(len(head), self._stop_seq - head.before.seq)
+        return min(len(header), self._stop_seq - header.before.seq)
 
     def add_block(self, block: Block, packed: PackedEvents, unpacker: UnpackedCache) -> None:
         """Add the wanted windows of the next block, from ``position`` on.
 
         :param packed: the events of the block, or only the rare ones if the reader wants no others.
         """
-        glance = _WindowOutline(block)
-        for index in range(self.position.seq - block.before.seq, self._end_index(block)):
+        outline = _WindowOutline(block)
+        first_index = self.position.seq - block.before.seq
+        for index in range(first_index, self._end_index(block)):
             window = SealedWindow(block, index, packed, unpacker)
-            glance.types = window.types
-            self.add_window(window, glance)
+            outline.types = window.types
+            self._add_window(window, outline)
             if not self.has_more:
                 return

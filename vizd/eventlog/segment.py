@@ -1,7 +1,8 @@
-"""Segments: sequences of blocks that are trimmed as a whole. Each begins with a keyframe.
+"""A segment: consecutive blocks that are trimmed as a whole. It starts with a keyframe, the saved state at that point.
 
-A boundary is set at the head, because the folds know only the state there. The segment begins some seconds later, when
-the windows before the boundary have been sealed.
+The keyframe can only be made at the head of the log, because only the state there is known. So the boundary of a
+segment is set at the head. The segment itself starts some seconds later, when the windows before the boundary have been
+sealed into blocks.
 """
 
 from collections import deque
@@ -14,15 +15,18 @@ from vizd.eventlog.window import Position
 
 __all__ = ["Segment", "SegmentBoundaries"]
 
+PIECES_PER_APPEND = 4
+"""Pieces of a keyframe that are made with each append. Making and compressing them takes well under 1 ms."""
+
 
 class Segment:
     """About a minute of the log.
 
-    :ivar keyframe: the state of the folds at the start of the segment; ``None`` if it is not known.
+    :ivar keyframe: the state at the start of the segment; ``None`` if it is not known.
     :ivar table: the facets of its blocks.
     :ivar blocks: in order; at least one when the segment is in use.
-    :cvar MAX_AGE_MS: the next segment begins after this time.
-    :cvar MIN_BLOCKS_RATIO: the next segment also begins when the blocks are this many times as large as the keyframe
+    :cvar MAX_AGE_MS: the next segment starts after this time.
+    :cvar MIN_BLOCKS_RATIO: the next segment also starts when the blocks are this many times as large as the keyframe
         and the table. With shorter segments, keyframes and tables would fill the log.
     """
 
@@ -48,7 +52,9 @@ class Segment:
     @property
     def own_bytes(self) -> int:
         """The estimated size without the blocks."""
-        return self.table.memory_bytes + (self.keyframe.memory_bytes if self.keyframe else 0)
+        if self.keyframe is None:
+            return self.table.memory_bytes
+        return self.table.memory_bytes + self.keyframe.memory_bytes
 
     @property
     def memory_bytes(self) -> int:
@@ -60,46 +66,40 @@ class Segment:
 
         :param max_bytes: the maximum size of a segment.
         """
+        if self.memory_bytes >= max_bytes:
+            return True
         own_bytes = self.own_bytes
-        return (
-            self._blocks_bytes + own_bytes >= max_bytes or 0 < self.MIN_BLOCKS_RATIO * own_bytes <= self._blocks_bytes
-        )
-
-
-PIECES_PER_APPEND = 4
-"""Pieces of a keyframe. They are made and compressed in well under 1 ms."""
+        return own_bytes > 0 and self._blocks_bytes >= self.MIN_BLOCKS_RATIO * own_bytes
 
 
 class SegmentBoundaries:
-    """The boundaries that sealing has not reached yet."""
+    """Decides where segments start, and makes their keyframes.
+
+    :ivar pending_keyframes: the keyframes at the boundaries that sealing has not reached yet, in order.
+    """
 
     def __init__(
         self,
         keyframe: Callable[[], Iterable[Any]],
         max_segment_bytes: int,
-        kind: Callable[[Position, Iterable[Any]], Keyframe] = Keyframe,
+        keyframe_class: type[Keyframe] = Keyframe,
     ) -> None:
         """
-        :param keyframe: returns the pieces of the folds' state. It is called when this is the state at the head.
+        :param keyframe: returns the pieces of a keyframe. It is called when the folds have processed the whole log.
         :param max_segment_bytes: the size at which a segment is full.
-        :param kind: the class of the keyframes.
+        :param keyframe_class: makes a keyframe of these pieces.
         """
-        self._keyframe = keyframe
-        self._kind = kind
+        self._keyframe_pieces = keyframe
+        self._keyframe_class = keyframe_class
         self._max_segment_bytes = max_segment_bytes
-        self._ahead = deque([BEGINNING])
-        self._unfinished: deque[Keyframe] = deque()
-        self._newest_ms: int | None = None
+        self.pending_keyframes = deque([BEGINNING])
+        self._unfinished: Keyframe | None = None
+        self._newest_boundary_ms: int | None = None
 
     @property
     def memory_bytes(self) -> int:
         """The estimated size of ``pending_keyframes``."""
-        return sum(keyframe.memory_bytes for keyframe in self._ahead)
-
-    @property
-    def pending_keyframes(self) -> deque[Keyframe]:
-        """The keyframes at the boundaries that sealing has not reached yet, in order."""
-        return self._ahead
+        return sum(keyframe.memory_bytes for keyframe in self.pending_keyframes)
 
     def restore(self, keyframes: Iterable[Keyframe], newest_ms: int | None) -> None:
         """Continue with a stored log.
@@ -107,50 +107,62 @@ class SegmentBoundaries:
         :param keyframes: see ``pending_keyframes``.
         :param newest_ms: the end of the window before the newest boundary.
         """
-        self._ahead = deque(keyframes)
-        self._newest_ms = newest_ms
+        self.pending_keyframes = deque(keyframes)
+        self._newest_boundary_ms = newest_ms
 
     def update_at_head(self, head: Position, current: Segment | None, gap_ms: int = 0) -> None:
-        """Continue unfinished keyframes, and set a boundary at ``head`` if it is time. Call this before each append.
+        """Continue an unfinished keyframe, and set a boundary at ``head`` if it is time. Call this before each append.
 
         :param current: the segment that is being filled; ``None`` if there is none.
         :param gap_ms: the time from ``head`` to the next window.
         """
-        for _ in range(PIECES_PER_APPEND):
-            if self._unfinished and not self._make_piece(self._unfinished[0]):
-                self._unfinished.popleft()
-        if head.end_ms is None or self._unfinished:  # Keyframes of a large state would accumulate.
+        self._continue_keyframe()
+        # One keyframe at a time: otherwise those of a large state would accumulate.
+        if head.end_ms is None or self._unfinished is not None:
             return
-        if self._newest_ms is None:
-            self._newest_ms = head.end_ms
-        is_full = not self._ahead and current is not None and current.is_full(self._max_segment_bytes)
-        # A segment across a long stop would keep the windows before the stop for as long as those after it.
-        is_before_gap = gap_ms >= Segment.MAX_AGE_MS and head.end_ms > self._newest_ms
-        if is_full or is_before_gap or head.end_ms - self._newest_ms >= Segment.MAX_AGE_MS:
-            self._newest_ms = head.end_ms
-            keyframe = self._kind(head, self._keyframe())
-            self._ahead.append(keyframe)
-            self._unfinished.append(keyframe)
+        if self._newest_boundary_ms is None:
+            self._newest_boundary_ms = head.end_ms
+        if self._is_boundary_due(current, head.end_ms - self._newest_boundary_ms, gap_ms):
+            self._newest_boundary_ms = head.end_ms
+            self._unfinished = self._keyframe_class(head, self._keyframe_pieces())
+            self.pending_keyframes.append(self._unfinished)
 
-    @staticmethod
-    def _make_piece(keyframe: Keyframe) -> bool:
-        """Make one piece. Return whether there may be more. The log continues without a keyframe that can't be made."""
+    def _continue_keyframe(self) -> None:
+        if self._unfinished is None:
+            return
         try:
-            return keyframe.make_pieces(1)
+            has_more = self._unfinished.make_pieces(PIECES_PER_APPEND)
         except ValueError:
+            # The log continues without this keyframe, which now has ``has_failed``.
+            has_more = False
+        if not has_more:
+            self._unfinished = None
+
+    def _is_boundary_due(self, current: Segment | None, age_ms: int, gap_ms: int) -> bool:
+        """:param age_ms: the time from the newest boundary to the head."""
+        if age_ms >= Segment.MAX_AGE_MS:
+            return True
+        # A segment across a long stop would keep the windows before the stop for as long as those after it.
+        if age_ms > 0 and gap_ms >= Segment.MAX_AGE_MS:
+            return True
+        # A pending boundary already ends the current segment.
+        if self.pending_keyframes or current is None:
             return False
+        return current.is_full(self._max_segment_bytes)
 
     def windows_to_next(self, tail: Position) -> int | None:
         """Return the number of windows from ``tail`` to the next boundary after it; ``None`` if there is none."""
-        for keyframe in self._ahead:
+        for keyframe in self.pending_keyframes:
             if keyframe.position.seq > tail.seq:
                 return keyframe.position.seq - tail.seq
         return None
 
-    def begin_segment(self, tail: Position) -> Segment | None:
+    def start_segment(self, tail: Position) -> Segment | None:
         """Return a new segment if there is a boundary at ``tail``, otherwise ``None``."""
-        while self._ahead and self._ahead[0].position.seq < tail.seq:  # Trimmed before it was sealed.
-            self._ahead.popleft()
-        if self._ahead and self._ahead[0].position.seq == tail.seq:
-            return Segment(self._ahead.popleft())
+        pending = self.pending_keyframes
+        # The windows after these boundaries were trimmed before they were sealed.
+        while pending and pending[0].position.seq < tail.seq:
+            pending.popleft()
+        if pending and pending[0].position.seq == tail.seq:
+            return Segment(pending.popleft())
         return None

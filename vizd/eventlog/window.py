@@ -1,7 +1,10 @@
-"""The data types of the log.
+"""The data types of the log: windows, the positions between them, and the pages in which they are read.
 
-A fold computes something from all windows, such as the state or the timeline. It reads no clock and nothing else, so a
-window contains everything that folds need.
+A *window* has the events of about one tick. Each event is a *fragment*, its JSON, and a *facet*, the properties that
+filters test. Beside events, a window has *marks*, which say what happened to the streams of the publishers.
+
+A *fold* computes something from all windows in order, such as the state or the timeline. It reads no clock and nothing
+else, so a window contains everything that folds need.
 """
 
 from array import array
@@ -36,6 +39,7 @@ __all__ = [
     "known_counts",
     "split_events",
     "limit_marks",
+    "type_mask",
 ]
 
 _FRAGMENT_OVERHEAD_BYTES = 33 + 8 + 8 + 8
@@ -44,13 +48,21 @@ _WINDOW_OVERHEAD_BYTES = 1_000
 """The window with its sets and lists: measured as about 900."""
 _FACET_BYTES = 150
 """A facet that no other window shares."""
-_TYPE_OF_KIND = kind_table(lambda kind: kind.type.index)
 _MARK_BYTES = 200
 """A mark and its numbers. With a hundred quiet nodes, windows contain little else."""
+_MAX_NUMBER = 2**64 - 1
+"""The highest number that MessagePack can encode."""
+_TYPE_OF_KIND = kind_table(lambda kind: kind.type.index)
 
-CLOSED, SILENT, INTERRUPTED, FORGOTTEN = "closed", "silent", "interrupted", "forgotten"
-"""Why a publisher is marked as disconnected: its side ended the stream; it has sent nothing for 5 s; the daemon ended
-the stream, stopped or died; an operator has removed the node from the cluster."""
+# Why a publisher is marked as disconnected: the values of ``PublisherMark.end``.
+CLOSED = "closed"
+"""The publisher ended the stream."""
+SILENT = "silent"
+"""It has sent nothing for 5 s."""
+INTERRUPTED = "interrupted"
+"""The daemon ended the stream, stopped or died."""
+FORGOTTEN = "forgotten"
+"""An operator has removed the node from the cluster."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -73,12 +85,14 @@ class PublisherId:
 
     def fences(self, earlier: "PublisherId") -> bool:
         """Return whether this process replaces an earlier one for good. A watcher never locks out a node."""
-        return self != earlier and (earlier.is_of_watcher or not self.is_of_watcher)
+        if self == earlier:
+            return False
+        return earlier.is_of_watcher or not self.is_of_watcher
 
 
 @dataclass(frozen=True, slots=True)
 class SilenceRequest:
-    """An operator's request to begin a silence, or to end all.
+    """An operator's request to start a silence, or to end all.
 
     :ivar duration_ms: counted from the end of the window that has the request; 0: all silences end.
     :ivar nodes: the numbers of its nodes, in order; empty: the whole cluster.
@@ -97,10 +111,11 @@ class SilenceRequest:
     def to_mark(self) -> "PublisherMark":
         """Return the mark that stores the request.
 
-        It is neither of a stream nor of a node, so all other folds skip it. It says so with fields that the previous
-        version also has, which can therefore read a log or an incident file with such a mark.
+        The mark looks like that of a refused watcher, so all other folds skip it. So does the last version without
+        silences, which can therefore read a log or an incident file with such a mark.
         """
-        return PublisherMark(PublisherId(0, "", WATCHER), 1, 0, refused=True, silence=self)
+        nobody = PublisherId(node=0, name="", incarnation=WATCHER)
+        return PublisherMark(nobody, first_seq=1, last_seq=0, refused=True, silence=self)
 
 
 @dataclass(frozen=True, slots=True)
@@ -162,7 +177,23 @@ def known_counts(stored: Sequence[int]) -> Sequence[int]:
     another version can have fewer or more counts.
     """
     missing = len(TYPES) - len(stored)
-    return [*stored[: len(TYPES)], *[0] * missing] if missing else stored
+    if missing > 0:
+        return list(stored) + [0] * missing
+    if missing < 0:
+        return list(stored[: len(TYPES)])
+    return stored
+
+
+def type_mask(counts: Iterable[int]) -> int:
+    """Return the types that have events, as in ``WindowContents.types``.
+
+    :param counts: the number of events of each type.
+    """
+    mask = 0
+    for type_index, count in enumerate(counts):
+        if count:
+            mask |= 1 << type_index
+    return mask
 
 
 def count_by_type(numbers: Iterable[tuple[Facet, int]]) -> list[int]:
@@ -177,21 +208,27 @@ def count_by_type(numbers: Iterable[tuple[Facet, int]]) -> list[int]:
 
 
 def count_kinds_by_type(kinds: bytes) -> list[int]:
-    """Return the same for events of which ``kinds`` has the ``Facet.kind_index``."""
-    return list(map(kinds.translate(_TYPE_OF_KIND).count, range(len(TYPES))))
+    """Return the number of events of each type, in the order of the catalogue.
+
+    :param kinds: ``Facet.kind_index`` of each event.
+    """
+    types = kinds.translate(_TYPE_OF_KIND)
+    return list(map(types.count, range(len(TYPES))))
 
 
 def split_events(text: bytes) -> list[bytes]:
     """Split the JSON of events that are separated by commas.
 
-    Each event begins with its ts. Nothing else in an event looks like that, because quotes in strings are escaped.
+    Each event starts with its ts. Nothing else in an event looks like that, because quotes in strings are escaped.
     """
-    return text.replace(b',{"ts":', b'\n{"ts":').split(b"\n") if text else []
+    if not text:
+        return []
+    return text.replace(b',{"ts":', b'\n{"ts":').split(b"\n")
 
 
 @dataclass(frozen=True, slots=True)
 class WindowDraft:
-    """A window that does not have its position in the log yet.
+    """A window that does not have its position in the log yet. ``Window`` describes its events and marks.
 
     :ivar opened_ms: its start by the log's clock, in milliseconds since the Unix epoch.
     :ivar length_ms: its length by the same clock.
@@ -225,14 +262,11 @@ END = Position(2**64 - 1, 2**64 - 1, None)
 
 
 class WindowContents(Protocol):
-    """What occurs in one or more windows. Readers use it to skip windows that have no events for them.
-
-    ``types`` is a bit mask of type indexes. It is 0 if there are no events.
-    """
+    """What occurs in one or more windows. Readers use it to skip windows that have no events for them."""
 
     @property
     def types(self) -> int:
-        """The types that occur."""
+        """The types that occur, as a bit mask of their indexes; 0 if there are no events."""
 
     @property
     def nodes(self) -> frozenset[int]:
@@ -256,7 +290,7 @@ class Window:
         readers select events by this column, without a loop in Python.
     :ivar marks: in order of arrival. The first ``events`` events of the window belong to the first mark, and so on.
     :ivar counts: the number of events of each type, in the order of the catalogue.
-    :ivar types: see ``WindowContents``, as ``nodes`` and ``shards``.
+    :ivar types: with ``nodes`` and ``shards``, the ``WindowContents`` of the window.
     :ivar position: the position after the window.
     :ivar memory_bytes: the estimated size in memory, before ``join_events``.
     """
@@ -292,7 +326,7 @@ class Window:
         self.position = Position(seq, events_before + len(draft.fragments), self.end_ms)
         self.kinds = bytes([facet.kind_index for facet in draft.facets])
         self.counts = tuple(count_kinds_by_type(self.kinds))
-        self.types = sum(1 << index for index, count in enumerate(self.counts) if count)
+        self.types = type_mask(self.counts)
         self.memory_bytes = (
             sum(map(len, draft.fragments))
             + len(draft.fragments) * _FRAGMENT_OVERHEAD_BYTES
@@ -313,7 +347,7 @@ class Window:
             del self.fragments
 
     def __getattr__(self, name: str) -> Any:
-        """Compute a slot when it is first read."""
+        """Compute a slot when it is first read. Python calls this only while the slot is empty."""
         match name:
             case "fragments" if self._joined is not None:
                 self.fragments = split_events(self._joined)
@@ -332,35 +366,47 @@ class Window:
 
         :param kinds: a ``kind_table`` with 1 for these kinds.
         """
-        is_wanted, indexes, at = self.kinds.translate(kinds), [], -1
-        while (at := is_wanted.find(1, at + 1)) >= 0:
-            indexes.append(at)
+        is_wanted = self.kinds.translate(kinds)
+        indexes = []
+        index = is_wanted.find(1)
+        while index >= 0:
+            indexes.append(index)
+            index = is_wanted.find(1, index + 1)
         return indexes
 
     def fragments_at(self, indexes: Iterable[int]) -> list[bytes]:
         """Return some events as JSON. A joined text is not split for this."""
         if self._joined is None:
             return list(map(self.fragments.__getitem__, indexes))
-        before = self._joined_sizes  # Without the commas, of which there is one after each event.
-        return [self._joined[before[at] + at : before[at + 1] + at] for at in indexes]
+        # The sizes do not include the commas, of which there are ``index`` before an event.
+        size_before = self._joined_sizes
+        return [self._joined[size_before[index] + index : size_before[index + 1] + index] for index in indexes]
 
     def select_events(self, matches: Mapping[Facet, bool]) -> tuple[Sequence[bytes], Sequence[int]]:
-        """Return the events whose facets pass, in order and as JSON, and their number by type."""
+        """Return the events that pass a filter, in order and as JSON, and their number by type.
+
+        :param matches: whether the filter passes the events with a facet.
+        """
         passes = bytes(map(matches.__getitem__, self.facets))
         return list(compress(self.fragments, passes)), self._count_passing(passes)
 
     def count_events(self, matches: Mapping[Facet, bool]) -> Sequence[int]:
-        """Return only the number of events that pass, by type."""
+        """Return only the counts of ``select_events``."""
         return self._count_passing(map(matches.__getitem__, self.facets))
 
     def _count_passing(self, passes: Iterable[int]) -> Sequence[int]:
-        """Return the number of events by type. :param passes: for each event, whether it counts."""
+        """Return the number of events by type.
+
+        :param passes: for each event, whether it counts.
+        """
         return count_kinds_by_type(bytes(compress(self.kinds, passes)))
 
     @property
     def chunks(self) -> Sequence[bytes]:
         """All events as JSON, in order. A chunk has one or more events, separated by commas."""
-        return self.fragments if self._joined is None else (self._joined,)
+        if self._joined is None:
+            return self.fragments
+        return (self._joined,)
 
     def __repr__(self) -> str:
         return f"<Window {self.seq} [{self.start_ms}, {self.end_ms}) {sum(self.counts)} events>"
@@ -388,7 +434,8 @@ class Gap:
         windows = end.seq - start.seq
         if windows <= 0:
             return None
-        return cls(start.end_ms, to_ms, windows, end.total_events - start.total_events, reason)
+        events = end.total_events - start.total_events
+        return cls(from_ms=start.end_ms, to_ms=to_ms, windows=windows, events=events, reason=reason)
 
 
 @dataclass(frozen=True, slots=True)
@@ -412,7 +459,7 @@ class PageLimits:
 class Page:
     """The result of one read.
 
-    :ivar gap: the windows after the reader's position that have been trimmed, or ``None``.
+    :ivar gap: the windows after the reader's position that are trimmed or damaged, or ``None``.
     :ivar windows: the wanted windows, in order.
     :ivar position: the position at which the reader continues.
     """
@@ -422,10 +469,6 @@ class Page:
     position: Position
 
 
-_MAX_NUMBER = 2**64 - 1
-"""The highest number that MessagePack can encode."""
-
-
 def limit_marks(draft: WindowDraft) -> WindowDraft:
     """Return ``draft`` with the numbers of its marks limited to 64 bits.
 
@@ -433,13 +476,16 @@ def limit_marks(draft: WindowDraft) -> WindowDraft:
     encoded would therefore stop storage for all nodes. Only numbers that a node chooses, and sums of them, are checked.
     The others count events that were really received.
     """
-    numbers = 0
-    for mark in draft.marks:  # Bitwise, because this runs for each mark of each tick.
-        numbers |= mark.first_seq | mark.last_seq | mark.lost | mark.given_up
-    return draft if numbers <= _MAX_NUMBER else replace(draft, marks=[*map(_limited, draft.marks)])
+    # Bitwise instead of ``max``, because this runs for each mark of each tick.
+    used_bits = 0
+    for mark in draft.marks:
+        used_bits |= mark.first_seq | mark.last_seq | mark.lost | mark.given_up
+    if used_bits <= _MAX_NUMBER:
+        return draft
+    return replace(draft, marks=[_limit_mark(mark) for mark in draft.marks])
 
 
-def _limited(mark: PublisherMark) -> PublisherMark:
+def _limit_mark(mark: PublisherMark) -> PublisherMark:
     return replace(
         mark,
         first_seq=min(mark.first_seq, _MAX_NUMBER),

@@ -1,4 +1,4 @@
-"""Compression with Zstandard."""
+"""Compression with Zstandard, for blocks, keyframes and the entries in Redis. Any thread may call these functions."""
 
 import threading
 
@@ -11,10 +11,10 @@ LEVEL = 1
 
 
 class _ThreadCodecs(threading.local):
-    """The compressor and decompressor of each thread. They must not be shared: zstd lets other threads run while it
-    works.
+    """The compressor and decompressor of each thread.
 
-    New objects for each call would take 15 us longer, twice the time for a window of a quiet second.
+    They must not be shared, because zstd lets other threads run while it works. Creating them for each call would take
+    15 us, twice the time to compress a window of a quiet second.
     """
 
     def __init__(self) -> None:
@@ -26,14 +26,14 @@ _codecs = _ThreadCodecs()
 
 
 def decompress(data: bytes) -> bytes:
-    """Return the data that was compressed."""
+    """Return the original of what ``compress`` has returned."""
     return _codecs.decompress(data)
 
 
 def compress(data: bytes) -> bytes:
     """Return ``data`` compressed, in an object of its exact size.
 
-    zstd allocates memory for the worst case and then shrinks the object. This left holes between the objects that are
-    kept, which took 12 bytes an event more (``python -m bench --only memory``).
+    zstd allocates memory for the worst case and then shrinks the object. Without the copy, the holes between the
+    objects that are kept cost 12 bytes per event (``python -m bench --only memory``).
     """
     return bytes(memoryview(_codecs.compress(data)))

@@ -13,11 +13,11 @@ from vizd.eventlog.disk.rows import (
     Damaged,
     Row,
     add_checksum,
-    block_of,
     check_and_decode,
+    decode_block,
+    decode_header,
     encode_row,
-    head_of,
-    window_of,
+    to_plain_window,
 )
 from vizd.eventlog.window import Position, Window, WindowDraft
 from vizd.events.catalogue import KINDS
@@ -44,8 +44,8 @@ def block(drafts: list[list]) -> Block:
 
 def decoded(row: Row, column: str = "whole") -> Block:
     """Return the block of ``row``."""
-    head = head_of(row.seq, row.head)
-    return block_of(head, row.rest, row.whole if column == "whole" else row.rare, column, Facets())
+    head = decode_header(row.seq, row.head)
+    return decode_block(head, row.rest, row.whole if column == "whole" else row.rare, column, Facets())
 
 
 class RowTests(SynchronousTestCase):
@@ -55,7 +55,7 @@ class RowTests(SynchronousTestCase):
         self.assertLess(len(row.head), 200)
         self.patch(rows, "_MAX_SHARDS", 1_000)  # Earlier versions stored all.
         for head in (row.head, encode_row(many).head):
-            summary = head_of(row.seq, head).everything
+            summary = decode_header(row.seq, head).everything
             self.assertLess(len(summary.shards), 10)
             self.assertTrue(Filter.of(shards=[999]).may_match(summary))
             self.assertFalse(Filter.of(nodes=[2], shards=[999]).may_match(summary))
@@ -91,14 +91,14 @@ class RowTests(SynchronousTestCase):
     @given(EVENTS)
     def test_a_decoded_window_is_equal_to_the_original_one(self, facets: list) -> None:
         written = block([facets])
-        window = window_of(decoded(encode_row(written)))
+        window = to_plain_window(decoded(encode_row(written)))
         self.assertEqual((window.position, window.start_ms), (written.after, 8_000))
         self.assertEqual([str(each.kind) for each in window.facets], [str(each.kind) for each in facets])
         self.assertEqual(len(window.fragments), len(facets))
         self.assertEqual(list(window.marks), written.marks()[0])
 
     def test_headers_share_equal_summaries(self) -> None:
-        heads = [head_of(row.seq, row.head) for row in (encode_row(block([[]])), encode_row(block([[]])))]
+        heads = [decode_header(row.seq, row.head) for row in (encode_row(block([[]])), encode_row(block([[]])))]
         self.assertIs(heads[0].everything, heads[1].everything)
 
 

@@ -5,7 +5,7 @@ from twisted.trial.unittest import SynchronousTestCase
 from tests.support.eventlog.redis import OTHER, numbered_events
 from vizd.eventlog.redis import ownership
 from vizd.eventlog.redis.ownership import Claim, Claims
-from vizd.eventlog.redis.writer import PendingWindows
+from vizd.eventlog.redis.pending import PendingWindows
 
 
 class ClaimsTests(SynchronousTestCase):

@@ -1,4 +1,4 @@
-"""Tests of ``vizd.eventlog.redis.writer``."""
+"""Tests of ``vizd.eventlog.redis.clock``."""
 
 import time
 
@@ -6,7 +6,7 @@ from twisted.trial.unittest import SynchronousTestCase
 
 from tests.support.eventlog.redis import OTHER, Logs, numbered_events
 from tests.support.log_lines import logged
-from vizd.eventlog.redis.writer import RedisClock
+from vizd.eventlog.redis.clock import RedisClock
 
 HOUR_MS = 3_600_000
 

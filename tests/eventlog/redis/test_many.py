@@ -7,11 +7,11 @@ import time
 from tests.support.eventlog.drafts import PUBLISHER, draft, mark
 from tests.support.eventlog.redis import OTHER, Logs, events_of, lose_newest, numbered_events, reactor, windows_of
 from tests.support.tcp_proxy import Proxy
-from vizd.eventlog.interfaces import STALLED_AFTER_S
 from vizd.eventlog.redis.log import RedisLog
+from vizd.eventlog.redis.pending import MAX_WAITING_BYTES, PROVISIONAL_SEQ
 from vizd.eventlog.redis.scripts import STREAM
 from vizd.eventlog.redis.startup import check_version
-from vizd.eventlog.redis.writer import MAX_WAITING_BYTES, PROVISIONAL_SEQ
+from vizd.eventlog.stall_detector import STALLED_AFTER_S
 from vizd.eventlog.window import START, PublisherId, PublisherMark, Window, WindowDraft
 from vizd.events.catalogue import KINDS
 from vizd.events.facet import Facets
@@ -344,7 +344,7 @@ class BrokenConnectionTests(Logs):
         log.append(big)
         log.append(big)
         self.assertFalse(log.can_append)
-        self.assertGreater(log._waiting._bytes, MAX_WAITING_BYTES)
+        self.assertGreater(log._waiting._size_bytes, MAX_WAITING_BYTES)
         proxy.heal()
         await self.until(lambda: log.can_append)
         self.assertEqual(log.late_through_seq, log.head.seq)

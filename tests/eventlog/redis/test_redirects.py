@@ -11,7 +11,7 @@ from tests.support.paths import ROOT
 from tests.support.ports import reserved_port, wait_for_port
 from tests.support.processes.redis_server import RedisServer
 from tests.support.programs import program
-from vizd.eventlog.redis import connector as connector_module
+from vizd.eventlog.redis import sentinel as sentinel_module
 from vizd.eventlog.redis.connection import RedisError
 from vizd.eventlog.redis.connector import SENTINEL_RIGHTS, Connector, moved_address
 from vizd.eventlog.redis.scripts import STREAM
@@ -100,7 +100,7 @@ class SentinelTests(Logs):
 
     async def test_after_a_failover_the_log_continues_on_the_new_primary(self) -> None:
         """The old primary still stores windows. None of them is lost, and the epoch stays."""
-        self.patch(connector_module, "FAILOVER_WAIT_S", self.timeout)
+        self.patch(sentinel_module, "FAILOVER_WAIT_S", self.timeout)
         first, port = self.redis(), self.sentinel()
         second = await self.replica_of(first)
         self.command(port, "MONITOR", "one", "127.0.0.1", str(first.port), "1")
@@ -118,7 +118,7 @@ class SentinelTests(Logs):
         self.assertEqual((second.ask("XLEN", STREAM), ended), ("2\n", []))
 
     async def test_if_a_replica_fails_the_log_continues_on_the_primary(self) -> None:
-        self.patch(connector_module, "FAILOVER_WAIT_S", 0.1)
+        self.patch(sentinel_module, "FAILOVER_WAIT_S", 0.1)
         primary, port = self.redis(), self.sentinel()
         replica = await self.replica_of(primary)
         self.command(port, "MONITOR", "one", "127.0.0.1", str(primary.port), "1")

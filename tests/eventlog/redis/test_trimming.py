@@ -1,8 +1,8 @@
-"""Tests of ``vizd.eventlog.redis.reader``."""
+"""Tests of ``vizd.eventlog.redis.trimming``."""
 
 from twisted.trial.unittest import SynchronousTestCase
 
-from vizd.eventlog.redis.reader import TrimPoints
+from vizd.eventlog.redis.trimming import TrimPoints
 
 MINUTE_MS = 60_000
 

@@ -10,11 +10,11 @@ from tests.support.eventlog.drafts import mark
 from tests.support.eventlog.redis import Logs, lose_newest
 from tests.support.eventlog.state_machine import ALIVE, FSYNC, HEAT, Wanted
 from vizd.eventlog.block import FacetTable
-from vizd.eventlog.redis import startup
+from vizd.eventlog.redis import unread_blocks
 from vizd.eventlog.redis.entry import EntryDecoder, StoredEntry
 from vizd.eventlog.redis.log import RedisLog
 from vizd.eventlog.redis.scripts import FOLDS, KEYFRAMES
-from vizd.eventlog.redis.startup import UnreadBlock
+from vizd.eventlog.redis.unread_blocks import UnreadBlock
 from vizd.eventlog.window import START, Position, WindowDraft
 from vizd.events.catalogue import TYPES
 from vizd.events.facet import Facets
@@ -31,7 +31,7 @@ class UnreadTests(Logs):
     read_all = LogContract.read_all
 
     async def written(self, url: str, max_age_ms: int = 600_000) -> RedisLog:
-        self.patch(startup, "BLOCK_EVENTS", 30)
+        self.patch(unread_blocks, "BLOCK_EVENTS", 30)
         log = await self.opened(url, max_age_ms=max_age_ms, keyframe=lambda: [b"%d" % log.head.seq])
         chance, facets, seq = random.Random(4), Facets(), 0
         for number in range(600):

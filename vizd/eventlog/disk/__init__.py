@@ -1,4 +1,5 @@
-"""The log in a directory, in an SQLite database. It is kept when the daemon restarts.
+"""The log in an SQLite database in ``--data-dir``. It is kept when the daemon restarts.
 
-Files and threads are used only here, not in the rest of the log.
+``log`` has the class that the daemon uses. It writes through ``writer`` and reads through ``reader``, both in threads.
+``store`` owns the directory, and ``rows`` defines the stored format.
 """

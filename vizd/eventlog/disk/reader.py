@@ -1,29 +1,48 @@
-"""Read blocks and keyframes from the database: in the reader threads, with a cache for the reactor."""
+"""Reads blocks and keyframes from the database.
+
+``Reader`` does the blocking work on one connection. ``BlockCache`` is what the reactor calls: it runs readers in their
+own threads, and keeps the blocks that were read last.
+"""
 
 import sqlite3
 from collections import OrderedDict
 from collections.abc import Callable, Sequence
 from functools import partial
-from typing import TypeVar
+from typing import NamedTuple, TypeVar
 
 import msgspec
 
 from vizd.eventlog.block import Block, BlockHeader, UnpackedEvents
-from vizd.eventlog.disk.rows import Damaged, block_of, check_and_decode
+from vizd.eventlog.disk.rows import Damaged, EventsColumn, check_and_decode, decode_block
 from vizd.eventlog.disk.store import Store
 from vizd.eventlog.disk.worker_thread import IWorkerThread
 from vizd.eventlog.keyframe import STATE
 from vizd.eventlog.pages import UnpackedCache
 from vizd.events.facet import Facets
 
-__all__ = ["Reader", "READER_THREADS", "BlockCache"]
+__all__ = ["BlockCache", "LoadedBlock", "READER_THREADS", "Reader"]
 
-_BLOCK = {column: f"SELECT rest, {column} FROM blocks WHERE seq = ?" for column in ("whole", "rare")}  # noqa: S608
+READER_THREADS = 2
+"""As many as a small machine has cores. A block that takes long does not delay all others."""
+
+_SELECT_BLOCK = {
+    "whole": "SELECT rest, whole FROM blocks WHERE seq = ?",
+    "rare": "SELECT rest, rare FROM blocks WHERE seq = ?",
+}
 _decode_pieces = msgspec.msgpack.Decoder(list[bytes]).decode
+
+T = TypeVar("T")
+
+
+class LoadedBlock(NamedTuple):
+    """A block from the database, and its decompressed events."""
+
+    block: Block
+    unpacked: UnpackedEvents
 
 
 class Reader:
-    """Read blocks and keyframes over one connection. All methods are called in one thread."""
+    """Reads blocks and keyframes over one connection. All methods are called in one thread."""
 
     def __init__(self, connection: sqlite3.Connection, facets: Facets | None = None) -> None:
         """:param facets: may be shared with other threads; at worst, two of them make equal facets."""
@@ -34,58 +53,51 @@ class Reader:
         """Close the connection."""
         self._connection.close()
 
-    def read_block(self, head: BlockHeader, column: str) -> tuple[Block, UnpackedEvents] | None:
-        """Return the block of ``head`` and its decompressed events; ``None`` if the row has been deleted.
+    def read_block(self, header: BlockHeader, column: EventsColumn) -> LoadedBlock | None:
+        """Return the block of ``header`` with the events of ``column``; ``None`` if its row has been deleted.
 
-        :param column: ``whole`` or ``rare``.
         :raises Damaged: the row is damaged.
         """
-        seq = head.before.seq + 1
-        found = self._fetch(_BLOCK[column], seq)
-        if found is None:
+        row = self._fetch_row(_SELECT_BLOCK[column], header.before.seq + 1)
+        if row is None:
             return None
-        rest, events = found
-        block = block_of(head, rest, events, column, self._facets)
+        rest, events = row
+        block = decode_block(header, rest, events, column, self._facets)
         unpacked = block.all.unpack()
         unpacked.unpack_all()
-        return block, unpacked
+        return LoadedBlock(block, unpacked)
 
     def read_keyframe(self, seq: int, part: str) -> list[bytes] | None:
-        """Return the compressed pieces of the keyframe after the window ``seq``; ``None`` if there are none.
+        """Return the compressed pieces of a part of the keyframe after the window ``seq``; ``None`` if there are none.
 
         :raises Damaged: the row is damaged.
         """
-        found = self._fetch("SELECT pieces FROM keyframes WHERE seq = ? AND part = ?", seq, part)
-        return None if found is None else check_and_decode(found[0], seq, part, _decode_pieces)
+        row = self._fetch_row("SELECT pieces FROM keyframes WHERE seq = ? AND part = ?", seq, part)
+        if row is None:
+            return None
+        [pieces] = row
+        return check_and_decode(pieces, seq, part, _decode_pieces)
 
-    def keyframe_seqs(self, part: str, seq: int) -> list[int]:
-        """Return the seqs of all keyframes with this part up to ``seq``, in order. The list is empty if they can't be
-        read.
-        """
+    def keyframe_seqs(self, part: str, max_seq: int) -> list[int]:
+        """Return the seqs of the keyframes with this part, in order; none if they can't be read."""
         query = "SELECT seq FROM keyframes WHERE part = ? AND seq <= ? ORDER BY seq"
         try:
-            return [found for (found,) in self._connection.execute(query, (part, seq))]
+            return [seq for (seq,) in self._connection.execute(query, (part, max_seq))]
         except (sqlite3.Error, UnicodeDecodeError):
             return []
 
-    def _fetch(self, query: str, seq: int, *others: str) -> tuple[bytes | None, ...] | None:
+    def _fetch_row(self, query: str, seq: int, *parameters: str) -> tuple[bytes | None, ...] | None:
         try:
-            found: tuple[bytes | None, ...] | None = self._connection.execute(query, (seq, *others)).fetchone()
+            row: tuple[bytes | None, ...] | None = self._connection.execute(query, (seq, *parameters)).fetchone()
         except (sqlite3.Error, UnicodeDecodeError) as why:
             raise Damaged(f"row {seq}: {why}") from None
-        return found
-
-
-READER_THREADS = 2
-"""Threads: as many as a small machine has cores. A block that takes long does not delay all others."""
-
-T = TypeVar("T")
+        return row
 
 
 class BlockCache:
-    """Read blocks in threads, each with its own connection, and keep the newest ones for a while.
+    """Reads blocks in threads, each with its own connection, and keeps the ones that were used last.
 
-    A reader waits for a block before it requests the next one. So there are never more requests than readers.
+    A client waits for a block before it requests the next one. So there are never more requests than clients.
 
     :ivar unpacker: the decompressed events of the blocks.
     """
@@ -94,7 +106,7 @@ class BlockCache:
         facets = Facets()
         self._readers = [(thread, Reader(store.connect_to_read(), facets)) for thread in threads]
         self._request_count = 0
-        self._kept: OrderedDict[tuple[int, str], Block] = OrderedDict()
+        self._blocks: OrderedDict[tuple[int, EventsColumn], Block] = OrderedDict()
         self.unpacker = UnpackedCache()
 
     def close(self) -> None:
@@ -103,26 +115,33 @@ class BlockCache:
             thread.stop()
             reader.close()
 
-    async def read_block(self, head: BlockHeader, column: str) -> Block | None:
-        """Return the block of ``head``, see ``Reader``."""
-        key = head.before.seq, column
-        block = self._kept.pop(key, None)
+    async def read_block(self, header: BlockHeader, column: EventsColumn) -> Block | None:
+        """Return the block of ``header`` with the events of ``column``; ``None`` if its row has been deleted.
+
+        :raises Damaged: the row is damaged.
+        """
+        key = (header.before.seq, column)
+        block = self._blocks.pop(key, None)
         if block is None:
-            found = await self._run_in_thread(lambda reader: reader.read_block(head, column))
-            if found is None:
+            loaded = await self._run_in_thread(lambda reader: reader.read_block(header, column))
+            if loaded is None:
                 return None
-            block, unpacked = found
-            self.unpacker.add(block.all, unpacked)
-        self._kept[key] = block
-        if len(self._kept) > UnpackedCache.MAX_KEPT:
-            self._kept.popitem(last=False)
+            block = loaded.block
+            self.unpacker.add(block.all, loaded.unpacked)
+        self._blocks[key] = block
+        if len(self._blocks) > UnpackedCache.MAX_KEPT:
+            self._blocks.popitem(last=False)
         return block
 
     async def read_keyframe(self, seq: int) -> list[bytes] | None:
-        """Return the compressed pieces of the state, see ``Reader``."""
+        """Return the compressed pieces of the state after the window ``seq``; ``None`` if there are none.
+
+        :raises Damaged: the row is damaged.
+        """
         return await self._run_in_thread(lambda reader: reader.read_keyframe(seq, STATE))
 
     async def _run_in_thread(self, read: Callable[[Reader], T]) -> T:
+        """Call ``read`` in the next thread, round-robin."""
         self._request_count += 1
         thread, reader = self._readers[self._request_count % len(self._readers)]
         return await thread.run(partial(read, reader))

@@ -1,47 +1,50 @@
-"""Replace a damaged database by a copy of its readable rows. The process may be killed at any step.
+"""Replaces a damaged database by a copy of its readable rows. The process may be killed at any step.
 
-log.sqlite3.part       the new database while it is built; the next start discards it and builds a new one
-log.sqlite3.rescued    the complete new database, which only has to be renamed
+    log.sqlite3.part       the new database while it is built; the next start discards it and builds a new one
+    log.sqlite3.rescued    the complete new database, which only has to be renamed
 
 Rows are read from both ends up to the damage. Their checksums are checked later, whenever a row is read.
 """
 
 import contextlib
+import itertools
 import os
 import sqlite3
 from pathlib import Path
 
 __all__ = ["Replacement", "copy_readable_rows"]
 
-_BESIDE = ("-wal", "-shm")
+_SUFFIXES = ("-wal", "-shm", "")
+"""The files of a database. The main file is last, see ``put_in_place``."""
+_PLACEHOLDERS = {"blocks": "(?, ?, ?, ?, ?, ?)", "keyframes": "(?, ?, ?, ?)"}
+"""The tables to copy, each with a placeholder for every column."""
 
 
 class Replacement:
     """The new database, until it has the name of the damaged one.
 
-    :ivar part: its path while it is built.
-    :ivar is_complete: it only has to be renamed.
+    :ivar partial_path: its path while it is built.
     """
 
     def __init__(self, path: Path) -> None:
         """:param path: the database to replace."""
         self._path = path
-        self._complete = Path(f"{path}.rescued")
-        self.part = Path(f"{path}.part")
+        self._complete_path = Path(f"{path}.rescued")
+        self.partial_path = Path(f"{path}.part")
 
     @property
     def is_complete(self) -> bool:
-        """See the class."""
-        return self._complete.exists()
+        """Whether the new database only has to be renamed."""
+        return self._complete_path.exists()
 
     def remove_partial(self) -> None:
-        """Delete an incomplete ``part`` of an earlier process."""
-        for suffix in ("", *_BESIDE):
-            Path(f"{self.part}{suffix}").unlink(missing_ok=True)
+        """Delete an incomplete database that an earlier process has left."""
+        for suffix in _SUFFIXES:
+            Path(f"{self.partial_path}{suffix}").unlink(missing_ok=True)
 
     def mark_complete(self) -> None:
-        """Mark ``part`` as complete. It must be closed."""
-        self.part.rename(self._complete)
+        """Mark the database at ``partial_path`` as complete. It must be closed."""
+        self.partial_path.rename(self._complete_path)
         self._sync()
 
     def put_in_place(self, suspect: Path) -> Path:
@@ -49,17 +52,20 @@ class Replacement:
 
         :param suspect: the file that marks the database as damaged.
         """
-        number = 1
-        while (aside := Path(f"{self._path}.damaged-{number}")).exists():
-            number += 1
-        for suffix in (*_BESIDE, ""):  # The database is last: until then the next start finds the same free number.
-            beside = Path(f"{self._path}{suffix}")
-            if beside.exists():
-                beside.rename(f"{aside}{suffix}")
+        damaged_path = self._unused_damaged_path()
+        # The main file is renamed last. If the process is killed before, the next one chooses the same path.
+        for suffix in _SUFFIXES:
+            file = Path(f"{self._path}{suffix}")
+            if file.exists():
+                file.rename(f"{damaged_path}{suffix}")
         suspect.unlink(missing_ok=True)
-        self._complete.rename(self._path)
+        self._complete_path.rename(self._path)
         self._sync()
-        return aside
+        return damaged_path
+
+    def _unused_damaged_path(self) -> Path:
+        paths = (Path(f"{self._path}.damaged-{number}") for number in itertools.count(1))
+        return next(path for path in paths if not path.exists())
 
     def _sync(self) -> None:
         """Make the new names durable."""
@@ -70,23 +76,27 @@ class Replacement:
             os.close(directory)
 
 
-_TABLES = {"blocks": "(?, ?, ?, ?, ?, ?)", "keyframes": "(?, ?, ?, ?)"}
-_ORDERS = ("ASC", "DESC")
-
-
-def copy_readable_rows(damaged: Path, into: sqlite3.Connection) -> int:
-    """Copy the readable rows of ``damaged``. Return their number."""
-    rows = 0
+def copy_readable_rows(damaged: Path, target: sqlite3.Connection) -> int:
+    """Copy the readable rows of the database ``damaged``. Return their number."""
+    copied = 0
     with contextlib.closing(sqlite3.connect(damaged, isolation_level=None)) as source:
         source.text_factory = bytes
-        into.execute("BEGIN")
-        for table, places in _TABLES.items():
-            insert = f"INSERT OR IGNORE INTO {table} VALUES {places}"  # noqa: S608 -- of the table above
-            for order in _ORDERS:
-                with contextlib.suppress(sqlite3.Error, UnicodeDecodeError):
-                    for row in source.execute(f"SELECT * FROM {table} ORDER BY seq {order}"):  # noqa: S608
-                        if not into.execute(insert, row).rowcount:
-                            break  # The other order has already copied the rest.
-                        rows += 1
-        into.execute("COMMIT")
-    return rows
+        target.execute("BEGIN")
+        for table in _PLACEHOLDERS:
+            copied += _copy_until_damage(source, target, table, "ASC")
+            copied += _copy_until_damage(source, target, table, "DESC")
+        target.execute("COMMIT")
+    return copied
+
+
+def _copy_until_damage(source: sqlite3.Connection, target: sqlite3.Connection, table: str, order: str) -> int:
+    """Copy rows from one end of a table, until one can't be read or is already there. Return their number."""
+    select = f"SELECT * FROM {table} ORDER BY seq {order}"  # noqa: S608 -- made of constants
+    insert = f"INSERT OR IGNORE INTO {table} VALUES {_PLACEHOLDERS[table]}"  # noqa: S608 -- made of constants
+    copied = 0
+    with contextlib.suppress(sqlite3.Error, UnicodeDecodeError):
+        for row in source.execute(select):
+            if target.execute(insert, row).rowcount == 0:
+                break
+            copied += 1
+    return copied

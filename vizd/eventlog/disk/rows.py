@@ -1,25 +1,24 @@
-"""Convert blocks and keyframes to rows of the database and back.
+"""Converts blocks to rows of the database and back. The columns are what different readers need:
 
-    head      the data to skip the block or to find a time in it; all headers are read at the start
-    rest      the facets that occur, and the marks
+    head      the header, by which a reader skips the block or finds a time in it; all are read at the start
+    rest      the table of the events' facets, which filters test, and the marks of the publishers
     rare      the rare events, if there are any; read instead of ``whole`` for readers that want no others
     whole     all events
 
-Each column begins with a CRC-32 of its data, its row and its name. So damaged data, and data that was written to
-another place, is detected.
+Each column starts with a CRC-32 of its data, its row and its name. This detects damaged data, and also data that was
+written to the wrong place. The structs below are the stored format: their fields must keep their order.
 """
 
 from array import array
 from collections.abc import Callable, Hashable
 from dataclasses import dataclass
 from functools import lru_cache
-from typing import Any, Generic, TypeVar
+from typing import Any, Generic, Literal, TypeVar
 from zlib import crc32
 
 import msgspec
 
-from vizd.eventlog.block import Block, BlockHeader, FacetTable, PackedEvents
-from vizd.eventlog.keyframe import Keyframe
+from vizd.eventlog.block import WINDOW_HEADER_BYTES, Block, BlockHeader, FacetTable, PackedEvents
 from vizd.eventlog.window import Position, Window, WindowContents, WindowDraft, split_events
 from vizd.eventlog.zstd import compress, decompress
 from vizd.events.catalogue import TYPES
@@ -27,28 +26,32 @@ from vizd.events.facet import FacetRow, Facets
 
 __all__ = [
     "Damaged",
+    "EventsColumn",
     "Row",
     "StoredSummary",
-    "block_of",
-    "head_of",
+    "add_checksum",
     "check_and_decode",
     "encode_row",
-    "add_checksum",
-    "window_of",
-    "StoredKeyframe",
+    "decode_header",
+    "decode_block",
+    "to_plain_window",
 ]
 
+EventsColumn = Literal["whole", "rare"]
+
 _CRC_BYTES = 4
-_HEAD_BYTES = 1_000
+_HEADER_BYTES = 1_000
 """The objects and arrays of a header in memory, without their content: measured as about 900."""
-_WINDOW_BYTES = 24 + 4 * len(TYPES)
+_WINDOW_BYTES = WINDOW_HEADER_BYTES + 4 * len(TYPES)
 """The content of these arrays for one window."""
+_MAX_INTERNED = 256
+"""Summaries and origins that headers can share. The blocks of a cluster have only a few different ones."""
 
 _MAX_SHARDS = 100
 """A header lists this many shards at most. With 1,024 shards, each block has other ones: the sets of a day would take
 8 GB, and few blocks could be skipped with them."""
 _MAX_SHARDS_BYTES = 3 + 5 * _MAX_SHARDS
-"""Earlier versions stored all shards. A longer list than this is not decoded."""
+"""The longest MessagePack of so many shards. Earlier versions stored all shards; a longer list is not decoded."""
 _ANY_SHARD = frozenset([None])
 """Every filter for shards passes events without one, so no reader skips a block with this set because of its shards."""
 
@@ -60,7 +63,7 @@ class Damaged(ValueError):
 
 
 class StoredSummary(msgspec.Struct, frozen=True, array_like=True):
-    """All values of a ``WindowContents``."""
+    """The stored form of a ``WindowContents``."""
 
     types: int
     nodes: frozenset[int]
@@ -70,7 +73,9 @@ class StoredSummary(msgspec.Struct, frozen=True, array_like=True):
     def of(cls, summary: WindowContents) -> "StoredSummary":
         """Return the values of ``summary`` for a header."""
         shards = summary.shards
-        return cls(summary.types, summary.nodes, shards if len(shards) <= _MAX_SHARDS else _ANY_SHARD)
+        if len(shards) > _MAX_SHARDS:
+            shards = _ANY_SHARD
+        return cls(summary.types, summary.nodes, shards)
 
 
 class _UnreadSummary(msgspec.Struct, array_like=True):
@@ -81,23 +86,11 @@ class _UnreadSummary(msgspec.Struct, array_like=True):
     shards: msgspec.Raw
 
 
-@lru_cache(maxsize=256)
-def _summary_of(stored: bytes) -> StoredSummary:
-    """Return the summary for a header in memory. Headers share them: the blocks of a cluster have only a few."""
-    found = _decode_summary(stored)
-    shards = _ANY_SHARD if len(found.shards) > _MAX_SHARDS_BYTES else _decode_shards(found.shards)
-    summary: StoredSummary = _shared(StoredSummary(found.types, found.nodes, shards))
-    return summary
+class _Header(msgspec.Struct, Generic[T], array_like=True):
+    """The stored form of a ``BlockHeader``. ``origins`` has one item if all windows have the same origin.
 
-
-@lru_cache(maxsize=256)
-def _shared(value: Hashable) -> Any:
-    """Return an equal object that is in use already, or ``value``."""
-    return value
-
-
-class _Head(msgspec.Struct, Generic[T], array_like=True):
-    """See ``BlockHeader``. ``origins`` has one item if all windows have the same origin."""
+    The summaries are written as ``StoredSummary``, and read as bytes, so that equal ones are decoded only once.
+    """
 
     before: Position
     latest_before_ms: int
@@ -118,7 +111,7 @@ class _Rest(msgspec.Struct, array_like=True):
 
 
 class _Events(msgspec.Struct, array_like=True):
-    """See ``PackedEvents``."""
+    """The stored form of ``PackedEvents``."""
 
     events: bytes
     facets: bytes
@@ -138,7 +131,7 @@ class Row:
 
 
 _encode = msgspec.msgpack.Encoder().encode
-_decode_head = msgspec.msgpack.Decoder(_Head[msgspec.Raw]).decode
+_decode_header = msgspec.msgpack.Decoder(_Header[msgspec.Raw]).decode
 _decode_summary = msgspec.msgpack.Decoder(_UnreadSummary).decode
 _decode_shards = msgspec.msgpack.Decoder(frozenset[int | None]).decode
 _decode_rest = msgspec.msgpack.Decoder(_Rest).decode
@@ -147,18 +140,24 @@ _decode_events = msgspec.msgpack.Decoder(_Events).decode
 
 def add_checksum(body: bytes, seq: int, column: str) -> bytes:
     """Return ``body`` after a checksum that includes its row and column."""
-    return crc32(body, crc32(f"{column} {seq}".encode())).to_bytes(_CRC_BYTES, "big") + body
+    return _checksum(body, seq, column) + body
 
 
-def check_and_decode(sealed: bytes | None, seq: int, column: str, decode: Callable[[bytes], T]) -> T:
-    """Check and decode a column.
+def _checksum(body: bytes, seq: int, column: str) -> bytes:
+    place = f"{column} {seq}".encode()
+    return crc32(body, crc32(place)).to_bytes(_CRC_BYTES, "big")
+
+
+def check_and_decode(stored: bytes | None, seq: int, column: str, decode: Callable[[bytes], T]) -> T:
+    """Check a result of ``add_checksum``, and return its decoded body.
 
     :raises Damaged: the checksum is wrong, or the data can't be decoded.
     """
-    if not isinstance(sealed, bytes):
-        raise Damaged(f"row {seq}, {column}: {type(sealed).__name__} instead of bytes")
-    body = sealed[_CRC_BYTES:]
-    if add_checksum(body, seq, column)[:_CRC_BYTES] != sealed[:_CRC_BYTES]:
+    # SQLite does not enforce the types of columns, so a damaged one can have any.
+    if not isinstance(stored, bytes):
+        raise Damaged(f"row {seq}, {column}: {type(stored).__name__} instead of bytes")
+    body = stored[_CRC_BYTES:]
+    if stored[:_CRC_BYTES] != _checksum(body, seq, column):
         raise Damaged(f"row {seq}, {column}: wrong checksum")
     try:
         return decode(body)
@@ -169,83 +168,120 @@ def check_and_decode(sealed: bytes | None, seq: int, column: str, decode: Callab
 def encode_row(block: Block) -> Row:
     """Return ``block`` as a row."""
     seq = block.before.seq + 1
-    table = [facet.to_row() for facet in block.table.facets]
-    rest = add_checksum(compress(_encode(_Rest(table, block.packed_marks))), seq, "rest")
-    rare = None if block.rare is None else add_checksum(_packed(block.rare), seq, "rare")
-    whole = add_checksum(_packed(block.all), seq, "whole")
-    head = _Head(
-        block.before,
-        block.latest_before_ms,
-        tuple(block.origins if len(set(block.origins)) > 1 else block.origins[:1]),
-        block.starts.tobytes(),
-        block.ends.tobytes(),
-        block.counts_by_type.tobytes(),
-        StoredSummary.of(block.everything),
-        StoredSummary.of(block.common),
-        len(rest) + len(rare or b"") + len(whole) + _HEAD_BYTES + _WINDOW_BYTES * len(block),
-    )
-    return Row(seq, add_checksum(compress(_encode(head)), seq, "head"), rest, rare, whole)
+    facets = [facet.to_row() for facet in block.table.facets]
+    rest = add_checksum(compress(_encode(_Rest(facets, block.packed_marks))), seq, "rest")
+    whole = add_checksum(_encode_events(block.all), seq, "whole")
+    size_bytes = len(rest) + len(whole) + _HEADER_BYTES + _WINDOW_BYTES * len(block)
+    rare = None
+    if block.rare is not None:
+        rare = add_checksum(_encode_events(block.rare), seq, "rare")
+        size_bytes += len(rare)
+    head = add_checksum(_pack_header(block, size_bytes), seq, "head")
+    return Row(seq, head, rest, rare, whole)
 
 
-def _packed(packed: PackedEvents) -> bytes:
+def _encode_events(packed: PackedEvents) -> bytes:
     return _encode(_Events(packed.events, packed.facets, packed.sizes.tobytes(), packed.counts.tobytes()))
 
 
-def head_of(seq: int, sealed: bytes | None) -> BlockHeader:
-    """Return the header of the block in this row.
+def _pack_header(block: Block, size_bytes: int) -> bytes:
+    """:param size_bytes: what the block takes on disk, and its header in memory."""
+    origins = tuple(block.origins)
+    if len(set(origins)) == 1:
+        origins = origins[:1]
+    header = _Header(
+        before=block.before,
+        latest_before_ms=block.latest_before_ms,
+        origins=origins,
+        starts=block.starts.tobytes(),
+        ends=block.ends.tobytes(),
+        counts_by_type=block.counts_by_type.tobytes(),
+        everything=StoredSummary.of(block.everything),
+        common=StoredSummary.of(block.common),
+        memory_bytes=size_bytes,
+    )
+    return compress(_encode(header))
+
+
+def decode_header(seq: int, head: bytes | None) -> BlockHeader:
+    """Return the header of a block, from the column ``head`` of the row ``seq``.
 
     :raises Damaged: the column is damaged.
     """
-    return check_and_decode(sealed, seq, "head", _unpack_head)
+    return check_and_decode(head, seq, "head", _unpack_header)
 
 
-def _unpack_head(body: bytes) -> BlockHeader:
-    head = _decode_head(decompress(body))
-    starts = array("Q", head.starts)
+def _unpack_header(body: bytes) -> BlockHeader:
+    header = _decode_header(decompress(body))
+    starts = array("Q", header.starts)
+    origins = header.origins
+    if len(origins) == 1:
+        origins = _intern(origins * len(starts))
     return BlockHeader(
-        head.before,
-        head.latest_before_ms,
-        head.origins if len(head.origins) > 1 else _shared(head.origins * len(starts)),
-        starts,
-        array("Q", head.ends),
-        array("I", head.counts_by_type),
-        _summary_of(bytes(head.everything)),
-        _summary_of(bytes(head.common)),
-        head.memory_bytes,
+        before=header.before,
+        latest_before_ms=header.latest_before_ms,
+        origins=origins,
+        starts=starts,
+        ends=array("Q", header.ends),
+        counts_by_type=array("I", header.counts_by_type),
+        everything=_unpack_summary(bytes(header.everything)),
+        common=_unpack_summary(bytes(header.common)),
+        memory_bytes=header.memory_bytes,
     )
 
 
-def block_of(head: BlockHeader, rest: bytes | None, events: bytes | None, column: str, facets: Facets) -> Block:
-    """Return the block with the events of ``column``.
+@lru_cache(maxsize=_MAX_INTERNED)
+def _unpack_summary(encoded: bytes) -> StoredSummary:
+    stored = _decode_summary(encoded)
+    if len(stored.shards) > _MAX_SHARDS_BYTES:
+        shards: frozenset[int | None] = _ANY_SHARD
+    else:
+        shards = _decode_shards(stored.shards)
+    summary: StoredSummary = _intern(StoredSummary(stored.types, stored.nodes, shards))
+    return summary
 
+
+@lru_cache(maxsize=_MAX_INTERNED)
+def _intern(value: Hashable) -> Any:
+    """Return an equal object that is in use already, or ``value``. All headers stay in memory, so they share these."""
+    return value
+
+
+def decode_block(
+    header: BlockHeader, rest: bytes | None, events: bytes | None, column: EventsColumn, facets: Facets
+) -> Block:
+    """Return a block from its header and two more columns of its row.
+
+    :param events: the content of ``column``.
     :param facets: are shared with other blocks.
     :raises Damaged: a column is damaged.
     """
-    seq = head.before.seq + 1
-    decoded = check_and_decode(rest, seq, "rest", lambda body: _decode_rest(decompress(body)))
+    seq = header.before.seq + 1
+    stored_rest = check_and_decode(rest, seq, "rest", lambda body: _decode_rest(decompress(body)))
     table = FacetTable()
     try:
-        table.facets = facets.facets_of_rows(decoded.facets)
+        table.facets = facets.facets_of_rows(stored_rest.facets)
     except LookupError as why:
         raise Damaged(f"row {seq}, rest: unknown kind of event: {why}") from None
-    packed = check_and_decode(events, seq, column, _decode_events)
-    events_again = PackedEvents(packed.events, packed.facets, array("I", packed.sizes), array("I", packed.counts))
-    return Block.from_parts(head, table, events_again, decoded.packed_marks)
+    stored_events = check_and_decode(events, seq, column, _decode_events)
+    packed = PackedEvents(
+        events=stored_events.events,
+        facets=stored_events.facets,
+        sizes=array("I", stored_events.sizes),
+        counts=array("I", stored_events.counts),
+    )
+    return Block.from_parts(header, table, packed, stored_rest.packed_marks)
 
 
-def window_of(block: Block) -> Window:
-    """Return the plain window of a block that has one window."""
+def to_plain_window(block: Block) -> Window:
+    """Return the only window of ``block``, decompressed."""
     unpacked = block.all.unpack()
-    facets = [block.table.facets[index] for index in unpacked.facet_indexes(0)]
     start_ms, end_ms = block.bounds(0)
-    draft = WindowDraft(start_ms, end_ms - start_ms, facets, split_events(unpacked.events_text(0)), block.marks()[0])
+    draft = WindowDraft(
+        opened_ms=start_ms,
+        length_ms=end_ms - start_ms,
+        facets=[block.table.facets[index] for index in unpacked.facet_indexes(0)],
+        fragments=split_events(unpacked.events_text(0)),
+        marks=block.marks()[0],
+    )
     return Window(block.before.seq + 1, start_ms, block.origins[0], draft, block.before.total_events)
-
-
-class StoredKeyframe(Keyframe):
-    """A keyframe in the database. Its pieces are not in memory."""
-
-    def __init__(self, position: Position, size_bytes: int) -> None:
-        super().__init__(position, ())
-        self.memory_bytes = size_bytes
-        self.is_made = True

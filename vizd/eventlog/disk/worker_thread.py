@@ -1,4 +1,4 @@
-"""A thread that runs jobs in the order in which they were added."""
+"""A thread that runs jobs in the order in which they were added. It keeps blocking file operations off the reactor."""
 
 from collections.abc import Callable
 from queue import SimpleQueue
@@ -24,8 +24,9 @@ class IWorkerThread(Protocol):
 
 
 class WorkerThread:
-    """See ``IWorkerThread``. In the reactor's thread pool, jobs could overtake each other and would wait for unrelated
-    jobs.
+    """An ``IWorkerThread`` with a thread of its own.
+
+    In the reactor's thread pool, jobs could overtake each other, and would wait for unrelated jobs.
 
     The number of waiting jobs is not limited here: each caller waits for a job before it adds the next one.
     """
@@ -34,6 +35,7 @@ class WorkerThread:
         """:param reactor: provides IReactorFromThreads."""
         self._reactor = reactor
         self._jobs: SimpleQueue[Callable[[], None] | None] = SimpleQueue()
+        """``None`` ends the thread."""
         self._thread = Thread(target=self._work, name=name, daemon=True)
         self._thread.start()
 
@@ -44,7 +46,7 @@ class WorkerThread:
     def run(self, job: Callable[[], T]) -> Deferred[T]:
         done: Deferred[T] = Deferred()
 
-        def run() -> None:
+        def run_and_report() -> None:
             try:
                 result = job()
             except Exception:
@@ -52,7 +54,7 @@ class WorkerThread:
             else:
                 self._reactor.callFromThread(done.callback, result)
 
-        self._jobs.put(run)
+        self._jobs.put(run_and_report)
         return done
 
     def stop(self) -> None:

@@ -1,14 +1,15 @@
 """The writer thread's part of the log on disk: it writes all changes of a batch in one transaction."""
 
 import sqlite3
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterator, Mapping, Sequence
+from contextlib import contextmanager
 from dataclasses import dataclass
 
 import msgspec
 
 from vizd.eventlog.block import Block, BlockHeader, FacetTable
 from vizd.eventlog.disk.free_space import FreeSpace
-from vizd.eventlog.disk.rows import Row, add_checksum, encode_row, head_of
+from vizd.eventlog.disk.rows import Row, add_checksum, decode_header, encode_row
 from vizd.eventlog.keyframe import MultipartKeyframe
 from vizd.eventlog.window import Position, Window
 
@@ -19,9 +20,11 @@ MAX_TRIMMED_ROWS = 8
 transactions.
 """
 
-_INSERT = "INSERT INTO blocks (seq, is_sealed, head, rest, rare, whole) VALUES (?, ?, ?, ?, ?, ?)"
-_TRIM = "DELETE FROM {0} WHERE seq IN (SELECT seq FROM {0} WHERE seq <= ? ORDER BY seq LIMIT ?)"
-_OUTDATED = "DELETE FROM keyframes WHERE part = ? AND seq < ? AND end_ms <= ?"
+_INSERT_BLOCK = "INSERT INTO blocks (seq, is_sealed, head, rest, rare, whole) VALUES (?, ?, ?, ?, ?, ?)"
+_INSERT_PART = "INSERT INTO keyframes VALUES (?, ?, ?, ?)"
+_DELETE_WINDOWS = "DELETE FROM blocks WHERE seq BETWEEN ? AND ?"
+_DELETE_OLDEST = "DELETE FROM {table} WHERE seq IN (SELECT seq FROM {table} WHERE seq <= ? ORDER BY seq LIMIT ?)"
+_DELETE_EXPIRED_PARTS = "DELETE FROM keyframes WHERE part = ? AND seq < ? AND end_ms <= ?"
 _encode = msgspec.msgpack.Encoder().encode
 
 
@@ -44,6 +47,8 @@ class WriteBatch:
 
     :ivar entries: windows to add.
     :ivar sealed: windows to combine into one block, which replaces their rows.
+    :ivar sealed_before: the position before these windows; ``None`` if there are none.
+    :ivar sealed_latest_before_ms: the latest end of all windows before them.
     :ivar keyframe: a complete keyframe to add.
     :ivar trim_seq: windows up to this seq are deleted, a limited number of rows in each transaction.
     :ivar is_fully_trimmed: nothing more can be trimmed, however little space is free.
@@ -62,20 +67,20 @@ class WriteBatch:
 class WriteResult:
     """The result of a batch.
 
-    :ivar head: the header of the new block.
+    :ivar header: of the new block; ``None`` if nothing was sealed.
     :ivar keyframe_bytes: the size of the keyframe, without parts that the next keyframe replaces.
     :ivar is_trimmed: nothing is left to delete.
     :ivar is_short: the free space was checked and is too small.
     """
 
-    head: BlockHeader | None
+    header: BlockHeader | None
     keyframe_bytes: int
     is_trimmed: bool
     is_short: bool
 
 
 class LogWriter:
-    """Write batches to the database. All methods are called in the writer thread."""
+    """Writes batches to the database. All methods are called in the writer thread."""
 
     def __init__(
         self, connection: sqlite3.Connection, part_retention_ms: Mapping[str, int | None], free_space: FreeSpace
@@ -95,48 +100,65 @@ class LogWriter:
         :raises sqlite3.Error: the transaction failed.
         :raises NoFreeSpace: there is too little free space.
         """
-        has_looked = self._free_space.check(self._connection)
+        was_checked = self._free_space.check(self._connection)
         if self._free_space.is_short and batch.is_fully_trimmed:
             raise self._free_space.make_error()
-        rows = [self._row_of(entry) for entry in batch.entries]
-        block = None
+
+        # A window is stored as a block of one, so that there is only one format.
+        window_rows = [_compress(entry.before, [entry.window], entry.latest_before_ms) for entry in batch.entries]
+        block_row = None
         if batch.sealed_before is not None:
-            block = encode_row(Block(batch.sealed_before, batch.sealed, FacetTable(), batch.sealed_latest_before_ms))
-        execute = self._connection.execute
-        execute("BEGIN IMMEDIATE")
-        try:
-            for row in rows:
-                execute(_INSERT, (row.seq, False, row.head, row.rest, row.rare, row.whole))
-            if block is not None:
-                execute("DELETE FROM blocks WHERE seq BETWEEN ? AND ?", (block.seq, batch.sealed[-1].seq))
-                execute(_INSERT, (block.seq, True, block.head, block.rest, block.rare, block.whole))
-            keyframe_bytes = self._write_keyframe(batch.keyframe) if batch.keyframe else 0
+            block_row = _compress(batch.sealed_before, batch.sealed, batch.sealed_latest_before_ms)
+
+        keyframe_bytes = 0
+        with self._transaction():
+            for row in window_rows:
+                self._insert(row, is_sealed=False)
+            if block_row is not None:
+                self._connection.execute(_DELETE_WINDOWS, (block_row.seq, batch.sealed[-1].seq))
+                self._insert(block_row, is_sealed=True)
+            if batch.keyframe is not None:
+                keyframe_bytes = self._write_keyframe(batch.keyframe)
             is_trimmed = self._trim(batch.trim_seq)
             self._free_space.release_pages(self._connection)
-            execute("COMMIT")
-        except BaseException:
-            if self._connection.in_transaction:
-                execute("ROLLBACK")
-            raise
-        head = head_of(block.seq, block.head) if block else None
-        return WriteResult(head, keyframe_bytes, is_trimmed, has_looked and self._free_space.is_short)
 
-    def _row_of(self, entry: Entry) -> Row:
-        return encode_row(Block(entry.before, [entry.window], FacetTable(), entry.latest_before_ms))
+        header = None
+        if block_row is not None:
+            # This header does not refer to the compressed events, so these do not stay in memory.
+            header = decode_header(block_row.seq, block_row.head)
+        return WriteResult(header, keyframe_bytes, is_trimmed, is_short=was_checked and self._free_space.is_short)
+
+    @contextmanager
+    def _transaction(self) -> Iterator[None]:
+        self._connection.execute("BEGIN IMMEDIATE")
+        try:
+            yield
+            self._connection.execute("COMMIT")
+        except BaseException:
+            # After some errors, such as a full disk, SQLite has already rolled back.
+            if self._connection.in_transaction:
+                self._connection.execute("ROLLBACK")
+            raise
+
+    def _insert(self, row: Row, *, is_sealed: bool) -> None:
+        self._connection.execute(_INSERT_BLOCK, (row.seq, is_sealed, row.head, row.rest, row.rare, row.whole))
 
     def _write_keyframe(self, keyframe: MultipartKeyframe) -> int:
-        """Add ``keyframe``, and delete the parts of earlier ones that it makes useless. Return the size of the parts
-        that are kept longer than until the next keyframe.
+        """Add ``keyframe``, and delete the parts of earlier ones that have expired.
+
+        :returns: the size of the parts that are kept longer than until the next keyframe.
         """
-        seq, end_ms = keyframe.position.seq, keyframe.position.end_ms or 0
+        seq = keyframe.position.seq
+        end_ms = keyframe.position.end_ms or 0
         kept_bytes = 0
         for part, packed in keyframe.parts.items():
             pieces = add_checksum(_encode(packed), seq, part)
-            self._connection.execute("INSERT INTO keyframes VALUES (?, ?, ?, ?)", (seq, part, end_ms, pieces))
-            kept_bytes += len(pieces) if self._part_retention_ms.get(part) != 0 else 0
-        for part, use_ms in self._part_retention_ms.items():
-            if use_ms is not None:
-                self._connection.execute(_OUTDATED, (part, seq, end_ms - use_ms))
+            self._connection.execute(_INSERT_PART, (seq, part, end_ms, pieces))
+            if self._part_retention_ms.get(part) != 0:
+                kept_bytes += len(pieces)
+        for part, retention_ms in self._part_retention_ms.items():
+            if retention_ms is not None:
+                self._connection.execute(_DELETE_EXPIRED_PARTS, (part, seq, end_ms - retention_ms))
         return kept_bytes
 
     def _trim(self, seq: int) -> bool:
@@ -144,5 +166,11 @@ class LogWriter:
         if not seq:
             return True
         # The keyframe at ``seq`` belongs to the oldest segment that is kept. Earlier ones are deleted.
-        self._connection.execute(_TRIM.format("keyframes"), (seq - 1, MAX_TRIMMED_ROWS))
-        return self._connection.execute(_TRIM.format("blocks"), (seq, MAX_TRIMMED_ROWS)).rowcount < MAX_TRIMMED_ROWS
+        self._connection.execute(_DELETE_OLDEST.format(table="keyframes"), (seq - 1, MAX_TRIMMED_ROWS))
+        deleted = self._connection.execute(_DELETE_OLDEST.format(table="blocks"), (seq, MAX_TRIMMED_ROWS))
+        return deleted.rowcount < MAX_TRIMMED_ROWS
+
+
+def _compress(before: Position, windows: Sequence[Window], latest_before_ms: int) -> Row:
+    """Return consecutive windows as one row. It has its own table of facets, so it can be read without other rows."""
+    return encode_row(Block(before, windows, FacetTable(), latest_before_ms))

@@ -1,1 +1,5 @@
-"""The log that several daemons share: each of them appends to a Redis stream and reads it."""
+"""The log that several daemons share: each of them appends to one Redis stream, and reads all of it.
+
+``log`` has the class that the daemon uses, and ``startup`` finds the position from which it starts. ``scripts`` and
+``entry`` define what is stored in Redis.
+"""

@@ -1,7 +1,10 @@
-"""Connections to a Redis server, with or without TLS, with readable errors and a time limit for each answer."""
+"""One connection to a Redis server, with or without TLS. It is the only module that uses txredisapi.
+
+Each answer has a time limit, and each error becomes a ``RedisError`` with a text for users.
+"""
 
 import re
-from collections.abc import Sequence
+from collections.abc import Awaitable, Callable, Sequence
 from typing import Any
 
 import txredisapi
@@ -19,6 +22,7 @@ from vizd.util.tls_client import TlsClient
 __all__ = ["CONNECT_TIMEOUT_S", "RedisConnection", "RedisRefusal", "RedisError", "open_connection", "refusal_text"]
 
 CONNECT_TIMEOUT_S = 5.0
+"""The limit for the TCP connection, and again for the TLS handshake. A host that drops packets gives no error."""
 REPLY_TIMEOUT_S = 5.0
 """A connection on which an answer takes longer is closed."""
 _ADVICE = {
@@ -26,9 +30,12 @@ _ADVICE = {
     "READONLY ": "--redis-url leads to a read-only replica: use the address of the primary",
     "SELECT is not allowed in cluster mode": "a Redis Cluster has only database 0: remove the number from --redis-url",
 }
-"""What would be right, by a part of the answer of Redis."""
+"""What the user should do if an error of Redis contains the key."""
 _CREDENTIALS = re.compile(r"(?<=\bUser) \S+(?= has no permissions)|, with args beginning with.*", re.DOTALL)
-"""Redis 7.2 and newer name the user who lacks a right. Redis repeats the arguments of an unknown command, also AUTH."""
+"""The parts of errors that must not be logged.
+
+Redis 7.2 and newer name the user who lacks a right. Redis repeats the arguments of an unknown command, also AUTH.
+"""
 
 
 class RedisError(Exception):
@@ -64,6 +71,7 @@ class _Protocol(txredisapi.RedisProtocol):
     def connectionLost(self, reason: Failure = connectionDone) -> None:
         super().connectionLost(reason)
         if not self.secured.called:
+            # Without TLS nobody waits for this, and Twisted would log the failure as unhandled.
             self.secured.addErrback(lambda _: None)
             self.secured.errback(reason)
         self.disconnected.callback(None)
@@ -99,24 +107,26 @@ class RedisConnection:
         self.address = address
         self.is_from_sentinel = False
 
-    async def call(self, *words: str | bytes | int) -> Any:
+    async def call(self, *command: str | bytes | int) -> Any:
         """Send a command and return the answer.
 
         :raises RedisRefusal: the answer is an error.
         :raises RedisError: there is no answer.
         """
-        return await self._answer(lambda: self._protocol.execute_command(*words))
+        return await self._answer(lambda: self._protocol.execute_command(*command))
 
-    async def run_script(self, script: str, keys: list[str], words: list[str | bytes | int]) -> Any:
+    async def run_script(self, script: str, keys: list[str], arguments: list[str | bytes | int]) -> Any:
         """Run a Lua script and return its result. Raises the same errors as ``call``."""
-        return await self._answer(lambda: self._protocol.eval(script, keys, words))
+        return await self._answer(lambda: self._protocol.eval(script, keys, arguments))
 
     async def read_info(self, section: str) -> dict[str, str]:
         """Return the values of a section of INFO by their names. Raises the same errors as ``call``."""
-        lines = (await self.call("INFO", section)).decode(errors="replace").splitlines()
+        answer = await self.call("INFO", section)
+        lines = answer.decode(errors="replace").splitlines()
         return dict(line.split(":", 1) for line in lines if ":" in line)
 
-    async def _answer(self, send: Any) -> Any:
+    async def _answer(self, send: Callable[[], Awaitable[Any]]) -> Any:
+        """Call ``send``, wait for the answer, and translate the errors of both."""
         try:
             return await send()
         except txredisapi.ResponseError as why:
@@ -165,12 +175,15 @@ async def open_connection(
 def refusal_text(answer: str) -> str:
     """Return the text for an error that Redis has answered: with advice, and without the user and the password."""
     problem = f"Redis answered with an error: {_CREDENTIALS.sub('', answer)}"
-    advice = next((text for code, text in _ADVICE.items() if code in answer), None)
-    return f"{advice} ({problem})" if advice else problem
+    for code, advice in _ADVICE.items():
+        if code in answer:
+            return f"{advice} ({problem})"
+    return problem
 
 
 def _error_text(why: Exception) -> str:
     """Return the text of ``why``. The errors of OpenSSL are lists of triples."""
     if isinstance(why, SSL.Error) and why.args and isinstance(why.args[0], list):
-        return "; ".join(str(reason) for *_, reason in why.args[0]) or "the connection was closed"
+        reasons = "; ".join(str(reason) for *_, reason in why.args[0])
+        return reasons or "the connection was closed"
     return str(why) or type(why).__name__

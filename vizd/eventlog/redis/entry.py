@@ -4,15 +4,14 @@
     wal compaction lsm raft swim shard cache heat             the number of events of each type
     marks, facets, facet of each event, events, silences      MessagePack
 
-``number`` counts the windows that the daemon ``origin`` has appended. ``end-before`` is - for the first window.
+``number`` counts the windows that the daemon ``origin`` has appended. ``end-before`` is - for the first window. Marks
+say what happened to the streams of the publishers, and a facet has the properties of an event that filters test.
 """
 
 import sys
 from collections import Counter
 from collections.abc import Collection, Sequence
 from dataclasses import dataclass
-from itertools import islice
-from typing import Any
 
 import msgspec
 from twisted.logger import Logger
@@ -28,20 +27,23 @@ from vizd.eventlog.window import (
     split_events,
 )
 from vizd.eventlog.zstd import compress, decompress
-from vizd.events.facet import FacetRow, Facets
+from vizd.events.facet import Facet, FacetRow, Facets
 
 __all__ = ["EntryDecoder", "StoredEntry", "pack_draft", "without_nodes"]
 
 _logger = Logger("vizd.entry")
 
+_VERSION = "1"
 _HEADER_FIELDS = 8
 
 
 class _Packed(msgspec.Struct, array_like=True):
     """The content of a window.
 
-    :ivar silences: not among the marks, where the first versions would report them as refused processes. Daemons of
-        all earlier versions ignore a further item.
+    :ivar places: for each event, the index of its facet in ``facets``.
+    :ivar text: the JSON of all events, separated by commas.
+    :ivar silences: the requests of operators. Among the marks, the first versions would report them as refused
+        processes. An additional item is ignored by all earlier versions.
     """
 
     marks: list[PublisherMark]
@@ -61,8 +63,8 @@ class StoredEntry:
 
     :ivar before: the position before the window.
     :ivar origin: the daemon that appended the window.
-    :ivar number: see the module.
-    :ivar counts: see ``Window``; for the types of the version that wrote the entry.
+    :ivar number: counts the windows of this daemon.
+    :ivar counts: the number of events of each type, for the types of the version that wrote the entry.
     """
 
     before: Position
@@ -79,18 +81,25 @@ class StoredEntry:
 
         :raises ValueError: the entry is invalid.
         """
-        header, counts, content = entry.split(b"\n", 2)
+        header, counts, packed = entry.split(b"\n", 2)
         fields = header.decode().split(" ")
-        if len(fields) != _HEADER_FIELDS or fields[0] != "1":
+        if len(fields) != _HEADER_FIELDS or fields[0] != _VERSION:
             raise ValueError("it is not a window in a format that this version can read")
-        _, seq, events, before_ms, start_ms, end_ms, origin, number = fields
-        before = Position(int(seq) - 1, int(events), None if before_ms == "-" else int(before_ms))
+        _, seq, events_before, end_before, start_ms, end_ms, origin, number = fields
+        end_before_ms = None if end_before == "-" else int(end_before)
         return cls(
-            before, int(start_ms), int(end_ms), sys.intern(origin), int(number), [*map(int, counts.split())], content
+            before=Position(int(seq) - 1, int(events_before), end_before_ms),
+            start_ms=int(start_ms),
+            end_ms=int(end_ms),
+            # Each window in memory refers to its origin, and there are only a few.
+            origin=sys.intern(origin),
+            number=int(number),
+            counts=list(map(int, counts.split())),
+            packed=packed,
         )
 
     def make_window(self, draft: WindowDraft) -> Window:
-        """Return the window with the content of ``draft``."""
+        """Return the window with the content of ``draft``, and the position and times that Redis has assigned."""
         placed = WindowDraft(self.start_ms, self.end_ms - self.start_ms, draft.facets, draft.fragments, draft.marks)
         return Window(self.before.seq + 1, self.start_ms, self.origin, placed, self.before.total_events)
 
@@ -99,56 +108,64 @@ def pack_draft(draft: WindowDraft) -> bytes:
     """Return the part of the entry that the daemon creates: all but the first line."""
     table = FacetTable()
     places = [table[facet] for facet in draft.facets]
-    rows = [facet.to_row() for facet in table.facets]
-    counts = " ".join(map(str, count_by_type(Counter(draft.facets).items())))
-    marks = [mark for mark in draft.marks if mark.silence is None]
-    silences = [mark.silence for mark in draft.marks if mark.silence is not None]
-    content = compress(_encode(_Packed(marks, rows, places, b",".join(draft.fragments), silences)))
-    return counts.encode() + b"\n" + content
+    content = _Packed(
+        marks=[mark for mark in draft.marks if mark.silence is None],
+        facets=[facet.to_row() for facet in table.facets],
+        places=places,
+        text=b",".join(draft.fragments),
+        silences=[mark.silence for mark in draft.marks if mark.silence is not None],
+    )
+    counts = count_by_type(Counter(draft.facets).items())
+    counts_line = " ".join(map(str, counts)) + "\n"
+    return counts_line.encode() + compress(_encode(content))
 
 
 class EntryDecoder:
-    """Decode the windows of entries. A window that can't be decoded is treated as empty, and the error is logged."""
+    """Decodes the windows of entries. They share their facets."""
 
     def __init__(self) -> None:
         self._facets = Facets()
 
     def decode_draft(self, stored: StoredEntry) -> WindowDraft:
-        """Return the content of the window."""
+        """Return the content of the window. If it can't be decoded, log the error and return an empty one."""
         try:
-            content = _decode(decompress(stored.packed))
-            table = self._facets.facets_of_rows(content.facets)
-            events = split_events(content.text)
-            facets = [table[place] for place in content.places]
-            if len(facets) != len(events):
-                raise ValueError(f"{len(events)} events but {len(facets)} facets")
-        except Exception as why:  # Of zstd or MessagePack, or for a kind that only a newer daemon knows.
+            return self._decode_content(stored)
+        except Exception as why:
+            # An error of zstd or MessagePack, or a kind of event that only a newer daemon knows.
             _logger.error(
                 "window {seq} of daemon {origin} can't be read and is treated as empty: {why}",
                 seq=stored.before.seq + 1,
                 origin=stored.origin,
                 why=f"{type(why).__name__}: {why}",
             )
-            return WindowDraft(stored.start_ms, 0, [], [], [])
+            return WindowDraft(stored.start_ms, length_ms=0, facets=[], fragments=[], marks=[])
+
+    def _decode_content(self, stored: StoredEntry) -> WindowDraft:
+        content = _decode(decompress(stored.packed))
+        table = self._facets.facets_of_rows(content.facets)
+        facets = [table[place] for place in content.places]
+        fragments = split_events(content.text)
+        if len(facets) != len(fragments):
+            raise ValueError(f"{len(fragments)} events but {len(facets)} facets")
         marks = content.marks + [request.to_mark() for request in content.silences]
-        return WindowDraft(stored.start_ms, 0, facets, events, marks)
+        return WindowDraft(stored.start_ms, length_ms=0, facets=facets, fragments=fragments, marks=marks)
 
 
 def without_nodes(draft: WindowDraft, nodes: Collection[int]) -> WindowDraft:
-    """Return ``draft`` without the marks and events of these nodes. Marks that do not describe a stream are
-    kept.
-    """
+    """Return ``draft`` without the marks and events of the streams of these nodes."""
     marks: list[PublisherMark] = []
-    facets: list[Any] = []
+    facets: list[Facet] = []
     fragments: list[bytes] = []
-    events = iter(zip(draft.facets, draft.fragments, strict=True))
+    start = 0
     for mark in draft.marks:
-        of_mark = list(islice(events, mark.events))
-        if not mark.is_of_stream or mark.publisher.node not in nodes:
+        end = start + mark.events
+        is_removed = mark.is_of_stream and mark.publisher.node in nodes
+        if not is_removed:
             marks.append(mark)
-            facets += [facet for facet, _ in of_mark]
-            fragments += [fragment for _, fragment in of_mark]
-    for facet, fragment in events:  # Events without a mark.
-        facets.append(facet)
-        fragments.append(fragment)
+            facets += draft.facets[start:end]
+            fragments += draft.fragments[start:end]
+        start = end
+    # Events after the last mark belong to no stream.
+    facets += draft.facets[start:]
+    fragments += draft.fragments[start:]
     return WindowDraft(draft.opened_ms, draft.length_ms, facets, fragments, marks)

@@ -1,7 +1,8 @@
 """Keyframes in Redis, for daemons that start later.
 
-Several keyframes are kept with the state, for readers of the history. Only the newest ones are kept with everything
-that the folds know, for the start of a daemon.
+A keyframe is the saved content of the folds at one position of the log. Its part with the state is kept in the hash
+``KEYFRAMES`` for as long as the windows after it, for readers of the history. Its other parts are in the hash ``FOLDS``
+and are only needed to start a daemon, so only the newest keyframes are *complete*.
 """
 
 from collections.abc import Iterable
@@ -27,11 +28,13 @@ MIN_KEPT_KEYFRAMES = 12
 COMPLETE_KEYFRAMES = 2
 """A daemon starts from the newest complete keyframe, or from the one before if that can't be read."""
 MIN_INTERVAL_MS = 60_000
+"""The shortest time between two stored keyframes: the usual length of a segment."""
 BYTES_PER_S = 4_096
 """The interval between two keyframes is their size divided by this. Small ones are stored more often, so that daemons
 start faster, and are still a small part of the data in Redis.
 """
 MAX_BYTES = 64 << 20
+"""A keyframe is not stored if its value in one of the two hashes would be larger."""
 
 
 def longest_interval_ms(max_age_ms: int) -> int:
@@ -44,15 +47,15 @@ def longest_interval_ms(max_age_ms: int) -> int:
 
 @dataclass(frozen=True, slots=True)
 class KeyframeName:
-    """The name of a keyframe in Redis."""
+    """Identifies a keyframe in Redis. Its text is the field in both hashes."""
 
     epoch: bytes
     position: Position
 
     def text(self) -> str:
         """Return the name as text."""
-        at = self.position
-        return f"{self.epoch.hex()} {at.seq} {at.total_events} {at.end_ms}"
+        position = self.position
+        return f"{self.epoch.hex()} {position.seq} {position.total_events} {position.end_ms}"
 
     @classmethod
     def parse(cls, text: bytes) -> "KeyframeName":
@@ -62,28 +65,31 @@ class KeyframeName:
 
 
 async def read_names(connection: RedisConnection, key: str, epoch: bytes, first: Position) -> list[KeyframeName]:
-    """Return the names of all usable keyframes, in order.
+    """Return the names of the keyframes of this epoch whose windows are still in the stream, the oldest first.
 
+    :param key: ``KEYFRAMES`` or ``FOLDS``.
     :param first: the position before the oldest window.
     """
     names = [KeyframeName.parse(text) for text in await connection.call("HKEYS", key)]
-    return sorted(
-        (name for name in names if name.epoch == epoch and name.position.seq >= first.seq),
-        key=lambda name: name.position.seq,
-    )
+    usable = [name for name in names if name.epoch == epoch and name.position.seq >= first.seq]
+    return sorted(usable, key=lambda name: name.position.seq)
 
 
 async def read_parts(connection: RedisConnection, key: str, name: KeyframeName) -> dict[str, list[bytes]]:
     """Return the compressed pieces of each part. The result is empty if the keyframe can't be read."""
     blob = await connection.call("HGET", key, name.text())
+    if blob is None:
+        return {}
     try:
-        return msgspec.msgpack.decode(blob or b"", type=dict[str, list[bytes]])
+        return msgspec.msgpack.decode(blob, type=dict[str, list[bytes]])
     except msgspec.DecodeError:
         return {}
 
 
 class KeyframeUploader:
-    """Store complete keyframes of this daemon in Redis. Its other keyframes have only the state and are not stored.
+    """Decides which keyframes of this daemon are complete, and stores these in Redis.
+
+    The other keyframes have only the state, and stay in the daemon's memory.
 
     :ivar needed_from_ms: the stream has to keep the windows after this time: that of the newest keyframe in Redis. A
         keyframe that could not be stored also counts, so that the stream can't grow without limit. ``None``: there is
@@ -96,66 +102,79 @@ class KeyframeUploader:
         :param newest_ms: the time of the newest keyframe that is known.
         """
         self._epoch = epoch
-        self._longest_ms = longest_interval_ms(max_age_ms)
+        self._longest_interval_ms = longest_interval_ms(max_age_ms)
         self._interval_ms = MIN_INTERVAL_MS
         self._newest_ms = newest_ms
-        self._drawn_seq: int | None = None
+        self._awaited_seq: int | None = None
+        """The position of the complete keyframe that is being made."""
         self.needed_from_ms = newest_ms
 
-    def begin_if_due(self, head: Position) -> bool:
+    def start_if_due(self, head: Position) -> bool:
         """Return whether the keyframe at ``head`` has to be complete, because it is time to store one."""
         end_ms = head.end_ms or 0
         if self._newest_ms is not None and end_ms - self._newest_ms < self._interval_ms:
             return False
-        self._newest_ms, self._drawn_seq = end_ms, head.seq
+        self._newest_ms = end_ms
+        self._awaited_seq = head.seq
         return True
 
     def store_when_made(self, connection: RedisConnection, keyframes: Iterable[Keyframe | None]) -> None:
-        """Store the newest complete keyframe in ``keyframes``, once, as soon as all of its pieces are made."""
-        for keyframe in keyframes if self._drawn_seq is not None else ():
-            if keyframe is not None and keyframe.position.seq == self._drawn_seq and keyframe.is_made:
-                self._drawn_seq = None
+        """Start to store the keyframe that was due, if it is among ``keyframes`` and all of its pieces are made."""
+        if self._awaited_seq is None:
+            return
+        for keyframe in keyframes:
+            if keyframe is not None and keyframe.position.seq == self._awaited_seq and keyframe.is_made:
+                self._awaited_seq = None
                 storing = ensureDeferred(self._store(connection, cast(MultipartKeyframe, keyframe)))
                 storing.addErrback(lambda failure: _logger.failure("can't store a keyframe", failure))
+                return
 
     async def _store(self, connection: RedisConnection, keyframe: MultipartKeyframe) -> None:
         newest = keyframe.position
         try:
-            newest = await self._upload(connection, keyframe, await read_first_position(connection) or START)
+            newest = await self._upload(connection, keyframe)
         except RedisError as why:
             _logger.info("can't store a keyframe: {why}", why=why)
         finally:
             self.needed_from_ms = newest.end_ms
             keyframe.drop_other_parts()
 
-    async def _upload(self, connection: RedisConnection, keyframe: MultipartKeyframe, first: Position) -> Position:
-        """Store ``keyframe``, unless another daemon has stored one recently, and delete the keyframes that are no
-        longer needed. Return the position of that recent keyframe, or else of ``keyframe``.
+    async def _upload(self, connection: RedisConnection, keyframe: MultipartKeyframe) -> Position:
+        """Store ``keyframe`` unless it is too large or another daemon has stored one recently, and delete useless ones.
 
-        :param first: the position before the oldest window.
+        :returns: the position of that recent keyframe, or else of ``keyframe``.
         :raises RedisError: Redis does not answer.
         """
-        others = {part: pieces for part, pieces in keyframe.parts.items() if part != STATE}
-        blobs = {
-            KEYFRAMES: msgspec.msgpack.encode({STATE: keyframe.parts[STATE]}),
-            FOLDS: msgspec.msgpack.encode(others),
-        }
-        self._interval_ms = min(
-            self._longest_ms, max(MIN_INTERVAL_MS, sum(map(len, blobs.values())) * 1_000 // BYTES_PER_S)
-        )
-        states = await read_names(connection, KEYFRAMES, self._epoch, first)
-        since_ms = (keyframe.position.end_ms or 0) - (states[-1].position.end_ms or 0) if states else None
-        if since_ms is not None and since_ms < self._interval_ms:
-            return states[-1].position
-        if max(map(len, blobs.values())) > MAX_BYTES:
+        first = await read_first_position(connection) or START
+        other_parts = {part: pieces for part, pieces in keyframe.parts.items() if part != STATE}
+        state_blob = msgspec.msgpack.encode({STATE: keyframe.parts[STATE]})
+        folds_blob = msgspec.msgpack.encode(other_parts)
+        self._adapt_interval(len(state_blob) + len(folds_blob))
+
+        state_names = await read_names(connection, KEYFRAMES, self._epoch, first)
+        if state_names:
+            newest = state_names[-1].position
+            age_ms = (keyframe.position.end_ms or 0) - (newest.end_ms or 0)
+            if age_ms < self._interval_ms:
+                return newest
+        if max(len(state_blob), len(folds_blob)) > MAX_BYTES:
             return keyframe.position
+
         name = KeyframeName(self._epoch, keyframe.position)
-        for key, blob in blobs.items():
-            await connection.call("HSET", key, name.text(), blob)
-        folds = await read_names(connection, FOLDS, self._epoch, first)
-        for key, kept in ((KEYFRAMES, [*states, name]), (FOLDS, folds[-COMPLETE_KEYFRAMES:])):
-            texts = {each.text().encode() for each in kept}
-            useless = [text for text in await connection.call("HKEYS", key) if text not in texts]
-            if useless:
-                await connection.call("HDEL", key, *useless)
+        await connection.call("HSET", KEYFRAMES, name.text(), state_blob)
+        await connection.call("HSET", FOLDS, name.text(), folds_blob)
+        complete_names = await read_names(connection, FOLDS, self._epoch, first)
+        await _delete_all_but(connection, KEYFRAMES, [*state_names, name])
+        await _delete_all_but(connection, FOLDS, complete_names[-COMPLETE_KEYFRAMES:])
         return keyframe.position
+
+    def _adapt_interval(self, keyframe_bytes: int) -> None:
+        interval_ms = keyframe_bytes * 1_000 // BYTES_PER_S
+        self._interval_ms = min(max(interval_ms, MIN_INTERVAL_MS), self._longest_interval_ms)
+
+
+async def _delete_all_but(connection: RedisConnection, key: str, kept: Iterable[KeyframeName]) -> None:
+    kept_fields = {name.text().encode() for name in kept}
+    useless = [field for field in await connection.call("HKEYS", key) if field not in kept_fields]
+    if useless:
+        await connection.call("HDEL", key, *useless)

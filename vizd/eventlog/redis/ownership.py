@@ -1,4 +1,7 @@
-"""To which daemon each node belongs. Redis stores events of a node only with the node's current token.
+"""To which daemon each node belongs, so that only one daemon appends its events.
+
+When a node connects, its daemon *claims* it and receives a fencing token. Redis stores events of a node only with the
+node's newest token. If a daemon dies, another one *adopts* its nodes, to mark them as disconnected.
 
 A daemon keeps its claim until another daemon claims the node. It then notices this in one of two ways: a window of the
 other daemon contains the node, or Redis refuses the next append.
@@ -19,7 +22,21 @@ from vizd.eventlog.redis.scripts import ADOPT, CLAIM, LOG, MAX_NODES, NODES
 from vizd.eventlog.window import PublisherId, PublisherMark, Window, WindowDraft
 from vizd.util.listening_time import ListeningTime
 
-__all__ = ["GUEST", "Claim", "Claims", "SILENT_AFTER_S", "NodeOwners", "NodeTakeover"]
+__all__ = ["GUEST", "Claim", "Claims", "SILENT_AFTER_S", "NodeOwners", "NodeTakeover", "stream_nodes"]
+
+SILENT_AFTER_S = 5.0
+"""A daemon appends at least one window a second. If there is none for this time, the daemon is dead or can't reach
+Redis.
+"""
+MAX_STEP_S = 2.0
+"""At most this time counts between two reads of the stream: twice the longest window."""
+MAX_DAEMONS = 1_024
+"""Daemons that are remembered. Beyond it, the one that has been silent the longest is forgotten."""
+
+
+def stream_nodes(marks: Iterable[PublisherMark]) -> set[int]:
+    """Return the nodes whose streams these marks describe. Appending such a mark needs the claim of its node."""
+    return {mark.publisher.node for mark in marks if mark.is_of_stream}
 
 
 @dataclass(frozen=True, slots=True)
@@ -34,7 +51,7 @@ class Claim:
     seq: int
 
 
-GUEST = Claim(0, 2**63)
+GUEST = Claim(token=0, seq=2**63)
 """The claim of a guest. Redis has not issued it. No window is after its seq, so no window of another daemon ends it."""
 
 
@@ -52,7 +69,7 @@ class Claims:
         self.on_lost: Callable[[int], object] = lambda node: None
 
     def __contains__(self, node: int) -> bool:
-        """Can be called in any thread."""
+        """Return whether the node belongs to this daemon. Can be called in any thread."""
         return node in self._claims
 
     def was_claimed(self, node: int) -> bool:
@@ -60,13 +77,13 @@ class Claims:
         return node in self._former_nodes
 
     def add_claim(self, node: int, claim: Claim) -> None:
-        """Add a claim, unless there is a newer one. If there are ``MAX_NODES``, the oldest is lost and can be claimed
-        again.
-        """
+        """Add a claim, unless the node has a newer one. Beyond ``MAX_NODES``, the oldest claim is lost."""
         self._former_nodes.discard(node)
-        if node not in self._claims and len(self._claims) >= MAX_NODES:
-            self._remove_claim(next(iter(self._claims)))
-        if node not in self._claims or self._claims[node].token < claim.token:
+        current = self._claims.get(node)
+        if current is None and len(self._claims) >= MAX_NODES:
+            oldest_node = next(iter(self._claims))
+            self._remove_claim(oldest_node)
+        if current is None or current.token < claim.token:
             self._claims[node] = claim
 
     def add_guest(self, node: int) -> None:
@@ -77,24 +94,28 @@ class Claims:
 
     def remove_guests(self) -> None:
         """Remove all guests, because Redis stores windows again."""
-        guests, self._guests = self._guests, set()
+        guests = self._guests
+        self._guests = set()
         for node in guests:
             if self._claims.get(node) is GUEST:
                 self._remove_claim(node)
 
     def filter_draft(self, draft: WindowDraft) -> tuple[WindowDraft, Mapping[int, int]]:
         """Return the part of ``draft`` that belongs to this daemon, and the tokens of its nodes."""
-        nodes = {mark.publisher.node for mark in draft.marks if mark.is_of_stream}
-        others = {node for node in nodes if node not in self._claims}
-        for node in others:
+        nodes = stream_nodes(draft.marks)
+        foreign_nodes = {node for node in nodes if node not in self._claims}
+        for node in foreign_nodes:
             self.on_lost(node)
-        tokens = {node: self._claims[node].token for node in nodes - others}
-        return (without_nodes(draft, others) if others else draft), tokens
+        if foreign_nodes:
+            draft = without_nodes(draft, foreign_nodes)
+        tokens = {node: self._claims[node].token for node in nodes - foreign_nodes}
+        return draft, tokens
 
     def remove_refused(self, tokens: Mapping[int, int], nodes: Collection[int]) -> None:
         """Remove the claims of ``nodes``, because Redis has refused their ``tokens``."""
         for node in nodes:
             claim = self._claims.get(node)
+            # The node may have been claimed again since the window was appended.
             if claim is not None and claim.token == tokens.get(node):
                 self._remove_claim(node)
 
@@ -102,8 +123,9 @@ class Claims:
         """Remove the claims of nodes in ``window``, if another daemon has appended it."""
         if window.origin == self._origin:
             return
-        for node in {mark.publisher.node for mark in window.marks if mark.is_of_stream}:
+        for node in stream_nodes(window.marks):
             claim = self._claims.get(node)
+            # A window from before the claim is one of the previous owner.
             if claim is not None and window.seq > claim.seq:
                 self._remove_claim(node)
 
@@ -115,14 +137,11 @@ class Claims:
         self.on_lost(node)
 
 
-SILENT_AFTER_S = 5.0
-"""A daemon appends at least one window a second. If there is none for this time, the daemon is dead or can't reach
-Redis.
-"""
-MAX_STEP_S = 2.0
-"""At most this time counts between two reads of the stream: twice the longest window."""
-MAX_DAEMONS = 1_024
-"""Daemons that are remembered. Beyond it, the one that has been silent the longest is forgotten."""
+class _Owner(NamedTuple):
+    """The connected process of a node, and the daemon to which it is connected."""
+
+    publisher: PublisherId
+    origin: str
 
 
 class _LastWindow(NamedTuple):
@@ -133,38 +152,43 @@ class _LastWindow(NamedTuple):
 
 
 class NodeOwners:
-    """A fold over the log that also uses the time at which windows are read.
+    """Learns from the windows of the log to which daemon each node is connected, and which daemons are silent.
 
     The silence of other daemons is measured only while the stream is read to its end. A daemon that was paused has not
-    yet read what the others appended in the meantime. The time that a slow read took is no silence of the daemons
-    whose windows it brought.
+    yet read what the others appended in the meantime. Nor does the duration of a slow read count as silence of the
+    daemons whose windows it returns.
     """
 
     def __init__(self, now_s: float) -> None:
         """:param now_s: the time of a monotonic clock."""
         self._listened = ListeningTime(now_s, MAX_STEP_S)
-        self._began = _LastWindow(now_s, 0.0)
+        self._start = _LastWindow(now_s, 0.0)
+        """Counts as the last window of a daemon of which none has been read."""
         self._last_windows: dict[str, _LastWindow] = {}
-        self._owners: dict[int, tuple[PublisherId, str]] = {}
+        """By origin; the daemon that has been silent the longest is first."""
+        self._owners: dict[int, _Owner] = {}
 
     def fold(self, window: Window, now_s: float) -> None:
         """Process the next window of the log, which was read at ``now_s``."""
         self._last_windows.pop(window.origin, None)
         self._last_windows[window.origin] = _LastWindow(now_s, self._listened.seconds)
         if len(self._last_windows) > MAX_DAEMONS:
-            del self._last_windows[next(iter(self._last_windows))]
+            longest_silent = next(iter(self._last_windows))
+            del self._last_windows[longest_silent]
         for mark in window.marks:
             if mark.is_of_stream:
                 self._process_mark(mark, window.origin)
 
     def _process_mark(self, mark: PublisherMark, origin: str) -> None:
         publisher = mark.publisher
-        known = self._owners.get(publisher.node)
-        if known is None or known[0] == publisher or mark.connected:
-            if mark.connected is False:
-                self._owners.pop(publisher.node, None)
-            else:
-                self._owners[publisher.node] = publisher, origin
+        owner = self._owners.get(publisher.node)
+        # Marks of a replaced process can arrive late. Only a connect introduces another process.
+        if owner is not None and owner.publisher != publisher and not mark.connected:
+            return
+        if mark.connected is False:
+            self._owners.pop(publisher.node, None)
+        else:
+            self._owners[publisher.node] = _Owner(publisher, origin)
 
     def note_read(self, until_s: float) -> None:
         """Note that all windows that were in the stream at this time have been processed.
@@ -175,14 +199,14 @@ class NodeOwners:
 
     def add_owner(self, publisher: PublisherId, origin: str) -> None:
         """Add the daemon of a publisher that the log does not contain any more."""
-        self._owners.setdefault(publisher.node, (publisher, origin))
+        self._owners.setdefault(publisher.node, _Owner(publisher, origin))
 
     def __contains__(self, node: int) -> bool:
         return node in self._owners
 
     def start_listening(self) -> None:
         """Start to measure the silence of daemons. The log must have been read to its end."""
-        self._began = _LastWindow(self._listened.counted_until_s, self._listened.seconds)
+        self._start = _LastWindow(self._listened.counted_until_s, self._listened.seconds)
         self._last_windows.clear()
 
     def orphaned_publishers(self) -> dict[PublisherId, str]:
@@ -190,12 +214,14 @@ class NodeOwners:
         return {publisher: origin for publisher, origin in self._owners.values() if self._is_silent(origin)}
 
     def _is_silent(self, origin: str) -> bool:
-        last, listened = self._last_windows.get(origin, self._began), self._listened
-        return min(listened.counted_until_s - last.at_s, listened.seconds - last.listened_s) >= SILENT_AFTER_S
+        last = self._last_windows.get(origin, self._start)
+        passed_s = self._listened.counted_until_s - last.at_s
+        listened_s = self._listened.seconds - last.listened_s
+        return min(passed_s, listened_s) >= SILENT_AFTER_S
 
 
 class NodeTakeover:
-    """Claims nodes for this daemon.
+    """Asks Redis to assign nodes to this daemon.
 
     :ivar claims: the nodes of this daemon.
     :ivar owners: the daemons of all nodes.
@@ -214,7 +240,8 @@ class NodeTakeover:
         :param connection: returns the connection for commands; raises ``RedisError`` if there is none.
         :param wait_for_seq: returns a deferred that fires when the log has reached a seq.
         """
-        self._epoch_and_origin = epoch.hex(), origin
+        self._epoch = epoch
+        self._origin = origin
         self._connection = connection
         self._wait_for_seq = wait_for_seq
         self.claims = Claims(origin)
@@ -226,15 +253,14 @@ class NodeTakeover:
         self.claims.process_window(window)
 
     async def claim(self, node: int) -> None:
-        """Assign the node to this daemon. Return when the log has all windows that other daemons have appended for the
-        node.
+        """Assign the node to this daemon. Return when the log has all its events that other daemons have appended.
 
         :raises RedisError: Redis is unavailable.
         """
-        word, *claimed = await self._run_script(CLAIM, node)
-        if word != b"ok":
+        status, *numbers = await self._run_script(CLAIM, node)
+        if status != b"ok":
             raise RedisError("there is another log in Redis")
-        token, seq = map(int, claimed)
+        token, seq = map(int, numbers)
         self.claims.add_claim(node, Claim(token, seq))
         await self._wait_for_seq(seq)
 
@@ -250,18 +276,18 @@ class NodeTakeover:
         }
         if not orphans:
             return []
-        asked: list[str | int] = []
+        arguments: list[str | int] = []
         for publisher, origin in orphans.items():
-            asked += publisher.node, origin
-        word, *adopted = await self._run_script(ADOPT, *asked)
-        if word != b"ok":
+            arguments += [publisher.node, origin]
+        status, *numbers = await self._run_script(ADOPT, *arguments)
+        if status != b"ok":
             return []
-        seq, *rest = map(int, adopted)
-        given = dict(zip(rest[::2], rest[1::2], strict=True))
-        for node, token in given.items():
+        seq, *nodes_and_tokens = map(int, numbers)
+        tokens = dict(zip(nodes_and_tokens[::2], nodes_and_tokens[1::2], strict=True))
+        for node, token in tokens.items():
             self.claims.add_claim(node, Claim(token, seq))
         await self._wait_for_seq(seq)
-        return [publisher for publisher in orphans if publisher.node in given]
+        return [publisher for publisher in orphans if publisher.node in tokens]
 
     async def read_owners(self, publishers: Iterable[PublisherId]) -> None:
         """Ask Redis for the daemons of publishers that the log does not contain any more.
@@ -269,10 +295,16 @@ class NodeTakeover:
         :raises RedisError: Redis is unavailable.
         """
         unknown = [publisher for publisher in publishers if publisher.node not in self.owners]
-        if unknown:
-            held = await self._connection().call("HMGET", NODES, *(publisher.node for publisher in unknown))
-            for publisher, text in zip(unknown, held, strict=True):
-                self.owners.add_owner(publisher, (text or b":").decode().partition(":")[2])
+        if not unknown:
+            return
+        nodes = [publisher.node for publisher in unknown]
+        claims = await self._connection().call("HMGET", NODES, *nodes)
+        for publisher, claim in zip(unknown, claims, strict=True):
+            # A node without a claim gets a daemon without a name. That one is silent, so the node is adopted.
+            origin = ""
+            if claim is not None:
+                _token, _, origin = claim.decode().partition(":")
+            self.owners.add_owner(publisher, origin)
 
-    async def _run_script(self, script: str, *words: str | int) -> Any:
-        return await self._connection().run_script(script, [LOG, NODES], [*self._epoch_and_origin, *words])
+    async def _run_script(self, script: str, *arguments: str | int) -> Any:
+        return await self._connection().run_script(script, [LOG, NODES], [self._epoch.hex(), self._origin, *arguments])

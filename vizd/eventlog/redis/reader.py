@@ -1,9 +1,9 @@
-"""Read the entries of the stream, and find those that can be trimmed.
+"""Reads the entries of the stream, and checks that it is still the stream that the daemon has read so far.
 
-The ids of entries contain the time of Redis. After a step of its clock, all entries would seem too old, or none.
+Redis can lose its newest entries in a failover, or all of them in a restart. The daemon has already given their
+positions to clients, so it must not continue as if nothing had happened. It checks its position on each new connection.
 """
 
-from collections import deque
 from dataclasses import dataclass
 
 from vizd.eventlog.redis.connection import RedisConnection
@@ -19,7 +19,6 @@ __all__ = [
     "check_position",
     "read_first_position",
     "read_entries",
-    "TrimPoints",
 ]
 
 PAGE_ENTRIES = 120
@@ -35,8 +34,8 @@ _HEADER_BYTES = 128
 class LogReplaced(Exception):
     """Redis does not contain the log of this daemon any more. The message contains the reason.
 
-    :ivar lacking_epoch: the epoch of the log in Redis, if its clients do not know yet that it lacks windows. This epoch
-        has to be changed.
+    :ivar lacking_epoch: the epoch of the log in Redis, if that log has lost windows. Clients may have positions in the
+        lost part, so this epoch has to be changed. ``None``: the daemon can join the log in Redis as it is.
     """
 
     def __init__(self, why: str, lacking_epoch: bytes | None = None) -> None:
@@ -48,10 +47,10 @@ class LogReplaced(Exception):
 class ReadPoint:
     """How far a daemon has read the stream.
 
-    :ivar entry_id: of the last entry.
-    :ivar entry_start: its first bytes.
-    :ivar own_number: of the last window of this daemon.
-    :ivar own_ms: when Redis has stored it.
+    :ivar entry_id: the id of the last entry that it has read.
+    :ivar entry_start: the first bytes of this entry. Two servers can give the same id to different windows.
+    :ivar own_number: the number of the last of its own windows that it has read.
+    :ivar own_ms: when Redis stored that window.
     """
 
     entry_id: str = FIRST_ID
@@ -60,79 +59,67 @@ class ReadPoint:
     own_ms: int = 0
 
     def advance(self, entry_id: str, entry: bytes, own_number: int | None = None) -> None:
-        """Move behind this entry.
+        """Move past this entry.
 
         :param own_number: the number of its window, if this daemon has appended it.
         """
-        self.entry_id, self.entry_start = entry_id, entry[:_HEADER_BYTES]
+        self.entry_id = entry_id
+        self.entry_start = entry[:_HEADER_BYTES]
         if own_number is not None:
-            self.own_number, self.own_ms = own_number, int(entry_id.partition("-")[0])
+            stored_ms, _, _ = entry_id.partition("-")
+            self.own_number = own_number
+            self.own_ms = int(stored_ms)
 
 
 async def check_position(
     connection: RedisConnection, epoch: bytes, origin: str, seq: int, point: ReadPoint
 ) -> tuple[int, int]:
     """Check that the log in Redis contains everything that the daemon ``origin`` has read, up to the window ``seq``.
-    Return the newest seq of the log and the time of Redis in ms.
 
+    :returns: the newest seq of the log, and the time of Redis in ms.
     :raises LogReplaced: the daemon can't continue.
     """
-    word, *rest = await connection.run_script(
+    answer = await connection.run_script(
         CHECK_POSITION,
         [LOG, STREAM, daemon_key(origin)],
         [epoch.hex(), seq, point.entry_id, point.entry_start, point.own_number, point.own_ms],
     )
-    match word:
-        case b"ok":
-            return int(rest[0]), int(rest[1])
-        case b"behind":
-            raise LogReplaced(f"the log in Redis lacks windows that it had: it ends at {int(rest[0])}", epoch)
-        case b"elsewhere":
+    match answer:
+        case [b"ok", newest_seq, time_ms]:
+            return int(newest_seq), int(time_ms)
+        case [b"behind", newest_seq]:
+            raise LogReplaced(
+                f"the log in Redis lacks windows that it had: it ends at {int(newest_seq)}", lacking_epoch=epoch
+            )
+        case [b"elsewhere", other_epoch]:
             raise LogReplaced(
                 "there is another log in Redis, which lacks windows that were stored on another server since it began",
-                bytes.fromhex(rest[0].decode()),
+                lacking_epoch=bytes.fromhex(other_epoch.decode()),
             )
-        case b"trimmed":
+        case [b"trimmed", _]:
             raise LogReplaced(f"the windows before {seq + 1} have been trimmed from the log in Redis")
         case _:
             raise LogReplaced("there is another log in Redis")
 
 
-async def read_entries(connection: RedisConnection, entry_id: str) -> list[tuple[str, bytes]]:
-    """Return the entries after this one, with their ids."""
-    answer = await connection.call("XREAD", "COUNT", PAGE_ENTRIES, "STREAMS", STREAM, entry_id)
+async def read_entries(connection: RedisConnection, after_id: str) -> list[tuple[str, bytes]]:
+    """Return up to ``PAGE_ENTRIES`` entries after the one with this id, each with its own id."""
+    answer = await connection.call("XREAD", "COUNT", PAGE_ENTRIES, "STREAMS", STREAM, after_id)
     if not answer:
         return []
-    [[_, entries]] = answer
-    return [(each_id.decode(), fields[1]) for each_id, fields in entries]
+    [[_stream, entries]] = answer
+    return [(entry_id.decode(), _first_value(fields)) for entry_id, fields in entries]
 
 
 async def read_first_position(connection: RedisConnection) -> Position | None:
     """Return the position before the first window of the stream; ``None`` if the stream is empty."""
     entries = await connection.call("XRANGE", STREAM, "-", "+", "COUNT", 1)
-    return StoredEntry.parse(entries[0][1][1]).before if entries else None
+    if not entries:
+        return None
+    [[_entry_id, fields]] = entries
+    return StoredEntry.parse(_first_value(fields)).before
 
 
-INTERVAL_MS = 60_000
-"""The time between two points. A day of history has 1,700 of them."""
-
-
-class TrimPoints:
-    """Entries of the stream, about one a minute, with the time at which their windows end."""
-
-    def __init__(self) -> None:
-        self._points: deque[tuple[int, str]] = deque()
-
-    def add_entry(self, end_ms: int, entry_id: str) -> None:
-        """Add the next entry of the stream, whose window ends at ``end_ms``."""
-        if not self._points or end_ms - self._points[-1][0] >= INTERVAL_MS:
-            self._points.append((end_ms, entry_id))
-
-    def last_ended_entry(self, end_ms: int) -> str | None:
-        """Return the id of an entry before which all windows had ended at ``end_ms``; ``None`` if there is none.
-
-        :param end_ms: must not decrease, because earlier points are forgotten.
-        """
-        while len(self._points) > 1 and self._points[1][0] <= end_ms:
-            self._points.popleft()
-        return self._points[0][1] if self._points and self._points[0][0] <= end_ms else None
+def _first_value(fields: list[bytes]) -> bytes:
+    """Return the content of an entry. Redis lists the name and the value of each field, and a window has one."""
+    return fields[1]

@@ -27,7 +27,7 @@ Work = Callable[[RedisConnection], Coroutine[Any, Any, None]]
 
 
 class ReconnectingConnection:
-    """Runs tasks on a connection. When one of them fails, all begin again on a new connection.
+    """Runs tasks on a connection. When one of them fails, all start again on a new connection.
 
     :ivar working_since_s: the time since which there has been no error, in seconds by ``monotonic``.
     """
@@ -50,13 +50,14 @@ class ReconnectingConnection:
         self._on_error = on_error
         self._on_replaced = on_replaced
         self._works: list[tuple[str, Work]] = []
+        """What each task does, with the name of its error."""
         self._loop: Deferred[None] | None = None
         self._connection: RedisConnection | None = None
         self._tasks: list[Deferred[None]] = []
         self._failed: Deferred[None] = Deferred()
         self._errors: dict[str, str] = {}
         self.working_since_s = monotonic()
-        self._is_over = False
+        self._is_closed = False
 
     @property
     def error(self) -> str | None:
@@ -66,8 +67,8 @@ class ReconnectingConnection:
     def keep_running(self, name: str, work: Work) -> None:
         """Run ``work`` with one connection after the other, until ``close``.
 
-        :param name: of its error, which lasts until ``clear_error`` is called with this name. An answer to another
-            command is not enough: Redis can answer and refuse all writes.
+        :param name: an error of ``work`` lasts until ``clear_error`` is called with this name. The success of another
+            task does not clear it, because Redis can answer reads and refuse all writes.
         """
         self._works.append((name, work))
         if self._connection is not None:
@@ -77,44 +78,53 @@ class ReconnectingConnection:
 
     def clear_error(self, name: str) -> None:
         """Note that the task with this name succeeds again."""
-        if self._errors.pop(name, None) and not self._errors:
+        cleared_error = self._errors.pop(name, None)
+        if cleared_error and not self._errors:
             _logger.info("the log in Redis is available again")
             self.working_since_s = self._monotonic()
 
     async def close(self) -> None:
         """End all tasks and close the connection."""
-        self._is_over = True
-        loop, self._loop = self._loop, None
+        self._is_closed = True
+        loop = self._loop
+        self._loop = None
         if loop is not None:
             loop.cancel()
             await loop
 
     async def _run_until_closed(self) -> None:
-        while not self._is_over:
+        while not self._is_closed:
             try:
                 await self._run_once()
             except CancelledError:
                 return
 
     async def _run_once(self) -> None:
+        """Run all tasks on a new connection, until ``RETRY_S`` after the first error."""
         self._failed = Deferred()
         try:
-            try:
-                connection = self._connection = await self._connector.connect()
-            except CancelledError:
-                raise
-            except Exception as why:
-                self._fail([name for name, _ in self._works], why)
-            else:
-                self._tasks = [ensureDeferred(self._run_task(name, work, connection)) for name, work in self._works]
+            await self._connect_and_start_tasks()
             await self._failed
             await deferLater(self._reactor, RETRY_S)
         finally:
             await self._end_connection()
 
+    async def _connect_and_start_tasks(self) -> None:
+        try:
+            connection = await self._connector.connect()
+        except CancelledError:
+            raise
+        except Exception as why:
+            self._fail([name for name, _ in self._works], why)
+            return
+        self._connection = connection
+        self._tasks = [ensureDeferred(self._run_task(name, work, connection)) for name, work in self._works]
+
     async def _end_connection(self) -> None:
-        connection, self._connection = self._connection, None
-        tasks, self._tasks = self._tasks, []
+        connection = self._connection
+        tasks = self._tasks
+        self._connection = None
+        self._tasks = []
         for task in tasks:
             task.cancel()
         for task in tasks:
@@ -123,6 +133,7 @@ class ReconnectingConnection:
             await connection.close()
 
     async def _run_task(self, name: str, work: Work, connection: RedisConnection) -> None:
+        # The outer handlers also receive the errors of ``on_replaced``.
         try:
             try:
                 await work(connection)
@@ -135,7 +146,7 @@ class ReconnectingConnection:
             self._fail([name], why)
 
     def _fail(self, names: list[str], why: Exception) -> None:
-        """Note the error that is being handled."""
+        """Record ``why`` under these names, and end the current connection soon. Call this in the ``except`` block."""
         error = str(why)
         if not isinstance(why, RedisError | LogReplaced):
             _logger.failure("unexpected error with the log in Redis")

@@ -1,5 +1,7 @@
-"""Lua scripts for Redis, which runs each in one step. Other clients and the append-only file see all its changes or
-none.
+"""The keys of the log in Redis, and the Lua scripts that change them.
+
+Redis runs a script in one step: other clients and the append-only file see all its changes or none. Most scripts answer
+with a list whose first item is ``ok``, or says what is wrong; ``epoch`` means that Redis contains another log.
 
     {norikv-vizd}:stream           the windows, in field w of each entry, see ``entry``
     {norikv-vizd}:log              epoch and since when; seq, end and total events of the newest window; issued tokens
@@ -29,9 +31,12 @@ __all__ = [
     "daemon_key",
 ]
 
-STREAM, LOG, NODES, KEYFRAMES, FOLDS = (
-    f"{{norikv-vizd}}:{name}" for name in ("stream", "log", "nodes", "keyframes", "folds")
-)
+STREAM = "{norikv-vizd}:stream"
+LOG = "{norikv-vizd}:log"
+NODES = "{norikv-vizd}:nodes"
+KEYFRAMES = "{norikv-vizd}:keyframes"
+FOLDS = "{norikv-vizd}:folds"
+
 MAX_NODES = 65_536
 """Tokens that Redis keeps. Beyond it, any of them is deleted, and the daemon only has to claim that node again."""
 DAEMON_EXPIRES_S = 7 * 86_400
@@ -39,7 +44,7 @@ DAEMON_EXPIRES_S = 7 * 86_400
 
 
 def daemon_key(origin: str) -> str:
-    """See the module."""
+    """Return the key with the number of the last window that the daemon ``origin`` has appended."""
     return f"{{norikv-vizd}}:daemon:{origin}"
 
 
@@ -51,37 +56,45 @@ end
 """
 
 OPEN = f"""{TIME}
--- KEYS log stream; ARGV epoch. Create a log with this epoch if there is none. Return the epoch of the log. If there is
--- one, this writes nothing, so that a daemon can also start while Redis refuses writes.
-local epoch = redis.call('HGET', KEYS[1], 'epoch')
+-- Create a log with a new epoch if there is none. Return the epoch of the log. If there is one, this writes nothing, so
+-- that a daemon can also start while Redis refuses writes.
+local log, stream = unpack(KEYS)
+local new_epoch = ARGV[1]
+local epoch = redis.call('HGET', log, 'epoch')
 if epoch then return epoch end
-redis.call('HSET', KEYS[1], 'epoch', ARGV[1], 'since', now())
-redis.call('DEL', KEYS[2])
-return ARGV[1]
+redis.call('HSET', log, 'epoch', new_epoch, 'since', now())
+redis.call('DEL', stream)
+return new_epoch
 """
 
 CHECK_POSITION = f"""{TIME}
--- KEYS log stream daemon; ARGV epoch, seq of the head, id and first bytes of its entry, number and time of the newest
--- window of this daemon that it has read. Check that a reader can continue there. Return the newest seq and the time.
+-- Check that a daemon can continue to read at its ReadPoint. Return the newest seq and the time.
 -- After a failover, two servers can have the same epoch, the same seq and the same ids for different windows.
-local log = redis.call('HMGET', KEYS[1], 'epoch', 'seq', 'since')
-if log[1] ~= ARGV[1] then
-  if log[3] and tonumber(log[3]) < tonumber(ARGV[6]) then return {{'elsewhere', log[1]}} end
+local log, stream, daemon = unpack(KEYS)
+local my_epoch, my_seq, my_id, my_start, own_number, own_ms = unpack(ARGV)
+local epoch, seq, since = unpack(redis.call('HMGET', log, 'epoch', 'seq', 'since'))
+if epoch ~= my_epoch then
+  -- If this log existed while the daemon still stored its windows on another server, it lacks them.
+  if since and tonumber(since) < tonumber(own_ms) then return {{'elsewhere', epoch}} end
   return {{'epoch'}}
 end
-local seq = log[2] or '0'
-local last = redis.call('GET', KEYS[3])
-if tonumber(seq) < tonumber(ARGV[2]) or (last and tonumber(last) < tonumber(ARGV[5])) then return {{'behind', seq}} end
-local mine = redis.call('XRANGE', KEYS[2], ARGV[3], ARGV[3])[1]
-if mine and string.sub(mine[2][2], 1, #ARGV[4]) ~= ARGV[4] then return {{'behind', seq}} end
-if not mine and ARGV[3] ~= '0-0' then
-  local first = redis.call('XRANGE', KEYS[2], '-', '+', 'COUNT', 1)[1]
-  local function parts(id) return string.match(id, '^(%d+)-(%d+)$') end
+seq = seq or '0'
+if tonumber(seq) < tonumber(my_seq) then return {{'behind', seq}} end
+local last_number = redis.call('GET', daemon)
+if last_number and tonumber(last_number) < tonumber(own_number) then return {{'behind', seq}} end
+
+local entry = redis.call('XRANGE', stream, my_id, my_id)[1]
+if entry and string.sub(entry[2][2], 1, #my_start) ~= my_start then return {{'behind', seq}} end
+if not entry and my_id ~= '0-0' then
+  local function split(id)
+    local ms, counter = string.match(id, '^(%d+)-(%d+)$')
+    return tonumber(ms), tonumber(counter)
+  end
+  local first = redis.call('XRANGE', stream, '-', '+', 'COUNT', 1)[1]
   if first then
-    local ms, n = parts(first[1])
-    local my_ms, my_n = parts(ARGV[3])
-    ms, n, my_ms, my_n = tonumber(ms), tonumber(n), tonumber(my_ms), tonumber(my_n)
-    if ms > my_ms or (ms == my_ms and n > my_n) then return {{'trimmed', seq}} end
+    local ms, counter = split(first[1])
+    local my_ms, my_counter = split(my_id)
+    if ms > my_ms or (ms == my_ms and counter > my_counter) then return {{'trimmed', seq}} end
   end
   return {{'behind', seq}}
 end
@@ -89,92 +102,100 @@ return {{'ok', seq, now()}}
 """
 
 CHANGE_EPOCH = f"""{TIME}
--- KEYS log keyframes folds; ARGV old epoch, new epoch. The log has lost its newest windows and needs another epoch. The
--- keyframes before its end are still valid.
-if redis.call('HGET', KEYS[1], 'epoch') ~= ARGV[1] then return 'ok' end
-redis.call('HSET', KEYS[1], 'epoch', ARGV[2], 'since', now())
-local last = tonumber(redis.call('HGET', KEYS[1], 'seq') or '0')
-for at = 2, 3 do
-  for _, name in ipairs(redis.call('HKEYS', KEYS[at])) do
+-- Give a log that has lost its newest windows another epoch. The keyframes before its end are still valid.
+local log, keyframes, folds = unpack(KEYS)
+local old_epoch, new_epoch = unpack(ARGV)
+if redis.call('HGET', log, 'epoch') ~= old_epoch then return 'ok' end
+redis.call('HSET', log, 'epoch', new_epoch, 'since', now())
+local last_seq = tonumber(redis.call('HGET', log, 'seq') or '0')
+for _, hash in ipairs({{keyframes, folds}}) do
+  for _, name in ipairs(redis.call('HKEYS', hash)) do
     local epoch, seq, rest = string.match(name, '^(%x+) (%d+)(.*)$')
-    if epoch == ARGV[1] and tonumber(seq) <= last then
-      redis.call('HSET', KEYS[at], ARGV[2] .. ' ' .. seq .. rest, redis.call('HGET', KEYS[at], name))
+    if epoch == old_epoch and tonumber(seq) <= last_seq then
+      redis.call('HSET', hash, new_epoch .. ' ' .. seq .. rest, redis.call('HGET', hash, name))
     end
-    redis.call('HDEL', KEYS[at], name)
+    redis.call('HDEL', hash, name)
   end
 end
 return 'ok'
 """
 
 APPEND = f"""{TIME}
--- KEYS log stream nodes daemon
--- ARGV epoch origin number opened length events minid maxlen window, then node token for each node in it; if minid or
--- maxlen is 0, it trims nothing
-local log = redis.call('HMGET', KEYS[1], 'epoch', 'seq', 'end', 'events')
-if log[1] ~= ARGV[1] then return {{'epoch'}} end
-local last = redis.call('GET', KEYS[4])
-if last and tonumber(last) >= tonumber(ARGV[3]) then return {{'again'}} end
-if last and tonumber(last) + 1 < tonumber(ARGV[3]) then return {{'lacks'}} end
+-- Append a window and trim the stream; a limit of 0 trims nothing. After the named arguments follow node and token for
+-- each node in the window.
+local log, stream, nodes, daemon = unpack(KEYS)
+local my_epoch, origin, number, opened, length, events, oldest_id, max_windows, window = unpack(ARGV, 1, 9)
+local epoch, last_seq, last_end, total_events = unpack(redis.call('HMGET', log, 'epoch', 'seq', 'end', 'events'))
+if epoch ~= my_epoch then return {{'epoch'}} end
+local last_number = redis.call('GET', daemon)
+if last_number and tonumber(last_number) >= tonumber(number) then return {{'again'}} end
+if last_number and tonumber(last_number) + 1 < tonumber(number) then return {{'lacks'}} end
 local stale = {{'stale'}}
-for at = 10, #ARGV, 2 do
-  if redis.call('HGET', KEYS[3], ARGV[at]) ~= ARGV[at + 1] .. ':' .. ARGV[2] then
-    stale[#stale + 1] = ARGV[at]
-  end
+for index = 10, #ARGV, 2 do
+  local node, token = ARGV[index], ARGV[index + 1]
+  if redis.call('HGET', nodes, node) ~= token .. ':' .. origin then stale[#stale + 1] = node end
 end
 if #stale > 1 then return stale end
-local seq, events = tonumber(log[2] or '0'), tonumber(log[4] or '0')
--- The window begins after the end of the previous one, also if another daemon has appended that. Windows never overlap,
--- so there is a time between them.
-local opened = tonumber(ARGV[4])
-local start = math.max(opened, tonumber(log[3] or '0'))
-local ending = math.max(start + 1, opened + tonumber(ARGV[5]))
-local function text(number) return string.format('%.0f', number) end
-local header = table.concat(
-  {{'1', text(seq + 1), text(events), log[3] or '-', text(start), text(ending), ARGV[2], ARGV[3]}}, ' ')
-redis.call('XADD', KEYS[2], '*', 'w', header .. '\\n' .. ARGV[9])
-redis.call('HSET', KEYS[1], 'seq', text(seq + 1), 'end', text(ending), 'events', text(events + tonumber(ARGV[6])))
-redis.call('SET', KEYS[4], ARGV[3], 'EX', {DAEMON_EXPIRES_S})
-if ARGV[7] ~= '0' then redis.call('XTRIM', KEYS[2], 'MINID', '~', ARGV[7]) end
-if ARGV[8] ~= '0' then redis.call('XTRIM', KEYS[2], 'MAXLEN', '~', ARGV[8]) end
+
+local function text(value) return string.format('%.0f', value) end
+local seq = text(tonumber(last_seq or '0') + 1)
+local events_before = tonumber(total_events or '0')
+-- Windows never overlap, also if different daemons have appended them.
+local start = math.max(tonumber(opened), tonumber(last_end or '0'))
+local ending = math.max(start + 1, tonumber(opened) + tonumber(length))
+local header = {{'1', seq, text(events_before), last_end or '-', text(start), text(ending), origin, number}}
+redis.call('XADD', stream, '*', 'w', table.concat(header, ' ') .. '\\n' .. window)
+redis.call('HSET', log, 'seq', seq, 'end', text(ending), 'events', text(events_before + tonumber(events)))
+redis.call('SET', daemon, number, 'EX', {DAEMON_EXPIRES_S})
+if oldest_id ~= '0' then redis.call('XTRIM', stream, 'MINID', '~', oldest_id) end
+if max_windows ~= '0' then redis.call('XTRIM', stream, 'MAXLEN', '~', max_windows) end
 return {{'ok', now()}}
 """
 
 TRIM = """
--- KEYS log stream; ARGV epoch minid least. For a Redis whose memory is full, because it refuses APPEND as a whole.
--- Delete the windows that are too old or, if there are none, the oldest eighth, but keep the least number of windows.
--- Return how many were deleted.
-if redis.call('HGET', KEYS[1], 'epoch') ~= ARGV[1] then return 0 end
-local gone = 0
-if ARGV[2] ~= '0' then gone = redis.call('XTRIM', KEYS[2], 'MINID', '~', ARGV[2]) end
-if gone > 0 then return gone end
-local kept = redis.call('XLEN', KEYS[2])
-return redis.call('XTRIM', KEYS[2], 'MAXLEN', math.max(tonumber(ARGV[3]), kept - math.ceil(kept / 8)))
+-- For a Redis whose memory is full, because it refuses APPEND as a whole. Delete the windows that are too old or, if
+-- there are none, the oldest eighth. Return how many were deleted.
+local log, stream = unpack(KEYS)
+local epoch, oldest_id, min_windows = unpack(ARGV)
+if redis.call('HGET', log, 'epoch') ~= epoch then return 0 end
+if oldest_id ~= '0' then
+  local deleted = redis.call('XTRIM', stream, 'MINID', '~', oldest_id)
+  if deleted > 0 then return deleted end
+end
+local windows = redis.call('XLEN', stream)
+local kept = math.max(tonumber(min_windows), windows - math.ceil(windows / 8))
+return redis.call('XTRIM', stream, 'MAXLEN', kept)
 """
 
 CLAIM = f"""
--- KEYS log nodes; ARGV epoch origin node. Assign the node to this daemon. Return its token and the newest seq.
-local log = redis.call('HMGET', KEYS[1], 'epoch', 'seq')
-if log[1] ~= ARGV[1] then return {{'epoch'}} end
-local token = redis.call('HINCRBY', KEYS[1], 'tokens', 1)
-if redis.call('HLEN', KEYS[2]) >= {MAX_NODES} then
-  redis.call('HDEL', KEYS[2], redis.call('HRANDFIELD', KEYS[2]))
+-- Assign a node to this daemon. Return its token and the newest seq.
+local log, nodes = unpack(KEYS)
+local my_epoch, origin, node = unpack(ARGV)
+local epoch, seq = unpack(redis.call('HMGET', log, 'epoch', 'seq'))
+if epoch ~= my_epoch then return {{'epoch'}} end
+local token = redis.call('HINCRBY', log, 'tokens', 1)
+if redis.call('HLEN', nodes) >= {MAX_NODES} then
+  redis.call('HDEL', nodes, redis.call('HRANDFIELD', nodes))
 end
-redis.call('HSET', KEYS[2], ARGV[3], token .. ':' .. ARGV[2])
-return {{'ok', tostring(token), log[2] or '0'}}
+redis.call('HSET', nodes, node, token .. ':' .. origin)
+return {{'ok', tostring(token), seq or '0'}}
 """
 
 ADOPT = """
--- KEYS log nodes; ARGV epoch origin, then for each node its number and the origin that it should have. Assign the nodes
--- that still have this origin to this daemon. Return the newest seq, then node and token for each of them.
-local log = redis.call('HMGET', KEYS[1], 'epoch', 'seq')
-if log[1] ~= ARGV[1] then return {'epoch'} end
-local adopted = {'ok', log[2] or '0'}
-for at = 3, #ARGV, 2 do
-  local held = redis.call('HGET', KEYS[2], ARGV[at])
-  if not held or string.match(held, ':(.*)$') == ARGV[at + 1] then
-    local token = redis.call('HINCRBY', KEYS[1], 'tokens', 1)
-    redis.call('HSET', KEYS[2], ARGV[at], token .. ':' .. ARGV[2])
-    adopted[#adopted + 1] = ARGV[at]
+-- After the named arguments follow pairs of a node and its silent daemon. Assign the nodes that no other daemon has
+-- claimed in the meantime to this daemon. Return the newest seq, then node and token for each of them.
+local log, nodes = unpack(KEYS)
+local my_epoch, origin = unpack(ARGV, 1, 2)
+local epoch, seq = unpack(redis.call('HMGET', log, 'epoch', 'seq'))
+if epoch ~= my_epoch then return {'epoch'} end
+local adopted = {'ok', seq or '0'}
+for index = 3, #ARGV, 2 do
+  local node, silent_origin = ARGV[index], ARGV[index + 1]
+  local claim = redis.call('HGET', nodes, node)
+  if not claim or string.match(claim, ':(.*)$') == silent_origin then
+    local token = redis.call('HINCRBY', log, 'tokens', 1)
+    redis.call('HSET', nodes, node, token .. ':' .. origin)
+    adopted[#adopted + 1] = node
     adopted[#adopted + 1] = tostring(token)
   end
 end

@@ -1,12 +1,14 @@
-"""Parse the address of a Redis server, as given with ``--redis-url``."""
+"""Parses the address of a Redis server, as given with ``--redis-url``."""
 
+import re
 from dataclasses import dataclass, field
-from urllib.parse import unquote, urlsplit
+from urllib.parse import SplitResult, unquote, urlsplit
 
 __all__ = ["RedisAddress", "parse_address"]
 
 DEFAULT_PORT = 6379
-MAX_DATABASE = 9_999
+_DATABASE = re.compile(r"[0-9]{1,4}")
+"""Redis has 16 databases by default, so four digits are plenty."""
 _EXPECTED = "use redis://[[user]:password@]host[:port][/database], or rediss:// for TLS, with special characters as %XX"
 
 
@@ -26,8 +28,10 @@ class RedisAddress:
     is_tls: bool = False
 
     def __str__(self) -> str:
-        host = f"[{self.host}]" if ":" in self.host else self.host
-        return f"{'rediss' if self.is_tls else 'redis'}://{host}:{self.port}/{self.database}"
+        scheme = "rediss" if self.is_tls else "redis"
+        is_ipv6 = ":" in self.host
+        host = f"[{self.host}]" if is_ipv6 else self.host
+        return f"{scheme}://{host}:{self.port}/{self.database}"
 
 
 def parse_address(text: str) -> RedisAddress:
@@ -41,26 +45,28 @@ def parse_address(text: str) -> RedisAddress:
     except ValueError:
         raise ValueError(_EXPECTED) from None
     database = url.path.removeprefix("/") or "0"
-    is_right = (
-        url.scheme in ("redis", "rediss")
-        and url.hostname
-        and text.isprintable()
-        and " " not in text
-        and port != 0
-        and not url.query
-        and not url.fragment
-        and database.isascii()
-        and database.isdigit()
-        and len(database) <= len(str(MAX_DATABASE))
-        and (not url.username or url.password)
-    )
-    if not is_right:
+    # ``urlsplit`` drops tabs and line breaks without an error.
+    is_plain_text = text.isprintable() and " " not in text
+    if not (is_plain_text and _has_valid_parts(url) and _DATABASE.fullmatch(database)):
         raise ValueError(_EXPECTED)
     return RedisAddress(
-        str(url.hostname),
-        port or DEFAULT_PORT,
-        int(database),
-        unquote(url.username) if url.username else None,
-        unquote(url.password) if url.password else None,
-        url.scheme == "rediss",
+        host=str(url.hostname),
+        port=port or DEFAULT_PORT,
+        database=int(database),
+        username=_decode_credential(url.username),
+        password=_decode_credential(url.password),
+        is_tls=url.scheme == "rediss",
     )
+
+
+def _has_valid_parts(url: SplitResult) -> bool:
+    if url.scheme not in ("redis", "rediss") or not url.hostname or url.port == 0:
+        return False
+    if url.username and not url.password:
+        return False
+    return not url.query and not url.fragment
+
+
+def _decode_credential(encoded: str | None) -> str | None:
+    """Return a user or a password without its %XX; ``None`` if it is missing or empty."""
+    return unquote(encoded) if encoded else None

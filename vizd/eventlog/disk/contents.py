@@ -1,0 +1,137 @@
+"""Reads what a daemon needs of the database at its start: the headers of all blocks, and the newest windows.
+
+This is a small part of the database. Damaged data is left out and reported:
+
+- Blocks with damaged headers become a gap. Its size follows from the neighbouring blocks.
+- If one of the newest windows is damaged, it remains a block, as do the windows before it. Its readers receive a gap.
+- If the last rows are damaged, the end of the log is unknown, and ``lost_end`` is set.
+"""
+
+import sqlite3
+from array import array
+from dataclasses import dataclass, field
+
+from vizd.eventlog.block import BlockHeader
+from vizd.eventlog.disk.rows import Damaged, StoredSummary, decode_block, decode_header, to_plain_window
+from vizd.eventlog.window import START, Position, Window
+from vizd.events.catalogue import TYPES
+from vizd.events.facet import Facets
+
+__all__ = ["Contents", "LostBlocks", "read_contents"]
+
+_NO_EVENTS = StoredSummary(types=0, nodes=frozenset(), shards=frozenset())
+
+
+class LostBlocks(BlockHeader):
+    """Takes the place of blocks with damaged headers. It looks like one empty window that covers all of them."""
+
+    def __init__(self, previous: BlockHeader, following: BlockHeader) -> None:
+        """Fill the gap between two readable blocks."""
+        super().__init__(
+            before=previous.after,
+            latest_before_ms=previous.latest_ms,
+            origins=[""],
+            starts=array("Q", [previous.starts[-1] + 1]),
+            ends=array("Q", [following.before.end_ms or 0]),
+            counts_by_type=array("I", [0] * len(TYPES)),
+            everything=_NO_EVENTS,
+            common=_NO_EVENTS,
+            memory_bytes=0,
+        )
+        self.latest_ms = following.latest_before_ms
+        self.after = following.before
+
+    def position(self, index: int) -> Position:
+        """Return ``before`` or ``after``. The positions between them are lost."""
+        return self.before if index < 0 else self.after
+
+
+@dataclass(slots=True)
+class Contents:
+    """The headers and the newest windows of a stored log.
+
+    :ivar headers: of consecutive blocks.
+    :ivar windows: the plain windows after these blocks.
+    :ivar keyframe_bytes: the size of each keyframe, by the seq of the window before it.
+    :ivar damaged: descriptions of the damaged data, for users.
+    :ivar lost_end: the end of the log is unknown.
+    :ivar before: the position before ``windows``.
+    :ivar latest_before_ms: the latest end of all windows before ``windows``.
+    """
+
+    headers: list[BlockHeader] = field(default_factory=list)
+    windows: list[Window] = field(default_factory=list)
+    keyframe_bytes: dict[int, int] = field(default_factory=dict)
+    damaged: list[str] = field(default_factory=list)
+    lost_end: bool = False
+    before: Position = START
+    latest_before_ms: int = 0
+
+    @property
+    def head(self) -> Position:
+        """The position after the newest window."""
+        return self.windows[-1].position if self.windows else self.before
+
+
+def read_contents(connection: sqlite3.Connection) -> Contents:
+    """Read the headers, the newest windows and the sizes of the keyframes.
+
+    :raises sqlite3.DatabaseError: the database can't be read.
+    """
+    contents = Contents()
+    unsealed_seqs = _read_headers(connection, contents)
+    _restore_windows(connection, contents, unsealed_seqs)
+    sizes = connection.execute("SELECT seq, total(length(pieces)) FROM keyframes GROUP BY seq ORDER BY seq")
+    contents.keyframe_bytes = {seq: int(size_bytes) for seq, size_bytes in sizes}
+    return contents
+
+
+def _read_headers(connection: sqlite3.Connection, contents: Contents) -> set[int]:
+    """Add the header of each row to ``contents``. Return the seqs of the rows that hold one unsealed window."""
+    headers = contents.headers
+    unsealed_seqs = set()
+    for seq, is_sealed, column in connection.execute("SELECT seq, is_sealed, head FROM blocks ORDER BY seq"):
+        try:
+            header = decode_header(seq, column)
+        except Damaged as why:
+            contents.damaged.append(str(why))
+            # Unless a readable row follows.
+            contents.lost_end = True
+            continue
+        if headers and header.before.seq < headers[-1].after.seq:
+            contents.damaged.append(f"row {seq}: another row has the same windows")
+            continue
+        if headers and header.before.seq > headers[-1].after.seq:
+            headers.append(LostBlocks(headers[-1], header))
+        headers.append(header)
+        contents.lost_end = False
+        # The flag has no checksum, so it is not believed for a block of several windows.
+        if not is_sealed and len(header) == 1:
+            unsealed_seqs.add(seq)
+    if headers:
+        contents.before = headers[-1].after
+        contents.latest_before_ms = headers[-1].latest_ms
+    return unsealed_seqs
+
+
+def _restore_windows(connection: sqlite3.Connection, contents: Contents, unsealed_seqs: set[int]) -> None:
+    """Turn the newest blocks into plain windows again, back to the first one that is sealed or damaged."""
+    facets = Facets()
+    while contents.headers and contents.headers[-1].before.seq + 1 in unsealed_seqs:
+        try:
+            window = _read_window(connection, contents.headers[-1], facets)
+        except Damaged as why:
+            contents.damaged.append(str(why))
+            break
+        contents.windows.append(window)
+        header = contents.headers.pop()
+        contents.before = header.before
+        contents.latest_before_ms = header.latest_before_ms
+    contents.windows.reverse()
+
+
+def _read_window(connection: sqlite3.Connection, header: BlockHeader, facets: Facets) -> Window:
+    seq = header.before.seq + 1
+    rest, whole = connection.execute("SELECT rest, whole FROM blocks WHERE seq = ?", (seq,)).fetchone()
+    block = decode_block(header, rest, whole, "whole", facets)
+    return to_plain_window(block)

@@ -1,0 +1,53 @@
+"""Finds the entries of the stream that are too old, so that Redis deletes them with the next append.
+
+The id of an entry contains the time of Redis, but can't be used for this: after a step of that clock, all entries would
+seem too old, or none. So the daemon remembers some ids with the times of their windows.
+"""
+
+from collections import deque
+from typing import NamedTuple
+
+__all__ = ["StreamLimits", "TrimPoints"]
+
+INTERVAL_MS = 60_000
+"""The time between two points. A day of history has 1,700 of them."""
+
+
+class StreamLimits(NamedTuple):
+    """What the stream has to keep, in the form of the script ``APPEND``.
+
+    :ivar oldest_id: earlier entries are deleted; ``"0"``: none is too old.
+    :ivar max_windows: the oldest entries beyond this number are deleted too; 0: no limit.
+    """
+
+    oldest_id: str
+    max_windows: int
+
+
+class _Point(NamedTuple):
+    end_ms: int
+    entry_id: str
+
+
+class TrimPoints:
+    """Entries of the stream, about one a minute, with the time at which their windows end."""
+
+    def __init__(self) -> None:
+        self._points: deque[_Point] = deque()
+
+    def add_entry(self, end_ms: int, entry_id: str) -> None:
+        """Note the next entry of the stream, whose window ends at ``end_ms``."""
+        if not self._points or end_ms - self._points[-1].end_ms >= INTERVAL_MS:
+            self._points.append(_Point(end_ms, entry_id))
+
+    def last_ended_entry(self, end_ms: int) -> str | None:
+        """Return the id of an entry before which all windows had ended at ``end_ms``; ``None`` if there is none.
+
+        :param end_ms: must not decrease, because earlier points are forgotten.
+        """
+        points = self._points
+        while len(points) > 1 and points[1].end_ms <= end_ms:
+            points.popleft()
+        if points and points[0].end_ms <= end_ms:
+            return points[0].entry_id
+        return None
