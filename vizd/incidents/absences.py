@@ -27,28 +27,56 @@ from vizd.verdicts.status import (
     ShardStatus,
 )
 
-__all__ = ["NOTICED_MS", "REFUSING", "Absence", "Absences", "Handover", "Turn", "current_links"]
+__all__ = [
+    "BACK",
+    "EXPIRED",
+    "NEW_PROCESS",
+    "NOTICED_MS",
+    "REFUSING",
+    "REMOVED",
+    "SUSPECTED",
+    "Absence",
+    "Absences",
+    "Handover",
+    "Milestone",
+    "current_links",
+]
 
+SUSPECTED = "suspected"
+"""A kind of absence: the node sends no data, and Swim suspects it."""
 REFUSING = "refusing"
-"""The kind of the turn in which a node is dead by its watched port alone."""
+"""A kind of milestone: the node counts as dead only because its watched port is closed."""
+
+# The ways in which an absence ends.
+BACK = "back"
+NEW_PROCESS = "new-process"
+REMOVED = "forgotten"
+"""An operator has removed the node from the members."""
+EXPIRED = "expired"
+"""The node was away for so long that it is no member any more."""
+_UNKNOWN = "unknown"
+"""Only the reports about the node have ended."""
+
+NOTICED_MS = 6_000
+"""Shards can elect new leaders this long before Swim reports their node."""
+_CLOSED_NOTICED_MS = 1_000
+"""Shards can elect new leaders this long before the end of the stream of their node arrives."""
 _RESTART_MS = 15_000
 """A new process that connects within this time is a restart."""
 _KEPT_MS = 30_000
 """An absence that has ended can join an incident for this time."""
-NOTICED_MS, _CLOSED_NOTICED_MS = 6_000, 1_000
-"""Shards can elect new leaders this long before Swim reports a node, or before the end of its stream arrives."""
 _ELECTION_MS = 10_000
 """Elections this long after a restart still replace the old process."""
 _LATE_MS = 1_000
 """A report that arrives this late was made while the stream of its node was away."""
 _MAX_LINKS = 200
-"""The number of broken links of a node that are kept."""
+"""The number of broken links of a node that are kept. Each keyframe stores them."""
 _MAX_HANDOVERS = 65_536
-"""As ``Shards.MAX_SHARDS``."""
+"""One for each shard; see ``Shards.MAX_SHARDS``."""
 
 
-class Turn(msgspec.Struct, array_like=True, frozen=True):
-    """Something that has happened to a node.
+class Milestone(msgspec.Struct, array_like=True, frozen=True):
+    """A point in the history of an absence, such as the end of the stream, or the return of the node.
 
     :ivar position: the position after the window that shows it.
     """
@@ -63,11 +91,10 @@ class Absence(msgspec.Struct, array_like=True, eq=False):
 
     :ivar number: identifies it within the log.
     :ivar incarnation: that of the process that went away.
-    :ivar kind: ``closed``, ``silent`` or ``suspected`` while the node is not reporting; else its verdict.
-    :ivar turns: the first change to each kind.
-    :ivar end: ``back``, ``new-process``, ``forgotten``, ``expired``, or ``unknown`` if only the reports about the node
-        have ended; ``None`` while the absence lasts.
-    :ivar new_leaders: the shards that have elected another leader in its place, each with that leader.
+    :ivar kind: ``CLOSED``, ``SILENT`` or ``SUSPECTED`` while the node is not reporting; else its verdict.
+    :ivar turns: for each kind that it has had, the milestone at which it first got this kind; in order.
+    :ivar end: how it ended, such as ``BACK``; ``None`` while it lasts.
+    :ivar new_leaders: the shards that have elected another leader in place of the node, each with that leader.
     :ivar elected: the last of these elections.
     :ivar links: the reports about the node in this time, and those that it made.
     :ivar incident: the id of the open incident that it belongs to.
@@ -78,36 +105,67 @@ class Absence(msgspec.Struct, array_like=True, eq=False):
     incarnation: int | None
     since_ms: int
     kind: str
-    turns: dict[str, Turn] = {}
-    end: Turn | None = None
+    turns: dict[str, Milestone] = {}
+    end: Milestone | None = None
     new_leaders: dict[int, int] = {}
-    elected: Turn | None = None
+    elected: Milestone | None = None
     links: set[Link] = set()
     incident: str | None = None
 
+    def has_been(self, kind: str) -> bool:
+        """Return whether it has had this kind at any time."""
+        return kind in self.turns
+
+    def has_ended_as(self, kind: str) -> bool:
+        """Return whether it has ended in this way, such as ``BACK``."""
+        return self.end is not None and self.end.kind == kind
+
+    def end_ms(self, now_ms: int) -> int:
+        """Return when it ended; ``now_ms`` while it lasts."""
+        return self.end.at_ms if self.end else now_ms
+
+    @property
+    def milestones(self) -> list[Milestone]:
+        """The milestones before its end, in order."""
+        return list(self.turns.values())
+
     @property
     def began_ms(self) -> int:
-        """When what its kind says began: a partitioned node dies when it closes its connection."""
+        """When the failure started that its kind names: a partitioned node dies when it closes its connection."""
         return self.turns[CLOSED].at_ms if CLOSED in self.turns else self.since_ms
 
     @property
     def span(self) -> tuple[int, int | None]:
-        """Its begin, and its end; ``None`` while it lasts."""
-        return self.since_ms, self.end.at_ms if self.end else None
+        """Its start and its end. The end is ``None`` while it lasts."""
+        end_ms = self.end.at_ms if self.end else None
+        return self.since_ms, end_ms
 
     @property
     def is_restart(self) -> bool:
         """Whether a new process of the node has connected within seconds."""
-        return self.end is not None and self.end.kind == "new-process" and self.end.at_ms - self.since_ms <= _RESTART_MS
+        return self.end is not None and self.end.kind == NEW_PROCESS and self.end.at_ms - self.since_ms <= _RESTART_MS
+
+    @property
+    def was_only_partitioned(self) -> bool:
+        """Whether it has had no other kind than ``PARTITIONED``. Gossip alone can cause this."""
+        return self.turns.keys() == {PARTITIONED}
+
+    @property
+    def has_own_reports(self) -> bool:
+        """Whether the node has reported others in this time, which shows that it was running."""
+        return any(reporter == self.node for reporter, _ in self.links)
 
 
 class Handover(NamedTuple):
-    """An election in which a shard got another leader."""
+    """An election in which a shard got another leader.
+
+    :ivar turn: the time and the position of the election.
+    """
 
     shard: int
     former: int
     leader: int
-    turn: Turn
+    turn: Milestone
 
 
 class Absences:
@@ -124,24 +182,6 @@ class Absences:
         self.count = 0
         self._cluster = cluster
 
-    def fold(self) -> None:
-        """Process the new statuses and reports of the current window."""
-        cluster, time = self._cluster, self._cluster.time
-        if time.is_new_second:
-            self._remove_old()
-        count = self.count
-        for status, before in cluster.statuses.of_window:
-            if isinstance(status, NodeStatus):
-                self.process_node(status)
-            elif status.leader is not None and before is not None:
-                self._process_leader(status, before)
-        if self.count != count:
-            handovers = list(self.handovers)
-            self.handovers.clear()
-            self._assign(handovers)
-        for report in cluster.members.reports.of_window:
-            self._add_link(report)
-
     def restore(self, count: int, newest: Iterable[Absence], handovers: Iterable[Handover]) -> None:
         """Restore the attributes from a keyframe."""
         self.count = count
@@ -151,101 +191,162 @@ class Absences:
     def start_from_statuses(self) -> None:
         """Start an absence for each node that is not up now. This is for a keyframe that has no absences."""
         for status in self._cluster.statuses.nodes.values():
-            self.process_node(status)
+            self._process_node(status)
+
+    def fold(self) -> None:
+        """Process the new statuses and reports of the current window."""
+        cluster = self._cluster
+        if cluster.time.is_new_second:
+            self._remove_old()
+
+        count_before = self.count
+        for status, before in cluster.statuses.of_window:
+            if isinstance(status, NodeStatus):
+                self._process_node(status)
+            elif status.leader is not None and before is not None:
+                self._process_leader(status, before)
+
+        # A new absence may explain elections that came before it was noticed.
+        if self.count != count_before:
+            unexplained = list(self.handovers)
+            self.handovers.clear()
+            for handover in unexplained:
+                self._assign(handover)
+
+        for report in cluster.members.reports.of_window:
+            self._add_link(report)
 
     def _remove_old(self) -> None:
         now_ms = self._cluster.time.now_ms
-        for node in [node for node, each in self.newest.items() if each.end and each.end.at_ms < now_ms - _KEPT_MS]:
-            del self.newest[node]
+        for absence in list(self.newest.values()):
+            if absence.end_ms(now_ms) < now_ms - _KEPT_MS:
+                del self.newest[absence.node]
         while self.handovers and self.handovers[0].turn.at_ms < now_ms - 2 * NOTICED_MS:
             self.handovers.popleft()
 
-    def _turn(self, kind: str, at_ms: int | None = None) -> Turn:
+    def _milestone(self, kind: str, at_ms: int | None = None) -> Milestone:
+        """Return a milestone that the current window shows. ``at_ms`` is ``None`` if it happens now."""
         time = self._cluster.time
-        return Turn(kind, time.now_ms if at_ms is None else at_ms, time.position)
+        if at_ms is None:
+            at_ms = time.now_ms
+        return Milestone(kind, at_ms, time.position)
 
-    def process_node(self, status: NodeStatus) -> None:
-        """Begin, change or end the absence of a node."""
-        members, absence = self._cluster.members, self.newest.get(status.node)
-        absence = absence if absence and absence.end is None else None
+    # Nodes.
+
+    def _process_node(self, status: NodeStatus) -> None:
+        """Start, change or end the absence of a node."""
+        absence = self._lasting_absence(status.node)
         kind = _kind_of(status)
         if kind is None:
-            if absence is not None and (status.stream != INTERRUPTED or status.state == FORGOTTEN):
-                absence.end = self._turn(self._end_of(absence, status))
+            # That the daemon has ended the stream does not show that the node is back.
+            is_undecided = status.stream == INTERRUPTED and status.state != FORGOTTEN
+            if absence is not None and not is_undecided:
+                absence.end = self._milestone(self._end_of(absence, status))
             return
-        member = members[status.node]
-        away_ms = status.changed_ms if member.away_ms is None or status.stream == INTERRUPTED else member.away_ms
+
+        member = self._cluster.members[status.node]
+        away_ms = member.away_ms
+        if away_ms is None or status.stream == INTERRUPTED:
+            away_ms = status.changed_ms
+
         if absence is None:
-            absence = self.begin(status.node, kind, away_ms)
+            absence = self._start(status.node, kind, away_ms)
             absence.links.update(self._earlier_links(status.node))
-        elif absence.incarnation not in (None, member.incarnation):  # The new process is not up, either.
-            absence.end = self._turn("new-process")
-            absence = self.begin(status.node, kind, away_ms)
-        absence.kind, absence.since_ms = kind, min(absence.since_ms, away_ms)
+        elif absence.incarnation not in (None, member.incarnation):
+            # A new process has connected, and is not up either.
+            absence.end = self._milestone(NEW_PROCESS)
+            absence = self._start(status.node, kind, away_ms)
+        absence.kind = kind
+        absence.since_ms = min(absence.since_ms, away_ms)
+        self._add_milestones(absence, status, away_ms)
+
+    def _lasting_absence(self, node: int) -> Absence | None:
+        absence = self.newest.get(node)
+        return absence if absence is not None and absence.end is None else None
+
+    def _start(self, node: int, kind: str, since_ms: int) -> Absence:
+        self.count += 1
+        absence = Absence(self.count, node, self._cluster.members.incarnation(node), since_ms, kind)
+        self.newest[node] = absence
+        return absence
+
+    def _add_milestones(self, absence: Absence, status: NodeStatus, away_ms: int) -> None:
+        """Note the end of the stream and the current kind, unless the absence has them already."""
+        kind = absence.kind
         if status.stream in (CLOSED, SILENT) and kind != LEFT:
-            absence.turns.setdefault(status.stream, self._turn(status.stream, away_ms))
-        if kind not in absence.turns and not (kind == "suspected" and PARTITIONED in absence.turns):
-            reports = members.reports.about(status.node).values() if kind in (DEAD, UNREACHABLE) else ()
-            at_ms = min((each.since_ms for each in reports if each.state == CONFIRMED), default=status.changed_ms)
-            is_refusing = kind == DEAD and not any(each.state == CONFIRMED for each in reports)
-            turn_kind = REFUSING if is_refusing and member.is_seen_from_outside else kind
-            absence.turns[kind] = self._turn(turn_kind, max(at_ms, absence.since_ms) if absence.turns else away_ms)
+            absence.turns.setdefault(status.stream, self._milestone(status.stream, away_ms))
+        # The milestone of a partition already says that Swim suspects the node.
+        if absence.has_been(kind) or (kind == SUSPECTED and absence.has_been(PARTITIONED)):
+            return
+
+        members = self._cluster.members
+        confirmed_ms = []
+        if kind in (DEAD, UNREACHABLE):
+            reports = members.reports.about(status.node).values()
+            confirmed_ms = [report.since_ms for report in reports if report.state == CONFIRMED]
+        if absence.turns:
+            noticed_ms = min(confirmed_ms, default=status.changed_ms)
+            at_ms = max(noticed_ms, absence.since_ms)
+        else:
+            at_ms = away_ms
+        is_refusing = kind == DEAD and not confirmed_ms and members[status.node].is_seen_from_outside
+        milestone_kind = REFUSING if is_refusing else kind
+        absence.turns[kind] = self._milestone(milestone_kind, at_ms)
+
+    def _end_of(self, absence: Absence, status: NodeStatus) -> str:
+        """Return the way in which an absence ends with this status."""
+        members = self._cluster.members
+        if status.state == FORGOTTEN:
+            former = members.former.get(status.node)
+            return REMOVED if former and former.by_operator else EXPIRED
+        if status.stream != TALKING:
+            return BACK if status.state == "alive" else _UNKNOWN
+        is_same_process = absence.incarnation in (None, members.incarnation(status.node))
+        return BACK if is_same_process else NEW_PROCESS
+
+    # Elections.
+
+    def _process_leader(self, status: ShardStatus, before: ShardStatus) -> None:
+        former = before.latest_leader
+        if former is not None and status.leader is not None and former != status.leader:
+            self._assign(Handover(status.shard, former, status.leader, self._milestone("elected")))
+
+    def _assign(self, handover: Handover) -> None:
+        """Add a handover to the absence of its former leader, or keep it for an absence that is noticed later."""
+        absence = self.newest.get(handover.former)
+        if absence is not None and _explains_election(absence, handover.turn.at_ms):
+            absence.new_leaders[handover.shard] = handover.leader
+            absence.elected = handover.turn
+        else:
+            self.handovers.append(handover)
+
+    # Reports of Swim.
 
     def _earlier_links(self, node: int) -> list[Link]:
         """Return the reports about a node that has just gone away, and its own ones about nodes that may run."""
         members = self._cluster.members
         reports = list(members.reports.about(node).values())
         # That it still misses a node that has ended or left long ago shows no partition.
-        reports += [each for each in members.reports.by(node).values() if members.liveness(each.node) != GONE]
-        return [(each.reporter, each.node) for each in reports[:_MAX_LINKS]]
-
-    def begin(self, node: int, kind: str, since_ms: int) -> Absence:
-        """Begin an absence of a node."""
-        self.count += 1
-        absence = self.newest[node] = Absence(self.count, node, self._cluster.members.incarnation(node), since_ms, kind)
-        return absence
-
-    def _end_of(self, absence: Absence, status: NodeStatus) -> str:
-        members = self._cluster.members
-        if status.state == FORGOTTEN:
-            former = members.former.get(status.node)
-            return "forgotten" if former and former.by_operator else "expired"
-        if status.stream != TALKING:
-            return "back" if status.state == "alive" else "unknown"
-        return "back" if absence.incarnation in (None, members.incarnation(status.node)) else "new-process"
-
-    def _process_leader(self, status: ShardStatus, before: ShardStatus) -> None:
-        former = before.latest_leader
-        if former is not None and status.leader is not None and former != status.leader:
-            self._assign([Handover(status.shard, former, status.leader, self._turn("elected"))])
-
-    def _assign(self, handovers: Iterable[Handover]) -> None:
-        """Add each handover to the absence of its former leader, or keep it for an absence that is noticed later."""
-        for each in handovers:
-            absence = self.newest.get(each.former)
-            if absence is not None and _is_during(each.turn.at_ms, absence):
-                absence.new_leaders[each.shard], absence.elected = each.leader, each.turn
-            else:
-                self.handovers.append(each)
+        reports += [report for report in members.reports.by(node).values() if members.liveness(report.node) != GONE]
+        return [(report.reporter, report.node) for report in reports[:_MAX_LINKS]]
 
     def _add_link(self, report: Report) -> None:
         """Add a report to the absences in whose time it was made. A late one can show that a silent node did run."""
         is_late = self._cluster.time.now_ms - report.since_ms > _LATE_MS
         for node in (report.node, report.reporter):
             absence = self.newest.get(node)
-            if (
-                absence is None
-                or len(absence.links) >= _MAX_LINKS
-                or (absence.end and absence.end.at_ms <= report.since_ms)
-            ):
+            if absence is None or len(absence.links) >= _MAX_LINKS:
                 continue
-            # A process that was frozen misses the others when it continues.
-            if node == report.node or is_late or SILENT not in absence.turns:
+            if absence.end and absence.end.at_ms <= report.since_ms:
+                continue
+            # A process that was frozen misses the others when it continues. That shows no partition.
+            may_have_been_frozen = node != report.node and absence.has_been(SILENT) and not is_late
+            if not may_have_been_frozen:
                 absence.links.add((report.reporter, report.node))
 
 
 def current_links(members: Members, absences: Iterable[Absence]) -> frozenset[Link]:
-    """Return the broken links between the nodes that are partitioned now and talking ones."""
+    """Return the broken links between the nodes that are partitioned now and those that send data."""
     links: set[Link] = set()
     for absence in absences:
         if absence.kind == PARTITIONED and absence.end is None:
@@ -264,12 +365,17 @@ def _kind_of(status: NodeStatus) -> str | None:
     if status.stream == CLOSED:
         return CLOSED
     if status.state == "suspect":
-        return "suspected"
-    return SILENT if status.name is not None and status.stream != INTERRUPTED else None
+        return SUSPECTED
+    has_published = status.name is not None
+    return SILENT if has_published and status.stream != INTERRUPTED else None
 
 
-def _is_during(at_ms: int, absence: Absence) -> bool:
-    is_prompt = next(iter(absence.turns), None) in (CLOSED, LEFT)
-    if at_ms < absence.since_ms - (_CLOSED_NOTICED_MS if is_prompt else NOTICED_MS):
+def _explains_election(absence: Absence, elected_ms: int) -> bool:
+    """Return whether an election at this time has replaced the node because it was away."""
+    first_kind = next(iter(absence.turns), None)
+    delay_ms = _CLOSED_NOTICED_MS if first_kind in (CLOSED, LEFT) else NOTICED_MS
+    if elected_ms < absence.since_ms - delay_ms:
         return False
-    return absence.end is None or (absence.is_restart and at_ms <= absence.end.at_ms + _ELECTION_MS)
+    if absence.end is None:
+        return True
+    return absence.is_restart and elected_ms <= absence.end.at_ms + _ELECTION_MS

@@ -1,4 +1,4 @@
-"""Which problems give an incident its name.
+"""Decides which problems give an incident its name.
 
 An incident is about its worst problem, and is named after the cause of that. A lesser problem that only accompanies or
 follows it must not rename it.
@@ -9,14 +9,13 @@ from typing import NamedTuple
 
 from vizd.incidents.absences import Absence
 from vizd.incidents.record import CRITICAL, Problem, Record, Span, cause_of, join_spans, overlap
-from vizd.verdicts.status import PARTITIONED
 
 __all__ = ["Cause", "past_cause", "present_cause"]
 
 _NOTICED_LATE_MS = 5_000
 """A failure that ended this long before an outage was found can still have caused it."""
 _RECOVERY_MS = 10_000
-"""What begins in the last seconds of an outage belongs to the recovery, like suspicions that gossip spreads then."""
+"""What starts in the last seconds of an outage belongs to the recovery, like suspicions that gossip spreads then."""
 
 
 class Cause(NamedTuple):
@@ -33,34 +32,49 @@ def past_cause(record: Record, absences: Sequence[Absence], now_ms: int) -> Caus
     :param absences: those of its absences that matter.
     """
     if record.severity != CRITICAL:
-        return Cause(cause_of(each.rule for each in record.problems), record.problems, absences)
-    critical = [each for each in record.problems if each.traits.severity == CRITICAL]
-    spans = record.outages or join_spans((each.from_ms, each.to_ms) for each in critical)
-    during = [(from_ms - _NOTICED_LATE_MS, to_ms) for from_ms, to_ms in spans]
-    before_recovery = [_before_recovery(each, now_ms) for each in spans]
+        return Cause(cause_of(record.problems), record.problems, absences)
 
-    def is_cause(span: Span, *, is_severe: bool) -> bool:
-        return any(overlap(span, each) for each in (during if is_severe else before_recovery))
+    outages = _Outages(record, now_ms)
+    problems = [problem for problem in record.problems if outages.may_follow_from_problem(problem)]
+    if not problems:
+        # The critical ones may be too old to be kept.
+        problems = record.problems
+    if record.outages:
+        absences = [absence for absence in absences if outages.may_follow_from_absence(absence)]
+    return Cause(cause_of(problems), problems, absences)
 
-    def counts(problem: Problem) -> bool:
+
+class _Outages:
+    """The times that make an incident critical: its outages, or else the times of its critical problems.
+
+    A severe failure may be their cause if it overlaps one of them. A lesser one must have lasted before the recovery.
+    """
+
+    def __init__(self, record: Record, now_ms: int) -> None:
+        spans = record.outages
+        if not spans:
+            spans = join_spans(problem.span for problem in record.problems if problem.traits.severity == CRITICAL)
+        self._whole: list[Span] = []
+        self._before_recovery: list[Span] = []
+        for from_ms, to_ms in spans:
+            end_ms = to_ms or now_ms
+            recovery_ms = min(_RECOVERY_MS, (end_ms - from_ms) // 2)
+            self._whole.append((from_ms - _NOTICED_LATE_MS, to_ms))
+            self._before_recovery.append((from_ms - _NOTICED_LATE_MS, end_ms - recovery_ms))
+
+    def may_follow_from_problem(self, problem: Problem) -> bool:
         rule = problem.traits
         # A loss of data is worse than any outage, whenever it has happened. A loop shows only after its first crashes.
         if rule.may_lose_data or rule.explains_absence:
             return True
-        return is_cause((problem.from_ms, problem.to_ms), is_severe=rule.severity == CRITICAL)
+        return self._overlaps(problem.span, is_severe=rule.severity == CRITICAL)
 
-    problems = list(filter(counts, record.problems))
-    problems = problems or record.problems  # The critical ones may be too old to be kept.
-    if record.outages:
-        absences = [each for each in absences if is_cause(each.span, is_severe=each.turns.keys() != {PARTITIONED})]
-    return Cause(cause_of(each.rule for each in problems), problems, absences)
+    def may_follow_from_absence(self, absence: Absence) -> bool:
+        return self._overlaps(absence.span, is_severe=not absence.was_only_partitioned)
 
-
-def _before_recovery(span: Span, now_ms: int) -> Span:
-    """Return the time in which a lesser problem must have lasted to be a cause of an outage."""
-    from_ms = span[0]
-    to_ms = span[1] or now_ms
-    return from_ms - _NOTICED_LATE_MS, to_ms - min(_RECOVERY_MS, (to_ms - from_ms) // 2)
+    def _overlaps(self, span: Span, *, is_severe: bool) -> bool:
+        outages = self._whole if is_severe else self._before_recovery
+        return any(overlap(span, outage) for outage in outages)
 
 
 def present_cause(record: Record, absences: Sequence[Absence], now_ms: int) -> Cause | None:
@@ -69,15 +83,20 @@ def present_cause(record: Record, absences: Sequence[Absence], now_ms: int) -> C
     :param absences: those of its absences that matter.
     """
     problems = record.lasting
-    if record.severity == CRITICAL and any(each.traits.severity != CRITICAL for each in problems):
+    has_lesser_problem = record.severity == CRITICAL and any(
+        problem.traits.severity != CRITICAL for problem in problems
+    )
+    if has_lesser_problem:
         original = past_cause(record, absences, now_ms)
-        problems = [each for each in problems if _is_failure(each) or each.rule == original.rule]
-        if not record.has_worst_problem:  # What is left counts only if it has been a cause.
+        problems = [problem for problem in problems if _is_failure(problem) or problem.rule == original.rule]
+        # After the critical problems, what is left counts only if it has been a cause.
+        if not record.has_worst_problem:
             causes = set(original.problems)
-            problems = [each for each in problems if each in causes]
+            problems = [problem for problem in problems if problem in causes]
     if not problems:
         return None
-    return Cause(cause_of(each.rule for each in problems), problems, [each for each in absences if each.end is None])
+    lasting_absences = [absence for absence in absences if absence.end is None]
+    return Cause(cause_of(problems), problems, lasting_absences)
 
 
 def _is_failure(problem: Problem) -> bool:

@@ -1,46 +1,53 @@
-"""Makes the version of an incident that clients receive, from its record and the current verdicts."""
+"""Makes the version of an incident that clients receive, from its record and the current verdicts.
+
+While its problems last, an incident is described in the present tense. From their end on, it is described in the past
+tense, although it stays open for some time.
+"""
 
 from collections.abc import Sequence
 from dataclasses import replace
 from typing import NamedTuple
 
-from vizd.incidents.absences import Absence
+from vizd.incidents.absences import EXPIRED, Absence
 from vizd.incidents.advice import past_advice, present_advice
 from vizd.incidents.cause import Cause, past_cause, present_cause
 from vizd.incidents.effects import MAX_NUMBERS, AffectedShards, other_effects
 from vizd.incidents.impact import impact_clauses, impact_of
 from vizd.incidents.incident import Advice, Effect, Headline, Impact, Incident
 from vizd.incidents.measurements import current_changes, describe_change
-from vizd.incidents.record import CRITICAL, RULES_BY_NAME, Measured, Record, worst
+from vizd.incidents.record import CRITICAL, RULES_BY_NAME, Measured, Record, nodes_of, shards_of, worst
 from vizd.incidents.sentences import main_absences
 from vizd.incidents.steps import steps_of
 from vizd.incidents.titles import Text, past_text, present_text, recovery_text
 from vizd.verdicts.cluster import Cluster
+from vizd.verdicts.phrases import Labels
 from vizd.verdicts.shard_writes import MAX_RECOVERY_MS
 from vizd.verdicts.status import LEFT, PARTITIONED
 
 __all__ = ["describe"]
 
-MAX_EFFECTS = 10
+_MAX_EFFECTS = 10
 _MAX_FINDINGS = 100
+"""With ``_MAX_EFFECTS``, this keeps a version small, however many shards fail. ``omitted`` counts the others."""
 _HOLD_MS = 10_000
 """The summary keeps the sentences about a lesser problem for this time: enough to read them and to look at a plot."""
 _PARTITION_HOLD_MS = 4_000
 """The same for a partition that stops no writes. It is shorter, because the end of a partition is known at once."""
 
 
-class _Tense(NamedTuple):
-    """The parts of an incident that differ between the time in which its problems last, and the time after."""
+class _Description(NamedTuple):
+    """The parts of an incident that depend on whether its problems last."""
 
     cause: str
     text: Text
     headline: Headline
+    impact: Impact
     advice: tuple[Advice, ...]
     measured: Sequence[Measured]
     effects: Sequence[Effect] = ()
 
 
-def describe(record: Record, cluster: Cluster, change: int, *, is_open: bool = True) -> Incident:
+def describe(record: Record, cluster: Cluster, *, change: int = 0, is_open: bool = True) -> Incident:
     """Return an incident as it is now.
 
     :param change: see ``Incident``.
@@ -48,131 +55,167 @@ def describe(record: Record, cluster: Cluster, change: int, *, is_open: bool = T
     labels = cluster.members.labels
     at_ms = record.quiet_ms or record.changed_ms or 0
     absences = main_absences(record.absences, at_ms)
-    impact = impact_of(record, cluster.statuses)
-    if cause := present_cause(record, absences, at_ms):
-        affected = AffectedShards.by(cluster, record.lasting, cause.absences)
-        impact = replace(impact, at_risk_now=max(impact.at_risk_now, affected.count_long_at_risk()))
-        tense = _present(cluster, record, cause, absences, affected)
+    cause = present_cause(record, absences, at_ms)
+    if cause is None:
+        description = _describe_past(cluster, record, past_cause(record, absences, at_ms))
     else:
-        tense = _past(cluster, record, past_cause(record, absences, at_ms), impact)
-    rest = [*tense.text.rest, "writes may be lost" if impact.may_have_lost_data else ""]
+        description = _describe_present(cluster, record, cause, absences)
+
     steps, omitted_steps = steps_of(record, absences, labels)
-    findings = [each.finding for each in record.problems if each.finding]
-    nodes = _nodes_of(record, absences)
-    shards = _shards_of(record, absences)
+    findings = [problem.finding for problem in record.problems if problem.finding]
+    nodes = _involved_nodes(record, absences)
+    shards = _involved_shards(record, absences)
     omitted = {
         "findings": len(findings) - _MAX_FINDINGS,
         "steps": record.dropped + omitted_steps,
-        "effects": len(tense.effects) - MAX_EFFECTS,
+        "effects": len(description.effects) - _MAX_EFFECTS,
         "nodes": len(nodes) - MAX_NUMBERS,
         "shards": len(shards) - MAX_NUMBERS,
     }
+    headline = description.headline
+    # A shard that takes no writes makes the incident critical before its rule has a finding.
+    severity = CRITICAL if headline.severity == CRITICAL else worst(record.rules)
+    from_ms = min(record.from_ms, steps[0].at_ms) if steps else record.from_ms
+    to_ms = None if is_open else headline.ended_ms
     return Incident(
         id=record.id,
-        severity=CRITICAL if tense.headline.severity == CRITICAL else worst(record.rules),
-        title=labels.sentence(tense.text.title + tense.text.suffix),
-        rest=" ".join(labels.sentence(each) for each in rest if each),
-        cause=tense.cause,
+        severity=severity,
+        title=labels.sentence(description.text.title + description.text.suffix),
+        rest=_further_sentences(description, labels),
+        cause=description.cause,
         open=is_open,
-        from_ms=min((record.from_ms, *(each.at_ms for each in steps[:1]))),
-        to_ms=None if is_open else tense.headline.ended_ms,
+        from_ms=from_ms,
+        to_ms=to_ms,
         steps=tuple(steps),
-        effects=tuple(tense.effects[:MAX_EFFECTS]),
-        changes=tuple(describe_change(each, labels) for each in tense.measured),
+        effects=tuple(description.effects[:_MAX_EFFECTS]),
+        changes=tuple(describe_change(measured, labels) for measured in description.measured),
         findings=tuple(findings[:_MAX_FINDINGS]),
         nodes=tuple(nodes[:MAX_NUMBERS]),
         shards=tuple(shards[:MAX_NUMBERS]),
-        sides=tense.text.sides,
+        sides=description.text.sides,
         omitted={name: count for name, count in omitted.items() if count > 0},
         change=change,
-        impact=impact,
-        headline=tense.headline,
-        advice=tense.advice,
-    )
-
-
-def _nodes_of(record: Record, absences: Sequence[Absence]) -> list[int]:
-    """Return the nodes that an incident is about, without those that gossip has suspected for a moment."""
-    away = {each.node for each in absences}
-    only_suspected = {each.node for each in record.absences} - away
-    with_problems = {each.node for each in record.problems if each.node is not None}
-    return sorted(away | with_problems - only_suspected)
-
-
-def _shards_of(record: Record, absences: Sequence[Absence]) -> list[int]:
-    shards = {each.shard for each in record.problems if each.shard is not None}
-    return sorted(shards.union(record.stopped_shards, record.risk_shards, *(each.new_leaders for each in absences)))
-
-
-def _present(
-    cluster: Cluster, record: Record, cause: Cause, absences: Sequence[Absence], affected: AffectedShards
-) -> _Tense:
-    lasting = record.lasting
-    if RULES_BY_NAME[cause.rule].is_outage:
-        cause = cause._replace(rule=_current_outage_rule(cluster, cause, affected))
-    text = present_text(cluster, cause, affected)
-    if RULES_BY_NAME[cause.rule].is_outage and not text.absences and affected.clause() and not affected.stopped:
-        # The shards take some seconds longer than their nodes. The incident must not get another name for that time.
-        original = past_cause(record, absences, cluster.time.now_ms)
-        if _has_just_ended(original, cluster.time.now_ms):
-            text = recovery_text(past_text(cluster, record, original, (), cluster.time.now_ms), affected)
-            cause = cause._replace(rule=original.rule)
-    severity = CRITICAL if affected.stopped else worst(record.lasting_rules)
-    headline = Headline(
-        clause=text.title,
-        since_ms=text.since_ms,
-        severity=severity,
-        stake=affected.stake,
-        hold_ms=0 if severity == CRITICAL or affected.clause() else _hold_ms(cause.absences),
-    )
-    return _Tense(
-        cause=cause.rule,
-        text=text,
+        impact=description.impact,
         headline=headline,
+        advice=description.advice,
+    )
+
+
+def _further_sentences(description: _Description, labels: Labels) -> str:
+    """Return the sentences after the title."""
+    clauses = [clause for clause in description.text.rest if clause]
+    if description.impact.may_have_lost_data:
+        clauses.append("writes may be lost")
+    return " ".join(map(labels.sentence, clauses))
+
+
+def _involved_nodes(record: Record, absences: Sequence[Absence]) -> list[int]:
+    """Return the nodes that an incident is about, without those that gossip has suspected for a moment."""
+    away = {absence.node for absence in absences}
+    only_suspected = {absence.node for absence in record.absences} - away
+    with_problems = nodes_of(record.problems) - only_suspected
+    return sorted(away | with_problems)
+
+
+def _involved_shards(record: Record, absences: Sequence[Absence]) -> list[int]:
+    shards = shards_of(record.problems) | record.stopped_shards | record.risk_shards
+    for absence in absences:
+        shards.update(absence.new_leaders)
+    return sorted(shards)
+
+
+# While a problem lasts.
+
+
+def _describe_present(cluster: Cluster, record: Record, cause: Cause, absences: Sequence[Absence]) -> _Description:
+    lasting = record.lasting
+    affected = AffectedShards.by(cluster, lasting, cause.absences)
+    rule, text = _present_rule_and_text(cluster, record, cause, absences, affected)
+
+    severity = CRITICAL if affected.stopped else worst(record.lasting_rules)
+    is_urgent = severity == CRITICAL or bool(affected.clause())
+    hold_ms = 0 if is_urgent else _hold_ms(cause.absences)
+    impact = impact_of(record, cluster.statuses)
+    at_risk_now = max(impact.at_risk_now, affected.count_long_at_risk())
+    return _Description(
+        cause=rule,
+        text=text,
+        headline=Headline(text.title, text.since_ms, severity=severity, stake=affected.stake, hold_ms=hold_ms),
+        impact=replace(impact, at_risk_now=at_risk_now),
         advice=present_advice(cluster, lasting, cause.absences, text.sides, affected.outage()),
         measured=current_changes(record.measured, cluster),
         effects=[*affected.effects(), *other_effects(cluster, lasting, text.sides)],
     )
 
 
-def _has_just_ended(cause: Cause, now_ms: int) -> bool:
-    """Return whether an outage had a cause that ended so recently that the shards may still be recovering."""
-    ends_ms = [each.end.at_ms for each in cause.absences if each.end]
-    ends_ms += [each.to_ms for each in cause.problems if each.to_ms is not None and not each.traits.is_outage]
-    return bool(ends_ms) and now_ms - max(ends_ms) <= MAX_RECOVERY_MS
+def _present_rule_and_text(
+    cluster: Cluster, record: Record, cause: Cause, absences: Sequence[Absence], affected: AffectedShards
+) -> tuple[str, Text]:
+    """Return the rule after which the incident is named now, and its sentences."""
+    if not RULES_BY_NAME[cause.rule].is_outage:
+        return cause.rule, present_text(cluster, cause, affected)
+
+    rule = _current_outage_rule(cluster, cause, affected)
+    text = present_text(cluster, cause._replace(rule=rule), affected)
+    # The shards recover some seconds after their nodes. The incident must not get another name for that time.
+    may_be_recovering = not text.absences and not affected.stopped and bool(affected.clause())
+    if may_be_recovering:
+        now_ms = cluster.time.now_ms
+        original = past_cause(record, absences, now_ms)
+        if _has_just_ended(original, now_ms):
+            original_text = past_text(cluster, record, original, impact=(), ended_ms=now_ms)
+            return original.rule, recovery_text(original_text, affected)
+    return rule, text
 
 
 def _current_outage_rule(cluster: Cluster, cause: Cause, affected: AffectedShards) -> str:
     """Return the rule that fits the verdicts now. The problem of a shard lasts until it is known to take writes."""
-    reasons = {cluster.statuses.shards[each].writes_reason for each in affected.stopped}
-    rules = sorted({each.traits for each in cause.problems if each.traits.is_outage}, key=lambda each: each.precedence)
-    if reasons:
-        fitting = [each for each in rules if each.writes_reason in reasons]
-    else:
-        fitting = [each for each in rules if each.writes_reason is None]
-    return fitting[0].name if fitting else cause.rule
+    reasons: set[str | None] = {cluster.statuses.shards[shard].writes_reason for shard in affected.stopped}
+    if not reasons:
+        # The rule about shards at risk has no reason of its own.
+        reasons = {None}
+    rules = {problem.traits for problem in cause.problems if problem.traits.is_outage}
+    for rule in sorted(rules, key=lambda rule: rule.precedence):
+        if rule.writes_reason in reasons:
+            return rule.name
+    return cause.rule
+
+
+def _has_just_ended(cause: Cause, now_ms: int) -> bool:
+    """Return whether an outage had a cause that ended so recently that the shards may still be recovering."""
+    ends_ms = [absence.end.at_ms for absence in cause.absences if absence.end]
+    failures = [problem for problem in cause.problems if not problem.traits.is_outage]
+    ends_ms += [problem.to_ms for problem in failures if problem.to_ms is not None]
+    return bool(ends_ms) and now_ms - max(ends_ms) <= MAX_RECOVERY_MS
 
 
 def _hold_ms(absences: Sequence[Absence]) -> int:
     """Return how long the summary keeps the sentences about a warning that does not affect writes."""
-    kinds = {each.kind for each in absences} - {LEFT}
+    kinds = {absence.kind for absence in absences} - {LEFT}
     if not kinds:
         return _HOLD_MS
-    return _PARTITION_HOLD_MS if kinds == {PARTITIONED} else 0
+    if kinds == {PARTITIONED}:
+        return _PARTITION_HOLD_MS
+    # Statements about nodes that send no data are never delayed.
+    return 0
 
 
-def _past(cluster: Cluster, record: Record, cause: Cause, impact: Impact) -> _Tense:
+# After the problems have ended.
+
+
+def _describe_past(cluster: Cluster, record: Record, cause: Cause) -> _Description:
     # A lesser problem that has ended later does not make the incident longer.
-    counted = [*cause.problems, *(each for each in record.problems if each.traits.severity == record.severity)]
-    ended_ms = max(each.to_ms or 0 for each in counted)
-    text = past_text(cluster, record, cause, list(impact_clauses(impact)), ended_ms)
+    worst_problems = [problem for problem in record.problems if problem.traits.severity == record.severity]
+    ended_ms = max(problem.to_ms or 0 for problem in (*cause.problems, *worst_problems))
+    impact = impact_of(record, cluster.statuses)
+    text = past_text(cluster, record, cause, impact=list(impact_clauses(impact)), ended_ms=ended_ms)
     headline = Headline(
         clause=text.title,
         since_ms=text.since_ms,
         ended_ms=ended_ms,
         lasted_ms=text.lasted_ms,
         is_notable=text.is_notable,
-        has_timed_out=any(each.end and each.end.kind == "expired" for each in record.absences),
+        has_timed_out=any(absence.has_ended_as(EXPIRED) for absence in record.absences),
     )
     advice = past_advice(cluster.members.labels, cause.rule, cause.problems, text.absences)
-    return _Tense(cause.rule, text, headline, (advice,), record.peaks)
+    return _Description(cause.rule, text, headline, impact, advice=(advice,), measured=record.peaks)

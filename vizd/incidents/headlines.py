@@ -1,7 +1,8 @@
 """The problems that the summary can lead with, and how it keeps the lesser ones steady.
 
-A measurement near its limit crosses it every few seconds, on one node after another. The summary therefore keeps what
-it has said about a lesser problem for some seconds. It never delays a statement about writes, or a critical one.
+A problem is *lesser* if it is a warning that does not affect writes. A measurement near its limit crosses it every few
+seconds, on one node after another. The summary therefore holds what it has said about a lesser problem for some
+seconds. It never delays a statement about writes, or a critical one.
 """
 
 from collections import Counter
@@ -30,7 +31,7 @@ _CALM_MS = 10_000
 
 
 class Lead(msgspec.Struct, array_like=True, frozen=True):
-    """A problem that lasts, as the summary describes it. See ``Incident`` and ``Headline``.
+    """A problem that lasts, as the summary describes it. The fields are those of ``Incident`` and ``Headline``.
 
     :ivar incident: the id of its incident; empty if it has no finding yet.
     """
@@ -52,7 +53,8 @@ class Lead(msgspec.Struct, array_like=True, frozen=True):
         return cls(
             incident=incident.id,
             cause=incident.cause,
-            severity=headline.severity or incident.severity,  # Earlier versions have not stored it.
+            # A headline that an earlier version has stored has no severity.
+            severity=headline.severity or incident.severity,
             title=incident.title,
             rest=incident.rest,
             clause=headline.clause,
@@ -61,10 +63,18 @@ class Lead(msgspec.Struct, array_like=True, frozen=True):
             hold_ms=headline.hold_ms,
         )
 
+    @property
+    def is_lesser(self) -> bool:
+        """Whether the summary holds its sentences. Otherwise it is urgent, and each change is shown at once."""
+        return self.hold_ms > 0
+
+
+# Problems that are not the subject of an incident.
+
 
 def left_over_lead(cluster: Cluster, record: Record) -> Lead:
     """Return the lesser problems of an incident that is over. They get their own one if they outlast its end."""
-    return _lead_of(cluster, record.id, record.lasting)
+    return _lead_of(cluster, record.lasting, incident_id=record.id)
 
 
 def early_leads(cluster: Cluster, absences: Absences, rules: Iterable[Rule]) -> Iterator[Lead]:
@@ -74,44 +84,56 @@ def early_leads(cluster: Cluster, absences: Absences, rules: Iterable[Rule]) -> 
     """
     time = cluster.time
     for rule in rules:
+        # This rule stands for all nodes that are away, so none is named if it is disabled.
         if CLOSED in rule.absence_kinds:
-            free = [each for each in absences.newest.values() if each.end is None and each.incident is None]
-            if _are_worth_naming(cluster, free):
-                yield _lead_of(cluster, "", [Problem(rule.name, "", None, None, time.now_ms, time.position)], free)
+            away = [absence for absence in absences.newest.values() if absence.end is None and absence.incident is None]
+            if _are_worth_naming(cluster, away):
+                problem = Problem(rule.name, key="", node=None, shard=None, from_ms=time.now_ms, position=time.position)
+                yield _lead_of(cluster, [problem], absences=away)
         elif rule.named_after_ms is not None:
-            problems = [
-                Problem.of_case(rule, case)
-                for case in rule.cases.by_key.values()
-                if case.ceased_ms is None
-                and case.seen_ms - case.since_ms >= rule.named_after_ms
-                and not rule.cases.is_problem(case.subject)
-            ]
+            problems = list(_early_problems(rule, rule.named_after_ms))
             if problems:
-                yield _lead_of(cluster, "", problems)
+                yield _lead_of(cluster, problems)
+
+
+def _early_problems(rule: Rule, after_ms: int) -> Iterator[Problem]:
+    """Yield the cases of a rule whose condition has held for ``after_ms``, and that are no problems yet."""
+    for case in rule.cases.by_key.values():
+        has_lasted = case.ceased_ms is None and case.seen_ms - case.since_ms >= after_ms
+        if has_lasted and not rule.cases.is_problem(case.subject):
+            yield Problem.of_case(rule, case)
 
 
 def _are_worth_naming(cluster: Cluster, absences: Sequence[Absence]) -> bool:
-    if any(each.kind != LEFT and cluster.time.now_ms - each.since_ms >= _NAMED_AFTER_MS for each in absences):
+    """Return whether a node has been away for more than a moment, or these nodes have stopped a shard."""
+    latest_ms = cluster.time.now_ms - _NAMED_AFTER_MS
+    if any(absence.kind != LEFT and absence.since_ms <= latest_ms for absence in absences):
         return True
     if not absences or not cluster.statuses.shards_by_reason["no-majority"]:
         return False
-    return bool(AffectedShards.by(cluster, (), absences).stopped)
+    return bool(AffectedShards.by(cluster, lasting=(), absences=absences).stopped)
 
 
-def _lead_of(cluster: Cluster, incident: str, problems: Iterable[Problem], absences: Sequence[Absence] = ()) -> Lead:
+def _lead_of(
+    cluster: Cluster, problems: Iterable[Problem], *, absences: Sequence[Absence] = (), incident_id: str = ""
+) -> Lead:
+    """Describe some problems as if they were an incident."""
     now_ms = cluster.time.now_ms
-    record = Record(incident, now_ms, absences=list(absences), changed_ms=now_ms)
+    record = Record(incident_id, now_ms, absences=list(absences), changed_ms=now_ms)
     for problem in problems:
         record.add_problem(problem)
-    return Lead.of(describe(record, cluster, 0))
+    return Lead.of(describe(record, cluster))
 
+
+# Holding the lesser problems.
 
 _Key = tuple[str, int]
-"""The cause of a lead, and the number of leads with this cause before it. It stays when a finding opens."""
+"""The cause of a lead, and the number of leads with this cause before it. It stays the same when a finding opens."""
 
 
 class _Held(msgspec.Struct, array_like=True, frozen=True):
-    """
+    """A lesser problem that the summary shows.
+
     :ivar changes_ms: its sentences may change from then on.
     :ivar ends_ms: it is shown until then, even if its problem ends earlier.
     """
@@ -125,6 +147,8 @@ class _Held(msgspec.Struct, array_like=True, frozen=True):
 class HeldHeadlines(msgspec.Struct, array_like=True):
     """The lesser problems that the summary shows.
 
+    In all methods, ``leads`` are the problems that last, and those without a finding are last.
+
     :ivar calm_until_ms: until then, a lesser problem without a finding is not named.
     """
 
@@ -132,51 +156,51 @@ class HeldHeadlines(msgspec.Struct, array_like=True):
     calm_until_ms: int = 0
 
     def steadied(self, leads: Sequence[Lead], now_ms: int) -> list[Lead]:
-        """Return the leads to show. Their sentences change only with ``note_shown``."""
-        urgent = [each for each in leads if not each.hold_ms]
-        shown = {each.key: each.lead for each in self._kept(leads, now_ms)}
-        for key, lead in self._lesser(leads, now_ms).items():
-            shown.setdefault(key, lead)
-        return [*urgent, *shown.values()]
+        """Return the leads to show. The sentences of those that are held change only with ``note_shown``."""
+        urgent = [lead for lead in leads if not lead.is_lesser]
+        lesser = {held.key: held.lead for held in self._still_held(leads, now_ms)}
+        for key, lead in self._lesser_to_name(leads, now_ms).items():
+            lesser.setdefault(key, lead)
+        return [*urgent, *lesser.values()]
 
     def note_shown(self, leads: Sequence[Lead], now_ms: int) -> None:
         """Hold the lesser ones of the leads that a new version of the summary shows."""
-        held = {each.key: each for each in self._kept(leads, now_ms)}
-        for key, lead in self._lesser(leads, now_ms).items():
-            before = held.get(key)
+        held_by_key = {held.key: held for held in self._still_held(leads, now_ms)}
+        for key, lead in self._lesser_to_name(leads, now_ms).items():
+            before = held_by_key.get(key)
+            changes_ms = now_ms + lead.hold_ms
             if before is None:
-                held[key] = _Held(key, lead, changes_ms=now_ms + lead.hold_ms, ends_ms=now_ms + lead.hold_ms)
-            elif (before.lead.title, before.lead.rest) == (lead.title, lead.rest):
-                held[key] = msgspec.structs.replace(before, lead=lead)
+                held_by_key[key] = _Held(key, lead, changes_ms, ends_ms=changes_ms)
+            elif before.lead.title == lead.title and before.lead.rest == lead.rest:
+                held_by_key[key] = msgspec.structs.replace(before, lead=lead)
             elif now_ms >= before.changes_ms:
-                held[key] = _Held(key, lead, changes_ms=now_ms + lead.hold_ms, ends_ms=now_ms + _READING_MS)
-        if self.held and not held:
+                held_by_key[key] = _Held(key, lead, changes_ms, ends_ms=now_ms + _READING_MS)
+        if self.held and not held_by_key:
             self.calm_until_ms = now_ms + _CALM_MS
-        self.held = list(held.values())
+        self.held = list(held_by_key.values())
 
-    def _kept(self, leads: Sequence[Lead], now_ms: int) -> list[_Held]:
+    def _still_held(self, leads: Sequence[Lead], now_ms: int) -> list[_Held]:
         """Return those that last or are still being read, unless their incident has become urgent."""
-        lasting = self._lesser(leads, now_ms)
-        urgent_ids = {each.incident for each in leads if each.incident and not each.hold_ms}
-        urgent_causes = {each.cause for each in leads if not each.hold_ms}
-        kept = []
-        for each in self.held:
-            has_become_urgent = each.lead.incident in urgent_ids or each.lead.cause in urgent_causes
-            if each.key in lasting or (now_ms < each.ends_ms and not has_become_urgent):
-                kept.append(each)
-        return kept
+        lasting = self._lesser_to_name(leads, now_ms)
+        urgent = [lead for lead in leads if not lead.is_lesser]
+        urgent_ids = {lead.incident for lead in urgent if lead.incident}
+        urgent_causes = {lead.cause for lead in urgent}
+        still_held = []
+        for held in self.held:
+            has_become_urgent = held.lead.incident in urgent_ids or held.lead.cause in urgent_causes
+            is_being_read = now_ms < held.ends_ms and not has_become_urgent
+            if held.key in lasting or is_being_read:
+                still_held.append(held)
+        return still_held
 
-    def _lesser(self, leads: Sequence[Lead], now_ms: int) -> dict[_Key, Lead]:
-        """Return the lesser problems that may be named now.
-
-        :param leads: those without a finding are last.
-        """
-        found: dict[_Key, Lead] = {}
-        counts = Counter[str]()
+    def _lesser_to_name(self, leads: Sequence[Lead], now_ms: int) -> dict[_Key, Lead]:
+        """Return the lesser problems that may be named now."""
+        named: dict[_Key, Lead] = {}
+        count_by_cause = Counter[str]()
         for lead in leads:
             # A problem without a finding is only named so that the summary does not say that all is well.
-            is_needless = not lead.incident and (bool(found) or now_ms < self.calm_until_ms)
-            if lead.hold_ms and not is_needless:
-                found[lead.cause, counts[lead.cause]] = lead
-                counts[lead.cause] += 1
-        return found
+            is_needless = not lead.incident and (bool(named) or now_ms < self.calm_until_ms)
+            if lead.is_lesser and not is_needless:
+                named[lead.cause, count_by_cause[lead.cause]] = lead
+                count_by_cause[lead.cause] += 1
+        return named

@@ -1,7 +1,10 @@
-"""What users of the database have noticed of an incident: for how long shards took no writes, or probably none."""
+"""What users of the database have noticed of an incident: for how long shards took no writes, or probably none.
 
-from collections.abc import Callable, Iterable, Sequence
-from typing import NamedTuple
+The two times are counted separately. A rule with a ``writes_reason`` finds shards that are known to take no writes; the
+other rule about outages finds those that are only at risk.
+"""
+
+from collections.abc import Callable, Iterator, Sequence
 
 from vizd.incidents.incident import Impact
 from vizd.incidents.record import RULES_BY_NAME, Problem, Record, join_spans
@@ -11,88 +14,73 @@ from vizd.verdicts.status import ShardStatus, Statuses
 __all__ = ["count_outages", "impact_clauses", "impact_of", "impact_sentences"]
 
 
-class _Stopwatch(NamedTuple):
-    """Adds up the times in which at least one shard has some problem.
-
-    :ivar total_ms: the time before ``running_ms``.
-    :ivar running_ms: since when it runs; ``None`` if it does not.
-    :ivar stopped_ms: when it last stopped.
-    """
-
-    total_ms: int
-    running_ms: int | None
-    stopped_ms: int
-
-    def follow(self, problems: Sequence[Problem], now_ms: int) -> "_Stopwatch":
-        """Return it after a change. It runs while there are problems."""
-        if problems and self.running_ms is None:
-            # A new problem is found some time after its begin. An older one has lasted through another verdict.
-            new_ms = (each.from_ms for each in problems if each.from_ms >= self.stopped_ms)
-            return self._replace(running_ms=min(new_ms, default=now_ms))
-        if not problems and self.running_ms is not None:
-            return _Stopwatch(self.total_ms + now_ms - self.running_ms, None, now_ms)
-        return self
-
-
-def _lasting_outages(record: Record, statuses: Statuses) -> list[tuple[Problem, ShardStatus]]:
-    lasting = (each for each in record.lasting if each.traits.is_outage)
-    return [(each, statuses.shards[each.shard]) for each in lasting if each.shard in statuses.shards]
-
-
 def count_outages(record: Record, statuses: Statuses, now_ms: int) -> None:
     """Update the times without writes of an incident, after a change of its problems or of the verdicts."""
     if not (record.stopped_shards or record.risk_shards):
         return
     lasting = _lasting_outages(record, statuses)
-    stopped = [each for each, status in lasting if each.traits.writes_reason and status.writes == "no"]
-    known = _Stopwatch(record.no_writes_ms, record.stopped_ms, record.resumed_ms)
-    record.no_writes_ms, record.stopped_ms, record.resumed_ms = known.follow(stopped, now_ms)
+    stopped = [problem for problem, status in lasting if problem.traits.writes_reason and status.writes == "no"]
+    at_risk = [problem for problem, status in lasting if not problem.traits.writes_reason and status.at_risk]
+    record.time_stopped = record.time_stopped.follow(stopped, now_ms)
+    record.time_at_risk = record.time_at_risk.follow(at_risk, now_ms)
+    _update_spans(record, [problem for problem, _ in lasting], now_ms)
 
-    at_risk = [each for each, status in lasting if not each.traits.writes_reason and status.at_risk]
-    probable = _Stopwatch(record.unknown_ms, record.at_risk_ms, record.risk_resumed_ms)
-    record.unknown_ms, record.at_risk_ms, record.risk_resumed_ms = probable.follow(at_risk, now_ms)
 
+def _lasting_outages(record: Record, statuses: Statuses) -> list[tuple[Problem, ShardStatus]]:
+    """Return the lasting problems of shards without writes, each with the status of its shard."""
+    outages = (problem for problem in record.lasting if problem.traits.is_outage)
+    return [(problem, statuses.shards[problem.shard]) for problem in outages if problem.shard in statuses.shards]
+
+
+def _update_spans(record: Record, lasting: Sequence[Problem], now_ms: int) -> None:
+    """Keep the last of ``record.outages`` open while a problem lasts, and end it when none does."""
     if lasting:
-        record.outages = join_spans([*record.outages, (min(each.from_ms for each, _ in lasting), None)])
-    elif record.outages and record.outages[-1][1] is None:
-        record.outages[-1] = record.outages[-1][0], now_ms
+        from_ms = min(problem.from_ms for problem in lasting)
+        record.outages = join_spans([*record.outages, (from_ms, None)])
+    elif record.outages:
+        from_ms, to_ms = record.outages[-1]
+        if to_ms is None:
+            record.outages[-1] = (from_ms, now_ms)
 
 
 def impact_of(record: Record, statuses: Statuses) -> Impact:
     """Return the impact of an incident. A shard counts only after a rule has found its problem."""
-    current = {status.shard: status for _, status in _lasting_outages(record, statuses)}.values()
+    # A shard can have several problems, and counts once.
+    status_by_shard = {status.shard: status for _, status in _lasting_outages(record, statuses)}
+    rules = [RULES_BY_NAME[name] for name in record.rules]
     return Impact(
         shards=len(record.stopped_shards),
         no_writes_ms=record.no_writes_ms,
-        may_have_lost_data=any(RULES_BY_NAME[each].may_lose_data for each in record.rules),
+        may_have_lost_data=any(rule.may_lose_data for rule in rules),
         stopped_ms=record.stopped_ms,
         unknown_shards=len(record.risk_shards - record.stopped_shards),
         unknown_ms=record.unknown_ms,
         at_risk_ms=record.at_risk_ms,
-        stopped_now=sum(each.is_stopped for each in current),
-        at_risk_now=sum(each.at_risk for each in current),
+        stopped_now=sum(status.is_stopped for status in status_by_shard.values()),
+        at_risk_now=sum(status.at_risk for status in status_by_shard.values()),
         outages=tuple(record.outages),
-        has_failed_writes=any(RULES_BY_NAME[each].fails_writes for each in record.rules),
+        has_failed_writes=any(rule.fails_writes for rule in rules),
     )
 
 
-def impact_clauses(impact: Impact, as_text: Callable[[int], str] = duration_text) -> Iterable[str]:
+def impact_clauses(impact: Impact, format_duration: Callable[[int], str] = duration_text) -> Iterator[str]:
     """Yield what has happened to writes, in the past tense; nothing if no shard has stopped or was at risk.
 
-    :param as_text: formats a duration in milliseconds.
+    :param format_duration: receives milliseconds.
     """
     if impact.shards:
-        yield shard_count(f"{{shards}} took no writes for [|up to ]{as_text(impact.no_writes_ms)}", impact.shards)
-    duration = as_text(impact.unknown_ms)
+        stopped_for = format_duration(impact.no_writes_ms)
+        yield shard_count(f"{{shards}} took no writes for [|up to ]{stopped_for}", impact.shards)
+
+    at_risk_for = format_duration(impact.unknown_ms)
     if impact.unknown_shards and impact.has_failed_writes:
-        yield shard_count(f"writes to {{shards}} may have failed for [|up to ]{duration}", impact.unknown_shards)
+        yield shard_count(f"writes to {{shards}} may have failed for [|up to ]{at_risk_for}", impact.unknown_shards)
     elif impact.unknown_shards:
-        template = f"{{shards}} probably took no writes for [|up to ]{duration}"
-        yield shard_count(template, impact.unknown_shards)
+        yield shard_count(f"{{shards}} probably took no writes for [|up to ]{at_risk_for}", impact.unknown_shards)
     elif impact.unknown_ms:
-        yield inflected(f"[it was|they were] also at risk for [|up to ]{duration}", impact.shards)
+        yield inflected(f"[it was|they were] also at risk for [|up to ]{at_risk_for}", impact.shards)
 
 
-def impact_sentences(impact: Impact, as_text: Callable[[int], str] = duration_text) -> list[str]:
+def impact_sentences(impact: Impact, format_duration: Callable[[int], str] = duration_text) -> list[str]:
     """Return ``impact_clauses`` as sentences."""
-    return [f"{each[0].upper()}{each[1:]}." for each in impact_clauses(impact, as_text)]
+    return [f"{clause[0].upper()}{clause[1:]}." for clause in impact_clauses(impact, format_duration)]

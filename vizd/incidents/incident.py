@@ -44,7 +44,7 @@ class Step:
 
     @property
     def over(self) -> bool:
-        """``is_over``, which has this name in messages and the other one in keyframes."""
+        """The name of ``is_over`` in messages. The field keeps its name, because keyframes store it."""
         return self.is_over
 
 
@@ -80,13 +80,13 @@ class Change:
 class Impact:
     """What users of the database have noticed.
 
-    :ivar no_writes_ms: the time in which at least one of them took none, without the time since ``stopped_ms``.
+    :ivar no_writes_ms: the time in which at least one shard took no writes, without the time since ``stopped_ms``.
     :ivar stopped_ms: since when a shard takes no writes; ``None`` if none does.
     :ivar unknown_ms: as ``no_writes_ms``, for the shards at risk and ``at_risk_ms``.
     :ivar at_risk_ms: since when a shard is at risk; ``None`` if none is.
     :ivar stopped_now: the number of shards that take no writes at this instant.
     :ivar at_risk_now: the number of shards that are at risk at this instant.
-    :ivar outages: the begin and the end of each time in which shards took no writes or were at risk. The end is
+    :ivar outages: the start and the end of each time in which shards took no writes or were at risk. The end is
         ``None`` while it lasts.
     :ivar has_failed_writes: nodes have counted many failed writes. Other writes to the shards at risk may have worked.
     """
@@ -109,12 +109,12 @@ class Headline:
     """What the summary needs to know about an incident. Clients do not receive it.
 
     :ivar clause: the title as a clause, without a duration.
-    :ivar since_ms: when the problem in the title began.
+    :ivar since_ms: when the problem in the title started.
     :ivar ended_ms: when the last problem ended; ``None`` while one lasts.
     :ivar lasted_ms: how long the problem in the title lasted; 0 if it has no single duration.
     :ivar is_notable: the second sentence matters even after the end.
     :ivar severity: that of the problems that last.
-    :ivar stake: 2 if it says that shards take no writes; 1 if they probably take none; else 0.
+    :ivar stake: how bad it is for writes: 2 if shards take none; 1 if they probably take none; else 0.
     :ivar hold_ms: for a lesser problem, how long the summary keeps these sentences; 0: it follows each change.
     :ivar has_timed_out: it has ended because a node was away for too long, and not by a recovery.
     """
@@ -140,7 +140,10 @@ class NodeVersion:
 
 @dataclass(frozen=True, slots=True)
 class Unseen:
-    """A time in which events are missing, and why. :ivar to_ms: ``None`` while it lasts."""
+    """A time in which events are missing, and why.
+
+    :ivar to_ms: ``None`` while it lasts.
+    """
 
     from_ms: int
     to_ms: int | None
@@ -152,7 +155,7 @@ class Observation:
     """What the report says about the daemon's view of an incident. Clients do not receive it.
 
     :ivar is_truncated: there were more versions or times than the lists have.
-    :ivar log_began_ms: when the log began, if that was just before the incident.
+    :ivar log_began_ms: when the log started, if that was just before the incident.
     :ivar is_interrupted: the log was lost before the incident ended, and its ``to_ms`` is when it was last saved.
     :ivar at_ms: when it was made; for an ended incident, the time of its last version.
     """
@@ -202,13 +205,19 @@ class Incident:
 
     def overlaps(self, from_ms: int | None, to_ms: int | None) -> bool:
         """Return whether the incident overlaps a time range; ``None``: the range is open at this end."""
-        has_begun = to_ms is None or self.from_ms <= to_ms
-        return has_begun and (from_ms is None or self.to_ms is None or self.to_ms >= from_ms)
+        starts_later = to_ms is not None and self.from_ms > to_ms
+        ends_earlier = from_ms is not None and self.to_ms is not None and self.to_ms < from_ms
+        return not starts_later and not ends_earlier
 
     def last_ms(self, margin_ms: int) -> int | None:
-        """Return the end of a file with a margin and the last version of the incident; ``None`` while it is open."""
+        """Return where its incident file ends; ``None`` while it is open.
+
+        That is ``margin_ms`` after its end, or later if the file would otherwise lack its last version.
+        """
+        if self.to_ms is None:
+            return None
         closed_ms = self.observation.at_ms if self.observation else 0
-        return None if self.to_ms is None else max(self.to_ms + margin_ms, closed_ms + 1)
+        return max(self.to_ms + margin_ms, closed_ms + 1)
 
     def as_of(self, at_ms: int) -> "Incident":
         """Return this version at a later instant: the time without writes continues while shards take none."""
@@ -219,7 +228,9 @@ class Incident:
         if impact.at_risk_ms is not None:
             unknown_ms = impact.unknown_ms + max(0, at_ms - impact.at_risk_ms)
             impact = replace(impact, unknown_ms=unknown_ms, at_risk_ms=at_ms)
-        return self if impact is self.impact else replace(self, impact=impact)
+        if impact is self.impact:
+            return self
+        return replace(self, impact=impact)
 
     def fields(self, position_text: Callable[[Position], str]) -> dict[str, Any]:
         """Return the fields that clients receive."""
@@ -230,7 +241,7 @@ class Incident:
 class Summary:
     """The cluster in one or two sentences, at one instant.
 
-    :ivar since_ms: the beginning of the duration that ``AGE`` stands for, until ``as_of`` has replaced it.
+    :ivar since_ms: the start of the duration that ``AGE`` stands for, until ``as_of`` has replaced it.
     """
 
     severity: str | None
@@ -245,7 +256,8 @@ class Summary:
 
     def as_of(self, at_ms: int) -> "Summary":
         """Return the summary as it reads at an instant."""
-        return replace(self, also=self.also.replace(AGE, duration_text(at_ms - self.since_ms)), since_ms=0)
+        age = duration_text(at_ms - self.since_ms)
+        return replace(self, also=self.also.replace(AGE, age), since_ms=0)
 
     def fields(self) -> dict[str, Any]:
         """Return the fields that clients receive."""

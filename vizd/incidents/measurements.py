@@ -1,4 +1,8 @@
-"""The measurements that differ most from the minute before an incident, and the elections that they count."""
+"""Finds the measurements that differ most from the minute before an incident, such as "fsync p99: 5 → 190 ms".
+
+The values of that minute are the baseline of the incident. They are read once and kept in its record, and are compared
+with the newest values from time to time.
+"""
 
 from collections import Counter
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
@@ -10,21 +14,27 @@ from msgspec.structs import replace
 
 from vizd.incidents.absences import NOTICED_MS
 from vizd.incidents.incident import Change
-from vizd.incidents.record import Measured, Record
+from vizd.incidents.record import Measured, Record, nodes_of
 from vizd.state.timeline.readings import StorageReading
 from vizd.verdicts.cluster import Cluster
 from vizd.verdicts.phrases import Labels
 from vizd.verdicts.status import ShardStatus, is_new_election
 
-__all__ = ["MAX_CHANGES", "Measurements", "current_changes", "describe_change", "larger_changes"]
+__all__ = ["MAX_CHANGES", "Measurements", "current_changes", "describe_change", "largest_changes"]
 
-_KEPT_S = 180
-"""The minute before an incident, the time until it opens, and its last minute."""
 MAX_CHANGES = 3
-FSYNC, PRESSURE = "fsync_p99_ms", "write_pressure_percent"
-REQUESTS, FAILURES, LATENCY = "successful_requests_per_s", "failed_requests_percent", "request_mean_ms"
-SHARDS_LED, ELECTIONS = "shards_led", "elections_per_minute"
-_TEXTS = {
+"""The number of changes that an incident shows."""
+
+# The measures, with the names that clients receive.
+FSYNC = "fsync_p99_ms"
+PRESSURE = "write_pressure_percent"
+REQUESTS = "successful_requests_per_s"
+FAILURES = "failed_requests_percent"
+LATENCY = "request_mean_ms"
+SHARDS_LED = "shards_led"
+ELECTIONS = "elections_per_minute"
+
+_TEMPLATES = {
     FSYNC: "fsync p99 of {node}: {before:,.0f} → {now:,.0f} ms",
     PRESSURE: "write pressure of {node}: {before:,.0f} → {now:,.0f} %",
     REQUESTS: "successful requests of {node}: {before:,.0f} → {now:,.0f} a second",
@@ -35,13 +45,24 @@ _TEXTS = {
 }
 _NOISE = {FSYNC: 100, PRESSURE: 30, REQUESTS: 10, FAILURES: 10, LATENCY: 100, SHARDS_LED: 4, ELECTIONS: 4}
 """Is added to both values before they are compared, so that small differences of small values do not count."""
-_LEAST_RATIO, _LEAST_RATIO_OF_OTHERS = 1.4, 3
-"""The second one is for the storage of nodes that the incident is not about, whose write pressure always changes."""
+_LEAST_RATIO = 1.4
+"""A value must have changed by this factor to be shown."""
+_LEAST_RATIO_OF_OTHERS = 3
+"""The same for the storage of nodes that the incident is not about, whose write pressure always changes."""
 _MAX_NODES = 50
 """The number of nodes that are measured, so that this takes a few milliseconds at most."""
 _MAX_MEDIANS = 1_000
-_MINUTE_S, _STEP_S = 60, 5
+"""The size of the cache of medians: the baselines of 20 incidents with ``_MAX_NODES`` nodes."""
+_MAX_PRESSURE = 10
+"""A higher write pressure counts as this one, which is 1,000 %."""
+_MINUTE_S = 60
+_STEP_S = 5
 """The minute before an incident has twelve readings, whose median is compared with the newest one."""
+_KEPT_S = 3 * _MINUTE_S
+"""How long elections are kept: the minute before an incident, the time until it opens, and its last minute."""
+
+_PackedReading = tuple[int, bytes]
+"""A second, and the record of the timeline that starts in it."""
 
 
 class Measurements:
@@ -56,172 +77,218 @@ class Measurements:
         self.elections: dict[int, int] = {}
         self._cluster = cluster
         self._timeline = cluster.timeline
-        # Several incidents often open in the same window, and are measured again at the same time.
+        # Two caches. Several incidents often open in the same window, and are measured again at the same time.
         self._medians: dict[tuple[int, int], dict[str, float]] = {}
-        self._newest: dict[int, StorageReading] = {}
+        self._newest_readings: dict[int, StorageReading] = {}
         self._newest_s = 0
+
+    # Elections.
 
     def count_elections(self) -> None:
         """Count the elections of the current window."""
-        second = self._cluster.time.second
-        count = sum(
-            before is not None and is_new_election(status, before)
-            for status, before in self._cluster.statuses.of_window
-            if isinstance(status, ShardStatus)
-        )
-        if count:
-            self.elections[second] = self.elections.get(second, 0) + count
-            while next(iter(self.elections)) < second - _KEPT_S:
-                del self.elections[next(iter(self.elections))]
+        count = 0
+        for status, before in self._cluster.statuses.of_window:
+            if isinstance(status, ShardStatus) and before is not None and is_new_election(status, before):
+                count += 1
+        if not count:
+            return
+        now_s = self._cluster.time.second
+        self.elections[now_s] = self.elections.get(now_s, 0) + count
+        for second in list(self.elections):
+            if second >= now_s - _KEPT_S:
+                break
+            del self.elections[second]
 
     def _elections_before(self, to_ms: int) -> int:
         """Return the number of elections in the minute before ``to_ms``, in whole seconds."""
-        return sum(count for second, count in self.elections.items() if 0 < to_ms // 1_000 - second <= _MINUTE_S)
+        to_s = to_ms // 1_000
+        return sum(count for second, count in self.elections.items() if to_s - _MINUTE_S <= second < to_s)
+
+    # Before the incident.
 
     def baseline(self, nodes: Iterable[int], from_ms: int) -> dict[str, float]:
-        """Return the values of the minute before ``from_ms``, for ``changes``.
+        """Return the values of the minute before ``from_ms``, by ``measure/node``; that of the cluster by its measure.
 
         :param nodes: the nodes that are measured first. Others follow in the order of their numbers.
         """
         to_s = from_ms // 1_000 // _STEP_S * _STEP_S
+        all_nodes = list(dict.fromkeys([*nodes, *sorted(self._timeline.nodes)]))
         values: dict[str, float] = {ELECTIONS: self._elections_before(from_ms)}
-        for node in list(dict.fromkeys([*nodes, *sorted(self._timeline.nodes)]))[:_MAX_NODES]:
-            for measure, value in self._medians_of(node, to_s).items():
+        for node in all_nodes[:_MAX_NODES]:
+            for measure, value in self._cached_medians(node, to_s).items():
                 values[f"{measure}/{node}"] = value
         return values
 
-    def _medians_of(self, node: int, to_s: int) -> dict[str, float]:
-        """Return the medians of the minute before ``to_s``."""
+    def _cached_medians(self, node: int, to_s: int) -> dict[str, float]:
         if (node, to_s) not in self._medians:
             if len(self._medians) >= _MAX_MEDIANS:
                 self._medians.clear()
-            readings = list(self._read_steps(node, to_s - _MINUTE_S, to_s))
-            found = self._medians[node, to_s] = {}
-            for measure, of_reading in _VALUES.items():
-                measured = [value for value in map(of_reading, readings) if value is not None]
-                if measured:
-                    found[measure] = median(measured)
+            self._medians[node, to_s] = self._medians_before(node, to_s)
         return self._medians[node, to_s]
+
+    def _medians_before(self, node: int, to_s: int) -> dict[str, float]:
+        """Return the median of each measure that a node has reported in the minute before ``to_s``."""
+        records = self._read(node, to_s - _MINUTE_S, to_s, _STEP_S)
+        readings = [_merge(step) for _, step in groupby(records, key=_step_of)]
+        medians = {}
+        for measure, value_of in _VALUES.items():
+            values = [value for value in map(value_of, readings) if value is not None]
+            if values:
+                medians[measure] = median(values)
+        return medians
+
+    def _shards_led_before(self, from_ms: int, away_nodes: set[int]) -> dict[str, int]:
+        """Return the baseline of ``SHARDS_LED``: for each node, and for all together. That is 0 if it is not known."""
+        statuses = self._cluster.statuses
+        trimmed_statuses, _ = statuses.stored_statuses()
+        # The log of statuses does not reach back to the start of the incident.
+        if any(status.changed_ms >= from_ms for status in trimmed_statuses):
+            return {SHARDS_LED: 0}
+
+        count_by_leader = Counter[int]()
+        for status in statuses.at(from_ms - 1):
+            if not isinstance(status, ShardStatus):
+                continue
+            # A shard can replace its leader before the absence of that node is noticed.
+            has_just_replaced = status.last_leader in away_nodes and status.since_ms >= from_ms - NOTICED_MS
+            leader = status.last_leader if status.leader is None or has_just_replaced else status.leader
+            if leader is not None:
+                count_by_leader[leader] += 1
+        by_node = {f"{SHARDS_LED}/{node}": count for node, count in count_by_leader.items()}
+        return {SHARDS_LED: count_by_leader.total()} | by_node
+
+    # Now.
 
     def changes(self, record: Record, now_ms: int) -> list[Measured]:
         """Return the largest differences from the minute before the incident."""
-        return larger_changes([*self._storage_changes(record), *self._leadership_changes(record, now_ms)])
+        return largest_changes([*self._storage_changes(record), *self._leadership_changes(record, now_ms)])
 
     def _storage_changes(self, record: Record) -> Iterator[Measured]:
-        nodes = {each.node for each in record.problems}
+        involved_nodes = nodes_of(record.problems)
         for name, before in record.baseline.items():
-            measure, _, node = name.partition("/")
-            if node and measure in _VALUES:
-                now = self._newest_value(measure, int(node))
-                if now is not None:
-                    changed = Measured(measure, int(node), before, now)
-                    if changed.node in nodes or _size(changed) >= log2(_LEAST_RATIO_OF_OTHERS):
-                        yield changed
+            measure, _, node_text = name.partition("/")
+            if measure not in _VALUES:
+                continue
+            node = int(node_text)
+            now = _VALUES[measure](self._newest_reading(node))
+            if now is None:
+                continue
+            change = Measured(measure, node, before, now)
+            if node in involved_nodes or _size(change) >= log2(_LEAST_RATIO_OF_OTHERS):
+                yield change
 
     def _leadership_changes(self, record: Record, now_ms: int) -> Iterator[Measured]:
+        baseline = record.baseline
         elections = self._elections_before(now_ms)
-        yield Measured(ELECTIONS, None, record.baseline.get(ELECTIONS, elections), elections)
-        if record.absences and SHARDS_LED not in record.baseline:
-            record.baseline.update(self._led_before(record.from_ms, {each.node for each in record.absences}))
-        if record.baseline.get(SHARDS_LED):
-            for node in sorted({leader for absence in record.absences for leader in absence.new_leaders.values()}):
-                before = record.baseline.get(f"{SHARDS_LED}/{node}", 0)
-                yield Measured(SHARDS_LED, node, before, self._cluster.statuses.shards_by_leader[node])
+        yield Measured(ELECTIONS, node=None, before=baseline.get(ELECTIONS, elections), now=elections)
 
-    def _led_before(self, from_ms: int, away: set[int]) -> dict[str, int]:
-        """Return how many shards each node led before an instant, and all together; that is 0 if it is not known.
+        # This part of the baseline depends on the absences, which can join the incident later.
+        if record.absences and SHARDS_LED not in baseline:
+            away_nodes = {absence.node for absence in record.absences}
+            baseline.update(self._shards_led_before(record.from_ms, away_nodes))
+        if baseline.get(SHARDS_LED):
+            new_leaders = {leader for absence in record.absences for leader in absence.new_leaders.values()}
+            for node in sorted(new_leaders):
+                before = baseline.get(f"{SHARDS_LED}/{node}", 0)
+                yield Measured(SHARDS_LED, node, before, now=self._cluster.statuses.shards_by_leader[node])
 
-        A shard without a leader counts for its last one. So does one that has just replaced a node of ``away``.
-        """
-        statuses = self._cluster.statuses
-        if any(each.changed_ms >= from_ms for each in statuses.stored_statuses()[0]):
-            return {SHARDS_LED: 0}
-        shards = [each for each in statuses.at(from_ms - 1) if isinstance(each, ShardStatus)]
-        led = Counter(
-            each.last_leader
-            if each.leader is None or (each.last_leader in away and each.since_ms >= from_ms - NOTICED_MS)
-            else each.leader
-            for each in shards
-        )
-        del led[None]
-        return {SHARDS_LED: led.total()} | {f"{SHARDS_LED}/{node}": count for node, count in led.items()}
+    def _newest_reading(self, node: int) -> StorageReading:
+        """Return what a node has reported in the last ``_STEP_S`` seconds."""
+        now_s = self._cluster.time.second
+        if now_s != self._newest_s:
+            self._newest_s = now_s
+            self._newest_readings.clear()
+        if node not in self._newest_readings:
+            self._newest_readings[node] = _merge(self._read(node, now_s - _STEP_S, now_s, step_s=1))
+        return self._newest_readings[node]
 
-    def _newest_value(self, measure: str, node: int) -> int | None:
-        """Return the value of the last seconds; ``None`` if there is none."""
-        second = self._cluster.time.second
-        if second != self._newest_s:
-            self._newest_s = second
-            self._newest.clear()
-        if node not in self._newest:
-            self._newest[node] = self._merged(node, second - _STEP_S, second)
-        return _VALUES[measure](self._newest[node])
-
-    def _merged(self, node: int, from_s: int, to_s: int) -> StorageReading:
-        reading, known = StorageReading(), self._timeline.nodes.get(node)
-        for _, record in known.readings.read(from_s, to_s, 1) if known else ():
-            reading.add_packed(record)
-        return reading
-
-    def _read_steps(self, node: int, from_s: int, to_s: int) -> Iterator[StorageReading]:
-        """Yield a reading for each step that has one."""
-        known = self._timeline.nodes.get(node)
-        records = known.readings.read(from_s, to_s, _STEP_S) if known else ()
-        for _, group in groupby(records, key=lambda each: each[0] // _STEP_S):
-            reading = StorageReading()
-            for _, record in group:
-                reading.add_packed(record)
-            yield reading
+    def _read(self, node: int, from_s: int, to_s: int, step_s: int) -> Iterable[_PackedReading]:
+        node_timeline = self._timeline.nodes.get(node)
+        if node_timeline is None:
+            return ()
+        return node_timeline.readings.read(from_s, to_s, step_s)
 
 
-def larger_changes(changes: Sequence[Measured]) -> list[Measured]:
-    """Return the largest changes, at most one for each measure and node."""
-    found: dict[tuple[str, int | None], Measured] = {}
-    for each in sorted(changes, key=_size, reverse=True):
-        if _size(each) >= log2(_LEAST_RATIO):
-            found.setdefault((each.measure, each.node), each)
-    return list(found.values())[:MAX_CHANGES]
+def largest_changes(changes: Sequence[Measured]) -> list[Measured]:
+    """Return the largest changes, at most one for each measure and node. Small ones are left out."""
+    largest: dict[tuple[str, int | None], Measured] = {}
+    for change in sorted(changes, key=_size, reverse=True):
+        if _size(change) >= log2(_LEAST_RATIO):
+            largest.setdefault((change.measure, change.node), change)
+    return list(largest.values())[:MAX_CHANGES]
 
 
 def current_changes(changes: Iterable[Measured], cluster: Cluster) -> list[Measured]:
     """Return the changes with the present numbers of led shards, which clients show beside other counts."""
-    led = cluster.statuses.shards_by_leader
-    return larger_changes(
-        [replace(each, now=led[each.node]) if each.measure == SHARDS_LED else each for each in changes]
-    )
+    current = []
+    for change in changes:
+        if change.measure == SHARDS_LED:
+            current.append(replace(change, now=cluster.statuses.shards_by_leader[change.node]))
+        else:
+            current.append(change)
+    return largest_changes(current)
 
 
 def describe_change(measured: Measured, labels: Labels) -> Change:
     """Return a change as clients receive it."""
-    node = "" if measured.node is None else labels[measured.node]
-    text = _TEXTS[measured.measure].format(node=node, before=measured.before, now=measured.now)
+    label = "" if measured.node is None else labels[measured.node]
+    text = _TEMPLATES[measured.measure].format(node=label, before=measured.before, now=measured.now)
     return Change(measured.measure, measured.node, measured.before, measured.now, text)
 
 
 def _size(change: Measured) -> float:
+    """Return how often the value has doubled or halved."""
     noise = _NOISE[change.measure]
     return abs(log2((change.now + noise) / (change.before + noise)))
 
 
+# Readings of the timeline.
+
+
+def _step_of(packed: _PackedReading) -> int:
+    second, _ = packed
+    return second // _STEP_S
+
+
+def _merge(packed_readings: Iterable[_PackedReading]) -> StorageReading:
+    reading = StorageReading()
+    for _, record in packed_readings:
+        reading.add_packed(record)
+    return reading
+
+
 def _fsync_p99_ms(reading: StorageReading) -> int | None:
-    return reading.percentiles(99)[0] if reading.bins else None
+    if not reading.bins:
+        return None
+    return reading.percentiles(99)[0]
 
 
 def _pressure_percent(reading: StorageReading) -> int | None:
-    return None if reading.pressure is None else round(min(max(0, reading.pressure), 10) * 100)
+    if reading.pressure is None:
+        return None
+    pressure = min(max(0, reading.pressure), _MAX_PRESSURE)
+    return round(pressure * 100)
 
 
 def _successes_per_s(reading: StorageReading) -> int | None:
-    return round(reading.requests.per_second(reading.requests.succeeded)) if reading.requests else None
+    requests = reading.requests
+    if not requests:
+        return None
+    return round(requests.per_second(requests.succeeded))
 
 
 def _failed_percent(reading: StorageReading) -> int | None:
     requests = reading.requests
-    return round(100 * requests.failed / requests.answered) if requests and requests.answered else None
+    if not requests or not requests.answered:
+        return None
+    return round(100 * requests.failed / requests.answered)
 
 
 def _request_mean_ms(reading: StorageReading) -> int | None:
-    mean_ms = reading.requests.mean_ms if reading.requests else None
-    return None if mean_ms is None else round(mean_ms)
+    requests = reading.requests
+    if not requests or requests.mean_ms is None:
+        return None
+    return round(requests.mean_ms)
 
 
 _VALUES: Mapping[str, Callable[[StorageReading], int | None]] = {
@@ -231,4 +298,4 @@ _VALUES: Mapping[str, Callable[[StorageReading], int | None]] = {
     FAILURES: _failed_percent,
     LATENCY: _request_mean_ms,
 }
-"""How each measure is computed from a reading."""
+"""How each measure of the storage is computed from a reading; ``None`` if the node has not reported it."""

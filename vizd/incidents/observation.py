@@ -1,14 +1,18 @@
 """What the daemon knew about the nodes during an incident: their versions, and the times in which it lacked events.
 
-An incident can last longer than the log keeps its coverage, so these times are kept here until the incident ends.
+Such a time is called a blind spot. An incident can last longer than the log keeps its coverage, so the blind spots are
+kept here until the incident ends. Its report lists them.
 """
 
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator, Sequence
+from typing import NamedTuple
 
 import msgspec
+from msgspec.structs import replace
 
 from vizd.eventlog.window import CLOSED, FORGOTTEN, INTERRUPTED, SILENT, Window
 from vizd.incidents.incident import NodeVersion, Observation, Unseen
+from vizd.incidents.record import earliest
 from vizd.insight.fold import Insight
 from vizd.verdicts.cluster import Cluster
 from vizd.verdicts.status import ENDED, NEVER_OPENED, TALKING, NodeStatus
@@ -16,20 +20,24 @@ from vizd.verdicts.status import ENDED, NEVER_OPENED, TALKING, NodeStatus
 __all__ = ["Observed", "Observer"]
 
 _LOST = "lost"
-_TEXTS = {
+_TEMPLATES = {
     CLOSED: "{node} had closed [its stream|their streams]",
     SILENT: "{node} sent no data",
     INTERRUPTED: "the daemon was stopped, or had ended the [stream|streams] of {node}",
     ENDED: "{node} had no [stream|streams]",
     NEVER_OPENED: "{node} had never published",
 }
-"""By the ``stream`` of a node."""
+"""Why events of a node are missing, by its ``stream``."""
 _MAX_ENDED = 2_000
 """The number of blind spots that have ended: two for each of 1,000 nodes. Beyond it the oldest are dropped."""
 _KEPT_MS = 600_000
-"""A blind spot is kept this long after its end, since a problem is detected some time after it began."""
+"""A blind spot is kept this long after its end, since a problem is detected some time after it started."""
 _TOGETHER_MS = 2_000
 """Blind spots of one kind whose times differ by less are described together. Losses within it are one blind spot."""
+_JUST_BEFORE_MS = 10_000
+"""If the log is only this much older than an incident, the problem may be older than the log."""
+_MAX_EVENTS = 2**64 - 1
+"""The largest number that MessagePack can store. A node can claim to have lost any number of events."""
 _MAX_VERSIONS = 4
 """The number of versions of one node that are kept: an upgrade and its rollback need three."""
 _MAX_ROWS = 20
@@ -37,7 +45,12 @@ _MAX_ROWS = 20
 
 
 class _BlindSpot(msgspec.Struct, array_like=True):
-    """A time in which events of a node are missing. :ivar kind: ``_LOST``, or a key of ``_TEXTS``."""
+    """A time in which events of a node are missing.
+
+    :ivar kind: ``_LOST``, or a key of ``_TEMPLATES``.
+    :ivar to_ms: ``None`` while it lasts.
+    :ivar events: for ``_LOST``, their number.
+    """
 
     kind: str
     node: int
@@ -45,12 +58,33 @@ class _BlindSpot(msgspec.Struct, array_like=True):
     to_ms: int | None = None
     events: int = 0
 
+    @property
+    def end_ms(self) -> int:
+        """``to_ms``; 0 while it lasts."""
+        return self.to_ms or 0
+
+    def is_together_with(self, other: "_BlindSpot") -> bool:
+        """Return whether both have the same kind and nearly the same times."""
+        start_together = abs(self.from_ms - other.from_ms) < _TOGETHER_MS
+        end_together = abs(self.end_ms - other.end_ms) < _TOGETHER_MS
+        return self.kind == other.kind and start_together and end_together
+
+
+class _VersionRun(NamedTuple):
+    """A version of a node, and when the node first connected with it."""
+
+    since_ms: int
+    version: str
+
+
+_NOT_REPORTED = [_VersionRun(0, "")]
+
 
 class Observed(msgspec.Struct, array_like=True):
     """The state of an ``Observer``.
 
-    :ivar first_ms: when the log began; 0 if this is not known.
-    :ivar versions: by node, each version with the time at which it first connected.
+    :ivar first_ms: when the log started; 0 if this is not known.
+    :ivar versions: by node, in order.
     :ivar lasting: the nodes that send no data now.
     :ivar losses: the newest loss of each node, while it can continue.
     :ivar ended: all other blind spots, about in the order of their ends.
@@ -58,7 +92,7 @@ class Observed(msgspec.Struct, array_like=True):
     """
 
     first_ms: int = 0
-    versions: dict[int, list[tuple[int, str]]] = {}
+    versions: dict[int, list[_VersionRun]] = {}
     lasting: dict[int, _BlindSpot] = {}
     losses: dict[int, _BlindSpot] = {}
     ended: list[_BlindSpot] = []
@@ -73,103 +107,144 @@ class Observer:
         self._insight = insight
         self._cluster = cluster
 
+    # Recording.
+
     def fold(self, window: Window) -> None:
         """Process the next window of the log."""
-        state = self.state
         if window.seq == 1:
-            state.first_ms = window.start_ms
+            self.state.first_ms = window.start_ms
         for mark in window.marks:
             if mark.lost:
-                node = mark.publisher.node
-                loss = state.losses.setdefault(node, _BlindSpot(_LOST, node, window.start_ms))
-                loss.to_ms, loss.events = window.end_ms, min(loss.events + mark.lost, 2**64 - 1)
+                self._add_loss(mark.publisher.node, mark.lost, window)
             if mark.version is not None:
-                known = state.versions.setdefault(mark.publisher.node, [])
-                if not known or known[-1][1] != mark.version:
-                    known[:] = [*known, (window.start_ms, mark.version)][-_MAX_VERSIONS:]
+                self._add_version(mark.publisher.node, mark.version, window.start_ms)
         for status, _ in self._cluster.statuses.of_window:
             if isinstance(status, NodeStatus):
                 self._process_node(status)
 
+    def _add_loss(self, node: int, events: int, window: Window) -> None:
+        loss = self.state.losses.setdefault(node, _BlindSpot(_LOST, node, window.start_ms))
+        loss.to_ms = window.end_ms
+        loss.events = min(loss.events + events, _MAX_EVENTS)
+
+    def _add_version(self, node: int, version: str, at_ms: int) -> None:
+        runs = self.state.versions.setdefault(node, [])
+        if not runs or runs[-1].version != version:
+            runs.append(_VersionRun(at_ms, version))
+            del runs[:-_MAX_VERSIONS]
+
     def _process_node(self, status: NodeStatus) -> None:
-        state, node = self.state, status.node
+        """End the blind spot of a node if its stream has changed, and start the next one unless it sends data."""
+        state = self.state
+        node = status.node
+        # Nothing is missing of a node that is no member any more.
         kind = TALKING if status.state == FORGOTTEN else status.stream
-        before = state.lasting.get(node)
-        if before is not None and before.kind == kind:
-            return
-        if before is not None:
-            before.to_ms = status.changed_ms
+        previous = state.lasting.get(node)
+        if previous is not None:
+            if previous.kind == kind:
+                return
+            previous.to_ms = status.changed_ms
             state.ended.append(state.lasting.pop(node))
-        if kind != TALKING:
-            away_ms = None if before else self._cluster.members[node].away_ms
-            state.lasting[node] = _BlindSpot(kind, node, away_ms or status.changed_ms)
+        if kind == TALKING:
+            return
+        from_ms = status.changed_ms
+        if previous is None:
+            from_ms = self._cluster.members[node].away_ms or from_ms
+        state.lasting[node] = _BlindSpot(kind, node, from_ms)
 
     def drop_old(self, needed_ms: int) -> None:
         """Drop what no incident needs. Call it once a second.
 
-        :param needed_ms: the begin of the oldest open incident, or the current time.
+        :param needed_ms: the start of the oldest open incident, or the current time.
         """
-        state, now_ms, members = self.state, self._cluster.time.now_ms, self._cluster.members
-        for node in [node for node, each in state.losses.items() if (each.to_ms or 0) < now_ms - _TOGETHER_MS]:
-            state.ended.append(state.losses.pop(node))
-        if (count := len(state.ended) - _MAX_ENDED) > 0:
-            state.dropped_ms = max(state.dropped_ms, *(each.to_ms or 0 for each in state.ended[:count]))
-            del state.ended[:count]
-        while state.ended and (state.ended[0].to_ms or 0) < min(needed_ms, now_ms - _KEPT_MS):
+        state = self.state
+        now_ms = self._cluster.time.now_ms
+        for loss in list(state.losses.values()):
+            if loss.end_ms < now_ms - _TOGETHER_MS:
+                state.ended.append(state.losses.pop(loss.node))
+
+        excess = len(state.ended) - _MAX_ENDED
+        if excess > 0:
+            last_dropped_ms = max(spot.end_ms for spot in state.ended[:excess])
+            state.dropped_ms = max(state.dropped_ms, last_dropped_ms)
+            del state.ended[:excess]
+        oldest_ms = min(needed_ms, now_ms - _KEPT_MS)
+        while state.ended and state.ended[0].end_ms < oldest_ms:
             del state.ended[0]
+
+        members = self._cluster.members
         if len(state.versions) > len(members) + len(members.former):
-            state.versions = {n: each for n, each in state.versions.items() if n in members or n in members.former}
+            state.versions = {
+                node: runs for node, runs in state.versions.items() if node in members or node in members.former
+            }
+
+    # Describing.
 
     def observation(self, from_ms: int, to_ms: int | None) -> Observation:
         """Return what the daemon knew between two times; ``to_ms`` is ``None`` for the present."""
-        versions, unseen = list(self._versions(from_ms, to_ms)), list(self._unseen(from_ms, to_ms))
+        versions = self._node_versions(from_ms, to_ms)
+        groups = _group_spots(self._spots_between(from_ms, to_ms))
+        has_too_many_rows = len(versions) > _MAX_ROWS or len(groups) > _MAX_ROWS
         first_ms = self.state.first_ms
+        log_began_ms = first_ms if from_ms - first_ms < _JUST_BEFORE_MS else None
         return Observation(
             versions=tuple(versions[:_MAX_ROWS]),
-            unseen=tuple(unseen[:_MAX_ROWS]),
-            is_truncated=max(len(versions), len(unseen)) > _MAX_ROWS or self.state.dropped_ms > from_ms,
+            unseen=tuple(map(self._describe_group, groups[:_MAX_ROWS])),
+            is_truncated=has_too_many_rows or self.state.dropped_ms > from_ms,
             rules_without_data=tuple(self._insight.no_data),
-            log_began_ms=first_ms if from_ms - first_ms < 5 * _TOGETHER_MS else None,
+            log_began_ms=log_began_ms,
             at_ms=self._cluster.time.now_ms,
         )
 
-    def _versions(self, from_ms: int, to_ms: int | None) -> Iterator[NodeVersion]:
-        nodes: dict[tuple[str, ...], list[int]] = {}
+    def _node_versions(self, from_ms: int, to_ms: int | None) -> list[NodeVersion]:
+        """Return the nodes that were members in this time, grouped by the versions that they ran."""
+        members = self._cluster.members
+        nodes_by_versions: dict[tuple[str, ...], list[int]] = {}
         for node in sorted(self._cluster.statuses.nodes.keys() | self.state.versions.keys()):
-            former = self._cluster.members.former.get(node)
-            known = self.state.versions.get(node, [(0, "")])
-            before = [version for at_ms, version in known if at_ms <= from_ms][-1:]
-            during = [version for at_ms, version in known if from_ms < at_ms and (to_ms is None or at_ms <= to_ms)]
-            if (before or during) and (former is None or former.at_ms >= from_ms):
-                nodes.setdefault((*before, *during), []).append(node)
-        for versions, same in nodes.items():
-            yield NodeVersion(self._cluster.members.labels.text(same), versions)
+            former = members.former.get(node)
+            if former is not None and former.at_ms < from_ms:
+                continue
+            versions = _versions_between(self.state.versions.get(node, _NOT_REPORTED), from_ms, to_ms)
+            if versions:
+                nodes_by_versions.setdefault(versions, []).append(node)
+        return [NodeVersion(members.labels.text(nodes), versions) for versions, nodes in nodes_by_versions.items()]
 
-    def _unseen(self, from_ms: int, to_ms: int | None) -> Iterator[Unseen]:
-        state, labels, last_ms = self.state, self._cluster.members.labels, to_ms or self._cluster.time.now_ms
-        groups: list[list[_BlindSpot]] = []
-        spots = [
-            _BlindSpot(each.kind, each.node, max(each.from_ms, from_ms), _earlier(each.to_ms, to_ms), each.events)
-            for each in (*state.ended, *state.losses.values(), *state.lasting.values())
-            if each.from_ms < last_ms and (each.to_ms is None or each.to_ms > from_ms)
-        ]
-        for spot in sorted(spots, key=lambda each: (each.from_ms, each.node)):
-            group = next((each for each in groups if _are_together(each[0], spot)), None)
-            if group is not None:
-                group.append(spot)
-            elif len(groups) <= _MAX_ROWS:
-                groups.append([spot])
-        for group in groups:
-            kind, events = group[0].kind, sum(each.events for each in group)
-            text = _TEXTS.get(kind) or f"{events:,} event{'s' * (events > 1)} of {{node}} had been lost"
-            clause = labels.clause(text, {each.node for each in group})
-            yield Unseen(group[0].from_ms, max(each.to_ms or 0 for each in group) or None, labels.sentence(clause))
+    def _spots_between(self, from_ms: int, to_ms: int | None) -> Iterator[_BlindSpot]:
+        """Yield the parts of the blind spots that are in this time."""
+        state = self.state
+        last_ms = to_ms or self._cluster.time.now_ms
+        for spot in (*state.ended, *state.losses.values(), *state.lasting.values()):
+            if spot.from_ms < last_ms and (spot.to_ms is None or spot.to_ms > from_ms):
+                yield replace(spot, from_ms=max(spot.from_ms, from_ms), to_ms=earliest(spot.to_ms, to_ms))
 
-
-def _earlier(*times_ms: int | None) -> int | None:
-    return min((each for each in times_ms if each is not None), default=None)
+    def _describe_group(self, spots: Sequence[_BlindSpot]) -> Unseen:
+        first = spots[0]
+        if first.kind in _TEMPLATES:
+            template = _TEMPLATES[first.kind]
+        else:
+            count = sum(spot.events for spot in spots)
+            noun = "events" if count > 1 else "event"
+            template = f"{count:,} {noun} of {{node}} had been lost"
+        labels = self._cluster.members.labels
+        clause = labels.clause(template, {spot.node for spot in spots})
+        to_ms = max(spot.end_ms for spot in spots) or None
+        return Unseen(first.from_ms, to_ms, labels.sentence(clause))
 
 
-def _are_together(one: _BlindSpot, other: _BlindSpot) -> bool:
-    differences = (one.from_ms - other.from_ms, (one.to_ms or 0) - (other.to_ms or 0))
-    return one.kind == other.kind and all(abs(each) < _TOGETHER_MS for each in differences)
+def _versions_between(runs: Sequence[_VersionRun], from_ms: int, to_ms: int | None) -> tuple[str, ...]:
+    """Return the version that a node ran at ``from_ms``, and those that followed until ``to_ms``."""
+    before = [run.version for run in runs if run.since_ms <= from_ms]
+    during = [run.version for run in runs if from_ms < run.since_ms and (to_ms is None or run.since_ms <= to_ms)]
+    return (*before[-1:], *during)
+
+
+def _group_spots(spots: Iterable[_BlindSpot]) -> list[list[_BlindSpot]]:
+    """Return the first groups of spots that are described together. One more than ``_MAX_ROWS`` shows an excess."""
+    groups: list[list[_BlindSpot]] = []
+    for spot in sorted(spots, key=lambda spot: (spot.from_ms, spot.node)):
+        group = next((group for group in groups if group[0].is_together_with(spot)), None)
+        if group is not None:
+            group.append(spot)
+        elif len(groups) <= _MAX_ROWS:
+            groups.append([spot])
+    return groups

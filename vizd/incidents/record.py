@@ -1,6 +1,11 @@
-"""What is stored about an open incident: its subjects and their times. What holds now comes from the verdicts."""
+"""What is stored about an open incident: its problems, their subjects and their times.
 
-from collections.abc import Iterable
+A record has no sentences. These are made from it and from the current verdicts, by ``describe``. Keyframes store the
+structs of this module as arrays, so a new field must be the last one, and needs a default.
+"""
+
+from collections.abc import Iterable, Sequence
+from typing import NamedTuple
 
 import msgspec
 
@@ -23,17 +28,22 @@ __all__ = [
     "Span",
     "case_key_of",
     "cause_of",
+    "earliest",
+    "group_by_rule",
     "join_spans",
+    "nodes_of",
     "overlap",
+    "shards_of",
+    "start_of",
     "worst",
 ]
 
 CRITICAL = SEVERITIES[0]
 RULES_BY_NAME = {rule.name: rule for rule in RULES}
-CAUSES = tuple(rule.name for rule in sorted(RULES, key=lambda each: each.precedence))
+CAUSES = tuple(rule.name for rule in sorted(RULES, key=lambda rule: rule.precedence))
 """All rules. A problem explains those that follow it in this order."""
 Span = tuple[int, int | None]
-"""A begin, and an end; ``None`` while it lasts."""
+"""A start and an end. The end is ``None`` while the span lasts."""
 _MAX_ENDED = 25_000
 """The number of problems that have ended, and of absences: two for each of ten times the default number of shards."""
 _MAX_SPANS = 100
@@ -77,18 +87,37 @@ class Problem(msgspec.Struct, array_like=True, eq=False):
         """Its rule."""
         return RULES_BY_NAME[self.rule]
 
+    @property
+    def span(self) -> Span:
+        """Its start and its end."""
+        return self.from_ms, self.to_ms
+
+    @property
+    def harms_writes_of_node(self) -> bool:
+        """Whether its node stores no writes, or writes to the shards of this node fail."""
+        return self.traits.stops_node or self.traits.fails_writes
+
     @classmethod
     def of_case(cls, rule: Rule, case: Case) -> "Problem":
         """Return the problem of a case."""
-        # The first of two leaders may have led for hours.
+        # The evidence of a loss of data can be much older: the first of two leaders may have led for hours.
         from_ms = case.seen_ms if rule.may_lose_data else case.since_ms
-        positions = [each for each in (*case.first, *case.last) if (each.end_ms or 0) >= from_ms] or [START]
-        node, shard = case.subject.get("node"), case.subject.get("shard")
-        return cls(rule.name, case.key, node, shard, from_ms, positions[0], case.finding_id, case.values)
+        positions = (position for position in (*case.first, *case.last) if (position.end_ms or 0) >= from_ms)
+        return cls(
+            rule=rule.name,
+            key=case.key,
+            node=case.subject.get("node"),
+            shard=case.subject.get("shard"),
+            from_ms=from_ms,
+            position=next(positions, START),
+            finding=case.finding_id,
+            values=case.values,
+        )
 
     @classmethod
     def of_finding(cls, finding: Finding) -> "Problem":
         """Return the problem of a finding, as far as the finding shows it."""
+        to_ms = None if finding.open else finding.last_ms
         return cls(
             rule=finding.rule,
             key=case_key_of(finding.id),
@@ -97,7 +126,7 @@ class Problem(msgspec.Struct, array_like=True, eq=False):
             from_ms=finding.first_ms,
             position=finding.positions[0],
             finding=finding.id,
-            to_ms=None if finding.open else finding.last_ms,
+            to_ms=to_ms,
         )
 
 
@@ -110,6 +139,37 @@ class Measured(msgspec.Struct, array_like=True, frozen=True):
     now: float
 
 
+class Stopwatch(NamedTuple):
+    """Adds up the times in which at least one shard has some problem.
+
+    :ivar total_ms: the time before ``running_since_ms``.
+    :ivar running_since_ms: ``None`` if it does not run.
+    :ivar paused_ms: when it last stopped running.
+    """
+
+    total_ms: int
+    running_since_ms: int | None
+    paused_ms: int
+
+    def follow(self, problems: Sequence[Problem], now_ms: int) -> "Stopwatch":
+        """Return it after a change. It runs while there are problems."""
+        if problems and self.running_since_ms is None:
+            # A new problem is found some time after its start. An older one has lasted through another verdict.
+            starts_ms = (problem.from_ms for problem in problems if problem.from_ms >= self.paused_ms)
+            return self._replace(running_since_ms=min(starts_ms, default=now_ms))
+        if not problems and self.running_since_ms is not None:
+            total_ms = self.total_ms + now_ms - self.running_since_ms
+            return Stopwatch(total_ms, running_since_ms=None, paused_ms=now_ms)
+        return self
+
+    def including(self, other: "Stopwatch") -> "Stopwatch":
+        """Return it after a merge of two incidents. Their times may overlap, so the longer one counts."""
+        return self._replace(
+            total_ms=max(self.total_ms, other.total_ms),
+            running_since_ms=earliest(self.running_since_ms, other.running_since_ms),
+        )
+
+
 class Record(msgspec.Struct, array_like=True, eq=False):
     """An open incident.
 
@@ -119,9 +179,7 @@ class Record(msgspec.Struct, array_like=True, eq=False):
     :ivar quiet_ms: since when no problem of this severity lasts; ``None`` while one does.
     :ivar dropped: the number of problems and absences that are not kept any more.
     :ivar stopped_shards: all shards that have taken no writes in it.
-    :ivar no_writes_ms: the time in which at least one of them took none, without the time since ``stopped_ms``.
-    :ivar stopped_ms: since when one of them takes none; ``None`` if all may take writes.
-    :ivar resumed_ms: when ``stopped_ms`` last ended.
+    :ivar no_writes_ms: with ``stopped_ms`` and ``resumed_ms``, the stored form of ``time_stopped``.
     :ivar baseline: the measurements of the minute before the incident, by measure and node.
     :ivar measured: the largest changes now.
     :ivar peaks: the largest changes since the incident began.
@@ -130,8 +188,8 @@ class Record(msgspec.Struct, array_like=True, eq=False):
     :ivar earlier_ms: these describe all that happened until this time.
     :ivar shown_ms: when its newest version was made; 0 if the next one must not wait.
     :ivar changed_ms: when it last changed; ``None`` if its newest version has this change.
-    :ivar risk_shards: all shards that have been at risk in it; ``unknown_ms``, ``at_risk_ms`` and ``risk_resumed_ms``
-        are for them what ``no_writes_ms``, ``stopped_ms`` and ``resumed_ms`` are for ``stopped_shards``.
+    :ivar risk_shards: all shards that have been at risk in it.
+    :ivar unknown_ms: with ``at_risk_ms`` and ``risk_resumed_ms``, the stored form of ``time_at_risk``.
     :ivar outages: the times in which shards took no writes or were at risk, in order.
     :ivar links: the broken links of its partitioned nodes now, and since when they are the same.
     :ivar longest_links: those that were the same for the longest time before, and that time in milliseconds.
@@ -166,9 +224,27 @@ class Record(msgspec.Struct, array_like=True, eq=False):
     longest_links: tuple[frozenset[Link], int] = (frozenset(), 0)
 
     @property
+    def time_stopped(self) -> Stopwatch:
+        """The time in which at least one of ``stopped_shards`` took no writes."""
+        return Stopwatch(self.no_writes_ms, self.stopped_ms, self.resumed_ms)
+
+    @time_stopped.setter
+    def time_stopped(self, stopwatch: Stopwatch) -> None:
+        self.no_writes_ms, self.stopped_ms, self.resumed_ms = stopwatch
+
+    @property
+    def time_at_risk(self) -> Stopwatch:
+        """The time in which at least one of ``risk_shards`` was at risk."""
+        return Stopwatch(self.unknown_ms, self.at_risk_ms, self.risk_resumed_ms)
+
+    @time_at_risk.setter
+    def time_at_risk(self, stopwatch: Stopwatch) -> None:
+        self.unknown_ms, self.at_risk_ms, self.risk_resumed_ms = stopwatch
+
+    @property
     def lasting(self) -> list[Problem]:
         """The problems that last."""
-        return [each for each in self.problems if each.to_ms is None]
+        return [problem for problem in self.problems if problem.to_ms is None]
 
     @property
     def lasting_rules(self) -> list[str]:
@@ -179,12 +255,16 @@ class Record(msgspec.Struct, array_like=True, eq=False):
     def has_worst_problem(self) -> bool:
         """Whether a problem lasts that keeps it open. Lesser ones do not keep a critical incident open."""
         lasting_rules = self.lasting_rules
-        return bool(lasting_rules) and (self.severity != CRITICAL or worst(lasting_rules) == CRITICAL)
+        if not lasting_rules:
+            return False
+        return self.severity != CRITICAL or worst(lasting_rules) == CRITICAL
 
     def add_problem(self, problem: Problem) -> None:
         """Add a problem, which may have ended."""
         self.problems.append(problem)
-        self.rules[problem.rule] = self.rules.get(problem.rule, 0) + (problem.to_ms is None)
+        self.rules.setdefault(problem.rule, 0)
+        if problem.to_ms is None:
+            self.rules[problem.rule] += 1
         self.from_ms = min(self.from_ms, problem.from_ms)
         self.severity = worst(self.rules)
         if problem.traits.is_outage and problem.shard is not None:
@@ -201,11 +281,18 @@ class Record(msgspec.Struct, array_like=True, eq=False):
 
     def update_links(self, links: frozenset[Link], now_ms: int) -> None:
         """Note the broken links. Gossip adds wrong ones for moments, so the past is described by those that lasted."""
-        known, since_ms = self.links
-        if links != known:
-            if known and now_ms - since_ms > self.longest_links[1]:
-                self.longest_links = known, now_ms - since_ms
-            self.links = links, now_ms
+        previous_links, since_ms = self.links
+        if links == previous_links:
+            return
+        lasted_ms = now_ms - since_ms
+        if previous_links:
+            self._keep_if_longest(previous_links, lasted_ms)
+        self.links = (links, now_ms)
+
+    def _keep_if_longest(self, links: frozenset[Link], lasted_ms: int) -> None:
+        _, longest_ms = self.longest_links
+        if lasted_ms > longest_ms:
+            self.longest_links = (links, lasted_ms)
 
     def add_absence(self, absence: Absence) -> None:
         """Add an absence that belongs to no incident."""
@@ -219,37 +306,50 @@ class Record(msgspec.Struct, array_like=True, eq=False):
             self.add_problem(problem)
         for absence in other.absences:
             self.add_absence(absence)
+        # The other one may have rules whose problems it has dropped.
         self.rules = dict.fromkeys(other.rules, 0) | self.rules
-        self.from_ms, self.dropped = min(self.from_ms, other.from_ms), self.dropped + other.dropped
+        self.from_ms = min(self.from_ms, other.from_ms)
+        self.dropped += other.dropped
         self.earlier_steps += other.earlier_steps
         self.earlier_ms = max(self.earlier_ms, other.earlier_ms)
         self.stopped_shards |= other.stopped_shards
-        self.no_writes_ms = max(self.no_writes_ms, other.no_writes_ms)
-        self.stopped_ms = min((each for each in (self.stopped_ms, other.stopped_ms) if each is not None), default=None)
+        self.time_stopped = self.time_stopped.including(other.time_stopped)
         self.risk_shards |= other.risk_shards
-        self.unknown_ms = max(self.unknown_ms, other.unknown_ms)
-        self.at_risk_ms = min((each for each in (self.at_risk_ms, other.at_risk_ms) if each is not None), default=None)
+        self.time_at_risk = self.time_at_risk.including(other.time_at_risk)
         self.outages = join_spans([*self.outages, *other.outages])
-        self.longest_links = max(self.longest_links, other.longest_links, key=lambda each: each[1])
-        self.shown_ms = 0  # Its next version is not delayed, because the other one ends now.
+        self._keep_if_longest(*other.longest_links)
+        # Its next version is not delayed, because the other one ends now.
+        self.shown_ms = 0
 
     def drop_old(self, now_ms: int) -> None:
         """Drop problems and absences that ended long ago, or are too many. Call it only while a problem lasts."""
-        count = len(self.problems) + len(self.absences)
-        ends_ms = [each.to_ms for each in self.problems if each.to_ms is not None]
-        ends_ms += [each.end.at_ms for each in self.absences if each.end]
-        too_many_before_ms = sorted(ends_ms)[-_MAX_ENDED - 1] + 1 if len(ends_ms) > _MAX_ENDED else 0
+        first_kept_end_ms = self._first_end_within_limit_ms()
 
-        def is_kept(from_ms: int, to_ms: int | None) -> bool:
+        def is_kept(span: Span) -> bool:
+            _, to_ms = span
             if to_ms is None:
                 return True
-            if to_ms < too_many_before_ms:
+            if to_ms < first_kept_end_ms:
                 return False
-            return to_ms >= now_ms - _KEPT_MS or any(overlap((from_ms, to_ms), each) for each in self.outages)
+            return to_ms >= now_ms - _KEPT_MS or any(overlap(span, outage) for outage in self.outages)
 
-        self.problems = [each for each in self.problems if is_kept(each.from_ms, each.to_ms)]
-        self.absences = [each for each in self.absences if is_kept(*each.span)]
-        self.dropped += count - len(self.problems) - len(self.absences)
+        count_before = len(self.problems) + len(self.absences)
+        self.problems = [problem for problem in self.problems if is_kept(problem.span)]
+        self.absences = [absence for absence in self.absences if is_kept(absence.span)]
+        self.dropped += count_before - len(self.problems) - len(self.absences)
+
+    def _first_end_within_limit_ms(self) -> int:
+        """Return the time from which on at most ``_MAX_ENDED`` problems and absences have ended."""
+        ends_ms = [problem.to_ms for problem in self.problems if problem.to_ms is not None]
+        ends_ms += [absence.end.at_ms for absence in self.absences if absence.end]
+        excess = len(ends_ms) - _MAX_ENDED
+        if excess <= 0:
+            return 0
+        last_dropped_ms = sorted(ends_ms)[excess - 1]
+        return last_dropped_ms + 1
+
+
+# Problems and rules.
 
 
 def case_key_of(finding_id: str) -> str:
@@ -259,29 +359,74 @@ def case_key_of(finding_id: str) -> str:
     return key
 
 
+def nodes_of(problems: Iterable[Problem]) -> set[int]:
+    """Return the nodes that some problems are about."""
+    return {problem.node for problem in problems if problem.node is not None}
+
+
+def shards_of(problems: Iterable[Problem]) -> set[int]:
+    """Return the shards that some problems are about."""
+    return {problem.shard for problem in problems if problem.shard is not None}
+
+
+def start_of(problems: Iterable[Problem]) -> int:
+    """Return when the first of some problems started."""
+    return min(problem.from_ms for problem in problems)
+
+
+def cause_of(problems: Iterable[Problem]) -> str:
+    """Return the name of the rule whose problems explain all others."""
+    return min((problem.rule for problem in problems), key=CAUSES.index)
+
+
+def group_by_rule(problems: Iterable[Problem]) -> list[tuple[type[Rule], list[Problem]]]:
+    """Return each rule that has problems, with these; in the order of ``CAUSES``."""
+    by_name: dict[str, list[Problem]] = {}
+    for problem in problems:
+        by_name.setdefault(problem.rule, []).append(problem)
+    return [(RULES_BY_NAME[name], by_name[name]) for name in sorted(by_name, key=CAUSES.index)]
+
+
+def worst(rules: Iterable[str]) -> str:
+    """Return the worst severity of the rules with these names."""
+    return min((RULES_BY_NAME[name].severity for name in rules), key=SEVERITIES.index)
+
+
+# Times and spans.
+
+
+def earliest(*times_ms: int | None) -> int | None:
+    """Return the earliest time that is not ``None``; ``None`` if there is none."""
+    return min((time_ms for time_ms in times_ms if time_ms is not None), default=None)
+
+
 def overlap(one: Span, other: Span) -> bool:
     """Return whether two spans have an instant in common."""
-    return (one[1] is None or other[0] <= one[1]) and (other[1] is None or one[0] <= other[1])
+    one_from_ms, one_to_ms = one
+    other_from_ms, other_to_ms = other
+    if one_to_ms is not None and one_to_ms < other_from_ms:
+        return False
+    return other_to_ms is None or one_from_ms <= other_to_ms
 
 
 def join_spans(spans: Iterable[Span]) -> list[Span]:
     """Return at most ``_MAX_SPANS`` spans that cover these and do not overlap, in order."""
     joined: list[Span] = []
-    for span in sorted(spans, key=lambda each: each[0]):
+    for span in sorted(spans, key=lambda span: span[0]):
         if joined and overlap(joined[-1], span):
-            from_ms, to_ms = joined.pop()
-            span = from_ms, None if to_ms is None or span[1] is None else max(to_ms, span[1])
-        joined.append(span)
-    if (excess := len(joined) - _MAX_SPANS) > 0:
-        joined[: excess + 1] = [(joined[0][0], joined[excess][1])]
+            joined[-1] = _cover(joined[-1], span)
+        else:
+            joined.append(span)
+    excess = len(joined) - _MAX_SPANS
+    if excess > 0:
+        joined[: excess + 1] = [_cover(joined[0], joined[excess])]
     return joined
 
 
-def cause_of(rules: Iterable[str]) -> str:
-    """Return the rule that explains all others."""
-    return min(rules, key=CAUSES.index)
-
-
-def worst(rules: Iterable[str]) -> str:
-    """Return the worst severity of these rules."""
-    return min((RULES_BY_NAME[each].severity for each in rules), key=SEVERITIES.index)
+def _cover(earlier: Span, later: Span) -> Span:
+    """Return the shortest span that covers both."""
+    from_ms, earlier_to_ms = earlier
+    _, later_to_ms = later
+    if earlier_to_ms is None or later_to_ms is None:
+        return from_ms, None
+    return from_ms, max(earlier_to_ms, later_to_ms)

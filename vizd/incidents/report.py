@@ -9,39 +9,47 @@ from collections.abc import Iterable, Iterator, Sequence
 from datetime import UTC, datetime
 
 from vizd.incidents.impact import impact_sentences
-from vizd.incidents.incident import Incident, Observation
+from vizd.incidents.incident import Advice, Incident, NodeVersion, Observation, Unseen
 from vizd.verdicts.phrases import duration_text, joined
 
 __all__ = ["iso_time", "report"]
 
 _LETTERS = r"(?:[^\W_]|[\u2068\u2069])+"
-_PLAIN_WORD = re.compile(rf"\(?(?:{_LETTERS}(?:[-'/…]{_LETTERS})*|[0-9]+(?:[.,:][0-9]+)*|[%→])")
+"""Letters and digits, and the characters that isolate a name which is written from right to left."""
+_WORD = rf"{_LETTERS}(?:[-'/…]{_LETTERS})*"
+_NUMBER = r"[0-9]+(?:[.,:][0-9]+)*"
+_PLAIN_WORD = re.compile(rf"\(?(?:{_WORD}|{_NUMBER}|[%→])")
+"""Matches what means nothing special in Markdown."""
 _MAX_SHARDS = 32
-"""The number of shards that are listed."""
+"""The number of shards that are listed. The others are counted."""
+_NOT_RECORDED = "Not recorded."
 
 
 def report(incident: Incident, cluster_name: str | None = None) -> str:
     """Return the report."""
-    cluster = [f"Cluster: {_code(cluster_name)}"] if cluster_name else []
-    blocks = [f"# {_text(incident.title)}", _text(incident.rest), _list([*cluster, *_facts(incident)])]
+    blocks = [f"# {_text(incident.title)}"]
+    if incident.rest:
+        blocks.append(_text(incident.rest))
+    blocks.append(_list(_facts(incident, cluster_name)))
+    # The details of a merged incident are in the report of the other one.
     if incident.part_of is None:
-        seen = incident.observation
-        for heading, content in (
-            ("Impact", _list(_impact(incident))),
-            ("Steps", _steps(incident)),
-            ("What changed", _list(_text(each.text) for each in incident.changes) or "No measurement changed much."),
-            (
-                "What to do",
-                _list(f"{_text(each.text)} {each.command and _code(each.command)}".strip() for each in incident.advice),
-            ),
-            ("Versions", (seen and _list(_versions(seen))) or "Not recorded."),
-            ("What the daemon could not see", _unseen(seen) if seen else "Not recorded."),
-        ):
-            blocks += [f"## {heading}", content] if content else []
-    return "\n\n".join(filter(None, blocks)) + "\n"
+        for heading, content in _sections(incident).items():
+            if content:
+                blocks += [f"## {heading}", content]
+    return "\n\n".join(blocks) + "\n"
 
 
-def _facts(incident: Incident) -> Iterator[str]:
+def iso_time(at_ms: int) -> str:
+    """Return a time as ``2026-01-31T12:00:00Z``."""
+    return f"{_datetime(at_ms):%Y-%m-%dT%H:%M:%SZ}"
+
+
+# The sections.
+
+
+def _facts(incident: Incident, cluster_name: str | None) -> Iterator[str]:
+    if cluster_name:
+        yield f"Cluster: {_code(cluster_name)}"
     yield f"Incident: {_code(incident.id)}"
     yield f"Severity: {incident.severity}"
     yield f"Cause: {_code(incident.cause)}"
@@ -56,7 +64,25 @@ def _facts(incident: Incident) -> Iterator[str]:
         yield f"Ended: {_time(incident.to_ms)} UTC, after {duration_text(incident.to_ms - incident.from_ms)}"
 
 
-def _impact(incident: Incident) -> Iterator[str]:
+def _sections(incident: Incident) -> dict[str, str]:
+    """Return the content of each section by its heading. It is empty for a section that is left out."""
+    changes = _list(_text(change.text) for change in incident.changes)
+    versions = ""
+    unseen = ""
+    if incident.observation is not None:
+        versions = _list(map(_version_item, incident.observation.versions))
+        unseen = _unseen_section(incident.observation)
+    return {
+        "Impact": _list(_impact_items(incident)),
+        "Steps": _steps_section(incident),
+        "What changed": changes or "No measurement changed much.",
+        "What to do": _list(map(_advice_item, incident.advice)),
+        "Versions": versions or _NOT_RECORDED,
+        "What the daemon could not see": unseen or _NOT_RECORDED,
+    }
+
+
+def _impact_items(incident: Incident) -> Iterator[str]:
     impact = incident.impact
     yield from impact_sentences(impact, _seconds)
     # Shards count for the impact only after some seconds. Until then, the effects below have them.
@@ -64,74 +90,113 @@ def _impact(incident: Incident) -> Iterator[str]:
         yield "No shard is known to have stopped taking writes."
     if impact.may_have_lost_data:
         yield "Acknowledged writes may be lost."
-    yield from (f"Now: {_text(each.text)}" for each in incident.effects)
-    if listed := [str(each) for each in incident.shards[:_MAX_SHARDS]]:
-        more = len(incident.shards) + incident.omitted.get("shards", 0) - len(listed)
-        yield f"Shards involved: {joined([*listed, f'{more:,} more'] if more else listed)}."
+    for effect in incident.effects:
+        yield f"Now: {_text(effect.text)}"
+    if incident.shards:
+        listed = [str(shard) for shard in incident.shards[:_MAX_SHARDS]]
+        unlisted_count = len(incident.shards) + incident.omitted.get("shards", 0) - len(listed)
+        if unlisted_count:
+            listed.append(f"{unlisted_count:,} more")
+        yield f"Shards involved: {joined(listed)}."
 
 
-def _steps(incident: Incident) -> str:
-    rows = [(_time(each.at_ms), _seconds(each.at_ms - incident.from_ms), _text(each.text)) for each in incident.steps]
-    left_out = incident.omitted.get("steps")
-    return _table(("time (UTC)", "after", "step"), rows) + (f"\n\nSteps left out: {left_out:,}." if left_out else "")
+def _steps_section(incident: Incident) -> str:
+    rows = [(_time(step.at_ms), _seconds(step.at_ms - incident.from_ms), _text(step.text)) for step in incident.steps]
+    section = _table(("time (UTC)", "after", "step"), rows)
+    omitted_count = incident.omitted.get("steps")
+    if omitted_count:
+        section += f"\n\nSteps left out: {omitted_count:,}."
+    return section
 
 
-def _versions(seen: Observation) -> Iterator[str]:
-    for each in seen.versions:
-        yield f"{_text(each.nodes)}: " + ", then ".join(_code(one) if one else "not reported" for one in each.versions)
+def _advice_item(advice: Advice) -> str:
+    if advice.command:
+        return f"{_text(advice.text)} {_code(advice.command)}"
+    return _text(advice.text)
 
 
-def _unseen(seen: Observation) -> str:
-    rows = [(_time(each.from_ms), _time(each.to_ms) if each.to_ms else "", _text(each.text)) for each in seen.unseen]
-    blocks = [
-        _table(("from (UTC)", "to", "events are missing because"), rows)
-        if rows
-        else "No events are known to be missing."
-    ]
-    if seen.is_truncated:
+def _version_item(node_version: NodeVersion) -> str:
+    versions = ", then ".join(map(_version_text, node_version.versions))
+    return f"{_text(node_version.nodes)}: {versions}"
+
+
+def _version_text(version: str) -> str:
+    return _code(version) if version else "not reported"
+
+
+def _unseen_section(observation: Observation) -> str:
+    if observation.unseen:
+        blocks = [_table(("from (UTC)", "to", "events are missing because"), map(_unseen_row, observation.unseen))]
+    else:
+        blocks = ["No events are known to be missing."]
+    if observation.is_truncated:
         blocks.append("There were more such times, or more versions, than this report lists.")
-    if seen.log_began_ms is not None:
-        blocks.append(f"The log began at {_time(seen.log_began_ms)} UTC, so the problem may be older.")
-    if rules := [_code(each) for each in seen.rules_without_data]:
-        blocks.append(f"Rules that had received no input, and so could find nothing: {', '.join(rules)}.")
+    if observation.log_began_ms is not None:
+        blocks.append(f"The log began at {_time(observation.log_began_ms)} UTC, so the problem may be older.")
+    if observation.rules_without_data:
+        rules = ", ".join(map(_code, observation.rules_without_data))
+        blocks.append(f"Rules that had received no input, and so could find nothing: {rules}.")
     return "\n\n".join(blocks)
 
 
+def _unseen_row(unseen: Unseen) -> list[str]:
+    end = _time(unseen.to_ms) if unseen.to_ms else ""
+    return [_time(unseen.from_ms), end, _text(unseen.text)]
+
+
+# Markdown.
+
+
 def _list(items: Iterable[str]) -> str:
-    return "\n".join(f"- {each}" for each in items)
+    return "\n".join(f"- {item}" for item in items)
 
 
 def _table(columns: Sequence[str], rows: Iterable[Sequence[str]]) -> str:
-    return "\n".join(f"| {' | '.join(row)} |" for row in (columns, ["---"] * len(columns), *rows))
-
-
-def _seconds(duration_ms: int) -> str:
-    """Rounded down, as the durations in sentences."""
-    return f"{duration_ms // 100 / 10:,.1f} s"
-
-
-def _time(at_ms: int) -> str:
-    return f"{datetime.fromtimestamp(at_ms // 1_000, UTC):%Y-%m-%d %H:%M:%S}.{at_ms % 1_000 // 100}"
+    separator = ["---"] * len(columns)
+    return "\n".join(f"| {' | '.join(row)} |" for row in (columns, separator, *rows))
 
 
 def _text(sentences: str) -> str:
-    """Return sentences of the daemon, which contain names of nodes."""
-    words = []
-    for each in sentences.split(" "):
-        word = each.rstrip(".,:;)")
-        words.append(each if not word or _PLAIN_WORD.fullmatch(word) else _code(word) + each[len(word) :])
-    return " ".join(words)
+    """Return sentences of the daemon as Markdown. They contain names of nodes, which can be anything."""
+    return " ".join(map(_safe_word, sentences.split(" ")))
+
+
+def _safe_word(word: str) -> str:
+    stem = word.rstrip(".,:;)")
+    if not stem or _PLAIN_WORD.fullmatch(stem):
+        return word
+    punctuation = word[len(stem) :]
+    return _code(stem) + punctuation
 
 
 def _code(text: str) -> str:
-    """Return any text as code. Characters that could end the code, its line or its cell are written as escapes."""
-    return f"`{''.join(each if each.isprintable() and each not in '`|' else _escape(each) for each in text)}`"
+    """Return any text as code."""
+    escaped = "".join(map(_safe_in_code, text))
+    return f"`{escaped}`"
 
 
-def _escape(character: str) -> str:
-    return f"\\x{ord(character):02x}" if character.isascii() else ascii(character)[1:-1]
+def _safe_in_code(character: str) -> str:
+    """Return a character, or its escape if it could end the code, its line or its cell."""
+    if character.isprintable() and character not in "`|":
+        return character
+    if character.isascii():
+        return f"\\x{ord(character):02x}"
+    return ascii(character).strip("'")
 
 
-def iso_time(at_ms: int) -> str:
-    """Return a time as ``2026-01-31T12:00:00Z``."""
-    return f"{datetime.fromtimestamp(at_ms // 1_000, UTC):%Y-%m-%dT%H:%M:%SZ}"
+# Times.
+
+
+def _seconds(duration_ms: int) -> str:
+    """Return a duration with tenths of a second. It is rounded down, like the durations in sentences."""
+    tenths = duration_ms // 100
+    return f"{tenths / 10:,.1f} s"
+
+
+def _time(at_ms: int) -> str:
+    tenths = at_ms % 1_000 // 100
+    return f"{_datetime(at_ms):%Y-%m-%d %H:%M:%S}.{tenths}"
+
+
+def _datetime(at_ms: int) -> datetime:
+    return datetime.fromtimestamp(at_ms // 1_000, UTC)

@@ -1,4 +1,4 @@
-"""The clauses about absences of nodes, and about problems of one rule.
+"""The clauses about absences of nodes, and about problems of one rule. Titles, steps and advice are made of them.
 
 A clause has no capital letter and no full stop, so that it can follow other words.
 """
@@ -6,79 +6,98 @@ A clause has no capital letter and no full stop, so that it can follow other wor
 import re
 from collections.abc import Collection, Iterable, Mapping, Sequence
 from itertools import pairwise
+from typing import NamedTuple
 
 from vizd.eventlog.window import CLOSED, SILENT
-from vizd.incidents.absences import Absence
-from vizd.incidents.record import Problem
+from vizd.incidents.absences import BACK, NEW_PROCESS, SUSPECTED, Absence
+from vizd.incidents.record import Problem, nodes_of, shards_of
 from vizd.verdicts.phrases import Labels, inflected, shards_text
 from vizd.verdicts.reports import Link, Sides, find_sides
 from vizd.verdicts.status import DEAD, LEFT, PARTITIONED, UNREACHABLE
 
 __all__ = ["absence_clause", "main_absences", "past_kind", "problem_clause", "sides_of"]
 
-_TEXTS: Mapping[str, tuple[str, str]] = {
-    DEAD: ("{node} died", "{node} died"),
-    UNREACHABLE: ("{node} [does|do] not answer", "{node} did not answer"),
-    PARTITIONED: ("", ""),
-    CLOSED: ("{node} disconnected", ""),
-    SILENT: ("{node} [sends|send] no data", "{node} sent no data"),
-    "restarted": ("", "{node} restarted"),
-    LEFT: ("{node} [has|have] left", "{node} left"),
+
+class _Templates(NamedTuple):
+    """The clause about a kind of absence. It is empty for a tense in which the kind does not occur."""
+
+    present: str
+    past: str
+
+
+_RESTARTED = "restarted"
+"""A kind that an absence has only in retrospect."""
+_TEMPLATES: Mapping[str, _Templates | None] = {
+    DEAD: _Templates("{node} died", "{node} died"),
+    UNREACHABLE: _Templates("{node} [does|do] not answer", "{node} did not answer"),
+    PARTITIONED: None,
+    CLOSED: _Templates("{node} disconnected", ""),
+    SILENT: _Templates("{node} [sends|send] no data", "{node} sent no data"),
+    _RESTARTED: _Templates("", "{node} restarted"),
+    LEFT: _Templates("{node} [has|have] left", "{node} left"),
 }
-"""The present and the past tense for each kind of absence, the worst first."""
-_OPTIONAL = re.compile(r"<((?:[^<>|\[]|\[[^\]]*\])*)\|((?:[^<>\[]|\[[^\]]*\])*)>")
+"""By the kind of absence, the worst first. A partition has no template, because its clause depends on its links."""
+_OPTIONAL = re.compile(r"<(?P<with_values>(?:[^<>|\[]|\[[^\]]*\])*)\|(?P<without_values>(?:[^<>\[]|\[[^\]]*\])*)>")
+"""Matches ``<in {time}|>`` in a template of ``Wording``. Both forms may contain ``[is|are]``."""
 _MAX_CLAUSES = 3
 """A title lists this many sides, or groups of broken links."""
 _SHORT_SHARE = 3
-"""An absence is left out if the longest one has lasted this many times as long."""
+"""A mere suspicion is left out if the longest absence has lasted more than this many times as long."""
 
 
 def problem_clause(template: str, problems: Sequence[Problem], labels: Labels) -> str:
-    """Return a template of ``Wording`` for some problems of one rule."""
-    nodes = {each.node for each in problems if each.node is not None}
-    shards = {each.shard for each in problems if each.shard is not None}
+    """Fill in a template of ``Wording`` for some problems of one rule."""
+    nodes = nodes_of(problems)
+    shards = shards_of(problems)
     subjects = {"node": labels.text(nodes), "shard": shards_text(shards), "engine": labels.text(nodes)}
-    count = len(nodes) if "{node}" in template or not shards else len(shards)
     if shards and nodes:
         subjects["engine"] = f"{subjects['shard']} on {subjects['node']}"
+    is_about_nodes = "{node}" in template or not shards
+    count = len(nodes) if is_about_nodes else len(shards)
+
     values = problems[-1].values
-    has_values = bool(values) and all(each.values == values for each in problems)
-    template = _OPTIONAL.sub(lambda found: found[1] if has_values else found[2], template)
+    have_same_values = bool(values) and all(problem.values == values for problem in problems)
+    form = "with_values" if have_same_values else "without_values"
+    template = _OPTIONAL.sub(lambda match: match[form], template)
     return inflected(template, count).format_map(values | subjects)
 
 
 def past_kind(absence: Absence) -> str:
-    """Return the kind of an absence in retrospect. A process that has come back was not dead."""
-    turns, end = absence.turns, absence.end and absence.end.kind
-    if LEFT in turns:
+    """Return the kind of an absence in retrospect, when it is known how it ended."""
+    came_back = absence.has_ended_as(BACK)
+    if absence.has_been(LEFT):
         return LEFT
-    if DEAD in turns and end != "back":
+    # A process that has come back was not dead.
+    if absence.has_been(DEAD) and not came_back:
         return DEAD
-    if end == "new-process" and CLOSED in turns:
-        return "restarted"
-    did_run = any(reporter == absence.node for reporter, _ in absence.links)
-    if end == "back" and did_run:
+    if absence.has_ended_as(NEW_PROCESS) and absence.has_been(CLOSED):
+        return _RESTARTED
+    if came_back and absence.has_own_reports:
         return PARTITIONED
-    if not turns.keys().isdisjoint((DEAD, UNREACHABLE, "suspected")) or {PARTITIONED, SILENT} <= turns.keys():
+    was_missed_by_swim = any(map(absence.has_been, (DEAD, UNREACHABLE, SUSPECTED)))
+    if was_missed_by_swim or (absence.has_been(PARTITIONED) and absence.has_been(SILENT)):
         return UNREACHABLE
-    return PARTITIONED if PARTITIONED in turns and CLOSED not in turns else SILENT
+    if absence.has_been(PARTITIONED) and not absence.has_been(CLOSED):
+        return PARTITIONED
+    return SILENT
 
 
 def main_absences(absences: Sequence[Absence], now_ms: int) -> list[Absence]:
     """Return the absences without short suspicions beside a long absence: gossip spreads these in a partition."""
-    lengths_ms = [(each.end.at_ms if each.end else now_ms) - each.since_ms for each in absences]
+    lengths_ms = [absence.end_ms(now_ms) - absence.since_ms for absence in absences]
     least_ms = max(lengths_ms, default=0) // _SHORT_SHARE
-    return [
-        each
-        for each, length_ms in zip(absences, lengths_ms, strict=True)
-        if each.end is None or length_ms >= least_ms or each.turns.keys() != {PARTITIONED}
-    ]
+    main = []
+    for absence, length_ms in zip(absences, lengths_ms, strict=True):
+        is_short_suspicion = absence.end is not None and length_ms < least_ms and absence.was_only_partitioned
+        if not is_short_suspicion:
+            main.append(absence)
+    return main
 
 
-def sides_of(links: Iterable[Link]) -> Sides:
+def sides_of(links: Collection[Link]) -> Sides:
     """Return the sides that these links divide their nodes into; empty unless each side reports another one."""
-    links = list(links)
-    return find_sides({node for link in links for node in link}, links)
+    nodes = {node for link in links for node in link}
+    return find_sides(nodes, list(links))
 
 
 def absence_clause(absences: Sequence[Absence], links: Collection[Link], labels: Labels, *, is_past: bool) -> str:
@@ -86,52 +105,86 @@ def absence_clause(absences: Sequence[Absence], links: Collection[Link], labels:
 
     :param links: the broken links of the partitioned ones.
     """
-    in_order = sorted(absences, key=lambda each: each.since_ms)
-    nodes = {each.node for each in absences}
-    is_in_turn = all(one.end and one.end.at_ms <= other.since_ms for one, other in pairwise(in_order))
-    is_alike = len({LEFT in each.turns for each in absences}) == 1  # A crash is no part of a planned restart.
-    if is_past and len(nodes) > 1 and is_in_turn and is_alike and all(each.is_restart for each in absences):
-        return labels.clause("{node} restarted in turn", nodes)
-    kinds = [(past_kind(each) if is_past else each.kind, each.node) for each in absences]
+    unnamed_nodes = {absence.node for absence in absences}
+    if is_past and len(unnamed_nodes) > 1 and _is_rolling_restart(absences):
+        return labels.clause("{node} restarted in turn", unnamed_nodes)
+
+    nodes_by_kind = _nodes_by_kind(absences, is_past=is_past)
     clauses = []
-    for kind, texts in _TEXTS.items():
-        of_kind = {node for each, node in kinds if kind == (UNREACHABLE if each == "suspected" else each)} & nodes
-        nodes -= of_kind
-        if of_kind and kind == PARTITIONED:
-            clauses.append(_partition_clause(of_kind, links, labels, is_past=is_past))
-        elif of_kind:
-            clauses.append(labels.clause(texts[is_past], of_kind))
+    for kind, templates in _TEMPLATES.items():
+        # A node with several absences is named only for the worst.
+        nodes = nodes_by_kind.get(kind, set()) & unnamed_nodes
+        if not nodes:
+            continue
+        unnamed_nodes -= nodes
+        if templates is None:
+            clauses.append(_partition_clause(nodes, links, labels, is_past=is_past))
+        elif is_past:
+            clauses.append(labels.clause(templates.past, nodes))
+        else:
+            clauses.append(labels.clause(templates.present, nodes))
     return "; ".join(clauses)
 
 
+def _is_rolling_restart(absences: Sequence[Absence]) -> bool:
+    """Return whether the absences are restarts of which each has ended before the next one."""
+    in_order = sorted(absences, key=lambda absence: absence.since_ms)
+    are_consecutive = all(earlier.end and earlier.end.at_ms <= later.since_ms for earlier, later in pairwise(in_order))
+    # A crash is no part of a planned restart, so all nodes must have left in order, or none.
+    are_alike = len({absence.has_been(LEFT) for absence in absences}) == 1
+    return are_consecutive and are_alike and all(absence.is_restart for absence in absences)
+
+
+def _nodes_by_kind(absences: Iterable[Absence], *, is_past: bool) -> dict[str, set[int]]:
+    """Return the nodes by the keys of ``_TEMPLATES``."""
+    nodes_by_kind: dict[str, set[int]] = {}
+    for absence in absences:
+        kind = past_kind(absence) if is_past else absence.kind
+        if kind == SUSPECTED:
+            kind = UNREACHABLE
+        nodes_by_kind.setdefault(kind, set()).add(absence.node)
+    return nodes_by_kind
+
+
 def _partition_clause(nodes: set[int], links: Collection[Link], labels: Labels, *, is_past: bool) -> str:
+    """Return who can't reach whom: by sides if there are some, else by links, and else without details."""
     cannot = "could not" if is_past else "can't"
-    partitioned = f"the cluster {'was' if is_past else 'is'} partitioned"
+    partitioned = "the cluster was partitioned" if is_past else "the cluster is partitioned"
     sides = sorted(sides_of(links), key=len)
     if len(sides) == 2:
-        return f"{partitioned}: {labels.text(sides[0])} {cannot} reach {labels.text(sides[1])}"
-    if sides and len(sides[-1]) == 1:
-        return f"{partitioned}: {labels.text([node for (node,) in sides])} {cannot} reach each other"
+        smaller, larger = sides
+        return f"{partitioned}: {labels.text(smaller)} {cannot} reach {labels.text(larger)}"
+    if sides and all(len(side) == 1 for side in sides):
+        isolated = [side[0] for side in sides]
+        return f"{partitioned}: {labels.text(isolated)} {cannot} reach each other"
     if sides:
-        listed = f": {'; '.join(map(labels.text, sides))}" if len(sides) <= _MAX_CLAUSES else ""
-        return f"{partitioned} into {len(sides):,} sides{listed}"
-    clauses = [f"{labels.text(some)} {cannot} reach {labels.text(others)}" for some, others in _grouped(links)]
-    if 0 < len(clauses) <= _MAX_CLAUSES:
+        clause = f"{partitioned} into {len(sides):,} sides"
+        if len(sides) <= _MAX_CLAUSES:
+            clause += ": " + "; ".join(map(labels.text, sides))
+        return clause
+
+    groups = _group_links(links)
+    if 0 < len(groups) <= _MAX_CLAUSES:
+        clauses = (f"{labels.text(reporters)} {cannot} reach {labels.text(missed)}" for reporters, missed in groups)
         return "; ".join(clauses)
-    return labels.clause(f"{{node}} {'' if is_past else '[has|have] '}lost contact with other nodes", nodes)
+    if is_past:
+        return labels.clause("{node} lost contact with other nodes", nodes)
+    return labels.clause("{node} [has|have] lost contact with other nodes", nodes)
 
 
-def _grouped(links: Collection[Link]) -> list[tuple[Collection[int], Collection[int]]]:
+def _group_links(links: Collection[Link]) -> list[tuple[Collection[int], Collection[int]]]:
     """Return broken links as groups of nodes, each with the nodes that they can't reach."""
-    reporters = {reporter for reporter, _ in links}
-    reported = {node for _, node in links}
-    # Swim needs some seconds until each node has reported each one that does not answer.
-    if reporters.isdisjoint(reported) and 2 * len(links) > len(reporters) * len(reported):
-        return [(reporters, reported)]
-    by_reporter: dict[int, list[int]] = {}
+    all_reporters = {reporter for reporter, _ in links}
+    all_missed = {node for _, node in links}
+    # Swim needs some seconds until each node has reported each one that does not answer. So most pairs count as all.
+    has_most_pairs = 2 * len(links) > len(all_reporters) * len(all_missed)
+    if all_reporters.isdisjoint(all_missed) and has_most_pairs:
+        return [(all_reporters, all_missed)]
+
+    missed_by_reporter: dict[int, list[int]] = {}
     for reporter, node in sorted(links):
-        by_reporter.setdefault(reporter, []).append(node)
-    by_missed: dict[tuple[int, ...], list[int]] = {}
-    for reporter, missed in by_reporter.items():
-        by_missed.setdefault(tuple(missed), []).append(reporter)
-    return [(some, missed) for missed, some in by_missed.items()]
+        missed_by_reporter.setdefault(reporter, []).append(node)
+    reporters_by_missed: dict[tuple[int, ...], list[int]] = {}
+    for reporter, missed in missed_by_reporter.items():
+        reporters_by_missed.setdefault(tuple(missed), []).append(reporter)
+    return [(reporters, missed) for missed, reporters in reporters_by_missed.items()]

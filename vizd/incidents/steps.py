@@ -1,12 +1,16 @@
-"""The steps of an incident: what has happened, in the order of time."""
+"""The steps of an incident: what has happened, one sentence after the other, in the order of time.
+
+They are made anew for each version, from the absences and the problems in its record. Similar changes in close
+succession are one step, such as "Nodes 2 and 3 disconnected."
+"""
 
 from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
-from typing import Any, TypeVar
+from typing import Any, NamedTuple, TypeVar
 
 from vizd.eventlog.window import CLOSED, SILENT, Position
-from vizd.incidents.absences import REFUSING, Absence, Turn
+from vizd.incidents.absences import BACK, EXPIRED, NEW_PROCESS, REFUSING, REMOVED, SUSPECTED, Absence, Milestone
 from vizd.incidents.incident import Step
-from vizd.incidents.record import Problem, Record, overlap
+from vizd.incidents.record import Problem, Record, nodes_of, overlap, shards_of
 from vizd.incidents.sentences import problem_clause
 from vizd.insight.cases import LAPSED, OVER
 from vizd.verdicts.phrases import Labels, shards_text
@@ -15,30 +19,30 @@ from vizd.verdicts.status import DEAD, LEFT, PARTITIONED, UNREACHABLE
 __all__ = ["MAX_STEPS", "steps_of"]
 
 MAX_STEPS = 40
-"""The number of steps of an incident: those of its outages, then the first and the last ones."""
+"""The number of steps of an incident. Of more, those about outages are kept, and then the first and the last ones."""
 _MAX_NUMBERS = 100
-"""The number of nodes or shards in the subject of a step."""
+"""The number of nodes or shards in the subject of a step. Its sentence counts all."""
 _TOGETHER_MS = 5_000
 """Changes of one kind that follow each other within this time are one step."""
 _NODES_TOGETHER_MS = 2_000
-"""The same for the changes of nodes, whose order often shows the cause."""
+"""The same for the changes of nodes. It is shorter, because their order often shows the cause."""
 _MIN_REPEATS = 2
 """From this number on, the restarts of a node after its first one are one step."""
-_TURN_TEXTS: Mapping[str, str] = {
+_MILESTONE_TEMPLATES: Mapping[str, str] = {
     CLOSED: "{node} disconnected",
     SILENT: "{node} stopped sending data",
-    "suspected": "Swim suspected {node}",
+    SUSPECTED: "Swim suspected {node}",
     PARTITIONED: "{node} lost contact with other nodes",
     UNREACHABLE: "Swim confirmed that {node} did not answer",
     DEAD: "Swim confirmed {node} as dead",
     REFUSING: "the [port|ports] of {node} stayed closed",
     LEFT: "{node} left",
-    "back": "{node} came back",
-    "new-process": "{node} came back with [a new process|new processes]",
-    "forgotten": "an operator removed {node} from the members",
-    "expired": "{node} had been away for too long, and [was|were] removed from the members",
+    BACK: "{node} came back",
+    NEW_PROCESS: "{node} came back with [a new process|new processes]",
+    REMOVED: "an operator removed {node} from the members",
+    EXPIRED: "{node} had been away for too long, and [was|were] removed from the members",
 }
-"""By the kind of a turn."""
+"""By the kind of a milestone. Steps of the same time are in this order."""
 
 T = TypeVar("T")
 
@@ -48,66 +52,42 @@ def steps_of(record: Record, absences: Sequence[Absence], labels: Labels) -> tup
 
     :param absences: those of its absences that get steps.
     """
-    described = {each.node for each in record.absences}
-    # The absences have steps of their own, also if the problem is that all nodes are away.
-    described_subjects = {*described, None} if described else set()
-    others = [
-        each
-        for each in record.problems
-        if not each.traits.is_outage and not (each.traits.is_absence and each.node in described_subjects)
-    ]
-    outages = _first_explanations(record.problems)
-    if any(each.traits.fails_writes for each in record.problems):  # Its steps say more exactly what the risk was.
-        outages = [each for each in outages if each.traits.writes_reason]
-    of_outages = _new_steps(record, _problem_steps(outages, labels))
-    repeats = _repeated_restarts(absences)
-    single = [each for each in absences if each not in repeats.get(each.node, ())]
-    of_others = [
-        *_absence_steps(single, labels),
-        *(_restarts_step(each, labels) for each in repeats.values()),
+    outage_steps = _new_steps(record, _problem_steps(_outage_problems(record), labels))
+    new_other_steps = [
+        *_absence_steps(absences, labels),
         *_election_steps(absences, labels),
-        *_problem_steps(others, labels),
+        *_problem_steps(_other_problems(record), labels),
     ]
-    of_others = sorted([*record.earlier_steps, *_new_steps(record, of_others)], key=lambda each: each.at_ms)
-    count = len(of_outages) + len(of_others)
+    other_steps = _in_order([*record.earlier_steps, *_new_steps(record, new_other_steps)])
+    total = len(outage_steps) + len(other_steps)
+
     # Many outages leave half of the room to their causes.
-    of_outages = _first_and_last(of_outages, MAX_STEPS - min(len(of_others), MAX_STEPS // 2))
-    of_others = _first_and_last(of_others, MAX_STEPS - len(of_outages))
-    steps = sorted([*of_others, *of_outages], key=lambda each: each.at_ms)
-    return steps, count - len(steps)
+    room_for_others = min(len(other_steps), MAX_STEPS // 2)
+    outage_steps = _first_and_last(outage_steps, MAX_STEPS - room_for_others)
+    other_steps = _first_and_last(other_steps, MAX_STEPS - len(outage_steps))
+    steps = _in_order([*other_steps, *outage_steps])
+    return steps, total - len(steps)
+
+
+def _in_order(steps: Iterable[Step]) -> list[Step]:
+    return sorted(steps, key=lambda step: step.at_ms)
 
 
 def _new_steps(record: Record, steps: Iterable[Step]) -> list[Step]:
     """Return, in order, the steps that an earlier version of the daemon has not stored."""
-    return sorted((each for each in steps if each.at_ms > record.earlier_ms), key=lambda each: each.at_ms)
+    return _in_order(step for step in steps if step.at_ms > record.earlier_ms)
 
 
 def _first_and_last(steps: list[Step], count: int) -> list[Step]:
+    """Return at most ``count`` steps, without those in the middle."""
     if len(steps) <= count:
         return steps
     last_count = count // 2
     return steps[: count - last_count] + steps[-last_count:]
 
 
-def _first_explanations(problems: Iterable[Problem]) -> list[Problem]:
-    """Return the problems of shards without writes, except those that another one of the same shard explains."""
-    by_shard: dict[int | None, list[Problem]] = {}
-    outages = (each for each in problems if each.traits.is_outage)
-    for problem in sorted(outages, key=lambda each: each.traits.precedence):
-        kept = by_shard.setdefault(problem.shard, [])
-        if not any(_explains(each, problem) for each in kept):
-            kept.append(problem)
-    return [each for kept in by_shard.values() for each in kept]
-
-
-def _explains(one: Problem, other: Problem) -> bool:
-    """A shard without a majority has no leader either, and is at risk until it has recovered."""
-    is_earlier = one.from_ms <= other.from_ms + _TOGETHER_MS
-    return one.rule != other.rule and is_earlier and overlap((one.from_ms, one.to_ms), (other.from_ms, other.to_ms))
-
-
 def _series(items: Iterable[T], time_ms: Callable[[T], int], together_ms: int) -> Iterator[list[T]]:
-    """Yield the items whose times follow each other closely, in the order of time."""
+    """Sort the items by time, and divide them at each pause of more than ``together_ms``."""
     series: list[T] = []
     for item in sorted(items, key=time_ms):
         if series and time_ms(item) - time_ms(series[-1]) > together_ms:
@@ -128,75 +108,153 @@ def _subject(kind: str, numbers: Collection[int]) -> dict[str, Any]:
     return {f"{kind}s": listed}
 
 
+# The steps of absences.
+
+
+class _NodeChange(NamedTuple):
+    """A milestone, and the absence that it belongs to."""
+
+    milestone: Milestone
+    absence: Absence
+
+
+def _change_ms(change: _NodeChange) -> int:
+    return change.milestone.at_ms
+
+
+def _absence_steps(absences: Sequence[Absence], labels: Labels) -> Iterator[Step]:
+    repeats = _repeated_restarts(absences)
+    singles = [absence for absence in absences if absence not in repeats.get(absence.node, ())]
+    yield from _milestone_steps(singles, labels)
+    for restarts in repeats.values():
+        yield _restarts_step(restarts, labels)
+
+
 def _repeated_restarts(absences: Sequence[Absence]) -> dict[int, list[Absence]]:
     """Return, by node, the restarts after its first one, if there are several."""
-    restarts: dict[int, list[Absence]] = {}
-    for absence in sorted(absences, key=lambda each: each.since_ms):
-        if absence.end is not None and absence.end.kind == "new-process":
-            restarts.setdefault(absence.node, []).append(absence)
-    return {node: of_node[1:] for node, of_node in restarts.items() if len(of_node) > _MIN_REPEATS}
+    restarts_by_node: dict[int, list[Absence]] = {}
+    for absence in sorted(absences, key=lambda absence: absence.since_ms):
+        if absence.has_ended_as(NEW_PROCESS):
+            restarts_by_node.setdefault(absence.node, []).append(absence)
+    return {node: restarts[1:] for node, restarts in restarts_by_node.items() if len(restarts) > _MIN_REPEATS}
 
 
 def _restarts_step(restarts: Sequence[Absence], labels: Labels) -> Step:
     first = restarts[0]
-    # The record of a long incident drops old absences.
-    text = labels.clause(f"{{node}} restarted at least {len(restarts):,} more times", [first.node])
-    position = next((turn.position for turn in first.turns.values()), None)
-    return Step(first.since_ms, labels.sentence(text), position, {"node": first.node})
+    # "At least", because the record of a long incident drops old absences.
+    clause = f"{labels[first.node]} restarted at least {len(restarts):,} more times"
+    position = first.milestones[0].position if first.milestones else None
+    return Step(first.since_ms, labels.sentence(clause), position, {"node": first.node})
 
 
-def _absence_steps(absences: Sequence[Absence], labels: Labels) -> Iterator[Step]:
-    by_kind: dict[str, list[tuple[Turn, Absence]]] = {kind: [] for kind in _TURN_TEXTS}
+def _milestone_steps(absences: Sequence[Absence], labels: Labels) -> Iterator[Step]:
+    changes_by_kind: dict[str, list[_NodeChange]] = {kind: [] for kind in _MILESTONE_TEMPLATES}
     for absence in absences:
-        for turn in (*absence.turns.values(), absence.end):
-            if turn is not None and turn.kind in by_kind:
-                by_kind[turn.kind].append((turn, absence))
-    for kind, turns in by_kind.items():
-        for series in _series(turns, lambda each: each[0].at_ms, _NODES_TOGETHER_MS):
-            first, nodes = series[0][0], {absence.node for _, absence in series}
-            is_over = all(absence.end or absence.kind == LEFT for _, absence in series)
-            text = labels.sentence(labels.clause(_TURN_TEXTS[kind], nodes))
-            yield Step(first.at_ms, text, first.position, _subject("node", nodes), is_over)
+        for milestone in (*absence.milestones, absence.end):
+            if milestone is not None and milestone.kind in changes_by_kind:
+                changes_by_kind[milestone.kind].append(_NodeChange(milestone, absence))
+
+    for kind, changes in changes_by_kind.items():
+        for series in _series(changes, _change_ms, _NODES_TOGETHER_MS):
+            first = series[0].milestone
+            nodes = {absence.node for _, absence in series}
+            yield Step(
+                at_ms=first.at_ms,
+                text=labels.sentence(labels.clause(_MILESTONE_TEMPLATES[kind], nodes)),
+                position=first.position,
+                subject=_subject("node", nodes),
+                is_over=all(absence.end or absence.kind == LEFT for _, absence in series),
+            )
 
 
 def _election_steps(absences: Sequence[Absence], labels: Labels) -> Iterator[Step]:
-    elections = [(each.elected, each.new_leaders) for each in absences if each.elected]
-    for series in _series(elections, lambda each: each[0].at_ms, _TOGETHER_MS):
-        last, by_shard = series[-1][0], {shard: node for _, each in series for shard, node in each.items()}
-        leaders = set(by_shard.values())
-        text = f"{shards_text(by_shard)} elected {'new leaders' if len(leaders) > 1 else 'a new leader'}"
+    elections = [_NodeChange(absence.elected, absence) for absence in absences if absence.elected]
+    for series in _series(elections, _change_ms, _TOGETHER_MS):
+        leader_by_shard: dict[int, int] = {}
+        for _, absence in series:
+            leader_by_shard |= absence.new_leaders
+        leaders = set(leader_by_shard.values())
+        noun = "new leaders" if len(leaders) > 1 else "a new leader"
+        last = series[-1].milestone
         yield Step(
-            last.at_ms, labels.sentence(f"{text}: {labels.text(leaders)}"), last.position, _subject("shard", by_shard)
+            at_ms=last.at_ms,
+            text=labels.sentence(f"{shards_text(leader_by_shard)} elected {noun}: {labels.text(leaders)}"),
+            position=last.position,
+            subject=_subject("shard", leader_by_shard),
         )
 
 
+# The steps of problems.
+
+
+def _outage_problems(record: Record) -> list[Problem]:
+    """Return the problems of shards without writes, except those that another problem describes better."""
+    outages = [problem for problem in record.problems if problem.traits.is_outage]
+    kept_by_shard: dict[int | None, list[Problem]] = {}
+    for problem in sorted(outages, key=lambda problem: problem.traits.precedence):
+        kept = kept_by_shard.setdefault(problem.shard, [])
+        if not any(_explains(cause, problem) for cause in kept):
+            kept.append(problem)
+    outages = [problem for kept in kept_by_shard.values() for problem in kept]
+
+    # The steps about failing writes say more exactly what the risk was, so only certain outages keep theirs.
+    if any(problem.traits.fails_writes for problem in record.problems):
+        return [problem for problem in outages if problem.traits.writes_reason]
+    return outages
+
+
+def _explains(cause: Problem, effect: Problem) -> bool:
+    """Return whether a problem of a shard makes another one of lower precedence needless.
+
+    A shard without a majority has no leader either, and is at risk until it has recovered.
+    """
+    is_earlier = cause.from_ms <= effect.from_ms + _TOGETHER_MS
+    return cause.rule != effect.rule and is_earlier and overlap(cause.span, effect.span)
+
+
+def _other_problems(record: Record) -> list[Problem]:
+    """Return the problems that are no outages, except those that the steps of an absence describe."""
+    absent_nodes: set[int | None] = {absence.node for absence in record.absences}
+    if absent_nodes:
+        # The problem that all nodes are away has no node.
+        absent_nodes.add(None)
+    others = []
+    for problem in record.problems:
+        is_described = problem.traits.is_absence and problem.node in absent_nodes
+        if not problem.traits.is_outage and not is_described:
+            others.append(problem)
+    return others
+
+
 def _problem_steps(problems: Sequence[Problem], labels: Labels) -> Iterator[Step]:
-    began: dict[str, list[Problem]] = {}
-    ended: dict[str, list[Problem]] = {}
+    starts_by_template: dict[str, list[Problem]] = {}
+    ends_by_template: dict[str, list[Problem]] = {}
     for problem in problems:
         wording = problem.traits.wording
-        began.setdefault(wording.began or wording.ended, []).append(problem)
-        if template := {OVER: wording.over, LAPSED: wording.lapsed}.get(problem.end):
-            ended.setdefault(template, []).append(problem)
-    for template, same in began.items():
-        for series in _series(same, lambda each: each.from_ms, _TOGETHER_MS):
-            yield _problem_step(template, series, labels, series[0].from_ms, series[0].position)
-    for template, same in ended.items():
-        for series in _series(same, _end_ms, _TOGETHER_MS):
-            yield _problem_step(template, series, labels, _end_ms(series[-1]), series[-1].end_position)
+        starts_by_template.setdefault(wording.began or wording.ended, []).append(problem)
+        end_template = {OVER: wording.over, LAPSED: wording.lapsed}.get(problem.end)
+        if end_template:
+            ends_by_template.setdefault(end_template, []).append(problem)
+
+    for template, starts in starts_by_template.items():
+        for series in _series(starts, lambda problem: problem.from_ms, _TOGETHER_MS):
+            first = series[0]
+            yield _problem_step(template, series, labels, at_ms=first.from_ms, position=first.position)
+    for template, ends in ends_by_template.items():
+        for series in _series(ends, _end_ms, _TOGETHER_MS):
+            last = series[-1]
+            yield _problem_step(template, series, labels, at_ms=_end_ms(last), position=last.end_position)
 
 
 def _problem_step(
-    template: str, problems: Sequence[Problem], labels: Labels, at_ms: int, position: Position | None
+    template: str, problems: Sequence[Problem], labels: Labels, *, at_ms: int, position: Position | None
 ) -> Step:
-    nodes = {each.node for each in problems if each.node is not None}
-    shards = {each.shard for each in problems if each.shard is not None}
     return Step(
         at_ms=at_ms,
         text=labels.sentence(problem_clause(template, problems, labels)),
         position=position,
-        subject=_subject("node", nodes) or _subject("shard", shards),
-        is_over=all(each.to_ms is not None for each in problems),
+        subject=_subject("node", nodes_of(problems)) or _subject("shard", shards_of(problems)),
+        is_over=all(problem.to_ms is not None for problem in problems),
     )
 
 

@@ -1,8 +1,11 @@
-"""The earlier versions of an incident or of the summary, so that ``at=`` answers what was known at that time."""
+"""The earlier versions of an incident or of the summary, so that ``at=`` answers what was known at that time.
+
+Only the first version is stored completely. Each later one has the fields that differ from the one before.
+"""
 
 from bisect import bisect_right
 from dataclasses import fields
-from typing import Any, TypeVar
+from typing import Any, NamedTuple, TypeVar
 
 import msgspec
 
@@ -14,15 +17,28 @@ _VERSION_BYTES = 20
 """The size of a version without its fields."""
 
 T = TypeVar("T")
-_Version = tuple[int, dict[str, bytes]]
-"""Since when it holds, and the MessagePack of the fields that differ from the previous version."""
+
+
+class _Version(NamedTuple):
+    """One entry of a history.
+
+    :ivar since_ms: since when it holds.
+    :ivar changed: by name, the MessagePack of the fields that differ from the previous version.
+    """
+
+    since_ms: int
+    changed: dict[str, bytes]
+
+    @property
+    def size_bytes(self) -> int:
+        return _VERSION_BYTES + sum(map(len, self.changed.values()))
 
 
 class History(msgspec.Struct, array_like=True):
     """The versions of a dataclass, in the order of time.
 
-    Beyond ``_MAX_BYTES``, short versions are merged with the next one. The answer for their time is then the version
-    before them.
+    Beyond ``_MAX_BYTES``, versions that have held for a short time are merged into the next one. The answer for their
+    time is then the version before them.
 
     :ivar size_bytes: the size of all versions except the first.
     """
@@ -30,54 +46,72 @@ class History(msgspec.Struct, array_like=True):
     versions: list[_Version] = []
     size_bytes: int = 0
 
+    @property
+    def newest_ms(self) -> int:
+        """Since when the newest version holds. There must be one."""
+        return self.versions[-1].since_ms
+
     def append(self, at_ms: int, value: Any, before: Any) -> None:
         """Add a version.
 
         :param before: the previous version; ``None`` if there is none.
         """
-        changed = {
-            each.name: msgspec.msgpack.encode(getattr(value, each.name))
-            for each in fields(value)
-            if not self.versions or getattr(value, each.name) != getattr(before, each.name)
-        }
-        if self.versions:
-            at_ms, self.size_bytes = max(at_ms, self.versions[-1][0]), self.size_bytes + _size(changed)
-        self.versions.append((at_ms, changed))
+        names = [field.name for field in fields(value)]
+        if not self.versions:
+            self.versions.append(_Version(at_ms, _encode_fields(value, names)))
+            return
+        changed_names = [name for name in names if getattr(value, name) != getattr(before, name)]
+        version = _Version(max(at_ms, self.newest_ms), _encode_fields(value, changed_names))
+        self.versions.append(version)
+        self.size_bytes += version.size_bytes
         while self.size_bytes > _MAX_BYTES and len(self.versions) > 2:
             self._merge_shortest()
 
+    def at(self, at_ms: int, kind: type[T]) -> T | None:
+        """Return the version that held at an instant; ``None`` if there was none."""
+        encoded_fields: dict[str, bytes] = {}
+        for version in self.versions[: self._count_until(at_ms)]:
+            encoded_fields |= version.changed
+        if not encoded_fields:
+            return None
+        encoded = msgspec.msgpack.encode({name: msgspec.Raw(value) for name, value in encoded_fields.items()})
+        return msgspec.msgpack.decode(encoded, type=kind)
+
     def trim(self, before_ms: int) -> None:
         """Remove the versions that were replaced before ``before_ms``. Fast if there are none."""
-        while len(self.versions) > 1 and self.versions[1][0] <= before_ms:
-            (_, first), (at_ms, second) = self.versions[:2]
-            self.versions[:2] = [(at_ms, first | second)]
-            self.size_bytes -= _size(second)
+        while len(self.versions) > 1 and self.versions[1].since_ms <= before_ms:
+            self.size_bytes -= self.versions[1].size_bytes
+            self._merge_into_next(0)
 
     def rewind(self, at_ms: int) -> None:
         """Remove the versions after an instant. ``append`` must not be called any more."""
-        del self.versions[bisect_right(self.versions, at_ms, key=lambda each: each[0]) :]
-
-    def _merge_shortest(self) -> None:
-        """Merge a quarter of the versions, no two of which follow each other, with the next one."""
-        versions = self.versions
-        indexes = sorted(range(1, len(versions) - 1, 2), key=lambda each: versions[each + 1][0] - versions[each][0])
-        for index in sorted(indexes[: len(indexes) // 2 + 1], reverse=True):
-            (_, first), (at_ms, second) = self.versions[index : index + 2]
-            self.versions[index : index + 2] = [(at_ms, first | second)]
-        self.size_bytes = sum(_size(changed) for _, changed in self.versions[1:])
-
-    def at(self, at_ms: int, kind: type[T]) -> T | None:
-        """Return the version that held at an instant; ``None`` if there was none."""
-        encoded: dict[str, bytes] = {}
-        for _, changed in self.versions[: bisect_right(self.versions, at_ms, key=lambda each: each[0])]:
-            encoded |= changed
-        whole = msgspec.msgpack.encode({name: msgspec.Raw(value) for name, value in encoded.items()})
-        return msgspec.msgpack.decode(whole, type=kind) if encoded else None
+        del self.versions[self._count_until(at_ms) :]
 
     def copy(self) -> "History":
         """Return a copy for a keyframe."""
         return History(list(self.versions), self.size_bytes)
 
+    def _count_until(self, at_ms: int) -> int:
+        return bisect_right(self.versions, at_ms, key=lambda version: version.since_ms)
 
-def _size(changed: dict[str, bytes]) -> int:
-    return _VERSION_BYTES + sum(map(len, changed.values()))
+    def _merge_shortest(self) -> None:
+        """Merge a quarter of the versions into the next one: of every second version, the shorter half."""
+
+        def duration_ms(index: int) -> int:
+            return self.versions[index + 1].since_ms - self.versions[index].since_ms
+
+        candidates = sorted(range(1, len(self.versions) - 1, 2), key=duration_ms)
+        shortest = candidates[: len(candidates) // 2 + 1]
+        # From the end, so that the other indexes stay valid.
+        for index in sorted(shortest, reverse=True):
+            self._merge_into_next(index)
+        self.size_bytes = sum(version.size_bytes for version in self.versions[1:])
+
+    def _merge_into_next(self, index: int) -> None:
+        earlier = self.versions.pop(index)
+        later = self.versions[index]
+        self.versions[index] = _Version(later.since_ms, earlier.changed | later.changed)
+
+
+def _encode_fields(value: Any, names: list[str]) -> dict[str, bytes]:
+    return {name: msgspec.msgpack.encode(getattr(value, name)) for name in names}
