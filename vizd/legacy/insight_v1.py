@@ -19,7 +19,7 @@ from vizd.state.codec import KeyframeCodec
 from vizd.state.newest.leadership import ShardTerm
 from vizd.state.nodes import Node
 from vizd.verdicts.event import LogTime
-from vizd.verdicts.leaders import Election, RaftEvidence
+from vizd.verdicts.leaders import ENDED_PROCESS, Election, RaftEvidence
 from vizd.verdicts.node_evidence import Member
 from vizd.verdicts.phrases import short_name
 from vizd.verdicts.replicas import ReplicaEvidence
@@ -45,8 +45,6 @@ _VERDICTS = {"alive": UP, "connected": UP, "dead": DEAD, "left": LEFT}
 """The verdict for each stored state of a node. All other states become ``NOT_REPORTING``."""
 _SLOT_S = 10
 """The unit of the times at which replicas were seen."""
-_EARLIER_INCARNATION = -1
-"""Stands for a process whose incarnation was not stored, and which is not the current one."""
 
 _ReplicaRow = tuple[int, list[int], list[int]]
 """A node, its shards, and for each of them the slot in which the replica was last seen."""
@@ -228,7 +226,7 @@ def _leadership(old: _Leader, members: Mapping[int, Member]) -> RaftEvidence:
     leader = known_nodes[0]
     incarnation = None
     if status.reason == "restarted":
-        incarnation = _EARLIER_INCARNATION
+        incarnation = ENDED_PROCESS
     elif leader in members:
         incarnation = members[leader].incarnation
     has_stepped_down = status.reason == "stepped-down"

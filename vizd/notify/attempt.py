@@ -21,15 +21,21 @@ import requests
 from urllib3.exceptions import InvalidHeader
 from urllib3.util import Retry
 
-from vizd.notify.errors import causes_of, describe_connection_error
+from vizd.notify.connection_errors import causes_of, describe_connection_error
 
 __all__ = ["Attempt", "observed_attempt", "watch_libraries"]
 
 _LIBRARIES = ("apprise", "urllib3", "requests", "requests_oauthlib", "oauthlib", "paho", "pika", "slixmpp")
+"""Apprise, and the libraries that it sends with. Their log lines and warnings can contain a URL."""
+
+# Log lines of Apprise.
 _NO_CONNECTION = re.compile(r"connection error|socket exception", re.IGNORECASE)
-_REFUSED_COPY = re.compile(r"SMTP recipient \S+ was refused: (\d{3})")
+_REFUSED_ADDRESS = re.compile(r"SMTP recipient \S+ was refused: (?P<code>\d{3})")
+
 _current = threading.local()
+"""Its ``attempt`` is the one that this thread is making."""
 _send_request = requests.Session.send
+"""The original method, which ``watch_libraries`` replaces."""
 
 
 @dataclass(slots=True)
@@ -46,6 +52,11 @@ class Attempt:
     is_partly_sent: bool = False
     retry_after_s: float = 0
     trusts_redirects: bool = False
+
+    @property
+    def has_arrived(self) -> bool:
+        """Whether at least one recipient has accepted the message."""
+        return self.error is None or self.is_partly_sent
 
 
 class _LostInRedirect(requests.RequestException):
@@ -64,17 +75,22 @@ def observed_attempt(*, trusts_redirects: bool) -> Iterator[Attempt]:
 
 def watch_libraries() -> None:
     """Take over the logging and the requests of Apprise. Nothing else in this program uses ``requests``."""
-    warnings.filterwarnings("ignore", module=f"({'|'.join(_LIBRARIES)})\\b")
+    any_library = "|".join(_LIBRARIES)
+    warnings.filterwarnings("ignore", module=rf"({any_library})\b")
     for name in _LIBRARIES:
         logger = logging.getLogger(name)
         logger.handlers = [_ErrorHandler()]
         logger.propagate = False
-    logging.getLogger("apprise").setLevel(logging.DEBUG)  # The level at which it logs the errors of a mail server.
+    # Apprise logs the errors of a mail server at this level.
+    logging.getLogger("apprise").setLevel(logging.DEBUG)
     requests.Session.send = _send_observed  # type: ignore[method-assign]
 
 
 class _ErrorHandler(logging.Handler):
-    """Apprise logs an error in the ``except`` block that has caught it, so the exception is still known here."""
+    """Notes the errors that Apprise logs in the current attempt, and drops all log lines.
+
+    Apprise logs an error in the ``except`` block that has caught it, so the exception is still known here.
+    """
 
     def emit(self, record: logging.LogRecord) -> None:
         attempt = getattr(_current, "attempt", None)
@@ -82,9 +98,11 @@ class _ErrorHandler(logging.Handler):
             return
         text = record.getMessage()
         error = sys.exception()
-        if refused := _REFUSED_COPY.match(text):
-            attempt.error = f"the mail server refused an address with code {refused[1]}"
-            attempt.is_partly_sent = True  # It refuses single addresses only if it accepts another one.
+        refusal = _REFUSED_ADDRESS.match(text)
+        if refusal:
+            attempt.error = f"the mail server refused an address with code {refusal['code']}"
+            # Apprise logs single addresses only if the server has accepted another one.
+            attempt.is_partly_sent = True
         elif isinstance(error, OSError) and _NO_CONNECTION.search(text):
             attempt.error = _describe_error(error)
 
@@ -109,6 +127,7 @@ def _describe_error(error: OSError) -> str:
 
 
 def _send_observed(self: requests.Session, request: requests.PreparedRequest, **options: Any) -> requests.Response:
+    """Send a request as ``requests`` does, and note its answer in the current attempt."""
     response = _send_request(self, request, **options)
     attempt = getattr(_current, "attempt", None)
     if attempt is None:
@@ -116,17 +135,22 @@ def _send_observed(self: requests.Session, request: requests.PreparedRequest, **
     if response.status_code >= HTTPStatus.MULTIPLE_CHOICES:
         attempt.error = f"it answered with HTTP status {response.status_code}"
         attempt.retry_after_s = _retry_after_s(response)
-    elif response.history and not attempt.trusts_redirects:
-        # 301, 302 and 303 turn a POST into a GET without a body. 307 and 308 keep it, but a login page takes any.
-        has_lost_body = response.request.method != request.method
-        has_new_path = response.request.path_url.rstrip("/") != request.path_url.rstrip("/")
-        is_page = response.headers.get("Content-Type", "").startswith("text/html")
-        if has_lost_body or (has_new_path and is_page):
-            raise _LostInRedirect
+    elif response.history and not attempt.trusts_redirects and _is_lost_in_redirect(request, response):
+        raise _LostInRedirect
     return response
 
 
+def _is_lost_in_redirect(request: requests.PreparedRequest, final_response: requests.Response) -> bool:
+    # 301, 302 and 303 turn a POST into a GET without a body. 307 and 308 keep it, but a login page takes any.
+    final_request = final_response.request
+    has_lost_body = final_request.method != request.method
+    has_new_path = final_request.path_url.rstrip("/") != request.path_url.rstrip("/")
+    is_page = final_response.headers.get("Content-Type", "").startswith("text/html")
+    return has_lost_body or (has_new_path and is_page)
+
+
 def _retry_after_s(response: requests.Response) -> float:
+    """Return the pause that an answer asks for; 0 if it asks for none, or in an invalid way."""
     try:
         return Retry().parse_retry_after(response.headers.get("Retry-After", "0"))
     except (InvalidHeader, ValueError, OverflowError):

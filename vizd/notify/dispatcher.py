@@ -1,4 +1,8 @@
-"""Runs one schedule: loads it from a store, hands its messages to the receivers, and stores what they have got."""
+"""Runs one schedule: loads it from a store, hands its messages to the receivers, and stores what they have got.
+
+The schedule has no clock and no I/O. The dispatcher gives it both, and waits for neither a receiver nor the disk, so
+that one slow receiver delays no other.
+"""
 
 from collections.abc import Awaitable, Callable, Iterable, Sequence
 from contextlib import suppress
@@ -76,9 +80,11 @@ class Dispatcher(Generic[R]):
         self._monotonic = monotonic
         self._wall_ms = wall_ms
         self._term = 0
+        """The last result of ``Store.acquire``."""
         self._offset_s = 0.0
         """The time of the schedule is the monotonic clock plus this. So it does not jump with the wall clock."""
         self._caught_up_s: float | None = None
+        """From then on, an incident that the log does not have counts as lost; ``None`` when that has been checked."""
         self._trouble = ""
         self._is_stopped = False
         self._deliveries: dict[str, Deferred[None]] = {}
@@ -94,8 +100,9 @@ class Dispatcher(Generic[R]):
         """Start to send what is due."""
         try:
             await self._acquire()
-        except Exception as why:  # The errors of Redis. Only a daemon that uses it imports their class.
-            self._report_trouble(f"no notifications about incidents are sent at the moment: {why}")
+        except Exception as error:
+            # These are the errors of Redis. Only a daemon that uses it imports their class.
+            self._report_trouble(f"no notifications about incidents are sent at the moment: {error}")
             return
         self.ticked_s = self._monotonic()
         schedule = self.schedule
@@ -105,22 +112,32 @@ class Dispatcher(Generic[R]):
         self._end_lost(schedule, situation)
         schedule.advance(self._monotonic() + self._offset_s, situation)
         for receiver in self._receivers:
-            if dropped := schedule.dropped.pop(receiver.key, 0):
-                self._on_drop(receiver, dropped)
-            if message := schedule.take(receiver.key):
-                delivery = ensureDeferred(self._deliver(schedule, receiver, message))
-                self._deliveries[receiver.key] = delivery
-                delivery.addErrback(lambda failure: _logger.failure("a notification has failed", failure))
+            self._serve(schedule, receiver)
         self._start_saving()
 
+    def _serve(self, schedule: Schedule, receiver: R) -> None:
+        dropped_count = schedule.dropped.pop(receiver.key, 0)
+        if dropped_count:
+            self._on_drop(receiver, dropped_count)
+        message = schedule.take(receiver.key)
+        if message is not None:
+            delivery = ensureDeferred(self._deliver(schedule, receiver, message))
+            self._deliveries[receiver.key] = delivery
+            delivery.addErrback(lambda failure: _logger.failure("a notification has failed", failure))
+
     async def _acquire(self) -> None:
+        """Become or remain the sender if possible. Load the schedule if another daemon may have changed it."""
         is_failing = self.schedule is not None and self.schedule.is_failing
         term = await self._store.acquire(is_failing=is_failing)
-        self.is_failing = is_failing if term > 0 else term == FAILING_ELSEWHERE
+        is_sender = term > 0
+        if is_sender:
+            self.is_failing = is_failing
+        else:
+            self.is_failing = term == FAILING_ELSEWHERE
         if term == self._term:
             return
         self.schedule = None
-        if term > 0:
+        if is_sender:
             self.schedule = await self._load()
             self._offset_s = self.schedule.now_s - self._monotonic()
             self._caught_up_s = self._monotonic() + _CATCH_UP_S
@@ -133,25 +150,26 @@ class Dispatcher(Generic[R]):
 
         try:
             return create(await self._store.load())
-        except (OSError, ValueError) as why:
-            self._report_trouble(f"the record of sent notifications can't be read, so some may be repeated: {why}")
+        except (OSError, ValueError) as error:
+            self._report_trouble(f"the record of sent notifications can't be read, so some may be repeated: {error}")
             return create(b"")
 
     def _end_lost(self, schedule: Schedule, situation: Situation) -> None:
+        """Once after the schedule was loaded, end its notices about incidents that the log does not have."""
         if self._caught_up_s is None:
             return
-        if situation.caveat:  # A log that stores nothing may not be read either.
+        if situation.caveat:
+            # A log that stores nothing may not be read either.
             self._caught_up_s = self._monotonic() + _CATCH_UP_S
         elif self._monotonic() >= self._caught_up_s:
-            schedule.end_lost({each.id for each in self._incidents()})
+            schedule.end_lost({incident.id for incident in self._incidents()})
             self._caught_up_s = None
 
     async def _deliver(self, schedule: Schedule, receiver: R, message: Message) -> None:
         await self._wait_for(ensureDeferred(self._save()), _SAVE_FIRST_S)
         attempt = await self._send(receiver, message)
-        # Another attempt would also go to the recipients that have the message, and so flood them.
-        is_sent = attempt.error is None or attempt.is_partly_sent
-        schedule.finish(receiver.key, is_sent=is_sent, retry_after_s=attempt.retry_after_s)
+        # One recipient is enough. Another attempt would also go to those that have the message, and so flood them.
+        schedule.finish(receiver.key, is_sent=attempt.has_arrived, retry_after_s=attempt.retry_after_s)
         self._start_saving()
 
     async def _wait_for(self, job: Deferred[Any], timeout_s: float) -> None:
@@ -179,11 +197,12 @@ class Dispatcher(Generic[R]):
             try:
                 await self._store.save(schedule.encode())
                 self._trouble = ""
-            except Exception as why:
+            except Exception as error:
                 schedule.has_changed = True
-                self._report_trouble(f"the sent notifications can't be recorded, so some may be repeated: {why}")
+                self._report_trouble(f"the sent notifications can't be recorded, so some may be repeated: {error}")
 
     def _report_trouble(self, text: str) -> None:
+        """Log a warning, unless it is the same as at the last tick."""
         if text != self._trouble:
             self._trouble = text
             _logger.warn("{text}", text=text)
@@ -196,4 +215,5 @@ class Dispatcher(Generic[R]):
 
     async def _hand_over(self) -> None:
         await self._save()
-        await self._store.release()  # If this fails, the lease expires by itself.
+        # If this fails, the lease expires by itself.
+        await self._store.release()

@@ -16,21 +16,23 @@ from twisted.internet.task import LoopingCall
 from twisted.logger import Logger
 
 from vizd import __version__
-from vizd.notify.errors import describe_connection_error
-from vizd.notify.stores import in_thread
+from vizd.notify.connection_errors import describe_connection_error
+from vizd.notify.thread import in_thread
 
 __all__ = ["INTERVAL_S", "Heartbeat"]
 
 _logger = Logger("vizd.notify")
 
 INTERVAL_S = 60
+"""The time between two heartbeats."""
 _CHECK_S = 1
 """A request that is held back is made within this time when the daemon works again."""
 _TIMEOUT_S = 10
 """For each step of a request, as Healthchecks recommends."""
 
-for _name in ("httpx", "httpcore"):
-    logging.getLogger(_name).propagate = False  # They log each URL.
+# These libraries log each URL.
+logging.getLogger("httpx").propagate = False
+logging.getLogger("httpcore").propagate = False
 
 
 class Heartbeat(Service):
@@ -62,7 +64,8 @@ class Heartbeat(Service):
         """Make the first request as soon as the daemon works."""
         super().startService()
         self._due_s = self._monotonic()
-        self._overdue_s = self._due_s + _TIMEOUT_S  # A daemon that starts has stored nothing yet.
+        # A daemon that starts has stored nothing yet. That is no reason for a warning.
+        self._overdue_s = self._due_s + _TIMEOUT_S
         self._loop.start(_CHECK_S).addErrback(lambda failure: _logger.failure("the heartbeat has stopped", failure))
 
     def stopService(self) -> None:
@@ -73,7 +76,8 @@ class Heartbeat(Service):
 
     def _check(self) -> None:
         now_s = self._monotonic()
-        if now_s + _CHECK_S / 2 < self._due_s:  # The nearest check, so that the minute does not become 61 s.
+        # The check that is nearest to the due time counts, so that the minute does not become 61 s.
+        if now_s + _CHECK_S / 2 < self._due_s:
             return
         problem = self._problem()
         if problem is None:
@@ -85,11 +89,11 @@ class Heartbeat(Service):
             self._record("withheld", f"the heartbeat is withheld: {problem}")
 
     def _start_request(self) -> None:
-        """There is at most one thread, even if a server sends its answer byte by byte."""
+        # There is at most one thread, even if a server sends its answer byte by byte.
         if self._request_done is not None and not self._request_done.called:
             self._record_answer("it has not finished its answer to an earlier request")
             return
-        _, self._request_done = in_thread(self._reactor, self._request)
+        self._request_done = in_thread(self._reactor, self._request).result
         self._request_done.addCallback(self._record_answer)
 
     def _request(self) -> str | None:
@@ -99,9 +103,11 @@ class Heartbeat(Service):
             trusted = ssl.create_default_context()
             with httpx.stream("GET", self._url, headers=headers, timeout=_TIMEOUT_S, verify=trusted) as answer:
                 # A redirect is not followed: it may lead to a login page, which answers with 200.
-                return None if answer.is_success else f"it answered with HTTP status {answer.status_code}"
-        except Exception as why:
-            return describe_connection_error(why)
+                if answer.is_success:
+                    return None
+                return f"it answered with HTTP status {answer.status_code}"
+        except Exception as error:
+            return describe_connection_error(error)
 
     def _record_answer(self, error: str | None) -> None:
         if error is None:
@@ -112,8 +118,10 @@ class Heartbeat(Service):
     def _record(self, result: str, trouble: str | None) -> None:
         """Count a result, and log it if it differs from the last one."""
         self.counts[result] += 1
-        if trouble is not None and trouble != self._trouble:
+        if trouble is None:
+            is_first = self.counts["sent"] == 1
+            if is_first or self._trouble is not None:
+                _logger.info("sent the heartbeat; further ones follow each minute")
+        elif trouble != self._trouble:
             _logger.warn("{text}", text=trouble)
-        elif trouble is None and (self._trouble is not None or self.counts["sent"] == 1):
-            _logger.info("sent the heartbeat; further ones follow each minute")
         self._trouble = trouble

@@ -1,4 +1,8 @@
-"""What notifications say about an incident, and the message for one or several of them."""
+"""What notifications say about an incident, and the message for one or several of them.
+
+A ``Notice`` is the notifier's own copy of an incident: its sentences, its stake, and what each receiver knows of it. It
+is stored, so it outlasts the incident in the log. ``compose`` makes a ``Message`` from the notices that are due.
+"""
 
 import hashlib
 import re
@@ -12,22 +16,30 @@ import msgspec
 
 from vizd.incidents.impact import impact_sentences
 from vizd.incidents.incident import Incident
-from vizd.insight.finding import SEVERITIES
-from vizd.notify.stake import CRITICAL, ENDED, LONG_RECOVERY_S, NOTHING, Outage, Stake, level_of
-from vizd.verdicts.phrases import duration_text
+from vizd.notify.stake import CRITICAL, ENDED, LONG_RECOVERY_S, NOTHING, Outage, Stake, level_of, severity_of
+from vizd.verdicts.phrases import duration_text, inflected
 
-__all__ = ["CRITICAL", "ENDED", "Knowledge", "Message", "News", "Notice", "compose"]
+__all__ = ["Knowledge", "Message", "News", "Notice", "compose"]
 
-_KINDS = {CRITICAL: "failure", CRITICAL - 1: "warning"}
+_KINDS_BY_LEVEL = {level_of("critical"): "failure", level_of("warning"): "warning"}
 _MAX_TITLE = 200
 _MAX_MESSAGE = 950
 """Characters. ntfy accepts a title of 200, and Teams and PagerDuty a whole message of about 1,000."""
 _MAX_LISTED_TITLE = 80
 _MAX_LISTED = 5
 """A message about several incidents lists this many others, so that it stays within its size."""
-_MARKUP = re.compile(r"[@<>*`~|\\\[\]]|&(?=#?\w+;)|(?<![^\W_])_|_(?![^\W_])")
-"""What begins a mention, a link, a style or an HTML entity. An underscore within a word does not."""
+_MARKUP = re.compile(
+    r"""
+      [@<>*`~|\\\[\]]   # the start of a mention, a link or a style
+    | &(?=\#?\w+;)      # the start of an HTML entity
+    | (?<![^\W_])_      # an underscore before a word
+    | _(?![^\W_])       # or after one, but not within it
+    """,
+    re.VERBOSE,
+)
 _EMOJI = re.compile(r":(?!\d\d:)(?=[\w+-]+:)")
+"""Matches the first colon of ``:name:``, but not that of a time such as 14:31:58."""
+_ZERO_WIDTH_SPACE = "\u200b"
 
 
 class News(IntEnum):
@@ -102,6 +114,11 @@ class Notice(msgspec.Struct):
         shards = 0 if self.level == ENDED else self.outage.shards
         return Stake(self.level, shards, self.outage.stops, self.may_have_lost_data)
 
+    @property
+    def has_recovered(self) -> bool:
+        """Whether it has ended because its problems are known to be over."""
+        return self.level == ENDED and not self.is_lost and not self.has_timed_out
+
     def known_by(self, receiver: str) -> Knowledge:
         """Return what the receiver with this key knows."""
         if receiver not in self.knowledge:
@@ -110,7 +127,8 @@ class Notice(msgspec.Struct):
 
     def alert_key(self, cluster_name: str | None) -> str:
         """Return the key of an alert for the present stake. Each daemon makes the same one."""
-        level = min(self.level, CRITICAL)  # The end is no new alert.
+        # The end is no new alert.
+        level = min(self.level, CRITICAL)
         identity = [cluster_name, self.id, self.from_ms, level, self.outage.stops, self.may_have_lost_data]
         digest = hashlib.sha256(msgspec.json.encode(identity)).hexdigest()
         return f"norikv-vizd-{digest[:20]}"
@@ -130,7 +148,8 @@ class Notice(msgspec.Struct):
         self.is_ending = not incident.open or incident.headline.ended_ms is not None
         # Shards that are at risk make an incident critical only after a wait, and a planned stop never does.
         is_critical = incident.open and incident.severity == "critical"
-        self.outage.count(impact.stopped_now + impact.at_risk_now if is_critical else 0, now_s)
+        shards = impact.stopped_now + impact.at_risk_now if is_critical else 0
+        self.outage.count(shards, now_s)
         # The text has to agree with the stake, which is lowered only after a wait.
         if not (incident.open and self.outage.has_halved):
             self.describe(incident)
@@ -138,22 +157,14 @@ class Notice(msgspec.Struct):
     def describe(self, incident: Incident) -> None:
         """Take the sentences of a version of the incident."""
         self.title = incident.title
-        impact = _impact(incident)
-        rest = incident.rest
-        for sentence in impact:
-            rest = rest.replace(sentence, "").strip()
-        self.lines = [rest] if rest else []
-        if impact:
-            self.lines.append(f"Impact: {' '.join(impact)}")
+        self.lines = _impact_lines(incident)
         if incident.open and self.outage.shards and self.outage.keeps_stopping:
             self.lines.append(
                 f"Writes keep stopping. They count as back when they have worked for {LONG_RECOVERY_S} s."
             )
-        began = datetime.fromtimestamp(incident.from_ms // 1_000, UTC)
-        self.lines.append(f"It began at {began:%H:%M:%S} UTC on {began:%Y-%m-%d}.")
-        if incident.to_ms is not None:
-            self.lines[-1] += f" It lasted {duration_text(incident.to_ms - incident.from_ms)}."
-        for advice in incident.advice[:1]:
+        self.lines.append(_time_line(incident))
+        if incident.advice:
+            advice = incident.advice[0]
             self.lines.append(f"What to do: {advice.text}")
             if advice.command:
                 self.lines.append(advice.command)
@@ -167,7 +178,29 @@ class Notice(msgspec.Struct):
         self.lines = ["The daemon has lost this incident. The problem may still last."]
 
 
-def _impact(incident: Incident) -> list[str]:
+def _impact_lines(incident: Incident) -> list[str]:
+    """Return a line with the sentences after the title, and one with the impact. No sentence is in both."""
+    impact = _impact_sentences(incident)
+    rest = incident.rest
+    for sentence in impact:
+        rest = rest.replace(sentence, "").strip()
+    lines = []
+    if rest:
+        lines.append(rest)
+    if impact:
+        lines.append(f"Impact: {' '.join(impact)}")
+    return lines
+
+
+def _time_line(incident: Incident) -> str:
+    start = datetime.fromtimestamp(incident.from_ms // 1_000, UTC)
+    line = f"It began at {start:%H:%M:%S} UTC on {start:%Y-%m-%d}."
+    if incident.to_ms is not None:
+        line += f" It lasted {duration_text(incident.to_ms - incident.from_ms)}."
+    return line
+
+
+def _impact_sentences(incident: Incident) -> list[str]:
     """Return the sentences about what users notice now, or else about what they have noticed."""
     impact = incident.impact
     is_stopped = impact.stopped_now > 0 or impact.at_risk_now > 0
@@ -196,6 +229,7 @@ class Message(NamedTuple):
 
 def compose(
     due: Sequence[Notice],
+    *,
     still_open: int,
     cluster_name: str | None,
     public_url: str | None,
@@ -208,36 +242,42 @@ def compose(
     :param news: by the id of a notice. By default, an incident is new or has ended.
     :param caveat: the first line, if the knowledge of the daemon is old.
     """
-    news = news or {each.id: News.END if each.level == ENDED else News.NEW for each in due}
+    if not news:
+        news = {notice.id: _default_news(notice) for notice in due}
     first, *others = due
-    title = _headline(first, news[first.id])
+    first_news = news[first.id]
+
+    title = _headline(first, first_news)
     if cluster_name:
         title = f"{cluster_name}: {title}"
-    lines = [each for each in (caveat, _change(first, news[first.id]), *first.lines) if each]
-    if others:
-        lines += ["", f"{len(others):,} more:"]
-        lines += [_shortened(_headline(each, news[each.id]), _MAX_LISTED_TITLE) for each in others[:_MAX_LISTED]]
-        lines += ["..."] if len(others) > _MAX_LISTED else []
-    if still_open:
-        lines += ["", f"{still_open:,} other incident{'s are' if still_open > 1 else ' is'} still open."]
     title = _shortened(_plain(title), _MAX_TITLE)
-    link = f"\n\n{public_url}/?incident={quote(first.id, safe='')}" if public_url else ""
-    body = _shortened(_plain("\n".join(lines)), _MAX_MESSAGE - len(title) - len(link))
-    have_recovered = all(each.level == ENDED and not each.is_lost and not each.has_timed_out for each in due)
-    if have_recovered and not still_open and not caveat:
+
+    lines = [line for line in (caveat, _change(first, first_news), *first.lines) if line]
+    lines += _lines_about_others(others, news, still_open)
+    link = ""
+    if public_url:
+        link = f"\n\n{public_url}/?incident={quote(first.id, safe='')}"
+    # Only the text is shortened, so that the link works.
+    text = _shortened(_plain("\n".join(lines)), _MAX_MESSAGE - len(title) - len(link))
+
+    if all(notice.has_recovered for notice in due) and not still_open and not caveat:
         kind = "success"
-    elif news[first.id] is News.BETTER:
+    elif first_news is News.BETTER:
         kind = "info"
     else:
-        kind = _KINDS.get(first.level, "info")
+        kind = _KINDS_BY_LEVEL.get(first.level, "info")
     return Message(
         title=title,
-        body=body + link,
+        body=text + link,
         kind=kind,
         alert=first.alert_key(cluster_name),
         closes_alert=first.level == ENDED and not first.is_lost,
-        is_update=news[first.id] in (News.BETTER, News.END),
+        is_update=first_news in (News.BETTER, News.END),
     )
+
+
+def _default_news(notice: Notice) -> News:
+    return News.END if notice.level == ENDED else News.NEW
 
 
 def _headline(notice: Notice, news: News) -> str:
@@ -246,7 +286,7 @@ def _headline(notice: Notice, news: News) -> str:
     elif news is News.BETTER:
         label = "BETTER"
     else:
-        label = SEVERITIES[CRITICAL - notice.level].upper()
+        label = severity_of(notice.level).upper()
     return f"{label}: {notice.title}"
 
 
@@ -256,15 +296,34 @@ def _change(notice: Notice, news: News) -> str:
         return "This incident has become worse."
     if news is News.REMINDER:
         return "Reminder: this incident is still open."
+    if news is News.BETTER and notice.outage.shards:
+        return "Fewer shards are affected."
     if news is News.BETTER:
-        return "Fewer shards are affected." if notice.outage.shards else "Writes are back. The incident is still open."
+        return "Writes are back. The incident is still open."
     return ""
+
+
+def _lines_about_others(others: Sequence[Notice], news: Mapping[str, News], still_open: int) -> list[str]:
+    """Return a paragraph that lists the further incidents that are due, and one that counts those that are not."""
+    lines = []
+    if others:
+        lines += ["", f"{len(others):,} more:"]
+        for notice in others[:_MAX_LISTED]:
+            lines.append(_shortened(_headline(notice, news[notice.id]), _MAX_LISTED_TITLE))
+        if len(others) > _MAX_LISTED:
+            lines.append("...")
+    if still_open:
+        lines += ["", inflected(f"{still_open:,} other [incident is|incidents are] still open.", still_open)]
+    return lines
 
 
 def _plain(text: str) -> str:
     """Return a text in which no service finds a mention, markup or an emoji. Apprise escapes only for some of them."""
-    return _EMOJI.sub(":\u200b", _MARKUP.sub("-", text))
+    without_markup = _MARKUP.sub("-", text)
+    return _EMOJI.sub(f":{_ZERO_WIDTH_SPACE}", without_markup)
 
 
 def _shortened(text: str, limit: int) -> str:
-    return text if len(text) <= limit else f"{text[: limit - 1]}…"
+    if len(text) <= limit:
+        return text
+    return f"{text[: limit - 1]}…"

@@ -1,4 +1,7 @@
-"""When a receiver may get its next message: the limit on their number, and the delay after a failure."""
+"""When a receiver may get its next message: the limit on their number, and the delay after a failure.
+
+A message that has to wait is not queued. The schedule asks again at each tick, with all that is due by then.
+"""
 
 from enum import IntEnum
 from typing import NamedTuple
@@ -43,6 +46,7 @@ class Pace(msgspec.Struct):
 
     :ivar full_s: when each quota is full again.
     :ivar is_paid: a message has used a quota and has not arrived. Further attempts use none.
+    :ivar delay_s: the delay after the last failure; 0 after a success.
     :ivar retry_s: when the next attempt is due after a failure.
     :ivar paused_s: until when the receiver has asked for no request at all.
     """
@@ -53,13 +57,17 @@ class Pace(msgspec.Struct):
     retry_s: float = 0
     paused_s: float = 0
 
+    @property
+    def _next_request_s(self) -> float:
+        return max(self.retry_s, self.paused_s)
+
     def may_request(self, now_s: float) -> bool:
         """Return whether the delay after the last failure has passed."""
-        return now_s >= max(self.retry_s, self.paused_s)
+        return now_s >= self._next_request_s
 
     def is_failing(self, now_s: float) -> bool:
         """Return whether the last request has failed, and is still being tried."""
-        return self.delay_s > 0 and now_s <= max(self.retry_s, self.paused_s) + MAX_RETRY_S
+        return self.delay_s > 0 and now_s <= self._next_request_s + MAX_RETRY_S
 
     def start_message(self, now_s: float, urgency: Urgency, *, has_bad_news: bool) -> bool:
         """Return whether a message may be sent now, and count it if so.
@@ -67,13 +75,20 @@ class Pace(msgspec.Struct):
         :param has_bad_news: something is worse than in the last attempt. That does not wait for the next one.
         """
         if self.may_request(now_s):
-            return self.is_paid or self._pay(now_s, urgency)
-        return has_bad_news and now_s >= self.paused_s and self._pay(now_s, urgency)
+            if self.is_paid:
+                return True
+            return self._pay(now_s, urgency)
+        if has_bad_news and now_s >= self.paused_s:
+            return self._pay(now_s, urgency)
+        return False
 
     def _pay(self, now_s: float, urgency: Urgency) -> bool:
+        """Use the first quota that is open to this urgency and has a message left. Return whether there is one."""
         for least_urgency, quota in QUOTAS.items():
+            # Each message postpones the time at which the bucket is full.
             full_s = max(self.full_s.get(least_urgency, 0), now_s) + quota.refill_s
-            if urgency >= least_urgency and full_s - now_s <= quota.burst * quota.refill_s:
+            has_room = full_s - now_s <= quota.burst * quota.refill_s
+            if urgency >= least_urgency and has_room:
                 self.full_s[least_urgency] = full_s
                 self.is_paid = True
                 return True

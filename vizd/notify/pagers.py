@@ -1,8 +1,10 @@
-"""The services that keep an alert open until it is closed, and how Apprise opens and closes one in each."""
+"""The services that keep an alert open until it is closed, and how Apprise opens and closes one in each.
 
-import hashlib
+A pager identifies an alert by a key. Apprise has no common way to set it, so this module knows the attribute of each
+plugin. A plugin is the object of Apprise that sends to one URL.
+"""
+
 import sys
-from collections.abc import Callable
 from dataclasses import dataclass
 from typing import Any
 from urllib.parse import quote
@@ -14,35 +16,36 @@ from vizd.notify.notice import Message
 __all__ = ["PAGERS", "Pager"]
 
 
-def _hash_of(title: str) -> str:
-    return hashlib.sha256(title.encode()).hexdigest()
-
-
 @dataclass(frozen=True, slots=True)
 class Pager:
     """How the plugin of one service identifies an alert.
 
     :ivar key_attribute: the attribute of the plugin that has the key.
-    :ivar key_v1: returns the key that an alert got when only PagerDuty was given one, from the title of its message,
-        the name of the cluster and the plugin. It returns ``None`` if the alert can't be found again.
-    :ivar alerts_table: for Opsgenie's API, the table of its addresses in the module of the plugin.
+    :ivar alerts_table: for a service with Opsgenie's API, the name of the table in the module of the plugin that has
+        the URL for each region.
     """
 
-    key_attribute: str = "dedup"
-    key_v1: Callable[[str, str, Any], str | None] = lambda title, cluster, plugin: None
-    alerts_table: str | None = None
+    key_attribute: str
+    alerts_table: str = ""
+
+    @property
+    def has_opsgenie_api(self) -> bool:
+        """Whether an alert that is open has to be changed with ``send_by_alias``."""
+        return bool(self.alerts_table)
 
     def fixed_key(self, plugin: Any) -> str | None:
         """Return the key that a URL sets for all alerts; or ``None``."""
-        key = getattr(plugin, self.key_attribute)
+        key: str | None = getattr(plugin, self.key_attribute)
         # Splunk's plugin makes up a key if the URL has none.
-        is_default = self.key_attribute == "entity_id" and key == f"{plugin.app_id}/{plugin.routing_key}"
-        return None if is_default else key or None
+        is_made_up = self.key_attribute == "entity_id" and key == f"{plugin.app_id}/{plugin.routing_key}"
+        if not key or is_made_up:
+            return None
+        return key
 
     def prepare(self, plugin: Any, message: Message) -> None:
         """Let a new plugin send a message with the key of its alert."""
         setattr(plugin, self.key_attribute, self.fixed_key(plugin) or message.alert)
-        if self.alerts_table is not None:
+        if self.has_opsgenie_api:
             # A second request with the same alias only counts up, so one request has to name all responders.
             plugin.batch_size = plugin.default_batch_size
 
@@ -51,28 +54,28 @@ class Pager:
 
         The plugin can do this only for alerts that the same object has opened, so not after a restart.
         """
-        module = sys.modules[type(plugin).__module__]
-        alerts_url = getattr(module, self.alerts_table or "")[plugin.region_name]
-        url = f"{alerts_url}/{quote(plugin.alias, safe='')}/{'close' if message.closes_alert else 'notes'}"
+        plugin_module = sys.modules[type(plugin).__module__]
+        urls_by_region = getattr(plugin_module, self.alerts_table)
+        alias = quote(plugin.alias, safe="")
+        action = "close" if message.closes_alert else "notes"
+        url = f"{urls_by_region[plugin.region_name]}/{alias}/{action}"
         payload = {"source": plugin.app_desc, "note": f"{message.title}\n{message.body}"}
         is_accepted, _ = plugin._fetch(requests.post, url, payload, {"identifierType": "alias"})
         return bool(is_accepted)
 
 
-_BY_TITLE = Pager(key_v1=lambda title, cluster, plugin: _hash_of(title))
-
 PAGERS = {
-    "NotifyPagerDuty": Pager(key_v1=lambda title, cluster, plugin: f"norikv-vizd {cluster}".strip()),
+    "NotifyPagerDuty": Pager("dedup"),
     "NotifyOpsgenie": Pager("alias", alerts_table="OPSGENIE_API_LOOKUP"),
     "NotifyJira": Pager("alias", alerts_table="JIRA_API_LOOKUP"),
-    "NotifySplunk": Pager("entity_id", key_v1=lambda title, cluster, plugin: str(plugin.entity_id)),
-    "NotifyILert": _BY_TITLE,
-    "NotifyIncidentIO": _BY_TITLE,
-    "NotifySquadcast": _BY_TITLE,
-    "NotifyFireHydrant": _BY_TITLE,
-    "NotifyOpsiMate": Pager(key_v1=lambda title, cluster, plugin: f"apprise-{_hash_of(title.lower())[:16]}"),
-    "NotifyGoAlert": Pager(),
+    "NotifySplunk": Pager("entity_id"),
+    "NotifyILert": Pager("dedup"),
+    "NotifyIncidentIO": Pager("dedup"),
+    "NotifySquadcast": Pager("dedup"),
+    "NotifyFireHydrant": Pager("dedup"),
+    "NotifyOpsiMate": Pager("dedup"),
+    "NotifyGoAlert": Pager("dedup"),
     "NotifySIGNL4": Pager("external_id"),
     "NotifyPagerTree": Pager("thirdparty"),
 }
-"""By the class of the plugin."""
+"""By the name of the class of the plugin."""

@@ -1,6 +1,7 @@
-"""The receivers of a file of URLs, which send with Apprise.
+"""Reads the URLs in the file of ``--notify-file``, and sends a message to one of them with Apprise.
 
-A URL contains a secret. No part of one is in a text that leaves this module.
+Apprise has a plugin for each service. Some of them need a correction, which is made here. A URL contains a secret, so
+no part of one is in a text that leaves this module.
 """
 
 import encodings.idna  # noqa: F401 -- imported at the first request otherwise, when the privileges are dropped
@@ -13,8 +14,9 @@ from urllib.parse import parse_qsl
 
 import apprise
 
+from vizd.legacy.notifications_v1 import old_alert_key
 from vizd.notify.attempt import Attempt, observed_attempt, watch_libraries
-from vizd.notify.errors import NO_ANSWER
+from vizd.notify.connection_errors import NO_ANSWER
 from vizd.notify.notice import Message
 from vizd.notify.pagers import PAGERS
 from vizd.util.text_file import to_utf8
@@ -24,6 +26,7 @@ __all__ = ["MAX_RECEIVERS", "Receiver", "read_receivers"]
 MAX_RECEIVERS = 20
 """Each one needs a thread while a message is sent."""
 _MAX_FILE_BYTES = 65_536
+"""Over 3 kB for each receiver. A longer file is something else."""
 _LINE_END = re.compile(r"\r\n|\r|\n")
 _BEFORE_NEXT_URL = re.compile(r"[,;]\s*(?=[a-z0-9]+://)", re.IGNORECASE)
 _SLOW_ANSWER_S = 25
@@ -55,7 +58,8 @@ class Receiver:
         self.service = str(plugin.service_name)
         self._url = url
         self._cluster_name = cluster_name
-        self._parameters = {name.lower(): value for name, value in parse_qsl(url.partition("?")[2])}
+        _, _, query = url.partition("?")
+        self._parameters = {name.lower(): value for name, value in parse_qsl(query)}
         self._pager = PAGERS.get(type(plugin).__name__)
         self._logged_in_plugin: Any = None
         self._is_slow = False
@@ -70,10 +74,10 @@ class Receiver:
         return f"line {self.line} ({self.service})"
 
     def alert_key_v1(self, title: str) -> str | None:
-        """See ``Addressee``."""
+        """Return the key of the alert that the first release has opened with this title; ``None`` if it had none."""
         if self._pager is None:
             return None
-        return self.fixed_alert or self._pager.key_v1(title, self._cluster_name, _load_plugin(self._url))
+        return self.fixed_alert or old_alert_key(_load_plugin(self._url), title, self._cluster_name)
 
     def send(self, message: Message) -> str | None:
         """Send a message, and wait for the answer. Return why it has failed; ``None`` if it was sent."""
@@ -85,22 +89,29 @@ class Receiver:
         with observed_attempt(trusts_redirects=trusts_redirects) as attempt:
             try:
                 is_sent = self._notify(message, attempt)
-            except Exception as why:
+            except Exception as error:
                 is_sent = False
-                attempt.error = f"Apprise failed with {type(why).__name__}"
-        attempt.error = None if is_sent else attempt.error or "it did not accept the message"
-        self._is_slow |= attempt.error == NO_ANSWER
+                attempt.error = f"Apprise failed with {type(error).__name__}"
+        if is_sent:
+            attempt.error = None
+        elif not attempt.error:
+            attempt.error = "it did not accept the message"
+        elif attempt.error == NO_ANSWER:
+            self._is_slow = True
         return attempt
 
     def _notify(self, message: Message, attempt: Attempt) -> bool:
         plugin = self._plugin_for(message)
 
         def mark_delivered(recipient: object, per_message: bool = False) -> None:
-            attempt.is_partly_sent |= not per_message  # With it, only an image has arrived.
+            # With ``per_message``, only an image has arrived.
+            if not per_message:
+                attempt.is_partly_sent = True
 
-        plugin.mark_delivered = mark_delivered  # A plugin calls it for each recipient that has got the message.
+        # A plugin calls this method for each recipient that has got the message.
+        plugin.mark_delivered = mark_delivered
         is_about_open_alert = self.is_pager and (message.closes_alert or message.is_update)
-        if is_about_open_alert and self._pager is not None and self._pager.alerts_table is not None:
+        if is_about_open_alert and self._pager is not None and self._pager.has_opsgenie_api:
             return self._pager.send_by_alias(plugin, message)
         # A pager closes an alert at this type, also while other incidents are open.
         kind = "success" if self.is_pager and message.closes_alert else message.kind
@@ -120,7 +131,8 @@ class Receiver:
         """
         plugin = self._logged_in_plugin or _load_plugin(self._url)
         self._logged_in_plugin = None
-        plugin._last_io_datetime = None  # The throttle of a plugin that was kept.
+        # This resets the throttle of a plugin that was kept.
+        plugin._last_io_datetime = None
         if self._is_slow and "rto" not in self._parameters:
             plugin.socket_read_timeout = _SLOW_ANSWER_S
         if self._pager is not None:
@@ -133,7 +145,7 @@ class Receiver:
 
 
 def read_receivers(path: Path, cluster_name: str = "") -> list[Receiver]:
-    """Return the receivers of a file, with their plugins loaded. Empty lines and lines that begin with # are skipped.
+    """Return the receivers of a file, with their plugins loaded. Empty lines and lines that start with # are skipped.
 
     :raises ValueError: the file can't be used. The text has no part of a URL.
     """
@@ -156,8 +168,9 @@ def _read_lines(path: Path) -> list[str]:
     try:
         with path.open("rb") as file:
             content = file.read(_MAX_FILE_BYTES + 1)
-    except (OSError, ValueError) as why:  # A name with a zero byte raises ValueError.
-        reason = getattr(why, "strerror", None) or "invalid name"
+    except (OSError, ValueError) as error:
+        # A name with a zero byte raises ValueError, which has no ``strerror``.
+        reason = getattr(error, "strerror", None) or "invalid name"
         raise ValueError(f"it can't be read ({reason}); use a file with one URL in each line") from None
     if len(content) > _MAX_FILE_BYTES:
         raise ValueError(f"it is over {_MAX_FILE_BYTES} bytes long; use a file with one URL in each line")
@@ -169,7 +182,9 @@ def _urls_of(line: str) -> list[str]:
     if not line or line.startswith("#"):
         return []
     parts = _BEFORE_NEXT_URL.split(line)
-    return parts if len(parts) > 1 and all(_load_plugin(each) is not None for each in parts) else [line]
+    if len(parts) > 1 and all(_load_plugin(part) is not None for part in parts):
+        return parts
+    return [line]
 
 
 def _load_plugin(url: str) -> Any:
@@ -191,7 +206,9 @@ def _probable_mistake(plugin: Any, url: str, parameters: dict[str, str]) -> str 
             return "has no valid recipient, so it gets no message; add to=ADDRESS"
         if plugin.invalid_targets:
             return "has a recipient that is no mail address; correct it or remove it"
-        if "to" not in parameters and plugin.targets == [(False, plugin.from_addr[1])]:
+        # Apprise keeps each address with a name, which is False if there is none.
+        _, sender = plugin.from_addr
+        if "to" not in parameters and plugin.targets == [(False, sender)]:
             return "has no recipient, so its mail goes to the sender's address; add to=ADDRESS"
     if name == "NotifyNtfy":
         if not plugin.topics:

@@ -32,7 +32,12 @@ _MAX_ALERTS = 100
 
 @dataclass(frozen=True, slots=True)
 class Settings:
-    """The options of the daemon. ``repeat_s`` is the time until a reminder; 0 for none."""
+    """The options of the daemon that notifications depend on.
+
+    :ivar severity: an incident is sent when it reaches this one.
+    :ivar repeat_s: the time until a reminder; 0 for none.
+    :ivar public_url: the address of the page, for a link to the incident.
+    """
 
     severity: str = "critical"
     repeat_s: float = 0
@@ -62,6 +67,9 @@ class Situation:
 class Schedule:
     """The incidents that receivers have to know about.
 
+    Pass it each version of an incident with ``observe``. At each tick, call ``advance``, and then ``take`` for each
+    receiver; report the result of a message with ``finish``. A receiver is named by its key.
+
     :ivar has_changed: the result of ``encode`` has to be stored again.
     :ivar dropped: the number of incidents that each receiver will never be told about, by its key.
     :ivar now_s: the time of the last call of ``advance``. It is never before the time of the stored state.
@@ -81,8 +89,11 @@ class Schedule:
         :raises ValueError: ``stored`` can't be read.
         """
         self._settings = settings
-        self._receivers = {each.key: each for each in receivers}
-        self._state = decode_state(stored, receivers, settings.cluster_name, now_s) if stored else State()
+        self._receivers = {receiver.key: receiver for receiver in receivers}
+        self._state = State()
+        if stored:
+            self._state = decode_state(stored, receivers, settings.cluster_name, now_s)
+        # The receivers may have changed since the state was stored.
         self._state.paces = {key: self._state.paces.get(key) or Pace() for key in self._receivers}
         self._situation = Situation()
         self._versions: dict[str, Incident] = {}
@@ -92,6 +103,7 @@ class Schedule:
         self.has_changed = True
         self.dropped = Counter[str]()
         self.now_s = max(now_s, self._state.now_s)
+        # The answer to a message that was on its way will not arrive here.
         for notice in self._state.notices.values():
             for knowledge in notice.knowledge.values():
                 knowledge.is_sending = False
@@ -109,12 +121,12 @@ class Schedule:
     @property
     def open_ids(self) -> list[str]:
         """The incidents that have a notice and have not ended."""
-        return [each.id for each in self._state.notices.values() if each.level != ENDED]
+        return [notice.id for notice in self._state.notices.values() if notice.level != ENDED]
 
     @property
     def is_failing(self) -> bool:
         """Whether the last request to each receiver has failed."""
-        return all(each.is_failing(self.now_s) for each in self._state.paces.values())
+        return all(pace.is_failing(self.now_s) for pace in self._state.paces.values())
 
     # What receivers should know.
 
@@ -129,20 +141,30 @@ class Schedule:
         if incident.part_of is not None:
             self._merge(incident.id, incident.part_of)
         elif incident.id in notices or level_of(incident.severity) >= level_of(self._settings.severity):
-            notice = notices.setdefault(incident.id, Notice(incident.id))
-            stake = notice.stake
-            notice.update(incident, self.now_s)
-            self._versions[incident.id] = incident
-            self.has_changed |= notice.stake != stake
+            self._update_notice(incident)
         if not incident.open:
             self._versions.pop(incident.id, None)
             ended[incident.id] = None
             self.has_changed = True
+        self._drop_excess()
+
+    def _update_notice(self, incident: Incident) -> None:
+        notice = self._state.notices.setdefault(incident.id, Notice(incident.id))
+        stake_before = notice.stake
+        notice.update(incident, self.now_s)
+        self._versions[incident.id] = incident
+        if notice.stake != stake_before:
+            self.has_changed = True
+
+    def _drop_excess(self) -> None:
+        """Keep within ``_MAX_INCIDENTS``. A notice about an open incident is dropped only if none has ended."""
+        ended = self._state.ended
         if len(ended) > _MAX_INCIDENTS:
             del ended[next(iter(ended))]
-        if len(notices) > _MAX_INCIDENTS:
-            oldest_ended = next((each for each in notices.values() if each.level == ENDED), None)
-            self._drop(oldest_ended or next(iter(notices.values())))
+        if len(self._state.notices) > _MAX_INCIDENTS:
+            notices = list(self._state.notices.values())
+            oldest = next((notice for notice in notices if notice.level == ENDED), notices[0])
+            self._drop(oldest)
 
     def _find_again(self, notice: Notice) -> None:
         """Open a notice again that counted as lost only because this daemon had not read the log so far."""
@@ -164,7 +186,8 @@ class Schedule:
             notices[whole_id] = msgspec.structs.replace(part, id=whole_id)
             return
         stake = whole.stake.merged_with(part.stake)
-        whole.outage = max(whole.outage, part.outage, key=lambda each: each.shards)
+        if part.outage.shards > whole.outage.shards:
+            whole.outage = part.outage
         whole.outage.shards = stake.shards
         whole.outage.stops = stake.stops
         whole.level = stake.level
@@ -187,19 +210,21 @@ class Schedule:
             if receiver.is_pager:
                 self._release_shared_alerts(key)
         for notice in list(self._state.notices.values()):
-            if incident := self._versions.get(notice.id):
-                self._advance_outage(notice, incident)
+            if notice.id in self._versions:
+                self._advance_outage(notice, self._versions[notice.id])
             for key in self._receivers:
                 self._update_muting(notice, notice.known_by(key))
             if notice.level == ENDED:
                 self._advance_end(notice)
 
     def _advance_outage(self, notice: Notice, incident: Incident) -> None:
+        """Change the stake of an outage that has waited long enough for it."""
         outage = notice.outage
         if not outage.shards:
             return
-        unseen = self._situation.count_unseen(incident.shards)
-        has_evidence = unseen <= incident.impact.at_risk_now and not self._situation.caveat
+        # Shards at risk are unseen too, and still count. Any other unseen shard may take no writes either.
+        unseen_count = self._situation.count_unseen(incident.shards)
+        has_evidence = unseen_count <= incident.impact.at_risk_now and not self._situation.caveat
         is_worse = outage.report_if_worse(self.now_s)
         is_better = outage.report_if_better(self.now_s, has_evidence=has_evidence, is_ending=notice.is_ending)
         if is_worse or is_better:
@@ -207,6 +232,7 @@ class Schedule:
             self.has_changed = True
 
     def _update_muting(self, notice: Notice, knowledge: Knowledge) -> None:
+        """Decide whether a silence holds back the messages about a notice."""
         situation = self._situation
         stake = notice.stake
         known = knowledge.confirmed
@@ -216,32 +242,36 @@ class Schedule:
         # Problems that were over when a silence ended must not wake anybody while their incident waits to end.
         was_over_in_time = knowledge.is_muted and notice.is_ending
         is_muted = situation.is_silenced or is_planned or was_over_in_time
-        self.has_changed |= is_muted != knowledge.is_muted
-        knowledge.is_muted = is_muted
+        if is_muted != knowledge.is_muted:
+            knowledge.is_muted = is_muted
+            self.has_changed = True
 
     def _advance_end(self, notice: Notice) -> None:
-        """Let those receivers count as told that need no request about an end. Remove the notice when all are."""
+        """Confirm the end for the receivers that need no request about it. Remove the notice when all know its end."""
         for key, receiver in self._receivers.items():
             knowledge = notice.known_by(key)
             if receiver.is_pager:
                 needs_request = bool(knowledge.alerts)
             else:
+                # An incident that was over within a silence is never sent.
                 needs_request = knowledge.attempted != NOTHING or not knowledge.is_muted
             if not needs_request and not knowledge.is_sending and knowledge.confirmed.level != ENDED:
                 knowledge.confirmed = notice.stake
                 self.has_changed = True
-        is_told = all(notice.known_by(key).confirmed.level == ENDED for key in self._receivers)
-        if is_told or self.now_s - notice.ended_s >= GIVE_UP_S:
+        is_confirmed = all(notice.known_by(key).confirmed.level == ENDED for key in self._receivers)
+        if is_confirmed or self.now_s - notice.ended_s >= GIVE_UP_S:
             self._drop(notice)
 
     def _release_shared_alerts(self, receiver: str) -> None:
-        """Take an alert from a notice that does not need it any more if another one does. The last one closes it."""
+        """Keep a notice from closing an alert that another notice still needs. The last one closes it."""
         notices = self._state.notices.values()
-        needed = {alert for each in notices for alert in _needed_alerts(each, receiver)}
+        needed_by_any = {alert for notice in notices for alert in _needed_alerts(notice, receiver)}
         for notice in notices:
             knowledge = notice.known_by(receiver)
-            own = _needed_alerts(notice, receiver)
-            knowledge.alerts = [each for each in knowledge.alerts if each in own or each not in needed]
+            needed_here = _needed_alerts(notice, receiver)
+            knowledge.alerts = [
+                alert for alert in knowledge.alerts if alert in needed_here or alert not in needed_by_any
+            ]
 
     def _drop(self, notice: Notice) -> None:
         self.dropped.update(key for key in self._receivers if notice.known_by(key).confirmed.level != ENDED)
@@ -266,7 +296,9 @@ class Schedule:
         known = knowledge.confirmed
         if notice.level == ENDED:
             is_closed_instead = self._receivers[receiver].is_pager and not notice.is_lost
-            return None if known.level == ENDED or is_closed_instead else News.END
+            if known.level == ENDED or is_closed_instead:
+                return None
+            return News.END
         if knowledge.is_muted:
             return None
         if notice.stake.is_worse_than(known):
@@ -280,55 +312,60 @@ class Schedule:
         return None
 
     def _take_news(self, receiver: str) -> Message | None:
-        notices = self._state.notices
-        news = {each.id: why for each in notices.values() if (why := self._news(each, receiver))}
+        """Return one message with all that a receiver has to learn, if its pace allows one."""
+        news: dict[str, News] = {}
+        for notice in self._state.notices.values():
+            reason = self._news(notice, receiver)
+            if reason is not None:
+                news[notice.id] = reason
         if not news:
             return None
 
-        def urgency(notice: Notice) -> Urgency:
-            if not news[notice.id].is_bad or notice.level != CRITICAL:
-                return Urgency.ANY
-            harms_users = notice.stake.harms_users_more_than(notice.known_by(receiver).confirmed)
-            return Urgency.OUTAGE if harms_users else Urgency.CRITICAL
-
-        def rank(notice: Notice) -> tuple[int, ...]:
-            why = news[notice.id]
-            return -urgency(notice), not why.is_bad, why is News.END, -notice.level, why
-
-        due = sorted((notices[name] for name in news), key=rank)
-        has_bad_news = any(each.stake.is_worse_than(each.known_by(receiver).attempted) for each in due)
-        if not self._state.paces[receiver].start_message(self.now_s, urgency(due[0]), has_bad_news=has_bad_news):
+        due = [self._state.notices[incident_id] for incident_id in news]
+        due.sort(key=lambda notice: _rank(notice, news[notice.id], receiver))
+        urgency = _urgency(due[0], news[due[0].id], receiver)
+        has_bad_news = any(notice.stake.is_worse_than(notice.known_by(receiver).attempted) for notice in due)
+        if not self._state.paces[receiver].start_message(self.now_s, urgency, has_bad_news=has_bad_news):
             return None
+
         for notice in due:
             knowledge = notice.known_by(receiver)
-            self.has_changed |= knowledge.attempted != notice.stake
-            knowledge.attempted = notice.stake
+            if knowledge.attempted != notice.stake:
+                knowledge.attempted = notice.stake
+                self.has_changed = True
             knowledge.is_sending = True
-        alert = self._assign_alert(receiver, due, news)
+        alert = self._choose_alert(receiver, due[0], news[due[0].id])
+        self._record_alert(receiver, alert, due, news)
         return self._compose(due, news)._replace(alert=alert)
 
-    def _assign_alert(self, receiver: str, due: Sequence[Notice], news: dict[str, News]) -> str:
-        """Return the key for a message. A new one is recorded now, because an alert can open without an answer."""
-        known_alerts = due[0].known_by(receiver).alerts
-        needs_new_key = not known_alerts or (news[due[0].id].is_bad and len(known_alerts) < _MAX_ALERTS)
-        alert = due[0].alert_key(self._settings.cluster_name) if needs_new_key else known_alerts[-1]
-        alert = self._receivers[receiver].fixed_alert or alert
+    def _choose_alert(self, receiver: str, notice: Notice, news: News) -> str:
+        """Return the key of the alert for a message that describes this notice."""
+        fixed_alert = self._receivers[receiver].fixed_alert
+        if fixed_alert:
+            return fixed_alert
+        alerts = notice.known_by(receiver).alerts
+        if _needs_new_alert(alerts, news):
+            return notice.alert_key(self._settings.cluster_name)
+        return alerts[-1]
+
+    def _record_alert(self, receiver: str, alert: str, due: Sequence[Notice], news: dict[str, News]) -> None:
+        """Record an alert before its message is sent, because it can open without an answer."""
         for notice in due:
             alerts = notice.known_by(receiver).alerts
-            belongs_to_alert = not alerts or (news[notice.id].is_bad and len(alerts) < _MAX_ALERTS)
-            if belongs_to_alert and alert not in alerts:
+            if _needs_new_alert(alerts, news[notice.id]) and alert not in alerts:
                 alerts.append(alert)
                 self.has_changed = True
+            # Only a pager has alerts to close. Others need just the newest key.
             if not self._receivers[receiver].is_pager:
-                del alerts[:-1]  # Nothing has to be closed.
-        return alert
+                del alerts[:-1]
 
     def _take_closing(self, receiver: str) -> Message | None:
         """Return a request that closes an alert of a pager. It wakes nobody, so it uses no quota."""
         if not self._receivers[receiver].is_pager or not self._state.paces[receiver].may_request(self.now_s):
             return None
+        # The other schedule uses the same key, and still needs the alert.
         if self._receivers[receiver].fixed_alert and self._situation.open_elsewhere:
-            return None  # The other schedule uses the same key.
+            return None
         for notice in self._state.notices.values():
             alerts = notice.known_by(receiver).alerts
             if len(alerts) > len(_needed_alerts(notice, receiver)):
@@ -336,7 +373,7 @@ class Schedule:
         return None
 
     def _compose(self, due: Sequence[Notice], news: dict[str, News] | None = None) -> Message:
-        others = set(self.open_ids) - {each.id for each in due}
+        others = set(self.open_ids) - {notice.id for notice in due}
         message = compose(
             due,
             still_open=len(others) + self._situation.open_elsewhere,
@@ -345,8 +382,9 @@ class Schedule:
             news=news,
             caveat=self._situation.caveat,
         )
-        is_unproven = message.kind == "success" and self._situation.is_in_doubt
-        return message._replace(kind="info") if is_unproven else message
+        if message.kind == "success" and self._situation.is_in_doubt:
+            return message._replace(kind="info")
+        return message
 
     def finish(self, receiver: str, *, is_sent: bool, retry_after_s: float = 0) -> None:
         """Process the result of the message of ``take``.
@@ -371,9 +409,30 @@ class Schedule:
                 knowledge.alerts.remove(message.alert)
 
 
+def _urgency(notice: Notice, news: News, receiver: str) -> Urgency:
+    if not news.is_bad or notice.level != CRITICAL:
+        return Urgency.ANY
+    if notice.stake.harms_users_more_than(notice.known_by(receiver).confirmed):
+        return Urgency.OUTAGE
+    return Urgency.CRITICAL
+
+
+def _rank(notice: Notice, news: News, receiver: str) -> tuple[int, bool, bool, int, News]:
+    """Return the sort key within a message: by urgency; then bad news first and ends last; then by level."""
+    return -_urgency(notice, news, receiver), not news.is_bad, news is News.END, -notice.level, news
+
+
+def _needs_new_alert(alerts: Sequence[str], news: News) -> bool:
+    """Return whether a message opens an alert for an incident that has these. Only a new one makes a pager ring."""
+    return not alerts or (news.is_bad and len(alerts) < _MAX_ALERTS)
+
+
 def _needed_alerts(notice: Notice, receiver: str) -> list[str]:
-    """Return the alerts of a notice that have to stay open. Nobody knows whether a lost incident is over."""
+    """Return the alerts of a notice that have to stay open."""
     alerts = notice.known_by(receiver).alerts
+    # Nobody knows whether a lost incident is over.
     if notice.is_lost:
         return alerts
-    return [] if notice.level == ENDED else alerts[-_MAX_OPEN_ALERTS:]
+    if notice.level == ENDED:
+        return []
+    return alerts[-_MAX_OPEN_ALERTS:]

@@ -1,8 +1,12 @@
-"""The service that sends notifications about the incidents of the log, and about a log that stores nothing."""
+"""The service that sends notifications about the incidents of the log, and about a log that stores nothing.
+
+It tells its dispatchers what the folds know, sends their messages, and counts and logs the results.
+"""
 
 import socket
 from collections.abc import Callable, Sequence
 from dataclasses import replace
+from functools import partial
 from threading import Thread
 from typing import Any
 
@@ -20,7 +24,8 @@ from vizd.notify.receivers import Receiver
 from vizd.notify.schedule import Settings, Situation
 from vizd.notify.stake import level_of
 from vizd.notify.stale_alarm import StaleAlarm
-from vizd.notify.stores import Store, in_thread
+from vizd.notify.stores import Store
+from vizd.notify.thread import in_thread
 from vizd.staleness import Staleness
 
 __all__ = ["Notifier"]
@@ -28,7 +33,7 @@ __all__ = ["Notifier"]
 _logger = Logger("vizd.notify")
 
 TICK_S = 0.5
-"""Incidents that begin within this time are one message."""
+"""Incidents that start within this time are one message."""
 SEND_TIMEOUT_S = 30
 """Apprise limits each step. This limit is for a receiver that sends its answer byte by byte."""
 _MAX_TICK_AGE_S = 10
@@ -60,9 +65,10 @@ class Notifier(Service):
         wall_ms: Callable[[], int],
     ) -> None:
         """:param stale_store: for the messages about the staleness. It must not depend on the log."""
-        self.counts: dict[tuple[str, ...], float] = {
-            (str(each.line), each.service, result): 0 for each in receivers for result in ("sent", "failed", "dropped")
-        }
+        self.counts: dict[tuple[str, ...], float] = {}
+        for receiver in receivers:
+            for result in ("sent", "failed", "dropped"):
+                self.counts[_count_key(receiver, result)] = 0
         self._receivers = receivers
         self._severity = settings.severity
         self._folds = folds
@@ -71,42 +77,41 @@ class Notifier(Service):
         self._monotonic = monotonic
         self._wall_ms = wall_ms
         self._threads: dict[Receiver, Thread] = {}
-        self._locks = {each: DeferredLock() for each in receivers}
+        self._locks = {receiver: DeferredLock() for receiver in receivers}
         self._stale_alarm = StaleAlarm(socket.gethostname())
-        common: dict[str, Any] = {
-            "send": self._send,
-            "on_drop": self._report_dropped,
-            "reactor": reactor,
-            "monotonic": monotonic,
-            "wall_ms": wall_ms,
-        }
-        self._of_incidents = Dispatcher(
-            settings,
-            receivers,
-            store,
+        create_dispatcher = partial(
+            Dispatcher[Receiver],
+            receivers=receivers,
+            send=self._send,
+            on_drop=self._report_dropped,
+            reactor=reactor,
+            monotonic=monotonic,
+            wall_ms=wall_ms,
+        )
+        self._incident_dispatcher = create_dispatcher(
+            settings=settings,
+            store=store,
             incidents=lambda: folds.incidents.changed_since(0),
             situation=self._situation_of_incidents,
             on_start=self._report_start,
-            **common,
         )
-        self._of_staleness = Dispatcher(
-            replace(settings, public_url=None),  # The page has no such incident.
-            receivers,
-            stale_store,
+        self._stale_dispatcher = create_dispatcher(
+            # These messages have no link, because the page has no such incident.
+            settings=replace(settings, public_url=None),
+            store=stale_store,
             incidents=lambda: self._stale_alarm.incidents,
             situation=self._situation_of_staleness,
             on_start=self._resume_stale_alarm,
-            **common,
         )
         # Two loops, because a tick of the first waits for Redis.
         self._loops = [
-            LoopingCall(lambda: ensureDeferred(self._of_incidents.tick())),
+            LoopingCall(lambda: ensureDeferred(self._incident_dispatcher.tick())),
             LoopingCall(lambda: ensureDeferred(self._tick_staleness())),
         ]
-        folds.incidents.listen(lambda incident, _: self._of_incidents.observe(incident))
+        folds.incidents.listen(lambda incident, _: self._incident_dispatcher.observe(incident))
 
     def startService(self) -> None:
-        """Begin to send."""
+        """Start to send."""
         super().startService()
         for loop in self._loops:
             loop.clock = self._reactor
@@ -118,14 +123,15 @@ class Notifier(Service):
         for loop in self._loops:
             if loop.running:
                 loop.stop()
-        return DeferredList([ensureDeferred(each.stop()) for each in (self._of_incidents, self._of_staleness)])
+        dispatchers = (self._incident_dispatcher, self._stale_dispatcher)
+        return DeferredList([ensureDeferred(dispatcher.stop()) for dispatcher in dispatchers])
 
     def problem(self) -> str | None:
         """Return why nobody would be told about an incident, as a clause; ``None`` if somebody would."""
-        ticked_s = self._of_incidents.ticked_s
+        ticked_s = self._incident_dispatcher.ticked_s
         if ticked_s is None or self._monotonic() - ticked_s > _MAX_TICK_AGE_S:
             return "notifications are not being sent"
-        if self._of_incidents.is_failing or self._of_staleness.is_failing:
+        if self._incident_dispatcher.is_failing or self._stale_dispatcher.is_failing:
             return "no receiver accepts notifications"
         return None
 
@@ -141,8 +147,8 @@ class Notifier(Service):
             caveat = f"{staleness.sentence} What follows may be out of date."
         return Situation(
             count_unseen=self._folds.cluster.statuses.count_unknown,
-            is_silenced=any(not each.nodes for each in silences),
-            silenced_nodes=frozenset(node for each in silences for node in each.nodes),
+            is_silenced=any(not silence.nodes for silence in silences),
+            silenced_nodes=frozenset(node for silence in silences for node in silence.nodes),
             caveat=caveat,
             open_elsewhere=len(self._stale_alarm.incidents),
         )
@@ -151,27 +157,30 @@ class Notifier(Service):
         incidents = self._folds.incidents
         summary = incidents.newest_summary()
         # That the daemon stores again says nothing about the cluster. Its nodes may not even be connected.
-        is_all_well = summary.severity is None and summary.shards["with_writes"] == summary.shards["total"] > 0
+        shard_count = summary.shards["total"]
+        is_all_well = summary.severity is None and shard_count > 0 and summary.shards["with_writes"] == shard_count
         least_level = level_of(self._severity)
+        notified = [incident for incident in incidents.newest_open() if level_of(incident.severity) >= least_level]
         return Situation(
             is_silenced=self._situation_of_incidents().is_silenced,
             is_in_doubt=not is_all_well,
-            open_elsewhere=sum(level_of(each.severity) >= least_level for each in incidents.newest_open()),
+            open_elsewhere=len(notified),
         )
 
     def _resume_stale_alarm(self) -> None:
-        schedule = self._of_staleness.schedule
+        schedule = self._stale_dispatcher.schedule
         if schedule is not None:
-            schedule.has_changed = False  # A daemon that was never stale needs no file.
+            # A daemon that was never stale needs no file.
+            schedule.has_changed = False
             for incident_id in schedule.open_ids:
                 self._stale_alarm.resume(incident_id)
 
     async def _tick_staleness(self) -> None:
-        if self._of_staleness.schedule is not None:
+        if self._stale_dispatcher.schedule is not None:
             version = self._stale_alarm.check(self._staleness(), self._wall_ms())
             if version is not None:
-                self._of_staleness.observe(version)
-        await self._of_staleness.tick()
+                self._stale_dispatcher.observe(version)
+        await self._stale_dispatcher.tick()
 
     # Sending.
 
@@ -179,19 +188,20 @@ class Notifier(Service):
         _logger.info("sending notifications to {receivers}", receivers=", ".join(map(str, self._receivers)))
 
     def _report_dropped(self, receiver: Receiver, count: int) -> None:
-        self.counts[str(receiver.line), receiver.service, "dropped"] += count
+        self.counts[_count_key(receiver, "dropped")] += count
         name = str(receiver)
         _logger.error("gave up sending {count} incidents to {receiver}", count=count, receiver=name, about=name)
 
     async def _send(self, receiver: Receiver, message: Message) -> Attempt:
-        async with self._locks[receiver]:  # Each dispatcher has at most one message for it.
+        # Both dispatchers can have a message for the receiver, and it sends one at a time.
+        async with self._locks[receiver]:
             attempt = await self._attempt_in_thread(receiver, message)
         name = str(receiver)
-        if attempt.error is None or attempt.is_partly_sent:
-            self.counts[str(receiver.line), receiver.service, "sent"] += 1
+        if attempt.has_arrived:
+            self.counts[_count_key(receiver, "sent")] += 1
             _logger.info("sent to {receiver}: {title}", receiver=name, title=message.title)
         if attempt.error is not None:
-            self.counts[str(receiver.line), receiver.service, "failed"] += 1
+            self.counts[_count_key(receiver, "failed")] += 1
             recipients = f"all recipients of {name}" if attempt.is_partly_sent else name
             _logger.warn(
                 "could not send to {receiver}: {reason}", receiver=recipients, reason=attempt.error, about=name
@@ -199,13 +209,18 @@ class Notifier(Service):
         return attempt
 
     async def _attempt_in_thread(self, receiver: Receiver, message: Message) -> Attempt:
-        """A receiver has at most one thread, even if that never ends."""
+        # A receiver has at most one thread, even if that never ends.
         if receiver in self._threads and self._threads[receiver].is_alive():
             return Attempt("it has not finished its answer to an earlier message")
-        self._threads[receiver], done = in_thread(self._reactor, lambda: receiver.attempt(message))
+        job = in_thread(self._reactor, lambda: receiver.attempt(message))
+        self._threads[receiver] = job.thread
         try:
-            attempt = await done.addTimeout(SEND_TIMEOUT_S, self._reactor)
+            attempt = await job.result.addTimeout(SEND_TIMEOUT_S, self._reactor)
         except TimedOut:
             return Attempt(f"it has not answered within {SEND_TIMEOUT_S} s")
         del self._threads[receiver]
         return attempt
+
+
+def _count_key(receiver: Receiver, result: str) -> tuple[str, str, str]:
+    return str(receiver.line), receiver.service, result

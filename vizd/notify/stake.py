@@ -1,11 +1,16 @@
-"""How much is at stake in an incident, made steady enough to send a message for each change. Times are seconds."""
+"""How much is at stake in an incident: its severity, the shards without writes, and a possible loss of data.
+
+A receiver gets a message for each change of the stake. The real number of shards changes too often for that, so
+``Outage`` makes it steady. Times are seconds.
+"""
 
 import msgspec
 
 from vizd.insight.finding import SEVERITIES
 
-__all__ = ["CRITICAL", "ENDED", "LONG_RECOVERY_S", "NOTHING", "Outage", "Stake", "level_of"]
+__all__ = ["CRITICAL", "ENDED", "LONG_RECOVERY_S", "NOTHING", "Outage", "Stake", "level_of", "severity_of"]
 
+# A level is a severity as a number that grows with it, from 1 to ``CRITICAL``. The end of an incident follows these.
 CRITICAL = len(SEVERITIES)
 ENDED = CRITICAL + 1
 
@@ -28,6 +33,11 @@ _LONG_STOP_S = 10
 def level_of(severity: str) -> int:
     """Return 1 for the lowest severity, and ``CRITICAL`` for the highest."""
     return CRITICAL - SEVERITIES.index(severity)
+
+
+def severity_of(level: int) -> str:
+    """Return the severity for a result of ``level_of``."""
+    return SEVERITIES[CRITICAL - level]
 
 
 class Stake(msgspec.Struct, frozen=True):
@@ -63,6 +73,7 @@ class Stake(msgspec.Struct, frozen=True):
 
 
 NOTHING = Stake()
+"""What a receiver knows before its first message."""
 
 
 class Outage(msgspec.Struct):
@@ -73,7 +84,7 @@ class Outage(msgspec.Struct):
     :ivar current: the real number.
     :ivar series: the number of stops that have followed each other closely.
     :ivar longest_s: the length of the longest finished stop of the series.
-    :ivar began_s: when the newest stop began.
+    :ivar began_s: when the newest stop started.
     :ivar ended_s: when ``current`` last fell to 0.
     :ivar reported_s: when ``stops`` last grew.
     :ivar lower_s: since when there is evidence that the real number has halved.
@@ -91,7 +102,7 @@ class Outage(msgspec.Struct):
 
     @property
     def keeps_stopping(self) -> bool:
-        """Whether writes come and go, as in a restart loop."""
+        """Whether writes stop again and again, as in a restart loop."""
         return self.series >= _SEPARATE_STOPS
 
     @property
@@ -102,23 +113,23 @@ class Outage(msgspec.Struct):
     def count(self, shards: int, now_s: float) -> None:
         """Process the number of shards that take no writes now."""
         if shards and not self.current:
-            self._begin_stop(now_s)
+            self._note_stop(now_s)
         elif self.current and not shards:
             self.ended_s = now_s
         self.current = shards
         self.report_if_worse(now_s)
 
-    def _begin_stop(self, now_s: float) -> None:
+    def _note_stop(self, now_s: float) -> None:
+        """Start a series of stops, continue it with a further stop, or continue the last stop."""
         self.lower_s = None
         if self.ended_s is None or now_s - self.ended_s >= _SERIES_GAP_S:
             self.series = 1
             self.longest_s = 0
+            self.began_s = now_s
         elif now_s - self.ended_s >= _DIP_S:
             self.series += 1
             self.longest_s = max(self.longest_s, self.ended_s - self.began_s)
-        else:
-            return  # The last stop goes on.
-        self.began_s = now_s
+            self.began_s = now_s
 
     def report_if_worse(self, now_s: float) -> bool:
         """Raise the stake if that is due, and return whether it was."""
@@ -149,8 +160,9 @@ class Outage(msgspec.Struct):
         wait_s = LONG_RECOVERY_S if self.keeps_stopping or is_ending else _RECOVERY_S
         if now_s - self.lower_s < wait_s:
             return False
+        # An outage that grows and shrinks is a loop too.
         if self.current:
-            self.series += 1  # An outage that grows and shrinks is a loop too.
+            self.series += 1
         self.shards = self.current
         self.lower_s = None
         return True

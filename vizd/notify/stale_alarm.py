@@ -1,4 +1,7 @@
-"""A daemon whose log stores nothing, as an incident. The log can't have it, so only notifications know it."""
+"""Describes a daemon whose log stores nothing as an incident, so that it is sent like any other.
+
+The log can't have this incident. So only notifications know it, and the page and the API do not.
+"""
 
 from dataclasses import replace
 
@@ -20,11 +23,13 @@ class StaleAlarm:
         self._host = host
         self._incident: Incident | None = None
         self._current_since_ms: int | None = None
+        """Since when the log stores events again."""
 
     def resume(self, incident_id: str) -> None:
         """Continue the incident that an earlier daemon has left open."""
-        since_ms = int(incident_id.rpartition(".")[2])
-        self._incident = replace(self._opened(since_ms), id=incident_id)  # The host may have had another name.
+        _, _, since_ms = incident_id.rpartition(".")
+        # The id is kept, although the host may have had another name.
+        self._incident = replace(self._opened(int(since_ms)), id=incident_id)
 
     @property
     def incidents(self) -> list[Incident]:
@@ -33,14 +38,19 @@ class StaleAlarm:
 
     def check(self, staleness: Staleness | None, now_ms: int) -> Incident | None:
         """Return the next version of the incident; ``None`` if there is none."""
-        if staleness is not None:
-            self._current_since_ms = None
-            if self._incident is None and staleness.duration_ms < _OPENS_AFTER_MS:
+        if staleness is None:
+            return self._check_end(now_ms)
+        self._current_since_ms = None
+        if self._incident is None:
+            if staleness.duration_ms < _OPENS_AFTER_MS:
                 return None
-            incident = self._incident or self._opened(staleness.since_ms)
-            rest = f"{staleness.sentence} The state of the cluster is not known, and an outage would send no message."
-            self._incident = replace(incident, rest=rest)
-            return self._incident
+            self._incident = self._opened(staleness.since_ms)
+        rest = f"{staleness.sentence} The state of the cluster is not known, and an outage would send no message."
+        self._incident = replace(self._incident, rest=rest)
+        return self._incident
+
+    def _check_end(self, now_ms: int) -> Incident | None:
+        """Return the last version of the incident, if the log has stored events again for long enough."""
         if self._incident is None:
             return None
         if self._current_since_ms is None:

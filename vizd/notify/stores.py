@@ -1,19 +1,19 @@
-"""Where it is stored what the receivers have got, and which of several daemons sends."""
+"""The places in which the notifier keeps what the receivers have got: memory, a file, or Redis.
+
+A store also decides which daemon sends. Daemons that share a log in Redis take turns with a lease, so that each message
+is sent once. With the other stores, this daemon is always the sender.
+"""
 
 import os
 import secrets
 from collections.abc import Callable
 from dataclasses import dataclass, field
 from pathlib import Path
-from threading import Thread
-from typing import Any, TypeVar
+from typing import Any
 
-from twisted.internet.defer import Deferred
-from twisted.python.failure import Failure
+from vizd.notify.thread import in_thread
 
-__all__ = ["FAILING_ELSEWHERE", "FileStore", "Memory", "RedisStore", "Store", "in_thread"]
-
-T = TypeVar("T")
+__all__ = ["FAILING_ELSEWHERE", "LEASE_MS", "FileStore", "Memory", "RedisStore", "Store"]
 
 LEASE_MS = 5_000
 """Another daemon takes over if the sender has not reached Redis for this time, as for its nodes."""
@@ -41,31 +41,18 @@ return 'ok'
 """
 
 
-def in_thread(reactor: Any, job: Callable[[], T]) -> tuple[Thread, Deferred[T]]:
-    """Run a job in a new thread. Unlike the reactor's pool, it does not keep the process from ending."""
-    done: Deferred[T] = Deferred()
-
-    def run() -> None:
-        try:
-            reactor.callFromThread(done.callback, job())
-        except Exception:
-            reactor.callFromThread(done.errback, Failure())
-
-    thread = Thread(target=run, name="notify", daemon=True)
-    thread.start()
-    return thread, done
-
-
 class Store:
-    """A store in memory. The methods of the others can raise errors."""
+    """A store in memory, and the base class of the others. Their methods can raise the errors of a disk or of Redis."""
 
     def __init__(self) -> None:
         self._state = b""
 
     async def acquire(self, *, is_failing: bool) -> int:
-        """Return a positive number that changes when the sender does; 0 or ``FAILING_ELSEWHERE`` if another one sends.
+        """Become or remain the sender, if no other daemon is.
 
         :param is_failing: none of the receivers of this daemon works.
+        :return: the term, a positive number that changes when the sender does. If another daemon sends: 0 or
+            ``FAILING_ELSEWHERE``.
         """
         return 1
 
@@ -102,20 +89,25 @@ class FileStore(Store):
 
     async def load(self) -> bytes:
         try:
-            return await in_thread(self._reactor, self._path.read_bytes)[1]
+            return await in_thread(self._reactor, self._path.read_bytes).result
         except FileNotFoundError:
             return b""
 
     async def save(self, state: bytes) -> None:
-        await in_thread(self._reactor, lambda: self._write(state))[1]
+        await in_thread(self._reactor, lambda: self._write(state)).result
 
     def _write(self, state: bytes) -> None:
-        new = self._path.with_suffix(".new")
-        with open(new, "wb", opener=lambda name, flags: os.open(name, flags, 0o600)) as file:
+        """Replace the file completely or not at all."""
+        new_path = self._path.with_suffix(".new")
+        with open(new_path, "wb", opener=_open_private) as file:
             file.write(state)
             file.flush()
             os.fsync(file.fileno())
-        new.replace(self._path)
+        new_path.replace(self._path)
+
+
+def _open_private(path: str, flags: int) -> int:
+    return os.open(path, flags, 0o600)
 
 
 class RedisStore(Store):
@@ -134,11 +126,14 @@ class RedisStore(Store):
         arguments = [self._origin, LEASE_MS, int(is_failing)]
         term = int(await self._connection().run_script(_ACQUIRE, [_KEY], arguments))
         if term <= 0:
-            await self._copy.save(b"")  # It is out of date from now on.
+            # Another daemon sends, so the copy is out of date from now on.
+            await self._copy.save(b"")
         return term
 
     async def load(self) -> bytes:
-        state = await self._connection().call("HGET", _KEY, "state") or await self._copy.load()
+        state: bytes | None = await self._connection().call("HGET", _KEY, "state")
+        if not state:
+            state = await self._copy.load()
         await self._copy.save(state)
         return state
 

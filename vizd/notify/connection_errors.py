@@ -1,4 +1,8 @@
-"""Says why a connection has failed, without the text of the error. That can contain a secret URL."""
+"""Says why a connection to a receiver or to the monitor of the heartbeat has failed.
+
+The text of the error can't be used for this, because it can contain the URL, which is a secret. So the reason is
+chosen by the type of the error.
+"""
 
 import socket
 import ssl

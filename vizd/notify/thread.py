@@ -1,0 +1,41 @@
+"""Runs a blocking call, such as a request to a receiver, in a thread of its own.
+
+The reactor's pool of threads is not used, because the process would wait for it at its end. A receiver that never
+answers must not keep the daemon from stopping.
+"""
+
+from collections.abc import Callable
+from threading import Thread
+from typing import Any, Generic, NamedTuple, TypeVar
+
+from twisted.internet.defer import Deferred
+from twisted.python.failure import Failure
+
+__all__ = ["Job", "in_thread"]
+
+T = TypeVar("T")
+
+
+class Job(NamedTuple, Generic[T]):
+    """A call that has been started.
+
+    :ivar result: fires in the thread of the reactor.
+    """
+
+    thread: Thread
+    result: Deferred[T]
+
+
+def in_thread(reactor: Any, call: Callable[[], T]) -> Job[T]:
+    """Start a call in a new thread."""
+    result: Deferred[T] = Deferred()
+
+    def run() -> None:
+        try:
+            reactor.callFromThread(result.callback, call())
+        except Exception:
+            reactor.callFromThread(result.errback, Failure())
+
+    thread = Thread(target=run, name="notify", daemon=True)
+    thread.start()
+    return Job(thread, result)
