@@ -6,7 +6,7 @@ from msgspec.structs import replace as with_fields
 from twisted.trial.unittest import SynchronousTestCase
 
 from tests.support.folds.logged_cluster import LoggedCluster
-from vizd.archive.catalog import BEGIN, END, NAME, OUTAGES, Catalog, Span, new_entry
+from vizd.archive.catalog import BEGIN, END, NAME, OUTAGES, Catalog, Span, Usage, new_entry
 from vizd.archive.plan import Available, is_due, parts_to_keep, spans_to_write
 from vizd.incidents.incident import Impact, Incident
 
@@ -101,7 +101,7 @@ class CatalogTests(SynchronousTestCase):
 
     def test_the_oldest_are_deleted_for_their_age_the_size_and_the_number(self) -> None:
         catalog = Catalog(LoggedCluster().folds.incidents)
-        catalog.usage = {"c": (3, 10), "a": (1, 10), "b": (2, 10)}
+        catalog.usage = {"c": Usage(3, 10), "a": Usage(1, 10), "b": Usage(2, 10)}
         self.assertEqual([catalog.to_delete(*each) for each in ((1, 30), (2, 30), (0, 19))], [[], ["a"], ["a", "b"]])
         catalog.MAX_ENTRIES = 2
         self.assertEqual(catalog.to_delete(0, 30), ["a"])

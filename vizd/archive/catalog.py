@@ -1,15 +1,19 @@
-"""The incidents in the archive: their names, which of them answer a request, and which are deleted. Pure."""
+"""The list of the incidents in the archive: their names, which of them answer a request, and which are deleted.
+
+It is kept in memory, and uses no disk. An id is unique only within one log, so an entry has a name of its own.
+"""
 
 import re
 from dataclasses import replace
 from datetime import UTC, datetime
+from typing import NamedTuple
 
 import msgspec
 
 from vizd.incidents.fold import Incidents
 from vizd.incidents.incident import Incident, Observation
 
-__all__ = ["BEGIN", "END", "NAME", "OUTAGES", "PARTS", "Catalog", "Entry", "Span", "new_entry"]
+__all__ = ["BEGIN", "END", "NAME", "OUTAGES", "PARTS", "Catalog", "Entry", "Span", "Usage", "new_entry"]
 
 BEGIN = "begin"
 END = "end"
@@ -17,8 +21,10 @@ OUTAGES = tuple(f"outage-{number}" for number in range(1, 21))
 """The parts for outages in the middle of a long incident. With more, one incident could fill the default archive."""
 PARTS = (BEGIN, *OUTAGES, END)
 """The parts of an incident, each with a file. A short incident has only the first."""
-NAME = r"\d{8}T\d{6}Z-[A-Za-z0-9_.-]{1,100}"
-"""The name of an entry: the begin of its incident, and the id. It is a valid id, and safe as the name of a file."""
+_ID_CHARACTERS = "A-Za-z0-9_.-"
+_MAX_ID_LENGTH = 100
+NAME = rf"\d{{8}}T\d{{6}}Z-[{_ID_CHARACTERS}]{{1,{_MAX_ID_LENGTH}}}"
+"""Matches the name of an entry: the start of its incident, and the id. It is a valid id, and safe as a file name."""
 _INTERRUPTED = "Its end is not known: the daemon lost its log while the incident was open."
 
 
@@ -52,13 +58,14 @@ class Entry(msgspec.Struct, frozen=True):
     is_final: bool = False
 
     def is_of(self, incident: Incident) -> bool:
-        """Return whether this entry is of an incident. A later log can use the same id for one that begins later."""
+        """Return whether this entry is of an incident. A later log can use the same id for one that starts later."""
         return incident.id == self.incident.id and incident.from_ms <= self.first_ms
 
     @property
     def parts_in_order(self) -> list[str]:
         """The parts by the end of their time."""
-        return sorted((each for each in PARTS if each in self.parts), key=lambda each: self.parts[each].to_ms)
+        parts = [part for part in PARTS if part in self.parts]
+        return sorted(parts, key=lambda part: self.parts[part].to_ms)
 
     @property
     def last_part(self) -> str | None:
@@ -82,16 +89,25 @@ class Entry(msgspec.Struct, frozen=True):
 
 def new_entry(incident: Incident, epoch: bytes, now_ms: int) -> Entry:
     """Return the entry of an incident that has not been saved yet."""
-    began = datetime.fromtimestamp(incident.from_ms // 1_000, UTC)
-    name = f"{began:%Y%m%dT%H%M%SZ}-{re.sub(r'[^A-Za-z0-9_.-]', '_', incident.id)[-100:]}"
-    return Entry(name, epoch, incident, max(now_ms, incident.from_ms), now_ms)
+    start = datetime.fromtimestamp(incident.from_ms // 1_000, UTC)
+    safe_id = re.sub(f"[^{_ID_CHARACTERS}]", "_", incident.id)
+    # The end of a long id is kept, because it has the number that makes the id unique.
+    name = f"{start:%Y%m%dT%H%M%SZ}-{safe_id[-_MAX_ID_LENGTH:]}"
+    return Entry(name, epoch, incident, first_ms=max(now_ms, incident.from_ms), saved_ms=now_ms)
+
+
+class Usage(NamedTuple):
+    """When the files of an entry were last written, and their size."""
+
+    saved_ms: int
+    size_bytes: int
 
 
 class Catalog:
     """All entries.
 
     :ivar entries: by name.
-    :ivar usage: by name, when its files were last written and their size in bytes; also if its entry can't be read.
+    :ivar usage: by name; also for the files whose entry can't be read.
     :cvar MAX_ENTRIES: they are all in memory, with about 5 kB each.
     """
 
@@ -100,48 +116,67 @@ class Catalog:
     def __init__(self, live: Incidents) -> None:
         """:param live: the incidents that the log has."""
         self.entries: dict[str, Entry] = {}
-        self.usage: dict[str, tuple[int, int]] = {}
+        self.usage: dict[str, Usage] = {}
         self._live = live
 
     @property
     def size_bytes(self) -> int:
         """The size of all files."""
-        return sum(size for _, size in self.usage.values())
+        return sum(usage.size_bytes for usage in self.usage.values())
 
     def entry_of(self, incident: Incident) -> Entry | None:
         """Return the entry of an incident of the log."""
-        return next((each for each in self.entries.values() if each.is_of(incident)), None)
+        return next((entry for entry in self.entries.values() if entry.is_of(incident)), None)
 
-    def find(self, name: str) -> tuple[Incident | None, Entry | None]:
-        """Return the incident of the log and the entry that an id or a name means; of equal ids, the newest."""
-        if (live := self._live.get(name)) is not None:
+    def find(self, id_or_name: str) -> tuple[Incident | None, Entry | None]:
+        """Return an incident as the log has it, and its entry. Either is ``None`` if it does not exist.
+
+        :param id_or_name: the id of an incident, or the name of an entry. Of equal ids, the newest is meant.
+        """
+        live = self._live.get(id_or_name)
+        if live is not None:
             return live, self.entry_of(live)
-        with_id = (each for each in self.entries.values() if each.incident.id == name)
-        entry = self.entries.get(name) or max(with_id, key=lambda each: each.first_ms, default=None)
-        if entry is not None and (live := self._live.get(entry.incident.id)) and entry.is_of(live):
+        entry = self.entries.get(id_or_name) or self._newest_with_id(id_or_name)
+        if entry is None:
+            return None, None
+        live = self._live.get(entry.incident.id)
+        if live is not None and entry.is_of(live):
             return live, entry
         return None, entry
+
+    def _newest_with_id(self, incident_id: str) -> Entry | None:
+        with_id = (entry for entry in self.entries.values() if entry.incident.id == incident_id)
+        return max(with_id, key=lambda entry: entry.first_ms, default=None)
 
     def between(self, from_ms: int | None, to_ms: int | None) -> list[tuple[Incident, Entry]]:
         """Return the incidents of a time range that the log does not have, the newest first.
 
         If a newer incident has the same id, the name of the entry takes its place.
         """
-        found, ids = [], set()
-        for entry in sorted(self.entries.values(), key=lambda each: -each.first_ms):
-            incident, live = entry.archived_incident(), self._live.get(entry.incident.id)
-            is_hidden = live is not None or incident.id in ids
-            ids.add(incident.id)
-            if incident.overlaps(from_ms, to_ms) and not incident.part_of and not (live and entry.is_of(live)):
-                found.append((replace(incident, id=entry.name) if is_hidden else incident, entry))
-        return sorted(found, key=lambda each: -each[0].from_ms)
+        found = []
+        newer_ids = set()
+        for entry in sorted(self.entries.values(), key=lambda entry: -entry.first_ms):
+            incident = entry.archived_incident()
+            live = self._live.get(incident.id)
+            is_id_taken = live is not None or incident.id in newer_ids
+            newer_ids.add(incident.id)
+            is_in_log = live is not None and entry.is_of(live)
+            if is_in_log or incident.part_of or not incident.overlaps(from_ms, to_ms):
+                continue
+            if is_id_taken:
+                incident = replace(incident, id=entry.name)
+            found.append((incident, entry))
+        return sorted(found, key=lambda pair: -pair[0].from_ms)
 
     def to_delete(self, before_ms: int, max_bytes: int) -> list[str]:
         """Return the names that were last saved before a time, and the oldest others while there is too much."""
-        names, size_bytes = list[str](), self.size_bytes
-        for name, (saved_ms, own_bytes) in sorted(self.usage.items(), key=lambda each: each[1]):
-            if saved_ms >= before_ms and size_bytes <= max_bytes and len(self.usage) - len(names) <= self.MAX_ENTRIES:
+        names: list[str] = []
+        size_bytes = self.size_bytes
+        for name in sorted(self.usage, key=lambda name: self.usage[name]):
+            usage = self.usage[name]
+            is_too_much = size_bytes > max_bytes or len(self.usage) - len(names) > self.MAX_ENTRIES
+            if usage.saved_ms >= before_ms and not is_too_much:
                 break
             names.append(name)
-            size_bytes -= own_bytes
+            size_bytes -= usage.size_bytes
         return names

@@ -1,7 +1,7 @@
 """The files of the archive. All methods block, and raise ``OSError``.
 
     NAME.entry.json.gz   the ``Entry``; gzip has a checksum
-    NAME.begin.vizd      the incident file of the begin, or of a whole short incident
+    NAME.begin.vizd      the incident file of the start, or of a whole short incident
     NAME.outage-N.vizd   that of an outage in the middle
     NAME.end.vizd        that of the end
     availability.json.gz the periods of the ``Record``
@@ -23,11 +23,11 @@ from contextlib import suppress
 from functools import partial
 from io import BufferedReader, RawIOBase
 from pathlib import Path
-from typing import Any, BinaryIO
+from typing import Any, BinaryIO, NamedTuple
 
 import msgspec
 
-from vizd.archive.catalog import NAME, PARTS, Entry
+from vizd.archive.catalog import NAME, PARTS, Entry, Usage
 from vizd.archive.lock import Lock
 from vizd.availability.record import Period
 
@@ -35,13 +35,27 @@ __all__ = ["Directory"]
 
 _ENTRY = "entry.json.gz"
 _SUFFIXES = (_ENTRY, *(f"{part}.vizd" for part in PARTS))
-_FILE = re.compile(rf"({NAME})\.(?:{'|'.join(map(re.escape, _SUFFIXES))})")
+_ANY_SUFFIX = "|".join(map(re.escape, _SUFFIXES))
+_FILE = re.compile(rf"(?P<name>{NAME})\.(?:{_ANY_SUFFIX})")
 _AVAILABILITY = "availability.json.gz"
 _TEMPORARY = ".saving"
 """One is enough: only one file is written at a time."""
 _MAX_ENTRY_BYTES = 4 << 20
 """Far more than an incident with the longest lists, and than the longest record of availability."""
 _PIECE_BYTES = 64 * 1024
+"""An incident file is read into memory in pieces of this size."""
+
+
+class Listing(NamedTuple):
+    """What a directory contains.
+
+    :ivar entries: as in ``Catalog``, like ``usage``.
+    :ivar problems: a sentence about each entry that can't be read.
+    """
+
+    entries: dict[str, Entry]
+    usage: dict[str, Usage]
+    problems: list[str]
 
 
 class _Pieces(RawIOBase):
@@ -95,25 +109,25 @@ class Directory:
         """Return when a file was last added, replaced or deleted."""
         return self.path.stat().st_mtime_ns
 
-    def read(self) -> tuple[dict[str, Entry], dict[str, tuple[int, int]], list[str]]:
-        """Return ``entries`` and ``usage`` of a ``Catalog``, and a sentence about each entry that can't be read."""
+    def read(self) -> Listing:
+        """Read all entries. The files of a damaged one still count for the usage, so that they are deleted in time."""
         entries = {}
         usage = {}
         problems = []
         for name, stats in sorted(self._stats_by_name().items()):
             path = self.path / f"{name}.{_ENTRY}"
-            size_bytes = sum(each.st_size for each in stats)
+            size_bytes = sum(stat.st_size for stat in stats)
             try:
                 with gzip.open(path) as file:
                     entry = msgspec.json.decode(file.read(_MAX_ENTRY_BYTES), type=Entry)
-            except (OSError, EOFError, zlib.error, ValueError, msgspec.DecodeError) as why:
-                problems.append(f"{path} can't be read, so this incident is not listed: {why}")
-                modified_ms = max(each.st_mtime_ns for each in stats) // 1_000_000
-                usage[name] = (modified_ms, size_bytes)
+            except (OSError, EOFError, zlib.error, ValueError, msgspec.DecodeError) as error:
+                problems.append(f"{path} can't be read, so this incident is not listed: {error}")
+                modified_ms = max(stat.st_mtime_ns for stat in stats) // 1_000_000
+                usage[name] = Usage(modified_ms, size_bytes)
             else:
                 entries[name] = msgspec.structs.replace(entry, name=name)
-                usage[name] = (entry.saved_ms, size_bytes)
-        return entries, usage, problems
+                usage[name] = Usage(entry.saved_ms, size_bytes)
+        return Listing(entries, usage, problems)
 
     def read_availability(self) -> list[Period]:
         """Return the record of availability. An archive of an earlier version has none.
@@ -126,8 +140,8 @@ class Directory:
                 return msgspec.json.decode(file.read(_MAX_ENTRY_BYTES), type=list[Period])
         except FileNotFoundError:
             return []
-        except (gzip.BadGzipFile, EOFError, zlib.error, ValueError, msgspec.DecodeError) as why:
-            raise ValueError(f"{path} is damaged, so the availability of earlier days is not known: {why}") from None
+        except (gzip.BadGzipFile, EOFError, zlib.error, ValueError, msgspec.DecodeError) as error:
+            raise ValueError(f"{path} is damaged, so the availability of earlier days is not known: {error}") from None
 
     def write_availability(self, periods: Sequence[Period]) -> None:
         """Replace the record of availability."""
@@ -136,10 +150,13 @@ class Directory:
     def _stats_by_name(self) -> dict[str, list[os.stat_result]]:
         stats: dict[str, list[os.stat_result]] = {}
         for path in self.path.iterdir():
-            if found := _FILE.fullmatch(path.name):
-                with suppress(OSError):  # The daemon that writes has just deleted it.
-                    stat = path.stat()
-                    stats.setdefault(found[1], []).append(stat)
+            match = _FILE.fullmatch(path.name)
+            if match is None:
+                continue
+            # The daemon that writes may just have deleted it.
+            with suppress(OSError):
+                stat = path.stat()
+                stats.setdefault(match["name"], []).append(stat)
         return stats
 
     def size(self, name: str) -> int:
@@ -165,51 +182,54 @@ class Directory:
     def write_entry(self, entry: Entry) -> None:
         """Write an entry, and delete the files of parts that it does not have."""
         self._write_json(self.path / f"{entry.name}.{_ENTRY}", entry)
-        for part in PARTS - entry.parts.keys():
-            self.part_path(entry.name, part).unlink(missing_ok=True)
+        for part in PARTS:
+            if part not in entry.parts:
+                self.part_path(entry.name, part).unlink(missing_ok=True)
 
     def _write_json(self, path: Path, content: object) -> None:
         try:
-            self._begin().write(gzip.compress(msgspec.json.encode(content)))
+            self._start_file().write(gzip.compress(msgspec.json.encode(content)))
             self.commit(path)
         finally:
             self.discard()
 
     def delete(self, name: str) -> None:
-        """Delete the files of an entry."""
+        """Delete the files of an entry. The entry itself is last, so that no file is left without one."""
         for suffix in reversed(_SUFFIXES):
             (self.path / f"{name}.{suffix}").unlink(missing_ok=True)
 
     # Writing a file: ``append``, then ``commit``, and ``discard`` in any case.
 
-    def _begin(self) -> BinaryIO:
+    def _start_file(self) -> BinaryIO:
         self.path.mkdir(0o700, parents=True, exist_ok=True)
         self.discard()
         self.delete_leftover()
-        self._writing = os.fdopen(os.open(self.path / _TEMPORARY, os.O_WRONLY | os.O_CREAT | os.O_EXCL, 0o600), "wb")
+        descriptor = os.open(self.path / _TEMPORARY, os.O_WRONLY | os.O_CREAT | os.O_EXCL, 0o600)
+        self._writing = os.fdopen(descriptor, "wb")
         return self._writing
 
     def append(self, data: bytes) -> None:
         """Append to the new file."""
-        file = self._writing or self._begin()
+        file = self._writing or self._start_file()
         if self._min_free_bytes and shutil.disk_usage(self.path).free - len(data) < self._min_free_bytes:
             raise OSError(errno.ENOSPC, f"the last {self._min_free_bytes >> 20} MiB of the disk are left to the log")
         file.write(data)
 
     def commit(self, path: Path) -> None:
         """Give the new file its name, when it is on disk."""
-        file = self._writing or self._begin()
+        file = self._writing or self._start_file()
         file.flush()
         os.fsync(file.fileno())
         (self.path / _TEMPORARY).replace(path)
 
     def discard(self) -> None:
         """Close the new file, and delete it unless it was committed."""
-        file, self._writing = self._writing, None
-        if file is not None:
-            with suppress(OSError):
-                file.close()
-            self.delete_leftover()
+        if self._writing is None:
+            return
+        with suppress(OSError):
+            self._writing.close()
+        self._writing = None
+        self.delete_leftover()
 
     def delete_leftover(self) -> None:
         """Delete a file that was not committed, such as one of a daemon that was killed."""

@@ -25,10 +25,11 @@ class Lock:
         descriptor = os.open(self._path, os.O_RDWR | os.O_CREAT, 0o600)
         try:
             fcntl.flock(descriptor, fcntl.LOCK_EX | fcntl.LOCK_NB)
-        except OSError as why:
+        except BlockingIOError:
             os.close(descriptor)
-            if isinstance(why, BlockingIOError):
-                return False
+            return False
+        except OSError:
+            os.close(descriptor)
             raise
         self._descriptor = descriptor
         return True

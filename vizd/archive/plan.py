@@ -1,8 +1,8 @@
-"""Decides when an incident is saved, and which events with it. Pure.
+"""Decides when an incident is saved, and which events with it. It uses no clock and no disk.
 
-The file of the begin is written when the incident opens, and again as it grows, so that a crash loses little. It stops
-growing at its maximum length, or when the log no longer has its first window. The end then gets a file of its own.
-So does each outage in between.
+An incident is saved in parts, each of which is an incident file. The part ``begin`` is written when the incident opens,
+and again as it grows, so that a crash loses little. It stops growing at its maximum length, or when the log no longer
+has its first window. The end then gets a file of its own. So does each outage in between.
 """
 
 from dataclasses import dataclass
@@ -17,8 +17,9 @@ MAX_EVENTS = 1_000_000
 _MARGIN_MS = 60_000
 """The time before and after an incident that is kept. Its measurements are compared with the minute before it."""
 _MAX_LENGTH_MS = 600_000
-"""The length of the file of a begin or an outage. That of an end begins half of this before the end."""
-_MIN_INTERVAL_MS, _MAX_INTERVAL_MS = 10_000, 120_000
+"""The length of the file of the start or of an outage. That of the end starts half of this before the end."""
+_MIN_INTERVAL_MS = 10_000
+_MAX_INTERVAL_MS = 120_000
 """An open incident is saved whenever its age has tripled, but within these limits."""
 _PAUSE_FACTOR = 4
 """Those saves also wait this many times as long as the last ones took, so that many incidents do not occupy a core."""
@@ -37,12 +38,12 @@ class Available:
 
     @property
     def margin_ms(self) -> int:
-        """Shorter with a short history, which would otherwise have no room for the incident itself."""
+        """The time before and after an incident that is kept. A short log must leave room for the incident itself."""
         return min(_MARGIN_MS, self.reach_ms // 4)
 
     @property
     def max_length_ms(self) -> int:
-        """The length of a file."""
+        """The maximum length of a file."""
         return min(_MAX_LENGTH_MS, 2 * self.reach_ms)
 
 
@@ -56,44 +57,78 @@ def is_due(incident: Incident, entry: Entry, log: Available, last_work: Span) ->
 
     :param last_work: the last time in which incidents were saved.
     """
-    ended_ms = _ended_ms(incident)
-    if entry.incident.open != incident.open or (ended_ms and entry.saved_ms < ended_ms + log.margin_ms <= log.now_ms):
+    if entry.incident.open != incident.open:
         return True
-    if log.now_ms - last_work.to_ms < _PAUSE_FACTOR * (last_work.to_ms - last_work.from_ms):
+    ended_ms = _ended_ms(incident)
+    # The margin after its end has become complete since the last save.
+    if ended_ms and entry.saved_ms < ended_ms + log.margin_ms <= log.now_ms:
+        return True
+    pause_ms = _PAUSE_FACTOR * (last_work.to_ms - last_work.from_ms)
+    if log.now_ms - last_work.to_ms < pause_ms:
         return False
-    interval_ms = min(max(2 * (entry.saved_ms - incident.from_ms), _MIN_INTERVAL_MS), _MAX_INTERVAL_MS)
+    return log.now_ms - entry.saved_ms >= _interval_ms(incident, entry, log)
+
+
+def _interval_ms(incident: Incident, entry: Entry, log: Available) -> int:
+    """Return the time from the last save of an incident to the next one."""
     if incident.impact.outages != entry.incident.impact.outages:
         interval_ms = _MIN_INTERVAL_MS
-    return log.now_ms - entry.saved_ms >= min(interval_ms, log.reach_ms // 4)
+    else:
+        age_ms = entry.saved_ms - incident.from_ms
+        interval_ms = min(max(2 * age_ms, _MIN_INTERVAL_MS), _MAX_INTERVAL_MS)
+    # A short log must not lose the events between two saves.
+    return min(interval_ms, log.reach_ms // 4)
 
 
 def is_final(incident: Incident, log: Available) -> bool:
     """Return whether an incident that is saved now does not have to be saved again."""
-    return not incident.open and (bool(incident.part_of) or (incident.to_ms or 0) + log.margin_ms <= log.now_ms)
+    if incident.open:
+        return False
+    has_whole_margin = (incident.to_ms or 0) + log.margin_ms <= log.now_ms
+    return has_whole_margin or bool(incident.part_of)
 
 
-def spans_to_write(incident: Incident, entry: Entry, log: Available, is_stopping: bool = False) -> dict[str, Span]:
+def spans_to_write(incident: Incident, entry: Entry, log: Available, *, is_stopping: bool = False) -> dict[str, Span]:
     """Return the files to write now, by part. They replace those of the entry.
 
     :param is_stopping: the daemon stops, so the present is the last that may be known of an open incident.
     """
-    if incident.part_of:  # The incident that it was merged into has these events.
+    # The incident that it was merged into has these events.
+    if incident.part_of:
         return {}
-    from_ms, ended_ms = incident.from_ms - log.margin_ms, _ended_ms(incident)
+    # No file of the incident goes beyond these times.
+    from_ms = incident.from_ms - log.margin_ms
     to_ms = min(log.now_ms, incident.last_ms(log.margin_ms) or log.now_ms)
-    length_ms = log.max_length_ms
-    begin = entry.parts.get(BEGIN)
-    spans = {}
-    wanted = Span(max(from_ms, log.oldest_ms), min(to_ms, from_ms + length_ms))
-    loses_nothing = begin is None or (log.oldest_ms <= max(from_ms, begin.from_ms) and begin.to_ms < wanted.to_ms)
-    if loses_nothing and wanted.from_ms < wanted.to_ms:
-        begin = spans[BEGIN] = wanted
+
+    spans = _span_of_begin(Span(from_ms, to_ms), entry.parts.get(BEGIN), log)
     for outage in incident.impact.outages:
         spans |= _span_of_outage(outage, entry.parts | spans, log, to_ms)
+
+    begin = (entry.parts | spans).get(BEGIN)
+    is_complete = begin is not None and begin.to_ms >= to_ms
+    ended_ms = _ended_ms(incident)
     last_ms = ended_ms or log.now_ms
-    if (begin is None or begin.to_ms < to_ms) and (ended_ms or is_stopping) and log.oldest_ms < last_ms:
-        spans[END] = Span(max(from_ms, last_ms - length_ms // 2, log.oldest_ms), to_ms)
+    has_end_to_save = (ended_ms or is_stopping) and log.oldest_ms < last_ms
+    if has_end_to_save and not is_complete:
+        end_from_ms = max(from_ms, last_ms - log.max_length_ms // 2, log.oldest_ms)
+        spans[END] = Span(end_from_ms, to_ms)
     return spans
+
+
+def _span_of_begin(whole: Span, saved: Span | None, log: Available) -> dict[str, Span]:
+    """Return the file that has to be written for the start of an incident, by its part; nothing if none has to.
+
+    :param whole: the incident with its margins.
+    :param saved: the file that exists.
+    """
+    wanted = Span(max(whole.from_ms, log.oldest_ms), min(whole.to_ms, whole.from_ms + log.max_length_ms))
+    if wanted.from_ms >= wanted.to_ms:
+        return {}
+    if saved is not None:
+        would_lose_windows = log.oldest_ms > max(whole.from_ms, saved.from_ms)
+        if would_lose_windows or wanted.to_ms <= saved.to_ms:
+            return {}
+    return {BEGIN: wanted}
 
 
 def _span_of_outage(
@@ -104,16 +139,19 @@ def _span_of_outage(
     :param parts: the files that exist or are about to be written.
     :param until_ms: no file of the incident goes beyond this time.
     """
-    began_ms, ended_ms = outage
-    if not log.oldest_ms <= began_ms < until_ms:
+    started_ms, ended_ms = outage
+    if not log.oldest_ms <= started_ms < until_ms:
         return {}
-    to_ms = until_ms if ended_ms is None else min(until_ms, ended_ms + log.margin_ms)
-    # Without this limit, a long outage at the start of an incident would be saved twice.
-    enough_ms = min(to_ms, began_ms + log.max_length_ms // 4)
+    to_ms = until_ms
+    if ended_ms is not None:
+        to_ms = min(to_ms, ended_ms + log.margin_ms)
+    # A file that reaches this time has enough of it. Otherwise a long outage at the start would be saved twice.
+    enough_ms = min(to_ms, started_ms + log.max_length_ms // 4)
+
     # The file of the end does not count: it is replaced if the problems return.
-    holders = [part for part in (BEGIN, *OUTAGES) if part in parts and parts[part].contains(began_ms)]
-    if holders:
-        part = holders[-1]
+    parts_with_start = [part for part in (BEGIN, *OUTAGES) if part in parts and parts[part].contains(started_ms)]
+    if parts_with_start:
+        part = parts_with_start[-1]
         span = parts[part]
         grown = Span(span.from_ms, min(to_ms, span.from_ms + log.max_length_ms))
         can_grow = part != BEGIN and log.oldest_ms <= span.from_ms and span.to_ms < grown.to_ms
@@ -121,11 +159,12 @@ def _span_of_outage(
             return {part: grown}
         if enough_ms <= span.to_ms:
             return {}
-    unused = [each for each in OUTAGES if each not in parts]
-    if not unused:
+
+    unused_parts = [part for part in OUTAGES if part not in parts]
+    if not unused_parts:
         return {}
-    from_ms = max(began_ms - log.margin_ms, log.oldest_ms)
-    return {unused[0]: Span(from_ms, min(to_ms, from_ms + log.max_length_ms))}
+    from_ms = max(started_ms - log.margin_ms, log.oldest_ms)
+    return {unused_parts[0]: Span(from_ms, min(to_ms, from_ms + log.max_length_ms))}
 
 
 def parts_to_keep(incident: Incident, entry: Entry) -> dict[str, Span]:

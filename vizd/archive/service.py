@@ -15,9 +15,9 @@ from twisted.application.service import Service
 from twisted.internet.defer import CancelledError, Deferred, ensureDeferred
 from twisted.logger import Logger
 
-from vizd.archive.age_clock import AgeClock
-from vizd.archive.catalog import END, Catalog, Entry, Span, new_entry
+from vizd.archive.catalog import END, Catalog, Entry, Span, Usage, new_entry
 from vizd.archive.directory import Directory
+from vizd.archive.expiry import Expiry
 from vizd.archive.plan import MAX_EVENTS, Available, is_due, is_final, parts_to_keep, spans_to_write
 from vizd.availability.fold import Availability
 from vizd.availability.record import Record
@@ -26,7 +26,6 @@ from vizd.eventlog.interfaces import ILog
 from vizd.eventlog.window import Window
 from vizd.incidents.fold import Incidents
 from vizd.incidents.incident import Incident
-from vizd.util.time_units import DAY_MS
 
 __all__ = ["Archive", "Clocks", "Retention", "WriteFile"]
 
@@ -37,7 +36,10 @@ WriteFile = Callable[[BytesIO, int, int | None, Callable[[], Awaitable[None]]], 
 """Writes the incident file from one time to another, or to the head. It awaits its last argument between two slices."""
 
 _MINUTE_MS = 60_000
-_RETRY_MS, _MAX_RETRY_MS = 5_000, 300_000
+_CHECK_INTERVAL_MS = 1_000
+"""How often the plan is asked. Its own intervals are at least some seconds."""
+_RETRY_MS = 5_000
+_MAX_RETRY_MS = 300_000
 """The delay after a failure doubles within these limits."""
 _MAX_FAILURES = 20
 """An incident that has ended is given up after this many failures, which take more than an hour."""
@@ -86,6 +88,7 @@ class _Pending:
     """An incident that has to be saved again.
 
     :ivar incident: its newest version; the log may remove it before it is saved for the last time.
+    :ivar entry: ``None`` until it has been saved.
     :ivar retry_ms: when it is saved, whatever the plan says; ``None``: as planned.
     """
 
@@ -128,29 +131,41 @@ class Archive(Service):
         self._log = log
         self._incidents = incidents
         self._availability_of_log = availability
-        self._availability_copied_ms = 0
-        self._availability_saved_ms: int | None = None
         self._write_file = write_file
         self._reactor = reactor
-        self._clocks = clocks
-        self._age_clock = AgeClock(clocks.monotonic_ms())
-        self._has_reported_jump = False
         self._start_thread = start_thread
+        self._expiry = Expiry(retention.max_age_ms, clocks.wall_ms, clocks.monotonic_ms)
+
         self._pending: dict[str, _Pending] = {}
+        """By the id of the incident."""
         self._working: Deferred[None] | None = None
-        self._checked_ms = self._cleaned_ms = 0
         self._last_work = Span(0, 0)
+        """The last time in which incidents were saved."""
         self._is_standby = False
         self._read_changed_ns: int | None = None
+        """``Directory.changed_ns`` when it was last read on standby."""
+
+        # When each periodic job last ran.
+        self._checked_ms = 0
+        self._cleaned_ms = 0
+        self._availability_copied_ms = 0
+        self._availability_saved_ms: int | None = None
 
     def report_error(self, text: str) -> None:
         """Log and count a failure."""
-        self.error_count, self.last_error = self.error_count + 1, text
+        self.error_count += 1
+        self.last_error = text
         _logger.error("{text}", text=text)
 
     def on_disk(self, job: Callable[[], T]) -> Deferred[T]:
         """Run ``job`` in the thread of the archive."""
         return self._thread.run(job)
+
+    @property
+    def _now_ms(self) -> int:
+        return self._log.head.end_ms or 0
+
+    # Starting and stopping.
 
     def startService(self) -> None:
         """Read the directory. If it can't be used, this is reported, and each save tries again."""
@@ -159,20 +174,25 @@ class Archive(Service):
         self._set_standby(not self.directory.acquire())
         if not self._is_standby:
             self.directory.delete_leftover()
-        try:
-            self.catalog.entries, self.catalog.usage, problems = self.directory.read()
-            self.availability = Record(self.directory.read_availability())
-        except OSError as why:
-            problems = [f"the incidents in {self.directory.path} can't be read: {why.strerror or why}"]
-        except ValueError as why:
-            problems.append(str(why))
+        for problem in self._load():
+            self.report_error(problem)
         self._copy_availability()
-        for each in problems:
-            self.report_error(each)
         for incident in self._incidents.between(None, None):
             self._follow(incident)
         self._incidents.listen(lambda incident, _: self._follow(incident))
         self._log.listen(self._check)
+
+    def _load(self) -> list[str]:
+        """Read the entries and the record of availability. Return a sentence about each thing that can't be read."""
+        problems: list[str] = []
+        try:
+            self.catalog.entries, self.catalog.usage, problems = self.directory.read()
+            self.availability = Record(self.directory.read_availability())
+        except OSError as error:
+            return [f"the incidents in {self.directory.path} can't be read: {_reason(error)}"]
+        except ValueError as error:
+            problems.append(str(error))
+        return problems
 
     def stopService(self) -> Deferred[None]:
         """Save the incidents that are not final."""
@@ -190,48 +210,65 @@ class Archive(Service):
             self.report_error(f"the daemon stops, and {_STOP_TIMEOUT_S:.0f} s were too short to save its incidents")
         else:
             timeout.cancel()
-        await self.on_disk(self.directory.release)  # Waits for all jobs, so that ``stop`` does not block the reactor.
+        # This also waits for all earlier jobs of the thread, so that ``stop`` does not block the reactor.
+        await self.on_disk(self.directory.release)
         self._thread.stop()
 
+    # Finding what is due.
+
     def _follow(self, incident: Incident) -> None:
-        if pending := self._pending.get(incident.id):
-            pending.incident = incident
-        elif not ((entry := self.catalog.entry_of(incident)) and entry.is_final and not incident.open):
+        """Note a new version of an incident."""
+        if incident.id in self._pending:
+            self._pending[incident.id].incident = incident
+            return
+        entry = self.catalog.entry_of(incident)
+        is_done = entry is not None and entry.is_final and not incident.open
+        if not is_done:
             self._pending[incident.id] = _Pending(incident, entry)
 
-    def _available(self) -> Available:
-        log, now_ms = self._log, self._log.head.end_ms or 0
-        recent_events = log.head.total_events - log.position_before_ms(now_ms - _MINUTE_MS).total_events
-        reach_ms = min(self._retention.history_ms, _MINUTE_MS * max(1, MAX_EVENTS // max(1, recent_events)))
-        if log.is_trimmed_by_size:
-            reach_ms = min(reach_ms, log.retention_ms)
-        return Available(log.oldest_start_ms or now_ms, now_ms, reach_ms)
-
     def _check(self, window: Window) -> None:
-        """Once a second, begin the work that is due."""
+        """Start the work that is due. This is called for each window, and looks at the incidents once a second."""
         now_ms = window.end_ms
         if now_ms - self._availability_copied_ms >= _COPY_INTERVAL_MS:
             self._availability_copied_ms = now_ms
             self._copy_availability()
-        interval_ms = _STANDBY_INTERVAL_MS if self._is_standby else 1_000
-        if now_ms - self._checked_ms < interval_ms or not self.running or (self._working and not self._working.called):
+
+        interval_ms = _STANDBY_INTERVAL_MS if self._is_standby else _CHECK_INTERVAL_MS
+        is_working = self._working is not None and not self._working.called
+        if now_ms - self._checked_ms < interval_ms or is_working or not self.running:
             return
         self._checked_ms = now_ms
-        due = [each for each in self._pending.values() if self._is_due(each, now_ms)]
-        if due or self._is_standby or now_ms - self._cleaned_ms >= _MINUTE_MS:
+        due = [pending for pending in self._pending.values() if self._is_due(pending, now_ms)]
+        is_cleaning_due = now_ms - self._cleaned_ms >= _MINUTE_MS
+        if due or is_cleaning_due or self._is_standby:
             self._cleaned_ms = now_ms
             # Those that were never saved come first.
-            self._working = ensureDeferred(self._work(sorted(due, key=lambda each: each.entry is not None)))
-            self._working.addErrback(lambda why: why.trap(CancelledError))
+            due.sort(key=lambda pending: pending.entry is not None)
+            self._working = ensureDeferred(self._work(due))
+            self._working.addErrback(lambda failure: failure.trap(CancelledError))
 
     def _is_due(self, pending: _Pending, now_ms: int) -> bool:
-        if pending.retry_ms is not None or pending.entry is None:
-            return now_ms >= (pending.retry_ms or 0)
+        if pending.retry_ms is not None:
+            return now_ms >= pending.retry_ms
+        if pending.entry is None:
+            return True
         return is_due(pending.incident, pending.entry, self._available(), self._last_work)
+
+    def _available(self) -> Available:
+        """Return what the log has now, for the plan."""
+        log = self._log
+        now_ms = self._now_ms
+        events_per_minute = log.head.total_events - log.position_before_ms(now_ms - _MINUTE_MS).total_events
+        minutes_in_file = max(1, MAX_EVENTS // max(1, events_per_minute))
+        reach_ms = min(self._retention.history_ms, minutes_in_file * _MINUTE_MS)
+        if log.is_trimmed_by_size:
+            reach_ms = min(reach_ms, log.retention_ms)
+        return Available(oldest_ms=log.oldest_start_ms or now_ms, now_ms=now_ms, reach_ms=reach_ms)
 
     async def _work(self, due: list[_Pending]) -> None:
         """Save these incidents, unless another daemon writes to the directory."""
         is_standby = not await self.on_disk(self.directory.acquire)
+        # A daemon that takes over reads once more, for what the other one has saved last.
         if is_standby or self._is_standby:
             await self._read_again()
         self._set_standby(is_standby)
@@ -241,25 +278,7 @@ class Archive(Service):
             await self._save_all(due)
             await self._save_availability()
 
-    def _copy_availability(self) -> None:
-        """Take over what the log knows about availability, before the log deletes it."""
-        for period in self._availability_of_log.record.periods:
-            self.availability.add(period)
-
-    async def _save_availability(self) -> None:
-        now_ms = self._log.head.end_ms or 0
-        saved_ms = self._availability_saved_ms
-        if self.running and saved_ms is not None and now_ms - saved_ms < _AVAILABILITY_INTERVAL_MS:
-            return
-        self._availability_saved_ms = now_ms
-        self._copy_availability()
-        self.availability.trim(self._expiry_ms())
-        if not self.availability.periods:
-            return
-        try:
-            await self.on_disk(partial(self.directory.write_availability, list(self.availability.periods)))
-        except OSError as why:
-            self.report_error(f"the availability can't be saved in {self.directory.path}: {why.strerror or why}")
+    # Standing by.
 
     def _set_standby(self, is_standby: bool) -> None:
         if is_standby and not self._is_standby:
@@ -273,7 +292,7 @@ class Archive(Service):
         self._is_standby = is_standby
 
     async def _read_again(self) -> None:
-        """Read what the other daemon has saved. It reports the errors of the directory."""
+        """Read what the other daemon has saved. Errors of the directory are left to that daemon to report."""
         with suppress(OSError, ValueError):
             changed_ns = await self.on_disk(self.directory.changed_ns)
             if changed_ns != self._read_changed_ns:
@@ -287,115 +306,164 @@ class Archive(Service):
     def _drop_final(self) -> None:
         """Stop following the incidents that the other daemon has saved for the last time, or will never save."""
         log = self._available()
-        for name, pending in list(self._pending.items()):
+        for pending in list(self._pending.values()):
+            incident = pending.incident
+            has_left_log = not incident.open and (incident.to_ms or 0) + log.reach_ms < log.now_ms
             if pending.entry is not None and pending.entry.is_final:
-                del self._pending[name]
-            elif not pending.incident.open and (pending.incident.to_ms or 0) + log.reach_ms < log.now_ms:
-                del self._pending[name]  # The log no longer has its events.
-                if pending.entry is None and not pending.incident.part_of:
-                    self.report_error(f"the incident {name} is not saved: another daemon uses {self.directory.path}")
+                del self._pending[incident.id]
+            elif has_left_log:
+                del self._pending[incident.id]
+                if pending.entry is None and not incident.part_of:
+                    path = self.directory.path
+                    self.report_error(f"the incident {incident.id} is not saved: another daemon uses {path}")
+
+    # Saving incidents.
 
     async def _save_all(self, due: list[_Pending]) -> None:
-        began_ms = self._log.head.end_ms or 0
+        """Save these incidents one after the other, and delete old ones after each."""
+        if not due:
+            await self._delete_old()
+            return
+        started_ms = self._now_ms
         for pending in due:
-            name = pending.incident.id
             try:
-                if name in self._pending:
+                if pending.incident.id in self._pending:
                     await self._save(pending)
             except CancelledError:
                 raise
-            except Exception as why:  # Whatever it is, the other incidents are saved.
-                text = getattr(why, "strerror", None) or why
-                self.report_error(f"the incident {name} can't be saved in {self.directory.path}: {text}")
-                pending.retry_ms = self._available().now_ms + min(_RETRY_MS << min(pending.failures, 9), _MAX_RETRY_MS)
-                pending.failures += 1
-                if pending.failures >= _MAX_FAILURES and not pending.incident.open:
-                    del self._pending[name]
+            except Exception as error:
+                # Whatever the error is, the other incidents are saved.
+                self._retry_later(pending, error)
             await self._delete_old()
-        if due:
-            self._last_work = Span(began_ms, self._log.head.end_ms or 0)
-        else:
-            await self._delete_old()
+        self._last_work = Span(started_ms, self._now_ms)
+
+    def _retry_later(self, pending: _Pending, error: Exception) -> None:
+        incident = pending.incident
+        self.report_error(f"the incident {incident.id} can't be saved in {self.directory.path}: {_reason(error)}")
+        delay_ms = min(_RETRY_MS * 2**pending.failures, _MAX_RETRY_MS)
+        pending.retry_ms = self._now_ms + delay_ms
+        pending.failures += 1
+        if pending.failures >= _MAX_FAILURES and not incident.open:
+            del self._pending[incident.id]
 
     async def _save(self, pending: _Pending) -> None:
-        incident, log = self._incidents.get(pending.incident.id) or pending.incident, self._available()
+        """Write the entry of an incident, and the files that the plan asks for."""
+        incident = self._incidents.get(pending.incident.id) or pending.incident
+        log = self._available()
         entry = pending.entry or new_entry(incident, self._log.epoch, log.now_ms)
         entry = replace(entry, incident=incident, epoch=self._log.epoch, saved_ms=log.now_ms, is_final=False)
-        for part, span in spans_to_write(incident, entry, log, not self.running).items():
-            await self._write_entry(pending, entry)  # The incident is kept even if its events are not.
-            if await self._write_part(entry, part, span, None if span.to_ms == log.now_ms else span.to_ms):
-                entry = replace(entry, parts=entry.parts | {part: span})
-            else:
-                return  # It stays due, and the next plan sees what the log has lost.
-        entry = replace(entry, parts=parts_to_keep(incident, entry))
-        await self._write_entry(pending, replace(entry, is_final=is_final(incident, log)))
-        pending.retry_ms, pending.failures = None, 0
-        if is_final(incident, log):
+        for part, span in spans_to_write(incident, entry, log, is_stopping=not self.running).items():
+            # The entry is first, so that the incident is kept even if its events are not.
+            await self._write_entry(pending, entry)
+            to_ms = None if span.to_ms == log.now_ms else span.to_ms
+            is_written = await self._write_part(entry, part, span.from_ms, to_ms)
+            if not is_written:
+                # It stays due, and the next plan sees what the log has lost.
+                return
+            entry = replace(entry, parts=entry.parts | {part: span})
+
+        entry = replace(entry, parts=parts_to_keep(incident, entry), is_final=is_final(incident, log))
+        await self._write_entry(pending, entry)
+        pending.retry_ms = None
+        pending.failures = 0
+        if entry.is_final:
             del self._pending[incident.id]
 
     async def _write_entry(self, pending: _Pending, entry: Entry) -> None:
-        pending.entry = self.catalog.entries[entry.name] = entry
+        catalog = self.catalog
+        catalog.entries[entry.name] = entry
+        catalog.usage.setdefault(entry.name, Usage(entry.saved_ms, size_bytes=0))
+        pending.entry = entry
+        # It is due at once until the whole save has succeeded.
         pending.retry_ms = 0
-        self.catalog.usage.setdefault(entry.name, (entry.saved_ms, 0))
         await self.on_disk(partial(self.directory.write_entry, entry))
-        self.catalog.usage[entry.name] = entry.saved_ms, await self.on_disk(partial(self.directory.size, entry.name))
+        size_bytes = await self.on_disk(partial(self.directory.size, entry.name))
+        catalog.usage[entry.name] = Usage(entry.saved_ms, size_bytes)
 
-    async def _write_part(self, entry: Entry, part: str, span: Span, to_ms: int | None) -> bool:
-        """Write a file. Return false, and keep the previous file, if the log has deleted its begin meanwhile."""
-        buffer, size_bytes, max_bytes = BytesIO(), 0, self._retention.max_bytes // 2
+    async def _write_part(self, entry: Entry, part: str, from_ms: int, to_ms: int | None) -> bool:
+        """Write a file. Return false, and keep the previous file, if the log has deleted its first windows meanwhile.
+
+        :param to_ms: ``None``: up to the head of the log.
+        """
+        buffer = BytesIO()
+        size_bytes = 0
 
         async def flush() -> None:
             nonlocal size_bytes
-            if data := buffer.getvalue():
-                size_bytes += len(data)
-                if size_bytes > max_bytes:
-                    raise OSError("its file needs more than half of --keep-incidents-mb: use a higher limit")
-                buffer.seek(0)
-                buffer.truncate()
-                await self.on_disk(partial(self.directory.append, data))
+            data = buffer.getvalue()
+            if not data:
+                return
+            size_bytes += len(data)
+            if size_bytes > self._retention.max_bytes // 2:
+                raise OSError("its file needs more than half of --keep-incidents-mb: use a higher limit")
+            buffer.seek(0)
+            buffer.truncate()
+            await self.on_disk(partial(self.directory.append, data))
 
         try:
-            await self._write_file(buffer, span.from_ms, to_ms, flush)
+            await self._write_file(buffer, from_ms, to_ms, flush)
             await flush()
-            if part != END and part in entry.parts and (self._log.oldest_start_ms or 0) > span.from_ms:
+            # The file of the end is always replaced, because it moves with the end.
+            extends_previous = part != END and part in entry.parts
+            if extends_previous and (self._log.oldest_start_ms or 0) > from_ms:
                 return False
             await self.on_disk(partial(self.directory.commit, self.directory.part_path(entry.name, part)))
         finally:
             self.on_disk(self.directory.discard)
         return True
 
-    def _expiry_ms(self) -> int:
-        """Return the time before which incidents are too old."""
-        wall_ms = self._clocks.wall_ms()  # The log's clock would stay ahead after the wall clock has been corrected.
-        monotonic_ms = self._clocks.monotonic_ms()
-        now_ms = self._age_clock.read(wall_ms, monotonic_ms)
-        if wall_ms - now_ms >= DAY_MS and not self._has_reported_jump:
-            self._has_reported_jump = True
-            _logger.warn(
-                "the clock has jumped forward by {days} days; this deletes no incident of the archive."
-                " Check the clock. If it is right, the jump counts for their age after a restart",
-                days=(wall_ms - now_ms) // DAY_MS,
-            )
-        if not self._age_clock.has_settled(monotonic_ms):
-            return 0
-        return now_ms - self._retention.max_age_ms
-
     async def _delete_old(self) -> None:
-        catalog, expiry_ms = self.catalog, self._expiry_ms()
-        names = catalog.to_delete(expiry_ms, self._retention.max_bytes)
-        if names:
-            expired = sum(catalog.usage[name][0] < expiry_ms for name in names)
-            _logger.info(
-                "deleting incidents: {expired} for --keep-incidents-days, {others} for the size of the archive",
-                expired=expired,
-                others=len(names) - expired,
-            )
+        """Delete the incidents that are too old, and the oldest others while the archive is too large."""
+        cutoff_ms = self._expiry.cutoff_ms()
+        names = self.catalog.to_delete(cutoff_ms, self._retention.max_bytes)
+        if not names:
+            return
+        expired_count = sum(self.catalog.usage[name].saved_ms < cutoff_ms for name in names)
+        _logger.info(
+            "deleting incidents: {expired} for --keep-incidents-days, {others} for the size of the archive",
+            expired=expired_count,
+            others=len(names) - expired_count,
+        )
         for name in names:
-            del catalog.usage[name]
-            entry = catalog.entries.pop(name, None)
-            if entry and (pending := self._pending.get(entry.incident.id)) and pending.entry is entry:
+            await self._delete(name)
+
+    async def _delete(self, name: str) -> None:
+        del self.catalog.usage[name]
+        entry = self.catalog.entries.pop(name, None)
+        if entry is not None:
+            pending = self._pending.get(entry.incident.id)
+            # If the incident is saved again, it starts without files.
+            if pending is not None and pending.entry is entry:
                 pending.entry = replace(entry, parts={})
-            try:
-                await self.on_disk(partial(self.directory.delete, name))
-            except OSError as why:
-                self.report_error(f"{why.filename} can't be deleted: {why.strerror}")
+        try:
+            await self.on_disk(partial(self.directory.delete, name))
+        except OSError as error:
+            self.report_error(f"{error.filename} can't be deleted: {error.strerror}")
+
+    # The record of availability.
+
+    def _copy_availability(self) -> None:
+        """Take over what the log knows about availability, before the log deletes it."""
+        for period in self._availability_of_log.record.periods:
+            self.availability.add(period)
+
+    async def _save_availability(self) -> None:
+        now_ms = self._now_ms
+        saved_ms = self._availability_saved_ms
+        is_recent = saved_ms is not None and now_ms - saved_ms < _AVAILABILITY_INTERVAL_MS
+        if is_recent and self.running:
+            return
+        self._availability_saved_ms = now_ms
+        self._copy_availability()
+        self.availability.trim(self._expiry.cutoff_ms())
+        if not self.availability.periods:
+            return
+        try:
+            await self.on_disk(partial(self.directory.write_availability, list(self.availability.periods)))
+        except OSError as error:
+            self.report_error(f"the availability can't be saved in {self.directory.path}: {_reason(error)}")
+
+
+def _reason(error: Exception) -> str:
+    """Return the text of an error; of an ``OSError`` without its number and its path."""
+    return getattr(error, "strerror", None) or str(error)

@@ -1,4 +1,8 @@
-"""Adds up the record and the outages of incidents, for a time range and for each of its days."""
+"""Adds up the times with and without writes, for a time range and for each of its days.
+
+The main source is the record of periods. Incidents add two things: the true start of each outage, and the outages of a
+time for which there is no record.
+"""
 
 from collections import Counter
 from collections.abc import Iterable, Iterator
@@ -26,19 +30,22 @@ class Totals:
         self._unrecorded = Record()
         for incident in incidents:
             end_ms = now_ms if incident.to_ms is None else incident.to_ms
-            self._correct_begins(incident, end_ms)
+            self._correct_starts(incident, end_ms)
             self._add_unrecorded(incident, end_ms)
 
-    def _correct_begins(self, incident: Incident, end_ms: int) -> None:
-        """Count each outage from its begin. The record has it only from the verdict, which can be seconds later."""
-        state: State = "risk" if incident.impact.unknown_ms or incident.impact.at_risk_ms is not None else "no"
-        for from_ms, to_ms in incident.impact.outages:
-            for period in self._recorded.between(from_ms, end_ms if to_ms is None else to_ms):
+    def _correct_starts(self, incident: Incident, end_ms: int) -> None:
+        """Count each outage from its start. The record has it only from the verdict, which can be seconds later."""
+        impact = incident.impact
+        had_risk = impact.unknown_ms != 0 or impact.at_risk_ms is not None
+        state: State = "risk" if had_risk else "no"
+        for from_ms, to_ms in impact.outages:
+            outage_end_ms = end_ms if to_ms is None else to_ms
+            for period in self._recorded.between(from_ms, outage_end_ms):
                 if period.state in ("yes", "unknown"):
                     self._recorded.add(period._replace(state=state))
 
     def _add_unrecorded(self, incident: Incident, end_ms: int) -> None:
-        """Add the outage of an incident from before the record. Only its length is known, so it is put at the begin."""
+        """Add the outage of an incident from before the record. Only its length is known, so it is put at the start."""
         if self._recorded.between(incident.from_ms, end_ms):
             return
         impact = incident.impact
@@ -54,6 +61,9 @@ class Totals:
         unrecorded = _sum_by_state(self._unrecorded.between(from_ms, to_ms))
         # Of the time before the record, only the outages are known. They would make the share far too low.
         judged_ms = recorded["yes"] + recorded["no"] + recorded["risk"]
+        share = None
+        if judged_ms:
+            share = recorded["yes"] * _SHARE_STEPS // judged_ms / _SHARE_STEPS
         return Times(
             from_ms=from_ms,
             to_ms=to_ms,
@@ -62,7 +72,7 @@ class Totals:
             at_risk_ms=recorded["risk"] + unrecorded["risk"],
             not_known_ms=to_ms - from_ms - judged_ms - unrecorded.total(),
             judged_ms=judged_ms,
-            share=recorded["yes"] * _SHARE_STEPS // judged_ms / _SHARE_STEPS if judged_ms else None,
+            share=share,
         )
 
 
@@ -74,11 +84,12 @@ def _sum_by_state(periods: Iterable[Period]) -> Counter[State]:
 
 
 def split_into_days(from_ms: int, to_ms: int, midnight_ms: int) -> Iterator[tuple[int, int]]:
-    """Yield the begin and the end of each day of a range, cut to it.
+    """Yield the start and the end of each day of a range, cut to it.
 
-    :param midnight_ms: the begin of any day.
+    :param midnight_ms: the start of any day, which sets the time zone.
     """
     while from_ms < to_ms:
-        next_day_ms = from_ms - (from_ms - midnight_ms) % DAY_MS + DAY_MS
+        time_of_day_ms = (from_ms - midnight_ms) % DAY_MS
+        next_day_ms = from_ms - time_of_day_ms + DAY_MS
         yield from_ms, min(next_day_ms, to_ms)
         from_ms = next_day_ms

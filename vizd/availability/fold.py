@@ -1,4 +1,7 @@
-"""The fold that records, after each window, whether all shards take writes."""
+"""Records whether all shards take writes. It is a fold: it processes each window of the log, in order.
+
+The record reaches back as far as the log does. The archive copies it, and keeps it for longer.
+"""
 
 from collections.abc import Iterable, Iterator
 
@@ -28,7 +31,7 @@ _codec: KeyframeCodec[_Stored] = KeyframeCodec(1, _Stored)
 class Availability:
     """Follows the verdicts about the shards. It has to be folded after them.
 
-    :ivar record: the time of the log.
+    :ivar record: the periods within the time of the log.
     """
 
     def __init__(self, statuses: Statuses) -> None:
@@ -53,8 +56,9 @@ class Availability:
         :param pieces: none if an earlier version has stored the keyframe.
         :raises ValueError: the keyframe is invalid; then nothing changes.
         """
-        if stored_pieces := list(pieces):
-            (stored,) = _codec.decode_pieces(stored_pieces)
+        pieces = list(pieces)
+        if pieces:
+            [stored] = _codec.decode_pieces(pieces)
             self._newest_ms = stored.newest_ms
             self.record = Record(stored.periods)
 
@@ -66,4 +70,6 @@ def _state_of(statuses: Statuses) -> State:
         return "risk"
     working = statuses.shards_by_reason["majority"]
     unused = sum(statuses.shards_by_reason[reason] for reason in UNUSED_REASONS)
-    return "yes" if working and working + unused == len(statuses.shards) else "unknown"
+    if working and working + unused == len(statuses.shards):
+        return "yes"
+    return "unknown"

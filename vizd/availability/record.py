@@ -1,4 +1,7 @@
-"""What the daemon has seen of writes over time, as periods with one state each."""
+"""What the daemon has seen of writes over time, as periods with one state each.
+
+Adjacent periods with the same state are joined, so a day without an outage is one period.
+"""
 
 from bisect import bisect_left, bisect_right
 from collections.abc import Iterable, Sequence
@@ -38,8 +41,8 @@ class Record:
         if period.to_ms <= period.from_ms:
             return
         # Periods that only touch the new one are included, so that they are joined with it.
-        first = bisect_left(self.periods, period.from_ms, key=lambda each: each.to_ms)
-        end = bisect_right(self.periods, period.to_ms, key=lambda each: each.from_ms)
+        first = bisect_left(self.periods, period.from_ms, key=_end_of)
+        end = bisect_right(self.periods, period.to_ms, key=_start_of)
         touched = self.periods[first:end]
         before = _cut(touched, 0, period.from_ms)
         after = _cut(touched, period.to_ms, touched[-1].to_ms) if touched else []
@@ -48,21 +51,30 @@ class Record:
 
     def trim(self, before_ms: int) -> None:
         """Forget the time before ``before_ms``."""
-        count = bisect_right(self.periods, before_ms, key=lambda each: each.to_ms)
+        count = bisect_right(self.periods, before_ms, key=_end_of)
         del self.periods[:count]
         if self.periods and self.periods[0].from_ms < before_ms:
             self.periods[0] = self.periods[0]._replace(from_ms=before_ms)
 
     def between(self, from_ms: int, to_ms: int) -> list[Period]:
         """Return the periods of a time, cut to it."""
-        first = bisect_right(self.periods, from_ms, key=lambda each: each.to_ms)
-        end = bisect_left(self.periods, to_ms, key=lambda each: each.from_ms)
+        first = bisect_right(self.periods, from_ms, key=_end_of)
+        end = bisect_left(self.periods, to_ms, key=_start_of)
         return _cut(self.periods[first:end], from_ms, to_ms)
 
 
+def _start_of(period: Period) -> int:
+    return period.from_ms
+
+
+def _end_of(period: Period) -> int:
+    return period.to_ms
+
+
 def _cut(periods: Sequence[Period], from_ms: int, to_ms: int) -> list[Period]:
-    parts = (Period(max(each.from_ms, from_ms), min(each.to_ms, to_ms), each.state) for each in periods)
-    return [each for each in parts if each.from_ms < each.to_ms]
+    """Return the parts of the periods that are within a time."""
+    parts = (Period(max(period.from_ms, from_ms), min(period.to_ms, to_ms), period.state) for period in periods)
+    return [part for part in parts if part.from_ms < part.to_ms]
 
 
 def _joined(periods: Sequence[Period]) -> list[Period]:
