@@ -8,7 +8,7 @@ The head has its own checksum. If only the body is damaged, the head still shows
 import math
 import struct
 import zlib
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterable, Iterator, Sequence
 from contextlib import suppress
 from dataclasses import dataclass
 from functools import partial
@@ -31,30 +31,39 @@ __all__ = [
     "PackedChunk",
     "Writable",
     "find_chunks",
-    "write_file_header",
     "read_chunks",
     "too_large",
     "write_chunk",
+    "write_file_header",
 ]
 
 MAGIC = b"norikvIN"
 FORMAT = 1
 """The version of the format. Files of another version are rejected."""
+_FILE_HEADER = struct.Struct(">8sI")
+"""``MAGIC`` and ``FORMAT``."""
 _MARKER = b"\xf1VIZ\x0d\x0a\x1a\xf2"
-"""Text does not contain these bytes, and a conversion of line ends changes them."""
+"""The start of each chunk. Text does not contain these bytes, and a conversion of line ends changes them."""
 _PREFIX = struct.Struct(">8sIIII")
+"""The marker, the lengths of the head and the body, and the checksums of the head and the body."""
 MAX_HEAD_BYTES = 4 * 1024
+"""A head has about 100 bytes. The rest is room for later fields."""
 MAX_BODY_BYTES = 16 * 1024 * 1024
 """The maximum size, packed and unpacked. The writer ends a chunk at 256 KiB, and a window has at most 2 MiB."""
 MAX_FILE_BYTES = 1 << 30
-"""Of an opened file in memory: about 50 million events."""
+"""The size of an opened file in memory: about 50 million events."""
 _MAX_COVERAGE_VALUES = 3_000_000
 """The coverage is not divided. With this many values, it has more than ``MAX_BODY_BYTES``."""
 _PIECE_BYTES = 64 * 1024
-"""Read at a time."""
+"""How much is read or decompressed at a time."""
+_ZSTD_LEVEL = 3
+"""The default of zstd."""
 _GZIP = b"\x1f\x8b"
+_GZIP_WBITS = zlib.MAX_WBITS | 16
+"""Makes zlib expect the header of gzip."""
 _OTHER_COMPRESSIONS = {b"\x28\xb5\x2f\xfd": "zstd", b"\xfd7zXZ": "xz", b"BZh": "bzip2", b"PK\x03\x04": "zip"}
 _DECODE_ERRORS = (msgspec.DecodeError, RecursionError, UnicodeDecodeError)
+_CUT_OFF = "the file ends within a chunk"
 
 _encode = msgspec.msgpack.Encoder().encode
 
@@ -101,7 +110,7 @@ class Chunk:
 class DamagedPart:
     """A damaged part of the file.
 
-    :ivar offset: where it begins, in bytes.
+    :ivar offset: where it starts, in bytes.
     :ivar head: the head of the chunk, if that is undamaged.
     """
 
@@ -114,7 +123,7 @@ class DamagedPart:
 class PackedChunk:
     """A chunk with correct checksums, whose body is still compressed.
 
-    :ivar offset: where it begins, in bytes.
+    :ivar offset: where it starts, in bytes.
     """
 
     offset: int
@@ -139,7 +148,8 @@ class PackedChunk:
         :raises ValueError: they cannot be unpacked, or are too many. The text is the reason.
         """
         body = self.unpacked_body()
-        check_value_count(body, _MAX_COVERAGE_VALUES if self.head.kind == "coverage" else MAX_VALUES)
+        max_values = _MAX_COVERAGE_VALUES if self.head.kind == "coverage" else MAX_VALUES
+        check_value_count(body, max_values)
         try:
             return msgspec.msgpack.decode(body, type=list[kind])  # type: ignore[valid-type]
         except _DECODE_ERRORS as error:
@@ -149,13 +159,13 @@ class PackedChunk:
         """Return the chunk with its items."""
         try:
             return Chunk(self.head, self.items(object))
-        except ValueError as why:
-            return DamagedPart(self.offset, str(why), self.head)
+        except ValueError as error:
+            return DamagedPart(self.offset, str(error), self.head)
 
 
 def write_file_header(file: Writable) -> None:
-    """Write the beginning of an incident file."""
-    file.write(MAGIC + struct.pack(">I", FORMAT))
+    """Write the first bytes of an incident file."""
+    file.write(_FILE_HEADER.pack(MAGIC, FORMAT))
 
 
 def write_chunk(file: Writable, head: Head, items: Sequence[Any]) -> None:
@@ -163,16 +173,18 @@ def write_chunk(file: Writable, head: Head, items: Sequence[Any]) -> None:
 
     :raises OSError: the file cannot be written.
     """
-    packed_head, body = _encode(head), zstandard.ZstdCompressor(3).compress(_encode(items))
+    packed_head = _encode(head)
+    body = zstandard.ZstdCompressor(_ZSTD_LEVEL).compress(_encode(items))
     file.write(_pack_prefix(packed_head, len(body), zlib.crc32(body)))
     file.write(packed_head)
     file.write(body)
 
 
-def _pack_prefix(packed_head: bytes, body_bytes: int, body_sum: int) -> bytes:
+def _pack_prefix(packed_head: bytes, body_bytes: int, body_checksum: int) -> bytes:
     """Return the bytes before the head. The checksum of the head also covers the lengths and the other checksum."""
-    lengths = struct.pack(">III", len(packed_head), body_bytes, body_sum)
-    return _PREFIX.pack(_MARKER, len(packed_head), body_bytes, zlib.crc32(lengths + packed_head), body_sum)
+    other_numbers = struct.pack(">III", len(packed_head), body_bytes, body_checksum)
+    head_checksum = zlib.crc32(other_numbers + packed_head)
+    return _PREFIX.pack(_MARKER, len(packed_head), body_bytes, head_checksum, body_checksum)
 
 
 class ChunkFinder:
@@ -181,7 +193,9 @@ class ChunkFinder:
     def __init__(self) -> None:
         self._buffer = bytearray()
         self._offset = 0
+        """Where the buffer starts in the file."""
         self._is_searching = False
+        """After damage, the buffer may not start with a chunk."""
 
     def feed(self, piece: bytes) -> Iterator[PackedChunk | DamagedPart]:
         """Yield the chunks and damaged parts that are complete with ``piece``.
@@ -190,58 +204,75 @@ class ChunkFinder:
         :raises NotAnIncident: the file is not an incident file, or has another version.
         """
         self._buffer += piece
-        if not self._offset:
-            if piece and len(self._buffer) < len(MAGIC) + 4:
+        is_at_end = not piece
+        if self._offset == 0:
+            if len(self._buffer) < _FILE_HEADER.size and not is_at_end:
                 return
-            _check_file_header(bytes(self._buffer[: len(MAGIC) + 4]))
-            self._drop(len(MAGIC) + 4)
+            _check_file_header(bytes(self._buffer[: _FILE_HEADER.size]))
+            self._drop(_FILE_HEADER.size)
+
         while self._buffer:
-            if self._is_searching:
-                at = self._buffer.find(_MARKER)
-                self._drop(at if at >= 0 else max(0, len(self._buffer) - len(_MARKER) + 1))
-                if at < 0:
-                    return
+            if self._is_searching and not self._skip_to_marker():
+                return
             self._is_searching = False
             found, size = self._first_chunk()
-            if size > len(self._buffer) and piece:
+            if size > len(self._buffer) and not is_at_end:
                 return
             self._is_searching = isinstance(found, DamagedPart)
-            # The lengths are only correct if the head is undamaged.
-            self._drop(size if found.head is not None else 1)
+            if found.head is None:
+                # The lengths can't be trusted, so the next chunk may start at any byte.
+                self._drop(1)
+            else:
+                self._drop(size)
             yield found
+
+    def _skip_to_marker(self) -> bool:
+        """Drop the bytes before the next marker. Return whether the buffer has one."""
+        index = self._buffer.find(_MARKER)
+        if index >= 0:
+            self._drop(index)
+            return True
+        # The last bytes may be the start of a marker.
+        self._drop(max(0, len(self._buffer) - len(_MARKER) + 1))
+        return False
 
     def _drop(self, size: int) -> None:
         del self._buffer[:size]
         self._offset += size
 
     def _first_chunk(self) -> tuple[PackedChunk | DamagedPart, int]:
-        """Return what the buffer begins with, and how many bytes are needed to know this."""
-        buffer, offset, size = self._buffer, self._offset, _PREFIX.size
-        cut = "the file ends within a chunk"
-        if len(buffer) < size:
-            return DamagedPart(offset, cut), size
-        marker, head_bytes, body_bytes, _, body_sum = _PREFIX.unpack_from(buffer)
+        """Return what the buffer starts with, and how many bytes are needed to know this.
+
+        If these are more than the buffer has, the result holds only if no more bytes follow.
+        """
+        buffer = self._buffer
+        damaged = partial(DamagedPart, self._offset)
+        if len(buffer) < _PREFIX.size:
+            return damaged(_CUT_OFF), _PREFIX.size
+        marker, head_bytes, body_bytes, _, body_checksum = _PREFIX.unpack_from(buffer)
         if marker != _MARKER or head_bytes > MAX_HEAD_BYTES:
-            return DamagedPart(offset, "the beginning of a chunk is damaged"), size
-        size += head_bytes
-        if len(buffer) < size:
-            return DamagedPart(offset, cut), size
-        packed_head = bytes(buffer[_PREFIX.size : size])
-        if _pack_prefix(packed_head, body_bytes, body_sum) != buffer[: _PREFIX.size]:
-            return DamagedPart(offset, "the head of a chunk is damaged"), size
+            return damaged("the beginning of a chunk is damaged"), _PREFIX.size
+
+        head_end = _PREFIX.size + head_bytes
+        if len(buffer) < head_end:
+            return damaged(_CUT_OFF), head_end
+        packed_head = bytes(buffer[_PREFIX.size : head_end])
+        if _pack_prefix(packed_head, body_bytes, body_checksum) != buffer[: _PREFIX.size]:
+            return damaged("the head of a chunk is damaged"), head_end
         try:
             head = msgspec.msgpack.decode(packed_head, type=Head)
         except _DECODE_ERRORS as error:
-            return DamagedPart(offset, f"the head of a chunk is invalid ({error})"), size
+            return damaged(f"the head of a chunk is invalid ({error})"), head_end
         if body_bytes > MAX_BODY_BYTES:
-            return DamagedPart(offset, "the length of a chunk is invalid"), size
-        size += body_bytes
-        if len(buffer) < size:
-            return DamagedPart(offset, cut, head), size
-        body = bytes(buffer[size - body_bytes : size])
-        if zlib.crc32(body) != body_sum:
-            return DamagedPart(offset, "the chunk is damaged", head), size
-        return PackedChunk(offset, head, body), size
+            return damaged("the length of a chunk is invalid"), head_end
+
+        body_end = head_end + body_bytes
+        if len(buffer) < body_end:
+            return damaged(_CUT_OFF, head), body_end
+        body = bytes(buffer[head_end:body_end])
+        if zlib.crc32(body) != body_checksum:
+            return damaged("the chunk is damaged", head), body_end
+        return PackedChunk(self._offset, head, body), body_end
 
 
 def _check_file_header(opening: bytes) -> None:
@@ -252,7 +283,7 @@ def _check_file_header(opening: bytes) -> None:
             raise NotAnIncident(f"this is not an incident file: it is compressed with {name}; unpack it first")
     if not opening.startswith(MAGIC):
         raise NotAnIncident("this is not an incident file")
-    [version] = struct.unpack(">I", opening[len(MAGIC) :].ljust(4, b"\0"))
+    _, version = _FILE_HEADER.unpack(opening.ljust(_FILE_HEADER.size, b"\0"))
     if version != FORMAT:
         raise NotAnIncident(f"the file has format {version}, but this program reads format {FORMAT}")
 
@@ -262,7 +293,8 @@ def find_chunks(file: BinaryIO, max_bytes: float = math.inf) -> Iterator[PackedC
 
     :raises NotAnIncident: the file is not an incident file, has another version, or has more than ``max_bytes``.
     """
-    finder, size = ChunkFinder(), 0
+    finder = ChunkFinder()
+    size = 0
     for piece in _pieces(file):
         size += len(piece)
         if size > max_bytes:
@@ -277,23 +309,34 @@ def too_large(max_bytes: float) -> NotAnIncident:
 
 
 def _pieces(file: BinaryIO) -> Iterator[bytes]:
-    """Yield the content in pieces that are not empty. A damaged or incomplete gzip file ends where it is readable."""
-    pieces = iter(partial(file.read, _PIECE_BYTES), b"")
-    first = next(pieces, b"")
-    pieces = chain([first] if first else [], pieces)
-    if not first.startswith(_GZIP):
-        yield from pieces
+    """Yield the content of a file in pieces that are not empty, decompressed if it is a gzip file."""
+    first = file.read(_PIECE_BYTES)
+    if not first:
         return
-    gzip = zlib.decompressobj(zlib.MAX_WBITS | 16)
+    pieces = chain([first], iter(partial(file.read, _PIECE_BYTES), b""))
+    if first.startswith(_GZIP):
+        yield from _gunzip(pieces)
+    else:
+        yield from pieces
+
+
+def _gunzip(pieces: Iterable[bytes]) -> Iterator[bytes]:
+    """Yield decompressed pieces of limited size. A damaged or incomplete file ends where it stops being readable."""
+    decompressor = zlib.decompressobj(_GZIP_WBITS)
     with suppress(zlib.error):
         for piece in pieces:
-            while unpacked := gzip.decompress(piece, _PIECE_BYTES):
+            unpacked = decompressor.decompress(piece, _PIECE_BYTES)
+            while unpacked:
                 yield unpacked
-                piece = gzip.unconsumed_tail
-            if gzip.eof:
+                unpacked = decompressor.decompress(decompressor.unconsumed_tail, _PIECE_BYTES)
+            if decompressor.eof:
                 return
 
 
 def read_chunks(file: BinaryIO) -> Iterator[Chunk | DamagedPart]:
-    """Return the result of ``find_chunks`` with the items of each chunk."""
-    return (each.unpack() if isinstance(each, PackedChunk) else each for each in find_chunks(file))
+    """Yield the same as ``find_chunks``, but with the items of each chunk."""
+    for found in find_chunks(file):
+        if isinstance(found, PackedChunk):
+            yield found.unpack()
+        else:
+            yield found

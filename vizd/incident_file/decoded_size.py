@@ -9,7 +9,7 @@ import msgpack
 __all__ = ["MAX_VALUES", "check_value_count", "decoded_bytes"]
 
 MAX_VALUES = 1_000_000
-"""Decoded at once; up to about 120 MiB. A chunk with the largest window has less than half as many."""
+"""How many values are decoded at once: up to about 120 MiB. A chunk with the largest window has under half as many."""
 _CONTAINER_BYTES = 200
 """A dictionary with few items. A list or an object is smaller."""
 _VALUE_BYTES = 60
@@ -24,7 +24,8 @@ def check_value_count(data: bytes, max_values: int = MAX_VALUES) -> None:
 
     :raises ValueError: it has too many values.
     """
-    if len(data) > max_values:  # Each value has at least one byte, so the usual chunk needs no counting.
+    # Each value has at least one byte, so the usual chunk needs no counting.
+    if len(data) > max_values:
         decoded_bytes(data, max_values)
 
 
@@ -35,6 +36,7 @@ def decoded_bytes(data: bytes, max_values: int = MAX_VALUES) -> int:
     """
     unpacker = msgpack.Unpacker(max_buffer_size=len(data))
     unpacker.feed(data)
+    # Each header of a list or a map announces more values.
     values = 1
     read_values = 0
     containers = 0
@@ -50,7 +52,8 @@ def decoded_bytes(data: bytes, max_values: int = MAX_VALUES) -> int:
             else:
                 unpacker.skip()
         except (IndexError, ValueError, msgpack.UnpackException):
-            break  # The decoder reports it.
+            # The decoder reports the error.
+            break
         if values > max_values:
             raise ValueError(f"the chunk has more than {max_values:,} values")
         read_values += 1

@@ -73,5 +73,5 @@ async def _receive(api: Api, pieces: AsyncGenerator[bytes, None], file: Writable
                 progress(counter.to_ms, counter.from_ms)
             file.write(piece)
     if counter.exported is None:
-        raise DaemonError(f"{api.address.url}: the file is not complete; try again", may_pass=True)
+        raise DaemonError(f"{api.address.url}: the file is not complete; try again", retryable=True)
     return counter.exported

@@ -1,14 +1,16 @@
-"""Infers the windows of a log from a file that has only events and coverage, as earlier versions wrote it.
+"""Infers the windows of a log from the events and the coverage of a file.
 
-Such a file does not say why a stream ended, whether a node has restarted, or what the daemon knew before the file
-begins. Nothing of this is assumed: a stream just ends, and later continues.
+This is for files of earlier versions, which have nothing else, and for those whose folds are damaged. A window also
+needs marks: the records of what happened to the stream of each node. They are made from the coverage, which does not
+say why a stream ended, whether a node has restarted, or what the daemon knew before the file. Nothing of this is
+assumed: a stream just ends, and later continues.
 """
 
 from collections import deque
 from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import replace
 from itertools import groupby
-from typing import Annotated, Any
+from typing import Annotated, Any, NamedTuple
 
 import msgspec
 
@@ -21,13 +23,16 @@ from vizd.events.watchers import WATCHER
 from vizd.incident_file.reader import is_of_watcher
 from vizd.incident_file.stored import Ms
 from vizd.state.coverage import Coverage
+from vizd.wire.vizd_pb2 import VizEvent
 
 __all__ = ["FileCoverage", "FileEvent", "FileWindow", "InferredWindows"]
 
 MAX_EMPTY_WINDOWS = 100_000
 """More than a day. After that, a time without events is one window, as if the daemon had been paused."""
+_NODE_LIMIT = 2**32
+"""The number of a node has 32 bits."""
 
-_Node = Annotated[int, msgspec.Meta(ge=0, lt=2**32)]
+_Node = Annotated[int, msgspec.Meta(ge=0, lt=_NODE_LIMIT)]
 FileEvent = dict[str, Any]
 
 
@@ -61,6 +66,28 @@ class FileCoverage(msgspec.Struct):
     nodes: Annotated[list[_NodeCoverage], msgspec.Meta(max_length=Coverage.MAX_NODES)] = []
 
 
+class _StreamChange(NamedTuple):
+    """What the coverage says about the stream of a node at one time. The last two are as in ``PublisherMark``."""
+
+    at_ms: int
+    node: int
+    connected: bool | None = None
+    lost: int = 0
+
+
+def _stream_changes(coverage: FileCoverage) -> list[_StreamChange]:
+    """Return the losses, disconnects and reconnects of all nodes, in the order of time."""
+    changes = []
+    for node in coverage.nodes:
+        changes += [_StreamChange(span.from_ms, node.node, lost=span.events) for span in node.lost if span.events]
+        for span in node.disconnected:
+            changes.append(_StreamChange(span.from_ms, node.node, connected=False))
+            # The last span of a node that is still away ends only because the coverage does.
+            if node.connected or span is not node.disconnected[-1]:
+                changes.append(_StreamChange(span.to_ms, node.node, connected=True))
+    return sorted(changes, key=lambda change: change.at_ms)
+
+
 class InferredWindows:
     """Makes the windows of a file, in order: ``begin``, ``add`` for each window with events, and ``end``.
 
@@ -69,83 +96,101 @@ class InferredWindows:
 
     def __init__(self, coverage: FileCoverage) -> None:
         self.skipped = 0
-        self._names = {each.node: each.name for each in coverage.nodes}
-        self._quiet_nodes = [each.node for each in coverage.nodes if not each.received]
+        self._names = {node.node: node.name for node in coverage.nodes}
+        self._quiet_nodes = [node.node for node in coverage.nodes if not node.received]
+        self._changes = deque(_stream_changes(coverage))
+        """Those that no window has yet."""
+        self._covered_to_ms = max((span.to_ms for node in coverage.nodes for span in node.disconnected), default=0)
         self._facets = Facets()
         self._decoders: dict[int, Decoder] = {}
-        self._known: set[int] = set()
+        self._introduced_nodes: set[int] = set()
         self._watchers: set[int] = set()
-        self._start_ms = self._end_ms = 0
-        self._empty_windows = 0
-        changes: list[tuple[int, int, dict[str, Any]]] = []
-        for node in coverage.nodes:
-            changes += [(each.from_ms, node.node, {"lost": each.events}) for each in node.lost if each.events]
-            for each in node.disconnected:
-                changes.append((each.from_ms, node.node, {"connected": False}))
-                if node.connected or each is not node.disconnected[-1]:
-                    changes.append((each.to_ms, node.node, {"connected": True}))
-        self._changes = deque(sorted(changes, key=lambda each: each[0]))
-        self._last_ms = max((each.to_ms for node in coverage.nodes for each in node.disconnected), default=0)
+        self._empty_window_count = 0
+        # The bounds of the newest window.
+        self._start_ms = 0
+        self._end_ms = 0
 
     def begin(self, from_ms: int, state: Sequence[FileEvent]) -> WindowDraft:
         """Return a window before ``from_ms`` in which the nodes restate the state, which has the newest event first."""
-        nodes = [*self._quiet_nodes, *(each["node"] for each in state if self._decoder(each))]
-        marks = [mark for node in nodes for mark in self._introduction(node)]
+        publishing_nodes = [event["node"] for event in state if self._decoder(event)]
+        marks = [mark for node in (*self._quiet_nodes, *publishing_nodes) for mark in self._introduction(node)]
         draft = self._window(from_ms - 1, from_ms, state[::-1], restated=True)
         return replace(draft, marks=[*marks, *draft.marks])
 
     def add(self, window: FileWindow, *, follows_gap: bool) -> Iterator[WindowDraft]:
         """Yield the windows without events before this window, and then this window."""
         if not follows_gap:
-            yield from self._windows_until(window.window_start)
+            yield from self._empty_windows_until(window.window_start)
         yield self._window(window.window_start, window.window_end, window.events)
 
     def end(self) -> Iterator[WindowDraft]:
         """Yield the windows after the last event, as far as the coverage shows that the daemon ran."""
-        return self._windows_until(self._last_ms)
+        return self._empty_windows_until(self._covered_to_ms)
 
-    def _windows_until(self, to_ms: int) -> Iterator[WindowDraft]:
+    def _empty_windows_until(self, to_ms: int) -> Iterator[WindowDraft]:
+        """Yield windows as a daemon without events makes them: one a second, and one for each change of a stream."""
         while self._end_ms < to_ms:
-            change_ms = self._changes[0][0] if self._changes else to_ms
-            if change_ms < min(to_ms, self._end_ms + WindowBuilder.QUIET_MS):
-                start_ms = max(change_ms, self._end_ms)
-                yield self._window(start_ms, start_ms + 1, ())
-            elif self._empty_windows >= MAX_EMPTY_WINDOWS:
-                yield self._window(self._end_ms, min(change_ms, to_ms), ())
+            next_change_ms = self._changes[0].at_ms if self._changes else to_ms
+            quiet_end_ms = min(self._end_ms + WindowBuilder.QUIET_MS, to_ms)
+            if next_change_ms < quiet_end_ms:
+                start_ms = max(next_change_ms, self._end_ms)
+                yield self._window(start_ms, start_ms + 1)
+            elif self._empty_window_count >= MAX_EMPTY_WINDOWS:
+                yield self._window(self._end_ms, min(next_change_ms, to_ms))
             else:
-                self._empty_windows += 1
-                yield self._window(self._end_ms, min(self._end_ms + WindowBuilder.QUIET_MS, to_ms), ())
+                self._empty_window_count += 1
+                yield self._window(self._end_ms, quiet_end_ms)
 
-    def _window(self, start_ms: int, end_ms: int, events: Iterable[FileEvent], restated: bool = False) -> WindowDraft:
-        self._start_ms = start_ms = max(start_ms, self._start_ms + 1)
-        self._end_ms = max(end_ms, start_ms + 1)
-        marks, ends = list[PublisherMark](), dict[int, PublisherMark]()
-        while self._changes and self._changes[0][0] <= start_ms + restated:
-            _, node, change = self._changes.popleft()
+    def _window(
+        self, start_ms: int, end_ms: int, events: Iterable[FileEvent] = (), *, restated: bool = False
+    ) -> WindowDraft:
+        """Return the next window. Its bounds are moved if it would not start after the last one, or be empty."""
+        self._start_ms = max(start_ms, self._start_ms + 1)
+        self._end_ms = max(end_ms, self._start_ms + 1)
+        # The window of the state is just before the file, and also gets the changes at its very start.
+        changes_until_ms = self._start_ms + 1 if restated else self._start_ms
+        marks, closing_marks = self._take_changes(changes_until_ms)
+
+        facets: list[Facet] = []
+        fragments: list[bytes] = []
+        for node, run in groupby(events, lambda event: event.get("node")):
+            node_events = list(run)
+            decoder = self._decoder(node_events[0])
+            if decoder is None:
+                self.skipped += len(node_events)
+                continue
+            decoded = decoder.decode(filter(None, map(_parse, node_events)), self._end_ms)
+            self.skipped += len(node_events) - len(decoded.facets)
+            facets += decoded.facets
+            fragments += decoded.fragments
             marks += self._introduction(node)
-            if change.get("connected") and node in ends:
-                marks.append(ends.pop(node))
-            if change.get("connected") is False:  # A stream ends after its last events.
-                ends[node] = self._mark(node, **change)
-            else:
-                marks.append(self._mark(node, **change))
-        facets, fragments = list[Facet](), list[bytes]()
-        for publisher, run in groupby(events, lambda event: event.get("node")):
-            some = list(run)
-            self.skipped += len(some)
-            if (decoder := self._decoder(some[0])) is not None:
-                decoded = decoder.decode(filter(None, map(_parse, some)), self._end_ms)
-                self.skipped -= len(decoded.facets)
-                facets += decoded.facets
-                fragments += decoded.fragments
-                marks += self._introduction(publisher)
-                marks.append(self._mark(publisher, events=len(decoded.facets), restated=restated))
-        return WindowDraft(start_ms, self._end_ms - start_ms, facets, fragments, [*marks, *ends.values()])
+            marks.append(self._mark(node, events=len(decoded.facets), restated=restated))
+        return WindowDraft(self._start_ms, self._end_ms - self._start_ms, facets, fragments, marks + closing_marks)
+
+    def _take_changes(self, until_ms: int) -> tuple[list[PublisherMark], list[PublisherMark]]:
+        """Return the marks for the changes up to a time: those before the events of a window, and those after them.
+
+        A stream ends after its last events, unless its node connects again within the window.
+        """
+        marks: list[PublisherMark] = []
+        closing_marks: dict[int, PublisherMark] = {}
+        while self._changes and self._changes[0].at_ms <= until_ms:
+            change = self._changes.popleft()
+            marks += self._introduction(change.node)
+            mark = self._mark(change.node, connected=change.connected, lost=change.lost)
+            if change.connected is False:
+                closing_marks[change.node] = mark
+                continue
+            if change.connected and change.node in closing_marks:
+                marks.append(closing_marks.pop(change.node))
+            marks.append(mark)
+        return marks, list(closing_marks.values())
 
     def _decoder(self, event: FileEvent) -> Decoder | None:
         """Return the decoder for the publisher of an event; ``None`` if it has none, or there are too many."""
         node = event.get("node")
-        if type(node) is not int or not 0 <= node < 2**32:
+        # ``isinstance`` would also accept a boolean.
+        if type(node) is not int or not 0 <= node < _NODE_LIMIT:
             return None
         if node not in self._decoders and len(self._decoders) < Coverage.MAX_NODES:
             self._decoders[node] = Decoder(node, self._facets)
@@ -155,17 +200,19 @@ class InferredWindows:
 
     def _introduction(self, node: Any) -> list[PublisherMark]:
         """Return the mark that a node has connected, if it has not occurred yet."""
-        is_new = node not in self._known
-        self._known.add(node)
-        return [self._mark(node, connected=True)] if is_new else []
+        if node in self._introduced_nodes:
+            return []
+        self._introduced_nodes.add(node)
+        return [self._mark(node, connected=True)]
 
     def _mark(self, node: Any, **values: Any) -> PublisherMark:
-        # With the seq 0, the process would count as one that has just started.
-        publisher = PublisherId(node, self._names.get(node, f"node-{node}"), WATCHER if node in self._watchers else 1)
-        return PublisherMark(publisher, 2, 1, **values)
+        incarnation = WATCHER if node in self._watchers else 1
+        publisher = PublisherId(node, self._names.get(node, f"node-{node}"), incarnation)
+        # The seqs are not known. With the seq 0, the process would count as one that has just started.
+        return PublisherMark(publisher, first_seq=2, last_seq=1, **values)
 
 
-def _parse(event: FileEvent) -> Any:
+def _parse(event: FileEvent) -> VizEvent | None:
     try:
         return event_from_json(event)
     except ValueError:

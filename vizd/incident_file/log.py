@@ -1,11 +1,11 @@
-"""An incident file as a read-only log.
+"""An incident file as a read-only log, so that the daemon's own endpoints and sessions can serve it.
 
 Its chunks stay compressed in memory. A window is converted when it is read, so opening a file costs nothing per event.
 """
 
 from array import array
 from bisect import bisect_right, insort
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterable, Iterator
 from functools import cache, lru_cache
 from typing import Any
 
@@ -29,7 +29,7 @@ from vizd.eventlog.window import (
     WindowDraft,
     known_counts,
 )
-from vizd.events.facet import FacetRow, Facets
+from vizd.events.facet import Facet, FacetRow, Facets
 from vizd.incident_file.chunks import PackedChunk
 from vizd.incident_file.stored import Index
 
@@ -37,15 +37,21 @@ __all__ = ["FileLog", "PackedBlock", "Unpack"]
 
 Unpack = Callable[[], Callable[[int], Window]]
 """Unpacks a block, and returns a function from an index in the block to the window. Both can raise ``ValueError``."""
+_Wanted = Callable[[WindowContents], bool]
+"""Returns whether a reader wants the windows that may have these contents."""
 
 _KEPT_BLOCKS = 4
-"""Unpacked blocks, for readers that continue in the same block."""
+"""The number of blocks that stay unpacked, for readers that continue in the same block."""
 _MAX_CHUNKS = 2
-"""Of the events of a block. The writer ends a block where it ends a chunk."""
+"""The number of chunks with the events of one block. The writer ends a block where it ends a chunk."""
 _SCANNED_PER_BLOCK = 500
-"""Unpacking a block takes about a millisecond, so a page unpacks no more than four."""
-_WINDOW_BYTES, _SUBJECT_BYTES = 100, 70
-"""The memory for a window in the header of its block, and for a node or shard in the summary."""
+"""What a block counts for ``PageLimits.scanned``. Unpacking one takes about a millisecond, so a page has up to four."""
+_WINDOW_BYTES = 100
+"""The memory for a window in the header of its block."""
+_SUBJECT_BYTES = 70
+"""The memory for a node or a shard in the summary of a block."""
+_POSITION_LIMIT = 2**62
+"""The numbers of a position are below this, so that they still fit into 64 bits when those of a file are added."""
 
 
 class _Events(msgspec.Struct):
@@ -60,73 +66,129 @@ _encode_json = msgspec.json.Encoder().encode
 
 
 class PackedBlock:
-    """An ``index`` chunk with the ``windows`` chunks after it.
+    """Consecutive windows in a file: an ``index`` chunk, and the ``windows`` chunks after it that have their events.
 
-    :ivar chunks: the ``windows`` chunks.
+    :ivar chunks: the ``windows`` chunks. The loader appends them until ``is_complete``.
     """
 
     def __init__(self, index: Index, packed_index: PackedChunk, facets: Facets) -> None:
+        """:param facets: shared by all blocks of the file. A facet is the kind and the subject of an event."""
         self.chunks: list[PackedChunk] = []
         self._index: Index | None = index
-        self._events = sum(map(sum, index.counts))
+        self._event_count = sum(sum(counts) for counts in index.counts)
         self._packed_index = packed_index
         self._facets = facets
 
     @property
     def is_complete(self) -> bool:
         """Whether the chunks have all events of the index."""
-        return len(self.chunks) >= _MAX_CHUNKS or sum(each.head.events for each in self.chunks) >= self._events
+        event_count = sum(chunk.head.events for chunk in self.chunks)
+        return event_count >= self._event_count or len(self.chunks) >= _MAX_CHUNKS
 
     @property
     def packed_bytes(self) -> int:
         """The size of the chunks."""
-        return sum(len(each.body) for each in (self._packed_index, *self.chunks))
+        return sum(len(chunk.body) for chunk in (self._packed_index, *self.chunks))
 
     def make_head(self, latest_before_ms: int) -> BlockHeader:
         """Return the header of the block, and release the unpacked index.
 
         :raises ValueError: the index is not consistent.
         """
-        index, self._index = self._index, None
+        index = self._index
+        self._index = None
         if index is None or not len(index.starts) == len(index.ends) == len(index.counts):
             raise ValueError("the index is not consistent")
-        starts, ends, summary = array("Q", index.starts), array("Q", index.ends), index.summary
-        if index.starts != sorted(set(starts)):
+        if index.starts != sorted(set(index.starts)):
             raise ValueError("its windows are not in order")
-        counts = array("I", [count for each in index.counts for count in known_counts(each)])
-        size = self.packed_bytes + _WINDOW_BYTES * len(starts) + _SUBJECT_BYTES * len(summary.nodes | summary.shards)
-        return BlockHeader(index.before, latest_before_ms, (), starts, ends, counts, summary, summary, size)
+        summary = index.summary
+        subject_count = len(summary.nodes | summary.shards)
+        return BlockHeader(
+            before=index.before,
+            latest_before_ms=latest_before_ms,
+            origins=(),
+            starts=array("Q", index.starts),
+            ends=array("Q", index.ends),
+            counts_by_type=array("I", [count for counts in index.counts for count in known_counts(counts)]),
+            everything=summary,
+            common=summary,
+            memory_bytes=self.packed_bytes + _WINDOW_BYTES * len(index.starts) + _SUBJECT_BYTES * subject_count,
+        )
 
-    def unpack(self, head: BlockHeader) -> Callable[[int], Window]:
-        """See ``Unpack``."""
+    def unpack(self, header: BlockHeader) -> Callable[[int], Window]:
+        """Decompress the chunks. Return the function that converts one window; see ``Unpack``."""
         index = self._packed_index.items(Index)[0]
-        rows = msgspec.msgpack.decode(index.facets, type=list[msgspec.Raw])
-        indexes, marks = (msgspec.msgpack.decode(each, type=list[msgspec.Raw]) for each in (index.indexes, index.marks))
-        events = {each.window_start: each.events for chunk in self.chunks for each in chunk.items(_Events)}
+        return _UnpackedBlock(header, index, self.chunks, self._facets).window
+
+
+class _UnpackedBlock:
+    """A block that has been decompressed. Its windows and facets are decoded only when they are read."""
+
+    def __init__(self, header: BlockHeader, index: Index, chunks: Iterable[PackedChunk], facets: Facets) -> None:
+        self._header = header
+        self._facet_indexes = _split_list(index.indexes)
+        self._marks = _split_list(index.marks)
+        self._events_by_start = {item.window_start: item.events for chunk in chunks for item in chunk.items(_Events)}
+        facet_rows = _split_list(index.facets)
 
         @cache
-        def facet(at: int) -> Any:
-            return self._facets[msgspec.msgpack.decode(rows[at], type=FacetRow)]
+        def facet_at(facet_index: int) -> Facet:
+            return facets[msgspec.msgpack.decode(facet_rows[facet_index], type=FacetRow)]
 
-        def window(at: int) -> Window:
-            start_ms, end_ms = head.bounds(at)
-            try:
-                draft = WindowDraft(
-                    start_ms,
-                    end_ms - start_ms,
-                    list(map(facet, msgspec.msgpack.decode(indexes[at], type=list[int]))),
-                    list(map(_encode_json, map(_decode_event, events.get(start_ms, ())))),
-                    msgspec.msgpack.decode(marks[at], type=list[PublisherMark]),
-                )
-            except (LookupError, TypeError, RecursionError) as why:
-                raise ValueError(f"a window cannot be read: {why!r}") from None
-            before = head.position(at - 1)
-            made = Window(before.seq + 1, start_ms, "", draft, before.total_events)
-            if made.position != head.position(at) or len(draft.facets) != len(draft.fragments):
-                raise ValueError("a window differs from its index")
-            return made
+        self._facet_at = facet_at
 
+    def window(self, index: int) -> Window:
+        """Return the window with this index in the block.
+
+        :raises ValueError: it is damaged.
+        """
+        try:
+            draft = self._draft(index)
+        except (LookupError, TypeError, RecursionError) as error:
+            raise ValueError(f"a window cannot be read: {error!r}") from None
+        before = self._header.position(index - 1)
+        window = Window(before.seq + 1, draft.opened_ms, "", draft, before.total_events)
+        if window.position != self._header.position(index) or len(draft.facets) != len(draft.fragments):
+            raise ValueError("a window differs from its index")
         return window
+
+    def _draft(self, index: int) -> WindowDraft:
+        start_ms, end_ms = self._header.bounds(index)
+        facet_indexes = msgspec.msgpack.decode(self._facet_indexes[index], type=list[int])
+        packed_events = self._events_by_start.get(start_ms, ())
+        # This runs for each event that is read, so it has no loop in Python.
+        return WindowDraft(
+            opened_ms=start_ms,
+            length_ms=end_ms - start_ms,
+            facets=list(map(self._facet_at, facet_indexes)),
+            fragments=list(map(_encode_json, map(_decode_event, packed_events))),
+            marks=msgspec.msgpack.decode(self._marks[index], type=list[PublisherMark]),
+        )
+
+
+def _split_list(packed: msgspec.Raw) -> list[msgspec.Raw]:
+    """Return the items of a list in MessagePack, without decoding them."""
+    return msgspec.msgpack.decode(packed, type=list[msgspec.Raw])
+
+
+class _GrowingPage:
+    """The windows that have been read for a page, and the position that reading has reached."""
+
+    def __init__(self, position: Position, limits: PageLimits) -> None:
+        self.position = position
+        self.windows: list[Window] = []
+        self.scan_room = limits.scanned
+        self._room_bytes = limits.memory_bytes
+        self._max_windows = limits.windows
+
+    @property
+    def is_full(self) -> bool:
+        return self._room_bytes <= 0 or len(self.windows) >= self._max_windows
+
+    def add(self, window: Window) -> None:
+        self.windows.append(window)
+        self.position = window.position
+        self._room_bytes -= window.memory_bytes
 
 
 @implementer(ILog)
@@ -143,9 +205,13 @@ class FileLog(BaseLog):
         _check_position(before)
         super().__init__("", 0, 0, epoch, lambda size: SegmentBoundaries(tuple, size))
         self._restore([Segment()], [], before, before.end_ms or 0)
-        self._unpack: list[Unpack] = []
+        self._unpackers: list[Unpack] = []
+        """One for each block, in the order of ``_headers``."""
         self._keyframes: list[Keyframe] = []
-        self._unpacked = lru_cache(_KEPT_BLOCKS)(lambda at: self._unpack[at]())
+        self._unpacked = lru_cache(_KEPT_BLOCKS)(self._unpack)
+
+    def _unpack(self, block: int) -> Callable[[int], Window]:
+        return self._unpackers[block]()
 
     # Loading.
 
@@ -154,19 +220,21 @@ class FileLog(BaseLog):
         """The latest end of all windows."""
         return self._latest_sealed_ms()
 
-    def add_block(self, head: BlockHeader, unpack: Unpack) -> None:
+    def add_block(self, header: BlockHeader, unpack: Unpack) -> None:
         """Add the next windows. Windows before them may be missing.
 
         :raises ValueError: they are not after those of the log.
         """
-        _check_position(head.before)
-        if head.before.seq < self.head.seq or head.starts[0] <= (self._newest_start_ms() or -1):
+        _check_position(header.before)
+        if header.before.seq < self.head.seq or header.starts[0] <= (self._newest_start_ms() or -1):
             raise ValueError("its windows are not in order")
-        self._add_block(head)
-        self._unpack.append(unpack)
+        self._add_block(header)
+        self._unpackers.append(unpack)
         self.head = self.tail
-        with_events = (at for at in reversed(range(len(head))) if any(head.counts(at)))
-        self.newest_event_ms = next((head.ends[at] for at in with_events), self.newest_event_ms)
+        for index in reversed(range(len(header))):
+            if any(header.counts(index)):
+                self.newest_event_ms = header.ends[index]
+                break
 
     def add_keyframe(self, keyframe: Keyframe) -> None:
         """Add the state at a position."""
@@ -175,41 +243,50 @@ class FileLog(BaseLog):
     def windows(self, position: Position, stop: Position) -> Iterator[Window]:
         """Yield the readable windows between two positions."""
         while position.seq < min(stop.seq, self.head.seq):
-            page = self._read_page(position, stop, lambda _: True, PageLimits())
+            page = self._read_page(position, stop, wanted=lambda _: True, limits=PageLimits())
             yield from page.windows
             position = page.position
 
     def keyframe_before(self, position: Position) -> Keyframe:
-        """See ``read_keyframe``."""
-        at = bisect_right(self._keyframes, position.seq, key=_seq_of)
-        return self._keyframes[at - 1] if at else self._first_keyframe(position)
+        """Return the last keyframe at or before a position, as ``read_keyframe`` does."""
+        count = self._count_keyframes_until(position)
+        if count == 0:
+            return self._first_keyframe(position)
+        return self._keyframes[count - 1]
+
+    def _count_keyframes_until(self, position: Position) -> int:
+        return bisect_right(self._keyframes, position.seq, key=_seq_of)
 
     # ``ILog``.
 
     def start(self) -> None:
-        """See ``ILog``."""
+        """Do nothing: the file has been loaded."""
 
     async def flush(self) -> None:
-        """See ``ILog``."""
+        """Do nothing: nothing is written."""
 
     async def close(self) -> None:
-        """See ``ILog``."""
+        """Do nothing: the file is in memory."""
 
     def append(self, draft: WindowDraft) -> None:
         raise TypeError("the log of a file is read-only")
 
     @property
     def memory_bytes(self) -> int:
-        return super().memory_bytes + sum(each.memory_bytes for each in self._keyframes)
+        return super().memory_bytes + sum(keyframe.memory_bytes for keyframe in self._keyframes)
 
     def position_after(self, seq: int) -> Position | None:
-        at = self._block_index(seq)
-        is_missing = seq > self.oldest.seq and at < len(self._headers) and seq < self._headers[at].before.seq
-        return None if is_missing else super().position_after(seq)
+        block = self._block_index(seq)
+        is_between_blocks = block < len(self._headers) and seq < self._headers[block].before.seq
+        if is_between_blocks and seq > self.oldest.seq:
+            return None
+        return super().position_after(seq)
 
     def next_keyframe_position(self, position: Position) -> Position | None:
-        at = bisect_right(self._keyframes, position.seq, key=_seq_of)
-        return self._keyframes[at].position if at < len(self._keyframes) else None
+        count = self._count_keyframes_until(position)
+        if count == len(self._keyframes):
+            return None
+        return self._keyframes[count].position
 
     async def read_keyframe(self, position: Position) -> Keyframe:
         return self.keyframe_before(position)
@@ -218,45 +295,67 @@ class FileLog(BaseLog):
         self,
         position: Position,
         stop: Position,
-        wanted: Callable[[WindowContents], bool],
+        wanted: _Wanted,
         limits: PageLimits = PageLimits(),  # noqa: B008 -- frozen
     ) -> Page:
         return self._read_page(position, stop, wanted, limits)
 
-    def _read_page(
-        self, position: Position, stop: Position, wanted: Callable[[WindowContents], bool], limits: PageLimits
-    ) -> Page:
-        gap, position = self._skip_trimmed(position, stop)
-        begin, stop_seq, windows = position, min(stop.seq, self.head.seq), list[Window]()
-        room_scanned, room_bytes = limits.scanned, limits.memory_bytes
-        while position.seq < stop_seq and min(room_scanned, room_bytes, limits.windows - len(windows)) > 0:
-            at = self._block_index(position.seq + 1)
-            head = self._headers[at]
-            first, behind = position.seq - head.before.seq, min(len(head), stop_seq - head.before.seq)
-            try:
-                if first < 0:
-                    raise ValueError("windows are missing")
-                room_scanned -= _SCANNED_PER_BLOCK
-                index = behind - 1
-                for index in range(first, behind) if wanted(head.everything) else ():
-                    types = sum(1 << bit for bit, count in enumerate(head.counts(index)) if count)
-                    if wanted(StoredSummary(types, head.everything.nodes, head.everything.shards)):
-                        windows.append(self._unpacked(at)(index))
-                        position, room_bytes = windows[-1].position, room_bytes - windows[-1].memory_bytes
-                        if room_bytes <= 0 or len(windows) >= limits.windows:
-                            break
-                position = head.position(index)
-            except (ValueError, msgspec.MsgspecError):
-                if gap or position.seq > begin.seq:  # A gap is at the beginning of a page.
-                    break
-                after = min(head.before if first < 0 else head.after, stop, key=lambda each: each.seq)
-                to_ms = head.starts[0] if after == head.before else after.end_ms
-                return Page(Gap.between(position, after, to_ms, "corrupt"), [], after)
-        return Page(gap, windows, position)
+    def _read_page(self, position: Position, stop: Position, wanted: _Wanted, limits: PageLimits) -> Page:
+        gap, start = self._skip_trimmed(position, stop)
+        stop_seq = min(stop.seq, self.head.seq)
+        page = _GrowingPage(start, limits)
+        while page.position.seq < stop_seq and page.scan_room > 0 and not page.is_full:
+            block = self._block_index(page.position.seq + 1)
+            header = self._headers[block]
+            are_windows_missing = page.position.seq < header.before.seq
+            if are_windows_missing:
+                unreadable_until = header.before
+            else:
+                try:
+                    self._read_block(page, block, stop_seq, wanted)
+                    continue
+                except (ValueError, msgspec.MsgspecError):
+                    unreadable_until = header.after
+            # A page can have a gap only at its start. Otherwise it ends here, and the next page has the gap.
+            if gap is None and page.position.seq == start.seq:
+                return _gap_page(start, unreadable_until, stop, header)
+            break
+        return Page(gap, page.windows, page.position)
+
+    def _read_block(self, page: _GrowingPage, block: int, stop_seq: int, wanted: _Wanted) -> None:
+        """Add the wanted windows of a block to a page, from its position on, until it is full.
+
+        :raises ValueError: a window is damaged. The page keeps those before it.
+        """
+        header = self._headers[block]
+        first_index = page.position.seq - header.before.seq
+        end_index = min(len(header), stop_seq - header.before.seq)
+        page.scan_room -= _SCANNED_PER_BLOCK
+        if wanted(header.everything):
+            for index in range(first_index, end_index):
+                if wanted(_summary_of(header, index)):
+                    page.add(self._unpacked(block)(index))
+                    if page.is_full:
+                        return
+        page.position = header.position(end_index - 1)
+
+
+def _summary_of(header: BlockHeader, index: int) -> StoredSummary:
+    """Return what a window may contain, without unpacking it: its own types, and the subjects of its whole block."""
+    types = sum(1 << type_index for type_index, count in enumerate(header.counts(index)) if count)
+    return StoredSummary(types, header.everything.nodes, header.everything.shards)
+
+
+def _gap_page(start: Position, unreadable_until: Position, stop: Position, header: BlockHeader) -> Page:
+    """Return a page that only has the gap for windows that are missing before a block, or damaged in it."""
+    end = stop if stop.seq < unreadable_until.seq else unreadable_until
+    to_ms = header.starts[0] if end == header.before else end.end_ms
+    return Page(Gap.between(start, end, to_ms, "corrupt"), [], end)
 
 
 def _check_position(position: Position) -> None:
-    if not all(0 <= each < 2**62 for each in (position.seq, position.total_events, position.end_ms or 0)):
+    numbers = (position.seq, position.total_events, position.end_ms or 0)
+    if not all(0 <= number < _POSITION_LIMIT for number in numbers):
         raise ValueError("a position is invalid")
 
 

@@ -1,14 +1,17 @@
-"""Reads incident files: their undamaged items, and one sentence for each problem."""
+"""Reads incident files: their undamaged items, and one sentence for each problem.
+
+Damage is no error. A file may be all that is left of an outage, so whatever can be read of it is used.
+"""
 
 import math
 import sys
 from collections.abc import Iterator, Mapping
-from contextlib import contextmanager, nullcontext
+from contextlib import ExitStack, contextmanager
 from itertools import chain, islice
 from pathlib import Path
 from typing import Any, BinaryIO
 
-from vizd.client.timestamps import clock
+from vizd.client.timestamps import time_text
 from vizd.incident_file.chunks import Chunk, DamagedPart, Head, PackedChunk, find_chunks
 
 __all__ = ["IncidentReader", "check_incident", "is_of_watcher", "open_source"]
@@ -23,7 +26,9 @@ def open_source(name: str) -> Iterator[BinaryIO]:
 
     :raises OSError: it cannot be opened, or is a terminal.
     """
-    with nullcontext(sys.stdin.buffer) if name == "-" else Path(name).open("rb") as file:
+    with ExitStack() as stack:
+        # The standard input is not closed.
+        file = sys.stdin.buffer if name == "-" else stack.enter_context(Path(name).open("rb"))
         if file.isatty():
             raise OSError("it is a terminal; use a file or a pipe")
         yield file
@@ -39,16 +44,18 @@ def check_incident(path: Path) -> None:
             raise ValueError("it is a pipe")
         with path.open("rb") as file:
             IncidentReader(file).check()
-    except (OSError, ValueError) as why:  # A path with a zero byte raises ValueError.
-        raise ValueError(f"{getattr(why, 'strerror', None) or why}; use a file of vizctl export") from None
+    except (OSError, ValueError) as error:
+        reason = getattr(error, "strerror", None) or error
+        raise ValueError(f"{reason}; use a file of vizctl export") from None
 
 
 def is_of_watcher(event: Mapping[str, Any]) -> bool:
     """Return whether a valid event is from the own stream of a watcher, whose ``node`` is no node of the cluster."""
-    name, data = event["event"]["type"], event["event"]["data"]
-    if name == "Requests":
+    type_name = event["event"]["type"]
+    data = event["event"]["data"]
+    if type_name == "Requests":
         return bool(data["node"] != event["node"])
-    return name == "Watch" and data["kind"]["kind"] in ("Trouble", "TroubleOver")
+    return type_name == "Watch" and data["kind"]["kind"] in ("Trouble", "TroubleOver")
 
 
 class IncidentReader:
@@ -64,42 +71,52 @@ class IncidentReader:
         self.damage: list[str] = []
 
     def check(self) -> None:
-        """Read the beginning of the file.
+        """Read the start of the file. What has been read is still yielded later.
 
         :raises NotAnIncident: the file is not an incident file, or has another version.
         """
-        self._found = chain(list(islice(self._found, 1)), self._found)
+        first = list(islice(self._found, 1))
+        self._found = chain(first, self._found)
 
     def chunks(self) -> Iterator[PackedChunk]:
         """Yield the undamaged chunks in order.
 
         :raises NotAnIncident: as ``find_chunks``.
         """
-        number = 0
+        next_number = 0
         has_end = False
         latest_ms: int | None = None
         for found in self._found:
-            head = found.head
-            if head is not None and head.number > number:
-                missing = "1 chunk is" if head.number == number + 1 else f"{head.number - number} chunks are"
-                self.report(f"{missing} missing after {_time_text(latest_ms)}")
-            if head is not None:
-                number = head.number + 1
+            if found.head is not None:
+                self._report_missing(found.head.number - next_number, latest_ms)
+                next_number = found.head.number + 1
             if isinstance(found, DamagedPart):
                 self.report(found)
                 continue
-            latest_ms = found.head.to_ms if found.head.to_ms is not None else latest_ms
-            has_end = has_end or found.head.kind == "end"
+            if found.head.to_ms is not None:
+                latest_ms = found.head.to_ms
+            if found.head.kind == "end":
+                has_end = True
             yield found
         if not has_end:
-            self.report(f"the end is missing: there is no data after {_time_text(latest_ms)}")
+            self.report(f"the end is missing: there is no data after {_instant_text(latest_ms)}")
+
+    def _report_missing(self, count: int, after_ms: int | None) -> None:
+        if count == 1:
+            self.report(f"1 chunk is missing after {_instant_text(after_ms)}")
+        elif count > 1:
+            self.report(f"{count} chunks are missing after {_instant_text(after_ms)}")
 
     def report(self, problem: DamagedPart | str) -> None:
         """Add a problem to ``damage``."""
-        if len(self.damage) < MAX_DAMAGES:
-            self.damage.append(problem if isinstance(problem, str) else _damage_text(problem))
-        elif len(self.damage) == MAX_DAMAGES:
+        if len(self.damage) > MAX_DAMAGES:
+            return
+        if len(self.damage) == MAX_DAMAGES:
             self.damage.append("there are more problems")
+        elif isinstance(problem, DamagedPart):
+            self.damage.append(_damage_text(problem))
+        else:
+            self.damage.append(problem)
 
     def items(self) -> Iterator[tuple[str, Any]]:
         """Yield the items in order: ``coverage`` (a map), ``state`` (an event), ``window`` and ``gap`` (maps, mixed).
@@ -115,30 +132,40 @@ class IncidentReader:
                     yield from self._items_of(chunk)
 
     def _items_of(self, chunk: Chunk) -> Iterator[tuple[str, Any]]:
+        kind = chunk.head.kind
         for item in chunk.items:
-            if chunk.head.kind == "header" and isinstance(item, dict):
+            if kind in ("coverage", "state"):
+                yield kind, item
+            elif not isinstance(item, dict):
+                continue
+            elif kind == "header":
                 self.header = item
-            elif chunk.head.kind in ("coverage", "state"):
-                yield chunk.head.kind, item
-            elif chunk.head.kind == "windows" and isinstance(item, dict):
-                yield ("gap", item["gap"]) if "gap" in item else ("window", item)
+            elif "gap" in item:
+                yield "gap", item["gap"]
+            else:
+                yield "window", item
 
 
 def _damage_text(damaged: DamagedPart) -> str:
-    where = f"at byte {damaged.offset}: {damaged.reason}"
-    return where if damaged.head is None else f"{where}; missing: {_content_text(damaged.head)}"
-
-
-_PARTS = {"coverage": "coverage", "state": "state", "keyframe": "stored folds"}
+    text = f"at byte {damaged.offset}: {damaged.reason}"
+    if damaged.head is not None:
+        text += f"; missing: {_content_text(damaged.head)}"
+    return text
 
 
 def _content_text(head: Head) -> str:
-    if head.kind not in ("windows", "index"):
-        return (
-            f"the {head.kind}" if head.kind in ("header", "end") else f"a part of the {_PARTS.get(head.kind, 'file')}"
-        )
-    return f"{head.events:,} events from {_time_text(head.from_ms)} to {_time_text(head.to_ms)}"
+    """Return what a chunk contains."""
+    match head.kind:
+        case "windows" | "index":
+            return f"{head.events:,} events from {_instant_text(head.from_ms)} to {_instant_text(head.to_ms)}"
+        case "header" | "end":
+            return f"the {head.kind}"
+        case "coverage" | "state":
+            return f"a part of the {head.kind}"
+        case "keyframe":
+            return "a part of the stored folds"
+    return "a part of the file"
 
 
-def _time_text(ms: int | None) -> str:
-    return "the beginning" if ms is None else clock(ms)
+def _instant_text(at_ms: int | None) -> str:
+    return "the beginning" if at_ms is None else time_text(at_ms)

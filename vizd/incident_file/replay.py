@@ -8,12 +8,13 @@ its log and requests the state, the publishers restate it, as those of real node
 import asyncio
 import logging
 import time
+from collections import deque
 from collections.abc import Callable
 from concurrent.futures import Future
 from dataclasses import dataclass
 from itertools import groupby
 from operator import itemgetter
-from typing import Any
+from typing import Any, NamedTuple
 
 import grpc
 
@@ -36,10 +37,19 @@ WELCOME_TIMEOUT_S = 10.0
 FLUSH_TIMEOUT_S = 30.0
 """The maximum time to wait for the last acks of a node."""
 _TIMING = StreamTiming(linger_s=0.0, confirms=True)
+"""Events are sent at once, and the daemon confirms their receipt, for which the next node waits."""
 
 _log = logging.getLogger("vizd.incident")
 _log.addHandler(logging.NullHandler())
-_log.propagate = False  # The result of the replay contains all that matters.
+# The publishers log nothing: the result of the replay contains all that matters.
+_log.propagate = False
+
+
+class _Disconnect(NamedTuple):
+    """A time in which a node had no stream."""
+
+    from_ms: int
+    to_ms: int
 
 
 class CannotReplay(Exception):
@@ -80,7 +90,7 @@ class Replay:
         """
         :param target: the daemon's gRPC port, such as ``127.0.0.1:9091``.
         :param speed: a multiple of real time; ``None``: as fast as the daemon accepts the events.
-        :param shift: whether to move the times of the events so that the incident begins now.
+        :param shift: whether to move the times of the events so that the incident starts now.
         :param token: see ``Publisher``, also for ``credentials`` and ``tls_name``.
         :param progress: called in another thread, with the end of the next window.
         """
@@ -93,8 +103,10 @@ class Replay:
         self._thread = PublisherThread("vizd-replay")
         self._publishers: dict[int, Publisher] = {}
         self._node_names: dict[int, str] = {}
-        self._disconnects: dict[int, list[tuple[int, int]]] = {}
-        self._began_s = 0.0
+        self._disconnects: dict[int, deque[_Disconnect]] = {}
+        """By node, those that have not passed yet, in order."""
+        self._first_ms = 0
+        self._started_s = 0.0
         self._shift_ms = 0
         self.result = ReplayResult()
 
@@ -112,45 +124,62 @@ class Replay:
 
     async def _run(self) -> None:
         try:
-            first_ms: int | None = None
-            state: list[dict[str, Any]] = []
-            for kind, item in self._incident.items():
-                if kind == "coverage":
-                    self._store_coverage(item)
-                elif kind == "state":
-                    state.append(item)
-                elif kind == "window":
-                    if first_ms is None:
-                        first_ms = item["window_end"]
-                        self._began_s = time.monotonic()
-                        self._shift_ms = time.time_ns() // 1_000_000 - first_ms if self._shift else 0
-                        await self._publish(state)
-                        state.clear()
-                    self._progress(item["window_end"])
-                    # Use the end of the window: in a quiet cluster, its start can be long before its first event.
-                    await self._wait_until(item["window_end"] - first_ms)
-                    await self._end_disconnected(item["window_end"])
-                    await self._publish(item["events"])
-                    self.result.windows += 1
-            if first_ms is None:
-                raise CannotReplay("the file has no undamaged window: " + "; ".join(self._incident.damage))
-            stored = await asyncio.gather(*(each.wait_closed(FLUSH_TIMEOUT_S) for each in self._publishers.values()))
-            self.result.stored = all(stored)
+            await self._publish_file()
+            self.result.stored = await self._close_publishers(FLUSH_TIMEOUT_S)
         except BaseException:
-            await asyncio.gather(*(each.wait_closed(0) for each in self._publishers.values()))
+            await self._close_publishers(timeout_s=0)
             raise
+
+    async def _close_publishers(self, timeout_s: float) -> bool:
+        """Close all streams. Return whether the daemon has acked their events."""
+        closings = [publisher.wait_closed(timeout_s) for publisher in self._publishers.values()]
+        return all(await asyncio.gather(*closings))
+
+    async def _publish_file(self) -> None:
+        state: list[dict[str, Any]] = []
+        for kind, item in self._incident.items():
+            if kind == "coverage":
+                self._store_coverage(item)
+            elif kind == "state":
+                state.append(item)
+            elif kind == "window":
+                # The state waits for the first window, which decides how its times are shifted.
+                if not self.result.windows:
+                    self._start_clock(item["window_end"])
+                    await self._publish(state)
+                    state.clear()
+                await self._publish_window(item)
+        if not self.result.windows:
+            raise CannotReplay("the file has no undamaged window: " + "; ".join(self._incident.damage))
 
     def _store_coverage(self, coverage: Any) -> None:
         for node in coverage["nodes"]:
+            spans = [_Disconnect(span["from_ms"], span["to_ms"]) for span in node["disconnected"]]
             self._node_names[node["node"]] = node["name"]
-            self._disconnects[node["node"]] = sorted(
-                ((each["from_ms"], each["to_ms"]) for each in node["disconnected"]), reverse=True
-            )
+            self._disconnects[node["node"]] = deque(sorted(spans))
+
+    def _start_clock(self, first_ms: int) -> None:
+        """Let a time of the file be now."""
+        self._first_ms = first_ms
+        self._started_s = time.monotonic()
+        if self._shift:
+            self._shift_ms = time.time_ns() // 1_000_000 - first_ms
+
+    async def _publish_window(self, window: dict[str, Any]) -> None:
+        # The end of the window counts: in a quiet cluster, its start can be long before its first event.
+        end_ms = window["window_end"]
+        self._progress(end_ms)
+        await self._wait_until(end_ms)
+        await self._end_disconnected(end_ms)
+        await self._publish(window["events"])
+        self.result.windows += 1
 
     async def _wait_until(self, at_ms: int) -> None:
+        """Wait until a time of the file is due at the requested speed."""
         if self._speed is None:
             return
-        left_s = self._began_s + at_ms / 1_000 / self._speed - time.monotonic()
+        due_s = self._started_s + (at_ms - self._first_ms) / 1_000 / self._speed
+        left_s = due_s - time.monotonic()
         self.result.behind_s = max(self.result.behind_s, -left_s)
         if left_s > 0:
             await asyncio.sleep(left_s)
@@ -158,22 +187,27 @@ class Replay:
     async def _end_disconnected(self, at_ms: int) -> None:
         """End the streams of the nodes that were disconnected at this time. The times of the calls increase."""
         for node in list(self._publishers):
-            spans = self._disconnects.get(node, [])  # The earliest one is last.
-            while spans and spans[-1][1] < at_ms:
-                spans.pop()
-            if spans and spans[-1][0] < at_ms:
+            disconnects = self._disconnects.get(node)
+            while disconnects and disconnects[0].to_ms < at_ms:
+                disconnects.popleft()
+            if disconnects and disconnects[0].from_ms < at_ms:
                 await self._publishers.pop(node).wait_closed(FLUSH_TIMEOUT_S)
 
-    async def _publish(self, events: list[dict[str, Any]]) -> None:
-        for node, run in groupby(filter(None, map(self._parse_event, events)), itemgetter(0)):
-            parsed = [event for _, event in run]
-            for begin in range(0, len(parsed), MAX_RUN_EVENTS):
-                publisher = await self._get_publisher(node)
-                some = parsed[begin : begin + MAX_RUN_EVENTS]
-                publisher.emit_all(some)
-                if not await publisher.wait_received():
-                    raise CannotReplay(f"another process publishes as {self._node_name(node)}")
-                self.result.events += len(some)
+    async def _publish(self, items: list[dict[str, Any]]) -> None:
+        """Publish events in their order. Consecutive ones of one node are sent together."""
+        nodes_and_events = filter(None, map(self._parse_event, items))
+        for node, run in groupby(nodes_and_events, key=itemgetter(0)):
+            events = [event for _, event in run]
+            for start in range(0, len(events), MAX_RUN_EVENTS):
+                await self._send(node, events[start : start + MAX_RUN_EVENTS])
+
+    async def _send(self, node: int, events: list[VizEvent]) -> None:
+        """Send events of one node, and wait until the daemon has received them."""
+        publisher = await self._get_publisher(node)
+        publisher.emit_all(events)
+        if not await publisher.wait_received():
+            raise CannotReplay(f"another process publishes as {self._node_name(node)}")
+        self.result.events += len(events)
 
     def _parse_event(self, item: dict[str, Any]) -> tuple[int, VizEvent] | None:
         """Return the node that publishes an event, and the event; ``None`` if it is not published."""
@@ -183,14 +217,18 @@ class Replay:
             self.result.skipped += 1
             return None
         event.ts_ms = max(1, event.ts_ms + self._shift_ms)
-        if is_of_watcher(item):  # As a node, the watcher would become a member of the cluster.
-            return (event.requests.node, event) if event.HasField("requests") else None
-        return int(item["node"]), event
+        if not is_of_watcher(item):
+            return int(item["node"]), event
+        # As a node, the watcher would become a member of the cluster. So a node reports its requests itself.
+        if event.HasField("requests"):
+            return event.requests.node, event
+        return None
 
     def _node_name(self, node: int) -> str:
         return self._node_names.get(node, f"node-{node}")
 
     async def _get_publisher(self, node: int) -> Publisher:
+        """Return the publisher of a node. If it has none, start one."""
         if node in self._publishers:
             return self._publishers[node]
         if len(self._publishers) >= MAX_NODES:
@@ -200,7 +238,8 @@ class Replay:
             self._target, node, self._node_name(node), thread=self._thread, timing=_TIMING, log=_log, **self._options
         )
         self._publishers[node] = publisher
-        await asyncio.to_thread(publisher.start)  # It cannot be called in the thread of this event loop.
+        # This method must not be called in the thread of the publisher, which is the one of this event loop.
+        await asyncio.to_thread(publisher.start)
         if is_first:
             await self._wait_for_welcome(publisher)
         return publisher
@@ -209,6 +248,8 @@ class Replay:
         give_up_s = time.monotonic() + WELCOME_TIMEOUT_S
         while not publisher.connected:
             error = publisher.stats.last_error
-            if time.monotonic() > give_up_s or (error and not error.startswith("DEADLINE")):
+            # A daemon that is only slow gets the whole time. Any other error ends the replay at once.
+            has_failed = error and not error.startswith("DEADLINE")
+            if has_failed or time.monotonic() > give_up_s:
                 raise CannotReplay(f"no daemon at {self._target} accepted a stream ({error or 'no answer'})")
             await asyncio.sleep(0.01)

@@ -1,6 +1,7 @@
 """What an incident file stores of the daemon's log beside the events, so that it can be opened as a log.
 
-Readers that only replay the events skip all of this. See ``docs/reference/incident-file.md``.
+These are an index of the windows, and keyframes: the saved content of the folds, which compute the state, the verdicts
+and the incidents. Readers that only replay the events skip all of this. See ``docs/reference/incident-file.md``.
 """
 
 from collections.abc import Iterable, Mapping, Sequence
@@ -54,9 +55,10 @@ class Index(msgspec.Struct):
     """The item of an ``index`` chunk: consecutive windows without their events, which are in the next chunk.
 
     :ivar counts: for each window, the number of events of each type.
-    :ivar facets: a list of ``FacetRow``. Like the next two, it is only decoded when a window is read.
+    :ivar facets: a list of ``FacetRow``; a facet is the kind and the subject of an event. Like the next two fields, it
+        is decoded only when a window is read.
     :ivar indexes: for each window, the index of each event's facet.
-    :ivar marks: for each window, its marks.
+    :ivar marks: for each window, its marks, which say what happened to the streams of the nodes.
     """
 
     before: Position
@@ -71,32 +73,49 @@ class Index(msgspec.Struct):
     @classmethod
     def of(cls, before: Position, windows: Sequence[Window]) -> "Index":
         """Return the index of the windows after ``before``."""
-        table: dict[Facet, int] = {}
-        indexes = [[table.setdefault(facet, len(table)) for facet in window.facets] for window in windows]
+        index_by_facet: dict[Facet, int] = {}
+        # This runs for each event of an export. A facet that is new gets the next index.
+        facet_indexes = [
+            [index_by_facet.setdefault(facet, len(index_by_facet)) for facet in window.facets] for window in windows
+        ]
+        facets = list(index_by_facet)
+        type_indexes = {facet.kind.type.index for facet in facets}
         summary = StoredSummary(
-            sum({1 << facet.kind.type.index for facet in table}),
-            frozenset(node for facet in table for node in facet.nodes),
-            frozenset(facet.shard for facet in table),
+            types=sum(1 << type_index for type_index in type_indexes),
+            nodes=frozenset(node for facet in facets for node in facet.nodes),
+            shards=frozenset(facet.shard for facet in facets),
         )
-        facets, marks = [facet.to_row() for facet in table], [window.marks for window in windows]
         return cls(
-            before,
-            [window.start_ms for window in windows],
-            [window.end_ms for window in windows],
-            [list(window.counts) for window in windows],
-            summary,
-            *(msgspec.Raw(msgspec.msgpack.encode(each)) for each in (facets, indexes, marks)),
+            before=before,
+            starts=[window.start_ms for window in windows],
+            ends=[window.end_ms for window in windows],
+            counts=[list(window.counts) for window in windows],
+            summary=summary,
+            facets=_packed([facet.to_row() for facet in facets]),
+            indexes=_packed(facet_indexes),
+            marks=_packed([window.marks for window in windows]),
         )
+
+
+def _packed(value: object) -> msgspec.Raw:
+    return msgspec.Raw(msgspec.msgpack.encode(value))
 
 
 def begin_timeline(timeline: Timeline, state: View, from_ms: int) -> None:
-    """Prepare a new timeline for the windows from ``from_ms`` on, with the liveness of the nodes in the state."""
-    facets, fragments = list[Facet](), list[bytes]()
+    """Prepare a new timeline for the windows from ``from_ms`` on, with the liveness of the nodes in the state.
+
+    It folds the events of Swim as if they had happened long before, and then trims that time away.
+    """
+    facets: list[Facet] = []
+    fragments: list[bytes] = []
     for part in state.slices():
+        # The state has its transitions first, and the liveness is among them.
         if part.facets and part.facets[0].kind.event_class != EventClass.TRANSITION:
             break
         is_swim = [facet.kind.type.name == "Swim" for facet in part.facets]
         facets += compress(part.facets, is_swim)
         fragments += compress(part.fragments, is_swim)
-    timeline.fold(Window(0, max(0, from_ms - _LONG_BEFORE_MS), "", WindowDraft(0, 1, facets, fragments, ()), 0))
+    draft = WindowDraft(opened_ms=0, length_ms=1, facets=facets, fragments=fragments, marks=())
+    long_before_ms = max(0, from_ms - _LONG_BEFORE_MS)
+    timeline.fold(Window(0, long_before_ms, "", draft, 0))
     timeline.trim(from_ms)

@@ -1,6 +1,6 @@
 """Writes incident files, in chunks of bounded size.
 
-``begin``, then the state, then windows and gaps in order, then ``end``.
+The memory that this needs does not depend on the length of the file.
 """
 
 from collections.abc import Iterable, Mapping, Sequence
@@ -19,9 +19,13 @@ A damaged chunk loses about this much."""
 
 
 class IncidentWriter:
-    """Writes one file. Items are passed as MessagePack, since a caller may have them in this form.
+    """Writes one file. Call ``begin``, add the state, add windows and gaps in order, and call ``end``.
 
-    :ivar windows: the number of windows so far, ``events``: of the events in them, ``gaps``: of the gaps.
+    Items are passed as MessagePack, since a caller may have them in this form.
+
+    :ivar windows: the number of windows so far.
+    :ivar events: the number of events in them.
+    :ivar gaps: the number of gaps so far.
     :ivar chunks: the number of chunks so far.
     """
 
@@ -29,9 +33,11 @@ class IncidentWriter:
         """
         :param file: its ``write`` may raise ``OSError``, which all methods pass on.
         """
-        self.windows = self.events = self.gaps = 0
-        self._file = file
+        self.windows = 0
+        self.events = 0
+        self.gaps = 0
         self.chunks = 0
+        self._file = file
         self._start_chunk("state")
 
     def begin(
@@ -48,7 +54,7 @@ class IncidentWriter:
     ) -> None:
         """Write everything before the state. ``docs/reference/incident-file.md`` describes the values."""
         write_file_header(self._file)
-        header = {
+        header: dict[str, object] = {
             "version": __version__,
             "url": url,
             "from_ms": from_ms,
@@ -57,12 +63,14 @@ class IncidentWriter:
             "state_is_truncated": state_is_truncated,
             "unknown": list(unknown),
         }
-        self._write_chunk("header", [header if log is None else header | {"log": log}])
+        if log is not None:
+            header["log"] = log
+        self._write_chunk("header", [header])
         self._write_chunk("coverage", [coverage])
 
     def add_state(self, event: bytes) -> None:
         """Add an event of the state before the first window."""
-        self._add_item("state", event, 1)
+        self._add_item("state", event, events=1)
 
     def add_window(self, window: bytes, from_ms: int, to_ms: int, events: int) -> None:
         """Add a window with this number of events."""
@@ -73,7 +81,7 @@ class IncidentWriter:
     def add_gap(self, gap: bytes) -> None:
         """Add a gap at this place."""
         self.gaps += 1
-        self._add_item("windows", gap, 0)
+        self._add_item("windows", gap, events=0)
 
     def add_chunk(self, kind: str, items: Sequence[Any], **span: Any) -> None:
         """Write the items that were added so far, and then a chunk of another kind."""
@@ -88,7 +96,8 @@ class IncidentWriter:
     def _start_chunk(self, kind: str) -> None:
         self._kind = kind
         self._items: list[msgspec.Raw] = []
-        self._bytes = self._events = 0
+        self._bytes = 0
+        self._events = 0
         self._from_ms: int | None = None
         self._to_ms: int | None = None
 
@@ -101,8 +110,10 @@ class IncidentWriter:
         self._items.append(msgspec.Raw(item))
         self._bytes += len(item)
         self._events += events
-        self._from_ms = from_ms if self._from_ms is None else self._from_ms
-        self._to_ms = self._to_ms if to_ms is None else to_ms
+        if self._from_ms is None:
+            self._from_ms = from_ms
+        if to_ms is not None:
+            self._to_ms = to_ms
         if self._bytes >= CHUNK_BYTES:
             self.flush()
 
