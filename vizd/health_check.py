@@ -10,6 +10,7 @@ import os
 import ssl
 import sys
 from collections.abc import Mapping
+from contextlib import closing
 
 from vizd.config.environment import is_service_link
 
@@ -19,6 +20,7 @@ DEFAULT_PORT = 9090
 TIMEOUT_S = 4.0
 """Shorter than the timeout in the Containerfile, so that the reason is printed."""
 _LOOPBACK = {"": "127.0.0.1", "0.0.0.0": "127.0.0.1", "::": "::1"}  # noqa: S104 -- compared, not bound
+"""Where to connect if the daemon listens on its default address, or on all addresses."""
 
 
 def daemon_address(environment: Mapping[str, str]) -> tuple[str, int]:
@@ -26,10 +28,13 @@ def daemon_address(environment: Mapping[str, str]) -> tuple[str, int]:
 
     :raises ValueError: ``VIZD_PORT`` is not a number.
     """
-    port = environment.get("VIZD_PORT", "").strip()
     interface = environment.get("VIZD_INTERFACE", "").strip().strip("[]")
-    is_default = not port or is_service_link(port)
-    return _LOOPBACK.get(interface, interface), DEFAULT_PORT if is_default else int(float(port))
+    host = _LOOPBACK.get(interface, interface)
+    port = environment.get("VIZD_PORT", "").strip()
+    if not port or is_service_link(port):
+        return host, DEFAULT_PORT
+    # The daemon also accepts "9090.0".
+    return host, int(float(port))
 
 
 def unhealthy_reason(environment: Mapping[str, str]) -> str | None:
@@ -37,24 +42,25 @@ def unhealthy_reason(environment: Mapping[str, str]) -> str | None:
 
     :param environment: of the daemon, such as ``os.environ``.
     """
-    connection: http.client.HTTPConnection
     try:
-        host, port = daemon_address(environment)
-        if environment.get("VIZD_TLS_CERT"):
-            # The certificate is not checked, because it is valid for the public name and not for this address.
-            context = ssl._create_unverified_context()  # noqa: S323
-            connection = http.client.HTTPSConnection(host, port, timeout=TIMEOUT_S, context=context)
-        else:
-            connection = http.client.HTTPConnection(host, port, timeout=TIMEOUT_S)
-        try:
+        with closing(_create_connection(environment)) as connection:
             connection.request("GET", "/health")
             response = connection.getresponse()
             answer = response.read(1_000).decode(errors="replace")
-        finally:
-            connection.close()
-    except (OSError, ValueError, http.client.HTTPException) as why:
-        return f"the daemon does not answer: {why}"
-    return None if response.status == 200 else f"the daemon answers with status {response.status}: {answer}"
+    except (OSError, ValueError, http.client.HTTPException) as error:
+        return f"the daemon does not answer: {error}"
+    if response.status != 200:
+        return f"the daemon answers with status {response.status}: {answer}"
+    return None
+
+
+def _create_connection(environment: Mapping[str, str]) -> http.client.HTTPConnection:
+    host, port = daemon_address(environment)
+    if not environment.get("VIZD_TLS_CERT"):
+        return http.client.HTTPConnection(host, port, timeout=TIMEOUT_S)
+    # The certificate is not checked, because it is valid for the public name and not for this address.
+    context = ssl._create_unverified_context()  # noqa: S323
+    return http.client.HTTPSConnection(host, port, timeout=TIMEOUT_S, context=context)
 
 
 if __name__ == "__main__":

@@ -1,1 +1,1 @@
-"""Access control for both ports: tokens, rate limits and certificate files."""
+"""Access control for both ports: tokens, certificates, rate limits, host names, and clients behind proxies."""

@@ -1,16 +1,17 @@
 """Read and check the certificates and private keys in PEM files, before a port is opened with them."""
 
 import re
+import stat
 from datetime import UTC, datetime
 from pathlib import Path
 
 from cryptography import x509
 from cryptography.hazmat.primitives import serialization
 from cryptography.hazmat.primitives.asymmetric import ec, rsa
-from cryptography.hazmat.primitives.asymmetric.types import PrivateKeyTypes
+from cryptography.hazmat.primitives.asymmetric.types import PrivateKeyTypes, PublicKeyTypes
 from cryptography.x509.oid import NameOID, PublicKeyAlgorithmOID
 
-from vizd.util.text_file import to_utf8
+from vizd.util.text_file import describe_read_error, to_utf8
 
 __all__ = [
     "certificates_pem",
@@ -52,10 +53,11 @@ def read_key(path: Path) -> PrivateKeyTypes:
     """
     content = _read_pem(path, _KEY_ADVICE)
     try:
-        return serialization.load_pem_private_key(content, None)
+        return serialization.load_pem_private_key(content, password=None)
     except TypeError:
         raise ValueError(f"the key is protected by a passphrase; {_KEY_ADVICE}") from None
-    except Exception:  # ValueError or UnsupportedAlgorithm.
+    except Exception:
+        # Usually a ValueError or an UnsupportedAlgorithm.
         raise ValueError(f"it contains no private key, or a damaged one; {_KEY_ADVICE}") from None
 
 
@@ -64,8 +66,9 @@ def certificates_pem(path: Path) -> bytes:
 
     :raises ValueError: see ``read_certificates``.
     """
-    standard = [each.public_bytes(serialization.Encoding.PEM) for each in read_certificates(path)]
-    return b"\n".join(standard + _TRUSTED_CERTIFICATE.findall(_read_pem(path, _CERTIFICATE_ADVICE)))
+    blocks = [certificate.public_bytes(serialization.Encoding.PEM) for certificate in read_certificates(path)]
+    blocks += _TRUSTED_CERTIFICATE.findall(_read_pem(path, _CERTIFICATE_ADVICE))
+    return b"\n".join(blocks)
 
 
 def key_pem(path: Path) -> bytes:
@@ -73,8 +76,11 @@ def key_pem(path: Path) -> bytes:
 
     :raises ValueError: see ``read_key``.
     """
-    form = serialization.PrivateFormat.PKCS8
-    return read_key(path).private_bytes(serialization.Encoding.PEM, form, serialization.NoEncryption())
+    return read_key(path).private_bytes(
+        encoding=serialization.Encoding.PEM,
+        format=serialization.PrivateFormat.PKCS8,
+        encryption_algorithm=serialization.NoEncryption(),
+    )
 
 
 def grpc_key_problem(path: Path) -> str | None:
@@ -82,12 +88,16 @@ def grpc_key_problem(path: Path) -> str | None:
     certificate = read_certificates(path)[0]
     key = certificate.public_key()
     if isinstance(key, ec.EllipticCurvePublicKey):
-        kind = None if isinstance(key.curve, _GRPC_CURVES) else f"ECDSA on {key.curve.name}"
+        if isinstance(key.curve, _GRPC_CURVES):
+            return None
+        kind = f"ECDSA on {key.curve.name}"
     elif isinstance(key, rsa.RSAPublicKey):
-        kind = "RSA-PSS" if certificate.public_key_algorithm_oid == PublicKeyAlgorithmOID.RSASSA_PSS else None
+        if certificate.public_key_algorithm_oid != PublicKeyAlgorithmOID.RSASSA_PSS:
+            return None
+        kind = "RSA-PSS"
     else:
         kind = type(key).__name__.removesuffix("PublicKey")
-    return kind and (
+    return (
         f"{path}: the key of the certificate is {kind}, with which nodes cannot connect over gRPC:"
         " use RSA, or ECDSA on P-256 or P-384"
     )
@@ -98,9 +108,9 @@ def check_key_matches(certificates: Path, key: Path) -> None:
 
     :raises ValueError: it belongs to another one.
     """
-    if _public_key_bytes(read_certificates(certificates)[0].public_key()) != _public_key_bytes(
-        read_key(key).public_key()
-    ):
+    certified_key = read_certificates(certificates)[0].public_key()
+    given_key = read_key(key).public_key()
+    if _public_key_bytes(certified_key) != _public_key_bytes(given_key):
         raise ValueError(
             f"it is not the key of the first certificate in {str(certificates)!r};"
             " use its key, and put the daemon's certificate before those of the CAs"
@@ -113,13 +123,14 @@ def host_name_of(certificate: x509.Certificate) -> str | None:
     ``*`` in a wildcard name becomes ``demo``.
     """
     try:
-        names = certificate.extensions.get_extension_for_class(x509.SubjectAlternativeName).value
+        alternatives = certificate.extensions.get_extension_for_class(x509.SubjectAlternativeName).value
     except x509.ExtensionNotFound:
-        found = [str(each.value) for each in certificate.subject.get_attributes_for_oid(NameOID.COMMON_NAME)]
+        common_names = certificate.subject.get_attributes_for_oid(NameOID.COMMON_NAME)
+        hosts = [str(name.value) for name in common_names]
     else:
-        found = [name.replace("*", "demo") for name in names.get_values_for_type(x509.DNSName)]
-        found += map(str, names.get_values_for_type(x509.IPAddress))
-    return next(iter(found), None)
+        hosts = [name.replace("*", "demo") for name in alternatives.get_values_for_type(x509.DNSName)]
+        hosts += [str(address) for address in alternatives.get_values_for_type(x509.IPAddress)]
+    return hosts[0] if hosts else None
 
 
 def validity_warning(path: Path, now: datetime | None = None) -> str | None:
@@ -133,9 +144,8 @@ def validity_warning(path: Path, now: datetime | None = None) -> str | None:
     return None
 
 
-def _public_key_bytes(key: object) -> bytes:
-    form = serialization.PublicFormat.SubjectPublicKeyInfo
-    return key.public_bytes(serialization.Encoding.DER, form)  # type: ignore[attr-defined]
+def _public_key_bytes(key: PublicKeyTypes) -> bytes:
+    return key.public_bytes(serialization.Encoding.DER, serialization.PublicFormat.SubjectPublicKeyInfo)
 
 
 def _read_pem(path: Path, advice: str) -> bytes:
@@ -145,13 +155,13 @@ def _read_pem(path: Path, advice: str) -> bytes:
     :raises ValueError: the file cannot be read; the message contains the reason and ``advice``.
     """
     try:
-        if not path.is_file():  # Opening a pipe could block.
-            path.stat()
+        # Opening a pipe could block.
+        if not stat.S_ISREG(path.stat().st_mode):
             raise ValueError("it is not a regular file")
         with path.open("rb") as file:
             content = file.read(MAX_PEM_BYTES + 1)
-    except (OSError, ValueError) as why:  # A path with a null byte raises ValueError.
-        raise ValueError(f"it can't be read ({getattr(why, 'strerror', None) or why}); {advice}") from None
+    except (OSError, ValueError) as error:
+        raise ValueError(f"it can't be read ({describe_read_error(error)}); {advice}") from None
     if len(content) > MAX_PEM_BYTES:
         raise ValueError(f"it is over {MAX_PEM_BYTES} bytes long; {advice}")
     return to_utf8(content)

@@ -16,15 +16,16 @@ Network = ipaddress.IPv4Network | ipaddress.IPv6Network
 Address = ipaddress.IPv4Address | ipaddress.IPv6Address
 
 MAX_PROXIES = 16
-"""In front of the daemon. Longer lists are not read to their beginning."""
+"""The most proxies in front of the daemon. Longer lists are not read to their beginning."""
 MAX_READ_CHARS = 4_096
-"""Of a header, from its end: 256 for each proxy. What a client has sent before that costs no time."""
+"""How much of a header is read, from its end: 256 for each proxy. What a client has sent before that costs no time."""
 
 # These patterns are for a text that is reversed. A quote in a quoted string is then followed by its backslash.
-_REVERSED_ELEMENT = re.compile(r'((?:[^",]|"(?:[^"]|"\\)*+")*+)(,|\Z)')
+_REVERSED_ELEMENT = re.compile(r'(?P<element>(?:[^",]|"(?:[^"]|"\\)*+")*+)(?P<comma>,|\Z)')
 _REVERSED_PAIR = re.compile(r'(?:[^";]|"(?:[^"]|"\\)*+")++')
+
 _ESCAPE = re.compile(r"\\(.)")
-_ADDRESS_WITH_PORT = re.compile(r"\[([^\]]+)\](?::\w+)?|([\d.]+):\w+")
+_ADDRESS_WITH_PORT = re.compile(r"\[(?P<ipv6>[^\]]+)\](?::\w+)?|(?P<ipv4>[\d.]+):\w+")
 
 
 @dataclass(frozen=True, slots=True)
@@ -75,31 +76,36 @@ def find_client(trusted: Collection[Network], peer: str, headers: Callable[[str]
     :param peer: the address that the request comes from.
     :param headers: returns all values of a header.
     """
-    address = _parse_address(peer)
-    if address is None or not _is_trusted(address, trusted):
+    proxy = _parse_address(peer)
+    if proxy is None or not _is_trusted(proxy, trusted):
         return Client(peer)
-    forwarded_for = _last_entries(headers("x-forwarded-for"))
+
+    # In all these lists, the entry of the nearest proxy comes first.
     elements = list(islice(_last_elements(headers("forwarded")), MAX_PROXIES))
-    found = {
-        _walk(address, addresses, trusted)
-        for addresses in (forwarded_for, [each.get("for", "") for each in elements])
-        if addresses
-    }
-    schemes = _last_entries(headers("x-forwarded-proto")) or [each["proto"] for each in elements if "proto" in each]
-    scheme = schemes[0].lower() if schemes else None
-    client = found.pop() if len(found) == 1 else address
-    return Client(str(client), client != address, scheme if scheme in ("http", "https") else None)
+    forwarded = [element.get("for", "") for element in elements]
+    x_forwarded_for = _last_entries(headers("x-forwarded-for"))
+    schemes = _last_entries(headers("x-forwarded-proto"))
+    if not schemes:
+        schemes = [element["proto"] for element in elements if "proto" in element]
+
+    clients = {_follow_proxies(proxy, chain, trusted) for chain in (x_forwarded_for, forwarded) if chain}
+    client = clients.pop() if len(clients) == 1 else proxy
+    scheme = None
+    if schemes and schemes[0].lower() in ("http", "https"):
+        scheme = schemes[0].lower()
+    return Client(str(client), is_proxied=client != proxy, scheme=scheme)
 
 
-def _walk(proxy: Address, addresses: Sequence[str], trusted: Collection[Network]) -> Address:
-    """Return the last address that is not a trusted proxy, or the first proxy that does not name its client.
+def _follow_proxies(proxy: Address, chain: Sequence[str], trusted: Collection[Network]) -> Address:
+    """Return the nearest address that is not a trusted proxy, or the nearest proxy that does not name its client.
 
-    :param addresses: the last one first.
+    :param chain: the client of ``proxy``, then the client of that one, and so on.
     """
     address = proxy
-    for text in addresses:
+    for text in chain:
         client = _parse_address(text)
-        if client is None:  # Such as "unknown".
+        # A proxy may write "unknown", or a name.
+        if client is None:
             break
         address = client
         if not _is_trusted(address, trusted):
@@ -116,8 +122,12 @@ def _last_entries(lines: Sequence[str]) -> list[str]:
     text = ",".join(lines)
     entries = text[-MAX_READ_CHARS:].split(",")
     if len(text) > MAX_READ_CHARS:
-        entries[0] = "unknown"  # It may be the end of a longer one.
-    return list(islice(filter(None, map(str.strip, reversed(entries))), MAX_PROXIES))
+        # It may be the end of a longer entry.
+        entries[0] = "unknown"
+    # Iterators, so that a client can't make the daemon strip thousands of entries.
+    stripped = map(str.strip, reversed(entries))
+    not_empty = filter(None, stripped)
+    return list(islice(not_empty, MAX_PROXIES))
 
 
 def _last_elements(lines: Sequence[str]) -> Iterator[dict[str, str]]:
@@ -126,32 +136,43 @@ def _last_elements(lines: Sequence[str]) -> Iterator[dict[str, str]]:
     Each line is read from its end, so that a quote that a client has left open does not include the element of the
     proxy. An element that is malformed or not within ``MAX_READ_CHARS`` has no parameters, and nothing follows it.
     """
-    left = MAX_READ_CHARS
+    chars_left = MAX_READ_CHARS
     for line in reversed(lines):
-        text, at = line[::-1][:left], 0
-        while at < len(line):
-            found = _REVERSED_ELEMENT.match(text, at)
-            if found is None or (not found[2] and len(text) < len(line)):
+        reversed_text = line[::-1][:chars_left]
+        is_truncated = len(reversed_text) < len(line)
+        offset = 0
+        while offset < len(line):
+            match = _REVERSED_ELEMENT.match(reversed_text, offset)
+            # In a truncated line, only a comma proves that the element is complete.
+            if match is None or (is_truncated and not match["comma"]):
                 yield {}
                 return
-            at = found.end()
-            if found[1].strip():
-                yield _parse_parameters(found[1])
-        left -= len(text)
+            offset = match.end()
+            if match["element"].strip():
+                yield _parse_parameters(match["element"])
+        chars_left -= len(reversed_text)
 
 
 def _parse_parameters(reversed_element: str) -> dict[str, str]:
     """Return the parameters by their names in lower case."""
-    pairs = (each[::-1].strip().partition("=") for each in reversed(_REVERSED_PAIR.findall(reversed_element)))
-    return {name.lower(): _ESCAPE.sub(r"\1", value.strip('"')) for name, _, value in pairs}
+    parameters = {}
+    for reversed_pair in reversed(_REVERSED_PAIR.findall(reversed_element)):
+        pair = reversed_pair[::-1].strip()
+        name, _, value = pair.partition("=")
+        parameters[name.lower()] = _ESCAPE.sub(r"\1", value.strip('"'))
+    return parameters
 
 
 def _parse_address(text: str) -> Address | None:
-    with_port = _ADDRESS_WITH_PORT.fullmatch(text)
-    if with_port:
-        text = with_port[1] or with_port[2]
+    """Return the IP address in a text that may also have a port or a zone; ``None`` if it has none."""
+    match = _ADDRESS_WITH_PORT.fullmatch(text)
+    if match:
+        text = match["ipv6"] or match["ipv4"]
+    without_zone, _, _ = text.partition("%")
     try:
-        address = ipaddress.ip_address(text.partition("%")[0])
+        address = ipaddress.ip_address(without_zone)
     except ValueError:
         return None
-    return getattr(address, "ipv4_mapped", None) or address
+    if isinstance(address, ipaddress.IPv6Address) and address.ipv4_mapped is not None:
+        return address.ipv4_mapped
+    return address

@@ -2,6 +2,7 @@
 
 import functools
 import ipaddress
+import math
 from collections.abc import Callable
 
 __all__ = ["RateLimits", "client_network"]
@@ -10,24 +11,25 @@ _IPV6_PREFIX = 64
 """A customer of a provider has at least a /64 network, and can use any address in it."""
 
 
-@functools.lru_cache(4_096)
+@functools.lru_cache(maxsize=4_096)
 def client_network(address: str) -> str:
     """Return the key under which an IP address is limited.
 
     IPv6 addresses count as their /64 network, except ``::1`` and mapped IPv4 addresses. Other texts are returned
     unchanged.
     """
+    without_zone, _, _ = address.partition("%")
     try:
-        found = ipaddress.ip_address(address.partition("%")[0])
+        ip = ipaddress.ip_address(without_zone)
     except ValueError:
         return address
-    if isinstance(found, ipaddress.IPv4Address):
-        return str(found)
-    if found.ipv4_mapped is not None:
-        return str(found.ipv4_mapped)
-    if found.is_loopback:
-        return str(found)
-    return str(ipaddress.ip_network((found, _IPV6_PREFIX), strict=False))
+    if isinstance(ip, ipaddress.IPv4Address):
+        return str(ip)
+    if ip.ipv4_mapped is not None:
+        return str(ip.ipv4_mapped)
+    if ip.is_loopback:
+        return str(ip)
+    return str(ipaddress.ip_network((ip, _IPV6_PREFIX), strict=False))
 
 
 class RateLimits:
@@ -39,13 +41,12 @@ class RateLimits:
     MAX_KEYS = 10_000
 
     def __init__(self, per_s: float, max_burst: int, monotonic: Callable[[], float]) -> None:
-        """
-        :param monotonic: a monotonic clock, in seconds.
-        """
+        """:param monotonic: a monotonic clock, in seconds."""
         self._per_s = per_s
         self._max_burst = max_burst
         self._monotonic = monotonic
-        self._buckets: dict[str, tuple[float, float]] = {}  # Tokens left, and when; the last used key is last.
+        self._buckets: dict[str, tuple[float, float]] = {}
+        """By key, the tokens that were left at its last use, and the time of that. The most recent key is last."""
 
     def __len__(self) -> int:
         return len(self._buckets)
@@ -53,14 +54,20 @@ class RateLimits:
     def try_acquire(self, key: str) -> bool:
         """Return whether ``key`` may act now. Refused attempts do not count."""
         now_s = self._monotonic()
-        left, then_s = self._buckets.pop(key, (float(self._max_burst), now_s))
-        left = min(self._max_burst, left + (now_s - then_s) * self._per_s)
-        is_allowed = left >= 1
-        self._buckets[key] = (left - 1 if is_allowed else left), now_s
+        full_bucket = (self._max_burst, now_s)
+        # Removing the key and adding it again moves it to the end.
+        tokens, used_s = self._buckets.pop(key, full_bucket)
+        refill = (now_s - used_s) * self._per_s
+        tokens = min(self._max_burst, tokens + refill)
+        is_allowed = tokens >= 1
+        if is_allowed:
+            tokens -= 1
+        self._buckets[key] = (tokens, now_s)
         if len(self._buckets) > self.MAX_KEYS:
-            del self._buckets[next(iter(self._buckets))]
+            oldest_key = next(iter(self._buckets))
+            del self._buckets[oldest_key]
         return is_allowed
 
     def retry_after_s(self) -> int:
         """Return the number of whole seconds after which a refused key can try again."""
-        return max(1, -int(-1 // self._per_s))
+        return math.ceil(1 / self._per_s)

@@ -21,7 +21,7 @@ from pathlib import Path
 from twisted.logger import Logger
 
 from vizd.access.rate_limits import RateLimits, client_network
-from vizd.util.text_file import to_utf8
+from vizd.util.text_file import describe_read_error, to_utf8
 
 __all__ = ["TokenFile", "FailedTokens"]
 
@@ -29,17 +29,25 @@ _logger = Logger("vizd.tokens")
 _failures_logger = Logger("vizd.failures")
 
 MAX_FILE_BYTES = 64 * 1024
+"""256 bytes for each of ``MAX_TOKENS``."""
 MAX_TOKENS = 256
 """One for each person or team. Each received token is compared with all of them, which takes a few microseconds."""
 CHECK_EVERY_S = 1.0
 """How often the file is checked for changes. It is only checked when a client sends a token."""
 LOG_EVERY_S = 60.0
-"""How often the same error of the file is logged."""
+"""How often the same error of the file, or the number of invalid tokens, is logged."""
+FAILURES_PER_S = 1.0
+"""The limit of invalid tokens from one address."""
+MAX_BURST = 20
+"""A page with an old token sends about a dozen requests before it receives the first refusal."""
 
 _TOKEN = re.compile(rb"[A-Za-z0-9_-]+")
 _LINE_END = re.compile(rb"\r\n|\r|\n")
-_BEARER = re.compile(r"bearer +([A-Za-z0-9_-]+) *", re.ASCII | re.IGNORECASE)
+_BEARER = re.compile(r"bearer +(?P<token>[A-Za-z0-9_-]+) *", re.ASCII | re.IGNORECASE)
 _FILE_ADVICE = "use a file with one token per line, of letters, digits, - and _"
+
+_Stamp = tuple[int, ...]
+"""A value that changes when a file is written or replaced."""
 
 
 class TokenFile:
@@ -71,75 +79,78 @@ class TokenFile:
         The time that this takes does not depend on the tokens.
         """
         self._reload_if_changed()
-        found = _BEARER.fullmatch(header or "")
-        if not found:
+        match = _BEARER.fullmatch(header or "")
+        if not match:
             return False
-        digest = _hash_token(found[1].encode())
+        digest = _hash_token(match["token"].encode())
         is_known = False
-        for each in (*self._digests, *self._issued_digests):
-            is_known |= hmac.compare_digest(digest, each)
+        # The loop does not end at a match, which would reveal its place.
+        for valid_digest in (*self._digests, *self._issued_digests):
+            is_known |= hmac.compare_digest(digest, valid_digest)
         return is_known
 
     def _reload_if_changed(self) -> None:
         """Read the file again if it has changed. If another thread is reading it, keep the current tokens."""
         now_s = self._monotonic()
-        if now_s - self._checked_s < CHECK_EVERY_S or not self._lock.acquire(blocking=False):
+        if now_s - self._checked_s < CHECK_EVERY_S:
+            return
+        if not self._lock.acquire(blocking=False):
             return
         try:
             self._checked_s = now_s
-            if _read_stamp(self._path) == self._file_stamp:
-                self._logged_error = None
-                return
-            self._file_stamp, self._digests = _read_file(self._path)
+            if _stamp(self._path.stat()) != self._file_stamp:
+                self._file_stamp, self._digests = _read_file(self._path)
+                _logger.info("{path} has changed: {count} tokens are valid", path=self._path, count=len(self._digests))
             self._logged_error = None
-            _logger.info("{path} has changed: {count} tokens are valid", path=self._path, count=len(self._digests))
-        except (OSError, ValueError) as why:
-            self._log_error(getattr(why, "strerror", None) or str(why), now_s)
+        except (OSError, ValueError) as error:
+            self._log_error(describe_read_error(error), now_s)
         finally:
             self._lock.release()
 
     def _log_error(self, error: str, now_s: float) -> None:
         if error != self._logged_error or now_s - self._logged_s >= LOG_EVERY_S:
-            self._logged_error, self._logged_s = error, now_s
+            self._logged_error = error
+            self._logged_s = now_s
             _logger.warn("{path}: {trouble}; the previous tokens stay valid", path=self._path, trouble=error)
 
 
-def _read_stamp(path: Path) -> tuple[int, ...]:
-    return _make_stamp(path.stat())
+def _stamp(status: os.stat_result) -> _Stamp:
+    return status.st_mtime_ns, status.st_ctime_ns, status.st_size, status.st_ino, status.st_dev
 
 
-def _make_stamp(found: os.stat_result) -> tuple[int, ...]:
-    return found.st_mtime_ns, found.st_ctime_ns, found.st_size, found.st_ino, found.st_dev
-
-
-def _read_file(path: Path) -> tuple[tuple[int, ...], tuple[bytes, ...]]:
-    """Return a stamp that changes with the file, and the digests of its tokens.
+def _read_file(path: Path) -> tuple[_Stamp, tuple[bytes, ...]]:
+    """Return the stamp of the file, and the digests of its tokens.
 
     :raises ValueError: the file cannot be used.
     """
+    content = None
     try:
-        # Opening a pipe could block.
-        with os.fdopen(os.open(path, os.O_RDONLY | os.O_NONBLOCK | os.O_CLOEXEC), "rb") as file:
-            # Before the content, so that a change during the read is found by the next check.
-            found = os.fstat(file.fileno())
-            content = file.read(MAX_FILE_BYTES + 1) if stat.S_ISREG(found.st_mode) else None
-    except (OSError, ValueError) as why:  # A path with a null byte raises ValueError.
-        raise ValueError(f"it can't be read ({getattr(why, 'strerror', None) or why}); {_FILE_ADVICE}") from None
+        # Without O_NONBLOCK, opening a pipe could block.
+        descriptor = os.open(path, os.O_RDONLY | os.O_NONBLOCK | os.O_CLOEXEC)
+        with os.fdopen(descriptor, "rb") as file:
+            # The status is read first, so that a change during the read is found by the next check.
+            status = os.fstat(descriptor)
+            if stat.S_ISREG(status.st_mode):
+                content = file.read(MAX_FILE_BYTES + 1)
+    except (OSError, ValueError) as error:
+        raise ValueError(f"it can't be read ({describe_read_error(error)}); {_FILE_ADVICE}") from None
     if content is None:
         raise ValueError(f"it is not a regular file; {_FILE_ADVICE}")
-    return _make_stamp(found), _parse_tokens(content)
+    return _stamp(status), _parse_tokens(content)
 
 
 def _parse_tokens(content: bytes) -> tuple[bytes, ...]:
     if len(content) > MAX_FILE_BYTES:
         raise ValueError(f"it is over {MAX_FILE_BYTES} bytes long; {_FILE_ADVICE}")
     digests = set()
-    for number, line in enumerate(_LINE_END.split(to_utf8(content)), 1):
+    lines = _LINE_END.split(to_utf8(content))
+    for number, line in enumerate(lines, start=1):
         token = line.strip()
-        if token and not _TOKEN.fullmatch(token):
+        if not token:
+            continue
+        if not _TOKEN.fullmatch(token):
             raise ValueError(f"line {number} is not a valid token; {_FILE_ADVICE}")
-        if token:
-            digests.add(_hash_token(token))
+        digests.add(_hash_token(token))
     if not digests:
         raise ValueError(f"it contains no token; {_FILE_ADVICE}")
     if len(digests) > MAX_TOKENS:
@@ -151,18 +162,11 @@ def _hash_token(token: bytes) -> bytes:
     return hashlib.sha256(token).digest()
 
 
-FAILURES_PER_S = 1.0
-MAX_BURST = 20
-"""A page with an old token sends about a dozen requests before it receives the first refusal."""
-
-
 class FailedTokens:
-    """The invalid tokens of all addresses. Thread-safe."""
+    """Limits the invalid tokens of each address, and logs their number from time to time. Thread-safe."""
 
     def __init__(self, monotonic: Callable[[], float]) -> None:
-        """
-        :param monotonic: a monotonic clock, in seconds.
-        """
+        """:param monotonic: a monotonic clock, in seconds."""
         self._monotonic = monotonic
         self._rates = RateLimits(FAILURES_PER_S, MAX_BURST, monotonic)
         self._lock = threading.Lock()
@@ -180,7 +184,8 @@ class FailedTokens:
                     count=self._unlogged_count,
                     peer=address,
                 )
-                self._logged_s, self._unlogged_count = now_s, 0
+                self._logged_s = now_s
+                self._unlogged_count = 0
             return self._rates.try_acquire(client_network(address))
 
     def retry_after_s(self) -> int:

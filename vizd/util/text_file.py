@@ -2,7 +2,14 @@
 
 import codecs
 
-__all__ = ["to_utf8"]
+__all__ = ["describe_read_error", "to_utf8"]
+
+
+def describe_read_error(error: OSError | ValueError) -> str:
+    """Return why a file could not be read, without its path. A path with a null byte causes a ``ValueError``."""
+    if isinstance(error, OSError) and error.strerror:
+        return error.strerror
+    return str(error)
 
 
 def to_utf8(content: bytes) -> bytes:
