@@ -15,7 +15,8 @@ from vizd.config.options import Config
 from vizd.ingest.tls import ServerTls
 from vizd.web.tls import TlsConnectionCreator
 
-if TYPE_CHECKING:  # Only a daemon with --notify-file loads Apprise.
+# Only a daemon with --notify-file loads Apprise.
+if TYPE_CHECKING:
     from vizd.notify.receivers import Receiver
 
 __all__ = ["Credentials", "PublisherAccess"]
@@ -23,7 +24,7 @@ __all__ = ["Credentials", "PublisherAccess"]
 
 @dataclass(frozen=True, slots=True)
 class PublisherAccess:
-    """What a publisher needs to connect to this daemon.
+    """What a publisher in the daemon's own process, such as ``--demo``, needs to connect to the gRPC port.
 
     :ivar tokens: the tokens for publishers.
     :ivar tls: the TLS settings of the gRPC port.
@@ -33,11 +34,13 @@ class PublisherAccess:
     tls: ServerTls | None = None
 
     def publisher_arguments(self) -> dict[str, Any]:
-        """Return the arguments for a publisher."""
+        """Return the keyword arguments for a ``Publisher``, with a newly issued token."""
         token = self.tokens.issue_token() if self.tokens else None
         if self.tls is None:
             return {"token": token, "credentials": None, "tls_name": None}
-        tls_name = host_name_of(x509.load_pem_x509_certificate(self.tls.cert))
+        # The publisher connects to a local address, for which the certificate need not be valid.
+        certificate = x509.load_pem_x509_certificate(self.tls.cert)
+        tls_name = host_name_of(certificate)
         return {"token": token, "credentials": self.tls.client_credentials(), "tls_name": tls_name}
 
 
@@ -54,9 +57,9 @@ class Credentials:
     :ivar grpc: TLS settings of the gRPC port; ``None``: no TLS.
     :ivar http: TLS settings of the HTTP port; ``None``: no TLS.
     :ivar redis_ca: CA certificates for Redis; ``None``: those that the machine trusts.
-    :ivar warnings: see ``Config.warnings``.
-    :ivar grpc_problem: see ``Config.grpc_problem``.
-    :ivar receivers: those of notifications.
+    :ivar warnings: the result of ``Config.warnings``, which also reads these files.
+    :ivar grpc_problem: the same for ``Config.grpc_problem``.
+    :ivar receivers: the receivers of notifications, whose URLs contain secrets.
     """
 
     viewers: TokenFile | None
@@ -78,22 +81,22 @@ class Credentials:
         publishers = viewers
         if config.publish_token_file != config.token_file:
             publishers = _read_tokens(config.publish_token_file)
-        grpc = http = None
+        grpc = None
+        http = None
         if config.tls_cert and config.tls_key:
-            with _naming(config.tls_cert, config.tls_key, config.tls_client_ca):
+            with _errors_naming(config.tls_cert, config.tls_key, config.tls_client_ca):
                 grpc = ServerTls.read(config.tls_cert, config.tls_key, config.tls_client_ca)
                 http = TlsConnectionCreator(config.tls_cert, config.tls_key)
-        redis_ca = None
-        if config.redis_ca:
-            with _naming(config.redis_ca):
-                redis_ca = [X509.from_cryptography(each) for each in read_certificates(config.redis_ca)]
-        receivers = []
-        if config.notify_file:
-            from vizd.notify.receivers import read_receivers
-
-            with _naming(config.notify_file):
-                receivers = read_receivers(config.notify_file, config.cluster_name or "")
-        return cls(viewers, publishers, grpc, http, redis_ca, config.warnings(), config.grpc_problem(), receivers)
+        return cls(
+            viewers=viewers,
+            publishers=publishers,
+            grpc=grpc,
+            http=http,
+            redis_ca=_read_authorities(config.redis_ca),
+            receivers=_read_receivers(config.notify_file, config.cluster_name or ""),
+            warnings=config.warnings(),
+            grpc_problem=config.grpc_problem(),
+        )
 
     def publisher_access(self) -> PublisherAccess:
         """Return the credentials for a publisher in this process."""
@@ -103,14 +106,31 @@ class Credentials:
 def _read_tokens(path: Path | None) -> TokenFile | None:
     if path is None:
         return None
-    with _naming(path):
+    with _errors_naming(path):
         return TokenFile(path)
 
 
+def _read_authorities(path: Path | None) -> list[X509] | None:
+    if path is None:
+        return None
+    with _errors_naming(path):
+        return [X509.from_cryptography(certificate) for certificate in read_certificates(path)]
+
+
+def _read_receivers(path: Path | None, cluster_name: str) -> Sequence["Receiver"]:
+    if path is None:
+        return []
+    from vizd.notify.receivers import read_receivers
+
+    with _errors_naming(path):
+        return read_receivers(path, cluster_name)
+
+
 @contextmanager
-def _naming(*paths: Path | None) -> Iterator[None]:
+def _errors_naming(*paths: Path | None) -> Iterator[None]:
     """Add the names of the files to a ``ValueError`` in the body."""
     try:
         yield
-    except ValueError as why:
-        raise ValueError(f"{' or '.join(str(path) for path in paths if path)}: {why}") from None
+    except ValueError as error:
+        names = " or ".join(str(path) for path in paths if path)
+        raise ValueError(f"{names}: {error}") from None

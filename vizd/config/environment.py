@@ -16,8 +16,8 @@ _SERVICE_LINK = re.compile(r"(tcp|udp|sctp)://\S+", re.IGNORECASE)
 _SERVICE_VARIABLE = re.compile(
     r"VIZD_(\w+_)?(SERVICE_HOST|SERVICE_PORT(_\w+)?|PORT_\d+_(TCP|UDP|SCTP)_(PROTO|PORT|ADDR))"
 )
-"""Further names of such variables. ``VIZD_`` and a following part are the name of the Service."""
-_INSTEAD = {
+"""The other variables that Kubernetes sets for a Service named ``vizd`` or ``vizd-something``."""
+_REPLACEMENTS = {
     "VIZD_LISTEN_ADDR": "use VIZD_INTERFACE for the address and VIZD_PORT for the port",
     "VIZD_ENABLE_CORS": "use VIZD_ALLOWED_ORIGINS for the sites whose pages may connect",
     "VIZD_HOST": "use VIZD_INTERFACE",
@@ -51,10 +51,15 @@ def unknown_variables(environment: Mapping[str, str], known: Collection[str]) ->
             continue
         if _SERVICE_VARIABLE.fullmatch(name) or is_service_link(environment[name]):
             continue
-        similar = difflib.get_close_matches(
-            name.removeprefix(_PREFIX), (each.removeprefix(_PREFIX) for each in known), 1
-        )
-        yield f"{name} has no effect: " + (
-            _INSTEAD.get(name)
-            or (f"did you mean {_PREFIX}{similar[0]}?" if similar else "twistd vizd --help lists all variables")
-        )
+        yield f"{name} has no effect: {_advice(name, known)}"
+
+
+def _advice(name: str, known: Collection[str]) -> str:
+    if name in _REPLACEMENTS:
+        return _REPLACEMENTS[name]
+    # With their common prefix, all names would be similar.
+    known_suffixes = [variable.removeprefix(_PREFIX) for variable in known]
+    similar = difflib.get_close_matches(name.removeprefix(_PREFIX), known_suffixes, n=1)
+    if similar:
+        return f"did you mean {_PREFIX}{similar[0]}?"
+    return "twistd vizd --help lists all variables"

@@ -1,0 +1,202 @@
+"""Parsers for the values of the daemon's options.
+
+Each converts the text of an option to its value. For an invalid text it raises a ``ValueError`` that says what would be
+valid; ``options`` adds the name of the option.
+"""
+
+import ipaddress
+import re
+from collections.abc import Callable, Mapping
+from pathlib import Path
+from typing import Any
+from urllib.parse import urlsplit
+
+from vizd.access.tokens import TokenFile
+from vizd.insight.thresholds import Thresholds, parse_thresholds
+from vizd.util.text_file import describe_read_error, to_utf8
+
+__all__ = [
+    "certificates_file",
+    "cluster_name",
+    "directory",
+    "heartbeat_url",
+    "incident_file",
+    "interface",
+    "key_file",
+    "list_of",
+    "one_of",
+    "public_url",
+    "receivers_file",
+    "repeat_hours",
+    "thresholds_file",
+    "token_file",
+    "whole_number",
+]
+
+_WHOLE_NUMBER = re.compile(r"(?P<digits>\d{1,9})(\.0*)?", re.ASCII)
+"""With a fraction of zero, because templates write numbers in this form."""
+_HOURS = re.compile(r"[0-9]{1,3}(\.[0-9]{1,9})?")
+_MAX_REPEAT_HOURS = 720
+"""A month. A longer interval is as good as no reminders."""
+_PUBLIC_URL = re.compile(r"https?://[\w.:\[\]-]{1,260}(/[\w.~%/-]{0,200})?", re.ASCII)
+_HEARTBEAT_URL = re.compile(r"[!-~]{1,2000}")
+"""Printable ASCII without spaces. Servers and proxies refuse longer URLs."""
+_MAX_THRESHOLDS_BYTES = 65_536
+"""Ten times the size of a file with all thresholds of all rules."""
+
+
+def whole_number(low: int, high: int) -> Callable[[str], int]:
+    """Return a parser for the numbers from ``low`` to ``high``."""
+
+    def parse(text: str) -> int:
+        match = _WHOLE_NUMBER.fullmatch(text)
+        if match is not None:
+            number = int(match["digits"])
+            if low <= number <= high:
+                return number
+        raise ValueError(f"use a whole number from {low} to {high}")
+
+    return parse
+
+
+def one_of(*words: str, synonyms: Mapping[str, str] | None = None) -> Callable[[str], str]:
+    """Return a parser for one of ``words``, in any case.
+
+    :param synonyms: further words, each with the one that it stands for.
+    """
+
+    def parse(text: str) -> str:
+        word = text.lower()
+        if synonyms and word in synonyms:
+            return synonyms[word]
+        if word not in words:
+            raise ValueError(f"use {', '.join(words[:-1])} or {words[-1]}")
+        return word
+
+    return parse
+
+
+def list_of(parse_item: Callable[[str], Any]) -> Callable[[str], frozenset[Any]]:
+    """Return a parser for items that are separated by commas. Empty ones are ignored."""
+
+    def parse(text: str) -> frozenset[Any]:
+        items = [item.strip() for item in text.split(",")]
+        return frozenset(parse_item(item) for item in items if item)
+
+    return parse
+
+
+def interface(text: str) -> str:
+    """Return ``localhost``, or an IP address in its standard form."""
+    if text == "localhost":
+        return text
+    try:
+        return str(ipaddress.ip_address(text.strip("[]")))
+    except ValueError:
+        raise ValueError("use an IP address, such as 127.0.0.1, 0.0.0.0 or ::") from None
+
+
+def cluster_name(text: str) -> str:
+    """Return a name that fits in the title of a notification."""
+    if not (0 < len(text) <= 64 and text.isprintable()):
+        raise ValueError("use 1 to 64 printable characters, such as prod-eu")
+    return text
+
+
+def repeat_hours(text: str) -> float:
+    """Return the interval of reminders."""
+    if not _HOURS.fullmatch(text) or float(text) > _MAX_REPEAT_HOURS:
+        raise ValueError(f"use a number from 0 to {_MAX_REPEAT_HOURS}, such as 4 or 0.5; 0 turns reminders off")
+    return float(text)
+
+
+def public_url(text: str) -> str:
+    """Return a URL to which a path can be appended: without a query, and without a slash at its end."""
+    if not (_PUBLIC_URL.fullmatch(text) and _is_http_url(text)):
+        raise ValueError("use http(s)://host[:port][/path], without a password or a query")
+    return text.rstrip("/")
+
+
+def heartbeat_url(text: str) -> str:
+    """Return a URL that can be requested as it is."""
+    if not (_HEARTBEAT_URL.fullmatch(text) and _is_http_url(text)):
+        raise ValueError("use http(s)://host[:port][/path][?query], in ASCII and without spaces")
+    return text
+
+
+def _is_http_url(text: str) -> bool:
+    try:
+        parts = urlsplit(text)
+        return parts.scheme in ("http", "https") and bool(parts.hostname) and parts.port != 0
+    except ValueError:
+        return False
+
+
+def thresholds_file(name: str) -> Thresholds:
+    """Return the thresholds in a JSON file."""
+    try:
+        with Path(name).open("rb") as file:
+            content = file.read(_MAX_THRESHOLDS_BYTES + 1)
+    except (OSError, ValueError) as error:
+        raise ValueError(f"it can't be read ({describe_read_error(error)}); use a file of thresholds in JSON") from None
+    if len(content) > _MAX_THRESHOLDS_BYTES:
+        raise ValueError(f"it is over {_MAX_THRESHOLDS_BYTES} bytes long; use a file of thresholds in JSON")
+    content = to_utf8(content)
+    try:
+        text = content.decode()
+    except UnicodeDecodeError as error:
+        raise ValueError(f"it is not UTF-8: byte {error.start} is {content[error.start]:#04x}; use JSON") from None
+    return parse_thresholds(text)
+
+
+# The remaining parsers return absolute paths, because ``twistd`` may change the working directory. They import what
+# they need when they are called, so that a daemon without their option does not load it.
+
+
+def directory(name: str) -> Path:
+    """Return the path of a directory, which may not exist yet."""
+    if not name or "\0" in name:
+        raise ValueError("use a directory")
+    path = Path(name)
+    if path.exists() and not path.is_dir():
+        raise ValueError("use a directory")
+    return path.absolute()
+
+
+def token_file(name: str) -> Path:
+    """Return the path of a valid file of tokens."""
+    return _checked_path(name, TokenFile)
+
+
+def certificates_file(name: str) -> Path:
+    """Return the path of a valid PEM file of certificates."""
+    from vizd.access.certificates import read_certificates
+
+    return _checked_path(name, read_certificates)
+
+
+def key_file(name: str) -> Path:
+    """Return the path of a valid PEM file with a private key."""
+    from vizd.access.certificates import read_key
+
+    return _checked_path(name, read_key)
+
+
+def incident_file(name: str) -> Path:
+    """Return the path of a valid incident file."""
+    from vizd.incident_file.reader import check_incident
+
+    return _checked_path(name, check_incident)
+
+
+def receivers_file(name: str) -> Path:
+    """Return the path of a valid file with the receivers of notifications."""
+    from vizd.notify.receivers import read_receivers
+
+    return _checked_path(name, read_receivers)
+
+
+def _checked_path(name: str, check: Callable[[Path], object]) -> Path:
+    path = Path(name)
+    check(path)
+    return path.absolute()
