@@ -1,7 +1,6 @@
 """The subcommand ``vizd`` of ``twistd``: parses the command line and creates the daemon."""
 
 import os
-import signal
 import sys
 import time
 import traceback
@@ -9,7 +8,7 @@ from collections.abc import Callable, Sequence
 from functools import partial
 from importlib import import_module
 from types import TracebackType
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Any, NoReturn
 
 from twisted.application.service import IService, MultiService, Service
 from twisted.logger import ILogObserver, Logger
@@ -18,16 +17,14 @@ from twisted.python.usage import UsageError
 
 from vizd import __version__
 from vizd.config.environment import service_links, unknown_variables
-from vizd.config.options import OPTIONS, Config, ConfigError
-from vizd.daemon.first_process import end_at_once_on
-from vizd.daemon.process import handle_hangup
+from vizd.config.options import OPTIONS, Config, ConfigError, Option
+from vizd.daemon.signals import handle_hangup, stop_on_signals
 from vizd.daemon.systemd import SupervisorNotifier
 from vizd.monitoring.log_output import create_observer
 
-if TYPE_CHECKING:  # ``makeService`` imports the daemon, so that ``--check`` and ``--help`` do not have to wait for it.
+# Only ``makeService`` imports the daemon, so that ``--check`` and ``--help`` do not have to wait for it.
+if TYPE_CHECKING:
     from vizd.config.credentials import Credentials
-    from vizd.daemon.shared_log import SharedLog
-    from vizd.notify.stores import Memory
     from vizd.service import Vizd
 
 __all__ = ["Options", "makeService"]
@@ -37,21 +34,24 @@ _logger = Logger("vizd.twistd_command")
 _VARIABLES = [option.variable for option in OPTIONS]
 
 
+def _help_text(option: Option) -> str:
+    text = f"{option.help} [{option.variable}]"
+    if option.default:
+        text += f" [default: {option.default}]"
+    return text
+
+
 class Options(UsageOptions):
-    """The options of ``config``, and the flags."""
+    """The command line: the options of ``vizd.config.options``, and two flags.
+
+    :ivar config: the checked values, after parsing.
+    """
 
     synopsis = "[options]"
     longdesc = "Receives events from the nodes of a NoriKV cluster, and sends them to dashboards."
-    optParameters = [  # noqa: RUF012 -- usage.Options reads it from the class
-        [
-            option.name,
-            None,
-            None,
-            f"{option.help} [{option.variable}]" + (f" [default: {option.default}]" if option.default else ""),
-        ]
-        for option in OPTIONS
-    ]
-    optFlags = [  # noqa: RUF012
+    # No option has a short name, or a default here: ``Config.read`` looks at the variables before it uses a default.
+    optParameters = [[option.name, None, None, _help_text(option)] for option in OPTIONS]  # noqa: RUF012
+    optFlags = [  # noqa: RUF012 -- usage.Options reads both lists from the class
         ["check", None, "validate the configuration, print the result and exit"],
         ["demo", None, "start a simulated cluster that publishes to this daemon"],
     ]
@@ -70,13 +70,14 @@ class Options(UsageOptions):
         """
         try:
             super().parseOptions(options)
-        except UsageError as why:
-            raise SystemExit(f"vizd: {why}") from None
+        except UsageError as error:
+            raise SystemExit(f"vizd: {error}") from None
 
     def parseArgs(self, *arguments: str) -> None:
         """Refuse all positional arguments."""
         if arguments:
-            shown = "a URL" if "://" in arguments[0] else repr(arguments[0])  # A URL can be a secret.
+            # A URL can be a secret.
+            shown = "a URL" if "://" in arguments[0] else repr(arguments[0])
             raise SystemExit(f"vizd: {shown} is not an option: see twistd vizd --help")
 
     def postOptions(self) -> None:
@@ -86,62 +87,74 @@ class Options(UsageOptions):
         os.environ.setdefault("GRPC_VERBOSITY", "ERROR")
         try:
             self.config = Config.read(self, os.environ)
-        except ConfigError as why:
-            raise SystemExit(f"vizd: {why}") from None
+        except ConfigError as error:
+            raise SystemExit(f"vizd: {error}") from None
         if self["check"]:
-            for text in (*unknown_variables(os.environ, _VARIABLES), *self.config.warnings()):
-                print(f"vizd: warning: {text}", file=sys.stderr)  # noqa: T201
-            if problem := self.config.grpc_problem():
-                raise SystemExit(f"vizd: --tls-cert: {problem}")
-            print("vizd: the configuration is valid")  # noqa: T201 -- the output of --check
-            raise SystemExit(0)
-        if self.parent is not None and self.parent.get("nodaemon") and not _has_pid_file_option(sys.argv):
-            self.parent["pidfile"] = ""  # The working directory can be read-only, or have the file of another daemon.
+            _report_check_and_exit(self.config)
+        twistd = self.parent
+        if twistd is not None and twistd.get("nodaemon") and not _has_pid_file_option(sys.argv):
+            # The working directory can be read-only, or have the PID file of another daemon.
+            twistd["pidfile"] = ""
+
+
+def _report_check_and_exit(config: Config) -> NoReturn:
+    """Print the result of ``--check`` for a configuration that could be read."""
+    for text in (*unknown_variables(os.environ, _VARIABLES), *config.warnings()):
+        print(f"vizd: warning: {text}", file=sys.stderr)  # noqa: T201
+    problem = config.grpc_problem()
+    if problem is not None:
+        raise SystemExit(f"vizd: --tls-cert: {problem}")
+    print("vizd: the configuration is valid")  # noqa: T201
+    raise SystemExit(0)
 
 
 def makeService(options: Options, reactor: Any = None) -> IService:
     """Return the daemon as a service for ``twistd``.
 
-    All modules that this daemon uses are imported here, because ``twistd`` drops its privileges later.
+    ``twistd`` drops its privileges after this call. So all modules that the daemon uses are imported here, and its
+    tokens and certificates are read.
     """
     from twisted.internet import reactor as running_reactor
 
     from vizd.config.credentials import Credentials
 
     config = options.config
-    for module, is_used in (
-        ("vizd.service", True),
-        ("vizd.eventlog.disk.log", config.data_dir),
-        ("vizd.daemon.demo", config.demo or config.demo_file),
-        ("vizd.daemon.watch_service", config.watch),
-        ("vizd.notify.service", config.notify_file),
-        ("vizd.notify.heartbeat", config.heartbeat_url),
-        ("httpcore", config.heartbeat_url),  # httpx imports it at its first request.
-        ("vizd.daemon.node_handover", config.redis_url),
-    ):
-        if is_used:
-            import_module(module)
-
+    _import_used_modules(config)
     if reactor is None:
         reactor = running_reactor
         # By default its timers use the wall clock, and stop for as long as that was set back.
         reactor.seconds = time.monotonic
     sys.excepthook = partial(_print_error_and_exit, config.log_level == "debug")
     _log_variables()
-    daemon = _WithLogObserver(options, reactor)
-    credentials = Credentials.read(config)  # Before twistd drops its privileges.
+    credentials = Credentials.read(config)
+    daemon: Service
     if config.redis_url is None:
-        _CreatedAtStart(partial(_create_alone, config, reactor, credentials)).setServiceParent(daemon)
+        daemon = _CreatedAtStart(partial(_create_with_own_log, config, reactor, credentials))
     else:
-        from vizd.daemon.shared_log import SharedLogDaemon  # Redis needs modules that other daemons do not.
-        from vizd.notify.stores import Memory
+        daemon = _create_with_shared_log(config, reactor, credentials)
+    root = _WithLogObserver(options, reactor)
+    daemon.setServiceParent(root)
+    # The reactor installs its own handlers when it starts.
+    reactor.callWhenRunning(stop_on_signals, reactor)
+    return root
 
-        create_daemon = partial(_create_daemon, reactor, Memory())
-        SharedLogDaemon(config, reactor, credentials, create_daemon, os.environ, _exit_with_error).setServiceParent(
-            daemon
-        )
-    reactor.callWhenRunning(_stop_on_signals, reactor)  # The reactor installs its own handlers when it starts.
-    return daemon
+
+def _import_used_modules(config: Config) -> None:
+    import_module("vizd.service")
+    if config.data_dir:
+        import_module("vizd.eventlog.disk.log")
+    if config.demo or config.demo_file:
+        import_module("vizd.daemon.demo")
+    if config.watch:
+        import_module("vizd.daemon.watch_service")
+    if config.notify_file:
+        import_module("vizd.notify.service")
+    if config.heartbeat_url:
+        import_module("vizd.notify.heartbeat")
+        # httpx would import it at its first request.
+        import_module("httpcore")
+    if config.redis_url:
+        import_module("vizd.daemon.node_handover")
 
 
 def _log_variables() -> None:
@@ -155,31 +168,43 @@ def _log_variables() -> None:
 
 def _has_pid_file_option(arguments: Sequence[str]) -> bool:
     """Return whether the command line has ``--pidfile``, which can be shortened to ``--pi``."""
-    return any(each.startswith("--pi") for each in arguments)
+    return any(argument.startswith("--pi") for argument in arguments)
 
 
-def _create_alone(config: Config, reactor: Any, credentials: "Credentials") -> "Vizd":
+def _create_with_own_log(config: Config, reactor: Any, credentials: "Credentials") -> "Vizd":
     """Create a daemon with its own log. To read or repair a large one can take minutes."""
     from vizd.service import Vizd
 
     supervisor = SupervisorNotifier(os.environ, reactor)
     with supervisor.reporting_loading():
         daemon = Vizd(config, reactor, supervisor=supervisor, credentials=credentials)
-    _stop_on_signals(reactor)  # Before the ports open. Until now, a signal has ended the process immediately.
+    # Until now, a signal has ended the process immediately. Once the ports are open, it has to drain.
+    stop_on_signals(reactor)
     return daemon
 
 
-def _create_daemon(
-    reactor: Any,
-    memory: "Memory",
-    config: Config,
-    shared: "SharedLog",
-    supervisor: SupervisorNotifier,
-    credentials: "Credentials",
-) -> "Vizd":
+def _create_with_shared_log(config: Config, reactor: Any, credentials: "Credentials") -> Service:
+    """Return the service that creates a daemon for the log in Redis, and a new one whenever that log is replaced."""
+    from vizd.daemon.shared_log import SharedLog, SharedLogDaemon
+    from vizd.notify.stores import Memory
     from vizd.service import Vizd
 
-    return Vizd(config, reactor, shared=shared, supervisor=supervisor, credentials=credentials, memory=memory)
+    # All these daemons share it, so that a new one does not repeat the notifications of the last.
+    memory = Memory()
+
+    def create_daemon(
+        config: Config, shared: SharedLog, supervisor: SupervisorNotifier, credentials: "Credentials"
+    ) -> Vizd:
+        return Vizd(config, reactor, shared=shared, supervisor=supervisor, credentials=credentials, memory=memory)
+
+    return SharedLogDaemon(
+        config=config,
+        reactor=reactor,
+        credentials=credentials,
+        create_daemon=create_daemon,
+        environment=os.environ,
+        on_failure=_exit_with_error,
+    )
 
 
 class _CreatedAtStart(MultiService):
@@ -212,15 +237,16 @@ class _WithLogObserver(MultiService):
         self._reactor = reactor
 
     def setServiceParent(self, parent: Any) -> None:
-        config, twistd = self._options.config, self._options.parent
-        if twistd is not None and not twistd.get("logger"):  # --logger selects another observer.
-            parent.setComponent(
-                ILogObserver, create_observer(config.log_level, config.log_format, twistd, self._reactor)
-            )
+        config = self._options.config
+        twistd = self._options.parent
+        # With --logger, the user has selected another observer.
+        if twistd is not None and not twistd.get("logger"):
+            observer = create_observer(config.log_level, config.log_format, twistd, self._reactor)
+            parent.setComponent(ILogObserver, observer)
         super().setServiceParent(parent)
 
     def startService(self) -> None:
-        """See ``IService``. By now, a background process has closed its terminal."""
+        # Only now is it known whether the process has a terminal: a background process has closed it.
         handle_hangup(partial(self._reactor.callFromThread, self._reactor.stop))
         super().startService()
 
@@ -246,18 +272,5 @@ def _print_error_and_exit(
     for stream in (sys.__stdout__, sys.__stderr__):
         if stream is not None:
             stream.flush()
-    os._exit(1)  # gRPC's threads still run, and could print errors during a normal exit of Python.
-
-
-def _stop_on_signals(reactor: Any) -> None:
-    """Drain and exit with status 0 on SIGTERM and SIGINT, where ``twistd`` would exit with the signal.
-
-    A second signal ends the process immediately.
-    """
-
-    def stop(number: int, _: object) -> None:
-        end_at_once_on(number)
-        reactor.callFromThread(reactor.stop)
-
-    for number in (signal.SIGTERM, signal.SIGINT):
-        signal.signal(number, stop)
+    # gRPC's threads still run, and could print errors during a normal exit of Python.
+    os._exit(1)

@@ -1,4 +1,4 @@
-"""Tests of ``vizd.daemon.process``. Each uses its own process, because a limit can't be raised again."""
+"""Tests of ``vizd.daemon.file_limits``. Each uses its own process, because a limit can't be raised again."""
 
 import resource
 import socket
@@ -9,11 +9,11 @@ from pathlib import Path
 from twisted.trial.unittest import TestCase
 
 from tests.support.processes.daemon import TIMEOUT_S, TWISTD, Daemon, environment
-from vizd.daemon.process import SELECT_CLIENTS
+from vizd.daemon.file_limits import SELECT_CLIENTS
 
 _MADE = """
 import resource
-from vizd.daemon.process import raise_file_limit
+from vizd.daemon.file_limits import raise_file_limit
 resource.setrlimit(resource.RLIMIT_NOFILE, ({soft}, {hard}))
 print(raise_file_limit({dashboards}, {nodes}))
 print(resource.getrlimit(resource.RLIMIT_NOFILE)[0])

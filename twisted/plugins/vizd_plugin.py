@@ -10,12 +10,18 @@ from twisted.application.service import ServiceMaker
 class _VizdMaker(ServiceMaker):
     @property
     def options(self) -> Any:
-        """The class of the options. This is the first that ``twistd vizd`` reads; importing it takes some time."""
+        """The class of the options, which is the first thing that ``twistd vizd`` reads."""
+        # Importing the class takes some time. Meanwhile, a container must be able to stop its first process.
         if os.getpid() == 1:
-            from vizd.daemon.first_process import end_at_once_on
+            from vizd.daemon.signals import end_at_once_on
 
             end_at_once_on(signal.SIGTERM)
         return super().options
 
 
-vizd = _VizdMaker("norikv-vizd", "vizd.tap", "Live view into a running NoriKV cluster.", "vizd")
+vizd = _VizdMaker(
+    name="norikv-vizd",
+    module="vizd.tap",
+    description="Live view into a running NoriKV cluster.",
+    tapname="vizd",
+)

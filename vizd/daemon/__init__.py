@@ -1,1 +1,5 @@
-"""The daemon as a process: its log, its limits, its supervisor, and other daemons that share the log."""
+"""The parts from which ``vizd.service`` builds a daemon, and those that serve an incident file like one.
+
+They connect the other packages to each other and to the process: its signals, its limits, its supervisor, and other
+daemons that share its log.
+"""

@@ -28,14 +28,15 @@ def create_archive(
     start_thread: Callable[[], IWorkerThread] | None = None,
     monotonic: Callable[[], float] = time.monotonic,
 ) -> OpenedFiles | None:
-    """Return the service that serves the archive, which has the service that saves; ``None`` if there is no archive.
+    """Return the service that serves the files of the archive; ``None`` if the daemon has no archive.
+
+    Its attribute ``archive`` is the service that saves them.
 
     :raises OSError: ``--incident-dir`` can't be used. The default directory never keeps the daemon from starting.
     """
-    path = config.incident_dir or (config.data_dir and config.data_dir / "incidents")
-    if path is None or not config.keep_incidents_days:
+    directory = _select_directory(config)
+    if directory is None:
         return None
-    directory = Directory(path, space_of_log() if config.data_dir and path.is_relative_to(config.data_dir) else 0)
     if config.incident_dir is not None:
         directory.create()
     next_slice = parts.read_scheduler.schedule_read
@@ -48,12 +49,15 @@ def create_archive(
         await write_file(parts, file, from_ms, to_ms, wait, config.public_url or "")
 
     async def open_archived(file: BinaryIO) -> Any:
-        from vizd.daemon.opened_file import open_file  # Most daemons never need it.
+        # Most daemons never need this module.
+        from vizd.daemon.opened_file import open_file
 
         return await open_file(file, parts.admission, reactor, next_slice)
 
     retention = Retention(
-        config.keep_incidents_days * DAY_MS, config.keep_incidents_mb << 20, config.buffer_minutes * 60_000
+        max_age_ms=config.keep_incidents_days * DAY_MS,
+        max_bytes=config.keep_incidents_mb << 20,
+        history_ms=config.buffer_minutes * 60_000,
     )
     start_thread = start_thread or partial(WorkerThread, "archive", reactor)
     archive = Archive(
@@ -68,6 +72,17 @@ def create_archive(
         start_thread=start_thread,
     )
     return OpenedFiles(archive, open_archived, reactor)
+
+
+def _select_directory(config: Config) -> Directory | None:
+    path = config.incident_dir
+    if path is None and config.data_dir is not None:
+        path = config.data_dir / "incidents"
+    if path is None or config.keep_incidents_days == 0:
+        return None
+    if config.data_dir is not None and path.is_relative_to(config.data_dir):
+        return Directory(path, min_free_bytes=space_of_log())
+    return Directory(path)
 
 
 def space_of_log() -> int:

@@ -18,6 +18,7 @@ __all__ = ["CHECK_S", "CertificateRenewal"]
 CHECK_S = 10.0
 """A check reads one small file."""
 _WARNING_TIME = timedelta(days=14)
+"""How long before its end a certificate gets a warning."""
 _WARNING_SHARE = 5
 """A short certificate gets its warning in the last fifth of its time. Tools renew it when a third is left."""
 
@@ -27,7 +28,7 @@ _logger = Logger("vizd.tls")
 class CertificateRenewal(TimerService):
     """Gives both ports a renewed certificate for their new connections.
 
-    :ivar problem: that the certificate in use expires soon, or has expired; otherwise ``None``.
+    :ivar problem: a sentence if the certificate in use expires soon, or has expired; otherwise ``None``.
     """
 
     name = "certificate renewal"
@@ -54,11 +55,11 @@ class CertificateRenewal(TimerService):
     def _check(self) -> None:
         try:
             self._load_if_changed()
-        except ValueError as why:
+        except ValueError as error:
             # The two files are not replaced at the same instant, and the daemon may have lost the right to read them.
-            if str(why) != self._load_error:
-                _logger.warn("{path}: the certificate in use stays, because {why}", path=self._cert, why=str(why))
-            self._load_error = str(why)
+            if str(error) != self._load_error:
+                _logger.warn("{path}: the certificate in use stays, because {why}", path=self._cert, why=str(error))
+            self._load_error = str(error)
         else:
             self._load_error = None
         problem = self._expiry_problem()
@@ -67,12 +68,16 @@ class CertificateRenewal(TimerService):
         self.problem = problem
 
     def _load_if_changed(self) -> None:
-        """:raises ValueError: the files can't be used."""
+        """Give both ports the certificate in the files, unless they have it already.
+
+        :raises ValueError: the files can't be used.
+        """
         chain = certificates_pem(self._cert)
         if chain == self._grpc.cert:
             return
         check_key_matches(self._cert, self._key)
-        if problem := grpc_key_problem(self._cert):
+        problem = grpc_key_problem(self._cert)
+        if problem is not None:
             raise ValueError(problem)
         key = key_pem(self._key)
         self._http.load(self._cert, self._key)
@@ -82,8 +87,10 @@ class CertificateRenewal(TimerService):
     def _expiry_problem(self) -> str | None:
         certificate = x509.load_pem_x509_certificate(self._grpc.cert)
         end = certificate.not_valid_after_utc
-        left = end - datetime.fromtimestamp(self._wall_ms() / 1_000, UTC)
-        if left > min(_WARNING_TIME, (end - certificate.not_valid_before_utc) / _WARNING_SHARE):
+        lifetime = end - certificate.not_valid_before_utc
+        warning_time = min(_WARNING_TIME, lifetime / _WARNING_SHARE)
+        now = datetime.fromtimestamp(self._wall_ms() / 1_000, UTC)
+        if end - now > warning_time:
             return None
-        verb = "expires" if left > timedelta(0) else "expired"
+        verb = "expires" if now < end else "expired"
         return f"the certificate of --tls-cert {verb} at {end:%Y-%m-%dT%H:%M:%SZ}: renew it"

@@ -17,13 +17,14 @@ from vizd.sim.runner import SimulationRunner, wall_ms
 __all__ = ["Demo", "DemoFile"]
 
 _logger = Logger("vizd.demo")
+_simulation_logger = logging.getLogger("vizd.sim")
 
 NODES = 5
 SHARDS = 24
 EVENTS_PER_S = 1_000
 SEED = 1
 STOP_TIMEOUT_S = 2.0
-"""Time to deliver the events of the simulated cluster, before the daemon itself begins to drain."""
+"""Time to deliver the events of the simulated cluster, before the daemon itself starts to drain."""
 
 
 class _DaemonLogHandler(logging.Handler):
@@ -48,22 +49,24 @@ class Demo:
 
         :param target: the gRPC port of this daemon, such as ``127.0.0.1:9091``.
         """
-        logger = logging.getLogger("vizd.sim")
-        logger.setLevel(logging.INFO)
-        logger.addHandler(self._log_handler)
-        logger.propagate = False  # Otherwise each line would be logged twice.
+        _simulation_logger.setLevel(logging.INFO)
+        _simulation_logger.addHandler(self._log_handler)
+        # Otherwise each line would be logged twice.
+        _simulation_logger.propagate = False
         cluster = SimulatedCluster(NODES, SHARDS, EVENTS_PER_S, SEED, start_ms=wall_ms())
         self._runner = SimulationRunner(cluster, target, **self._access.publisher_arguments())
         self._runner.start()
 
     async def stop(self) -> None:
         """Deliver the events so far, and stop."""
-        runner, self._runner = self._runner, None
-        if runner is not None:
-            await deferToThreadPool(self._reactor, self._reactor.getThreadPool(), runner.stop, STOP_TIMEOUT_S)
-            logger = logging.getLogger("vizd.sim")
-            logger.removeHandler(self._log_handler)
-            logger.propagate = True
+        runner = self._runner
+        if runner is None:
+            return
+        self._runner = None
+        # ``stop`` blocks until the events are stored, for which the reactor has to run.
+        await deferToThreadPool(self._reactor, self._reactor.getThreadPool(), runner.stop, STOP_TIMEOUT_S)
+        _simulation_logger.removeHandler(self._log_handler)
+        _simulation_logger.propagate = True
 
 
 class DemoFile:
@@ -77,8 +80,9 @@ class DemoFile:
         self._replay_future: Future[None] | None = None
 
     def start(self, target: str) -> None:
-        """See ``Demo``.
+        """Start to publish.
 
+        :param target: the gRPC port of this daemon, such as ``127.0.0.1:9091``.
         :raises OSError: the file cannot be read any more.
         """
         file = self._path.open("rb")
@@ -86,24 +90,26 @@ class DemoFile:
         self._replay = Replay(incident, target, **self._access.publisher_arguments())
         self._replay_future = self._replay.start()
 
-        def ended(playing: "Future[None]") -> None:
+        def on_done(future: "Future[None]") -> None:
             file.close()
-            if not playing.cancelled():
-                self._reactor.callFromThread(self._log_result, incident, self._replay, playing.exception())
+            if not future.cancelled():
+                self._reactor.callFromThread(self._log_result, incident, self._replay, future.exception())
 
-        self._replay_future.add_done_callback(ended)
+        self._replay_future.add_done_callback(on_done)
 
-    def _log_result(self, incident: IncidentReader, player: Replay, error: BaseException | None) -> None:
-        path, done = str(self._path), player.result
+    def _log_result(self, incident: IncidentReader, replay: Replay, error: BaseException | None) -> None:
+        path = str(self._path)
         if error is not None:
             _logger.error("{path} could not be replayed: {why}", path=path, why=error)
         else:
             _logger.info(
                 "replayed {path}: {events} events in {windows} windows",
-                path=path, events=done.events, windows=done.windows,
-            )  # fmt: skip
-        for each in incident.damage:
-            _logger.warn("{path}: {what}", path=path, what=each)
+                path=path,
+                events=replay.result.events,
+                windows=replay.result.windows,
+            )
+        for damage in incident.damage:
+            _logger.warn("{path}: {what}", path=path, what=damage)
 
     async def stop(self) -> None:
         """Stop, even before the end of the file."""

@@ -1,33 +1,32 @@
-"""Loads an incident file as a read-only log with its folds.
+"""Loads an incident file as a read-only log with its folds, the objects that compute verdicts and incidents from it.
 
 A file has the folds of its daemon, so nothing is judged again: they are restored, and rewound to the end of the file.
-If it has none, because an earlier version wrote it or they are damaged, its events are folded.
+If it has none, because an earlier version wrote it or they are damaged, new folds process its events.
 """
 
 import hashlib
-from collections import defaultdict, deque
-from collections.abc import Callable, Generator, Iterator
+from collections.abc import Callable, Iterator
 from dataclasses import dataclass
 from functools import partial
-from typing import BinaryIO, TypeVar
+from typing import BinaryIO
 
 import msgspec
 
+from vizd.daemon.file_content import FileContent, Steps
 from vizd.eventlog.block import Block, FacetTable
 from vizd.eventlog.interfaces import EPOCH_BYTES
 from vizd.eventlog.keyframe import STATE, Keyframe
 from vizd.eventlog.pages import SealedWindow, UnpackedCache
-from vizd.eventlog.window import START, Position, Window, WindowDraft
-from vizd.events.facet import Facets
+from vizd.eventlog.window import Position, Window, WindowDraft
 from vizd.folds import Folds, Settings
-from vizd.incident_file.chunks import MAX_FILE_BYTES, DamagedPart, NotAnIncident, PackedChunk, too_large
-from vizd.incident_file.decoded_size import check_value_count, decoded_bytes
+from vizd.incident_file.chunks import MAX_FILE_BYTES, NotAnIncident
+from vizd.incident_file.decoded_size import decoded_bytes
 from vizd.incident_file.inferred import FileCoverage, FileEvent, FileWindow, InferredWindows
-from vizd.incident_file.log import FileLog, PackedBlock
+from vizd.incident_file.log import FileLog
 from vizd.incident_file.reader import IncidentReader, open_source
-from vizd.incident_file.stored import FOLD_PARTS, Index, LogHeader, Piece, StoredFolds, begin_timeline
+from vizd.incident_file.stored import FOLD_PARTS, LogHeader, StoredFolds, begin_timeline
 from vizd.messages.websocket import FileInfo
-from vizd.state.codec import KeyframeCodec, piece_body
+from vizd.state.codec import KeyframeCodec
 from vizd.state.newest.keyframe import encode_view, restore_projection
 from vizd.state.newest.projection import Projection
 from vizd.state.timeline.keyframe import RECORD_PARTS, TIMELINE_PART
@@ -35,13 +34,11 @@ from vizd.web.file_export import STATE_EVERY_EVENTS
 
 __all__ = ["LoadedFile", "load", "load_path"]
 
-_CHUNK_BYTES = 500
-"""The objects of a chunk."""
-_BLOCK_WINDOWS, _BLOCK_EVENTS = 200, 2_000
-
-T = TypeVar("T")
-Steps = Generator[None, None, T]
-"""Work in steps of a few milliseconds, with its result."""
+_BLOCK_WINDOWS = 200
+_BLOCK_EVENTS = 2_000
+"""A block of a file without folds is compressed when it reaches one of these sizes, so that this is a short step."""
+_PIECES_PER_STEP = 8
+"""How many pieces of a keyframe are compressed in one step."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -86,105 +83,16 @@ def load(file: BinaryIO, max_bytes: int = MAX_FILE_BYTES) -> Steps[LoadedFile]:
     :raises NotAnIncident: it is not an incident file, needs more than ``max_bytes``, or has no readable window.
     :raises OSError: the file cannot be read.
     """
-    content = _Content(IncidentReader(file, max_bytes), max_bytes)
+    content = FileContent(IncidentReader(file, max_bytes), max_bytes)
     yield from content.read()
-    if content.header is not None and content.log.head.seq > content.log.oldest.seq:
+    has_indexed_windows = content.log.head.seq > content.log.oldest.seq
+    if content.header is not None and has_indexed_windows:
         try:
             return (yield from _restore(content, content.header))
-        except (ValueError, LookupError, TypeError, OverflowError) as why:  # Also of values that no daemon writes.
-            content.reader.report(f"the verdicts of the daemon cannot be read ({why})")
+        except (ValueError, LookupError, TypeError, OverflowError) as error:
+            # The last three come from values that no daemon writes.
+            content.reader.report(f"the verdicts of the daemon cannot be read ({error})")
     return (yield from _fold_events(content))
-
-
-class _Header(msgspec.Struct):
-    log: LogHeader | None = None
-
-
-class _Content:
-    """The chunks of a file, by their use.
-
-    :ivar header: ``None``: the file has no folds, or its header is damaged.
-    :ivar log: the windows that have an index.
-    :ivar keyframes: the pieces by position and part.
-    :ivar chunks: the chunks that all versions write; ``None`` where some are missing.
-    """
-
-    def __init__(self, reader: IncidentReader, max_bytes: int) -> None:
-        self.reader = reader
-        self.header: LogHeader | None = None
-        self.log = FileLog(bytes(EPOCH_BYTES), START)
-        self.keyframes: dict[Position, dict[str, list[bytes]]] = defaultdict(lambda: defaultdict(list))
-        self.chunks: list[PackedChunk | None] = []
-        self._max_bytes = max_bytes
-        self._bytes = 0
-        self._block: PackedBlock | None = None
-        self._facets = Facets()
-
-    def use_memory(self, size_bytes: int) -> None:
-        """:raises NotAnIncident: the file needs too much memory."""
-        self._bytes += size_bytes
-        if self._bytes > self._max_bytes:
-            raise too_large(self._max_bytes)
-
-    def items(self, chunk: PackedChunk, kind: type[T]) -> list[T]:
-        """Return the items of a chunk; none if they are invalid."""
-        try:
-            return chunk.items(kind)
-        except ValueError as why:
-            self.reader.report(DamagedPart(chunk.offset, str(why), chunk.head))
-            return []
-
-    def read(self) -> Steps[None]:
-        number = -1
-        for chunk in self.reader.chunks():
-            self.use_memory(len(chunk.body) + _CHUNK_BYTES)
-            if chunk.head.number != number + 1:
-                self._block = None
-                self.chunks.append(None)
-            number = chunk.head.number
-            try:
-                self._add_chunk(chunk)
-            except NotAnIncident:
-                raise
-            except ValueError as why:
-                self.reader.report(DamagedPart(chunk.offset, str(why), chunk.head))
-            yield
-
-    def _add_chunk(self, chunk: PackedChunk) -> None:
-        match chunk.head.kind:
-            case "header" if self.header is None:
-                if header := next((each.log for each in self.items(chunk, _Header)), None):
-                    self.header, self.log = header, FileLog(header.epoch, header.before)
-            case "keyframe":
-                for each in self.items(chunk, Piece):
-                    self.use_memory(_piece_bytes(each) + _CHUNK_BYTES)
-                    self.keyframes[each.position][each.part].append(each.piece)
-            case "index":
-                self._block = None
-                for index in self.items(chunk, Index)[:1]:
-                    self._block = PackedBlock(index, chunk, self._facets)
-            case "coverage" | "state" | "windows" | "end":
-                self.chunks.append(chunk)
-                if self._block is not None and chunk.head.kind == "windows":
-                    self._block.chunks.append(chunk)
-        if self._block is not None and self._block.is_complete:
-            block, self._block = self._block, None
-            head = block.make_head(self.log.latest_ms)
-            self.log.add_block(head, partial(block.unpack, head))
-            self.use_memory(head.memory_bytes - block.packed_bytes)
-
-
-def _piece_bytes(piece: Piece) -> int:
-    """Return the memory that a piece of a keyframe needs.
-
-    :raises ValueError: it has too many values.
-    """
-    body = piece_body(piece.piece)
-    if piece.part in FOLD_PARTS:
-        return decoded_bytes(body)
-    # The state and the timeline are decoded piece by piece, into structures that have their own limits.
-    check_value_count(body)
-    return len(piece.piece)
 
 
 def _new_folds(settings: Settings) -> Folds:
@@ -197,58 +105,92 @@ def _trim(folds: Folds, log: FileLog) -> None:
     folds.trim(log.oldest_start_ms or 0)
 
 
-def _info(log: FileLog, exact: bool, content: _Content) -> FileInfo:
+def _info(log: FileLog, content: FileContent, *, exact: bool) -> FileInfo:
     return FileInfo(from_ms=log.oldest_start_ms or 0, to_ms=log.latest_ms, exact=exact, damage=content.reader.damage)
+
+
+def _compress(keyframe: Keyframe) -> Steps[None]:
+    while keyframe.make_pieces(_PIECES_PER_STEP):
+        yield
 
 
 # Files with folds.
 
 
-def _restore(content: _Content, header: LogHeader) -> Steps[LoadedFile]:
-    """:raises ValueError: the folds cannot be read."""
-    log, folds = content.log, _new_folds(header.settings)
-    stored = next(((at, parts) for at, parts in content.keyframes.items() if FOLD_PARTS[0] in parts), None)
-    if stored is None or stored[0].seq < log.head.seq or not all(part in stored[1] for part in FOLD_PARTS):
-        raise ValueError("they are missing")
-    position, parts = stored[0], {part: stored[1][part] for part in FOLD_PARTS}
-    for restore, part in zip(
-        (folds.coverage.restore, folds.insight.restore, folds.incidents.restore), FOLD_PARTS, strict=True
-    ):
-        restore(parts[part])
-        yield
-    for at, of_keyframe in content.keyframes.items():
-        if _is_complete(of_keyframe[STATE]) and log.oldest.seq <= at.seq <= log.head.seq:
-            keyframe = Keyframe(at, of_keyframe.pop(STATE))
-            while keyframe.make_pieces(8):
-                yield
-            log.add_keyframe(keyframe)
+def _restore(content: FileContent, header: LogHeader) -> Steps[LoadedFile]:
+    """Load a file with the folds that it contains.
+
+    :raises ValueError: they cannot be read.
+    """
+    log = content.log
+    folds = _new_folds(header.settings)
+    stored_folds = _find_stored_folds(content)
+    position, parts = stored_folds
+    folds.coverage.restore(parts["coverage"])
+    yield
+    folds.insight.restore(parts["insight"])
+    yield
+    folds.incidents.restore(parts["incidents"])
+    yield
+    yield from _add_state_keyframes(content)
     yield from _compute_state(log, log.head, folds.projection)
     yield from _restore_timeline(log, content.keyframes[log.head], folds)
     _trim(folds, log)
+
+    # The folds were saved when the file was written, which can be long after its last window.
     if position.seq > log.head.seq:
         folds.coverage.newest_ms = log.latest_ms
         folds.cluster.rewind(log.head, log.latest_ms)
         folds.insight.rewind(log.head, log.latest_ms)
         folds.incidents.rewind(log.latest_ms)
-    return LoadedFile(log, folds, header.settings, _info(log, header.exact, content), (position, parts))
+    return LoadedFile(log, folds, header.settings, _info(log, content, exact=header.exact), stored_folds)
+
+
+def _find_stored_folds(content: FileContent) -> StoredFolds:
+    """Return the keyframe with the ``FOLD_PARTS``.
+
+    :raises ValueError: it is missing, lacks a part, or is older than the last window.
+    """
+    for position, parts in content.keyframes.items():
+        if FOLD_PARTS[0] not in parts:
+            continue
+        has_all_parts = all(part in parts for part in FOLD_PARTS)
+        if has_all_parts and position.seq >= content.log.head.seq:
+            return position, {part: parts[part] for part in FOLD_PARTS}
+        break
+    raise ValueError("they are missing")
+
+
+def _add_state_keyframes(content: FileContent) -> Steps[None]:
+    """Give the log the undamaged keyframes of the state, from which it computes the state of any time."""
+    log = content.log
+    for position, parts in content.keyframes.items():
+        if _is_complete(parts[STATE]) and log.oldest.seq <= position.seq <= log.head.seq:
+            keyframe = Keyframe(position, parts.pop(STATE))
+            yield from _compress(keyframe)
+            log.add_keyframe(keyframe)
 
 
 def _is_complete(pieces: list[bytes]) -> bool:
     """Return whether no piece of a part is missing."""
     try:
-        deque(KeyframeCodec[object](pieces[0][0], list[msgspec.Raw]).decode_pieces(pieces), 0)
+        # A piece starts with the version of its format. Any version will do, since the values are not decoded.
+        version = pieces[0][0]
+        for _ in KeyframeCodec[object](version, list[msgspec.Raw]).decode_pieces(pieces):
+            pass
     except (ValueError, IndexError):
         return False
     return True
 
 
 def _compute_state(log: FileLog, position: Position, projection: Projection) -> Steps[None]:
-    """Make a new projection the state at ``position``."""
+    """Fill a new projection with the state at ``position``."""
     keyframe = log.keyframe_before(position)
     if keyframe.position.seq:
         yield from restore_projection(projection, keyframe.pieces())
     for window in log.windows(projection.position, position):
-        if window.seq > projection.position.seq + 1:
+        follows_gap = window.seq > projection.position.seq + 1
+        if follows_gap:
             projection.skip_unreadable(Position(window.seq - 1, 0, projection.position.end_ms))
         projection.fold(window)
         yield
@@ -264,9 +206,9 @@ def _restore_timeline(log: FileLog, parts: dict[str, list[bytes]], folds: Folds)
             folds.timeline.restore_history(part, parts[part])
             yield
         return
-    first = folds.new_projection()
-    yield from _compute_state(log, log.oldest, first)
-    begin_timeline(folds.timeline, first.view(), log.oldest_start_ms or 0)
+    initial_state = folds.new_projection()
+    yield from _compute_state(log, log.oldest, initial_state)
+    begin_timeline(folds.timeline, initial_state.view(), log.oldest_start_ms or 0)
     for window in log.windows(log.oldest, log.head):
         folds.timeline.fold(window)
         yield
@@ -275,83 +217,141 @@ def _restore_timeline(log: FileLog, parts: dict[str, list[bytes]], folds: Folds)
 # Files without folds.
 
 
-def _fold_events(content: _Content) -> Steps[LoadedFile]:
+def _fold_events(content: FileContent) -> Steps[LoadedFile]:
+    """Load a file by folding its events, as a daemon would if it received them.
+
+    :raises NotAnIncident: it has no undamaged window, or needs too much memory.
+    """
     settings = Settings() if content.header is None else content.header.settings
-    folds, drafts = _new_folds(settings), _inferred_windows(content)
-    restated = next(drafts, None)
-    if restated is None:
-        raise NotAnIncident("; ".join(["the file has no undamaged window", *content.reader.damage[:3]]))
-    window = Window(1, restated.opened_ms, "", restated, 0)
-    folds.fold(window, None)
-    epoch = hashlib.sha256(b"".join(each.body for each in content.chunks[:3] if each)).digest()[:EPOCH_BYTES]
-    log, block, table, unpacker = FileLog(epoch, window.position), list[Window](), FacetTable(), UnpackedCache()
-    position = before = window.position
-    state_events = -STATE_EVERY_EVENTS
+    folds = _new_folds(settings)
+    drafts = _inferred_windows(content)
+    state_draft = next(drafts, None)
+    if state_draft is None:
+        reasons = ["the file has no undamaged window", *content.reader.damage[:3]]
+        raise NotAnIncident("; ".join(reasons))
 
-    def seal() -> None:
-        if block:
-            sealed = Block(before, block, table, log.latest_ms)
-            content.use_memory(sealed.memory_bytes)
-            log.add_block(sealed, partial(_sealed_windows, sealed, unpacker))
-            block.clear()
-
+    # The folds receive the state at the start as a window, but the log starts after it.
+    state_window = Window(seq=1, start_ms=state_draft.opened_ms, origin="", draft=state_draft, events_before=0)
+    folds.fold(state_window, None)
+    log = FileLog(_derive_epoch(content), state_window.position)
+    builder = _LogBuilder(log, state_window.position, content)
     for draft in drafts:
-        if position.total_events - state_events >= STATE_EVERY_EVENTS:
-            state_events, keyframe = position.total_events, Keyframe(position, encode_view(folds.projection.view()))
-            while keyframe.make_pieces(8):
-                yield
-            content.use_memory(keyframe.memory_bytes)
-            log.add_keyframe(keyframe)
-        if (
-            draft is None
-            or len(block) >= _BLOCK_WINDOWS
-            or position.total_events - before.total_events >= _BLOCK_EVENTS
-        ):
-            seal()
-            position = before = (
-                position if draft else Position(position.seq + 1, position.total_events, position.end_ms)
-            )
-        if draft is not None:
-            block.append(Window(position.seq + 1, draft.opened_ms, "", draft, position.total_events))
-            position = block[-1].position
-            folds.fold(block[-1], None)
+        if builder.needs_keyframe:
+            yield from builder.add_keyframe(folds.projection)
+        if draft is None:
+            builder.add_gap()
+        else:
+            folds.fold(builder.add_window(draft), None)
         yield
-    seal()
+    builder.seal_block()
     _trim(folds, log)
-    return LoadedFile(log, folds, settings, _info(log, False, content), None)
+    return LoadedFile(log, folds, settings, _info(log, content, exact=False), stored_folds=None)
 
 
-def _sealed_windows(block: Block, unpacker: UnpackedCache) -> Callable[[int], Window]:
-    return lambda index: SealedWindow(block, index, block.all, unpacker)
+def _derive_epoch(content: FileContent) -> bytes:
+    """Return an epoch that is the same whenever this file is loaded, so that positions stay valid."""
+    first_chunks = b"".join(chunk.body for chunk in content.chunks[:3] if chunk is not None)
+    return hashlib.sha256(first_chunks).digest()[:EPOCH_BYTES]
 
 
-def _inferred_windows(content: _Content) -> Iterator[WindowDraft | None]:
+class _LogBuilder:
+    """Fills a ``FileLog`` with windows, which it compresses in blocks, and with keyframes of the state."""
+
+    def __init__(self, log: FileLog, start: Position, content: FileContent) -> None:
+        """:param content: counts the memory."""
+        self._log = log
+        self._content = content
+        self._position = start
+        self._block_start = start
+        self._block_windows: list[Window] = []
+        self._keyframe_position: Position | None = None
+        self._facet_table = FacetTable()
+        self._unpacked = UnpackedCache()
+
+    @property
+    def needs_keyframe(self) -> bool:
+        """Whether the log has no keyframe yet, or many events have followed the last one."""
+        if self._keyframe_position is None:
+            return True
+        return self._position.total_events - self._keyframe_position.total_events >= STATE_EVERY_EVENTS
+
+    def add_keyframe(self, projection: Projection) -> Steps[None]:
+        """Add the state after the last window."""
+        self._keyframe_position = self._position
+        keyframe = Keyframe(self._position, encode_view(projection.view()))
+        yield from _compress(keyframe)
+        self._content.use_memory(keyframe.memory_bytes)
+        self._log.add_keyframe(keyframe)
+
+    def add_window(self, draft: WindowDraft) -> Window:
+        """Add the next window, and return it."""
+        position = self._position
+        block_events = position.total_events - self._block_start.total_events
+        if len(self._block_windows) >= _BLOCK_WINDOWS or block_events >= _BLOCK_EVENTS:
+            self.seal_block()
+        window = Window(
+            seq=position.seq + 1, start_ms=draft.opened_ms, origin="", draft=draft, events_before=position.total_events
+        )
+        self._block_windows.append(window)
+        self._position = window.position
+        return window
+
+    def add_gap(self) -> None:
+        """Leave out one seq, which tells the readers of the log that windows are missing."""
+        self.seal_block()
+        self._position = Position(self._position.seq + 1, self._position.total_events, self._position.end_ms)
+        self._block_start = self._position
+
+    def seal_block(self) -> None:
+        """Compress the windows since the last block, if there are any, and add them to the log."""
+        if self._block_windows:
+            block = Block(self._block_start, self._block_windows, self._facet_table, self._log.latest_ms)
+            self._content.use_memory(block.memory_bytes)
+            self._log.add_block(block, partial(_sealed_windows, block, self._unpacked))
+            self._block_windows.clear()
+        self._block_start = self._position
+
+
+def _sealed_windows(block: Block, unpacked: UnpackedCache) -> Callable[[int], Window]:
+    """Return a function that returns a window of ``block`` by its index."""
+    return lambda index: SealedWindow(block, index, block.all, unpacked)
+
+
+def _inferred_windows(content: FileContent) -> Iterator[WindowDraft | None]:
     """Yield a window with the state, and then the windows of the file; ``None`` where some are missing."""
-    inferred, state = InferredWindows(FileCoverage()), list[FileEvent]()
-    has_begun = follows_gap = False
+    inferred = InferredWindows(FileCoverage())
+    state: list[FileEvent] = []
+    has_started = False
+    follows_gap = False
     for chunk in content.chunks:
         if chunk is None:
-            follows_gap = has_begun
-            continue
-        kind = chunk.head.kind
-        if kind == "coverage" and not has_begun:
-            inferred = InferredWindows(next(iter(content.items(chunk, FileCoverage)), FileCoverage()))
-        elif kind == "state" and len(state) < Projection.MAX_KEYS:
-            if events := content.items(chunk, FileEvent):
+            follows_gap = has_started
+        elif chunk.head.kind == "coverage" and not has_started:
+            coverages = content.items(chunk, FileCoverage)
+            coverage = coverages[0] if coverages else FileCoverage()
+            inferred = InferredWindows(coverage)
+        elif chunk.head.kind == "state" and len(state) < Projection.MAX_KEYS:
+            events = content.items(chunk, FileEvent)
+            if events:
                 content.use_memory(decoded_bytes(chunk.unpacked_body()))
                 state += events
-        elif kind == "end" and has_begun and not follows_gap:
+        elif chunk.head.kind == "end" and has_started and not follows_gap:
             yield from inferred.end()
-        elif kind == "windows":
-            for window in content.items(chunk, FileWindow) or [FileWindow()]:
+        elif chunk.head.kind == "windows":
+            windows = content.items(chunk, FileWindow)
+            # An invalid chunk is a gap, and so is a window without a time.
+            if not windows:
+                follows_gap = has_started
+            for window in windows:
                 if not window.window_end:
-                    follows_gap = has_begun
+                    follows_gap = has_started
                     continue
-                if not has_begun:
+                if not has_started:
                     yield inferred.begin(window.window_start, state)
                 elif follows_gap:
                     yield None
                 yield from inferred.add(window, follows_gap=follows_gap)
-                has_begun, follows_gap = True, False
+                has_started = True
+                follows_gap = False
     if inferred.skipped:
         content.reader.report(f"events that are invalid, or of a newer version, were skipped: {inferred.skipped:,}")

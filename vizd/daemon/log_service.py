@@ -1,9 +1,13 @@
-"""The log as a service: creates it, continues what an earlier daemon has stored, and closes it."""
+"""The log as a service: creates it, continues what an earlier daemon has stored, and closes it.
+
+A log comes with its folds, the objects that compute the state, the verdicts and all other results from its windows.
+After a restart they are restored from the newest keyframe, and then process the windows after it again.
+"""
 
 import secrets
 import time
 from collections.abc import Callable, Iterator
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
 from twisted.application.service import Service
 from twisted.internet.defer import Deferred, ensureDeferred
@@ -16,7 +20,19 @@ from vizd.folds import PART_RETENTION_MS, Folds
 from vizd.ingest.registry import KnownPublisher, Registry
 from vizd.state.stored_publishers import StoredPublisher
 
-__all__ = ["LogService", "disconnect_mark", "stored_publishers", "open_log"]
+if TYPE_CHECKING:
+    from vizd.eventlog.disk.log import DiskLog
+
+__all__ = ["LogService", "create_folds", "disconnect_mark", "open_log", "stored_publishers"]
+
+
+def create_folds(config: Config) -> Folds:
+    """Return folds that have seen no window yet."""
+    return Folds(
+        max_age_ms=config.buffer_minutes * 60_000,
+        thresholds=config.thresholds,
+        incident_end_ms=config.incident_end_s * 1_000,
+    )
 
 
 def open_log(
@@ -31,7 +47,8 @@ def open_log(
     :raises UnusableDirectory: the directory can't be used.
     """
     origin = secrets.token_hex(4)
-    max_age_ms, max_bytes = config.buffer_minutes * 60_000, config.buffer_mb << 20
+    max_age_ms = config.buffer_minutes * 60_000
+    max_bytes = config.buffer_mb << 20
     if config.data_dir is None:
         return MemoryLog(
             origin=origin,
@@ -40,42 +57,67 @@ def open_log(
             epoch=secrets.token_bytes(EPOCH_BYTES),
             keyframe=folds.state_pieces,
         )
-    from vizd.eventlog.disk.log import DiskLog  # With SQLite, it takes memory that other daemons do not need.
+    # With SQLite, this module takes memory that other daemons do not need.
+    from vizd.eventlog.disk.log import DiskLog
 
     log = DiskLog(
-        config.data_dir, origin, max_age_ms, max_bytes, reactor, folds.keyframe_parts, PART_RETENTION_MS, monotonic
+        directory=config.data_dir,
+        origin=origin,
+        max_age_ms=max_age_ms,
+        max_bytes=max_bytes,
+        reactor=reactor,
+        parts=folds.keyframe_parts,
+        part_retention_ms=PART_RETENTION_MS,
+        monotonic=monotonic,
     )
-    with log.open_restored_history() as recalled:
-        if recalled.position.seq:
-            folds.restore(recalled.position, recalled.newest_pieces, recalled.pieces_by_keyframe)
-        # When these windows were appended, the log still had older ones than now. If the folds were trimmed earlier
-        # than they were then, a finding could close and open again as a new one.
-        trimmed_ms = (log.oldest.end_ms or 0) + max_age_ms
-        for window in recalled.windows():
-            folds.fold(window, log.oldest_start_ms if window.end_ms > trimmed_ms else None)
-    if log.oldest_start_ms is not None:
-        folds.trim(log.oldest_start_ms)
-    for known in stored_publishers(folds):
-        registry.add_stored_publisher(known)
+    _restore_folds(folds, log, max_age_ms)
+    for publisher in stored_publishers(folds):
+        registry.add_stored_publisher(publisher)
     return log
 
 
+def _restore_folds(folds: Folds, log: "DiskLog", max_age_ms: int) -> None:
+    with log.open_restored_history() as history:
+        if history.position.seq:
+            folds.restore(history.position, history.newest_pieces, history.pieces_by_keyframe)
+        # When these windows were appended, the log still had older ones than now. If the folds were trimmed earlier
+        # than they were then, a finding could close and open again as a new one.
+        trimmed_ms = (log.oldest.end_ms or 0) + max_age_ms
+        for window in history.windows():
+            oldest_ms = log.oldest_start_ms if window.end_ms > trimmed_ms else None
+            folds.fold(window, oldest_ms)
+    if log.oldest_start_ms is not None:
+        folds.trim(log.oldest_start_ms)
+
+
 def stored_publishers(folds: Folds, node: int | None = None) -> Iterator[KnownPublisher]:
-    """Yield what the log contains about all publishers, or about those of one node, in the order in which they
-    connected.
+    """Yield what the log contains about each publisher, in the order in which they connected.
+
+    :param node: only the publishers of this node.
     """
-    for publisher, place in folds.positions:
+    for publisher, stored in folds.positions:
         if node is None or publisher.node == node:
-            through = place.stored_through
             yield KnownPublisher(
-                publisher, through, through, place.accounted_through, place.given_up, fenced=place.fenced
+                publisher=publisher,
+                stored_through=stored.stored_through,
+                received_through=stored.stored_through,
+                accounted_through=stored.accounted_through,
+                given_up=stored.given_up,
+                fenced=stored.fenced,
             )
 
 
 def disconnect_mark(publisher: PublisherId, stored: StoredPublisher) -> PublisherMark:
-    """Return a mark that a publisher has disconnected, for a daemon that did not have its stream."""
-    through = stored.stored_through
-    return PublisherMark(publisher, through + 1, through, connected=False, given_up=stored.given_up, end=INTERRUPTED)
+    """Return the record for the log that a publisher has disconnected, for a daemon that did not have its stream."""
+    # Its range of seqs is empty, because it comes without events.
+    return PublisherMark(
+        publisher,
+        first_seq=stored.stored_through + 1,
+        last_seq=stored.stored_through,
+        connected=False,
+        given_up=stored.given_up,
+        end=INTERRUPTED,
+    )
 
 
 class LogService(Service):
@@ -97,10 +139,11 @@ class LogService(Service):
         super().startService()
         if self._is_shared:
             return
-        marks = [disconnect_mark(publisher, place) for publisher, place in self.folds.positions if place.connected]
+        marks = [disconnect_mark(publisher, stored) for publisher, stored in self.folds.positions if stored.connected]
         self.log.start()
         if marks:
-            self.log.append(WindowDraft(self.log.head.end_ms or 0, 0, [], [], marks))
+            end_ms = self.log.head.end_ms or 0
+            self.log.append(WindowDraft(opened_ms=end_ms, length_ms=0, facets=[], fragments=[], marks=marks))
 
     def stopService(self) -> Deferred[None]:
         """Close the log."""

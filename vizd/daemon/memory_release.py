@@ -28,7 +28,8 @@ LAST_TRIMMED_BYTES = 1 << 20
 def free_memory_trimmer() -> Callable[[int], object] | None:
     """Return ``malloc_trim`` of the C library; ``None`` if it has none. musl returns memory by itself."""
     try:
-        import ctypes  # Here, because without executable memory this import fails on some systems.
+        # Without executable memory, this import fails on some systems.
+        import ctypes
 
         return getattr(ctypes.CDLL(None), "malloc_trim", None)
     except (ImportError, MemoryError, OSError, TypeError):
@@ -43,7 +44,7 @@ class MemoryRelease(Service):
     def __init__(self, log: ILog, reactor: Any, trim: Callable[[int], object] | None) -> None:
         """
         :param reactor: provides IReactorTime.
-        :param trim: see ``free_memory_trimmer``.
+        :param trim: ``malloc_trim``, or ``None`` if the C library has none.
         """
         self._event_log = log
         self._reactor = reactor
@@ -53,23 +54,25 @@ class MemoryRelease(Service):
         log.listen(self._on_append)
 
     def _on_append(self, _: Window) -> None:
-        self._release_free_memory()
+        self._release_free_memory(TRIMMED_BYTES)
         if self._scheduled is None and self.running and self._event_log.has_unsealed_block:
             self._scheduled = self._reactor.callLater(SEAL_INTERVAL_S, self._seal)
 
     def _seal(self) -> None:
         self._scheduled = None
         self._event_log.seal_block()
-        is_last = not self._event_log.has_unsealed_block
-        self._release_free_memory(LAST_TRIMMED_BYTES if is_last else TRIMMED_BYTES)
-        if not is_last:
+        if self._event_log.has_unsealed_block:
+            self._release_free_memory(TRIMMED_BYTES)
             self._scheduled = self._reactor.callLater(SEAL_INTERVAL_S, self._seal)
+        else:
+            self._release_free_memory(LAST_TRIMMED_BYTES)
 
-    def _release_free_memory(self, at_least_bytes: int = TRIMMED_BYTES) -> None:
-        """Return free memory to the system if the uncompressed windows need so much less than before."""
+    def _release_free_memory(self, at_least_bytes: int) -> None:
+        """Return free memory to the system if the uncompressed windows have shrunk by ``at_least_bytes``."""
         size_bytes = self._event_log.uncompressed_bytes
         self._highest_bytes = max(self._highest_bytes, size_bytes)
-        if self._trim is not None and size_bytes <= self._highest_bytes - at_least_bytes:
+        freed_bytes = self._highest_bytes - size_bytes
+        if self._trim is not None and freed_bytes >= at_least_bytes:
             self._highest_bytes = size_bytes
             self._trim(0)
 

@@ -1,4 +1,9 @@
-"""Moves nodes between daemons that share a log."""
+"""Moves nodes between daemons that share a log in Redis.
+
+Only one daemon at a time may store the events of a node. When a node connects, its daemon claims it, and learns from
+the log which of its events are stored already. When a daemon dies, another one adopts its nodes, and records in the log
+that they have disconnected.
+"""
 
 from collections.abc import Callable, Iterable
 from typing import Any
@@ -24,10 +29,11 @@ _logger = Logger("vizd.moves")
 CLAIM_TIMEOUT_S = 5.0
 """Time for Redis to confirm the claim of a node, and for this daemon to read the log up to it."""
 ADOPTION_INTERVAL_S = 1.0
+"""How often a daemon looks for nodes whose daemon has died."""
 
 
 class NodeHandover:
-    """Claims nodes for this daemon, see ``INodeOwnership``."""
+    """Claims nodes for this daemon. It is the ``INodeOwnership`` of the gRPC port."""
 
     def __init__(self, log: RedisLog, folds: Folds, tick: Callable[[], None], reactor: Any) -> None:
         """
@@ -40,35 +46,40 @@ class NodeHandover:
         self._reactor = reactor
 
     def owns_node(self, node: int) -> bool:
+        """Return whether this daemon has a claim on ``node``."""
         return node in self._log.nodes.claims
 
     def connected_publishers(self) -> list[PublisherId]:
-        return [each for each, place in self._folds.positions if place.connected and not place.fenced]
+        """Return the publishers that are connected to any daemon, according to the log."""
+        return [publisher for publisher, stored in self._folds.positions if stored.connected and not stored.fenced]
 
     def claim_node(self, publisher: PublisherId) -> Deferred[Iterable[KnownPublisher]]:
-        coming = ensureDeferred(self._claim(publisher))
-        coming.addTimeout(CLAIM_TIMEOUT_S, self._reactor)
-        return coming.addErrback(self._raise_timeout)
+        """Claim the node of ``publisher``, and return what the log contains about the publishers of this node.
+
+        Fails with a ``StreamError`` if another node has its number, or if Redis does not answer in time.
+        """
+        claimed = ensureDeferred(self._claim(publisher))
+        claimed.addTimeout(CLAIM_TIMEOUT_S, self._reactor)
+        return claimed.addErrback(self._raise_timeout)
 
     async def _claim(self, publisher: PublisherId) -> Iterable[KnownPublisher]:
         for other in self.connected_publishers():
             if other.node == publisher.node:
                 check_number_is_free(publisher, other)
         if self._log.nodes.claims.was_claimed(publisher.node):
-            self._tick()  # Events that were received under the old claim must not be stored under the new one.
+            # Events that were received under the old claim must not be stored under the new one.
+            self._tick()
         try:
             await self._log.nodes.claim(publisher.node)
         except RedisError:
+            # Without Redis, the daemon still accepts the node, and shows its events to its own clients.
             self._log.nodes.claims.add_guest(publisher.node)
         return list(stored_publishers(self._folds, publisher.node))
 
     @staticmethod
     def _raise_timeout(failure: Any) -> Any:
         failure.trap(DeferredTimeout, CancelledError)
-        raise StreamError(
-            "UNAVAILABLE",
-            f"received no answer about this node from Redis within {CLAIM_TIMEOUT_S:g} s",
-        )
+        raise StreamError("UNAVAILABLE", f"received no answer about this node from Redis within {CLAIM_TIMEOUT_S:g} s")
 
 
 class NodeAdoption(Service):
@@ -100,18 +111,22 @@ class NodeAdoption(Service):
     async def _adopt_nodes(self) -> None:
         try:
             if not self._has_read_owners:
-                connected = [publisher for publisher, place in self._folds.positions if place.connected]
+                connected = [publisher for publisher, stored in self._folds.positions if stored.connected]
                 await self._shared_log.nodes.read_owners(connected)
                 self._has_read_owners = True
             adopted = set(await self._shared_log.adopt_orphans())
         except RedisError:
-            return  # The log reports this itself.
+            # The log reports this itself.
+            return
         except Exception:
             _logger.failure("could not look for nodes of daemons that have died")
             return
         marks = [
-            disconnect_mark(each, place) for each, place in self._folds.positions if each in adopted and place.connected
+            disconnect_mark(publisher, stored)
+            for publisher, stored in self._folds.positions
+            if publisher in adopted and stored.connected
         ]
         if marks and self.running:
             _logger.info("marked the nodes of a daemon that has died as disconnected: {count}", count=len(marks))
-            self._shared_log.append(WindowDraft(self._wall_ms(), 0, [], [], marks))
+            draft = WindowDraft(opened_ms=self._wall_ms(), length_ms=0, facets=[], fragments=[], marks=marks)
+            self._shared_log.append(draft)

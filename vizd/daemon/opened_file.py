@@ -3,6 +3,7 @@
 Its clock stands still at the end of the file.
 """
 
+import dataclasses
 import importlib
 import sys
 import time
@@ -25,7 +26,7 @@ from twisted.web.server import Request
 
 from vizd import __version__
 from vizd.daemon.loaded_file import LoadedFile, load
-from vizd.daemon.sessions import create_sessions
+from vizd.daemon.sessions import create_parts, create_sessions
 from vizd.incident_file.chunks import MAX_FILE_BYTES
 from vizd.ingest.inbox import Inbox
 from vizd.ingest.registry import Registry
@@ -33,7 +34,6 @@ from vizd.monitoring.health import DaemonStatus
 from vizd.monitoring.metrics import DaemonCollector, Exposition
 from vizd.monitoring.tally import Tally
 from vizd.web.admission import Admission
-from vizd.web.parts import DaemonParts
 from vizd.web.routes import create_root
 from vizd.web.service import HttpService
 from vizd.web.site import make_site
@@ -44,6 +44,7 @@ __all__ = ["OpenedFile", "open_file", "run_server"]
 MAX_CLIENTS = 100
 """WebSocket clients of one file: the people who look at one incident."""
 _SLICE_S = 0.002
+"""How long a running daemon loads a file without a break, so that its live clients notice nothing."""
 _LOOPBACK = "127.0.0.1"
 
 
@@ -54,7 +55,11 @@ async def open_file(
     wait: Callable[[], Awaitable[object]],
     max_bytes: int = MAX_FILE_BYTES,
 ) -> "OpenedFile":
-    """Load a file in slices of a few milliseconds, and await ``wait`` between them. For the errors see ``load``."""
+    """Load a file in slices of a few milliseconds, and await ``wait`` between them.
+
+    :raises NotAnIncident: it is not an incident file, needs more than ``max_bytes``, or has no readable window.
+    :raises OSError: the file cannot be read.
+    """
     steps = load(file, max_bytes)
     try:
         while True:
@@ -73,7 +78,8 @@ def run_server(loaded: LoadedFile, port: int, announce: Callable[[str], None]) -
     :param announce: is called with the URL when requests are answered.
     :raises OSError: the port cannot be opened.
     """
-    reactor: Any = importlib.import_module("twisted.internet.reactor")  # The import installs it.
+    # Importing the reactor installs it, so this must not happen when the module is imported.
+    reactor: Any = importlib.import_module("twisted.internet.reactor")
     errors = FilteringLogObserver(textFileLogObserver(sys.stderr), [LogLevelFilterPredicate(LogLevel.warn)])
     globalLogBeginner.beginLoggingTo([errors], redirectStandardIO=False)
     opened = OpenedFile(loaded, Admission([_LOOPBACK]), reactor)
@@ -95,35 +101,49 @@ class OpenedFile(MultiService):
     def __init__(self, loaded: LoadedFile, admission: Admission, reactor: Any) -> None:
         super().__init__()
         self.loaded = loaded
-        log, folds, info = loaded.log, loaded.folds, loaded.info
         sessions = create_sessions(
-            log, folds, reactor, time.monotonic, lambda: info.to_ms, loaded.settings.coalesce_ms, MAX_CLIENTS, file=info
+            log=loaded.log,
+            folds=loaded.folds,
+            reactor=reactor,
+            monotonic=time.monotonic,
+            wall_ms=lambda: loaded.info.to_ms,
+            coalesce_ms=loaded.settings.coalesce_ms,
+            max_clients=MAX_CLIENTS,
+            file=loaded.info,
         )
-        # A file has no tick and no gRPC port.
+        # A file has no tick, no gRPC port and no options. This object has what ``/api/stats`` reads of them.
         absent = cast(Any, SimpleNamespace(late_s=0.0, failures=0, hosts=(), port=0))
         status = DaemonStatus(
-            log, sessions.clients, absent, absent, Inbox(), Registry(), admission, folds.insight,
-            time.monotonic, time.monotonic(), sessions.updates.present,
-        )  # fmt: skip
-        collector = _ClusterCollector(absent, status, folds, Tally())
-        self.parts = DaemonParts(
-            admission=admission, log=log, read_scheduler=sessions.read_scheduler, read_slots=sessions.read_slots,
-            past_states=sessions.past_states, position_text=sessions.frames.position_text, wall_ms=sessions.wall_ms,
-            coverage=folds.coverage, timeline=folds.timeline, statuses=folds.cluster.statuses, insight=folds.insight,
-            incidents=folds.incidents, health=lambda: (200, {"status": "ok", "version": __version__}),
-            ready=lambda: (200, {"status": "ready"}), stats=status.stats, metrics=Exposition(collector).response,
-            sessions=sessions, settings=loaded.settings, file=info, stored_folds=loaded.stored_folds,
-            present=sessions.updates.present, availability=folds.availability,
-        )  # fmt: skip
+            log=loaded.log,
+            clients=sessions.clients,
+            coalescer=absent,
+            ingest=absent,
+            inbox=Inbox(),
+            registry=Registry(),
+            admission=admission,
+            insight=loaded.folds.insight,
+            monotonic=time.monotonic,
+            started_s=time.monotonic(),
+            present=sessions.updates.present,
+        )
+        collector = _ClusterCollector(config=absent, status=status, folds=loaded.folds, tally=Tally())
+        self.parts = dataclasses.replace(
+            create_parts(sessions, loaded.folds, status, Exposition(collector), loaded.settings),
+            health=lambda: (200, {"status": "ok", "version": __version__}),
+            ready=lambda: (200, {"status": "ready"}),
+            stored_folds=loaded.stored_folds,
+        )
         self.root = create_root(self.parts)
         sessions.clients.setServiceParent(self)
-        BudgetWaker(log, sessions.conflated_streams, sessions.clients.schedule_wake, reactor).setServiceParent(self)
+        budget_waker = BudgetWaker(loaded.log, sessions.conflated_streams, sessions.clients.schedule_wake, reactor)
+        budget_waker.setServiceParent(self)
 
     def serve(self, request: Request, path: bytes) -> None:
         """Answer a request to another root with the endpoint at ``path``, such as ``/api/incidents``."""
         request.path = path
         endpoint = self.root.getChildWithDefault(b"", request)
-        if isinstance(endpoint, EncodingResourceWrapper):  # Twisted does this only for the resource that it has found.
+        # Twisted sets up compression only for the resource that it has found itself.
+        if isinstance(endpoint, EncodingResourceWrapper):
             request._encoder = endpoint.getEncoder(request)
         request.render(endpoint)
 

@@ -1,24 +1,30 @@
-"""Creates what the WebSocket clients and the HTTP requests of one log share."""
+"""Creates what the WebSocket clients and the HTTP requests of one log share.
+
+A daemon and an opened incident file are served by the same code, so both use these functions.
+"""
 
 import math
 from collections.abc import Callable
 from typing import Any
 
 from vizd.eventlog.interfaces import ILog
-from vizd.folds import Folds
+from vizd.folds import Folds, Settings
 from vizd.messages.websocket import FileInfo
+from vizd.monitoring.health import DaemonStatus
+from vizd.monitoring.metrics import Exposition
 from vizd.stream.budget.conflated_stream import ConflatedStreams
 from vizd.stream.budget.source import ConflationSource
 from vizd.stream.frames import FrameCache
 from vizd.stream.history import ReadSlots
 from vizd.stream.present import Present
 from vizd.stream.updates import ClusterUpdates
+from vizd.web.parts import DaemonParts
 from vizd.web.past_states import PastStates
 from vizd.web.scheduling import ReadScheduler
 from vizd.web.websocket.clients import Clients
 from vizd.web.websocket.dashboard import DaemonServices
 
-__all__ = ["create_sessions"]
+__all__ = ["create_parts", "create_sessions"]
 
 
 def create_sessions(
@@ -32,14 +38,65 @@ def create_sessions(
     reactor_limit: Callable[[], float] = lambda: math.inf,
     file: FileInfo | None = None,
 ) -> DaemonServices:
-    """Return the clients, and what they share. For the parameters see ``DaemonServices`` and ``Clients``."""
+    """Return the WebSocket clients, of which there are none yet, and what they share.
+
+    :param monotonic: a monotonic clock, in seconds.
+    :param wall_ms: the wall clock, in milliseconds since the Unix epoch.
+    :param reactor_limit: returns how many clients the reactor can have at present.
+    :param file: ``None`` unless the log is that of a file.
+    """
     frames = FrameCache(log.epoch)
-    updates = ClusterUpdates(folds.insight, folds.incidents, Present(folds.silences, folds.cluster), frames)
+    present = Present(folds.silences, folds.cluster)
+    updates = ClusterUpdates(folds.insight, folds.incidents, present, frames)
     clients = Clients(log, max_clients, reactor, monotonic, updates.change_count, reactor_limit)
     read_scheduler = ReadScheduler(reactor)
     past_states = PastStates(log, folds.projection, folds.new_projection, read_scheduler)
-    streams = ConflatedStreams(ConflationSource(log, frames, past_states.current_view, folds.projection.are_newest))
+    conflation_source = ConflationSource(log, frames, past_states.current_view, folds.projection.are_newest)
     return DaemonServices(
-        log, frames, streams, ReadSlots(), read_scheduler, past_states, updates, clients,
-        reactor, monotonic, wall_ms, coalesce_ms, file,
-    )  # fmt: skip
+        log=log,
+        frames=frames,
+        conflated_streams=ConflatedStreams(conflation_source),
+        read_slots=ReadSlots(),
+        read_scheduler=read_scheduler,
+        past_states=past_states,
+        updates=updates,
+        clients=clients,
+        reactor=reactor,
+        monotonic=monotonic,
+        wall_ms=wall_ms,
+        coalesce_ms=coalesce_ms,
+        file=file,
+    )
+
+
+def create_parts(
+    sessions: DaemonServices, folds: Folds, status: DaemonStatus, metrics: Exposition, settings: Settings
+) -> DaemonParts:
+    """Return what the HTTP endpoints read.
+
+    :param settings: the options that an exported file stores.
+    """
+    return DaemonParts(
+        sessions=sessions,
+        log=sessions.log,
+        read_scheduler=sessions.read_scheduler,
+        read_slots=sessions.read_slots,
+        past_states=sessions.past_states,
+        position_text=sessions.frames.position_text,
+        present=sessions.updates.present,
+        wall_ms=sessions.wall_ms,
+        file=sessions.file,
+        coverage=folds.coverage,
+        timeline=folds.timeline,
+        statuses=folds.cluster.statuses,
+        insight=folds.insight,
+        incidents=folds.incidents,
+        availability=folds.availability,
+        admission=status.admission,
+        health=status.health,
+        ready=status.ready,
+        stats=status.stats,
+        cluster_name=status.cluster_name,
+        metrics=metrics.response,
+        settings=settings,
+    )

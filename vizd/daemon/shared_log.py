@@ -19,6 +19,7 @@ from twisted.python.failure import Failure
 
 from vizd.config.credentials import Credentials
 from vizd.config.options import Config
+from vizd.daemon.log_service import create_folds
 from vizd.daemon.systemd import LOADING_INTERVAL_S, SupervisorNotifier
 from vizd.eventlog.interfaces import EPOCH_BYTES
 from vizd.eventlog.keyframe import STATE
@@ -65,19 +66,19 @@ async def open_shared_log(
     while True:
         try:
             starting_point = await _read_starting_point(connector, config.buffer_mb << 20, reactor)
-        except RedisError:  # The log reports this itself until Redis is available.
-            alone = _create_shared_log(
-                config, connector, StartingPoint(secrets.token_bytes(EPOCH_BYTES)), reactor, monotonic
-            )
-            alone.log.start_without_redis()
-            return alone
+        except RedisError:
+            # The log reports the error itself, until Redis is available.
+            empty = StartingPoint(secrets.token_bytes(EPOCH_BYTES))
+            shared = _create_shared_log(config, connector, empty, reactor, monotonic)
+            shared.log.start_without_redis()
+            return shared
         shared = _create_shared_log(config, connector, starting_point, reactor, monotonic)
         try:
             await shared.log.catch_up()
             shared.log.start()
             await shared.log.wait_connected()
-        except LogReplaced as why:
-            _logger.warn("{why}: restarting with the current log", why=why)
+        except LogReplaced as error:
+            _logger.warn("{why}: restarting with the current log", why=error)
             await shared.log.close()
             await deferLater(reactor, RETRY_S)
         except BaseException:
@@ -87,8 +88,10 @@ async def open_shared_log(
             head = shared.log.head
             _logger.info(
                 "read the log in {where}: {windows} windows, {events} events",
-                where=str(connector.address), windows=head.seq, events=head.total_events,
-            )  # fmt: skip
+                where=str(connector.address),
+                windows=head.seq,
+                events=head.total_events,
+            )
             return shared
 
 
@@ -97,15 +100,15 @@ async def _read_starting_point(connector: Connector, max_bytes: int, reactor: An
 
     :raises RedisError: Redis can't be reached.
     """
-    logged = ""
+    logged_error = ""
     while True:
         connection = await connector.connect()
         try:
             return await find_starting_point(connection, max_bytes)
-        except ValueError as why:
-            if str(why) != logged:
-                logged = str(why)
-                _logger.error("can't read the log in Redis, trying again: {why}", why=logged)
+        except ValueError as error:
+            if str(error) != logged_error:
+                logged_error = str(error)
+                _logger.error("can't read the log in Redis, trying again: {why}", why=logged_error)
         finally:
             await connection.close()
         await deferLater(reactor, RETRY_S)
@@ -114,18 +117,27 @@ async def _read_starting_point(connector: Connector, max_bytes: int, reactor: An
 def _create_shared_log(
     config: Config, connector: Connector, starting_point: StartingPoint, reactor: Any, monotonic: Callable[[], float]
 ) -> SharedLog:
-    max_age_ms = config.buffer_minutes * 60_000
-    folds = Folds(max_age_ms, config.thresholds, config.incident_end_s * 1_000)
+    folds = create_folds(config)
     if starting_point.position.seq:
         folds.restore(starting_point.position, starting_point.pieces, lambda part: [starting_point.pieces(part)])
 
-    def parts(whole: bool) -> Iterable[tuple[str, bytes]]:
-        return folds.keyframe_parts(whole=True) if whole else ((STATE, piece) for piece in folds.state_pieces())
+    def keyframe_parts(whole: bool) -> Iterable[tuple[str, bytes]]:
+        # Only a keyframe from which other daemons may start needs more than the state.
+        if whole:
+            return folds.keyframe_parts(whole=True)
+        return ((STATE, piece) for piece in folds.state_pieces())
 
     log = RedisLog(
-        connector, starting_point, secrets.token_hex(8), max_age_ms, config.buffer_mb << 20, reactor,
-        parts, monotonic, config.coalesce_ms / 1000,
-    )  # fmt: skip
+        connector=connector,
+        starting_point=starting_point,
+        origin=secrets.token_hex(8),
+        max_age_ms=config.buffer_minutes * 60_000,
+        max_bytes=config.buffer_mb << 20,
+        reactor=reactor,
+        parts=keyframe_parts,
+        monotonic=monotonic,
+        pace_s=config.coalesce_ms / 1000,
+    )
     replaced: Deferred[str] = Deferred()
     log.on_replaced = replaced.callback
     folds.subscribe_to(log)
@@ -180,18 +192,19 @@ class SharedLogDaemon(MultiService):
             shared = await self._open_log(config)
             daemon = self._create_daemon(config, shared, self._supervisor, self._credentials)
             daemon.setServiceParent(self)
+            # The next daemon opens the same ports, even if the options were 0.
             config = replace(config, port=daemon.http_port, grpc_port=daemon.grpc_port)
-            why = await shared.replaced
-            _logger.warn("{why}: restarting with the current log", why=why)
+            reason = await shared.replaced
+            _logger.warn("{why}: restarting with the current log", why=reason)
             daemon.is_replaced = True
             await maybeDeferred(daemon.disownServiceParent)
 
     async def _open_log(self, config: Config) -> SharedLog:
-        loading = self._supervisor.report_loading(LOADING_INTERVAL_S)
+        stop_reporting = self._supervisor.report_loading(LOADING_INTERVAL_S)
         try:
             return await open_shared_log(config, self._reactor, connector=self._connector)
         finally:
-            loading()
+            stop_reporting()
 
     def _report_failure(self, failure: Failure) -> None:
         if not failure.check(CancelledError):

@@ -36,6 +36,7 @@ class SupervisorNotifier:
         """
         :param environment: such as ``os.environ``: ``NOTIFY_SOCKET``, ``WATCHDOG_USEC`` and ``WATCHDOG_PID`` are read.
         """
+        self._reactor = reactor
         self._address = _address(environment.get("NOTIFY_SOCKET", ""))
         self.watchdog_s = _watchdog_s(environment) if self._address else None
         self._is_healthy: Callable[[], bool] = lambda: True
@@ -61,10 +62,10 @@ class SupervisorNotifier:
         :returns: a function that ends the messages.
         """
         self._is_healthy = lambda: True
-        saying = LoopingCall(self._send, _loading_message(every_s))
-        saying.clock = self._watchdog_timer.clock
-        saying.start(every_s)
-        return saying.stop
+        timer = LoopingCall(self._send, _loading_message(every_s))
+        timer.clock = self._reactor
+        timer.start(every_s)
+        return timer.stop
 
     @contextmanager
     def reporting_loading(self) -> Iterator[None]:
@@ -73,26 +74,27 @@ class SupervisorNotifier:
         There is no message if the body needs less time than ``LOADING_INTERVAL_S``. After ``MAX_LOADING_MESSAGES``, the
         supervisor can end the process.
         """
-        every_s, ended = LOADING_INTERVAL_S, threading.Event()
+        if not self._address:
+            yield
+            return
+        ended = threading.Event()
 
         def report() -> None:
             for _ in range(MAX_LOADING_MESSAGES):
-                if ended.wait(every_s):
+                if ended.wait(LOADING_INTERVAL_S):
                     return
-                self._send(_loading_message(every_s))
+                self._send(_loading_message(LOADING_INTERVAL_S))
 
         thread = threading.Thread(target=report, name="loading", daemon=True)
-        if self._address:
-            thread.start()
+        thread.start()
         try:
             yield
         finally:
             ended.set()
-            if self._address:
-                thread.join()
+            thread.join()
 
     def report_stopping(self) -> None:
-        """Report that the drain begins. No further messages follow: the drain has its own timeout."""
+        """Report that the drain starts. No further messages follow: the drain has its own timeout."""
         if self._watchdog_timer.running:
             self._watchdog_timer.stop()
         self._send("STOPPING=1\nSTATUS=draining")
@@ -108,20 +110,22 @@ class SupervisorNotifier:
         try:
             with socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM | socket.SOCK_NONBLOCK | socket.SOCK_CLOEXEC) as sock:
                 sock.sendto(text.encode(), self._address)
-        except OSError as why:
-            _logger.warn(
-                "NOTIFY_SOCKET: could not send {text!r} to the supervisor: {why}", text=text, why=why.strerror or why
-            )
+        except OSError as error:
+            reason = error.strerror or error
+            _logger.warn("NOTIFY_SOCKET: could not send {text!r} to the supervisor: {why}", text=text, why=reason)
 
 
 def _loading_message(every_s: float) -> str:
     """Return a message that extends the timeout to several intervals."""
-    return f"EXTEND_TIMEOUT_USEC={int(every_s * MESSAGES_PER_WATCHDOG * 1_000_000)}\nSTATUS=reading the log"
+    timeout_us = int(every_s * MESSAGES_PER_WATCHDOG * 1_000_000)
+    return f"EXTEND_TIMEOUT_USEC={timeout_us}\nSTATUS=reading the log"
 
 
 def _address(text: str) -> str:
     """Return the address of the socket. A leading @ stands for Linux' abstract namespace. Empty: there is no socket."""
-    return "\0" + text[1:] if text.startswith("@") else text
+    if text.startswith("@"):
+        return "\0" + text[1:]
+    return text
 
 
 def _watchdog_s(environment: Mapping[str, str]) -> float | None:
@@ -129,4 +133,7 @@ def _watchdog_s(environment: Mapping[str, str]) -> float | None:
     if environment.get("WATCHDOG_PID") not in (None, "", str(os.getpid())):
         return None
     text = environment.get("WATCHDOG_USEC", "")
-    return int(text) / 1_000_000 if text.isascii() and text.isdigit() and int(text) else None
+    is_number = text.isascii() and text.isdigit()
+    if not is_number or int(text) == 0:
+        return None
+    return int(text) / 1_000_000

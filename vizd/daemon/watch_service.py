@@ -25,7 +25,7 @@ class WatchService(Service):
     ) -> None:
         """
         :param target: returns a gRPC port of this daemon without TLS, such as ``127.0.0.1:9091``.
-        :param tokens: those for publishers.
+        :param tokens: the tokens for publishers, if the gRPC port requires one.
         """
         self._addresses = addresses
         self._target = target
@@ -36,14 +36,17 @@ class WatchService(Service):
     def startService(self) -> None:
         super().startService()
         logging.getLogger("vizd.watch").setLevel(logging.INFO)
-        logging.getLogger("vizd.watch.trouble").setLevel(logging.ERROR)  # The daemon logs the findings about them.
+        # The watcher's trouble with a node becomes a finding, which the daemon logs anyway.
+        logging.getLogger("vizd.watch.trouble").setLevel(logging.ERROR)
         token = self._tokens.issue_token() if self._tokens else None
         self._watcher = Watcher(self._addresses, self._target(), token)
         self._watcher.start()
 
     def stopService(self) -> Deferred[None]:
         super().stopService()
-        watcher, self._watcher = self._watcher, None
+        watcher = self._watcher
+        # The drain stops this service early, so it is stopped twice.
         if watcher is None:
             return succeed(None)
+        self._watcher = None
         return deferToThreadPool(self._reactor, self._reactor.getThreadPool(), watcher.stop)

@@ -1,0 +1,90 @@
+"""Answers the questions about the cluster that arrive at the gRPC port: its members, and its silences.
+
+``vizctl forget``, ``vizctl silence`` and the watchers ask them. The answers come from the folds, the objects that
+compute their results from the stored windows. So they are out of date during a stall, when the log stores nothing.
+"""
+
+from collections.abc import Callable
+from dataclasses import dataclass, replace
+
+from vizd.eventlog.interfaces import Stall
+from vizd.eventlog.window import PublisherId
+from vizd.folds import Folds
+from vizd.ingest.errors import StreamError
+from vizd.ingest.members import ClusterMember
+from vizd.ingest.registry import Registry
+from vizd.state.silences import Silence
+
+__all__ = ["ClusterQueries"]
+
+
+@dataclass(frozen=True, slots=True)
+class ClusterQueries:
+    """The answers of one daemon.
+
+    :ivar registry: the open streams of nodes.
+    :ivar current_stall: returns why the log stores nothing at present, or ``None``.
+    :ivar wall_ms: the wall clock, in milliseconds since the Unix epoch.
+    """
+
+    folds: Folds
+    registry: Registry
+    current_stall: Callable[[], Stall | None]
+    wall_ms: Callable[[], int]
+
+    def list_silences(self) -> tuple[Silence, ...]:
+        """Return the silences that have not ended.
+
+        :raises StreamError: during a stall.
+        """
+        self._check_storing()
+        return self.folds.silences.current
+
+    def list_members(self) -> list[ClusterMember]:
+        """Return the members of the cluster.
+
+        :raises StreamError: during a stall.
+        """
+        self._check_storing()
+        return self._stored_members()
+
+    def describe_members(self) -> list[ClusterMember]:
+        """Return the members for watchers, also during a stall. Only for a log that no other daemon writes to.
+
+        Otherwise a watcher could publish no node during a stall, and the log would show an outage for that time.
+        """
+        if self.current_stall() is None:
+            return self._stored_members()
+        unstored_ms = max(0, self.wall_ms() - self.folds.cluster.time.now_ms)
+        members = []
+        for member in self._stored_members():
+            stream = self.registry.streams.get(member.publisher.node)
+            if stream is not None and not stream.silent:
+                members.append(ClusterMember(stream.known.publisher, member.label, is_talking=True, heard_ms_ago=0))
+            elif member.heard_ms_ago is not None:
+                heard_ms_ago = member.heard_ms_ago + unstored_ms
+                members.append(replace(member, is_talking=False, heard_ms_ago=heard_ms_ago))
+        return members
+
+    def _check_storing(self) -> None:
+        stall = self.current_stall()
+        if stall is not None:
+            raise StreamError("UNAVAILABLE", f"the log stores nothing at the moment: {stall.reason}")
+
+    def _stored_members(self) -> list[ClusterMember]:
+        cluster = self.folds.cluster
+        members = []
+        for node, status in cluster.statuses.nodes.items():
+            heard_ms_ago = None
+            if node not in cluster.members.unpublished:
+                evidence = cluster.members[node]
+                heard_ms_ago = cluster.time.now_ms - max(evidence.heard_ms, evidence.process_ms)
+            incarnation = cluster.members.incarnation(node) or 0
+            member = ClusterMember(
+                publisher=PublisherId(node, status.name or "", incarnation),
+                label=status.label,
+                is_talking=cluster.members.is_talking(node),
+                heard_ms_ago=heard_ms_ago,
+            )
+            members.append(member)
+        return members
