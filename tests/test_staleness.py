@@ -100,7 +100,7 @@ class StalenessTests(SynchronousTestCase):
         self.assertApproximates(stale.since_ms, START_MS + 3_000, 1_000)
         self.assertEqual(stale.since_ms + stale.duration_ms, self.wall_ms())
         self.assertRegex(stale.sentence, r"^The daemon has stored no new events for (19|20) s: the disk is slow\.$")
-        durations = [each.duration_ms for each in self.changes if each]
+        durations = [change.duration_ms for change in self.changes if change]
         self.assertEqual(durations, list(range(5_000, stale.duration_ms + 1, 1_000)))
         self.disk.delay_s = 0.0
         self.pass_time(13)

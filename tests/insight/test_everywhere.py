@@ -39,8 +39,12 @@ class Answers:
     """The answers of the five sources.
 
     :ivar findings: all findings, open and closed.
+    :ivar state: the answer of ``/api/state``.
     :ivar incidents: the answer of ``/api/incidents``.
-    :ivar headline: the first sentences of the page; ``second``: the line below them; ``glyph``: the symbol beside them.
+    :ivar top: the output of ``vizctl top --json``.
+    :ivar headline: the first sentences of the page.
+    :ivar second: the line below them.
+    :ivar glyph: the symbol beside them.
     :ivar story: the incidents on the page. Those that have ended follow the heading "Earlier".
     :ivar rows: by node, the symbol of its state on the page.
     :ivar cells: by shard, its label on the page.
@@ -57,28 +61,35 @@ class Answers:
     story: str
     rows: dict[int, str]
     cells: dict[int, str]
-    events: str
+    events: str = ""
 
     @property
     def problems(self) -> str:
         """All sentences about problems that last, from all sources."""
         summary = self.incidents["summary"]
-        said = (summary["title"], summary["rest"], summary["also"], self.top["verdict"], self.headline, self.second)
-        return " ".join((*said, self.story.split("Earlier")[0]))
+        open_incidents, _, _ = self.story.partition("Earlier")
+        page = (self.headline, self.second, open_incidents)
+        return " ".join((summary["title"], summary["rest"], summary["also"], self.top["verdict"], *page))
 
     def found(self, **subject: int) -> set[str]:
         """Return the rules with an open finding about this subject."""
-        return {each["rule"] for each in self.findings if each["open"] and subject.items() <= each["subject"].items()}
+        open_findings = [finding for finding in self.findings if finding["open"]]
+        return {finding["rule"] for finding in open_findings if subject.items() <= finding["subject"].items()}
+
+    def shard_status(self, number: int) -> dict[str, Any]:
+        """Return the status of a shard in ``/api/state``."""
+        [status] = (status for status in self.state["shards"] if status["shard"] == number)
+        return status
 
     def shard(self, number: int) -> tuple[str, int | None]:
         """Return the state of a shard and its leader in ``/api/state``."""
-        [status] = (each for each in self.state["shards"] if each["shard"] == number)
+        status = self.shard_status(number)
         return status["state"], status["leader"]
 
     def node(self, name: str) -> tuple[str, str, str]:
         """Return the verdict about a node in ``/api/state``, in ``vizctl top`` and on the page."""
-        [status] = (each for each in self.state["nodes"] if each["node"] == number_of(name))
-        [row] = (each for each in self.top["nodes"] if each["node"] == number_of(name))
+        [status] = (status for status in self.state["nodes"] if status["node"] == number_of(name))
+        [row] = (row for row in self.top["nodes"] if row["node"] == number_of(name))
         return status["verdict"], row["verdict"], self.rows[number_of(name)]
 
     def kinds(self, name: str) -> set[str]:
@@ -87,7 +98,7 @@ class Answers:
 
 
 def _kinds_of(state: dict[str, Any], name: str) -> set[str]:
-    events = (each["event"] for each in state["events"])
+    events = (entry["event"] for entry in state["events"])
     return {
         event["data"]["kind"]["kind"]
         for event in events
@@ -118,12 +129,13 @@ class Cluster:
 
     def stop(self, name: str) -> None:
         """End the process of a node, if one is running."""
-        if process := self._processes.pop(name, None):
-            process.close(TIMEOUT_S)
+        if name in self._processes:
+            self._processes.pop(name).close(TIMEOUT_S)
 
     def tell(self, name: str, kind: str, **values: Any) -> None:
         """Publish an event of a node about itself, or about ``node``. Returns when the event is stored."""
-        event = event_json(kind, number_of(name), ts=time.time_ns() // 1_000_000, **{"node": number_of(name)} | values)
+        values.setdefault("node", number_of(name))
+        event = event_json(kind, number_of(name), ts=time.time_ns() // 1_000_000, **values)
         self._processes[name].emit(event_of(event))
         if not self._processes[name].flush(TIMEOUT_S):
             raise AssertionError(self._processes[name].stats)
@@ -163,7 +175,7 @@ def _publish_cases(cluster: Cluster) -> None:
 
     def is_over() -> bool:
         findings = cluster.daemon.get("/api/insight")[1]["findings"]
-        is_found = any(each["open"] and each["subject"].get("shard") == 80 for each in findings)
+        is_found = any(finding["open"] and finding["subject"].get("shard") == 80 for finding in findings)
         return not is_found and "L0Stall" not in _kinds_of(cluster.daemon.get("/api/state")[1], "calm")
 
     cluster.daemon.wait_until(is_over)
@@ -209,9 +221,9 @@ def _read_answers(
     :param look: see ``open_page``.
     """
     with ExitStack() as stack:
-        place = Path(stack.enter_context(tempfile.TemporaryDirectory()), "thresholds.json")
-        place.write_text(json.dumps(THRESHOLDS))
-        daemon = Daemon("--insight-config", str(place))
+        config_path = Path(stack.enter_context(tempfile.TemporaryDirectory()), "thresholds.json")
+        config_path.write_text(json.dumps(THRESHOLDS))
+        daemon = Daemon("--insight-config", str(config_path))
         stack.callback(daemon.kill)
         page = open_page(f"http://127.0.0.1:{daemon.http_port}/{query}", **look)
         stack.callback(page.close)
@@ -232,16 +244,18 @@ def _read_answers(
             page.wait_for(f"{text!r} is shown", lambda part=part, text=text: text in page.part(part))
         page.wait_for("the shards are shown", lambda: page.find("[data-shard]"))
         top = _read_top(daemon)
-        *texts, rows, cells = page.wait_for("it is live", lambda: page.run(_READ_PAGE))
+        headline, second, glyph, story, rows, cells = page.wait_for("it is live", lambda: page.run(_READ_PAGE))
         found = Answers(
-            daemon.get("/api/insight")[1]["findings"],
-            daemon.get("/api/state")[1],
-            daemon.get("/api/incidents")[1],
-            top,
-            *texts,
-            {int(node): symbol for node, symbol in rows},
-            {int(shard): label for shard, label in cells},
-            "",
+            findings=daemon.get("/api/insight")[1]["findings"],
+            state=daemon.get("/api/state")[1],
+            incidents=daemon.get("/api/incidents")[1],
+            top=top,
+            headline=headline,
+            second=second,
+            glyph=glyph,
+            story=story,
+            rows={int(node): symbol for node, symbol in rows},
+            cells={int(shard): label for shard, label in cells},
         )
         page.shown("#all-events").click()
         page.wait_for("events are listed", lambda: page.find("[data-part=events] .rows li"))
@@ -255,9 +269,9 @@ def answers() -> Answers:
     # A phone shows a row for each of up to 24 nodes.
     return _read_answers(
         _publish_cases,
-        _report_stall,
-        dict.fromkeys(("headline", "incident"), "stalled"),
-        "?types=raft,swim,wal",
+        report=_report_stall,
+        shown={"headline": "stalled", "incident": "stalled"},
+        query="?types=raft,swim,wal",
         width=390,
     )
 
@@ -268,22 +282,28 @@ class ConsistencyTests(SynchronousTestCase):
 
     def assertLeader(self, shard: int, name: str | None) -> None:
         """Check that all sources name this leader of a shard; ``None``: that it is not known."""
-        number = None if name is None else number_of(name)
-        self.assertEqual(self.answers.shard(shard), ("unknown" if name is None else "led", number))
+        if name is None:
+            self.assertEqual(self.answers.shard(shard), ("unknown", None))
+            label = f"Shard {shard}, leader not known"
+        else:
+            self.assertEqual(self.answers.shard(shard), ("led", number_of(name)))
+            label = f"Shard {shard}, led by {name}"
         self.assertEqual(shard in self.answers.top["leader_unknown"], name is None)
         self.assertNotIn(shard, self.answers.top["leaderless"])
         self.assertEqual(self.answers.found(shard=shard), set())
-        leader = "leader not known" if name is None else f"led by {name}"
-        [status] = (each for each in self.answers.state["shards"] if each["shard"] == shard)
+        status = self.answers.shard_status(shard)
         self.assertEqual(shard in self.answers.top["writes_unknown"], status["writes"] == "unknown")
-        doubt = f". It is not known whether it takes writes. {status['writes_detail']}"
-        self.assertEqual(self.answers.cells[shard], f"Shard {shard}, {leader}{doubt * (status['writes'] != 'yes')}")
+        if status["writes"] != "yes":
+            label += f". It is not known whether it takes writes. {status['writes_detail']}"
+        self.assertEqual(self.answers.cells[shard], label)
 
     def assertNoIncident(self, name: str) -> None:
         """Check that a node has no finding and no incident, open or closed."""
         number = number_of(name)
-        self.assertEqual([each for each in self.answers.findings if each["subject"].get("node") == number], [])
-        self.assertEqual([each for each in self.answers.incidents["incidents"] if number in each["nodes"]], [])
+        for finding in self.answers.findings:
+            self.assertNotEqual(finding["subject"].get("node"), number, finding)
+        for incident in self.answers.incidents["incidents"]:
+            self.assertNotIn(number, incident["nodes"], incident)
         self.assertNotIn(name, self.answers.problems + self.answers.story)
 
     def test_all_sources_have_the_same_summary(self) -> None:
@@ -312,13 +332,14 @@ class ConsistencyTests(SynchronousTestCase):
     def test_compactions_that_fail_are_found(self) -> None:
         subject = {"node": number_of("failing"), "shard": 50, "level": 0}
         self.assertEqual(self.answers.found(**subject), {"compaction-failing"})
-        self.assertTrue(any(each.startswith("compaction-failing/") for each in self.answers.top["findings"]))
+        self.assertTrue(any(name.startswith("compaction-failing/") for name in self.answers.top["findings"]))
         for text in (self.answers.top["verdict"], self.answers.second, self.answers.story):
             self.assertIn("ompactions on failing fail", text)
         self.assertEqual(self.answers.kinds("failing") & {"Start", "Finish"}, {"Start"})
 
     def test_a_stall_names_no_cause_that_the_numbers_do_not_support(self) -> None:
-        [finding] = (each for each in self.answers.findings if each["subject"].get("shard") == 60 and each["open"])
+        open_findings = [finding for finding in self.answers.findings if finding["open"]]
+        [finding] = (finding for finding in open_findings if finding["subject"].get("shard") == 60)
         self.assertIn("Level 0 is not the cause", finding["detail"])
         self.assertIn("has stopped taking writes. No flush runs.", self.answers.headline)
         self.assertNotIn("no compaction", self.answers.problems.lower())
@@ -334,7 +355,7 @@ class ConsistencyTests(SynchronousTestCase):
         self.assertEqual(self.answers.found(node=number_of("calm")), set())
         self.assertNotIn("L0Stall", self.answers.kinds("calm"))
         self.assertNotIn("calm", f"{self.answers.headline} {self.answers.second} {self.answers.top['verdict']}")
-        steps = [step for each in self.answers.incidents["incidents"] for step in each["steps"]]
+        steps = [step for incident in self.answers.incidents["incidents"] for step in incident["steps"]]
         self.assertEqual({step["over"] for step in steps if "calm" in step["text"]}, {True})
         self.assertIn("Shard 80 on calm stopped taking writes", self.answers.story)
 
@@ -343,10 +364,10 @@ class ConsistencyTests(SynchronousTestCase):
         self.assertIn("Shard 90: hashed elected", self.answers.events)
         for text in (self.answers.problems, self.answers.story, self.answers.events):
             self.assertNotRegex(text, r"(?i)\bnode 0\b|\b\d{8,}\b")
-        names = {each["name"] for each in self.answers.top["nodes"]}
+        names = {row["name"] for row in self.answers.top["nodes"]}
         self.assertEqual(len(names), 9)
         self.assertEqual(len(self.answers.rows), 9)
-        self.assertNotIn(0, {each["node"] for each in self.answers.top["nodes"]} | set(self.answers.rows))
+        self.assertNotIn(0, {row["node"] for row in self.answers.top["nodes"]} | set(self.answers.rows))
 
 
 _NO_ELECTION = "All 3 nodes are up. It is not known whether the shard takes writes."
@@ -365,7 +386,7 @@ def _publish_death(cluster: Cluster) -> None:
 @cache
 def answers_without_elections() -> Answers:
     """Return the answers about a cluster in which no node has reported an election."""
-    return _read_answers(_publish_death, lambda _: None, {"headline": _NO_ELECTION}, "?types=lsm")
+    return _read_answers(_publish_death, report=lambda _: None, shown={"headline": _NO_ELECTION}, query="?types=lsm")
 
 
 class NoElectionTests(SynchronousTestCase):
@@ -376,8 +397,8 @@ class NoElectionTests(SynchronousTestCase):
 
     def test_a_cluster_without_any_election_is_unknown_and_not_healthy(self) -> None:
         found = answers_without_elections()
-        self.assertEqual([each for each in found.findings if "shard" in each["subject"]], [])
-        self.assertEqual([each["shards"] for each in found.incidents["incidents"]], [[]])
+        self.assertEqual([finding for finding in found.findings if "shard" in finding["subject"]], [])
+        self.assertEqual([incident["shards"] for incident in found.incidents["incidents"]], [[]])
         self.assertEqual(found.shard(0), ("unknown", None))
         self.assertEqual(found.top["severity"], "unknown")
         self.assertEqual(found.headline, _NO_ELECTION)

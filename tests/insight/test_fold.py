@@ -1,5 +1,6 @@
-"""Tests of ``vizd.insight.fold``, ``cases`` and ``finding_store``: what applies to all rules."""
+"""Tests of ``vizd.insight.fold``, ``cases`` and ``finding``: what applies to all rules."""
 
+from collections import Counter
 from typing import Any
 
 from hypothesis import strategies as st
@@ -23,6 +24,7 @@ class AnyStreamTests(SynchronousTestCase):
     """Properties that hold for each sequence of events."""
 
     def setUp(self) -> None:
+        # Low limits, so that short logs reach them.
         self.patch(Cases, "MAX_OPEN", 2)
         self.patch(Cases, "MAX_SUBJECTS", 3)
         self.patch(FindingStore, "MAX_CLOSED", 4)
@@ -35,49 +37,59 @@ class AnyStreamTests(SynchronousTestCase):
         self, log: list[Step], spices: list[dict[str, Any]], kept_ms: int
     ) -> None:
         folded = FoldedCluster(HASTY)
-        newest: dict[str, Finding] = {}
         for window in spiced(WindowWriter().windows(log), spices):
             folded.fold(window)
             folded.insight.trim(window.end_ms - kept_ms)
-            self.check(folded.insight, window)
-        for number, (word, finding) in enumerate(folded.heard, 1):
+            self.check_findings(folded.insight, window)
+        self.check_versions(folded.heard)
+        self.check_kept(folded.insight, newest={finding.id: finding for _, finding in folded.heard})
+
+    def check_versions(self, versions: list[tuple[str, Finding]]) -> None:
+        """Check that each finding opens once, keeps its identity, and does not change after it has closed."""
+        newest: dict[str, Finding] = {}
+        for number, (transition, finding) in enumerate(versions, 1):
             before = newest.get(finding.id)
-            self.assertEqual((finding.change, finding.open), (number, word != "closed"))
-            self.assertEqual(word == "opened", before is None, "each id belongs to one finding")
+            self.assertEqual((finding.change, finding.open), (number, transition != "closed"))
+            self.assertEqual(transition == "opened", before is None, "each id belongs to one finding")
             if before is not None:
                 self.assertTrue(before.open, "a closed finding has changed")
                 self.assertEqual(
                     (finding.rule, finding.severity, finding.subject, finding.first_ms),
                     (before.rule, before.severity, before.subject | finding.subject, before.first_ms),
                 )
-                self.assertLessEqual(finding.conclusive, before.conclusive)
+                self.assertTrue(before.conclusive or not finding.conclusive, "a finding has become conclusive again")
             newest[finding.id] = finding
-        kept = {each.id: each for each in folded.insight.findings()}
-        self.assertEqual(kept, {name: newest[name] for name in kept})
-        self.assertLessEqual({each.id for each in newest.values() if each.open}, set(kept))
-        for change in range(folded.insight.change_count + 1):
-            changed = list(folded.insight.changed_since(change))
-            self.assertEqual([each.change for each in changed], sorted(each.change for each in changed))
-            self.assertEqual(
-                {each.id: each for each in changed},
-                {name: each for name, each in kept.items() if each.change > change},
-            )
 
-    def check(self, insight: Insight, window: Window) -> None:
+    def check_kept(self, insight: Insight, newest: dict[str, Finding]) -> None:
+        """Check that the newest versions are kept, of all open findings, and that clients get them in order.
+
+        :param newest: the newest version of each finding that there ever was, by id.
+        """
+        kept = sorted(insight.findings(), key=lambda finding: finding.change)
+        self.assertEqual(kept, [newest[finding.id] for finding in kept])
+        open_ids = {finding.id for finding in newest.values() if finding.open}
+        self.assertLessEqual(open_ids, {finding.id for finding in kept})
+        for change in range(insight.change_count + 1):
+            expected = [finding for finding in kept if finding.change > change]
+            self.assertEqual(list(insight.changed_since(change)), expected)
+
+    def check_findings(self, insight: Insight, window: Window) -> None:
+        """Check the limits, the order and the form of the findings after a window."""
         findings = insight.findings()
-        by_rule = [each.rule for each in findings if each.open]
-        self.assertTrue(all(by_rule.count(rule) <= Cases.MAX_OPEN for rule in by_rule))
-        self.assertLessEqual(len(findings) - len(by_rule), FindingStore.MAX_CLOSED)
-        self.assertEqual(insight.open_findings(), [each for each in findings if each.open])
-        ranks = [(not each.open, SEVERITIES.index(each.severity), -each.change) for each in findings]
+        open_findings = [finding for finding in findings if finding.open]
+        for open_count in Counter(finding.rule for finding in open_findings).values():
+            self.assertLessEqual(open_count, Cases.MAX_OPEN)
+        self.assertLessEqual(len(findings) - len(open_findings), FindingStore.MAX_CLOSED)
+        self.assertEqual(insight.open_findings(), open_findings)
+        ranks = [(not finding.open, SEVERITIES.index(finding.severity), -finding.change) for finding in findings]
         self.assertEqual(ranks, sorted(ranks))
-        for each in findings:
-            self.assertRegex(each.id, rf"\A{each.rule}/[a-z0-9/-]{{1,100}}\Z")
-            self.assertLessEqual(len(each.id), 128)
-            self.assertTrue(1 <= len(each.positions) <= 8)
-            self.assertEqual(list(each.positions), sorted(set(each.positions), key=lambda at: at.seq))
-            self.assertLessEqual(each.positions[-1].seq, window.seq)
-            self.assertLessEqual(each.first_ms, each.last_ms)
+        for finding in findings:
+            self.assertRegex(finding.id, rf"\A{finding.rule}/[a-z0-9/-]{{1,100}}\Z")
+            self.assertLessEqual(len(finding.id), 128)
+            self.assertTrue(1 <= len(finding.positions) <= 8)
+            self.assertEqual(list(finding.positions), sorted(set(finding.positions), key=lambda position: position.seq))
+            self.assertLessEqual(finding.positions[-1].seq, window.seq)
+            self.assertLessEqual(finding.first_ms, finding.last_ms)
 
     @examples(12)
     @given(steps(LOUD, max_size=20), st.lists(SPICES, min_size=1, max_size=5))
@@ -121,12 +133,11 @@ class InsightTests(SynchronousTestCase):
     def test_at_most_a_hundred_findings_of_a_rule_are_open_and_the_others_open_later(self) -> None:
         folded = FoldedCluster()
         folded.connect(1)
-        for word in ("Suspect", "Alive"):
-            folded.happen([window_event(f"Swim.{word}", node=node) for node in range(100, 220)])
-            if word == "Suspect":
-                self.assertEqual((len(folded.insight.open_findings()), folded.insight.truncated), (100, True))
-                folded.happen([window_event("Swim.Alive", node=node) for node in range(100, 110)])
-                self.assertEqual((len(folded.insight.open_findings()), folded.insight.truncated), (100, True))
+        folded.happen([window_event("Swim.Suspect", node=node) for node in range(100, 220)])
+        self.assertEqual((len(folded.insight.open_findings()), folded.insight.truncated), (100, True))
+        folded.happen([window_event("Swim.Alive", node=node) for node in range(100, 110)])
+        self.assertEqual((len(folded.insight.open_findings()), folded.insight.truncated), (100, True))
+        folded.happen([window_event("Swim.Alive", node=node) for node in range(100, 220)])
         self.assertEqual((folded.insight.open_findings(), folded.insight.truncated), ([], False))
         self.assertEqual(len({finding.id for _, finding in folded.heard}), 110)
 
@@ -137,9 +148,9 @@ class InsightTests(SynchronousTestCase):
         for node in range(10, 15):
             folded.happen([window_event("Swim.Suspect", node=node)])
             folded.happen([window_event("Swim.Alive", node=node)])
-        self.assertEqual([each.subject["node"] for each in folded.insight.findings()], [14, 13, 12])
+        self.assertEqual([finding.subject["node"] for finding in folded.insight.findings()], [14, 13, 12])
         folded.insight.trim(START_MS + 450)
-        self.assertEqual([each.subject["node"] for each in folded.insight.findings()], [14, 13])
+        self.assertEqual([finding.subject["node"] for finding in folded.insight.findings()], [14, 13])
 
     def test_there_are_no_changes_after_the_last_one(self) -> None:
         folded = FoldedCluster()
@@ -148,7 +159,7 @@ class InsightTests(SynchronousTestCase):
         self.assertEqual((folded.insight.change_count, list(folded.insight.changed_since(0))), (0, []))
         folded.wait(5_000)
         changes = folded.insight.change_count
-        self.assertEqual([each.change for each in folded.insight.changed_since(0)], [changes])
+        self.assertEqual([finding.change for finding in folded.insight.changed_since(0)], [changes])
         self.assertEqual(list(folded.insight.changed_since(changes)), [])
 
     def test_steps_of_the_clock_do_not_close_findings(self) -> None:

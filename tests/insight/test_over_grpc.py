@@ -1,5 +1,4 @@
-"""Problems in the publishing of nodes, over real gRPC streams: ``/api/insight`` of a daemon shows when they begin and
-end.
+"""Problems in the publishing of nodes, over real gRPC streams: ``/api/insight`` shows when they start and end.
 
 The scenarios run faster than in other tests, and the thresholds are lower, so that the tests are short.
 """
@@ -33,7 +32,9 @@ class PublishingTests(TestCase):
 
     def setUp(self) -> None:
         self.patch(publish, "SILENT_AFTER_S", SILENT_AFTER_S)
-        logging.getLogger("vizd.sim").addHandler(handler := logging.NullHandler())
+        # Without a handler, the warnings of the simulated nodes would be printed.
+        handler = logging.NullHandler()
+        logging.getLogger("vizd.sim").addHandler(handler)
         self.addCleanup(logging.getLogger("vizd.sim").removeHandler, handler)
 
     def daemon(self, thresholds: Thresholds) -> Vizd:
@@ -44,7 +45,11 @@ class PublishingTests(TestCase):
         return daemon
 
     async def run_scenario(self, scenario: str, rule: str, times: int, rate: int = 100, **limits: int) -> None:
-        """Run a scenario until the first finding of a rule has opened and closed."""
+        """Run a scenario until the first finding of a rule has opened and closed.
+
+        :param times: how many times faster than usual the scenario runs.
+        :param limits: the thresholds of the rule.
+        """
         node = troubled_node(scenario, rate, FastCluster.SEED)
         subject = {"node": node, "name": f"node-{node}"}
         daemon = self.daemon(Thresholds({rule: limits}))
@@ -72,8 +77,8 @@ class PublishingTests(TestCase):
         connection = http.client.HTTPConnection("127.0.0.1", port, timeout=PATIENCE_S)
         with closing(connection):
             connection.request("GET", "/api/insight")
-            said = json.loads(connection.getresponse().read())
-        findings: list[dict[str, Any]] = said["findings"]
+            answer = json.loads(connection.getresponse().read())
+        findings: list[dict[str, Any]] = answer["findings"]
         return findings
 
     async def test_a_node_that_hangs_is_silent_until_it_continues(self) -> None:

@@ -3,7 +3,6 @@
 from twisted.trial.unittest import SynchronousTestCase
 
 from tests.support.folds.recorded_logs import killed_nodes, three_nodes
-from vizd.verdicts.status import NodeStatus, ShardStatus
 
 
 class ThreeNodesTests(SynchronousTestCase):
@@ -16,21 +15,26 @@ class ThreeNodesTests(SynchronousTestCase):
         self.assertEqual(
             self.recording.opened(),
             {
-                ("election-storm", "0"), ("election-storm", "1"), ("fsync-slow", "node0"),
-                ("node-silent", "node1"), ("node-silent", "node2"),
-                ("node-suspected", "node2"), ("node-dead", "node2"),
+                ("election-storm", "0"),
+                ("election-storm", "1"),
+                ("fsync-slow", "node0"),
+                ("node-silent", "node1"),
+                ("node-silent", "node2"),
+                ("node-suspected", "node2"),
+                ("node-dead", "node2"),
                 # Each has no fsync for 40 s, while the two other replicas have hundreds.
-                ("fsync-stopped", "node0"), ("fsync-stopped", "node1"),
-                ("shard-at-risk", "0"), ("shard-at-risk", "1"),  # Node 2 dies in that time.
+                ("fsync-stopped", "node0"),
+                ("fsync-stopped", "node1"),
+                # Node 2 dies in that time.
+                ("shard-at-risk", "0"),
+                ("shard-at-risk", "1"),
             },
-        )  # fmt: skip
+        )
 
     def test_at_the_end_all_nodes_are_alive_and_both_shards_have_a_leader(self) -> None:
-        statuses = self.recording.folds.cluster.statuses.newest()
-        self.assertEqual({each.state for each in statuses if isinstance(each, NodeStatus)}, {"alive"})
-        self.assertEqual(
-            {(each.shard, each.state) for each in statuses if isinstance(each, ShardStatus)}, {(0, "led"), (1, "led")}
-        )
+        statuses = self.recording.folds.cluster.statuses
+        self.assertEqual({status.state for status in statuses.nodes.values()}, {"alive"})
+        self.assertEqual({shard: status.state for shard, status in statuses.shards.items()}, {0: "led", 1: "led"})
 
 
 class KilledNodesTests(SynchronousTestCase):
@@ -41,9 +45,14 @@ class KilledNodesTests(SynchronousTestCase):
         self.assertEqual(
             recording.opened(),
             {
-                ("node-suspected", "node2"), ("node-silent", "node2"), ("node-dead", "node2"), ("node-dead", "node1"),
-                ("shard-without-leader", "0"),  # Its leader was killed, and the sample lacks the next elections.
-                ("shard-at-risk", "0"),  # It also lacks the fsyncs that would show the recovery.
+                ("node-suspected", "node2"),
+                ("node-silent", "node2"),
+                ("node-dead", "node2"),
+                ("node-dead", "node1"),
+                # Its leader was killed, and the sample lacks the next elections.
+                ("shard-without-leader", "0"),
+                # It also lacks the fsyncs that would show the recovery.
+                ("shard-at-risk", "0"),
             },
-        )  # fmt: skip
+        )
         self.assertEqual(recording.folds.insight.open_findings(), [])

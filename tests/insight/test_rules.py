@@ -2,7 +2,9 @@
 
 import re
 from importlib import import_module
+from inspect import getmembers, isclass
 from pkgutil import iter_modules
+from types import ModuleType
 
 from twisted.trial.unittest import SynchronousTestCase
 
@@ -17,19 +19,20 @@ from vizd.web.endpoints.static_files import STATIC_FOLDER
 INPUTS = {str(kind) for kind in KINDS} | {kind.type.name for kind in KINDS} | {"Hello", "sent_ms"}
 
 
+def rules_defined_in(module: ModuleType) -> set[str]:
+    """Return the class names of the rules of a module, without imported ones and base classes, which have no name."""
+    own_classes = [cls for _, cls in getmembers(module, isclass) if cls.__module__ == module.__name__]
+    return {cls.__name__ for cls in own_classes if issubclass(cls, Rule) and "name" in vars(cls)}
+
+
 class RulesTests(SynchronousTestCase):
     def test_the_table_contains_all_rules(self) -> None:
         for _, name, _ in iter_modules(vizd.insight.rules.__path__):
             module = import_module(f"vizd.insight.rules.{name}")
-            rules = {
-                each.__name__
-                for each in vars(module).values()
-                if isinstance(each, type) and issubclass(each, Rule) and "name" in vars(each)
-                if each.__module__ == module.__name__
-            }
+            rules = rules_defined_in(module)
             if rules:
                 self.assertIn(name, MODULES, "add the module to MODULES in vizd/insight/rules/__init__.py")
-                self.assertEqual(set(module.__all__), rules, f"list the rules in __all__ of vizd/insight/{name}.py")
+                self.assertEqual(set(module.__all__), rules, f"list the rules in __all__ of {module.__name__}")
 
     def test_every_rule_is_declared_completely(self) -> None:
         symbols = re.findall(r'<symbol id="g-(\w+)"', (STATIC_FOLDER / "index.html").read_text())

@@ -23,36 +23,36 @@ class ThresholdsTests(SynchronousTestCase):
     def error_text(self, text: str) -> str:
         with self.assertRaises(ValueError) as raised:
             parse_thresholds(text)
-        said = str(raised.exception)
-        self.assertNotIn("\n", said)
-        return said
+        message = str(raised.exception)
+        self.assertNotIn("\n", message)
+        return message
 
     def test_thresholds_that_are_not_set_keep_their_defaults(self) -> None:
         thresholds = parse_thresholds('{"swim-flapping": {"times": 7}, "node-silent": {}}')
         for rule in RULES:
-            defaults = {each.name: each.default for each in rule.thresholds}
-            expected = defaults | ({"times": 7} if rule.name == "swim-flapping" else {})
+            expected = {threshold.name: threshold.default for threshold in rule.thresholds}
+            if rule.name == "swim-flapping":
+                expected["times"] = 7
             self.assertEqual(thresholds.values_of(rule), expected)
             self.assertTrue(thresholds.is_enabled(rule))
         self.assertEqual(parse_thresholds("{}"), Thresholds())
 
     def test_each_threshold_accepts_its_range_and_nothing_else(self) -> None:
         for rule in RULES:
-            for each in rule.thresholds:
-                self.assertTrue(each.minimum <= each.default <= each.maximum)
-                for value in (each.minimum, each.maximum):
-                    thresholds = parse_thresholds(json.dumps({rule.name: {each.name: value}}))
-                    self.assertEqual(thresholds.values_of(rule)[each.name], value)
-                for wrong in (each.minimum - 1, each.maximum + 1, 1.5, "5", None, True, [5]):
-                    said = self.error_text(json.dumps({rule.name: {each.name: wrong}}))
+            for threshold in rule.thresholds:
+                self.assertTrue(threshold.minimum <= threshold.default <= threshold.maximum)
+                for value in (threshold.minimum, threshold.maximum):
+                    parsed = parse_thresholds(json.dumps({rule.name: {threshold.name: value}}))
+                    self.assertEqual(parsed.values_of(rule)[threshold.name], value)
+                for wrong in (threshold.minimum - 1, threshold.maximum + 1, 1.5, "5", None, True, [5]):
                     self.assertEqual(
-                        said,
-                        f"{rule.name}: {each.name} is {json.dumps(wrong)};"
-                        f" use a whole number from {each.minimum} to {each.maximum}",
+                        self.error_text(json.dumps({rule.name: {threshold.name: wrong}})),
+                        f"{rule.name}: {threshold.name} is {json.dumps(wrong)};"
+                        f" use a whole number from {threshold.minimum} to {threshold.maximum}",
                     )
 
     def test_errors_name_the_invalid_part_and_the_allowed_values(self) -> None:
-        for text, said in (
+        for text, expected in (
             ("", "it is not JSON: Expecting value in line 1, column 1; use an object with the rules as keys"),
             ('{"a"\n:}', "it is not JSON: Expecting value in line 2, column 2; use an object with the rules as keys"),
             ("[1]", "it contains [1]; use an object with the rules as keys"),
@@ -62,15 +62,15 @@ class ThresholdsTests(SynchronousTestCase):
             ('{"node-silent": {}, "node-silent": {}}', '"node-silent" occurs twice; use it once'),
             ("[" * 100_000, "it is nested too deeply; use an object with the rules as keys"),
         ):
-            self.assertEqual(self.error_text(text), said)
-        said = self.error_text('{"silent-node": {}}')
-        self.assertTrue(said.startswith('"silent-node" is not a rule; use two-leaders, '), said)
+            self.assertEqual(self.error_text(text), expected)
+        message = self.error_text('{"silent-node": {}}')
+        self.assertTrue(message.startswith('"silent-node" is not a rule; use two-leaders, '), message)
 
     @examples(75)
     @given(JSON)
-    def test_any_json_is_accepted_or_causes_an_error_of_one_line(self, said: object) -> None:
+    def test_any_json_is_accepted_or_causes_an_error_of_one_line(self, value: object) -> None:
         try:
-            parse_thresholds(json.dumps(said))
+            parse_thresholds(json.dumps(value))
         except ValueError as why:
             self.assertEqual(len(str(why).splitlines()), 1)
 
@@ -80,20 +80,21 @@ class ConfiguredRuleTests(RuleTests):
 
     rule = "node-silent"
 
-    def watch(self, text: str) -> None:
+    def disconnect_with(self, text: str) -> None:
+        """Let a node disconnect from a daemon with these thresholds."""
         self.folded = FoldedCluster(parse_thresholds(text))
         self.folded.connect(1)
         self.folded.disconnect(1)
 
     def test_a_rule_uses_its_configured_threshold(self) -> None:
-        self.watch('{"node-silent": {"after_s": 60}}')
+        self.disconnect_with('{"node-silent": {"after_s": 60}}')
         self.folded.wait(59_000)
         self.assertNothing()
         self.folded.wait(2_000)
         self.one()
 
     def test_a_disabled_rule_finds_nothing_and_is_not_in_no_data(self) -> None:
-        self.watch('{"node-silent": {"enabled": false}}')
+        self.disconnect_with('{"node-silent": {"enabled": false}}')
         self.folded.wait(60_000)
         self.assertNothing()
         self.assertNotIn(self.rule, self.folded.insight.no_data)

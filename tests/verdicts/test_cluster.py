@@ -2,7 +2,7 @@
 
 from twisted.trial.unittest import SynchronousTestCase
 
-from tests.support.events.decoded import WindowEvent, event_json, window_event
+from tests.support.events.decoded import event_json, window_event
 from tests.support.folds.windows import Windows, mark
 from vizd.eventlog.window import PublisherMark
 from vizd.insight.thresholds import Thresholds
@@ -16,14 +16,19 @@ class ClusterTests(SynchronousTestCase):
     def setUp(self) -> None:
         self.windows = Windows()
         self.coverage = Coverage()
-        self.cluster = Cluster(self.coverage, Timeline(self.coverage), 3_000, Thresholds().forget_after_ms, None)
+        self.cluster = Cluster(
+            self.coverage,
+            Timeline(self.coverage),
+            election_ms=3_000,
+            forget_after_ms=Thresholds().forget_after_ms,
+            replication_factor=None,
+        )
 
-    def enter(self, at_ms: int, *events: WindowEvent, marks: tuple[PublisherMark, ...] = ()) -> None:
-        window = self.windows.make(at_ms, events, marks)
+    def fold(self, at_ms: int, marks: tuple[PublisherMark, ...] = ()) -> None:
+        """Fold a window without events."""
+        window = self.windows.make(at_ms, marks=marks)
         self.coverage.fold(window)
-        self.cluster.time.advance(window)
-        for each in marks:
-            self.cluster.members.process_mark(each)
+        self.cluster.fold(window)
 
     def test_an_event_has_the_fields_of_its_type_and_its_kind(self) -> None:
         for name, values in (
@@ -37,11 +42,11 @@ class ClusterTests(SynchronousTestCase):
 
     def test_the_time_of_the_log_never_decreases(self) -> None:
         for at_ms, now_ms in ((10_000, 10_050), (5_000, 10_051), (20_000, 20_050)):
-            self.enter(at_ms)
+            self.fold(at_ms)
             self.assertEqual(self.cluster.time.now_ms, now_ms)
 
     def test_texts_use_the_name_of_a_node_if_it_has_one(self) -> None:
-        self.enter(1_000, marks=(mark(1, connected=True, name="north"),))
+        self.fold(1_000, marks=(mark(1, connected=True, name="north"),))
         self.assertEqual([self.cluster.node_text(node) for node in (1, 2)], ["north", "node 2"])
         self.assertEqual(
             self.cluster.subject_with_name({"node": 1, "shard": 7}), {"node": 1, "name": "north", "shard": 7}
@@ -49,9 +54,9 @@ class ClusterTests(SynchronousTestCase):
         self.assertEqual([node in self.cluster.members for node in (1, 2)], [True, False])
 
     def test_events_are_complete_if_no_node_has_lost_any_since_the_given_time(self) -> None:
-        self.enter(1_000, marks=(mark(1, connected=True), mark(2, connected=True)))
-        self.enter(2_000, marks=(mark(2, lost=1),))
-        self.enter(9_000)
+        self.fold(1_000, marks=(mark(1, connected=True), mark(2, connected=True)))
+        self.fold(2_000, marks=(mark(2, lost=1),))
+        self.fold(9_000)
         self.assertTrue(self.cluster.has_all_events((1,), 0))
         self.assertFalse(self.cluster.has_all_events((1, 2), 0))
         self.assertTrue(self.cluster.has_all_events((1, 2, 77), 3_000))

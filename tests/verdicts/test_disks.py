@@ -53,9 +53,11 @@ class BatchJobTests(ScriptedTests):
         cluster = self.cluster
         rng = Random(1)
         for second in range(600):
-            is_burst = second < 200 and second % 20 < 5
-            if is_burst or (second >= 200 and rng.random() < 0.6):
-                cluster.write(1, 1, 2, 3, shards=None if is_burst else [rng.randrange(12)])
+            has_bursts = second < 200
+            if has_bursts and second % 20 < 5:
+                cluster.write(1, 1, 2, 3)
+            elif not has_bursts and rng.random() < 0.6:
+                cluster.write(1, 1, 2, 3, shards=[rng.randrange(12)])
             else:
                 cluster.wait(1)
             self.assertEqual(cluster.said(), ALL_UP, second)
@@ -101,7 +103,7 @@ class BatchJobTests(ScriptedTests):
         for second in range(260):
             simulation.run(1)
             messages.deliver(second * 1_000)
-            reasons.update(each.writes_reason for each in simulation.folds.cluster.statuses.shards.values())
+            reasons.update(status.writes_reason for status in simulation.folds.cluster.statuses.shards.values())
         simulation.end()
         self.assertIn("quiet", reasons)
         self.assertEqual((simulation.told, messages.received), ([], []))
@@ -221,7 +223,7 @@ class OverloadTests(ScriptedTests):
         cluster.wait(12)
         self.assert_only_overload()
 
-    def test_a_short_pause_does_not_end_an_overload_and_bursts_begin_none(self) -> None:
+    def test_a_short_pause_does_not_end_an_overload_and_bursts_start_none(self) -> None:
         cluster = self.cluster
         for waiting_s, rules in ((1, set()), (1, set()), (1, set()), (6, {"daemon-late"})):
             cluster.send(marks=[cluster.mark(1, is_waiting=True)])

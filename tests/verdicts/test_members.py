@@ -1,4 +1,4 @@
-"""Tests of ``vizd.verdicts.members``: the verdict about each node, and who is a member."""
+"""Tests of ``vizd.verdicts.members`` and ``node_verdict``: the verdict about each node, and who is a member."""
 
 from tests.support.folds.scripted_cluster import HOUR_MS, ScriptedCluster, ScriptedTests
 from vizd.eventlog.window import INTERRUPTED
@@ -17,9 +17,11 @@ class VerdictTests(ScriptedTests):
     def test_a_talking_node_is_up_or_partitioned(self) -> None:
         self.assertEqual(self.status(), ("up", "connected", "talking"))
         for kind, verdict, state in (
-            ("Alive", "up", "alive"), ("Suspect", "partitioned", "suspect"), ("Confirm", "partitioned", "suspect"),
             ("Alive", "up", "alive"),
-        ):  # fmt: skip
+            ("Suspect", "partitioned", "suspect"),
+            ("Confirm", "partitioned", "suspect"),
+            ("Alive", "up", "alive"),
+        ):
             self.cluster.report(kind, [2], [1, 3])
             self.assertEqual(self.status(), (verdict, state, "talking"))
 
@@ -176,7 +178,7 @@ class MembershipTests(ScriptedTests):
         self.kill_and_elect(self.cluster)
         self.cluster.wait(62 * 60)
         self.assertEqual(self.cluster.said(), "[critical] Node 2 died. Its 4 shards have new leaders.")
-        self.assertEqual([each.severity for each in self.cluster.incidents.open_incidents()], ["critical"])
+        self.assertEqual([incident.severity for incident in self.cluster.incidents.open_incidents()], ["critical"])
 
     def test_a_dead_node_that_shards_need_stays_a_problem_until_an_operator_removes_it(self) -> None:
         cluster = ScriptedCluster(thresholds=Thresholds(forget_after_ms=HOUR_MS))

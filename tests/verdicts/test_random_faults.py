@@ -9,6 +9,7 @@ from collections import Counter
 from collections.abc import Callable
 from functools import partial
 from random import Random, randrange
+from typing import NamedTuple
 
 from twisted.trial.unittest import SynchronousTestCase
 
@@ -20,10 +21,34 @@ from vizd.verdicts.members import GONE, SEEN
 
 EXAMPLES = 12
 _TICK_MS = 250
-_FIRST_FAULT_MS, _LAST_FAULT_MS, _END_MS = 10_000, 35_000, 65_000
+_FIRST_FAULT_MS = 10_000
+_LAST_FAULT_MS = 35_000
+_END_MS = 65_000
 _SENDING_MS = 4_000
+"""A node that has sent its events for this time must not count as dead."""
 _LOOP_MS = 6_000
+"""The time between two crashes of a node in a restart loop."""
 _STEADY_MS = 10_000
+"""After this time the fsyncs of a node are steady, so that the daemon can notice their end."""
+_PROVABLE_KINDS = 6
+"""The first kinds of faults in ``RandomFaults._add_fault`` can't hide themselves."""
+_KIND_COUNTS = (_PROVABLE_KINDS, 3, 12, 1, 12, 12)
+"""How many of the kinds the examples use, in turn. Those with few kinds have more outages that the daemon can see."""
+
+Counts = Counter[tuple[str, str]]
+"""Samples of shards, by the truth and by the verdict."""
+
+
+class _Observation(NamedTuple):
+    """The verdicts at one instant, and what the daemon could see then.
+
+    :ivar sending: the nodes that have sent their events throughout the last seconds.
+    :ivar is_seen: each node sends or is down, and one sends.
+    """
+
+    sample: Sample
+    sending: list[int]
+    is_seen: bool
 
 
 def _for_each(fail: Callable[[int, float], None], nodes: list[int], for_ms: int) -> None:
@@ -36,23 +61,20 @@ class RandomFaults(Simulation):
 
     :ivar faults: a description of each fault.
     :ivar has_proof: it has no faults that hide themselves, as when all nodes fail or disks hang.
-    :ivar seen_counts: as ``Score.counts``, of the times at which each node sends or is down, and one sends.
+    :ivar seen_counts: as ``Score.counts``, of the observations that are ``is_seen``.
     """
 
     def __init__(self, seed: int) -> None:
         rng = self._rng = Random(seed)
         nodes = rng.choice((3, 4, 5, 5, 7))
-        super().__init__("healthy", 20 * nodes, tick_ms=_TICK_MS, seed=seed, nodes=nodes, shards=nodes)
+        super().__init__("healthy", rate=20 * nodes, tick_ms=_TICK_MS, seed=seed, nodes=nodes, shards=nodes)
         checks_quorum = rng.random() < 0.5
         for group in self.cluster.parts.groups:
             group.checks_quorum = checks_quorum
-        self.faults = [f"seed {seed}: {nodes} nodes, checks_quorum={checks_quorum}"]
-        self.score, self.seen_counts = Score(), Counter[tuple[str, str]]()
-        self._kind_count = (6, 3, 12, 1, 12, 12)[seed % 6]
-        """Some examples have only the first kinds of faults. They have more outages that the daemon can see."""
-        self.has_proof = self._kind_count <= 6
+        self._kind_count = _KIND_COUNTS[seed % len(_KIND_COUNTS)]
         self._after = self.cluster.parts.context.scheduler.after
         self._outages: dict[int, list[list[int]]] = {shard: [] for shard in range(nodes)}
+        """The start and the end of each time in which a shard really took no writes."""
         self._quiet_ms = dict.fromkeys(self.cluster.names, 0)
         """When each node last did not send."""
         self._closed_nodes: set[int] = set()
@@ -60,67 +82,105 @@ class RandomFaults(Simulation):
         self._missed_nodes: set[int] = set()
         """The nodes that others may have missed since they last sent."""
         self._spared_nodes: list[int] = []
+        """The nodes whose disks never hang."""
+        self._messages = Messages(self.folds)
+        self.faults = [f"seed {seed}: {nodes} nodes, checks_quorum={checks_quorum}"]
+        self.has_proof = self._kind_count <= _PROVABLE_KINDS
+        self.score = Score()
+        self.seen_counts = Counts()
+
         for _ in range(rng.randint(2, 9)):
             self._after(rng.uniform(_FIRST_FAULT_MS, _LAST_FAULT_MS), self._add_fault)
-        samples = []
-        messages = Messages(self.folds)
+        self._judge(self._simulate())
+
+    @property
+    def long_outage_count(self) -> int:
+        return len(long_outages(self._outages))
+
+    def _simulate(self) -> list[_Observation]:
+        observations = []
         for at_ms in range(SAMPLE_MS, _END_MS, SAMPLE_MS):
             self.run(SAMPLE_MS / 1_000)
-            messages.deliver(at_ms)
+            self._messages.deliver(at_ms)
             sending = [node for node, quiet_ms in self._quiet_ms.items() if at_ms - quiet_ms >= _SENDING_MS]
-            lines = (uplink.is_silent or node in self.refused_nodes for node, uplink in self.cluster.uplinks.items())
-            samples.append((self._sample(at_ms), sending, bool(sending) and not any(lines)))
+            uplinks = self.cluster.uplinks.values()
+            has_broken_line = bool(self.refused_nodes) or any(uplink.is_silent for uplink in uplinks)
+            is_seen = bool(sending) and not has_broken_line
+            observations.append(_Observation(self._sample(at_ms), sending, is_seen))
         self.end()
-        for sample, sending, is_seen in samples:
-            before = self.score.counts.copy()
-            self.score.add(sample, self._outages, sending)
-            self.seen_counts.update(self.score.counts - before if is_seen else ())
-        self.long_outage_count = len(long_outages(self._outages))
-        incidents = self.incidents.between(None, None)
+        return observations
+
+    def _judge(self, observations: list[_Observation]) -> None:
+        for observation in observations:
+            counts_before = self.score.counts.copy()
+            self.score.add(observation.sample, self._outages, observation.sending)
+            if observation.is_seen:
+                self.seen_counts += self.score.counts - counts_before
         # An outage that follows another one closely needs no message if none has said that writes are back.
-        begins_ms = [each.from_ms for each in long_outages(self._outages)]
-        alarms_ms = [*messages.alarms_ms, *filter(messages.tells_of_outage, begins_ms)]
-        self.score.add_outages(self._outages, alarms_ms, incidents, self.start_ms)
+        starts_ms = [outage.from_ms for outage in long_outages(self._outages)]
+        announced_ms = [start_ms for start_ms in starts_ms if self._messages.tells_of_outage(start_ms)]
+        alarms_ms = self._messages.alarms_ms + announced_ms
+        self.score.add_outages(self._outages, alarms_ms, self.incidents.between(None, None), self.start_ms)
+
+    # The truth.
 
     def publish(self) -> None:
         super().publish()
-        cluster, membership, at_ms = self.cluster, self.cluster.parts.membership, self.now_ms - self.start_ms
+        at_ms = self.now_ms - self.start_ms
+        self._record_outages(at_ms)
+        self._record_senders(at_ms)
+
+    def _record_outages(self, at_ms: int) -> None:
         for shard, spans in self._outages.items():
-            if not cluster.takes_writes(shard):
-                if not spans or spans[-1][1] < at_ms:
-                    spans.append([at_ms, at_ms])
+            if self.cluster.takes_writes(shard):
+                continue
+            continues_last = bool(spans) and spans[-1][1] >= at_ms
+            if continues_last:
                 spans[-1][1] = at_ms + _TICK_MS
-        for node, uplink in cluster.uplinks.items():
-            if uplink.is_silent or node in cluster.down_nodes or node in self.refused_nodes:
-                self._quiet_ms[node] = at_ms
-                if node in cluster.down_nodes or node in self.refused_nodes:
-                    self._closed_nodes.add(node)
-                if node in membership.unreachable_nodes or membership.isolated_nodes:
-                    self._missed_nodes.add(node)
             else:
+                spans.append([at_ms, at_ms + _TICK_MS])
+
+    def _record_senders(self, at_ms: int) -> None:
+        membership = self.cluster.parts.membership
+        for node, uplink in self.cluster.uplinks.items():
+            is_closed = node in self.cluster.down_nodes or node in self.refused_nodes
+            if not is_closed and not uplink.is_silent:
                 self._closed_nodes.discard(node)
                 self._missed_nodes.discard(node)
+                continue
+            self._quiet_ms[node] = at_ms
+            if is_closed:
+                self._closed_nodes.add(node)
+            if node in membership.unreachable_nodes or membership.isolated_nodes:
+                self._missed_nodes.add(node)
 
     def _sample(self, at_ms: int) -> Sample:
         """Return what the daemon says, without a ``no`` that follows from a case that no daemon can tell apart.
 
-        ``docs/reference/verdicts.md`` lists these at its end. A node that runs looks dead if its stream is closed and
-        Swim has reported it. A node whose line has just become silent still counts as talking, so its election is
-        missed.
+        ``docs/reference/verdicts.md`` lists these at its end.
         """
-        sample, known = Sample(self.folds, at_ms), self.folds.cluster
+        sample = Sample(self.folds, at_ms)
+        verdicts = self.folds.cluster
         for node in self.cluster.names.keys() - self.cluster.down_nodes:
-            liveness = known.members.liveness(node)
-            looks_dead = liveness == GONE and node in self._closed_nodes & self._missed_nodes
+            liveness = verdicts.members.liveness(node)
+            # A node that runs looks dead if its stream is closed and Swim has reported it.
+            looks_dead = liveness == GONE and node in self._closed_nodes and node in self._missed_nodes
+            # A node whose line has just become silent still counts as talking, so its election is missed.
             looks_talking = liveness == SEEN and self.cluster.uplinks[node].is_paused
-            for shard in known.shards.of_node(node) if looks_dead or looks_talking else ():
-                if sample.writes[shard] == "no":
-                    sample.writes[shard] = "unknown"
+            if looks_dead or looks_talking:
+                for shard in verdicts.shards.of_node(node):
+                    if sample.writes[shard] == "no":
+                        sample.writes[shard] = "unknown"
         return sample
 
+    # The faults.
+
     def _add_fault(self) -> None:
-        rng, membership, nodes = self._rng, self.cluster.parts.membership, list(self.cluster.names)
-        node, side = rng.choice(nodes), rng.sample(nodes, rng.randint(1, len(nodes) // 2))
+        rng = self._rng
+        membership = self.cluster.parts.membership
+        nodes = list(self.cluster.names)
+        node = rng.choice(nodes)
+        side = rng.sample(nodes, rng.randint(1, len(nodes) // 2))
         several = rng.sample(nodes, rng.randint(2, len(nodes)))
         kinds: dict[str, Callable[[int], object]] = {
             f"node {node} crashes": partial(membership.crash, node),
@@ -139,7 +199,8 @@ class RandomFaults(Simulation):
         name = rng.choice(list(kinds)[: self._kind_count])
         if name.endswith("restarts"):
             for_ms = rng.randint(300, 3_000)
-        elif str(several) in name:  # Mostly long outages.
+        elif str(several) in name:
+            # Most of these are long outages.
             for_ms = rng.randint(18_000, 30_000)
         else:
             for_ms = rng.randint(2_000, 30_000)
@@ -148,11 +209,12 @@ class RandomFaults(Simulation):
         kinds[name](for_ms)
 
     def _hang_disks(self, nodes: list[int], for_ms: int) -> None:
-        """Leave out what ``docs/reference/verdicts.md`` lists as not to be told apart from the end of a batch job.
+        """Let disks hang, except where no daemon can tell this from the end of a batch job.
 
         So one shard keeps its disks, and so do nodes that have only just come back.
         """
-        self._spared_nodes = self._spared_nodes or self.cluster.parts.groups[0].majority[:2]
+        if not self._spared_nodes:
+            self._spared_nodes = self.cluster.parts.groups[0].majority[:2]
         steady = [node for node in nodes if self.now_ms - self.start_ms - self._quiet_ms[node] >= _STEADY_MS]
         hanging = [node for node in steady if node not in self._spared_nodes]
         _for_each(self.cluster.parts.membership.hang_disk, hanging, for_ms)
@@ -172,29 +234,33 @@ class RandomFaults(Simulation):
 
 class RandomFaultTests(SynchronousTestCase):
     def test_the_daemon_is_never_wrong_for_long_and_often_knows(self) -> None:
-        first = randrange(2**32) if SEARCH > 1 else 0
-        counts, seen_counts = Counter[tuple[str, str]](), Counter[tuple[str, str]]()
-        all_counts = Counter[tuple[str, str]]()
+        first_seed = randrange(2**32) if SEARCH > 1 else 0
+        example_count = max(EXAMPLES, round(EXAMPLES * SEARCH))
+        all_counts = Counts()
+        provable_counts = Counts()
+        seen_counts = Counts()
         at_risk_counts = Counter[str]()
         long_outage_count = 0
-        for seed in range(first, first + max(EXAMPLES, round(EXAMPLES * SEARCH))):
+        for seed in range(first_seed, first_seed + example_count):
             example = RandomFaults(seed)
             self.assertEqual(example.score.errors[:3], [], "\n".join(example.faults))
             long_outage_count += example.long_outage_count
             all_counts += example.score.counts
             at_risk_counts += example.score.at_risk_counts
             if example.has_proof:
-                counts += example.score.counts
+                provable_counts += example.score.counts
                 seen_counts += example.seen_counts
+
         self.assertGreater(long_outage_count, 2)
         self.assertGreater(known_share(all_counts, "yes"), 0.8, all_counts)
         without_writes = all_counts["no", "no"] + all_counts["no", "unknown"]
-        self.assertGreater((all_counts["no", "no"] + at_risk_counts["no"]) / without_writes, 0.9, at_risk_counts)
+        known_or_at_risk = all_counts["no", "no"] + at_risk_counts["no"]
+        self.assertGreater(known_or_at_risk / without_writes, 0.9, at_risk_counts)
         self.assertGreater(known_share(seen_counts, "yes"), 0.95, seen_counts)
         self.assertGreater(known_share(seen_counts, "no"), 0.6, seen_counts)
         # A frozen node and one without a line look the same, so the daemon knows less in the rest of the time.
-        self.assertGreater(known_share(counts, "yes"), 0.8, counts)
-        self.assertGreater(known_share(counts, "no"), 0.3, counts)
+        self.assertGreater(known_share(provable_counts, "yes"), 0.8, provable_counts)
+        self.assertGreater(known_share(provable_counts, "no"), 0.3, provable_counts)
 
 
 if __name__ == "__main__":

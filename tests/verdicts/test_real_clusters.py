@@ -2,12 +2,12 @@
 
 import re
 from collections import Counter
-from collections.abc import Callable
+from collections.abc import Callable, Iterable
 from itertools import groupby, pairwise
 
 from twisted.trial.unittest import SynchronousTestCase
 
-from tests.support.sim.recordings import NAMES, played
+from tests.support.sim.recordings import NAMES, Recording, played
 from tests.support.sim.score import SAMPLE_MS, known_share, true_writes
 from tests.support.web.served_log import serve_file, serve_log
 
@@ -61,62 +61,89 @@ CRITICAL_TITLES = {
 """The same for the critical incidents of the other recordings, which also have warnings about their busy host."""
 WITHOUT_FAULT = ("norikv/healthy", "raft/cold-start", "raft/cold-start+plain", "raft/all-leave", "raft/rolling-planned")
 DECIDABLE = [name for name in NAMES if not name.startswith("doubt/")]
+"""The recordings without the cases that no daemon can tell apart."""
+START_DELAY_MS = 1_000
+"""Advice may name a node that has run for this time, because it has not connected yet."""
+
+
+def total_counts(names: Iterable[str]) -> Counter[tuple[str, str]]:
+    """Return the samples of shards in these recordings, by the truth and by the verdict."""
+    return sum((played(name).score.counts for name in names), Counter())
+
+
+def summary_at(name: str, at_s: int) -> str:
+    """Return the first two sentences of the summary at one instant of a recording."""
+    summary = next(sample.summary for sample in played(name).samples if sample.at_ms == at_s * 1_000)
+    return f"{summary.title} {summary.rest}"
+
+
+def open_effects(name: str) -> list[str]:
+    """Return the effects of the incidents that are open at the end of a recording."""
+    return [effect.text for incident in played(name).incidents.open_incidents() for effect in incident.effects]
 
 
 class RecordingTests(SynchronousTestCase):
     def check(self, name: str) -> None:
+        """Check the verdicts and the incidents of a recording, and that its export gives the same answers."""
         recording = played(name)
         incidents = recording.incidents.between(None, None)
         if name in DECIDABLE:
             self.assertEqual(recording.score.errors, [])
         if recording.truth["incidents"]:
             least, most = recording.truth["incidents"]
-            titles = [each.title for each in incidents]
+            titles = [incident.title for incident in incidents]
             self.assertTrue(least <= len(titles) <= most, titles)
             self.assertEqual(titles, TITLES.get(name, []))
         else:
-            titles = [each.title for each in incidents if each.severity == "critical"]
+            titles = [incident.title for incident in incidents if incident.severity == "critical"]
             self.assertEqual(titles, CRITICAL_TITLES.get(name, []))
-        self.assertTrue(all(1 <= len(each.advice) <= 3 for each in recording.incidents.between(None, None)))
+        self.assertTrue(all(1 <= len(incident.advice) <= 3 for incident in incidents))
         daemon = serve_log(recording.log, recording.folds)
         opened = serve_file(daemon.get("/api/export").body)
         for target in ("/api/incidents", "/api/insight", "/api/cluster?from=0"):
             self.assertEqual(opened.json(target), daemon.json(target), f"{target} of the opened export")
 
     def test_the_advice_starts_only_nodes_that_were_stopped_and_one_is_enough_if_it_says_so(self) -> None:
-        started, enough = set[str](), set[str]()
         # In the recording that is left out, the second node starts before the first one has caught up.
         names = [name for name in NAMES if played(name).truth["incidents"] and name != "norikv/pause-then-two-killed"]
         for name in names:
-            truth = played(name).truth
-            numbers = {each.label: str(node) for node, each in played(name).folds.cluster.statuses.nodes.items()}
-            for at_ms, text in ((each.at_ms, text) for each in played(name).samples for text in each.advice):
-                if not text.startswith("Start"):
-                    continue
-                started.add(name)
-                starts_ms = []
-                for node in re.findall(r"\d+", text.partition(".")[0]):
-                    spans = truth["running"][numbers[f"node {node}"]]
-                    self.assertFalse(any(begin + 1_000 < at_ms < end for begin, end in spans), (name, at_ms, text))
-                    starts_ms += [begin for begin, _ in spans if begin + 1_000 >= at_ms]
-                if "is enough" in text:
-                    enough.add(name)
-                    writes = {true_writes(each, min(starts_ms) + 14_000) for each in truth["no_writes"].values()}
-                    self.assertEqual(writes, {"yes"}, (name, at_ms, text))
-        self.assertEqual(enough, {name for name in names if "/two-" in name})
-        self.assertEqual([name for name in started if "pause" in name], [])  # ``running`` omits frozen processes.
+            recording = played(name)
+            advice = [(sample.at_ms, text) for sample in recording.samples for text in sample.advice]
+            start_advice = [(at_ms, text) for at_ms, text in advice if text.startswith("Start")]
+            for at_ms, text in start_advice:
+                self.check_start_advice(recording, at_ms, text, where=f"{name} at {at_ms} ms: {text}")
+            says_enough = any("is enough" in text for _, text in start_advice)
+            self.assertEqual(says_enough, "/two-" in name, name)
+            # ``running`` omits frozen processes, so the check above would accept advice to start one.
+            if "pause" in name:
+                self.assertEqual(start_advice, [], name)
+
+    def check_start_advice(self, recording: Recording, at_ms: int, text: str, where: str) -> None:
+        """Check that the nodes which an advice names do not run, and that writes return if it says so."""
+        nodes_by_label = {status.label: node for node, status in recording.folds.cluster.statuses.nodes.items()}
+        first_sentence = text.partition(".")[0]
+        later_starts_ms = []
+        for number in re.findall(r"\d+", first_sentence):
+            node = nodes_by_label[f"node {number}"]
+            for start_ms, end_ms in recording.truth["running"][str(node)]:
+                if at_ms <= start_ms + START_DELAY_MS:
+                    later_starts_ms.append(start_ms)
+                else:
+                    self.assertGreaterEqual(at_ms, end_ms, where)
+        if "is enough" in text:
+            caught_up_ms = min(later_starts_ms) + 14_000
+            writes = {true_writes(outages, caught_up_ms) for outages in recording.truth["no_writes"].values()}
+            self.assertEqual(writes, {"yes"}, where)
 
     def test_the_daemon_knows_most_of_the_time_whether_a_shard_takes_writes(self) -> None:
         self.assertEqual(len(DECIDABLE), 43)
-        counts = sum((played(name).score.counts for name in DECIDABLE), Counter[tuple[str, str]]())
-        self.assertGreaterEqual(known_share(counts, "yes"), 0.95)
+        self.assertGreaterEqual(known_share(total_counts(DECIDABLE), "yes"), 0.95)
         # The other recordings have failures that leave no proof.
         provable = [name for name in NAMES if name.startswith(("raft/", "norikv/")) and name != "norikv/all-restart"]
-        counts = sum((played(name).score.counts for name in provable), Counter[tuple[str, str]]())
-        self.assertGreaterEqual(known_share(counts, "no"), 0.80)
+        self.assertGreaterEqual(known_share(total_counts(provable), "no"), 0.80)
 
     def test_a_shard_without_writes_is_known_to_be_so_or_at_risk_and_others_seldom_are(self) -> None:
-        counts = sum((played(name).score.counts for name in DECIDABLE), Counter[tuple[str, str]]())
+        counts = total_counts(DECIDABLE)
         at_risk = sum((played(name).score.at_risk_counts for name in DECIDABLE), Counter[str]())
         without_writes = sum(count for (true, _), count in counts.items() if true == "no")
         self.assertGreater((counts["no", "no"] + at_risk["no"]) / without_writes, 0.97)
@@ -128,71 +155,67 @@ class RecordingTests(SynchronousTestCase):
 
     def test_what_cannot_be_decided_is_described_and_wakes_nobody(self) -> None:
         self.assertRegex(
-            self.said("doubt/all-disks-hang", 40),
+            summary_at("doubt/all-disks-hang", 40),
             r"^All 5 nodes are up\. No write was stored for 20 s; before, there were \d+ fsyncs a second\."
             r" The clients may have stopped, or all disks hang\.$",
         )
-        self.assertEqual(self.said("doubt/half-a-start", 40), "Both nodes are up, all 5 known shards take writes. ")
+        self.assertEqual(summary_at("doubt/half-a-start", 40), "Both nodes are up, all 5 known shards take writes. ")
         for name in ("doubt/all-disks-hang", "doubt/half-a-start"):
             self.assertEqual(played(name).messages.received, [], name)
 
     def test_doubt_says_in_which_direction_it_points(self) -> None:
         self.assertEqual(
-            self.said("busy/two-frozen", 40),
+            summary_at("busy/two-frozen", 40),
             "Nodes 2 and 3 do not answer. They are down, frozen or cut off. 6 shards probably take no writes.",
         )
         self.assertEqual(
-            self.said("raft/no-line-to-daemon", 35),
+            summary_at("raft/no-line-to-daemon", 35),
             "Node 2 disconnected. The other nodes still reach it."
             " 4 shards that the daemon can't see probably take writes.",
         )
 
     def test_a_killed_node_that_swim_does_not_probe_any_more_is_not_said_to_be_reached(self) -> None:
         self.assertEqual(
-            self.said("norikv/killed-twice", 110), "Node 1 disconnected. It has not come back. All shards take writes."
+            summary_at("norikv/killed-twice", 110), "Node 1 disconnected. It has not come back. All shards take writes."
         )
 
     def test_a_headline_about_a_measurement_stays_until_it_can_have_been_read(self) -> None:
-        for name in (name for name in NAMES if name.startswith("busy/")):
-            samples = played(name).samples
-            runs = [(title, len(list(run))) for title, run in groupby(each.summary.title for each in samples)]
+        busy_names = [name for name in NAMES if name.startswith("busy/")]
+        for name in busy_names:
+            titles = [sample.summary.title for sample in played(name).samples]
+            runs = [(title, len(list(run))) for title, run in groupby(titles)]
             for (title, count), (following, _) in pairwise(runs):
                 if title.startswith("fsync ") and following.startswith(("fsync ", "All 5 nodes are up, all")):
                     self.assertGreaterEqual(count * SAMPLE_MS, 3_500, (name, title, following))
 
-    def said(self, name: str, at_s: int) -> str:
-        summary = next(each.summary for each in played(name).samples if each.at_ms == at_s * 1_000)
-        return f"{summary.title} {summary.rest}"
-
     def test_the_summary_leads_with_the_nodes_and_the_shards_without_writes(self) -> None:
-        self.assertEqual(self.said("raft/two-killed", 40), "Nodes 2 and 3 died. 6 shards take no writes.")
-        self.assertEqual(self.said("raft/two-left+plain", 40), "Nodes 2 and 3 have left. 6 shards take no writes.")
-        self.assertEqual(self.said("norikv/two-killed", 70), "Node 3 died. All shards take writes.")
+        self.assertEqual(summary_at("raft/two-killed", 40), "Nodes 2 and 3 died. 6 shards take no writes.")
+        self.assertEqual(summary_at("raft/two-left+plain", 40), "Nodes 2 and 3 have left. 6 shards take no writes.")
+        self.assertEqual(summary_at("norikv/two-killed", 70), "Node 3 died. All shards take writes.")
 
     def test_an_ended_outage_keeps_its_impact(self) -> None:
         recording = played("raft/two-killed")
         [incident] = recording.incidents.between(None, None)
-        longest_ms = max(end - begin for spans in recording.truth["no_writes"].values() for begin, end in spans)
+        outages = [outage for outages in recording.truth["no_writes"].values() for outage in outages]
+        longest_ms = max(end_ms - start_ms for start_ms, end_ms in outages)
         self.assertEqual(incident.impact.shards, 6)
         self.assertLess(abs(incident.impact.no_writes_ms - longest_ms), 2_000)
 
     def test_a_frozen_node_has_a_step_about_its_shards(self) -> None:
         [incident] = played("raft/pause").incidents.between(None, None)
-        self.assertIn("Shards 1, 6 and 11 elected a new leader: node 3.", [each.text for each in incident.steps])
+        self.assertIn("Shards 1, 6 and 11 elected a new leader: node 3.", [step.text for step in incident.steps])
 
     def test_replicas_are_those_of_now(self) -> None:
-        effects = {
-            name: [effect.text for each in played(name).incidents.open_incidents() for effect in each.effects]
-            for name in ("raft/replace-dead", "raft/replace-planned")
-        }
-        self.assertEqual(effects, {
-            "raft/replace-dead": [],
-            "raft/replace-planned": ["8 shards have 2 of 3 replicas. If one more fails, they stop taking writes."],
-        })  # fmt: skip
+        self.assertEqual(open_effects("raft/replace-dead"), [])
+        self.assertEqual(
+            open_effects("raft/replace-planned"),
+            ["8 shards have 2 of 3 replicas. If one more fails, they stop taking writes."],
+        )
 
     def test_an_earlier_instant_has_the_answer_of_that_time(self) -> None:
         for name in ("raft/two-killed", "raft/partition-of-sites", "norikv/pause"):
             recording = played(name)
+            # The instant lies between two samples, so it is known only if both say the same.
             for sample, after in zip(recording.samples, recording.samples[3:], strict=False):
                 if (sample.summary.title, sample.summary.rest) == (after.summary.title, after.summary.rest):
                     then = recording.incidents.summary(recording.start_ms + sample.at_ms + 1_000)

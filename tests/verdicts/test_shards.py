@@ -9,7 +9,7 @@ class ShardTests(ScriptedTests):
     def leader(self, number: int = 1) -> tuple[str, str, int | None]:
         """Return the state of a shard, the reason, and the current or last leader."""
         status = self.cluster.statuses.shards[number]
-        return status.state, status.reason, status.last_leader if status.leader is None else status.leader
+        return status.state, status.reason, status.latest_leader
 
     def writes(self, number: int = 1) -> tuple[str, str]:
         status = self.cluster.statuses.shards[number]
@@ -55,8 +55,9 @@ class LeaderTests(ShardTests):
         cluster.wait(20)
         self.assertEqual([self.leader(0), self.leader(1)], [("led", "elected", 1)] * 2)
         self.assertEqual((cluster.reasons(), cluster.rules()), ({"majority": 2}, set()))
-        self.assertEqual(len([each for part in cluster.folds.projection.view().slices() for each in part.fragments
-                              if b'"LeaderElected","node":1' in each]), 2)  # fmt: skip
+        state = [fragment for part in cluster.folds.projection.view().slices() for fragment in part.fragments]
+        new_elections = [fragment for fragment in state if b'"LeaderElected","node":1' in fragment]
+        self.assertEqual(len(new_elections), 2)
 
     def test_nodes_that_return_under_new_names_take_over_the_shards(self) -> None:
         cluster = self.cluster
@@ -158,6 +159,18 @@ class WritesTests(ShardTests):
         cluster.report("Alive", [2], [1])
         self.assertEqual(self.writes()[0], "yes")
 
+    def test_a_node_that_restarts_in_a_partition_does_not_count_for_a_leader_that_has_not_seen_it(self) -> None:
+        """Swim does not report the node again, and its new process reports nothing."""
+        cluster = ScriptedCluster(leaders=[3])
+        cluster.kill(2)
+        cluster.partition([1], [3])
+        cluster.start(2)
+        cluster.open_shards(2)
+        cluster.report("Alive", [2], by=[1])
+        self.assertEqual(cluster.reasons(), {"majority-unseen": 12})
+        cluster.report("Alive", [2], by=[3])
+        self.assertEqual(cluster.reasons(), {"majority": 12})
+
     def test_shards_that_never_elect_a_leader_take_no_writes(self) -> None:
         cluster = ScriptedCluster(leaders=[])
         cluster.wait(14)
@@ -204,7 +217,9 @@ class ReplicaTests(ShardTests):
         cluster = self.cluster = ScriptedCluster(shards=1_024, has_storage=False)
         busy = [cluster.event("Wal.Fsync", 1, node=1, owner=0)] * 2_160
         quiet = [
-            cluster.event("Lsm.WritePressureUpdate", n, node=n, owner=s) for n in (1, 2, 3) for s in cluster.shards
+            cluster.event("Lsm.WritePressureUpdate", node, node=node, owner=shard)
+            for node in cluster.nodes
+            for shard in cluster.shards
         ]
         cluster.send(*busy, *quiet)
         cluster.kill(2)

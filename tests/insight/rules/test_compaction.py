@@ -74,7 +74,7 @@ class CompactionUnfinishedTests(RuleTests):
         self.connect(1)
 
     def test_it_opens_ten_minutes_after_the_last_report_and_closes_with_the_next(self) -> None:
-        for word in ("Finish", "Progress", "Scheduled"):
+        for kind in ("Finish", "Progress", "Scheduled"):
             self.setUp()
             self.happen([compaction("Start", 3)])
             self.wait(599_900)
@@ -87,7 +87,7 @@ class CompactionUnfinishedTests(RuleTests):
                 finding.detail, "A compaction of level 3 of shard 7 on node-1 started, and has reported nothing since."
             )
             self.assertEqual((finding.first_ms, finding.positions[0].end_ms), (START_MS + 100, START_MS + 100))
-            self.happen([compaction(word, 3)])
+            self.happen([compaction(kind, 3)])
             self.assertClosed()
             self.assertEqual(self.folded.words(self.rule), ["opened", "closed"])
 
@@ -106,7 +106,7 @@ class CompactionUnfinishedTests(RuleTests):
         self.happen([compaction("Progress")])
         self.assertClosed()
         self.wait(601_000)
-        self.assertEqual([each.open for each in self.all], [True, False])
+        self.assertEqual([finding.open for finding in self.all], [True, False])
 
     def test_a_finished_compaction_is_no_finding_and_each_level_and_shard_is_checked_separately(self) -> None:
         self.happen([compaction("Start", 1), compaction("Start", 2), compaction("Start", 1, shard=None)])

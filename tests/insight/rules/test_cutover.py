@@ -19,10 +19,10 @@ class CutoverWithoutSnapshotTests(RuleTests):
             self.happen([window_event(f"Shard.{kind}", node, shard=shard)], mark(node, events=1))
 
     def test_it_opens_after_a_cutover_without_a_snapshot_and_closes_when_the_shard_moves_again(self) -> None:
-        for begun in (("Plan",), ("Plan", "SnapshotStart"), ("SnapshotStart",)):
-            for word in ("Plan", "SnapshotStart", "SnapshotDone"):
+        for first_steps in (("Plan",), ("Plan", "SnapshotStart"), ("SnapshotStart",)):
+            for kind in ("Plan", "SnapshotStart", "SnapshotDone"):
                 self.setUp()
-                self.move(*begun, "Cutover")
+                self.move(*first_steps, "Cutover")
                 self.wait(1_900)
                 self.assertNothing()
                 self.wait(150)
@@ -31,7 +31,7 @@ class CutoverWithoutSnapshotTests(RuleTests):
                 self.assertEqual(finding.detail, "Shard 7 was cut over before its snapshot was done.")
                 self.assertEqual(finding.positions[0].end_ms, START_MS + 100)
                 self.assertTrue(finding.conclusive)
-                self.move(word)
+                self.move(kind)
                 self.assertClosed()
 
     def test_complete_moves_are_no_finding(self) -> None:
@@ -44,7 +44,7 @@ class CutoverWithoutSnapshotTests(RuleTests):
         self.move("Plan", "SnapshotStart", "SnapshotDone", "Plan", "Cutover")
         self.move("SnapshotDone", "SnapshotStart", "Cutover", shard=8)
         self.wait(3_000)
-        self.assertEqual({each.subject["shard"] for each in self.open}, {7, 8})
+        self.assertEqual({finding.subject["shard"] for finding in self.open}, {7, 8})
 
     def test_a_second_report_of_a_cutover_is_ignored(self) -> None:
         self.move("Plan", "SnapshotStart", "SnapshotDone", "Cutover", "Cutover")

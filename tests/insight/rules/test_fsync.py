@@ -14,10 +14,10 @@ class SlowFsyncTests(RuleTests):
         super().setUp()
         self.connect(1, 2)
 
-    def sync(self, seconds: int, *each_ms: int, node: int = 1) -> None:
+    def sync(self, seconds: int, *durations_ms: int, node: int = 1) -> None:
         """Simulate this many seconds, with these fsyncs in each."""
         for _ in range(seconds):
-            self.happen([window_event("Wal.Fsync", node=node, ms=ms) for ms in each_ms], after_ms=950)
+            self.happen([window_event("Wal.Fsync", node=node, ms=ms) for ms in durations_ms], after_ms=950)
 
     def test_it_opens_after_ten_slow_seconds_and_closes_after_ten_fast_ones(self) -> None:
         self.sync(10, 150)

@@ -28,14 +28,14 @@ class NodeSuspectedTests(MembershipTests):
         self.disconnect(2)
 
     def test_it_opens_immediately_and_closes_with_any_other_report(self) -> None:
-        for word in ("Alive", "Confirm", "Leave"):
+        for kind in ("Alive", "Confirm", "Leave"):
             self.setUp()
             self.report("Suspect")
             finding = self.one()
             self.assertEqual((finding.severity, finding.subject), ("warning", {"node": 2, "name": "node-2"}))
             self.assertEqual((finding.detail, finding.first_ms), ("node-2 is suspected.", START_MS + 150))
-            self.assertEqual([each.end_ms for each in finding.positions], [START_MS + 150])
-            self.report(word)
+            self.assertEqual([position.end_ms for position in finding.positions], [START_MS + 150])
+            self.report(kind)
             self.assertClosed()
 
     def test_reports_of_other_nodes_neither_open_another_finding_nor_update_it(self) -> None:
@@ -56,7 +56,7 @@ class NodeSuspectedTests(MembershipTests):
         self.report("Suspect")
         self.report("Alive")
         self.report("Suspect")
-        self.assertEqual(len({each.id for each in self.all}), 2)
+        self.assertEqual(len({finding.id for finding in self.all}), 2)
 
     def test_it_closes_when_the_reporting_node_disconnects(self) -> None:
         self.report("Suspect")
@@ -82,14 +82,14 @@ class NodeDeadTests(MembershipTests):
         self.disconnect(2)
 
     def test_it_opens_immediately_and_closes_when_the_node_is_alive_or_has_left(self) -> None:
-        for word in ("Alive", "Leave"):
+        for kind in ("Alive", "Leave"):
             self.setUp()
             self.report("Confirm")
             finding = self.one()
             self.assertEqual((finding.severity, finding.subject), ("critical", {"node": 2, "name": "node-2"}))
             self.assertEqual(finding.detail, "node-2 was confirmed dead.")
             self.assertEqual(len(finding.positions), 1)
-            self.report(word)
+            self.report(kind)
             self.assertClosed()
 
     def test_a_late_suspicion_does_not_close_it(self) -> None:
@@ -100,7 +100,7 @@ class NodeDeadTests(MembershipTests):
     def test_it_replaces_the_finding_about_the_suspicion(self) -> None:
         self.report("Suspect")
         self.report("Confirm")
-        self.assertEqual([each.rule for each in self.folded.insight.open_findings()], ["node-dead"])
+        self.assertEqual([finding.rule for finding in self.folded.insight.open_findings()], ["node-dead"])
 
     def test_a_node_that_has_never_published_is_shown_with_its_number(self) -> None:
         self.happen([swim("Confirm", node=77)])

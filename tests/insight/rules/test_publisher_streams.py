@@ -93,7 +93,7 @@ class NodeLossyTests(RuleTests):
         finding = self.one()
         self.assertEqual((finding.severity, finding.subject), ("warning", {"node": 2, "name": "node-2"}))
         self.assertEqual((finding.detail, finding.conclusive), ("node-2 has lost 1 event.", True))
-        self.assertEqual([each.end_ms for each in finding.positions], [START_MS + 100])
+        self.assertEqual([position.end_ms for position in finding.positions], [START_MS + 100])
         for _ in range(30):
             self.happen([], mark(2, lost=100), after_ms=50)
         self.assertEqual(self.folded.words(self.rule), ["opened", "updated", "updated", "updated"])

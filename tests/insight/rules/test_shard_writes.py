@@ -24,7 +24,7 @@ class ShardWithoutLeaderTests(RuleTests):
         self.assertEqual((finding.severity, finding.subject), ("critical", {"shard": 7}))
         self.assertEqual(finding.detail, "Shard 7 has no leader: node-1 stepped down from term 5.")
         self.assertEqual(finding.first_ms, START_MS + 150)
-        self.assertEqual([each.end_ms for each in finding.positions], [START_MS + 150, START_MS + 3_200])
+        self.assertEqual([position.end_ms for position in finding.positions], [START_MS + 150, START_MS + 3_200])
         self.assertEqual(finding.id, f"shard-without-leader/shard-7/{finding.positions[-1].seq}")
         self.assertTrue(finding.conclusive)
         self.happen([elected(2, 6)])

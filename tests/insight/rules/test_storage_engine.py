@@ -28,7 +28,7 @@ class StallWithoutCompactionTests(RuleTests):
             self.happen([stall(shard=shard), *also, stall(shard=shard)], after_ms=200)
 
     def test_it_opens_after_five_seconds_and_closes_when_a_compaction_starts(self) -> None:
-        for word in ("Start", "Progress"):
+        for kind in ("Start", "Progress"):
             self.setUp()
             self.stall(4_750)
             self.assertNothing()
@@ -44,7 +44,7 @@ class StallWithoutCompactionTests(RuleTests):
             self.assertEqual(finding.positions[0].end_ms, START_MS + 300)
             self.stall(1_000, compaction("Scheduled"))
             self.one()
-            self.happen([compaction(word)])
+            self.happen([compaction(kind)])
             self.assertClosed()
 
     def test_more_files_update_it_and_five_seconds_without_a_stall_close_it(self) -> None:

@@ -25,7 +25,7 @@ class TermBackTests(RuleTests):
             finding = self.one()
             self.assertEqual((finding.severity, finding.subject), ("critical", {"shard": 7}))
             self.assertEqual(finding.detail, "Shard 7 went back from term 5 to 3, as reported by node-1.")
-            self.assertEqual([each.end_ms for each in finding.positions], [START_MS + 100, START_MS + 150])
+            self.assertEqual([position.end_ms for position in finding.positions], [START_MS + 100, START_MS + 150])
             self.assertTrue(finding.conclusive)
 
     def test_an_election_in_a_higher_term_than_any_closes_it(self) -> None:

@@ -26,7 +26,7 @@ class TwoLeadersTests(RuleTests):
         self.assertEqual((finding.severity, finding.subject), ("critical", {"shard": 7, "term": 5}))
         self.assertEqual(finding.detail, "Shard 7 has elected two leaders in term 5: node-1 and node-2.")
         self.assertEqual((finding.first_ms, finding.last_ms), (START_MS + 100, START_MS + 1_150))
-        self.assertEqual([each.end_ms for each in finding.positions], [START_MS + 100, START_MS + 1_150])
+        self.assertEqual([position.end_ms for position in finding.positions], [START_MS + 100, START_MS + 1_150])
         self.assertEqual(finding.id, f"two-leaders/shard-7/term-5/{finding.positions[1].seq}")
         self.assertTrue(finding.conclusive)
         self.elect(1, 6)

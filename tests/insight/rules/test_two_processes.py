@@ -27,7 +27,7 @@ class TwoProcessesTests(RuleTests):
         self.assertEqual((finding.severity, finding.subject), ("warning", {"node": 2, "name": "node-2"}))
         self.assertEqual(finding.detail, "Two processes publish as node-2; the older one was refused.")
         self.assertEqual((finding.first_ms, finding.conclusive), (START_MS + 150, True))
-        self.assertEqual([each.end_ms for each in finding.positions], [START_MS + 150])
+        self.assertEqual([position.end_ms for position in finding.positions], [START_MS + 150])
         self.wait(89_900)
         self.one()
         self.wait(200)
@@ -51,12 +51,14 @@ class TwoProcessesTests(RuleTests):
         self.disconnect(2, incarnation=2)
         self.happen([], refused("other", 7))
         self.wait(6_000)
-        self.assertEqual({each.rule for each in self.folded.insight.open_findings()}, {"two-processes", "node-silent"})
+        self.assertEqual(
+            {finding.rule for finding in self.folded.insight.open_findings()}, {"two-processes", "node-silent"}
+        )
         self.assertEqual(self.one().subject["name"], "node-2")
 
     def test_a_sealed_window_keeps_its_refusals(self) -> None:
         [window] = sealed([Windows().make(1_000, marks=[refused(), mark(2)])])
-        self.assertEqual([each.refused for each in window.marks], [True, False])
+        self.assertEqual([stored.refused for stored in window.marks], [True, False])
 
     def test_restarts_are_no_finding(self) -> None:
         for incarnation in range(3, 20):

@@ -1,4 +1,4 @@
-"""Doubt has a direction: a shard whose writes are not known is at risk, or only unseen."""
+"""Tests of ``vizd.verdicts.shard_risk`` and ``absent_nodes``: a shard in doubt is either at risk, or only unseen."""
 
 from tests.support.folds.scripted_cluster import ScriptedCluster, ScriptedTests
 from vizd.eventlog.window import INTERRUPTED
@@ -200,6 +200,7 @@ class RecoveryTests(ScriptedTests):
         self.assertEqual(self.cluster.reasons(), {"majority": 12})
 
     def test_a_follower_that_catches_up_is_no_majority(self) -> None:
+        # Node 2 has nine fsyncs for each one of its leader.
         self.cluster.write(15, 1, *[2] * 9)
         self.assertEqual(self.cluster.reasons(), {"recovering": 12})
         self.cluster.write(5, 1, 2)
