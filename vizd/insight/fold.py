@@ -58,6 +58,7 @@ class Insight:
                 self._process_mark(mark, cluster.process_changes.get(mark_index))
             is_replaced = mark_index in cluster.replaced_marks
             for index in event_indexes:
+                # The verdicts have already decoded some of them.
                 event = cluster.events.get(index) or read_event(window, index, mark, is_replaced=is_replaced)
                 for rule in self._rules_by_kind[event.facet.kind]:
                     rule.process_event(event)

@@ -241,6 +241,7 @@ class ClientWrites:
         now_ms = self._time.now_ms
         while writes.waiting:
             report = writes.waiting[0]
+            # Another node may still serve these writes.
             if report.not_leader and now_ms - report.at_ms < _SETTLING_MS:
                 break
             writes.waiting = writes.waiting[1:]
@@ -290,7 +291,7 @@ def has_operations(event: Event) -> bool:
 def _count_unserved(writes: NodeWrites, report: _Report, served_by_others: int | None) -> int:
     """Return how many of the writes that a node has answered with "not leader" no other node can have served.
 
-    The others are no failures: a client that gets this answer asks the leader instead.
+    Only these are failures, because a client that gets this answer asks the leader instead.
     """
     if served_by_others is None:
         return 0

@@ -63,7 +63,7 @@ class Quorum:
     @property
     def is_possible(self) -> bool:
         """Whether a majority is left, if all replicas that can't be seen are alive."""
-        return self.possible >= self.needed
+        return 2 * self.possible > self.size
 
     def is_majority(self, nodes: Collection[int]) -> bool:
         """Return whether these voters are a majority, of the known replicas as well as of all."""
@@ -119,11 +119,12 @@ class Quorums:
     def of(self, shard: Shard) -> Quorum:
         """Return the count of the replicas of a shard."""
         replicas = self._replicas_of(shard)
-        if replicas not in self._cache:
+        quorum = self._cache.get(replicas)
+        if quorum is None:
             if len(self._cache) >= _MAX_CACHED:
                 self._cache.clear()
-            self._cache[replicas] = _count(self._members, replicas)
-        return self._cache[replicas]
+            quorum = self._cache[replicas] = _count(self._members, replicas)
+        return quorum
 
     def _replicas_of(self, shard: Shard) -> _Replicas:
         members = self._members
@@ -144,15 +145,10 @@ class Quorums:
             size = max(size, self._room_of_small_group(group, len(voters)))
 
         doubtful = tuple(sorted(group.replicas.keys() - voters))
-        return _Replicas(
-            voters=voters,
-            size=max(size, 1),
-            forgotten=group.forgotten,
-            leader=leader,
-            stalled=tuple(node for node in (*voters, *doubtful) if self._stores_nothing(shard, node)),
-            doubtful=doubtful,
-            unopened=tuple(node for node in voters if self._has_not_reopened(group, node)),
-        )
+        stalled = tuple(node for node in (*voters, *doubtful) if self._stores_nothing(shard, node))
+        unopened = tuple(node for node in voters if self._has_not_reopened(group, node))
+        # Without keywords, which are slower. This runs for each verdict about a shard.
+        return _Replicas(voters, max(size, 1), group.forgotten, leader, stalled, doubtful, unopened)
 
     def _room_of_small_group(self, group: Group, voter_count: int) -> int:
         """Return how many replicas a group may have of which fewer than ``USUAL_SIZE`` are known."""
@@ -168,10 +164,12 @@ class Quorums:
         """
         members = self._members
         voters = sorted(group.replicas)
-        if self._has_other_member(group, UNSEEN):
+        # Usually all nodes send data, and thousands of shards may be counted in one window.
+        counts = members.liveness_counts
+        if counts[UNSEEN] and self._has_other_member(group, UNSEEN):
             return tuple(node for node in voters if node == leader or not self._has_stopped_early(group, node))
         # A replica that has moved to a dead node is lost. This matters only if the old one is talking.
-        if self._has_other_member(group, GONE):
+        if counts[GONE] and self._has_other_member(group, GONE):
             talking_followers = [node for node in voters if node != leader and members.is_talking(node)]
             moved = [node for node in talking_followers if self._has_stopped_early(group, node)]
             return tuple(node for node in voters if node not in moved)
@@ -180,11 +178,8 @@ class Quorums:
     def _has_other_member(self, group: Group, liveness: str) -> bool:
         """Return whether a member with this liveness is not a known replica of a group."""
         members = self._members
-        member_count = members.liveness_counts[liveness]
-        if not member_count:
-            return False
-        replica_count = sum(1 for node in group.replicas if members.liveness(node) == liveness)
-        return member_count > replica_count
+        replicas = [node for node in group.replicas if members.liveness(node) == liveness]
+        return members.liveness_counts[liveness] > len(replicas)
 
     def _has_stopped_early(self, group: Group, node: int) -> bool:
         """Return whether the fsyncs of a replica stopped before those of the others, and before its node went away."""
