@@ -40,7 +40,10 @@ def log_sources() -> dict[str, list[str]]:
 def _calls(module: Any, tree: ast.Module) -> Iterator[tuple[str, list[str]]]:
     """Yield the namespace and the literal arguments of each call of a logger."""
     for statement in tree.body:
-        classes = _leaves(getattr(module, statement.name)) if isinstance(statement, ast.ClassDef) else []
+        classes = []
+        # A zope interface is written as a class, but is not a type.
+        if isinstance(statement, ast.ClassDef) and isinstance(getattr(module, statement.name), type):
+            classes = _leaves(getattr(module, statement.name))
         for node in ast.walk(statement):
             match node:
                 case ast.Call(ast.Attribute(ast.Name(name), method)) if method in _METHODS:
