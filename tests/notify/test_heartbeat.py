@@ -1,11 +1,19 @@
 """The heartbeat, in simulated time and with a real server."""
 
+from pathlib import Path
+
 from twisted.trial.unittest import SynchronousTestCase
 
 from tests.support.log_lines import logged
 from tests.support.notifications import ThreadsClock
 from tests.support.web.webhook import SECRET, Webhook
+from vizd.config.options import Config
 from vizd.notify.heartbeat import Heartbeat
+from vizd.service import Vizd
+
+START_MS = 1_765_000_000_000
+HOUR_MS = 3_600_000
+WITHHELD = "the heartbeat is withheld: "
 
 
 class HeartbeatTests(SynchronousTestCase):
@@ -55,3 +63,74 @@ class HeartbeatTests(SynchronousTestCase):
                 "could not send the heartbeat: it refused the connection",
             ],
         )
+
+
+class DaemonProblemTests(SynchronousTestCase):
+    """The problems for which a daemon withholds its heartbeat. Only the services that a test names are started."""
+
+    def setUp(self) -> None:
+        self.monitor = Webhook()
+        self.addCleanup(self.monitor.close)
+        self.clock = ThreadsClock()
+        self.clock_error_ms = 0
+        self.lines = self.enterContext(logged())
+
+    def wall_ms(self) -> int:
+        return START_MS + round(self.clock.seconds() * 1_000) + self.clock_error_ms
+
+    def start(self, *services: str, notify_file: Path | None = None) -> Vizd:
+        options = {"heartbeat-url": f"http://127.0.0.1:{self.monitor.port}/{SECRET}", "coalesce-ms": "500"}
+        if notify_file is not None:
+            options["notify-file"] = str(notify_file)
+        daemon = Vizd(Config.read(options, {}), self.clock, monotonic=self.clock.seconds, wall_ms=self.wall_ms)
+        for name in (*services, "heartbeat"):
+            daemon.getServiceNamed(name).startService()
+        return daemon
+
+    def start_working(self) -> Vizd:
+        """Return a daemon that has sent its first heartbeat, half a minute before the second one."""
+        daemon = self.start("coalescer", "staleness")
+        self.clock.run(30)
+        self.assert_heartbeats(sent=1, withheld_because=[])
+        return daemon
+
+    def assert_heartbeats(self, *, sent: int, withheld_because: list[str]) -> None:
+        self.assertEqual((len(self.monitor.gets), self.reasons()), (sent, withheld_because))
+
+    def reasons(self) -> list[str]:
+        return [text.removeprefix(WITHHELD) for _, text in self.lines if text.startswith(WITHHELD)]
+
+    def test_a_daemon_that_has_never_stored_a_window(self) -> None:
+        self.start()
+        self.clock.run(11)
+        self.assert_heartbeats(sent=0, withheld_because=["nothing has been stored since the start"])
+
+    def test_a_daemon_that_has_become_stale(self) -> None:
+        daemon = self.start_working()
+        daemon.getServiceNamed("coalescer").stopService()
+        self.clock.run(40)
+        self.assert_heartbeats(sent=1, withheld_because=["the tick, which stores events, does not run"])
+
+    def test_a_daemon_whose_health_is_not_ok(self) -> None:
+        self.start_working()
+        self.clock_error_ms = -HOUR_MS
+        self.clock.run(40)
+        [reason] = self.reasons()
+        self.assertIn("ahead of the clock, which has gone back", reason)
+        self.assertEqual(len(self.monitor.gets), 1)
+
+    def test_an_error_in_a_fold_counts_for_a_minute(self) -> None:
+        daemon = self.start_working()
+        daemon.getServiceNamed("log").folds.failed_ms = self.wall_ms()
+        reason = "an error has kept the daemon from judging some events"
+        self.clock.run(58)
+        self.assert_heartbeats(sent=1, withheld_because=[reason])
+        self.clock.run(5)
+        self.assert_heartbeats(sent=2, withheld_because=[reason])
+
+    def test_a_notifier_that_does_not_run(self) -> None:
+        notify_file = Path(self.mktemp()).absolute()
+        notify_file.write_text(self.monitor.url)
+        self.start("coalescer", "staleness", notify_file=notify_file)
+        self.clock.run(11)
+        self.assert_heartbeats(sent=0, withheld_because=["notifications are not being sent"])
