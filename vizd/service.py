@@ -33,6 +33,7 @@ from twisted.application.service import MultiService, Service
 from twisted.internet.defer import Deferred, ensureDeferred, maybeDeferred
 from twisted.logger import Logger
 
+from vizd import __version__
 from vizd.access.forwarded import join_address
 from vizd.coalescer import Coalescer
 from vizd.config.credentials import Credentials
@@ -514,6 +515,8 @@ class Vizd(MultiService):
         self._reactor.callWhenRunning(self._report_ready)
 
     def _report_ready(self) -> None:
+        # Not earlier, because a daemon that can't start prints only its error.
+        _logger.info("started norikv-vizd {version}", version=__version__)
         self._log_addresses()
         for text in self._credentials.warnings:
             _logger.warn("{text}", text=text)

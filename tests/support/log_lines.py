@@ -24,7 +24,7 @@ def logged() -> Iterator[list[tuple[LogLevel, str]]]:
 
 
 EXPLAINED = {
-    "the daemon starts, drains and stops": r" info  service +(listening: http|draining: |stopped$)",
+    "the daemon starts, drains and stops": r" info  service +(started \S+ |listening: http|draining: |stopped$)",
     "dashboards disconnect, stall or are closed": (
         r" info  dashboard .* disconnected after .*, close code (1000|1001|1006|1011|4008) "
     ),

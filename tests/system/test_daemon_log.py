@@ -19,6 +19,7 @@ from tests.support.events.decoded import event_json
 from tests.support.events.protobuf import event_of
 from tests.support.grpc.channels import close_channel
 from tests.support.processes.daemon import TIMEOUT_S, TWISTD, Daemon, environment, hear, run_to_end
+from vizd import __version__
 
 _LINE = re.compile(r"\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d\.\d{3}Z (debug|info|warn|error|critical) +(\S+) +\S.*")
 SECRET = "s3cr3tT0kenThatNobodyMaySee"
@@ -53,6 +54,7 @@ class TextTests(JournalCase):
         for line in lines:
             self.assertTrue(_LINE.fullmatch(line), line)
         wanted = (
+            rf"info  service   started norikv-vizd {re.escape(__version__)}",
             r"info  service   listening: http://\S+:\d+ and gRPC on \S+:\d+",
             r"critical findings  node-dead: .*",
             r"info  findings  node-dead: closed after .*",  # The report ends with the process of its reporter.
@@ -81,7 +83,7 @@ class TextTests(JournalCase):
             daemon.wait_for(r"info  dashboard .* disconnected after 0 batches of json, close code 1002")
         self.assertEqual(daemon.end(), 0)
         self.assertEqual(
-            [each.split()[2] for each in daemon.lines[:-1]], ["service", "dashboard", "service", "service"]
+            [each.split()[2] for each in daemon.lines[:-1]], ["service", "service", "dashboard", "service", "service"]
         )
 
     def test_only_warnings_are_written_with_level_warn(self) -> None:
