@@ -12,7 +12,7 @@ from tests.support.processes import preloaded
 from tests.support.processes.daemon import TIMEOUT_S
 from tests.support.processes.vizctl import VizctlCase, environment
 from tests.support.web.scripted_daemon import ScriptedDaemon
-from vizd.cli.table_text import SHARD_COLUMNS, ShardTable
+from vizd.cli.shard_text import SHARD_COLUMNS, ShardTable
 from vizd.cli.times import INSTANT
 from vizd.client.timestamps import clock
 from vizd.wire.vizd_pb2 import SWIM_KIND_CONFIRM, SwimEvt, VizEvent, WalEvt

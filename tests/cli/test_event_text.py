@@ -6,7 +6,8 @@ from twisted.trial.unittest import SynchronousTestCase
 
 from tests.support.events.decoded import event_json
 from tools.samples import sample
-from vizd.cli.event_text import SHORT_TYPES, event_text, shard_text, subject_text, with_known_nodes
+from vizd.cli.event_text import SHORT_TYPES, event_text, subject_text, with_known_nodes
+from vizd.cli.shard_text import shard_text
 from vizd.cli.times import duration_text
 from vizd.client.timestamps import clock
 from vizd.events.catalogue import KINDS

@@ -1,4 +1,4 @@
-"""Tests of ``vizd.cli.event_text``: the text of incidents, without a daemon."""
+"""Tests of ``vizd.cli.incident_text``: the text of incidents, without a daemon."""
 
 from twisted.trial.unittest import SynchronousTestCase
 

@@ -1,4 +1,4 @@
-"""Tests of ``vizd.cli.output``: signals at the moments where they could be lost or do harm."""
+"""Tests of ``vizd.cli.running``: signals at the moments where they could be lost or do harm."""
 
 import signal
 import subprocess
@@ -13,7 +13,7 @@ from tests.support.processes.signals import signal_other_thread
 
 PROGRAM = """
 import asyncio, pathlib, signal, weakref
-from vizd.cli.output import run_to_end
+from vizd.cli.running import run_to_end
 
 async def work():
 {body}

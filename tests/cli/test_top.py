@@ -22,8 +22,10 @@ from tests.support.incident_maps import incident, step
 from tests.support.processes.daemon import TIMEOUT_S, Daemon
 from tests.support.processes.vizctl import NAME, VIZCTL, VizctlCase, environment
 from tests.support.search import given
-from vizd.cli.top.model import MAX_FINDINGS, RATES_KEPT_S, Model
+from vizd.cli.top.model import MAX_FINDINGS, Model
+from vizd.cli.top.rates import RATES_KEPT_S
 from vizd.cli.top.screen import KEYS, draw
+from vizd.cli.top.verdict import verdict_of
 from vizd.client.messages import Batch, Connected, Disconnected, FindingUpdate, Gap, IncidentUpdate, Summary, Windows
 from vizd.wire.vizd_pb2 import SWIM_KIND_ALIVE, SWIM_KIND_CONFIRM, RaftEvt, SwimEvt, VizEvent
 
@@ -81,15 +83,15 @@ class ModelTests(SynchronousTestCase):
         self.model.process_message(Connected(version="x"), NOW_MS)
 
     def test_the_verdict_has_the_most_severe_open_finding_and_the_number_of_others(self) -> None:
-        self.assertEqual(self.model.verdict, ("unknown", "No node has published anything yet."))
+        self.assertEqual(verdict_of(self.model), ("unknown", "No node has published anything yet."))
         self.model.update_statuses(cluster(node_is(1), shard_is(7, 1)))
-        self.assertEqual(self.model.verdict, ("well", "No findings."))
+        self.assertEqual(verdict_of(self.model), ("well", "No findings."))
         for each in (finding(1, "warning"), finding(2), finding(3, is_open=False)):
             self.model.process_message(each, NOW_MS)
-        severity, sentence = self.model.verdict
+        severity, sentence = verdict_of(self.model)
         self.assertEqual((severity, sentence[:9], sentence[-11:]), ("critical", "Finding 2", "And 1 more."))
         self.model.process_message(finding(2, is_open=False), NOW_MS)
-        self.assertEqual(self.model.verdict[0], "warning")
+        self.assertEqual(verdict_of(self.model)[0], "warning")
 
     def test_closed_findings_leave_room_for_new_ones(self) -> None:
         for number in range(MAX_FINDINGS):
@@ -105,19 +107,19 @@ class ModelTests(SynchronousTestCase):
                 shards={"total": 2, "led": 2, "with_writes": with_writes, "without_writes": 0},
             )  # fmt: skip
             self.model.process_message(summary, NOW_MS)
-            self.assertEqual(self.model.verdict[0], expected)
+            self.assertEqual(verdict_of(self.model)[0], expected)
 
     def test_the_verdict_is_unknown_if_data_is_missing(self) -> None:
         self.model.update_statuses(cluster(node_is(1)))
-        self.assertEqual(self.model.verdict, ("unknown", "No findings, but no shard has reported a leader."))
+        self.assertEqual(verdict_of(self.model), ("unknown", "No findings, but no shard has reported a leader."))
         self.model.update_statuses(cluster(shard_is(7, 1), shard_is(8, None, "unknown")))
-        self.assertEqual(self.model.verdict, ("unknown", "No findings, but the leader of s8 is not known."))
+        self.assertEqual(verdict_of(self.model), ("unknown", "No findings, but the leader of s8 is not known."))
         node = {"node": 1, "name": "one", "connected": False, "lost": [{"events": 7}, {"events": None}]}
         self.model.update_coverage({"nodes": [node]})
-        self.assertEqual(self.model.verdict, ("unknown", "No findings, but there is no data from one."))
+        self.assertEqual(verdict_of(self.model), ("unknown", "No findings, but there is no data from one."))
         self.assertEqual(self.model.nodes[1].lost, 7)
         self.model.process_message(Disconnected(reason="gone", retry_s=1), NOW_MS)
-        self.assertEqual(self.model.verdict[0], "unknown")
+        self.assertEqual(verdict_of(self.model)[0], "unknown")
 
     def test_the_verdict_is_the_summary_of_a_daemon_that_has_one(self) -> None:
         self.model.process_message(finding(2), NOW_MS)
@@ -127,9 +129,9 @@ class ModelTests(SynchronousTestCase):
                 nodes={"total": 5, "up": up}, shards={"total": 0, "led": 0},
             )  # fmt: skip
             self.model.process_message(summary, NOW_MS)
-            self.assertEqual(self.model.verdict, (expected, "Node 2 died 4 s ago. Also: shard 3."))
+            self.assertEqual(verdict_of(self.model), (expected, "Node 2 died 4 s ago. Also: shard 3."))
         self.model.process_message(Disconnected(reason="gone", retry_s=1), NOW_MS)
-        self.assertIn("Finding 2", self.model.verdict[1], "the last summary is not current")
+        self.assertIn("Finding 2", verdict_of(self.model)[1], "the last summary is not current")
 
     def test_the_status_of_nodes_and_shards_is_that_of_the_daemon(self) -> None:
         self.model.update_statuses(
@@ -183,10 +185,10 @@ class ModelTests(SynchronousTestCase):
 
     def test_rates_are_for_complete_seconds_and_exclude_the_state(self) -> None:
         self.model.process_message(batch(fsync(1, 1), snapshot=True), NOW_MS)
-        self.assertEqual(self.model.rates(NOW_MS), {})
+        self.assertEqual(self.model.rates.per_second(NOW_MS), {})
         for second in range(100):
             self.model.process_message(batch(*[fsync(1, 1)] * 3), NOW_MS + 1_000 * second)
-        self.assertEqual(self.model.rates(NOW_MS + 100_000), {"Wal": [3] * RATES_KEPT_S})
+        self.assertEqual(self.model.rates.per_second(NOW_MS + 100_000), {"Wal": [3] * RATES_KEPT_S})
 
 
 class InstantTests(SynchronousTestCase):

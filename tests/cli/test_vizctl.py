@@ -22,7 +22,7 @@ from tests.support.programs import program
 from tests.support.tcp_proxy import Proxy
 from tests.support.web.scripted_daemon import ScriptedDaemon, closing
 from vizd.cli.commands import events as event_commands
-from vizd.cli.lookup import Filter
+from vizd.cli.filters import Filter
 from vizd.cli.options import CommonOptions
 from vizd.client.errors import DaemonError
 from vizd.client.subscription import Subscription

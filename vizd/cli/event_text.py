@@ -1,39 +1,65 @@
-"""Short texts for events, from the catalogue of events. The functions are pure."""
+"""Short texts for events, from the templates in the catalogue of events. The functions are pure.
+
+An event is a map as clients receive it, such as ``{"ts": ..., "node": 1, "event": {"type": "Wal", "data": {...}}}``.
+The ``kind`` in its ``data`` is a name, or a map with the name and the fields of that kind.
+"""
 
 from collections.abc import Callable, Container, Mapping
 from typing import Any
 
 from vizd.cli.text import escape_unprintable
-from vizd.events.catalogue import KINDS, REASON_TEXTS, TYPES
+from vizd.events.catalogue import KINDS, REASON_TEXTS, TYPES, TYPES_BY_NAME, EventClass
 from vizd.events.text_template import Part, parse_template
 
 __all__ = [
     "SHORT_TYPES",
-    "kind_of",
+    "NameOf",
+    "event_class_of",
     "event_text",
-    "shard_text",
+    "fields_of",
+    "kind_of",
     "subject_text",
     "with_known_nodes",
-    "writes_of",
-    "WRITES_TEXTS",
 ]
 
-SHORT_TYPES = {each.name: each.label for each in TYPES}
+SHORT_TYPES = {event_type.name: event_type.label for event_type in TYPES}
 """The labels of the types, by name."""
-WRITES_TEXTS = {"no": "no writes", "at-risk": "probably no writes", "unknown": "writes not known"}
-"""The words for the results of ``writes_of`` other than ``yes``."""
-_UNITS = ("B", "KB", "MB", "GB", "TB", "PB", "EB")
-
-_SUBJECT_SHARDS = {each.name: each.subject_shard for each in TYPES if each.subject_shard}
+_SHARD_FIELDS = {event_type.name: event_type.subject_shard for event_type in TYPES if event_type.subject_shard}
+"""For each type whose events are about a shard, the field with that shard."""
 _TEMPLATES = {(kind.type.name, kind.name): parse_template(kind, kind.text) for kind in KINDS}
+_BYTE_UNITS = ("B", "KB", "MB", "GB", "TB", "PB", "EB")
 
 NameOf = Callable[[int], str]
+"""Returns the name of a node, in a form that can be printed."""
 
 
 def kind_of(event: Mapping[str, Any]) -> str:
     """Return the kind of an event, such as ``Fsync``; empty for a type without kinds."""
     kind = event["event"]["data"].get("kind", "")
-    return str(kind.get("kind", "")) if isinstance(kind, dict) else str(kind)
+    if isinstance(kind, dict):
+        return str(kind.get("kind", ""))
+    return str(kind)
+
+
+def fields_of(event: Mapping[str, Any]) -> dict[str, Any]:
+    """Return the fields of an event's type and those of its kind in one new map."""
+    fields = dict(event["event"]["data"])
+    if isinstance(fields.get("kind"), dict):
+        fields.update(fields["kind"])
+    return fields
+
+
+def event_class_of(event: Mapping[str, Any]) -> EventClass | None:
+    """Return the class of an event; ``None`` if only a newer daemon knows its type or kind."""
+    event_type = TYPES_BY_NAME.get(event["event"]["type"].lower())
+    if event_type is None:
+        return None
+    name = kind_of(event)
+    for kind in event_type.kinds:
+        # In the catalogue, a type without kinds has one kind without a name.
+        if kind.name in (name, ""):
+            return kind.event_class
+    return None
 
 
 def with_known_nodes(event: Mapping[str, Any], known: Container[int]) -> Mapping[str, Any]:
@@ -41,77 +67,58 @@ def with_known_nodes(event: Mapping[str, Any], known: Container[int]) -> Mapping
 
     Real nodes report a leader by a hash that is not the number of a node, and the log of a Raft group reports node 0.
     """
-    data, publisher = event["event"]["data"], event["node"]
-    kind = data.get("kind")
-    if kind_of(event) == "LeaderElected" and kind["node"] not in known:
-        data = {**data, "kind": {**kind, "node": publisher}}
+    data = event["event"]["data"]
+    publisher = event["node"]
+    if kind_of(event) == "LeaderElected" and data["kind"]["node"] not in known:
+        data = {**data, "kind": {**data["kind"], "node": publisher}}
     elif data.get("node") == 0 and 0 not in known:
         data = {**data, "node": publisher}
     return {**event, "event": {**event["event"], "data": data}}
 
 
-def writes_of(status: Mapping[str, Any]) -> str | None:
-    """Return ``writes`` of a shard, but ``at-risk`` if it is; ``None`` if an older daemon does not say."""
-    return "at-risk" if status.get("at_risk") else status.get("writes")
-
-
-def shard_text(status: Mapping[str, Any], name_of: NameOf) -> str:
-    """Return why a shard takes no writes, or why this is not known; an empty string if it takes writes.
-
-    Older daemons know only whether it has a leader.
-
-    :param status: the status of the shard in ``/api/cluster``.
-    """
-    if "writes" in status:
-        words = WRITES_TEXTS.get(writes_of(status) or "", "")
-        led = "" if status["leader"] is None else f", led by {name_of(status['leader'])}"
-        return words and f"{words}{led}: {escape_unprintable(status['writes_detail'])}"
-    if status["state"] == "led":
-        return ""
-    last = "" if status["last_leader"] is None else f", last led by {name_of(status['last_leader'])}"
-    leader = "no leader" if status["state"] == "none" else "leader not known"
-    return f"{leader}: {escape_unprintable(status['reason'])}{last}"
-
-
 def subject_text(event: Mapping[str, Any], name_of: NameOf) -> str:
-    """Return the shard (``s7``) or the node that an event is about.
-
-    :param name_of: returns the name of a node, in a form that can be printed.
-    """
+    """Return the shard (``s7``) or the node that an event is about."""
     data = event["event"]["data"]
-    shard = _SUBJECT_SHARDS.get(event["event"]["type"])
-    if shard is not None:
-        return f"s{data[shard]}"
+    shard_field = _SHARD_FIELDS.get(event["event"]["type"])
+    if shard_field is not None:
+        return f"s{data[shard_field]}"
     return name_of(data.get("node", event["node"]))
 
 
 def event_text(event: Mapping[str, Any], name_of: NameOf) -> str:
     """Return what happened, with the most important value. An unknown kind is described by its name."""
-    data, kind = event["event"]["data"], kind_of(event)
+    kind = kind_of(event)
     template = _TEMPLATES.get((event["event"]["type"], kind))
     if template is None:
         return escape_unprintable(kind)
-    fields = data["kind"] if isinstance(data.get("kind"), dict) else {}
-    values = {**data, **fields, "publisher": event["node"]}
+    fields = fields_of(event)
+    fields["publisher"] = event["node"]
     parts = (*template.text, template.separator, *template.value)
-    return escape_unprintable("".join(_part_text(each, values, name_of) for each in parts))
+    return escape_unprintable("".join(_part_text(part, fields, name_of) for part in parts))
 
 
-def _part_text(part: Part, values: Mapping[str, Any], name_of: NameOf) -> str:
+def _part_text(part: Part, fields: Mapping[str, Any], name_of: NameOf) -> str:
     if isinstance(part, str):
         return part
-    found: list[Any] = [values.get(name) for name in part.fields]
-    if None in found:
-        return "-"  # NaN and the infinities are null in JSON.
-    return name_of(found[0]) if part.format == "node" else _FORMATS[part.format](*found)
+    values: list[Any] = [fields.get(name) for name in part.fields]
+    # NaN and the infinities are null in JSON.
+    if None in values:
+        return "-"
+    if part.format == "node":
+        return name_of(values[0])
+    return _FORMATS[part.format](*values)
 
 
-def _bytes(size: float) -> str:
-    for unit in _UNITS:
-        if size < 1_000 or unit == _UNITS[-1]:
-            break
+def _bytes_text(size: float) -> str:
+    """Return a text such as ``512 B``, ``1.5 KB`` or ``64 MB``."""
+    exponent = 0
+    while size >= 1_000 and exponent < len(_BYTE_UNITS) - 1:
         size /= 1_000
-    return f"{size:.0f} {unit}" if size >= 10 or unit == "B" else f"{size:.1f} {unit}"
+        exponent += 1
+    unit = _BYTE_UNITS[exponent]
+    if size >= 10 or unit == "B":
+        return f"{size:.0f} {unit}"
+    return f"{size:.1f} {unit}"
 
 
 _FORMATS: dict[str, Callable[..., str]] = {
@@ -119,11 +126,11 @@ _FORMATS: dict[str, Callable[..., str]] = {
     "yes_no": lambda value: "yes" if value else "no",
     "ratio": lambda value: f"{value:.2f}",
     "reason": lambda value: str(REASON_TEXTS.get(value, value)),
-    "bytes": _bytes,
+    "bytes": _bytes_text,
     "ms": lambda value: f"{value:,} ms",
     "percent": lambda value: f"{value}%",
     "levels": lambda level: f"L{level} to L{level + 1}",
     "change": lambda before, after: f"{before} to {after}",
-    "bytes_change": lambda before, after: f"{_bytes(before)} into {_bytes(after)}",
+    "bytes_change": lambda before, after: f"{_bytes_text(before)} into {_bytes_text(after)}",
 }
-"""The formats of ``text_template``, without ``node``."""
+"""The formats of ``vizd.events.text_template``, except ``node``."""

@@ -1,4 +1,4 @@
-"""The entry point of ``vizctl``. The commands are in other modules, one for each subject."""
+"""The entry point of ``vizctl``. It joins the commands of ``vizd.cli.commands``, and reports errors in their usage."""
 
 import sys
 from io import TextIOWrapper
@@ -8,37 +8,27 @@ import click
 
 from vizd import __version__
 from vizd.cli.commands.availability import availability
-from vizd.cli.commands.cluster import CANNOT_TELL, shards, status
 from vizd.cli.commands.events import history, tail
+from vizd.cli.commands.findings import findings
 from vizd.cli.commands.forget import forget
 from vizd.cli.commands.incident_files import export, open_command, replay
-from vizd.cli.commands.incidents import incidents, report
+from vizd.cli.commands.incidents import incidents
 from vizd.cli.commands.notify import notify_test
-from vizd.cli.commands.overview import findings, state, stats
+from vizd.cli.commands.report import report
+from vizd.cli.commands.shards import shards
 from vizd.cli.commands.silence import silence
 from vizd.cli.commands.simulate import simulate
+from vizd.cli.commands.state import state
+from vizd.cli.commands.stats import stats
+from vizd.cli.commands.status import ExitStatus, status
+from vizd.cli.commands.top import top
 from vizd.cli.commands.watch import watch
-from vizd.cli.options import common_options, store_options
-from vizd.cli.output import INTERRUPTED, exit_with_error
-from vizd.cli.top.run import top
+from vizd.cli.options import store_options, with_group_options
+from vizd.cli.running import INTERRUPTED, exit_with_error
 
 __all__ = ["main", "vizctl"]
 
-
-@click.group(context_settings={"help_option_names": ["-h", "--help"], "max_content_width": 110})
-@click.version_option(__version__, prog_name="vizctl")
-@click.pass_context
-def vizctl(context: click.Context, /, **values: Any) -> None:
-    """Show the state and the events of a NoriKV cluster, from a norikv-vizd daemon.
-
-    Common options can be before or after the command.
-    """
-    store_options(context, values)
-
-
-for _option in reversed(common_options(is_group=True)):
-    vizctl = _option(vizctl)
-for _command in (
+_COMMANDS = (
     top,
     status,
     shards,
@@ -58,24 +48,51 @@ for _command in (
     forget,
     silence,
     notify_test,
-):
-    vizctl.add_command(_command)
+)
+
+
+@click.group(commands=_COMMANDS, context_settings={"help_option_names": ["-h", "--help"], "max_content_width": 110})
+@click.version_option(__version__, prog_name="vizctl")
+@with_group_options
+@click.pass_context
+def vizctl(context: click.Context, /, **values: Any) -> None:
+    """Show the state and the events of a NoriKV cluster, from a norikv-vizd daemon.
+
+    Common options can be before or after the command.
+    """
+    store_options(context, values)
 
 
 def main() -> NoReturn:
-    """Run ``vizctl``. Invalid options are also reported in one line."""
+    """Run ``vizctl``. Unlike click, this reports an invalid option in one line, as all other errors."""
+    # The encoding of the terminal may lack characters that the name of a node has.
     for stream in (sys.stdout, sys.stderr):
         if isinstance(stream, TextIOWrapper):
-            stream.reconfigure(errors="backslashreplace")  # Some terminals cannot show all names.
+            stream.reconfigure(errors="backslashreplace")
     try:
         sys.exit(vizctl.main(prog_name="vizctl", standalone_mode=False))
-    except click.exceptions.NoArgsIsHelpError as help_wanted:
-        help_wanted.show()
-        sys.exit(help_wanted.exit_code)
-    except click.ClickException as why:
-        hint = f" (see {why.ctx.command_path} --help)" if isinstance(why, click.UsageError) and why.ctx else ""
-        # For monitoring scripts, 2 means a critical problem. An option before the command can be the invalid one.
-        is_status = next((each for each in sys.argv[1:] if each in vizctl.commands), None) == status.name
-        exit_with_error(f"{why.format_message()}{hint}", CANNOT_TELL if is_status else why.exit_code)
+    except click.exceptions.NoArgsIsHelpError as help_request:
+        help_request.show()
+        sys.exit(help_request.exit_code)
+    except click.ClickException as error:
+        _exit_with_usage_error(error)
     except click.Abort:
         sys.exit(INTERRUPTED)
+
+
+def _exit_with_usage_error(error: click.ClickException) -> NoReturn:
+    text = error.format_message()
+    if isinstance(error, click.UsageError) and error.ctx:
+        text += f" (see {error.ctx.command_path} --help)"
+    # A monitoring script would take click's status 2 for a critical problem of the cluster.
+    if _command_name() == status.name:
+        exit_with_error(text, ExitStatus.UNKNOWN.value)
+    exit_with_error(text, error.exit_code)
+
+
+def _command_name() -> str | None:
+    """Return the command in the arguments. Click does not know it yet if an option before it is invalid."""
+    for argument in sys.argv[1:]:
+        if argument in vizctl.commands:
+            return argument
+    return None

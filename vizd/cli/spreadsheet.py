@@ -6,7 +6,7 @@ import re
 from collections.abc import Iterable, Mapping
 from typing import Any
 
-from vizd.cli.event_text import NameOf, event_text, kind_of
+from vizd.cli.event_text import NameOf, event_text, fields_of, kind_of
 from vizd.cli.text import escape_unprintable
 from vizd.client.incidents import Incident
 from vizd.client.timestamps import time_text
@@ -14,18 +14,35 @@ from vizd.events.catalogue import KINDS
 
 __all__ = ["EVENT_COLUMNS", "INCIDENT_COLUMNS", "csv_line", "event_row", "gap_row", "incident_row"]
 
-_FIELDS = [field.name for kind in KINDS for field in (*kind.type.fields, *kind.fields)]
-EVENT_COLUMNS = tuple(dict.fromkeys(("time", "publisher", "publisher_name", "type", "kind", "shard", "text", *_FIELDS)))
+_COMMON_COLUMNS = ("time", "publisher", "publisher_name", "type", "kind", "shard", "text")
+_FIELD_COLUMNS = [field.name for kind in KINDS for field in kind.all_fields]
+EVENT_COLUMNS = tuple(dict.fromkeys([*_COMMON_COLUMNS, *_FIELD_COLUMNS]))
+"""Fields with the same name share a column."""
 INCIDENT_COLUMNS = (
-    "id", "severity", "cause", "open", "archived", "from", "to", "duration_s", "shards_without_writes", "no_writes_s",
-    "may_have_lost_data", "title", "rest", "shards_at_risk", "at_risk_s",
-)  # fmt: skip
+    "id",
+    "severity",
+    "cause",
+    "open",
+    "archived",
+    "from",
+    "to",
+    "duration_s",
+    "shards_without_writes",
+    "no_writes_s",
+    "may_have_lost_data",
+    "title",
+    "rest",
+    "shards_at_risk",
+    "at_risk_s",
+)
+
 _MAX_EXACT = 10**15 - 1
 """Spreadsheets round numbers with more digits."""
-_FORMULA = re.compile(r"""(^|;)(?=[\s"]*[=+\-@\uff1d\uff0b\uff0d\uff20])""")
-"""Also after a semicolon, where spreadsheets in many countries begin a cell, and in the wide forms of East Asia."""
+_FORMULA_START = re.compile(r"""(^|;)(?=[\s"]*[=+\-@\uff1d\uff0b\uff0d\uff20])""")
+"""The place before ``=``, ``+``, ``-`` or ``@``, or their wide forms of East Asia, at the start of a cell. In many
+countries, spreadsheets also start a cell after a semicolon."""
 _ISOLATES = re.compile("[\u2068\u2069]")
-"""The daemon puts these invisible marks around a name that is written from right to left."""
+"""The daemon puts these invisible characters around a name that is written from right to left."""
 _NUMERIC = re.compile(r"\s*[\d.,][\d\s.,:/eE+%-]*")
 """Text that a spreadsheet would change into a number or a date."""
 
@@ -34,8 +51,7 @@ def event_row(event: Mapping[str, Any], names: Mapping[int, str], name_of: NameO
     """Return the values of an event by column."""
     data = event["event"]["data"]
     return {
-        **data,
-        **(data["kind"] if isinstance(data.get("kind"), dict) else {}),
+        **fields_of(event),
         "time": time_text(event["ts"]),
         "publisher": event["node"],
         "publisher_name": names.get(event["node"]),
@@ -48,20 +64,28 @@ def event_row(event: Mapping[str, Any], names: Mapping[int, str], name_of: NameO
 
 def gap_row(gap: Mapping[str, Any], text: str) -> dict[str, Any]:
     """Return the values of a gap, in the columns of events."""
-    time = None if gap.get("from_ms") is None else time_text(gap["from_ms"])
-    return {"time": time, "type": "gap", "kind": gap["reason"], "text": text}
+    row = {"type": "gap", "kind": gap["reason"], "text": text}
+    if gap.get("from_ms") is not None:
+        row["time"] = time_text(gap["from_ms"])
+    return row
 
 
 def incident_row(incident: Incident) -> dict[str, Any]:
     """Return the values of an incident by column."""
     row: dict[str, Any] = {**incident, "from": time_text(incident["from_ms"])}
-    if (to_ms := incident["to_ms"]) is not None:
-        row |= {"to": time_text(to_ms), "duration_s": (to_ms - incident["from_ms"]) / 1_000}
-    if impact := incident["impact"]:
-        row |= {"shards_without_writes": impact["shards"], "no_writes_s": impact["no_writes_ms"] / 1_000}
+    to_ms = incident["to_ms"]
+    if to_ms is not None:
+        row["to"] = time_text(to_ms)
+        row["duration_s"] = (to_ms - incident["from_ms"]) / 1_000
+    impact = incident["impact"]
+    if impact:
+        row["shards_without_writes"] = impact["shards"]
+        row["no_writes_s"] = impact["no_writes_ms"] / 1_000
         row["may_have_lost_data"] = impact["may_have_lost_data"]
-        if "unknown_shards" in impact:  # Older daemons do not know it.
-            row |= {"shards_at_risk": impact["unknown_shards"], "at_risk_s": impact["unknown_ms"] / 1_000}
+        # Older daemons do not report the shards at risk.
+        if "unknown_shards" in impact:
+            row["shards_at_risk"] = impact["unknown_shards"]
+            row["at_risk_s"] = impact["unknown_ms"] / 1_000
     return row
 
 
@@ -80,4 +104,6 @@ def _cell(value: Any) -> Any:
     if value is None or isinstance(value, int | float):
         return value
     text = escape_unprintable(_ISOLATES.sub("", str(value)))
-    return f"'{text}" if _NUMERIC.fullmatch(text) else _FORMULA.sub(r"\1'", text)
+    if _NUMERIC.fullmatch(text):
+        return f"'{text}"
+    return _FORMULA_START.sub(r"\1'", text)

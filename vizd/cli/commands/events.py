@@ -1,58 +1,66 @@
-"""The commands ``history`` and ``tail``, which print one event per line."""
+"""The commands ``history`` and ``tail``, which print one event per line.
 
+Past events come from ``/api/history``. ``tail`` and ``history --follow`` read the live stream instead, the latter from
+a position in the past.
+"""
+
+import math
 import os
 import stat
 import sys
 import time
 from collections import deque
-from collections.abc import AsyncGenerator
-from contextlib import aclosing
+from collections.abc import AsyncGenerator, Mapping, Sequence
+from contextlib import aclosing, suppress
 from dataclasses import replace
 from http import HTTPStatus
 from typing import Any
 
 import click
 
-from vizd.cli.lookup import (
-    Filter,
-    daemon_now_ms,
-    load_node_names,
-    read_state_without_events,
-    resolve_filter,
-    resolve_span,
-    resolve_time,
-)
-from vizd.cli.options import CommonOptions, with_common_options, with_filter_options
-from vizd.cli.output import Output, progress_bar, run_to_end
+from vizd.cli.filters import Filter, resolve_filter, with_filter_options
+from vizd.cli.lookup import daemon_now_ms, load_node_names, read_state_without_events, resolve_span, resolve_time
+from vizd.cli.options import CommonOptions, with_common_options
+from vizd.cli.output import Output, progress_bar
+from vizd.cli.running import STDOUT_FD, run_to_end
 from vizd.cli.spreadsheet import EVENT_COLUMNS
+from vizd.cli.text import quantity_text
 from vizd.cli.times import INSTANT, Time, span_text
 from vizd.client.api import Api
 from vizd.client.errors import DaemonError
-from vizd.client.messages import Batch, Disconnected, Error, Gap
+from vizd.client.messages import Batch, Disconnected, Error, Event, Gap
 from vizd.client.subscription import Subscription
 from vizd.client.timestamps import MAX_MS
 
 __all__ = ["history", "tail"]
 
 MAX_LAST = 100_000
-"""These events are kept in memory, about 100 MB."""
+"""The events of ``--last`` are kept in memory. This many take about 100 MB."""
 MAX_POSITION_ATTEMPTS = 3
 """The log may delete its oldest window while the position of this window is requested."""
 NAMES_INTERVAL_S = 5.0
 """The minimum time between two requests for node names. Until then, a new node is shown by its number."""
+_FIRST_SPAN_MS = 1_000
+_SPAN_GROWTH = 4
+"""``--last`` reads the newest second of the log, and then spans that grow by this factor, until it has enough."""
+_GAP_FIELDS = ("from_ms", "to_ms", "windows", "events", "reason")
+"""A gap of the live stream is printed with the fields that one of ``/api/history`` has."""
+
+_Item = dict[str, Any]
+"""An item of ``Api.history``: a batch, a gap, or the totals at the end."""
 
 
 @click.command()
 @with_filter_options
 @with_common_options
-def tail(options: CommonOptions, typed: Filter) -> None:
+def tail(options: CommonOptions, event_filter: Filter) -> None:
     """Show new events, until Ctrl-C."""
-    run_to_end(_print_stream(options, Subscription(state="none"), typed), is_endless=True)
+    run_to_end(_print_stream(options, Subscription(state="none"), event_filter), is_endless=True)
 
 
 @click.command()
 @click.option(
-    "--from", "begin", type=INSTANT, metavar="TIME", help="start: 18:51, -5m, ISO 8601 or Unix time  [oldest]"
+    "--from", "start", type=INSTANT, metavar="TIME", help="start: 18:51, -5m, ISO 8601 or Unix time  [oldest]"
 )
 @click.option("--to", "end", type=INSTANT, metavar="TIME", help="end, in the same form  [now]")
 @click.option("--limit", type=click.IntRange(1), metavar="N", help="stop after the window with the Nth event")
@@ -63,13 +71,13 @@ def tail(options: CommonOptions, typed: Filter) -> None:
 @with_common_options
 def history(
     options: CommonOptions,
-    begin: Time | None,
+    start: Time | None,
     end: Time | None,
     limit: int | None,
     last: int | None,
     follow: bool,
     is_csv: bool,
-    typed: Filter,
+    event_filter: Filter,
 ) -> None:
     """Show past events."""
     if follow and (end or limit or last):
@@ -78,136 +86,194 @@ def history(
         raise click.UsageError("--follow cannot be used with --csv")
     if limit and last:
         raise click.UsageError("--last cannot be used with --limit")
-    output = Output(options.is_json, EVENT_COLUMNS if is_csv else ())
-
-    async def print_past() -> None:
-        async with options.api() as api:
-            if not options.is_json:
-                await load_node_names(output, api)
-            from_ms, to_ms = await resolve_span(api, begin, end)
-            asked = {"from_ms": from_ms, "to_ms": to_ms, **await resolve_filter(output, api, typed)}
-            # In a terminal, the events show the progress. The reader of a pipe may write to the terminal, too.
-            has_bar = sys.stderr.isatty() and stat.S_ISREG(os.fstat(1).st_mode)
-            bar_from_ms, bar_to_ms = from_ms, to_ms or (await daemon_now_ms(api) if has_bar else 0)
-            output.print_columns()
-            async with aclosing(_newest(api, asked, last) if last else api.history(**asked, limit=limit)) as items:
-                with progress_bar(has_bar) as tell:
-                    async for item in items:
-                        if start_ms := item.get("window_start"):
-                            bar_from_ms = bar_from_ms or start_ms
-                            tell(start_ms, bar_from_ms, bar_to_ms)
-                        _print_item(output, item)
-        _print_totals(output, item, span_text(from_ms, to_ms))
-
     if follow:
+        # With a limit on the lag, the daemon would skip the past.
         subscription = Subscription(state="none", max_lag_ms=0)
-        run_to_end(_print_stream(options, subscription, typed, begin or Time("fixed", 0)), is_endless=True)
+        start = start or Time("fixed", 0)
+        run_to_end(_print_stream(options, subscription, event_filter, start), is_endless=True)
     else:
-        run_to_end(print_past())
+        columns = EVENT_COLUMNS if is_csv else ()
+        output = Output(options.is_json, columns)
+        run_to_end(_print_past(options, output, event_filter, start=start, end=end, limit=limit, last=last))
 
 
-async def _newest(api: Api, asked: dict[str, Any], count: int) -> AsyncGenerator[dict[str, Any], None]:
-    """Yield the items of a history with only its newest events. The span that is read grows until it has enough."""
-    stats = await api.stats()
-    oldest_ms = max(asked["from_ms"] or 0, stats["oldest_event_ms"] or 0)
-    end_ms, span_ms = min(asked["to_ms"] or MAX_MS, stats["newest_event_ms"] or 0), 1_000
-    while True:
-        is_whole = end_ms - span_ms <= oldest_ms
-        kept = deque[dict[str, Any]]()
-        total = 0
-        async with aclosing(api.history(**(asked if is_whole else asked | {"from_ms": end_ms - span_ms}))) as items:
-            async for item in items:
-                kept.append(item)
-                total += len(item.get("events", ()))
-                while total - len(kept[0].get("events", ())) >= count:
-                    total -= len(kept.popleft().get("events", ()))
-        if is_whole or total >= count:
-            break
-        span_ms *= 4
-    if total > count:
-        del kept[0]["events"][: total - count]
-    kept[-1]["total_events"] = min(total, count)
-    for item in kept:
-        yield item
+# Past events.
 
 
-def _print_item(output: Output, item: dict[str, Any]) -> None:
-    if "gap" in item:
-        output.print_gap(item["gap"])
-    elif "events" in item:
-        for event in item["events"]:
-            output.print_event(event)
+async def _print_past(
+    options: CommonOptions,
+    output: Output,
+    event_filter: Filter,
+    *,
+    start: Time | None,
+    end: Time | None,
+    limit: int | None,
+    last: int | None,
+) -> None:
+    async with options.api() as api:
+        if not output.is_json:
+            await load_node_names(output, api)
+        from_ms, to_ms = await resolve_span(api, start, end)
+        filter_lists = await resolve_filter(output, api, event_filter)
+        query = {"from_ms": from_ms, "to_ms": to_ms, **filter_lists}
+        items = _newest_items(api, query, last) if last else api.history(**query, limit=limit)
+        async with aclosing(items):
+            totals = await _print_items(output, api, items, from_ms, to_ms)
+    _print_totals(output, totals, span_text(from_ms, to_ms))
 
 
-def _print_totals(output: Output, totals: dict[str, Any], span: str) -> None:
+async def _print_items(
+    output: Output, api: Api, items: AsyncGenerator[_Item, None], from_ms: int | None, to_ms: int | None
+) -> _Item:
+    """Print the batches and gaps of a history, with a progress bar if that helps. Return the totals."""
+    # In a terminal, the events show the progress. The reader of a pipe may write to the terminal, too.
+    has_bar = sys.stderr.isatty() and stat.S_ISREG(os.fstat(STDOUT_FD).st_mode)
+    bar_end_ms = to_ms or 0
+    if has_bar and not bar_end_ms:
+        bar_end_ms = await daemon_now_ms(api)
+    bar_start_ms = from_ms
+    totals: _Item = {}
+    output.print_columns()
+    with progress_bar(has_bar) as update_progress:
+        async for item in items:
+            if "gap" in item:
+                output.print_gap(item["gap"])
+            elif "events" in item:
+                bar_start_ms = bar_start_ms or item["window_start"]
+                update_progress(item["window_start"], bar_start_ms, bar_end_ms)
+                for event in item["events"]:
+                    output.print_event(event)
+            else:
+                totals = item
+    return totals
+
+
+def _print_totals(output: Output, totals: _Item, span: str) -> None:
     if output.is_json:
         output.print_json(totals)
-    rest = "" if totals["next_from"] is None else f"; continue with --from {totals['next_from']}"
-    output.print_message(f"{totals['total_events']:,} event{'s' * (totals['total_events'] != 1)}{span}{rest}")
+    text = quantity_text(totals["total_events"], "event") + span
+    if totals["next_from"] is not None:
+        text += f"; continue with --from {totals['next_from']}"
+    output.print_message(text)
     output.print_outside(totals)
 
 
+async def _newest_items(api: Api, query: Mapping[str, Any], count: int) -> AsyncGenerator[_Item, None]:
+    """Yield the items of a history with only its newest ``count`` events. The daemon can only read forwards."""
+    stats = await api.stats()
+    oldest_ms = max(query["from_ms"] or 0, stats["oldest_event_ms"] or 0)
+    newest_ms = min(query["to_ms"] or MAX_MS, stats["newest_event_ms"] or 0)
+    span_ms = _FIRST_SPAN_MS
+    while newest_ms - span_ms > oldest_ms:
+        items = await _read_end(api, {**query, "from_ms": newest_ms - span_ms}, count)
+        if items[-1]["total_events"] == count:
+            break
+        span_ms *= _SPAN_GROWTH
+    else:
+        items = await _read_end(api, query, count)
+    for item in items:
+        yield item
+
+
+async def _read_end(api: Api, query: Mapping[str, Any], count: int) -> deque[_Item]:
+    """Read a history, and return its last items with at most ``count`` events. The totals count only these."""
+    kept = deque[_Item]()
+    kept_events = 0
+    async with aclosing(api.history(**query)) as items:
+        async for item in items:
+            kept.append(item)
+            kept_events += _event_count(item)
+            while kept_events - _event_count(kept[0]) >= count:
+                kept_events -= _event_count(kept.popleft())
+    excess = kept_events - count
+    if excess > 0:
+        del kept[0]["events"][:excess]
+    kept[-1]["total_events"] = min(kept_events, count)
+    return kept
+
+
+def _event_count(item: _Item) -> int:
+    return len(item.get("events", ()))
+
+
+# The live stream.
+
+
 async def _print_stream(
-    options: CommonOptions, subscription: Subscription, typed: Filter, begin: Time | None = None
+    options: CommonOptions, subscription: Subscription, event_filter: Filter, start: Time | None = None
 ) -> None:
     output = Output(options.is_json)
     async with options.api() as api:
-        known_s = float("-inf")
-        if not options.is_json:
-            await load_node_names(output, api)
-            known_s = time.monotonic()
-        stream = options.subscriber(replace(subscription, **await resolve_filter(output, api, typed)))
-        if (from_ms := await resolve_time(api, begin)) is not None:
-            stream.subscription.position = await _position_at(api, from_ms)
-        is_stalled = False
-        async with stream:
+        printer = _BatchPrinter(output, api)
+        await printer.load_names()
+        filter_lists = await resolve_filter(output, api, event_filter)
+        subscription = replace(subscription, **filter_lists)
+        from_ms = await resolve_time(api, start)
+        if from_ms is not None:
+            subscription = replace(subscription, position=await _position_at(api, from_ms))
+        async with options.subscriber(subscription) as stream:
             async for message in stream:
                 match message:
-                    case Batch(provisional=True):
-                        if not is_stalled:
-                            output.print_message(
-                                "the daemon cannot store events now; new events are shown when they are stored"
-                            )
-                        is_stalled = True
-                    case Batch(data=windows):
-                        is_stalled = False
-                        is_new = any(event["node"] not in output.node_names for event in windows.events)
-                        if is_new and not options.is_json and time.monotonic() - known_s > NAMES_INTERVAL_S:
-                            known_s = time.monotonic()
-                            await _update_names(output, api)
-                        for event in windows.events:
-                            output.print_event(event)
-                        sys.stdout.flush()
+                    case Batch():
+                        await printer.print_batch(message)
                     case Gap():
-                        output.print_gap(
-                            {
-                                name: getattr(message, name)
-                                for name in ("from_ms", "to_ms", "windows", "events", "reason")
-                            }
-                        )
+                        output.print_gap({name: getattr(message, name) for name in _GAP_FIELDS})
                     case Disconnected():
                         output.print_disconnected(message)
                     case Error():
                         raise DaemonError(f"{options.url}: {message.message}")
 
 
-async def _update_names(output: Output, api: Api) -> None:
-    try:
-        await load_node_names(output, api)
-    except DaemonError:  # If the daemon is not available, the stream reports it.
-        return
+class _BatchPrinter:
+    """Prints the batches of the live stream, and looks up the names of the nodes that appear in them."""
+
+    def __init__(self, output: Output, api: Api) -> None:
+        self._output = output
+        self._api = api
+        self._names_loaded_s = -math.inf
+        self._is_stalled = False
+
+    async def load_names(self) -> None:
+        """Request the names of all nodes, unless the output is JSON, which has only numbers."""
+        if not self._output.is_json:
+            self._names_loaded_s = time.monotonic()
+            await load_node_names(self._output, self._api)
+
+    async def print_batch(self, batch: Batch) -> None:
+        """Print the events of a batch. Provisional ones are skipped, because the daemon sends them again."""
+        if batch.provisional and not self._is_stalled:
+            self._output.print_message("the daemon cannot store events now; new events are shown when they are stored")
+        self._is_stalled = batch.provisional
+        if batch.provisional:
+            return
+        if self._needs_names(batch.data.events):
+            # If the daemon is not available, the stream reports it.
+            with suppress(DaemonError):
+                await self.load_names()
+        for event in batch.data.events:
+            self._output.print_event(event)
+        sys.stdout.flush()
+
+    def _needs_names(self, events: Sequence[Event]) -> bool:
+        has_new_node = any(event["node"] not in self._output.node_names for event in events)
+        return has_new_node and time.monotonic() - self._names_loaded_s > NAMES_INTERVAL_S
 
 
 async def _position_at(api: Api, from_ms: int) -> str:
     """Return the position before the first window that ends after ``from_ms`` and is still in the log."""
-    for tries_left in reversed(range(MAX_POSITION_ATTEMPTS)):
-        oldest_ms = (await api.stats())["oldest_event_ms"]
-        at_ms = None if oldest_ms is None else max(from_ms, oldest_ms)
+    for _ in range(MAX_POSITION_ATTEMPTS - 1):
         try:
-            found = await read_state_without_events(api, at_ms)
-        except DaemonError as why:
-            if why.status != HTTPStatus.GONE or not tries_left:
+            return await _request_position(api, from_ms)
+        except DaemonError as error:
+            if error.status != HTTPStatus.GONE:
                 raise
-            continue
-        return str(found["position"])
-    raise AssertionError
+    return await _request_position(api, from_ms)
+
+
+async def _request_position(api: Api, from_ms: int) -> str:
+    stats = await api.stats()
+    oldest_ms = stats["oldest_event_ms"]
+    # An empty log has only its present position.
+    at_ms = None if oldest_ms is None else max(from_ms, oldest_ms)
+    state = await read_state_without_events(api, at_ms)
+    return str(state["position"])

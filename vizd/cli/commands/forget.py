@@ -1,18 +1,13 @@
-"""The command ``forget``."""
+"""The command ``forget``, with which an operator removes a node from the members of the cluster."""
 
 from pathlib import Path
 
 import click
 
-from vizd.cli.options import (
-    CommonOptions,
-    operator_access,
-    with_client_certificate,
-    with_common_options,
-    with_grpc_target,
-    with_publish_token,
-)
-from vizd.cli.output import Output, exit_with_error
+from vizd.cli.grpc_options import operator_access, with_client_certificate, with_grpc_target, with_publish_token
+from vizd.cli.options import CommonOptions, with_common_options
+from vizd.cli.output import Output
+from vizd.cli.running import exit_with_error
 from vizd.client.errors import DaemonError
 
 __all__ = ["forget"]
@@ -41,10 +36,10 @@ def forget(
     try:
         token, credentials = operator_access(options, publish_token_file, tls_cert, tls_key)
         forgotten = request_forget(target, node, token, credentials)
-    except (DaemonError, ValueError) as why:
-        exit_with_error(str(why))
+    except (DaemonError, ValueError) as error:
+        exit_with_error(str(error))
     output = Output(options.is_json)
-    if options.is_json:
+    if output.is_json:
         output.print_json({"node": forgotten.node, "name": forgotten.node_name or None, "label": forgotten.label})
     else:
         click.echo(f"{forgotten.label} (number {forgotten.node}) is forgotten")

@@ -1,138 +1,64 @@
-"""The commands ``export``, ``open`` and ``replay``, for incident files."""
+"""The commands for incident files: ``export``, ``replay`` and ``open``.
 
-import os
-import sys
-from collections.abc import Iterator
-from contextlib import contextmanager
-from dataclasses import asdict
+This module has their options and their help. Each does its work in a module of its own, so that gRPC and Twisted are
+loaded only by the command that needs them.
+"""
+
 from pathlib import Path
-from typing import Any, BinaryIO
+from typing import Any
 
 import click
 
-from vizd.cli.lookup import daemon_now_ms, resolve_span
-from vizd.cli.options import CommonOptions, with_common_options, with_publishing_options
-from vizd.cli.output import Output, exit_with_error, progress_bar, run_to_end
-from vizd.cli.text import file_text, quantity_text
+from vizd.cli.commands.export import export_file, is_standard_output
+from vizd.cli.grpc_options import with_force, with_publish_token
+from vizd.cli.options import CommonOptions, with_common_options
+from vizd.cli.output import Output
+from vizd.cli.running import run_to_end
 from vizd.cli.times import INSTANT, Time
-from vizd.client.timestamps import time_text
-from vizd.incident_file.atomic_file import new_file
-from vizd.incident_file.content import Exported
-from vizd.incident_file.export import download
-from vizd.incident_file.export import export as write_incident
 
 __all__ = ["export", "open_command", "replay"]
 
 FASTEST = 60.0
+"""The highest numeric ``--speed``: a minute in each second."""
 _FILE = click.Path(dir_okay=False, allow_dash=True, readable=False)
+"""The commands report an unreadable file themselves."""
 
 
 @click.command()
 @click.argument("file", type=_FILE)
 @click.option(
-    "--from", "begin", type=INSTANT, metavar="TIME", help="start: 18:51, -5m, ISO 8601 or Unix time  [oldest]"
+    "--from", "start", type=INSTANT, metavar="TIME", help="start: 18:51, -5m, ISO 8601 or Unix time  [oldest]"
 )
 @click.option("--to", "end", type=INSTANT, metavar="TIME", help="end, in the same form  [now]")
 @click.option("--incident", "incident_id", metavar="ID", help="the time span of this incident; see vizctl incidents")
 @click.option("--force", is_flag=True, help="replace an existing file")
 @with_common_options
 def export(
-    options: CommonOptions, file: str, begin: Time | None, end: Time | None, incident_id: str | None, force: bool
+    options: CommonOptions, file: str, start: Time | None, end: Time | None, incident_id: str | None, force: bool
 ) -> None:
     """Write a time span with its events and verdicts to FILE; - is standard output."""
-    if incident_id is not None and (begin or end):
+    if incident_id is not None and (start or end):
         raise click.UsageError("--incident cannot be used with --from or --to")
-
-    is_stream = _is_stream(file)
-    if options.is_json and _is_standard_output(file):
+    if options.is_json and is_standard_output(file):
         raise click.UsageError("--json cannot be used if the file goes to standard output")
-
-    async def work() -> None:
-        at_ms = end_ms = 0
-        try:
-            with progress_bar() as tell, _open_stream(file) if is_stream else new_file(Path(file), force) as out:
-                counted = _CountedFile(out)
-
-                def progress(now_at_ms: int, began_ms: int) -> None:
-                    nonlocal at_ms
-                    at_ms = now_at_ms
-                    tell(at_ms, began_ms, end_ms)
-
-                async with options.api() as api:
-                    from_ms, to_ms = await resolve_span(api, begin, end)
-                    end_ms = to_ms or (await daemon_now_ms(api) if sys.stderr.isatty() else 0)
-                    if incident_id is None:
-                        done = await write_incident(api, counted, from_ms=from_ms, to_ms=to_ms, progress=progress)
-                    else:
-                        done = await download(api, incident_id, counted, progress)
-        except FileExistsError as why:
-            exit_with_error(str(why))
-        except BrokenPipeError:
-            raise
-        except OSError as why:
-            reached = f"; the export had reached {time_text(at_ms)}" if at_ms else ""
-            deleted = "; the incomplete file is deleted" if at_ms and not is_stream else ""
-            exit_with_error(f"{file_text(file, 'output')} cannot be written: {why.strerror or why}{reached}{deleted}")
-        _print_exported(Output(options.is_json), done, counted.size_bytes)
-
-    run_to_end(work())
-
-
-def _is_standard_output(name: str) -> bool:
-    try:
-        return name == "-" or os.path.samestat(Path(name).stat(), os.fstat(1))
-    except (OSError, ValueError):
-        return False
-
-
-def _is_stream(name: str) -> bool:
-    """Return whether a file is written directly, because it cannot be replaced by another one."""
-    return _is_standard_output(name) or Path(name).is_fifo()
-
-
-@contextmanager
-def _open_stream(name: str) -> Iterator[BinaryIO]:
-    with os.fdopen(os.dup(1), "wb") if _is_standard_output(name) else Path(name).open("wb") as file:
-        if file.isatty():
-            raise OSError("it is a terminal; use a file or a pipe")
-        yield file
-
-
-class _CountedFile:
-    def __init__(self, file: BinaryIO) -> None:
-        self.size_bytes = 0
-        self._file = file
-
-    def write(self, data: bytes) -> None:
-        self.size_bytes += self._file.write(data)
-
-
-def _print_exported(output: Output, exported: Exported, size_bytes: int) -> None:
-    if output.is_json:
-        output.print_json(asdict(exported) | {"bytes": size_bytes})
-        return
-    output.print_message(
-        f"{quantity_text(exported.events, 'event')} in {quantity_text(exported.windows, 'window')} "
-        f"from {time_text(exported.from_ms)} to {time_text(exported.to_ms)}, "
-        f"{quantity_text(exported.keys, 'key')} in the state before; {size_bytes:,} bytes"
-    )
-    if exported.gaps:
-        missing, them = ("1 part is", "it") if exported.gaps == 1 else (f"{exported.gaps} parts are", "them")
-        output.print_message(f"{missing} missing, because the daemon no longer had {them}; the file lists {them}")
+    run_to_end(export_file(options, file, start=start, end=end, incident_id=incident_id, force=force))
 
 
 class _Speed(click.ParamType):  # type: ignore[type-arg] # Only generic since click 8.2.
+    """A multiple of real time. ``max`` becomes ``None``."""
+
     name = "speed"
 
     def convert(self, value: Any, param: click.Parameter | None, ctx: click.Context | None) -> float | None:
         if value == "max":
             return None
+        advice = f"{value!r}: use a number above 0 and up to {FASTEST:g}, or max"
         try:
             speed = float(value)
         except (TypeError, ValueError):
-            speed = 0.0
+            self.fail(advice, param, ctx)
         if not 0 < speed <= FASTEST:
-            self.fail(f"{value!r}: use a number above 0 and up to {FASTEST:g}, or max", param, ctx)
+            self.fail(advice, param, ctx)
         return speed
 
 
@@ -141,7 +67,8 @@ class _Speed(click.ParamType):  # type: ignore[type-arg] # Only generic since cl
 @click.option("--grpc", required=True, metavar="HOST:PORT", help="gRPC port of the daemon, such as 127.0.0.1:9091")
 @click.option("--speed", type=_Speed(), default="1", metavar="N", help="multiple of real time, up to 60; or max  [1]")
 @click.option("--keep-times", is_flag=True, help="keep the times of the events; otherwise the incident begins now")
-@with_publishing_options
+@with_force
+@with_publish_token
 @with_common_options
 def replay(
     options: CommonOptions,
@@ -159,7 +86,15 @@ def replay(
     """
     from vizd.cli.commands.replay import replay_file  # Imported here because it loads gRPC, which is slow.
 
-    replay_file(options, file, grpc, speed, keep_times, force, publish_token_file)
+    replay_file(
+        options,
+        file,
+        target=grpc,
+        speed=speed,
+        keep_times=keep_times,
+        force=force,
+        publish_token_file=publish_token_file,
+    )
 
 
 @click.command("open")

@@ -1,4 +1,4 @@
-"""The command ``notify-test``."""
+"""The command ``notify-test``, which shows whether the daemon's notifications would reach their receivers."""
 
 import secrets
 import sys
@@ -7,9 +7,13 @@ from pathlib import Path
 import click
 
 from vizd.cli.options import CommonOptions, with_common_options
-from vizd.cli.output import Output, exit_with_error
+from vizd.cli.output import Output
+from vizd.cli.running import exit_with_error
 
 __all__ = ["notify_test"]
+
+_TITLE = "TEST: norikv-vizd can reach you."
+_BODY = "This is a sample from vizctl notify-test. A real message has the impact, what to do, and a link."
 
 
 @click.command("notify-test")
@@ -25,20 +29,25 @@ def notify_test(options: CommonOptions, file: str) -> None:
 
     try:
         receivers = read_receivers(Path(file))
-    except ValueError as why:
-        exit_with_error(f"FILE is wrong: {why}")  # Without its name, which may be a URL by mistake.
-    body = "This is a sample from vizctl notify-test. A real message has the impact, what to do, and a link."
+    except ValueError as error:
+        # The argument is not repeated: by mistake, it may be a URL with a secret.
+        exit_with_error(f"FILE is wrong: {error}")
     # A new key each time, because a pager does not ring for an alert that is still open.
-    sample = Message("TEST: norikv-vizd can reach you.", body, "failure", f"norikv-vizd-test-{secrets.token_hex(4)}")
+    key = f"norikv-vizd-test-{secrets.token_hex(4)}"
+    sample = Message(_TITLE, _BODY, "failure", key)
+    output = Output(options.is_json)
     has_failed = False
     for receiver in receivers:
         if receiver.warning:
             click.echo(f"warning: {receiver.warning}", err=True)
-        reason = receiver.send(sample)
-        has_failed |= reason is not None
-        if options.is_json:
-            Output(True).print_json({"line": receiver.line, "service": receiver.service, "error": reason})
+        failure = receiver.send(sample)
+        if failure is not None:
+            has_failed = True
+        if output.is_json:
+            output.print_json({"line": receiver.line, "service": receiver.service, "error": failure})
+        elif failure is None:
+            click.echo(f"{receiver}: sent")
         else:
-            click.echo(f"{receiver}: {'sent' if reason is None else f'failed: {reason}'}")
+            click.echo(f"{receiver}: failed: {failure}")
     if has_failed:
         sys.exit(1)

@@ -6,34 +6,35 @@ import webbrowser
 
 import click
 
-from vizd.cli.output import Output, exit_with_error
+from vizd.cli.output import Output
+from vizd.cli.running import exit_with_error
 from vizd.cli.text import escape_unprintable, file_text, quantity_text
 from vizd.client.timestamps import time_text
 from vizd.daemon.loaded_file import LoadedFile, load_path
 from vizd.daemon.opened_file import run_server
 from vizd.incident_file.chunks import NotAnIncident
 
-__all__ = ["load_or_exit", "serve_file"]
+__all__ = ["serve_file"]
 
 _NOTICE_AFTER_S = 5
 _NOTICE = "still loading; a file that is incomplete, or of an earlier version, takes about a minute per million events"
 
 
-def load_or_exit(name: str) -> LoadedFile:
+def _load_or_exit(name: str) -> LoadedFile:
     """Load an incident file, and print what is damaged in it. Exit if it cannot be loaded."""
-    notice = threading.Timer(_NOTICE_AFTER_S, click.echo, [_NOTICE], {"err": True})
+    notice = threading.Timer(_NOTICE_AFTER_S, click.echo, args=[_NOTICE], kwargs={"err": True})
     if sys.stderr.isatty():
         notice.start()
     try:
         loaded = load_path(name)
-    except OSError as why:
-        exit_with_error(f"{file_text(name)} cannot be read: {why.strerror or why}")
-    except NotAnIncident as why:
-        exit_with_error(f"{file_text(name)}: {why}")
+    except OSError as error:
+        exit_with_error(f"{file_text(name)} cannot be read: {error.strerror or error}")
+    except NotAnIncident as error:
+        exit_with_error(f"{file_text(name)}: {error}")
     finally:
         notice.cancel()
-    for each in loaded.info.damage:
-        click.echo(escape_unprintable(f"vizctl: warning: {file_text(name)}: {each}"), err=True)
+    for damage in loaded.info.damage:
+        click.echo(escape_unprintable(f"vizctl: warning: {file_text(name)}: {damage}"), err=True)
     if not loaded.info.exact:
         text = "the file has no verdicts of its daemon; those shown are inferred from its events, and can differ"
         click.echo(f"vizctl: warning: {text}", err=True)
@@ -45,17 +46,18 @@ def serve_file(output: Output, name: str, port: int, *, opens_browser: bool) -> 
 
     :param port: 0 selects a free one.
     """
-    loaded = load_or_exit(name)
-    info, log = loaded.info, loaded.log
-    events, incidents = log.head.total_events - log.oldest.total_events, loaded.folds.incidents.between(None, None)
+    loaded = _load_or_exit(name)
+    info = loaded.info
+    event_count = loaded.log.head.total_events - loaded.log.oldest.total_events
+    incident_count = len(loaded.folds.incidents.between(None, None))
 
     def announce(url: str) -> None:
         if output.is_json:
-            output.print_json({"url": url, "events": events, "incidents": len(incidents)} | info.fields())
+            output.print_json({"url": url, "events": event_count, "incidents": incident_count} | info.fields())
         else:
             click.echo(url)
         output.print_message(
-            f"{quantity_text(events, 'event')} and {quantity_text(len(incidents), 'incident')} "
+            f"{quantity_text(event_count, 'event')} and {quantity_text(incident_count, 'incident')} "
             f"from {time_text(info.from_ms)} to {time_text(info.to_ms)}; Ctrl-C ends"
         )
         if opens_browser:
@@ -64,8 +66,8 @@ def serve_file(output: Output, name: str, port: int, *, opens_browser: bool) -> 
 
     try:
         run_server(loaded, port, announce)
-    except OSError as why:
-        exit_with_error(f"{why}; use another --port, or none")
+    except OSError as error:
+        exit_with_error(f"{error}; use another --port, or none")
 
 
 def _open_browser(output: Output, url: str) -> None:

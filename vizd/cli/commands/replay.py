@@ -1,22 +1,25 @@
 """The implementation of ``replay``, in its own module because it loads gRPC, which is slow."""
 
+import concurrent.futures
+import sys
 from collections.abc import Iterator
-from concurrent.futures import CancelledError
-from concurrent.futures import TimeoutError as NotYet
+from contextlib import contextmanager
 from dataclasses import asdict
 from functools import partial
 from pathlib import Path
 from typing import Any, BinaryIO, NoReturn
 
 import click
+import grpc
 
-from vizd.cli.options import CommonOptions, connected_nodes_over_http
-from vizd.cli.output import INTERRUPTED, Output, exit_with_error, progress_bar
+from vizd.cli.grpc_options import connected_nodes_over_http, grpc_credentials, grpc_token
+from vizd.cli.options import CommonOptions
+from vizd.cli.output import Output, UpdateProgress, progress_bar
+from vizd.cli.running import INTERRUPTED, exit_with_error
 from vizd.cli.text import file_text, quantity_text
 from vizd.cli.times import duration_text
 from vizd.client.address import Token
 from vizd.client.connected_nodes import NotListed, conflict_message, request_connected_nodes
-from vizd.client.credentials import first_token, tls_credentials
 from vizd.client.errors import DaemonError
 from vizd.incident_file.chunks import NotAnIncident
 from vizd.incident_file.reader import IncidentReader, open_source
@@ -40,27 +43,30 @@ class _CheckedIncident(IncidentReader):
         self.connected: dict[int, str] = {}
 
     def items(self) -> Iterator[tuple[str, Any]]:
-        """See ``IncidentReader``.
+        """Yield the items of the file, as ``IncidentReader`` does.
 
         :raises CannotReplay: a node in the file is connected.
         """
         for kind, item in super().items():
+            # The coverage is early in the file, and lists all nodes. The other checks matter if it is damaged.
             if kind == "coverage":
-                self._check({each["node"] for each in item["nodes"]})
-            elif kind == "state":  # These checks are for a file whose coverage is damaged.
+                self._check({node["node"] for node in item["nodes"]})
+            elif kind == "state":
                 self._check({item["node"]})
             elif kind == "window":
-                self._check({each["node"] for each in item["events"]})
+                self._check({event["node"] for event in item["events"]})
             yield kind, item
 
     def _check(self, nodes: set[int]) -> None:
-        if conflict := conflict_message(self._target, self.connected, nodes):
+        conflict = conflict_message(self._target, self.connected, nodes)
+        if conflict is not None:
             raise CannotReplay(f"{conflict}: use another daemon, or --force")
 
 
 def replay_file(
     options: CommonOptions,
-    file: str,
+    name: str,
+    *,
     target: str,
     speed: float | None,
     keep_times: bool,
@@ -69,85 +75,109 @@ def replay_file(
 ) -> NoReturn:
     """Replay a file, print the result, and exit.
 
+    :param name: that of the file; ``-`` is standard input.
     :param target: the daemon's gRPC port, such as ``127.0.0.1:9091``.
-    :param speed: see ``Replay``.
+    :param speed: a multiple of real time; ``None``: as fast as the daemon accepts.
+    :param keep_times: keep the times of the events. Otherwise the incident starts now.
     :param force: publish also as nodes that are connected.
-    :param publish_token_file: has the token for ``target``; ``None``: that of ``options``.
     """
-    try:
-        token = partial(first_token, publish_token_file) if publish_token_file else options.token()
-        credentials = None if options.ca is None else tls_credentials(options.ca)
-        with open_source(file) as source:
+    with _exit_on_errors(name):
+        token = grpc_token(options, publish_token_file)
+        credentials = grpc_credentials(options)
+        with open_source(name) as source:
             incident = _CheckedIncident(source, target)
-            incident.check()  # A wrong file is reported first, also if there is no daemon.
-            incident.connected = {} if force else _connected_nodes(options, target, token, credentials)
-            with progress_bar() as tell:
+            # A wrong file is reported first, also if there is no daemon.
+            incident.check()
+            if not force:
+                incident.connected = _connected_nodes(options, target, token, credentials)
+            with progress_bar() as update_bar:
+                replay = Replay(
+                    incident,
+                    target,
+                    speed=speed,
+                    shift=not keep_times,
+                    token=token,
+                    credentials=credentials,
+                    progress=partial(_show_progress, update_bar, incident),
+                )
+                has_finished = _run_replay(replay)
+    _print_result(Output(options.is_json), replay.result, incident, speed)
+    for damage in incident.damage:
+        click.echo(f"vizctl: {file_text(name)}: {damage}", err=True)
+    if not has_finished:
+        sys.exit(INTERRUPTED)
+    if incident.damage or not replay.result.stored:
+        sys.exit(1)
+    sys.exit(0)
 
-                def progress(at_ms: int) -> None:
-                    header = incident.header
-                    tell(at_ms, header.get("from_ms", at_ms), header.get("to_ms") or header.get("at_ms", at_ms))
 
-                player = Replay(
-                    incident, target, speed=speed, shift=not keep_times, token=token, credentials=credentials,
-                    progress=progress,
-                )  # fmt: skip
-                status = _run_replay(player)
+@contextmanager
+def _exit_on_errors(name: str) -> Iterator[None]:
+    """Turn the errors of a replay of this file into a message and an exit status."""
+    try:
+        yield
     except KeyboardInterrupt:
-        raise SystemExit(INTERRUPTED) from None
-    except OSError as why:
-        exit_with_error(f"{file_text(file)} cannot be read: {why.strerror or why}")
-    except NotAnIncident as why:
-        exit_with_error(f"{file_text(file)}: {why}")
-    except (CannotReplay, ValueError) as why:
-        exit_with_error(str(why))
-    _print_done(Output(options.is_json), player.result, incident, speed)
-    for each in incident.damage:
-        click.echo(f"vizctl: {file_text(file)}: {each}", err=True)
-    raise SystemExit(status or (1 if incident.damage or not player.result.stored else 0))
+        sys.exit(INTERRUPTED)
+    except OSError as error:
+        exit_with_error(f"{file_text(name)} cannot be read: {error.strerror or error}")
+    except NotAnIncident as error:
+        exit_with_error(f"{file_text(name)}: {error}")
+    except (CannotReplay, ValueError) as error:
+        exit_with_error(str(error))
 
 
-def _connected_nodes(options: CommonOptions, target: str, token: Token | None, credentials: Any) -> dict[int, str]:
-    """Return the names of the connected nodes by their numbers.
+def _connected_nodes(
+    options: CommonOptions, target: str, token: Token | None, credentials: grpc.ChannelCredentials | None
+) -> dict[int, str]:
+    """Return the names of the connected nodes by their numbers. If the daemon does not tell, warn and return none.
 
     :raises CannotReplay: no daemon answers at ``target``.
     """
     try:
         return request_connected_nodes(target, token, credentials)
-    except DaemonError as why:
-        raise CannotReplay(f"no daemon at {target} accepted a stream ({why})") from None
-    except NotListed as why:
+    except DaemonError as error:
+        raise CannotReplay(f"no daemon at {target} accepted a stream ({error})") from None
+    except NotListed as warning:
         connected = connected_nodes_over_http(options, target)
-        if connected is None:
-            click.echo(f"vizctl: warning: {why}: update the daemon, or give vizctl its --url", err=True)
-        return connected or {}
+        if connected is not None:
+            return connected
+        click.echo(f"vizctl: warning: {warning}: update the daemon, or give vizctl its --url", err=True)
+        return {}
 
 
-def _run_replay(player: Replay) -> int:
-    """Return the exit status: 0 if the replay was complete."""
-    playing = player.start()
+def _show_progress(update_bar: UpdateProgress, incident: IncidentReader, at_ms: int) -> None:
+    header = incident.header
+    from_ms = header.get("from_ms", at_ms)
+    # The header has no ``to_ms`` if the export was requested without an end.
+    to_ms = header.get("to_ms") or header.get("at_ms", at_ms)
+    update_bar(at_ms, from_ms, to_ms)
+
+
+def _run_replay(replay: Replay) -> bool:
+    """Run a replay, and return whether it has reached the end of its file. Ctrl-C ends it earlier."""
+    running = replay.start()
     try:
-        while True:
-            try:
-                playing.result(_MAX_WAIT_S)
-                return 0
-            except NotYet:
-                continue
-    except (KeyboardInterrupt, CancelledError):
-        playing.cancel()
-        return INTERRUPTED
+        while not running.done():
+            concurrent.futures.wait([running], timeout=_MAX_WAIT_S)
+        running.result()
+    except (KeyboardInterrupt, concurrent.futures.CancelledError):
+        running.cancel()
+        return False
     finally:
-        player.close()
+        replay.close()
+    return True
 
 
-def _print_done(output: Output, result: ReplayResult, incident: IncidentReader, speed: float | None) -> None:
+def _print_result(output: Output, result: ReplayResult, incident: IncidentReader, speed: float | None) -> None:
     if output.is_json:
         output.print_json(asdict(result) | {"damage": incident.damage})
         return
-    done = f"{quantity_text(result.events, 'event')} in {quantity_text(result.windows, 'window')}"
-    output.print_message(done if result.stored else f"{done}, not all stored")
-    if result.behind_s >= 1 and speed:
+    text = f"{quantity_text(result.events, 'event')} in {quantity_text(result.windows, 'window')}"
+    if not result.stored:
+        text += ", not all stored"
+    output.print_message(text)
+    if speed is not None and result.behind_s >= 1:
         output.print_message(f"the speed could not be kept: up to {duration_text(result.behind_s * 1_000)} late")
     if result.skipped:
-        output.print_message(
-            f"skipped: {quantity_text(result.skipped, 'event')} of a type or kind that this version does not know"
-        )
+        skipped = quantity_text(result.skipped, "event")
+        output.print_message(f"skipped: {skipped} of a type or kind that this version does not know")

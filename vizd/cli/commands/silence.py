@@ -1,30 +1,28 @@
-"""The command ``silence``."""
+"""The command ``silence``, with which an operator suppresses notifications during planned work."""
 
 import re
 from pathlib import Path
+from typing import Any
 
 import click
 
+from vizd.cli.grpc_options import operator_access, with_client_certificate, with_grpc_target, with_publish_token
 from vizd.cli.incident_text import silence_text
-from vizd.cli.options import (
-    CommonOptions,
-    operator_access,
-    with_client_certificate,
-    with_common_options,
-    with_grpc_target,
-    with_publish_token,
-)
-from vizd.cli.output import Output, exit_with_error
+from vizd.cli.options import CommonOptions, with_common_options
+from vizd.cli.output import Output
+from vizd.cli.running import exit_with_error
 from vizd.cli.text import escape_unprintable
+from vizd.cli.times import UNITS_MS
 from vizd.client.errors import DaemonError
 
 __all__ = ["silence"]
 
 _OFF = "off"
-_UNITS_MS = {"s": 1_000, "m": 60_000, "h": 3_600_000, "d": 86_400_000}
 _PART = re.compile(r"([0-9]{1,9}(?:\.[0-9]{1,9})?)([smhd])")
-_DURATIONS_MS = range(_UNITS_MS["s"], 7 * _UNITS_MS["d"] + 1)
-"""The daemon accepts no others."""
+"""A number with its unit. ``1h30m`` has two parts."""
+_SHORTEST_MS = UNITS_MS["s"]
+_LONGEST_MS = 7 * UNITS_MS["d"]
+"""The daemon accepts no silence outside these bounds."""
 
 
 @click.command()
@@ -60,18 +58,22 @@ def silence(
     try:
         token, credentials = operator_access(options, publish_token_file, tls_cert, tls_key)
         if duration_ms is None:
-            _print_ended(output, request_end_of_silences(target, token, credentials))
+            ended_count = request_end_of_silences(target, token, credentials)
+            _print_ended(output, ended_count)
             return
-        begun = request_silence(target, duration_ms, nodes, reason, token, credentials)
+        started = request_silence(
+            target, duration_ms=duration_ms, nodes=nodes, reason=reason, token=token, credentials=credentials
+        )
     except UnicodeError:
         exit_with_error("NODE or --reason is not valid text in the encoding of this terminal")
-    except (DaemonError, ValueError) as why:
-        exit_with_error(str(why))
-    fields = {
-        "nodes": list(begun.nodes),
-        "about": ", ".join(begun.labels),
-        "from_ms": begun.from_ms,
-        "until_ms": begun.until_ms,
+    except (DaemonError, ValueError) as error:
+        exit_with_error(str(error))
+    # The same fields as a silence has in the daemon's summary.
+    fields: dict[str, Any] = {
+        "nodes": list(started.nodes),
+        "about": ", ".join(started.labels),
+        "from_ms": started.from_ms,
+        "until_ms": started.until_ms,
         "reason": reason.strip(),
     }
     if output.is_json:
@@ -86,12 +88,14 @@ def _parse_duration(text: str) -> int:
     :raises click.UsageError: it has another form, or is too short or too long.
     """
     shown = repr(text[:60])
-    if not text or _PART.sub("", text):
+    unparsed = _PART.sub("", text)
+    if unparsed or not text:
         raise click.UsageError(
             f"{shown} is not a duration: begin with one such as 30m, 2h or 1h30m (s, m, h, d), or off"
         )
-    duration_ms = round(sum(float(number) * _UNITS_MS[unit] for number, unit in _PART.findall(text)))
-    if duration_ms not in _DURATIONS_MS:
+    parts_ms = [float(number) * UNITS_MS[unit] for number, unit in _PART.findall(text)]
+    duration_ms = round(sum(parts_ms))
+    if not _SHORTEST_MS <= duration_ms <= _LONGEST_MS:
         raise click.UsageError(f"{shown}: a silence lasts from 1s to 7d")
     return duration_ms
 

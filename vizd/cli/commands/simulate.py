@@ -1,13 +1,19 @@
-"""The command ``simulate``: ``python -m vizd.sim`` with the common options."""
+"""The command ``simulate``: ``python -m vizd.sim`` with the common options.
+
+The simulator parses its own options. This command takes those of ``vizctl``, translates them, and passes on the rest.
+"""
 
 import sys
+from collections.abc import Sequence
 from dataclasses import replace
+from functools import partial
 from pathlib import Path
 
 import click
 
-from vizd.cli.options import CommonOptions, connected_nodes_over_http, with_common_options, with_publishing_options
-from vizd.cli.output import PIPE_CLOSED
+from vizd.cli.grpc_options import connected_nodes_over_http, with_force, with_publish_token
+from vizd.cli.options import CommonOptions, with_common_options
+from vizd.cli.running import PIPE_CLOSED
 
 __all__ = ["simulate"]
 
@@ -16,37 +22,57 @@ _NAME = "vizctl simulate"
 
 @click.command(add_help_option=False, context_settings={"ignore_unknown_options": True})
 @click.argument("arguments", nargs=-1, type=click.UNPROCESSED)
-@with_publishing_options
+@with_force
+@with_publish_token
 @with_common_options
 def simulate(options: CommonOptions, arguments: tuple[str, ...], force: bool, publish_token_file: Path | None) -> None:
     """Publish the events of a simulated cluster, until Ctrl-C. Its --help lists the scenarios."""
-    # Imported here because they load gRPC, which is slow.
-    from vizd.sim.__main__ import main
-    from vizd.sim.options import parse_options
-
-    files = {"--token-file": publish_token_file or options.token_file, "--tls-ca": options.ca}
-    given = [f"{name}={value}" for name, value in files.items() if value is not None]
-    given += [*arguments, *(["--json"] if options.is_json else [])]  # The last value of an option is used.
-    given += ["--force"] if force else []
+    # The user's arguments follow the credentials, because the last value of an option is used.
+    all_arguments = [*_credential_arguments(options, publish_token_file), *arguments]
+    if options.is_json:
+        all_arguments.append("--json")
+    if force:
+        all_arguments.append("--force")
     try:
-        try:
-            simulation = parse_options(given, _NAME)
-        except SystemExit as ended:
-            if not ended.code:
-                _print_options()  # The help of the simulation has been printed, without the options of this command.
-            raise
-        options = replace(options, ca=simulation.tls_ca)
-        sys.exit(
-            main(given, _NAME, lambda: connected_nodes_over_http(options, simulation.grpc), refuses_connected=True)
-        )
+        sys.exit(_run_simulator(options, all_arguments))
     except BrokenPipeError:
         sys.exit(PIPE_CLOSED)
 
 
-def _print_options() -> None:
+def _credential_arguments(options: CommonOptions, publish_token_file: Path | None) -> list[str]:
+    arguments = []
+    token_file = publish_token_file or options.token_file
+    if token_file is not None:
+        arguments.append(f"--token-file={token_file}")
+    if options.ca is not None:
+        arguments.append(f"--tls-ca={options.ca}")
+    return arguments
+
+
+def _run_simulator(options: CommonOptions, arguments: Sequence[str]) -> int:
+    """Run the simulator, and return its exit status."""
+    # Imported here because they load gRPC, which is slow.
+    from vizd.sim.__main__ import main
+    from vizd.sim.options import parse_options
+
+    try:
+        simulation = parse_options(arguments, _NAME)
+    except SystemExit as early_exit:
+        # The simulator has printed its help, which lacks the options of this command.
+        if not early_exit.code:
+            _print_own_options()
+        raise
+    options = replace(options, ca=simulation.tls_ca)
+    ask_http_port = partial(connected_nodes_over_http, options, simulation.grpc)
+    return main(arguments, _NAME, ask_http_port, refuses_connected=True)
+
+
+def _print_own_options() -> None:
     context = click.get_current_context()
+    # The simulator has --force, too, and has listed it.
+    parameters = [parameter for parameter in context.command.params if parameter.name != "force"]
+    records = [option.get_help_record(context) for option in parameters if isinstance(option, click.Option)]
     formatter = context.make_formatter()
     with formatter.section("\nOptions of vizctl"):
-        options = (each for each in context.command.params if isinstance(each, click.Option) and each.name != "force")
-        formatter.write_dl([each for option in options if (each := option.get_help_record(context))])
+        formatter.write_dl([record for record in records if record])
     click.echo(formatter.getvalue())

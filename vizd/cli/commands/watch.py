@@ -1,16 +1,15 @@
-"""The command ``watch``."""
+"""The command ``watch``, which runs the watcher of ``vizd.watch`` outside the daemon, for example near the nodes."""
 
 import logging
 import os
 import signal
-from functools import partial
 from pathlib import Path
 
 import click
 
-from vizd.cli.options import CommonOptions, check_grpc_host, with_common_options, with_grpc_target, with_publish_token
-from vizd.cli.output import exit_with_error
-from vizd.client.credentials import first_token, tls_credentials
+from vizd.cli.grpc_options import check_grpc_host, grpc_credentials, grpc_token, with_grpc_target, with_publish_token
+from vizd.cli.options import CommonOptions, with_common_options
+from vizd.cli.running import exit_with_error
 from vizd.watch.address import parse_addresses
 
 __all__ = ["watch"]
@@ -26,25 +25,26 @@ def watch(options: CommonOptions, addresses: tuple[str, ...], target: str, publi
 
     The default ports are 7447 and 8080. The nodes and the daemon can start later.
     """
-    os.environ.setdefault("GRPC_VERBOSITY", "ERROR")  # gRPC would log each connection that a node ends.
+    # gRPC would log each connection that a node ends.
+    os.environ.setdefault("GRPC_VERBOSITY", "ERROR")
     from vizd.watch.watcher import Watcher  # Imported here because it loads gRPC, which is slow.
 
     check_grpc_host(options)
-    token = partial(first_token, publish_token_file) if publish_token_file else options.token()
     try:
-        watcher = Watcher(
-            parse_addresses(",".join(addresses)), target, token, tls_credentials(options.ca) if options.ca else None
-        )
-    except ValueError as why:
-        exit_with_error(str(why), click.UsageError.exit_code)
+        entries = parse_addresses(",".join(addresses))
+        watcher = Watcher(entries, target, grpc_token(options, publish_token_file), grpc_credentials(options))
+    except ValueError as error:
+        exit_with_error(str(error), click.UsageError.exit_code)
     logging.basicConfig(format="%(asctime)s %(message)s", datefmt="%H:%M:%S")
     logging.getLogger("vizd.watch").setLevel(logging.INFO)
+    # SIGTERM ends the command as Ctrl-C does.
     signal.signal(signal.SIGTERM, signal.default_int_handler)
     try:
         watcher.start().result()
     except KeyboardInterrupt:
         pass
-    except ValueError as why:
-        exit_with_error(f"--grpc: {why}", click.UsageError.exit_code)
+    except ValueError as error:
+        # Of the arguments of its publishers, only the target can be invalid.
+        exit_with_error(f"--grpc: {error}", click.UsageError.exit_code)
     finally:
         watcher.stop()

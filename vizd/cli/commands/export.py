@@ -1,0 +1,126 @@
+"""The implementation of ``export``: it writes what the daemon sends to a file, a pipe or standard output."""
+
+import os
+import sys
+from collections.abc import Iterator
+from contextlib import contextmanager
+from dataclasses import asdict
+from pathlib import Path
+from typing import BinaryIO
+
+from vizd.cli.lookup import daemon_now_ms, resolve_span
+from vizd.cli.options import CommonOptions
+from vizd.cli.output import Output, progress_bar
+from vizd.cli.running import STDOUT_FD, exit_with_error
+from vizd.cli.text import file_text, quantity_text
+from vizd.cli.times import Time
+from vizd.client.timestamps import time_text
+from vizd.incident_file.atomic_file import new_file
+from vizd.incident_file.content import Exported
+from vizd.incident_file.export import download, export
+
+__all__ = ["export_file", "is_standard_output"]
+
+
+class _CountedFile:
+    """Counts the bytes that are written to a file. A pipe can't tell its size afterwards."""
+
+    def __init__(self, file: BinaryIO) -> None:
+        self.size_bytes = 0
+        self._file = file
+
+    def write(self, data: bytes) -> None:
+        self.size_bytes += self._file.write(data)
+
+
+async def export_file(
+    options: CommonOptions, name: str, *, start: Time | None, end: Time | None, incident_id: str | None, force: bool
+) -> None:
+    """Export a time span or an incident, and print the result. Exit if the file cannot be written.
+
+    :param name: that of the file; ``-`` is standard output.
+    :param force: replace an existing file.
+    """
+    is_stream = _is_stream(name)
+    reached_ms = 0
+    end_ms = 0
+
+    def report_progress(at_ms: int, start_ms: int) -> None:
+        nonlocal reached_ms
+        reached_ms = at_ms
+        update_bar(at_ms, start_ms, end_ms)
+
+    try:
+        destination = _open_stream(name) if is_stream else new_file(Path(name), force)
+        with progress_bar() as update_bar, destination as opened:
+            file = _CountedFile(opened)
+            async with options.api() as api:
+                from_ms, to_ms = await resolve_span(api, start, end)
+                # Only the progress bar needs the end, and only a terminal shows the bar.
+                if to_ms:
+                    end_ms = to_ms
+                elif sys.stderr.isatty():
+                    end_ms = await daemon_now_ms(api)
+                if incident_id is None:
+                    exported = await export(api, file, from_ms=from_ms, to_ms=to_ms, progress=report_progress)
+                else:
+                    exported = await download(api, incident_id, file, report_progress)
+    except FileExistsError as error:
+        exit_with_error(str(error))
+    except BrokenPipeError:
+        # The reader has had enough. ``run_to_end`` ends without a message.
+        raise
+    except OSError as error:
+        exit_with_error(_write_error_text(name, error, reached_ms, is_deleted=not is_stream))
+    _print_result(Output(options.is_json), exported, file.size_bytes)
+
+
+def is_standard_output(name: str) -> bool:
+    """Return whether a file is standard output, as ``-`` or under another name such as ``/dev/stdout``."""
+    if name == "-":
+        return True
+    try:
+        return os.path.samestat(Path(name).stat(), os.fstat(STDOUT_FD))
+    except (OSError, ValueError):
+        return False
+
+
+def _is_stream(name: str) -> bool:
+    """Return whether a file is written directly. Any other is written under a temporary name, and then renamed."""
+    return is_standard_output(name) or Path(name).is_fifo()
+
+
+@contextmanager
+def _open_stream(name: str) -> Iterator[BinaryIO]:
+    # A duplicate can be closed without closing standard output.
+    stream = os.fdopen(os.dup(STDOUT_FD), "wb") if is_standard_output(name) else Path(name).open("wb")  # noqa: SIM115
+    with stream:
+        if stream.isatty():
+            raise OSError("it is a terminal; use a file or a pipe")
+        yield stream
+
+
+def _write_error_text(name: str, error: OSError, reached_ms: int, *, is_deleted: bool) -> str:
+    text = f"{file_text(name, 'output')} cannot be written: {error.strerror or error}"
+    if reached_ms:
+        text += f"; the export had reached {time_text(reached_ms)}"
+        if is_deleted:
+            text += "; the incomplete file is deleted"
+    return text
+
+
+def _print_result(output: Output, exported: Exported, size_bytes: int) -> None:
+    if output.is_json:
+        output.print_json(asdict(exported) | {"bytes": size_bytes})
+        return
+    output.print_message(
+        f"{quantity_text(exported.events, 'event')} in {quantity_text(exported.windows, 'window')} "
+        f"from {time_text(exported.from_ms)} to {time_text(exported.to_ms)}, "
+        f"{quantity_text(exported.keys, 'key')} in the state before; {size_bytes:,} bytes"
+    )
+    if exported.gaps == 1:
+        output.print_message("1 part is missing, because the daemon no longer had it; the file lists it")
+    elif exported.gaps:
+        output.print_message(
+            f"{exported.gaps} parts are missing, because the daemon no longer had them; the file lists them"
+        )

@@ -1,0 +1,80 @@
+"""The command ``findings``, which prints the single problems that the daemon's rules have detected."""
+
+from collections.abc import Mapping
+from typing import Any
+
+import click
+import msgspec
+
+from vizd.cli.incident_text import SEVERITY_WIDTH
+from vizd.cli.lookup import daemon_now_ms
+from vizd.cli.options import CommonOptions, with_common_options
+from vizd.cli.output import Output
+from vizd.cli.running import run_to_end
+from vizd.cli.times import duration_text
+from vizd.client.messages import Connected, Disconnected, FindingUpdate
+from vizd.client.subscription import Subscription
+from vizd.client.timestamps import time_text
+
+__all__ = ["findings"]
+
+
+@click.command()
+@click.option("--follow", is_flag=True, help="continue with new and changed findings, until Ctrl-C")
+@with_common_options
+def findings(options: CommonOptions, follow: bool) -> None:
+    """Show open findings, the most severe first, then closed ones."""
+    output = Output(options.is_json)
+    if follow:
+        run_to_end(_follow_findings(options, output), is_endless=True)
+    else:
+        run_to_end(_print_findings(options, output))
+
+
+async def _print_findings(options: CommonOptions, output: Output) -> None:
+    async with options.api() as api:
+        answer = await api.insight()
+        output.print_stale(answer)
+        output.clock.set(await daemon_now_ms(api))
+    for finding in answer["findings"]:
+        _print_finding(output, finding)
+    if not answer["findings"]:
+        output.print_message("no findings")
+    if answer["no_data"]:
+        output.print_message("these rules have no input yet: " + ", ".join(answer["no_data"]))
+
+
+async def _follow_findings(options: CommonOptions, output: Output) -> None:
+    # This request only serves to report a wrong address at once.
+    async with options.api() as api:
+        await api.insight()
+    async with options.subscriber(Subscription(state="none", findings=True)) as stream:
+        # A paused stream has findings, but no events.
+        await stream.pause()
+        async for message in stream:
+            match message:
+                case FindingUpdate():
+                    _print_finding(output, msgspec.structs.asdict(message))
+                case Connected():
+                    output.clock.follow(message)
+                case Disconnected():
+                    output.print_disconnected(message)
+
+
+def _print_finding(output: Output, finding: Mapping[str, Any]) -> None:
+    if output.is_json:
+        output.print_json(finding)
+    else:
+        line = _finding_line(finding, output.clock.now_ms())
+        output.print_finding(line, finding["severity"], finding["open"])
+
+
+def _finding_line(finding: Mapping[str, Any], now_ms: int) -> str:
+    severity = finding["severity"].ljust(SEVERITY_WIDTH)
+    doubt = "" if finding["conclusive"] else " (some events are missing)"
+    start = time_text(finding["first_ms"])
+    if finding["open"]:
+        times = f"for {duration_text(now_ms - finding['first_ms'])}, since {start}"
+    else:
+        times = f"closed, from {start} to {time_text(finding['last_ms'])}"
+    return f"{severity}{finding['detail']}{doubt} [{finding['rule']}, {times}]"

@@ -1,0 +1,89 @@
+"""The command ``report``, which prints incidents in Markdown: from a daemon, or from an incident file."""
+
+import re
+from collections.abc import Sequence
+from pathlib import Path
+from typing import TYPE_CHECKING
+
+import click
+
+from vizd.cli.options import CommonOptions, with_common_options
+from vizd.cli.output import Output
+from vizd.cli.running import exit_with_error, run_to_end
+from vizd.cli.text import file_text
+
+if TYPE_CHECKING:
+    from vizd.daemon.loaded_file import LoadedFile
+
+__all__ = ["report"]
+
+_ID_FORM = re.compile(r"\w[\w.-]{0,127}", re.ASCII)
+_MAX_LISTED_IDS = 5
+"""A message about an unknown incident lists this many known ones."""
+
+
+@click.command()
+@click.argument("source", metavar="ID|FILE")
+@click.option("--incident", "incident_id", metavar="ID", help="only this incident of FILE")
+@with_common_options
+def report(options: CommonOptions, source: str, incident_id: str | None) -> None:
+    """Print the report of an incident in Markdown, or those of all incidents in FILE; - is standard input."""
+    output = Output(options.is_json)
+    if incident_id or _is_file(source):
+        reports = _reports_in_file(output, source, incident_id)
+        run_to_end(_print_reports(output, reports))
+    else:
+        run_to_end(_print_report_of_daemon(options, output, source))
+
+
+def _is_file(source: str) -> bool:
+    """Return whether the argument means a file, and not the id of an incident."""
+    return not _ID_FORM.fullmatch(source) or source.endswith(".vizd") or Path(source).exists()
+
+
+async def _print_report_of_daemon(options: CommonOptions, output: Output, incident_id: str) -> None:
+    async with options.api() as api:
+        markdown = await api.incident_report(incident_id)
+    output.print_report(markdown)
+
+
+async def _print_reports(output: Output, reports: Sequence[str]) -> None:
+    """Print reports with empty lines between them. It is a coroutine so that ``run_to_end`` handles a closed pipe."""
+    for index, markdown in enumerate(reports):
+        if index > 0 and not output.is_json:
+            click.echo()
+        output.print_report(markdown)
+
+
+def _reports_in_file(output: Output, name: str, incident_id: str | None) -> list[str]:
+    """Return the reports of the incidents in a file, the oldest first. Exit if there are none."""
+    from vizd.incidents.report import report as write_report  # It loads the code of the daemon, which is slow.
+
+    incidents = _load_file(output, name).folds.incidents
+    oldest_first = sorted(incidents.between(None, None), key=lambda incident: incident.from_ms)
+    all_ids = [incident.id for incident in oldest_first]
+    wanted_ids = [incident_id] if incident_id else all_ids
+    reports = [write_report(incident) for incident in map(incidents.get, wanted_ids) if incident]
+    if not reports and not all_ids:
+        exit_with_error(f"{file_text(name)} has no incident")
+    if not reports:
+        listed_ids = ", ".join(all_ids[:_MAX_LISTED_IDS])
+        exit_with_error(f"{file_text(name)} has no incident {incident_id!r}; it has {listed_ids}")
+    return reports
+
+
+def _load_file(output: Output, name: str) -> "LoadedFile":
+    """Load an incident file, and print what is wrong with it. Exit if it cannot be loaded."""
+    from vizd.daemon.loaded_file import load_path  # It loads the code of the daemon, which is slow.
+
+    try:
+        loaded = load_path(name)
+    except OSError as error:
+        exit_with_error(f"{file_text(name)} cannot be read: {error.strerror or error}")
+    except ValueError as error:
+        exit_with_error(f"{file_text(name)} cannot be read: {error}")
+    for damage in loaded.info.damage:
+        output.print_message(f"{file_text(name)} is damaged: {damage}")
+    if not loaded.info.exact:
+        output.print_message(f"{file_text(name)} has no verdicts of its daemon, so they were inferred from its events")
+    return loaded

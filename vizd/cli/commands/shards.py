@@ -1,0 +1,108 @@
+"""The command ``shards``, which prints the table of shards."""
+
+import shutil
+import sys
+from collections.abc import Iterable, Mapping, Sequence
+from http import HTTPStatus
+from typing import Any
+
+import click
+
+from vizd.cli.lookup import read_state_without_events, resolve_time
+from vizd.cli.options import CommonOptions, with_common_options
+from vizd.cli.output import Output
+from vizd.cli.running import run_to_end
+from vizd.cli.shard_text import SHARD_COLUMNS, ShardTable, shard_problems, spans_text
+from vizd.cli.table_text import state_word, watched_note
+from vizd.cli.text import quantity_text
+from vizd.cli.times import INSTANT, Time
+from vizd.client.api import Api
+from vizd.client.errors import DaemonError
+from vizd.client.incidents import Incident
+
+__all__ = ["shards"]
+
+
+@click.command()
+@click.option(
+    "--sort",
+    "column",
+    type=click.Choice(SHARD_COLUMNS, case_sensitive=False),
+    default="writes",
+    help="the order of the rows; the worst is first  [writes]",
+)
+@click.option("--at", type=INSTANT, metavar="TIME", help="as they were then: 18:51, -5m, ISO 8601 or Unix time  [now]")
+@with_common_options
+def shards(options: CommonOptions, column: str, at: Time | None) -> None:
+    """Show each shard with its leader, replicas, elections, fsync p99, stalls and heat."""
+    run_to_end(_print_shards(options, column, at))
+
+
+async def _print_shards(options: CommonOptions, column: str, at: Time | None) -> None:
+    output = Output(options.is_json)
+    async with options.api() as api:
+        at_ms = await resolve_time(api, at)
+        answer = await _read_shards(output, api, at_ms)
+        state = await read_state_without_events(api, at_ms)
+        incidents = await api.incidents(at_ms=at_ms, only_open=True)
+    nodes = state.get("nodes", ())
+    table = _new_table(nodes, incidents["incidents"])
+    rows = table.sort(answer["shards"], column)
+
+    output.print_stale(answer)
+    if output.is_json:
+        for row in rows:
+            output.print_json(row)
+    elif rows:
+        _print_table(table, rows, column)
+        output.print_message(_footer(answer))
+    else:
+        output.print_message("no node has reported a shard")
+    if any(node.get("watched") for node in nodes):
+        output.print_message(watched_note(api.address.url))
+
+
+async def _read_shards(output: Output, api: Api, at_ms: int | None) -> dict[str, Any]:
+    """Return ``/api/shards``, or the statuses of the shards if an older daemon has at least these."""
+    try:
+        return await api.shards(at_ms=at_ms)
+    except DaemonError as refusal:
+        if refusal.status != HTTPStatus.NOT_FOUND:
+            raise
+        try:
+            cluster = await api.cluster(to_ms=at_ms)
+        except DaemonError:
+            # The first error tells the user to update the daemon.
+            raise refusal from None
+    output.print_warning("this norikv-vizd is an older version, which knows only the leaders of shards")
+    return {"shards": [status for status in cluster["statuses"] if "shard" in status]}
+
+
+def _new_table(nodes: Iterable[Mapping[str, Any]], incidents: Iterable[Incident]) -> ShardTable:
+    labels = {}
+    states = {}
+    for node in nodes:
+        # Older daemons send no label and no verdict.
+        label = node.get("label") or node["name"]
+        if label:
+            labels[node["node"]] = label
+        states[node["node"]] = state_word(node.get("verdict", node["state"]))
+    return ShardTable(labels, states, shard_problems(incidents))
+
+
+def _print_table(table: ShardTable, rows: Sequence[Mapping[str, Any]], sorted_column: str) -> None:
+    # A pipe gets all columns.
+    width = shutil.get_terminal_size().columns if sys.stdout.isatty() else sys.maxsize
+    heading, *lines = table.lines(rows, width, kept=sorted_column)
+    click.secho(heading.plain, bold=True)
+    for line in lines:
+        colour = str(line.style) or None
+        click.secho(line.plain, fg=colour)
+
+
+def _footer(answer: Mapping[str, Any]) -> str:
+    count = quantity_text(len(answer["shards"]), "shard")
+    # The statuses of an older daemon have no measurements.
+    if "to_ms" not in answer:
+        return count
+    return f"{count}; {spans_text(answer)}"

@@ -1,0 +1,122 @@
+"""The command ``state``, which prints the newest event of each key, such as the leadership of one shard."""
+
+from collections.abc import Mapping
+from typing import Any, NamedTuple
+
+import click
+
+from vizd.cli.event_text import SHORT_TYPES, NameOf, event_text, subject_text, with_known_nodes
+from vizd.cli.filters import Filter, resolve_filter, with_filter_options
+from vizd.cli.lookup import load_node_names, resolve_time
+from vizd.cli.options import CommonOptions, with_common_options
+from vizd.cli.output import Output
+from vizd.cli.running import run_to_end
+from vizd.cli.shard_text import shard_text
+from vizd.cli.times import INSTANT, Time
+from vizd.client.timestamps import time_text
+
+__all__ = ["state"]
+
+_COLUMNS = ("type", "subject", "", "since")
+
+_Key = tuple[str, int | None]
+"""The type of an event, and the number of the shard (for ``Raft``) or the node that it is about."""
+
+
+class _Row(NamedTuple):
+    type: str
+    subject: str
+    text: str
+    since: str
+
+
+@click.command()
+@click.option("--at", type=INSTANT, metavar="TIME", help="time of the state: 18:51, -5m, ISO 8601 or Unix time  [now]")
+@with_filter_options
+@with_common_options
+def state(options: CommonOptions, at: Time | None, event_filter: Filter) -> None:
+    """Show the verdicts about nodes and shards, and the newest event of each key."""
+    run_to_end(_print_state(options, at, event_filter))
+
+
+async def _print_state(options: CommonOptions, at: Time | None, event_filter: Filter) -> None:
+    output = Output(options.is_json)
+    async with options.api() as api:
+        at_ms = await resolve_time(api, at)
+        filter_lists = await resolve_filter(output, api, event_filter)
+        answer = await api.state(at_ms=at_ms, **filter_lists)
+        if not output.is_json:
+            await load_node_names(output, api)
+    output.print_stale(answer)
+    if output.is_json:
+        for event in answer.pop("events"):
+            output.print_json(event)
+        output.print_json(answer)
+    else:
+        output.print_table(_COLUMNS, _rows(output, answer, is_filtered=not event_filter.is_empty))
+        _print_notes(output, answer)
+
+
+def _rows(output: Output, answer: Mapping[str, Any], is_filtered: bool) -> list[_Row]:
+    """Return the rows of the table.
+
+    An event only shows what one node has reported. So if the daemon has a verdict about the same subject, the verdict
+    replaces the event.
+
+    :param is_filtered: leave out the verdicts about subjects that have no event in the answer.
+    """
+    verdicts = _verdict_rows(answer, output.node_name)
+    shown_verdicts = set() if is_filtered else set(verdicts)
+    rows = []
+    for reported_event in answer["events"]:
+        event = with_known_nodes(reported_event, output.node_names)
+        key = _key_of(event)
+        if key in verdicts:
+            shown_verdicts.add(key)
+        else:
+            rows.append(_event_row(event, output.node_name))
+    rows += [verdicts[key] for key in shown_verdicts]
+    return sorted(rows)
+
+
+def _verdict_rows(answer: Mapping[str, Any], name_of: NameOf) -> dict[_Key, _Row]:
+    """Return a row for each node, and for each shard that may take no writes; by the key of the replaced events."""
+    rows: dict[_Key, _Row] = {}
+    for status in answer.get("nodes", ()):
+        # Older daemons have a state, but no verdict.
+        verdict = status.get("verdict", status["state"])
+        rows["Swim", status["node"]] = _Row("Swim", name_of(status["node"]), verdict, _since(status))
+    for status in answer.get("shards", ()):
+        problem = shard_text(status, name_of)
+        if problem:
+            rows["Raft", status["shard"]] = _Row("Raft", f"s{status['shard']}", problem, _since(status))
+    return rows
+
+
+def _since(status: Mapping[str, Any]) -> str:
+    return time_text(status.get("changed_ms", status["since_ms"]))
+
+
+def _key_of(event: Mapping[str, Any]) -> _Key:
+    type_name = event["event"]["type"]
+    subject_field = "shard" if type_name == "Raft" else "node"
+    return type_name, event["event"]["data"].get(subject_field)
+
+
+def _event_row(event: Mapping[str, Any], name_of: NameOf) -> _Row:
+    type_name = event["event"]["type"]
+    return _Row(
+        type=SHORT_TYPES.get(type_name, type_name),
+        subject=subject_text(event, name_of),
+        text=event_text(event, name_of),
+        since=time_text(event["ts"]),
+    )
+
+
+def _print_notes(output: Output, answer: Mapping[str, Any]) -> None:
+    output.print_message(f"{len(answer['events']):,} keys as of {time_text(answer['at'])}")
+    if answer["unknown"]:
+        names = ", ".join(output.node_name(node) for node in answer["unknown"])
+        output.print_message(f"these nodes have no open stream, so their state may have changed: {names}")
+    if answer["truncated"]:
+        output.print_message("some keys are missing: there are more than the daemon keeps")

@@ -1,0 +1,67 @@
+"""The command ``stats``, which prints the counters of the daemon itself."""
+
+from collections.abc import Mapping
+from typing import Any
+
+import click
+
+from vizd.cli.options import CommonOptions, with_common_options
+from vizd.cli.output import Output
+from vizd.cli.running import run_to_end
+from vizd.cli.times import duration_text
+
+__all__ = ["stats"]
+
+_MIB = 1024 * 1024
+_INGEST_PROBLEMS = ("lost", "duplicates", "invalid", "unknown")
+_PUBLISHER_COLUMNS = ("node", "name", "stream", "stored", "lost", "invalid", "clock skew")
+
+
+@click.command()
+@with_common_options
+def stats(options: CommonOptions) -> None:
+    """Show the counters of the daemon, and the connected nodes."""
+    run_to_end(_print_stats(options))
+
+
+async def _print_stats(options: CommonOptions) -> None:
+    async with options.api() as api:
+        answer = await api.stats()
+    output = Output(options.is_json)
+    if output.is_json:
+        output.print_json(answer)
+        return
+    output.print_table(("", ""), _daemon_rows(answer))
+    if answer["publishers"]:
+        click.echo()
+        output.print_table(_PUBLISHER_COLUMNS, map(_publisher_row, answer["publishers"]))
+
+
+def _daemon_rows(answer: Mapping[str, Any]) -> list[tuple[str, str]]:
+    problems = ", ".join(f"{answer['ingest'][name]:,} {name}" for name in _INGEST_PROBLEMS)
+    content = f"{answer['buffer_events']:,} events in {answer['buffer_size']:,} windows"
+    retention = duration_text(answer["retention_ms"])
+    size_mib = answer["buffer_bytes"] / _MIB
+    return [
+        ("version", answer["version"]),
+        ("uptime", duration_text(answer["uptime_ms"])),
+        ("events", f"{answer['total_events_received']:,} stored; {problems}"),
+        ("history", f"{content}, {retention}, {size_mib:,.1f} MiB"),
+        ("clients", f"{answer['connected_clients']:,}; {answer['total_events_sent']:,} events sent"),
+        ("nodes", f"{answer['connected_publishers']:,} connected"),
+        ("tick", f"{answer['tick_late_ms']:,} ms late, {answer['tick_failures']:,} failures"),
+    ]
+
+
+def _publisher_row(publisher: Mapping[str, Any]) -> list[str]:
+    stream = "connected" if publisher["connected"] else "disconnected"
+    skew = "-" if publisher["skew_ms"] is None else f"{publisher['skew_ms']:,} ms"
+    return [
+        str(publisher["node"]),
+        publisher["name"],
+        stream,
+        f"{publisher['received']:,}",
+        f"{publisher['lost']:,}",
+        f"{publisher['invalid']:,}",
+        skew,
+    ]

@@ -1,0 +1,123 @@
+"""The command ``status``: the first line of ``top``, with the exit status that a monitoring system expects."""
+
+import sys
+from enum import IntEnum
+from http import HTTPStatus
+from typing import Any
+
+import click
+import msgspec
+
+from vizd.cli.incident_text import silence_text
+from vizd.cli.options import CommonOptions, with_common_options
+from vizd.cli.output import Output
+from vizd.cli.running import run_to_end
+from vizd.cli.text import escape_unprintable, join_sentences
+from vizd.cli.top.model import Model
+from vizd.cli.top.verdict import Verdict, verdict_of
+from vizd.client.api import Api
+from vizd.client.errors import DaemonError
+from vizd.client.incidents import Silence
+from vizd.client.messages import FindingUpdate, Summary
+
+__all__ = ["ExitStatus", "status"]
+
+
+class ExitStatus(IntEnum):
+    """The exit statuses of a Nagios plugin. The name is the first word of the output."""
+
+    OK = 0
+    WARNING = 1
+    CRITICAL = 2
+    UNKNOWN = 3
+
+
+_BY_SEVERITY = {"well": ExitStatus.OK, "warning": ExitStatus.WARNING, "critical": ExitStatus.CRITICAL}
+
+
+@click.command()
+@with_common_options
+def status(options: CommonOptions) -> None:
+    """Print the summary in one line, for monitoring scripts.
+
+    The exit status is 0 if all is well, 1 for a warning, 2 for a critical problem, and 3 if it is not known.
+    """
+    exit_status = ExitStatus.UNKNOWN
+
+    async def print_status() -> None:
+        nonlocal exit_status
+        verdict, silences = await _read_status(options)
+        exit_status = _BY_SEVERITY.get(verdict.severity, ExitStatus.UNKNOWN)
+        _print_status(Output(options.is_json), exit_status, verdict, silences)
+
+    try:
+        run_to_end(print_status())
+    except SystemExit as early_exit:
+        # The usual status of an error would mean a warning here.
+        if early_exit.code == ExitStatus.WARNING:
+            sys.exit(ExitStatus.UNKNOWN.value)
+        raise
+    sys.exit(exit_status.value)
+
+
+async def _read_status(options: CommonOptions) -> tuple[Verdict, list[Silence]]:
+    """Return the verdict and the current silences. If the daemon can't be asked, the verdict says why."""
+    try:
+        async with options.api() as api:
+            model = await _read_model(api)
+            return await _read_verdict(api, model), model.silences
+    except (DaemonError, ValueError) as error:
+        return Verdict("unknown", str(error)), []
+    except (LookupError, TypeError, AttributeError):
+        return Verdict("unknown", f"{options.url}: the answer is not understood; is this norikv-vizd?"), []
+
+
+async def _read_model(api: Api) -> Model:
+    """Return a model with just enough for its verdict. Problems of the severity ``info`` are left out."""
+    model = Model()
+    model.connection_error = None
+    try:
+        answer = await api.incidents(only_open=True)
+    except DaemonError as error:
+        if error.status != HTTPStatus.NOT_FOUND:
+            raise
+        await _read_older_daemon(api, model)
+        return model
+    summary = msgspec.convert(answer["summary"], Summary)
+    if summary.severity == "info":
+        summary = msgspec.structs.replace(summary, severity=None)
+    model.summary = summary
+    return model
+
+
+async def _read_older_daemon(api: Api, model: Model) -> None:
+    """Fill the model from a daemon that has findings, but no summary and no statuses."""
+    model.has_statuses = False
+    model.update_coverage(await api.coverage())
+    insight = await api.insight()
+    for finding in insight["findings"]:
+        if finding["severity"] != "info":
+            model.update_finding(msgspec.convert(finding, FindingUpdate))
+
+
+async def _read_verdict(api: Api, model: Model) -> Verdict:
+    """Return the verdict of ``top``, but never that all is well while the daemon itself has a problem."""
+    verdict = verdict_of(model)
+    if verdict.severity != "well":
+        return verdict
+    health = await api.health()
+    if health["status"] == "ok":
+        return verdict
+    reasons = "; ".join(health["reasons"])
+    return Verdict("unknown", f"The daemon is {health['status']}: {reasons}")
+
+
+def _print_status(output: Output, exit_status: ExitStatus, verdict: Verdict, silences: list[Silence]) -> None:
+    if output.is_json:
+        fields: dict[str, Any] = {"status": exit_status.value, "severity": verdict.severity, "verdict": verdict.text}
+        if silences:
+            fields["silences"] = silences
+        output.print_json(fields)
+    else:
+        line = join_sentences(verdict.text, *map(silence_text, silences))
+        click.echo(f"{exit_status.name}: {escape_unprintable(line)}")

@@ -1,0 +1,133 @@
+"""The command ``top``. It shows the screen of ``vizd.cli.top`` live, or prints it, or prints its data as JSON."""
+
+import asyncio
+from collections.abc import Coroutine
+from typing import Any
+
+import click
+from rich.console import Console
+
+from vizd.cli.options import CommonOptions, with_common_options
+from vizd.cli.output import Output, new_console
+from vizd.cli.running import run_to_end
+from vizd.cli.top.model import Model, NodeRow
+from vizd.cli.top.run import Top
+from vizd.cli.top.verdict import verdict_of
+from vizd.client.subscription import Subscription
+
+__all__ = ["top"]
+
+MAX_KBPS = 2_000
+"""Limits the cost of many events. Transitions are sent even if they exceed it."""
+FIRST_DATA_S = 1.5
+"""The time to collect data before the first screen is printed."""
+PLAIN_REFRESH_S = 5.0
+"""For a terminal that cannot move its cursor, so that each screen is printed below the last one."""
+JSON_REFRESH_S = 1.0
+_MEMBERSHIPS = ("alive", "suspect", "dead", "left")
+"""The states of a node that come from Swim."""
+
+
+@click.command()
+@click.option("--once", is_flag=True, help="print one screen and exit; the default if the output is not a terminal")
+@with_common_options
+def top(options: CommonOptions, once: bool) -> None:
+    """Show the summary, the open incident, nodes, shards and event rates on one screen."""
+    run_to_end(_run_top(options, new_console(), once), is_endless=True)
+
+
+async def _run_top(options: CommonOptions, console: Console, once: bool) -> None:
+    can_redraw = console.is_terminal and not console.is_dumb_terminal
+    is_live = can_redraw and not once and not options.is_json
+    screen = Top(options, console, is_live)
+    subscription = Subscription(findings=True, incidents=True, max_kbps=MAX_KBPS)
+    async with options.api() as api:
+        screen.model.update_coverage(await api.coverage())
+        async with options.subscriber(subscription) as stream:
+            reading = asyncio.create_task(screen.read_stream(stream))
+            polling = asyncio.create_task(screen.poll_api(api))
+            if is_live:
+                show = screen.run_screen()
+            elif options.is_json:
+                show = _print_json_maps(screen, once)
+            else:
+                show = _print_screens(screen, console, once)
+            try:
+                await _show_while_reading(show, reading)
+            finally:
+                await _cancel(reading, polling)
+
+
+async def _show_while_reading(show: Coroutine[Any, Any, None], reading: "asyncio.Task[None]") -> None:
+    """Run ``show`` to its end. If the live stream fails before, raise its error."""
+    showing = asyncio.create_task(show)
+    await asyncio.wait([showing, reading], return_when=asyncio.FIRST_COMPLETED)
+    if not showing.done():
+        await _cancel(showing)
+        reading.result()
+    showing.result()
+
+
+async def _cancel(*tasks: "asyncio.Task[None]") -> None:
+    """Cancel tasks, and wait until they have ended."""
+    for task in tasks:
+        task.cancel()
+    await asyncio.gather(*tasks, return_exceptions=True)
+
+
+async def _print_screens(screen: Top, console: Console, once: bool) -> None:
+    await asyncio.sleep(FIRST_DATA_S)
+    while True:
+        console.print(screen.render())
+        if once or not console.is_terminal:
+            return
+        await asyncio.sleep(PLAIN_REFRESH_S)
+
+
+async def _print_json_maps(screen: Top, once: bool) -> None:
+    output = Output(is_json=True)
+    await asyncio.sleep(FIRST_DATA_S)
+    while True:
+        output.print_json(_cluster_map(screen.model, screen.clock.now_ms()))
+        if once:
+            return
+        await asyncio.sleep(JSON_REFRESH_S)
+
+
+def _cluster_map(model: Model, now_ms: int) -> dict[str, object]:
+    verdict = verdict_of(model)
+    labels = model.labels
+    led_counts = model.led_shards()
+    return {
+        "at_ms": now_ms,
+        "severity": verdict.severity,
+        "verdict": verdict.text,
+        "nodes": [_node_map(node, labels[node.number], led_counts[node.number]) for node in model.members],
+        "leaderless": model.leaderless,
+        "leader_unknown": model.unknown_leaders,
+        "without_writes": model.with_writes("no"),
+        "writes_unknown": model.with_writes("unknown"),
+        "at_risk": model.at_risk,
+        "findings": [finding.id for finding in model.open_findings],
+        "events_per_s": {name: counts[-1] for name, counts in model.rates.per_second(now_ms).items()},
+    }
+
+
+def _node_map(node: NodeRow, label: str, led_count: int) -> dict[str, object]:
+    membership = node.state if node.state in _MEMBERSHIPS else ""
+    fsync_ms = node.fsync_ms if node.sends_data else None
+    return {
+        "node": node.number,
+        "name": node.name,
+        "membership": membership,
+        "state": node.state,
+        "verdict": node.verdict or None,
+        "label": label,
+        "connected": node.is_connected,
+        "leads": led_count,
+        "fsync_ms": fsync_ms,
+        "fsync_p99_ms": node.measure("fsync_p99"),
+        "pressure": node.measure("pressure"),
+        "requests_per_s": node.measure("requests"),
+        "lost": node.lost,
+    }

@@ -1,0 +1,149 @@
+"""The options of the commands that use the gRPC port of a daemon: to publish, or to send an operator's request."""
+
+import asyncio
+from dataclasses import replace
+from functools import partial
+from pathlib import Path
+from typing import TYPE_CHECKING
+from urllib.parse import urlsplit
+
+import click
+from click.core import ParameterSource
+
+from vizd.cli.options import FILE_PATH, Command, CommonOptions
+from vizd.client.credentials import Token, first_token, tls_credentials
+from vizd.client.errors import DaemonError
+
+# gRPC loads slowly, and few commands need it.
+if TYPE_CHECKING:
+    import grpc
+
+__all__ = [
+    "check_grpc_host",
+    "connected_nodes_over_http",
+    "grpc_credentials",
+    "grpc_token",
+    "operator_access",
+    "with_client_certificate",
+    "with_force",
+    "with_grpc_target",
+    "with_publish_token",
+]
+
+HTTP_PORT = 9090
+"""The daemon's default."""
+_LOCAL_HOSTS = ("127.0.0.1", "localhost", "::1")
+
+with_grpc_target = click.option(
+    "--grpc", "target", default="127.0.0.1:9091", show_default=True, metavar="HOST:PORT", help="gRPC port of the daemon"
+)
+"""A command with this option has to call ``check_grpc_host`` or ``operator_access``."""
+with_force = click.option(
+    "--force", is_flag=True, help="publish even if the same nodes are connected, and replace them"
+)
+with_publish_token = click.option(
+    "--publish-token-file",
+    type=FILE_PATH,
+    metavar="FILE",
+    help="file with the token for the gRPC port, if it is not the one in --token-file",
+)
+
+
+def with_client_certificate(command: Command) -> Command:
+    """Add the parameters ``tls_cert`` and ``tls_key`` to ``command``."""
+    with_certificate = click.option(
+        "--tls-cert",
+        type=FILE_PATH,
+        metavar="FILE",
+        help="PEM file with a certificate for NODE, if the daemon requires one",
+    )
+    with_key = click.option("--tls-key", type=FILE_PATH, metavar="FILE", help="PEM file with the key of --tls-cert")
+    return with_certificate(with_key(command))
+
+
+def grpc_token(options: CommonOptions, publish_token_file: Path | None) -> Token | None:
+    """Return the token for the gRPC port: that of ``--publish-token-file``, or else that of ``--token-file``."""
+    if publish_token_file is None:
+        return options.token()
+    return partial(first_token, publish_token_file)
+
+
+def grpc_credentials(
+    options: CommonOptions, tls_cert: Path | None = None, tls_key: Path | None = None
+) -> "grpc.ChannelCredentials | None":
+    """Return the TLS credentials for the gRPC port. Without ``--ca`` there are none, and no encryption.
+
+    :raises ValueError: a file can't be used.
+    """
+    if options.ca is None:
+        return None
+    return tls_credentials(options.ca, tls_cert, tls_key)
+
+
+def operator_access(
+    options: CommonOptions, publish_token_file: Path | None, tls_cert: Path | None, tls_key: Path | None
+) -> tuple[Token | None, "grpc.ChannelCredentials | None"]:
+    """Return the token and the credentials for an operator's request.
+
+    :raises click.UsageError: the options contradict each other.
+    :raises ValueError: a file can't be used.
+    """
+    if (tls_cert or tls_key) and not options.ca:
+        raise click.UsageError("--tls-cert and --tls-key need --ca")
+    check_grpc_host(options)
+    return grpc_token(options, publish_token_file), grpc_credentials(options, tls_cert, tls_key)
+
+
+def check_grpc_host(options: CommonOptions) -> None:
+    """Refuse the default of ``--grpc`` while ``--url`` names another machine: the user means that daemon.
+
+    :raises click.UsageError: the command would reach the wrong daemon.
+    """
+    context = click.get_current_context()
+    has_default_target = context.get_parameter_source("target") is ParameterSource.DEFAULT
+    if has_default_target and options.has_url and _host_in(options.url) not in _LOCAL_HOSTS:
+        raise click.UsageError(
+            f"{context.info_name} does not use --url: give the gRPC port of that daemon as --grpc HOST:PORT"
+        )
+
+
+def _host_in(url: str) -> str | None:
+    """Return the host of a URL that may lack its scheme; ``None`` if it is invalid."""
+    if "//" not in url:
+        url = f"//{url}"
+    try:
+        return urlsplit(url).hostname
+    except ValueError:
+        return None
+
+
+def connected_nodes_over_http(options: CommonOptions, target: str) -> dict[int, str] | None:
+    """Return the names of the connected nodes by their numbers; ``None`` if the HTTP port is not found.
+
+    This is for a daemon whose gRPC port does not list them.
+
+    :param target: the gRPC port of the daemon, such as ``127.0.0.1:9091``. Without ``--url``, its HTTP port is looked
+        for on the same host, with the default number.
+    """
+    host, _, grpc_port = target.rpartition(":")
+    if not options.has_url:
+        scheme = "https" if options.ca else "http"
+        options = replace(options, url=f"{scheme}://{host}:{HTTP_PORT}")
+    try:
+        return asyncio.run(_request_connected_nodes(options, grpc_port))
+    except (DaemonError, ValueError):
+        return None
+    except (LookupError, TypeError):
+        # Another program has answered.
+        return None
+
+
+async def _request_connected_nodes(options: CommonOptions, grpc_port: str) -> dict[int, str] | None:
+    async with options.api() as api:
+        # A guessed URL can be that of another daemon on the same host.
+        if not options.has_url:
+            stats = await api.stats()
+            if str(stats["grpc"]["port"]) != grpc_port:
+                return None
+        coverage = await api.coverage()
+    return {node["node"]: node["name"] for node in coverage["nodes"] if node["connected"]}

@@ -1,0 +1,120 @@
+"""Runs the coroutine of a command to its end, and turns errors and signals into a message and an exit status."""
+
+import asyncio
+import os
+import select
+import signal
+import sys
+from collections.abc import Coroutine
+from typing import Any, NoReturn, cast
+
+import click
+
+from vizd.cli.text import escape_unprintable
+from vizd.client.errors import DaemonError
+
+__all__ = ["INTERRUPTED", "PIPE_CLOSED", "STDOUT_FD", "exit_with_error", "run_to_end"]
+
+STDOUT_FD = 1
+
+# The exit statuses that a shell reports for a process that was ended by SIGINT, SIGPIPE or SIGTERM.
+INTERRUPTED = 130
+PIPE_CLOSED = 141
+TERMINATED = 143
+
+READER_CHECK_S = 0.25
+"""How often an endless command checks that its output still has a reader, such as ``head``."""
+CANCEL_TIMEOUT_S = 2
+"""After SIGTERM, a command has this long to end. It cannot be cancelled while it writes to a full pipe."""
+
+
+def exit_with_error(text: str, status: int = 1) -> NoReturn:
+    """Print an error, and exit."""
+    click.echo(f"vizctl: {escape_unprintable(text)}", err=True)
+    sys.exit(status)
+
+
+def run_to_end(work: Coroutine[Any, Any, None], is_endless: bool = False) -> None:
+    """Run ``work`` to its end. If it fails, exit with an error message.
+
+    :param is_endless: whether the command runs until Ctrl-C, so that Ctrl-C is not an error.
+    """
+    if is_endless:
+        work = _until_reader_is_gone(work)
+    try:
+        asyncio.run(_cancel_on_sigterm(work))
+        sys.stdout.flush()
+    except (DaemonError, ValueError) as error:
+        exit_with_error(str(error))
+    except KeyboardInterrupt:
+        status = 0 if is_endless else INTERRUPTED
+        sys.exit(status)
+    except asyncio.CancelledError:
+        sys.exit(TERMINATED)
+    except BrokenPipeError:
+        _discard_output()
+        sys.exit(PIPE_CLOSED)
+    except OSError as error:
+        _discard_output()
+        exit_with_error(f"standard output: {error.strerror or error}")
+
+
+async def _until_reader_is_gone(work: Coroutine[Any, Any, None]) -> None:
+    """Run ``work``, and raise ``BrokenPipeError`` when the reader of standard output ends, even without a write."""
+    task = cast(asyncio.Task[None], asyncio.current_task())
+
+    async def cancel_when_closed() -> None:
+        while _output_has_reader():  # noqa: ASYNC110 -- asyncio can't wait for this
+            await asyncio.sleep(READER_CHECK_S)
+        task.cancel()
+
+    watching = asyncio.create_task(cancel_when_closed())
+    try:
+        await work
+    except asyncio.CancelledError:
+        if watching.done():
+            raise BrokenPipeError from None
+        raise
+    finally:
+        watching.cancel()
+
+
+def _output_has_reader() -> bool:
+    poller = select.poll()
+    # Errors and hang-ups are reported without being asked for.
+    poller.register(STDOUT_FD, 0)
+    return not any(events & (select.POLLERR | select.POLLHUP) for _, events in poller.poll(0))
+
+
+async def _cancel_on_sigterm(work: Coroutine[Any, Any, None]) -> None:
+    """Run ``work``. SIGTERM cancels it at an ``await``, as Ctrl-C does, so that it deletes its temporary files.
+
+    An exception from the signal handler could interrupt any statement, and Python ignores it in a finalizer.
+    """
+    task = cast(asyncio.Task[None], asyncio.current_task())
+    # From now on each signal wakes the loop, also a Ctrl-C that another thread receives.
+    task.get_loop().add_signal_handler(signal.SIGTERM, task.cancel)
+    # The loop still learns of the signal. But this handler also runs while the loop is blocked in a write.
+    signal.signal(signal.SIGTERM, _start_cancel_timeout)
+    try:
+        await work
+    finally:
+        signal.alarm(0)
+        signal.signal(signal.SIGTERM, _exit_without_waiting)
+
+
+def _start_cancel_timeout(*_: object) -> None:
+    signal.signal(signal.SIGTERM, signal.SIG_IGN)
+    signal.signal(signal.SIGALRM, _exit_without_waiting)
+    signal.alarm(CANCEL_TIMEOUT_S)
+
+
+def _exit_without_waiting(*_: object) -> NoReturn:
+    _discard_output()
+    sys.exit(TERMINATED)
+
+
+def _discard_output() -> None:
+    """Discard the remaining output. When Python exits, it flushes standard output, and would report another error."""
+    null_device = os.open(os.devnull, os.O_WRONLY)
+    os.dup2(null_device, sys.stdout.fileno())

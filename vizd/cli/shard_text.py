@@ -1,0 +1,258 @@
+"""Shards as text: the verdict about one shard, and the table of all. The code is pure.
+
+A *status* is an item of ``/api/cluster``. A *row* of the table is an item of ``/api/shards``, which adds measurements
+to the status, or just a status. Older daemons do not judge writes: they say only whether a shard has a leader.
+"""
+
+from collections.abc import Iterable, Mapping, Sequence
+from enum import IntEnum, auto
+from typing import Any
+
+from rich.cells import cell_len
+from rich.text import Text
+
+from vizd.cli.event_text import NameOf
+from vizd.cli.table_text import UNKNOWN, count_text, ms_text, name_order, percent_text, table_lines
+from vizd.cli.text import escape_unprintable
+from vizd.cli.times import duration_text
+from vizd.client.incidents import Incident
+
+__all__ = ["SHARD_COLUMNS", "WRITES_TEXTS", "ShardTable", "shard_problems", "shard_text", "spans_text", "writes_of"]
+
+SHARD_COLUMNS = ("shard", "writes", "leader", "replicas", "elections", "fsync", "stalls", "heat")
+WRITES_TEXTS = {"no": "no writes", "at-risk": "probably no writes", "unknown": "writes not known"}
+"""The words for the results of ``writes_of`` other than ``yes``."""
+
+_DROPPED_FIRST = ("elections", "replicas", "heat", "leader", "stalls", "fsync")
+"""The columns that a narrow table loses, in this order."""
+_WRITES_CELLS: dict[str | None, str] = {"no": "none", "at-risk": "at risk"}
+_UNUSED_REASONS = ("not-open", "partly-open", "left")
+"""NoriKV opens a shard at its first request, so these values of ``writes_reason`` are no problem."""
+
+# What the ``state`` of a shard means, for older daemons.
+_WRITES_BY_STATE = {"none": "no", "led": "yes"}
+_CELLS_BY_STATE = {"none": "no leader", "unknown": "leader not known"}
+
+Row = Mapping[str, Any]
+
+
+def writes_of(status: Row) -> str | None:
+    """Return whether a shard takes writes: ``yes``, ``no``, ``at-risk`` or ``unknown``; ``None`` of an older daemon."""
+    if status.get("at_risk"):
+        return "at-risk"
+    return status.get("writes")
+
+
+def shard_text(status: Row, name_of: NameOf) -> str:
+    """Return why a shard takes no writes, or why this is not known; an empty string if it takes writes."""
+    if "writes" not in status:
+        return _leadership_text(status, name_of)
+    writes = writes_of(status)
+    if writes not in WRITES_TEXTS:
+        return ""
+    text = WRITES_TEXTS[writes]
+    if status["leader"] is not None:
+        text += f", led by {name_of(status['leader'])}"
+    return f"{text}: {escape_unprintable(status['writes_detail'])}"
+
+
+def _leadership_text(status: Row, name_of: NameOf) -> str:
+    """Return the ``shard_text`` for the status of an older daemon."""
+    if status["state"] == "led":
+        return ""
+    problem = "no leader" if status["state"] == "none" else "leader not known"
+    text = f"{problem}: {escape_unprintable(status['reason'])}"
+    if status["last_leader"] is not None:
+        text += f", last led by {name_of(status['last_leader'])}"
+    return text
+
+
+def shard_problems(incidents: Iterable[Incident]) -> dict[int, str]:
+    """Return the ongoing problems of shards themselves, such as ``two leaders``, by shard."""
+    problems = {}
+    for incident in incidents:
+        # The shards of such an incident only suffer from a problem of their nodes.
+        if incident["nodes"]:
+            continue
+        cause = incident["cause"].replace("-", " ")
+        ongoing_steps = [step for step in incident["steps"] if not step["over"]]
+        for step in ongoing_steps:
+            for shard in _shards_in(step["subject"]):
+                problems[shard] = cause
+    return problems
+
+
+def _shards_in(subject: Mapping[str, Any]) -> Sequence[int]:
+    if subject.get("shards"):
+        return subject["shards"]
+    if subject.get("shard") is not None:
+        return [subject["shard"]]
+    return []
+
+
+def spans_text(answer: Mapping[str, Any]) -> str:
+    """Return the time spans that the numbers in an answer of ``/api/shards`` refer to."""
+    elections = duration_text(answer["to_ms"] - answer["elections_from_ms"])
+    storage = duration_text(answer["to_ms"] - answer["from_ms"])
+    return f"elections of {elections}, storage of {storage}"
+
+
+class _Condition(IntEnum):
+    """How a shard is doing, the worst first."""
+
+    NO_WRITES = auto()
+    AT_RISK = auto()
+    HAS_PROBLEM = auto()
+    NOT_KNOWN = auto()
+    HAS_STALLED = auto()
+    WELL = auto()
+    UNUSED = auto()
+
+
+_STYLES = {
+    _Condition.NO_WRITES: "red",
+    _Condition.AT_RISK: "red",
+    _Condition.HAS_PROBLEM: "yellow",
+    _Condition.HAS_STALLED: "yellow",
+}
+
+
+class ShardTable:
+    """Sorts and formats the rows of shards."""
+
+    def __init__(self, labels: Mapping[int, str], states: Mapping[int, str], problems: Mapping[int, str]) -> None:
+        """
+        :param labels: the name to show for each node.
+        :param states: the ``state_word`` of each node.
+        :param problems: the result of ``shard_problems``.
+        """
+        self._labels = labels
+        self._states = states
+        self._problems = problems
+
+    def sort(self, rows: Iterable[Row], column: str = "writes") -> list[Row]:
+        """Return the rows sorted by one of ``SHARD_COLUMNS``: the worst first, or else by rising number or name."""
+        return sorted(rows, key=lambda row: (self._sort_key(row, column), row["shard"]))
+
+    def _sort_key(self, row: Row, column: str) -> tuple[Any, ...]:
+        match column:
+            case "shard":
+                return ()
+            case "writes":
+                return self._condition(row), _highest_first(row.get("fsync_p99_ms"))
+            case "leader" if row["leader"] is None:
+                return ()
+            case "leader":
+                return name_order(self._label(row["leader"]))
+            case "replicas":
+                return self._up_count(row), -len(row.get("replicas", ()))
+            case "fsync":
+                return _highest_first(row.get("fsync_p99_ms"))
+            case _:
+                return _highest_first(row.get(column))
+
+    def _condition(self, row: Row) -> _Condition:
+        writes = writes_of(row) or _WRITES_BY_STATE.get(row["state"])
+        if writes == "no":
+            return _Condition.NO_WRITES
+        if writes == "at-risk":
+            return _Condition.AT_RISK
+        if row.get("writes_reason") in _UNUSED_REASONS:
+            return _Condition.UNUSED
+        if row["shard"] in self._problems:
+            return _Condition.HAS_PROBLEM
+        if writes != "yes":
+            return _Condition.NOT_KNOWN
+        if row.get("stalls"):
+            return _Condition.HAS_STALLED
+        return _Condition.WELL
+
+    def lines(self, rows: Sequence[Row], width: int, kept: str = "") -> list[Text]:
+        """Return the heading and the rows. If they are too wide, cells get shorter, and then columns are left out.
+
+        :param kept: a column that is not left out.
+        """
+        long_rows = [self._cells(row, is_short=False) for row in rows]
+        lines = table_lines(SHARD_COLUMNS, long_rows, width)
+        if max(map(cell_len, lines)) > width:
+            short_rows = [self._cells(row, is_short=True) for row in rows]
+            droppable = [column for column in _DROPPED_FIRST if column != kept]
+            lines = table_lines(SHARD_COLUMNS, short_rows, width, droppable)
+        row_styles = [_STYLES.get(self._condition(row), "") for row in rows]
+        return [Text(line, style) for line, style in zip(lines, ["bold", *row_styles], strict=True)]
+
+    def _cells(self, row: Row, is_short: bool) -> dict[str, str]:
+        return {
+            "shard": str(row["shard"]),
+            "writes": self._writes_cell(row),
+            "leader": self._leader_cell(row),
+            "replicas": self._replicas_cell(row, is_short),
+            "elections": count_text(row.get("elections")),
+            "fsync": ms_text(row.get("fsync_p99_ms")),
+            "stalls": self._stalls_cell(row),
+            "heat": percent_text(row.get("heat")),
+        }
+
+    def _writes_cell(self, row: Row) -> str:
+        if "writes" not in row:
+            return _CELLS_BY_STATE.get(row["state"], UNKNOWN)
+        if row["writes"] == "yes":
+            return self._problems.get(row["shard"], "yes")
+        verdict = _WRITES_CELLS.get(writes_of(row), "not known")
+        reason = row["writes_reason"].replace("-", " ")
+        return f"{verdict}, {reason}"
+
+    def _leader_cell(self, row: Row) -> str:
+        if row["state"] == "none":
+            return "none"
+        if row["state"] == "unknown":
+            return "?"
+        return self._label(row["leader"])
+
+    def _replicas_cell(self, row: Row, is_short: bool) -> str:
+        nodes = _replica_nodes(row)
+        if not nodes:
+            return UNKNOWN
+        if is_short:
+            return f"{self._up_count(row)}/{len(nodes)} up"
+        nodes.sort(key=lambda node: name_order(self._label(node)))
+        return ", ".join(map(self._label_with_state, nodes))
+
+    def _stalls_cell(self, row: Row) -> str:
+        count = count_text(row.get("stalls"))
+        measured_replicas = [replica for replica in row.get("replicas", ()) if isinstance(replica, dict)]
+        stalled_nodes = [replica["node"] for replica in measured_replicas if replica["stalls"]]
+        if not stalled_nodes:
+            return count
+        if len(stalled_nodes) == 1:
+            return f"{count} on {self._label(stalled_nodes[0])}"
+        return f"{count} on {len(stalled_nodes)} nodes"
+
+    def _label(self, node: int) -> str:
+        return self._labels.get(node, f"node {node}")
+
+    def _label_with_state(self, node: int) -> str:
+        state = self._states.get(node, "up")
+        if state == "up":
+            return self._label(node)
+        return f"{self._label(node)} ({state})"
+
+    def _up_count(self, row: Row) -> int:
+        states = [self._states.get(node) for node in _replica_nodes(row)]
+        return states.count("up")
+
+
+def _highest_first(value: float | None) -> tuple[bool, float]:
+    """Return a key by which values fall, and unknown ones are last."""
+    if value is None:
+        return True, 0
+    return False, -value
+
+
+def _replica_nodes(row: Row) -> list[int]:
+    return [_node_of(replica) for replica in row.get("replicas", ())]
+
+
+def _node_of(replica: int | Mapping[str, Any]) -> int:
+    """A status lists the numbers of its nodes. ``/api/shards`` has a map with measurements for each."""
+    return replica if isinstance(replica, int) else replica["node"]

@@ -1,0 +1,50 @@
+"""The event rates that ``top`` shows."""
+
+from collections import Counter, deque
+from collections.abc import Mapping
+from typing import NamedTuple
+
+from vizd.events.catalogue import TYPES
+
+__all__ = ["RATES_KEPT_S", "EventRates"]
+
+RATES_KEPT_S = 60
+"""The sparklines show the last minute."""
+_TYPE_NAMES = {f"{event_type.count_name}_count": event_type.name for event_type in TYPES}
+"""The name of the type for each key in the ``summary`` of a batch."""
+
+
+class _Second(NamedTuple):
+    """The events that have arrived in one second, by the name of their type."""
+
+    unix_s: int
+    counts: Counter[str]
+
+
+class EventRates:
+    """Counts the events of each type in each of the last ``RATES_KEPT_S`` seconds."""
+
+    def __init__(self) -> None:
+        self._seconds: deque[_Second] = deque()
+
+    def add(self, summary: Mapping[str, int], now_ms: int) -> None:
+        """Count the ``summary`` of a batch. It includes the events that a budget has left out."""
+        now_s = now_ms // 1_000
+        if not self._seconds or self._seconds[-1].unix_s != now_s:
+            self._seconds.append(_Second(now_s, Counter()))
+        counts = self._seconds[-1].counts
+        for key, count in summary.items():
+            # A newer daemon can have further types.
+            if count and key in _TYPE_NAMES:
+                counts[_TYPE_NAMES[key]] += count
+        while self._seconds[0].unix_s < now_s - RATES_KEPT_S:
+            self._seconds.popleft()
+
+    def per_second(self, now_ms: int) -> dict[str, list[int]]:
+        """Return the count of each complete second, oldest first, by type. Types without events are left out."""
+        now_s = now_ms // 1_000
+        counts_by_second = dict(self._seconds)
+        history = [counts_by_second.get(unix_s, Counter()) for unix_s in range(now_s - RATES_KEPT_S, now_s)]
+        seen_names = {name for counts in counts_by_second.values() for name in counts}
+        names = [event_type.name for event_type in TYPES if event_type.name in seen_names]
+        return {name: [counts[name] for counts in history] for name in names}

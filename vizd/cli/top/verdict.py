@@ -1,0 +1,99 @@
+"""The first line of ``top``, which is also the output of ``vizctl status``: how the cluster is doing.
+
+The daemon's summary says this. Without a summary, because the daemon is older or the connection is lost, the verdict
+is inferred from the findings, and from what is known about nodes and leaders.
+"""
+
+from collections.abc import Sequence
+from typing import NamedTuple
+
+from vizd.cli.text import join_sentences
+from vizd.cli.top.model import Model
+from vizd.client.messages import Summary
+
+__all__ = ["Verdict", "verdict_of"]
+
+_MAX_NAMES = 3
+"""A sentence names this many nodes or shards, and counts the others."""
+
+
+class Verdict(NamedTuple):
+    """How the cluster is doing.
+
+    :ivar severity: that of the worst problem, such as ``critical``. Without a problem it is ``well``, or ``unknown``
+        if data is missing.
+    :ivar text: the reason, in sentences.
+    """
+
+    severity: str
+    text: str
+
+
+def verdict_of(model: Model) -> Verdict:
+    """Return the verdict about the cluster."""
+    if model.summary is None:
+        return _infer_verdict(model)
+    summary = model.summary
+    return Verdict(_severity_of(summary), join_sentences(summary.title, summary.rest, summary.also))
+
+
+def _severity_of(summary: Summary) -> str:
+    if summary.severity:
+        return summary.severity
+    if _are_all_shards_well(summary) and _are_all_nodes_up(summary):
+        return "well"
+    return "unknown"
+
+
+def _are_all_nodes_up(summary: Summary) -> bool:
+    return summary.nodes["up"] == summary.nodes["total"] and summary.nodes["total"] > 0
+
+
+def _are_all_shards_well(summary: Summary) -> bool:
+    shards = summary.shards
+    # Older daemons count only the shards with a leader.
+    working = shards.get("with_writes", shards["led"])
+    if not working:
+        return shards["total"] == 0
+    # NoriKV opens a shard at its first request, so an unopened one is no problem while others work.
+    return shards["total"] == working + shards.get("unopened", 0)
+
+
+# Without a summary.
+
+
+def _infer_verdict(model: Model) -> Verdict:
+    if model.findings:
+        worst, *others = model.open_findings
+        more = f" And {len(others)} more." if others else ""
+        return Verdict(worst.severity, worst.detail + more)
+    doubt = _missing_data_text(model)
+    if doubt is not None:
+        return Verdict("unknown", doubt)
+    return Verdict("well", "No findings.")
+
+
+def _missing_data_text(model: Model) -> str | None:
+    """Return why the lack of findings does not prove that all is well; ``None`` if it does."""
+    if model.connection_error is not None:
+        return f"No data: {model.connection_error}"
+    if not model.nodes:
+        return "No node has published anything yet."
+    labels = model.labels
+    absent = [labels[node.number] for node in model.nodes.values() if node.is_disconnected and node.state != "left"]
+    if absent:
+        return f"No findings, but there is no data from {_join_names(absent)}."
+    has_leader = any(shard["state"] == "led" for shard in model.shards.values())
+    if model.has_statuses and not has_leader:
+        return "No findings, but no shard has reported a leader."
+    unknown_shards = [f"s{shard}" for shard in model.unknown_leaders]
+    if unknown_shards:
+        return f"No findings, but the leader of {_join_names(unknown_shards)} is not known."
+    return None
+
+
+def _join_names(names: Sequence[str]) -> str:
+    text = ", ".join(names[:_MAX_NAMES])
+    if len(names) > _MAX_NAMES:
+        text += f" and {len(names) - _MAX_NAMES} more"
+    return text
