@@ -22,6 +22,7 @@ from tests.support.incident_maps import incident, step
 from tests.support.processes.daemon import TIMEOUT_S, Daemon
 from tests.support.processes.vizctl import NAME, VIZCTL, VizctlCase, environment
 from tests.support.search import given
+from vizd.cli.shard_text import shard_text
 from vizd.cli.top.model import MAX_FINDINGS, Model
 from vizd.cli.top.rates import RATES_KEPT_S
 from vizd.cli.top.screen import KEYS, draw
@@ -257,6 +258,16 @@ class ScreenTests(SynchronousTestCase):
         self.assertIn(
             "!! no writes: s1 s2\n   s1 +1: Too few replicas.\n?  writes not known: s3\n   s3: Not seen.", text
         )
+
+    def test_writes_to_a_failing_shard_may_fail_as_on_the_page(self) -> None:
+        at_risk = {"writes": "unknown", "at_risk": True}
+        stalled = shard_is(1, 2) | at_risk | {"writes_reason": "stalled", "writes_detail": "It is stalled."}
+        failing = shard_is(2, 2) | at_risk | {"writes_reason": "failing", "writes_detail": "Many writes fail."}
+        self.assertIn(
+            "!! probably no writes: s1\n   s1: It is stalled.\n!! writes may fail: s2\n   s2: Many writes fail.",
+            self.text_of(stalled, failing),
+        )
+        self.assertEqual(shard_text(failing, str), "writes may fail, led by 2: Many writes fail.")
 
     def test_of_an_older_daemon_names_states_and_leaders_are_shown(self) -> None:
         text = self.text_of(

@@ -20,12 +20,17 @@ from vizd.client.incidents import Incident
 __all__ = ["SHARD_COLUMNS", "WRITES_TEXTS", "ShardTable", "shard_problems", "shard_text", "spans_text", "writes_of"]
 
 SHARD_COLUMNS = ("shard", "writes", "leader", "replicas", "elections", "fsync", "stalls", "heat")
-WRITES_TEXTS = {"no": "no writes", "at-risk": "probably no writes", "unknown": "writes not known"}
+WRITES_TEXTS = {
+    "no": "no writes",
+    "at-risk": "probably no writes",
+    "failing": "writes may fail",
+    "unknown": "writes not known",
+}
 """The words for the results of ``writes_of`` other than ``yes``."""
 
 _DROPPED_FIRST = ("elections", "replicas", "heat", "leader", "stalls", "fsync")
 """The columns that a narrow table loses, in this order."""
-_WRITES_CELLS: dict[str | None, str] = {"no": "none", "at-risk": "at risk"}
+_WRITES_CELLS: dict[str | None, str] = {"no": "none", "at-risk": "at risk", "failing": "at risk"}
 _UNUSED_REASONS = ("not-open", "partly-open", "left")
 """NoriKV opens a shard at its first request, so these values of ``writes_reason`` are no problem."""
 
@@ -37,10 +42,13 @@ Row = Mapping[str, Any]
 
 
 def writes_of(status: Row) -> str | None:
-    """Return whether a shard takes writes: ``yes``, ``no``, ``at-risk`` or ``unknown``; ``None`` of an older daemon."""
-    if status.get("at_risk"):
-        return "at-risk"
-    return status.get("writes")
+    """Return whether a shard takes writes: ``yes`` or a key of ``WRITES_TEXTS``; ``None`` with an older daemon."""
+    if not status.get("at_risk"):
+        return status.get("writes")
+    # Only the counters of its nodes show this risk, and some writes may succeed.
+    if status.get("writes_reason") == "failing":
+        return "failing"
+    return "at-risk"
 
 
 def shard_text(status: Row, name_of: NameOf) -> str:
@@ -155,7 +163,7 @@ class ShardTable:
         writes = writes_of(row) or _WRITES_BY_STATE.get(row["state"])
         if writes == "no":
             return _Condition.NO_WRITES
-        if writes == "at-risk":
+        if writes in ("at-risk", "failing"):
             return _Condition.AT_RISK
         if row.get("writes_reason") in _UNUSED_REASONS:
             return _Condition.UNUSED

@@ -61,7 +61,7 @@ _MAX_SHARDS_WITH_LEADERS = 64
 _MAX_REASONS = 3
 """The number of reasons that are shown for each list of shards."""
 _MIN_TABLE_ROWS = 3
-_WRITES_SEVERITIES = {"no": "critical", "at-risk": "critical", "unknown": "unknown"}
+_WRITES_SEVERITIES = {"no": "critical", "at-risk": "critical", "failing": "critical", "unknown": "unknown"}
 """The results of ``writes_of`` that are listed, in this order."""
 
 
