@@ -10,7 +10,11 @@ from tests.support.page.recorded_log import write_log
 from tests.support.processes.daemon import Daemon
 
 LENGTH_MS = 120_000
-SLOWER = "fsync p99, node 15 → 60 ms"
+SLOWER = ["fsync p99, node 1", "5 → 60 ms"]
+_READ_ROWS = """
+const rows = document.querySelectorAll("[data-part=comparison] .change");
+return [...rows].map((row) => [...row.children].map((cell) => cell.textContent));
+"""
 _FAIL_REQUESTS = """
 const plainFetch = window.fetch;
 window.fetch = (url, options) => {
@@ -49,11 +53,16 @@ class ComparisonTests(PageTestCase):
         span = f"{self.end_ms - 30_000}-{self.end_ms}"
         self.page.visit(f"http://127.0.0.1:{self.daemon.http_port}/?compare={span}&with=hour")
 
+    def differences(self) -> list[list[str]]:
+        """Return the name and the values of each row."""
+        rows: list[list[str]] = self.page.run(_READ_ROWS)
+        return rows
+
     def test_it_is_repeated_when_the_page_learns_where_the_history_begins(self) -> None:
         self.open_link(_CONNECT_LATE)
         self.page.wait_for("it has compared", lambda: "There is no data" in self.page.part("comparison"))
         self.page.run("window.connect()")
-        self.page.wait_for("it is slower", lambda: SLOWER in self.page.part("comparison"))
+        self.page.wait_for("it is slower", lambda: SLOWER in self.differences())
         self.assertIn("The history does not reach back further.", self.page.part("comparison"))
 
     def test_a_failed_request_is_repeated(self) -> None:
@@ -62,4 +71,4 @@ class ComparisonTests(PageTestCase):
         self.page.wait_for("the request has failed", lambda: self.page.run("return window.hasFailed"))
         self.assertIn("Loading.", self.page.part("comparison"))
         self.page.run("window.isRepaired = true")
-        self.page.wait_for("it is slower", lambda: SLOWER in self.page.part("comparison"))
+        self.page.wait_for("it is slower", lambda: SLOWER in self.differences())
