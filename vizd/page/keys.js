@@ -6,43 +6,54 @@ import { WINDOWS_S } from "./time.js";
 export function listenToKeys(/** @type {Page} */ page) {
   document.body.addEventListener("keydown", (event) => {
     if (page.isWall || document.querySelector("dialog[open]")) return;
-    const [target, key] = [/** @type {Element} */ (event.target), keyOf(event)];
+    const target = /** @type {Element} */ (event.target);
+    const key = keyOf(event);
     if (target.matches("input, textarea, select")) {
       if (key === "Escape") leaveFilter(target);
       return;
     }
+    // The space bar presses the button that has the focus.
     if (key === " " && target.closest("button, summary")) return;
-    const act = ACTS[key];
-    if (!act || event.defaultPrevented) return;
+    const action = ACTIONS[key];
+    if (!action || event.defaultPrevented) return;
     event.preventDefault();
-    act(page, event);
+    action(page, event);
   });
 }
 
-/** The name of a key in `ACTS`, in any keyboard layout; undefined for a shortcut of the browser. */
+const LATIN_LETTER = /^\p{Script=Latin}$/u;
+const ANY_LETTER = /^[\p{L}\p{M}]$/u;
+const BRACKETS = { BracketLeft: "[", BracketRight: "]" };
+
+/** The name of a key in `ACTIONS`, in any keyboard layout; undefined for a shortcut of the browser. */
 export function keyOf({ key, code, ctrlKey, altKey, metaKey }) {
   // Many layouts need Option, or AltGr, which Windows reports as Ctrl and Alt, for these symbols.
-  if (metaKey || ctrlKey || altKey) return altKey && !metaKey && /^[[\]/?]$/.test(key) ? key : undefined;
-  if (/^\p{Script=Latin}$/u.test(key)) return key.toLowerCase();
-  if (!/^[\p{L}\p{M}]$/u.test(key)) return key;
-  return { BracketLeft: "[", BracketRight: "]" }[code] ?? code.replace(/^Key/, "").toLowerCase();
+  if (altKey && !metaKey && ["[", "]", "/", "?"].includes(key)) return key;
+  if (metaKey || ctrlKey || altKey) return undefined;
+  if (LATIN_LETTER.test(key)) return key.toLowerCase();
+  if (!ANY_LETTER.test(key)) return key;
+  // In a layout of another script, the position of the key counts.
+  return BRACKETS[code] ?? code.replace(/^Key/, "").toLowerCase();
 }
 
+/** The first Esc clears a filter, and the second one leaves it. */
 function leaveFilter(input) {
   if (input.matches("input") && input.value) {
     input.value = "";
     input.dispatchEvent(new Event("input"));
-  } else input.blur();
+  } else {
+    input.blur();
+  }
 }
 
 /** @type {Record<string, (page: Page, event: KeyboardEvent) => void>} */
-const ACTS = {
+const ACTIONS = {
   " ": (page) => page.togglePlay(),
-  ArrowLeft: (page, event) => (event.shiftKey ? page.toStep(-1) : page.goTo(page.time.at - 1_000)),
-  ArrowRight: (page, event) => (event.shiftKey ? page.toStep(1) : page.time.isLive || page.goTo(page.time.at + 1_000)),
+  ArrowLeft: goBack,
+  ArrowRight: goForward,
   Home: (page) => page.goTo(Math.max(page.oldestAt ?? 0, page.bufferRange()[0])),
   End: (page) => page.goLive(),
-  Escape: (page) => page.scene.share.close() || page.close(),
+  Escape: closeMenuOrPanel,
   p: (page) => page.toIncident(-1),
   n: (page) => page.toIncident(1),
   i: (page) => page.openIncidents(),
@@ -55,6 +66,21 @@ const ACTS = {
   "[": (page) => changeWindow(page, -1),
   "]": (page) => changeWindow(page, 1),
 };
+
+function goBack(page, { shiftKey }) {
+  if (shiftKey) page.toStep(-1);
+  else page.goTo(page.time.at - 1_000);
+}
+
+function goForward(page, { shiftKey }) {
+  if (shiftKey) page.toStep(1);
+  else if (!page.time.isLive) page.goTo(page.time.at + 1_000);
+}
+
+function closeMenuOrPanel(page) {
+  const wasMenuOpen = page.scene.share.close();
+  if (!wasMenuOpen) page.close();
+}
 
 function changeWindow(page, by) {
   const index = WINDOWS_S.indexOf(page.time.seconds) + by;

@@ -3,5 +3,5 @@ import { listenToKeys } from "./keys.js";
 import { Page } from "./page.js";
 
 const page = new Page();
-listenToKeys(/** @type {Page} */ page);
+listenToKeys(page);
 page.liveStream.start();

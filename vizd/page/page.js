@@ -21,6 +21,8 @@ const PART_OF_HOUR = 0.1;
 /** The time line of a younger log has the first of these lengths that holds it. So its scale rarely changes. */
 const SHORT_LINES_MS = [1, 2, 5, 15, 30].map((minutes) => minutes * MINUTE_MS);
 const PHONE_WIDTH = 720;
+/** Assumed until the first frame has measured the plots. */
+const USUAL_PLOT_WIDTH = 800;
 /** Requests to the daemon wait until the user has stopped moving. */
 const SETTLES_MS = 120;
 /** Browsers limit the rate of URL changes, so only the last change of a drag is written. */
@@ -36,8 +38,8 @@ export class Page {
   nodeLabels = new NodeLabels();
   /** @type {Selected} */
   selection = {};
-  /** @type {Place} the sizes of the plots, from the first frame on */
-  place;
+  /** @type {Sizes} the sizes of the plots, from the first frame on */
+  sizes;
   /** @type {Model["nodes"]} the nodes at the time that is pointed at */
   readouts;
   /** @type {number} the beginning of the daemon's buffer */
@@ -52,6 +54,15 @@ export class Page {
   hasHistory = false;
   /** Whether the daemon asks for a token. */
   isRefused = false;
+  /** Whether the page is shown on a wall (`?wall`). */
+  isWall = false;
+  /** The answer of `/api/incidents` about the time `past.at`, and the reachability then. */
+  past;
+  /** @type {WritePressure} the stalls of an earlier window */
+  pastWritePressure;
+  /** The node and the step of an incident that the pointer is at. */
+  pointedNode;
+  pointedStep;
   #url;
   #rememberTimer;
   #settleTimer;
@@ -69,15 +80,18 @@ export class Page {
     window.addEventListener("popstate", () => this.#restore());
   }
 
+  /** Reconnect without waiting for the next retry. */
   tryNow() {
     this.connection?.open();
     this.invalidate();
   }
 
+  /** Draw with the next frame, because the user waits. */
   invalidate() {
     this.scene?.invalidate();
   }
 
+  /** Draw soon, because data has arrived. */
   changed() {
     this.scene.changed();
   }
@@ -114,7 +128,7 @@ export class Page {
   }
 
   get plotWidth() {
-    return this.place?.width ?? 800;
+    return this.sizes?.width ?? USUAL_PLOT_WIDTH;
   }
 
   /** Whether a node is open in the story. */
@@ -125,7 +139,8 @@ export class Page {
   /** When the page last received data, by the daemon's clock. */
   get receivedAt() {
     if (this.time.file) return this.time.now;
-    const receivedAt = Math.max(this.connection?.receivedAt ?? 0, this.isBlocked ? answered.at : 0);
+    let receivedAt = this.connection?.receivedAt ?? 0;
+    if (this.isBlocked) receivedAt = Math.max(receivedAt, answered.at);
     return this.time.now - (performance.now() - receivedAt);
   }
 
@@ -136,21 +151,25 @@ export class Page {
 
   /** Stalls and limits at the shown time, as far as they are known. */
   get writePressure() {
-    return this.time.isLive ? this.store.writePressure : (this.pastWritePressure ?? this.store.writePressure);
+    if (this.time.isLive) return this.store.writePressure;
+    return this.pastWritePressure ?? this.store.writePressure;
   }
 
+  /** Whether the daemon has not received any event yet. */
   get isEmpty() {
     return !this.time.file && this.nodeLabels.nodes.length === 0 && this.stats?.total_events_received === 0;
   }
 
   /** When the buffer begins, if the page shows a time before it. */
   get before() {
-    return !this.time.isLive && this.time.instant < this.oldestAt ? this.oldestAt : undefined;
+    const isBeforeBuffer = !this.time.isLive && this.time.instant < this.oldestAt;
+    return isBeforeBuffer ? this.oldestAt : undefined;
   }
 
   /** What the daemon has answered about the shown time in the past; undefined: nothing yet. */
   get pastThen() {
-    return this.past && Math.abs(this.past.at - this.time.instant) < PAST_HOLDS_MS ? this.past : undefined;
+    const isValid = this.past && Math.abs(this.past.at - this.time.instant) < PAST_HOLDS_MS;
+    return isValid ? this.past : undefined;
   }
 
   /** The daemon's summary at the shown time; undefined: it has not arrived yet. */
@@ -165,7 +184,8 @@ export class Page {
 
   /** The incidents at the shown time, as they were then. */
   get incidentsThen() {
-    return this.time.isLive ? [...this.store.incidents.byId.values()] : (this.pastThen?.incidents ?? []);
+    if (this.time.isLive) return [...this.store.incidents.byId.values()];
+    return this.pastThen?.incidents ?? [];
   }
 
   /** The reachability between nodes at the shown time. */
@@ -177,15 +197,18 @@ export class Page {
   get incident() {
     const { incidents } = this.store;
     if (this.selection.incident !== undefined) return incidents.get(this.selection.incident);
+    const { incidentsThen, summary } = this;
+    let found = worstOf(incidentsThen, summary?.title);
     // The summary names a problem before its incident continues.
-    const { incidentsThen: all, summary } = this;
-    const found = worstOf(all, summary?.title) ?? (summary?.severity ? all.find((each) => each.open) : undefined);
-    return found && (incidents.get(found.id) ?? found);
+    if (summary?.severity) found ??= incidentsThen.find((incident) => incident.open);
+    if (!found) return undefined;
+    return incidents.get(found.id) ?? found;
   }
 
   /** The time up to which the page has data. */
   knownUntil() {
-    return this.daemonStaleSince ?? (this.isDisconnected ? this.receivedAt : this.time.now);
+    if (this.daemonStaleSince !== undefined) return this.daemonStaleSince;
+    return this.isDisconnected ? this.receivedAt : this.time.now;
   }
 
   /** [from, to) of the time line: whole minutes or hours that hold the buffer; or the time of a file. */
@@ -194,42 +217,58 @@ export class Page {
     if (file) return [Math.min(file.from_ms, now - 1_000), now];
     const storedMs = now - (this.oldestAt ?? now - HOUR_MS);
     const hours = Math.max(1, Math.ceil(storedMs / HOUR_MS - PART_OF_HOUR));
-    const lengthMs = SHORT_LINES_MS.find((each) => storedMs + 1_000 <= each) ?? hours * HOUR_MS;
+    const lengthMs = SHORT_LINES_MS.find((lineMs) => storedMs + 1_000 <= lineMs) ?? hours * HOUR_MS;
     const to = Math.ceil(now / 1_000) * 1_000;
     return [to - lengthMs, to];
   }
 
-  /** Show a file instead of the log of a daemon, or the other way round. @param {FileInfo} [file] */
+  /**
+   * Show a file instead of the log of a daemon, or the other way round.
+   * @param {FileInfo} [file]
+   */
   setFile(file) {
     const isNew = file && !this.time.file;
     this.time.file = file;
     if (file) this.oldestAt = file.from_ms;
     if (!isNew || this.#hasWindow) return;
-    const seconds = WINDOWS_S.find((each) => each * 1_000 >= file.to_ms - file.from_ms);
+    const seconds = WINDOWS_S.find((windowS) => windowS * 1_000 >= file.to_ms - file.from_ms);
     this.setWindow(seconds ?? WINDOWS_S.at(-1));
   }
 
   // User actions.
 
-  /** Open a node in the story, or close it. @param {boolean} isSecond beside the one that is open */
+  /**
+   * Open a node in the story, or close it.
+   * @param {boolean} isSecond beside the one that is open
+   */
   openNode(node, isSecond = false) {
     const { node: first, secondNode: second } = this.selection;
     const isBeside = isSecond && first !== undefined && first !== node;
-    if (isBeside) this.#open({ node: first, secondNode: second === node ? undefined : node });
-    else this.#open(first === node && second === undefined ? {} : { node });
+    if (isBeside && second === node) this.#open({ node: first });
+    else if (isBeside) this.#open({ node: first, secondNode: node });
+    else if (first === node && second === undefined) this.#open({});
+    else this.#open({ node });
   }
 
+  /** Open a shard in the story, or close it. */
   openShard(shard) {
-    this.#open(this.selection.shard === shard ? {} : { shard });
+    if (this.selection.shard === shard) this.#open({});
+    else this.#open({ shard });
   }
 
+  /** Open the list of events, or close it. */
   openEvents(isOpen = !this.selection.hasEvents) {
-    this.#open(isOpen ? { hasEvents: true } : {});
+    if (isOpen) this.#open({ hasEvents: true });
+    else this.#open({});
   }
 
-  /** Open the list of all incidents, or close it. @param {Selected["day"]} [day] open those of this day */
+  /**
+   * Open the list of all incidents, or close it.
+   * @param {Selected["day"]} [day] open those of this day
+   */
   openIncidents(day) {
-    this.#open(this.selection.hasIncidents && !day ? {} : { hasIncidents: true, day });
+    if (this.selection.hasIncidents && !day) this.#open({});
+    else this.#open({ hasIncidents: true, day });
   }
 
   /** Compare [from, to] with the time before it, or with an hour earlier. */
@@ -237,8 +276,12 @@ export class Page {
     this.#open({ span: [from, to], isHourly });
   }
 
-  #open(what) {
-    this.selection = { incident: this.selection.incident, ...what };
+  /**
+   * Replace what is open in the story. The selected incident stays.
+   * @param {Selected} panel
+   */
+  #open(panel) {
+    this.selection = { incident: this.selection.incident, ...panel };
     this.fetches.details();
     this.remember();
     this.invalidate();
@@ -246,30 +289,42 @@ export class Page {
 
   /** Show an incident, and the time in which it happened. */
   openIncident(incident) {
-    if (incident.archived) return void openArchived(incident.id);
+    if (incident.archived) {
+      openArchived(incident.id);
+      return;
+    }
     this.selection = { incident: incident.id };
     const end = endOf(incident);
     this.time.frame(incident.from_ms, end ?? this.time.now);
-    if (lasts(incident)) this.time.goLive();
-    else {
+    if (lasts(incident)) {
+      this.time.goLive();
+    } else {
       this.time.isPlaying = false;
-      // At its beginning, the daemon did not know of the problem yet.
-      this.time.goTo((incident.from_ms + Math.min(end, incident.from_ms + this.time.widthMs)) / 2);
+      // Go to its middle: at its start, the daemon did not know of the problem yet.
+      const visibleEnd = Math.min(end, incident.from_ms + this.time.widthMs);
+      this.time.goTo((incident.from_ms + visibleEnd) / 2);
     }
     this.#moved();
   }
 
-  /** A link to an incident shows the same window as the page that it was copied from. */
+  /** Once the incidents are known, show the one that the URL names, in the window of the page that the link is from. */
   restoreWindow() {
     const id = this.#linkedIncident;
-    const linked = id && this.store.incidents.get(id);
+    if (!id) return;
     this.#linkedIncident = undefined;
-    const hasBegin = linked && !(linked.from_ms < this.oldestAt);
-    if (id && !this.time.file && !LIVE_PAGE && !hasBegin && !linked?.open) followLink(id, Boolean(linked));
-    if (hasBegin && this.time.isLive && !lasts(linked)) return this.openIncident(linked);
-    if (!linked || this.time.isLive) return;
-    this.time.showBegin(linked.from_ms);
-    this.settle();
+    const linked = this.store.incidents.get(id);
+    const hasLostItsStart = linked?.from_ms < this.oldestAt;
+    const isWhole = linked !== undefined && !hasLostItsStart;
+    const showsLog = !this.time.file && !LIVE_PAGE;
+    // The archive may have what the log has deleted.
+    if (showsLog && !isWhole && !linked?.open) followLink(id, linked !== undefined);
+    if (!linked) return;
+    if (!this.time.isLive) {
+      this.time.showStart(linked.from_ms);
+      this.settle();
+    } else if (isWhole && !lasts(linked)) {
+      this.openIncident(linked);
+    }
   }
 
   /** The next or previous incident; after the newest one, the present. */
@@ -280,16 +335,18 @@ export class Page {
     else if (sign > 0 && !time.isLive) this.goLive();
   }
 
+  /** The next incident if `sign` is 1, the previous one if it is -1; undefined: there is none. */
   incidentBeside(sign) {
     const { incident } = this;
-    return neighbour([...this.store.incidents.byId.values()], incident?.from_ms ?? this.time.at, sign, incident?.id);
+    const all = [...this.store.incidents.byId.values()];
+    return neighbour(all, incident?.from_ms ?? this.time.at, sign, incident?.id);
   }
 
   /** The next or previous step of the shown incident. */
   toStep(sign) {
     const at = this.time.at;
-    const steps = (this.incident?.steps ?? []).filter((each) => (each.at_ms - at) * sign > 0);
-    const next = sortedBy(steps, (each) => each.at_ms * sign)[0];
+    const steps = (this.incident?.steps ?? []).filter((step) => (step.at_ms - at) * sign > 0);
+    const next = sortedBy(steps, (step) => step.at_ms * sign)[0];
     if (next) this.goToStep(next);
     else this.toIncident(sign);
   }
@@ -320,16 +377,21 @@ export class Page {
     if (!Number.isFinite(at)) return;
     this.time.isPlaying = false;
     this.time.goTo(at);
-    const chosen = this.store.incidents.get(this.selection.incident);
-    // The selected incident stays while the time is near it.
-    const away = chosen && Math.max(chosen.from_ms - at, at - (endOf(chosen) ?? Infinity));
-    if (away > this.time.widthMs) this.selection.incident = undefined;
+    const selected = this.store.incidents.get(this.selection.incident);
+    if (selected) {
+      const distanceMs = Math.max(selected.from_ms - at, at - (endOf(selected) ?? Infinity));
+      // The selected incident stays while the time is near it.
+      if (distanceMs > this.time.widthMs) this.selection.incident = undefined;
+    }
     this.#moved();
   }
 
   goLive() {
     this.selection.incident = undefined;
-    if (this.time.isLive) return this.invalidate();
+    if (this.time.isLive) {
+      this.invalidate();
+      return;
+    }
     this.time.goLive();
     this.#moved();
   }
@@ -370,7 +432,7 @@ export class Page {
   /** Whether something is open in the story's place. */
   get hasPanel() {
     const { node, shard, span, hasEvents, hasIncidents } = this.selection;
-    return hasEvents || hasIncidents || [node, shard, span].some((each) => each !== undefined);
+    return hasEvents || hasIncidents || node !== undefined || shard !== undefined || span !== undefined;
   }
 
   /** Esc: close what is open, then go back to the present. */
@@ -382,9 +444,16 @@ export class Page {
 
   /** Save the current view in the URL. */
   remember(isNow = false) {
-    const [{ instant: at, seconds }, { types, text }] = [this.time, this.events];
-    const { measure, isWall } = this;
-    const search = writeUrl({ ...this.selection, at, seconds, measure, types, text, isUtc: zone.isUtc, isWall });
+    const search = writeUrl({
+      ...this.selection,
+      at: this.time.instant,
+      seconds: this.time.seconds,
+      measure: this.measure,
+      types: this.events.types,
+      text: this.events.text,
+      isUtc: zone.isUtc,
+      isWall: this.isWall,
+    });
     if (search === this.#url && !isNow) return;
     this.#url = search;
     clearTimeout(this.#rememberTimer);
@@ -407,15 +476,18 @@ export class Page {
     this.invalidate();
   }
 
+  /** The shown time has changed. */
   #moved() {
-    if (this.#wasLive !== this.time.isLive) {
-      this.#wasLive = this.time.isLive;
-      this.connection?.send({ type: this.time.isLive ? "resume" : "pause" });
+    const { isLive } = this.time;
+    if (this.#wasLive !== isLive) {
+      this.#wasLive = isLive;
+      this.connection?.setPaused(!isLive);
     }
     this.pastWritePressure = undefined;
-    if (this.time.isLive) this.past = undefined;
+    if (isLive) this.past = undefined;
+    const waitMs = isLive ? 0 : SETTLES_MS;
     clearTimeout(this.#settleTimer);
-    this.#settleTimer = setTimeout(() => this.settle(), this.time.isLive ? 0 : SETTLES_MS);
+    this.#settleTimer = setTimeout(() => this.settle(), waitMs);
     this.events.moved();
     this.remember();
     this.invalidate();
@@ -431,6 +503,7 @@ export class Page {
 
   /** Advance the time during playback. */
   advance(ms) {
-    if (this.time.advance(ms) && this.time.isLive) this.#moved();
+    const hasAdvanced = this.time.advance(ms);
+    if (hasAdvanced && this.time.isLive) this.#moved();
   }
 }

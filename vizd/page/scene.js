@@ -23,12 +23,14 @@ const TICK_MS = 100;
 const MAX_STEP_MS = 1_000;
 
 export class Scene {
+  /** The pending animation frame, and the timer that will request one. */
   #frame;
-  #soon;
+  #timer;
   #drawnAt = -Infinity;
+  /** Where the plots and the clock were at the last tick. */
   #pixel;
   #second;
-  /** Whether only the plots of the nodes have moved since the last frame. */
+  /** Whether nothing has changed since the last frame, except that the plots of the nodes have moved. */
   #isCurrent = false;
 
   constructor(/** @type {Page} */ page) {
@@ -72,51 +74,75 @@ export class Scene {
   }
 
   #drawIn(ms) {
-    if (this.#frame !== undefined || this.#soon !== undefined) return;
-    const draw = () => {
-      this.#soon = undefined;
+    if (this.#frame !== undefined || this.#timer !== undefined) return;
+    const waitMs = Math.max(0, this.#drawnAt + ms - performance.now());
+    this.#timer = setTimeout(() => {
+      this.#timer = undefined;
       this.#requestFrame();
-    };
-    this.#soon = setTimeout(draw, Math.max(0, this.#drawnAt + ms - performance.now()));
+    }, waitMs);
   }
 
   /** Time passes: draw when a plot has moved by a pixel, or the clock by a second. */
   #tick() {
     const { time, plotWidth } = this.page;
     const perPixel = time.widthMs / plotWidth;
-    const [pixel, second] = [time.isLive && Math.floor(time.now / perPixel), Math.floor(time.now / 1_000)];
+    const pixel = time.isLive ? Math.floor(time.now / perPixel) : undefined;
+    const second = Math.floor(time.now / 1_000);
     if (second !== this.#second || time.isPlaying) this.invalidateIn(TICK_MS);
     else if (pixel !== this.#pixel) this.#drawIn(TICK_MS);
-    [this.#pixel, this.#second] = [pixel, second];
+    this.#pixel = pixel;
+    this.#second = second;
   }
 
   #draw(now) {
-    this.#frame = undefined;
     const { page } = this;
-    const isCurrent = this.#isCurrent;
+    const hasOnlyMoved = this.#isCurrent;
+    this.#frame = undefined;
     this.#isCurrent = true;
-    const { time, store, nodeLabels } = page;
-    if (time.isPlaying) {
+    if (page.time.isPlaying) {
       page.advance(Math.min(MAX_STEP_MS, now - this.#drawnAt));
       this.invalidate();
     }
     this.#drawnAt = now;
-    time.oldest = page.oldestAt;
-    if (nodeLabels.update(store.clusterHistory.names)) page.events.named();
-    const { writePressure, oldestAt, summary } = page;
-    const told = { incidents: page.incidentsThen, judgedAt: summary?.at_ms ?? undefined, isLive: time.isLive };
-    const model = modelAt(store, nodeLabels, writePressure, time.isLive ? page.knownUntil() : time.at, oldestAt, told);
+    const model = this.#updateModel();
+    if (!hasOnlyMoved) this.#drawAll(model);
+    else if (!page.isWall && !page.isEmpty) this.nodes.draw(model);
+  }
+
+  /** Return the cluster at the shown time, and note the values at the time that is pointed at. */
+  #updateModel() {
+    const { page } = this;
+    const { time, store, nodeLabels, writePressure, oldestAt } = page;
+    time.oldest = oldestAt;
+    const areRenamed = nodeLabels.update(store.clusterHistory.names);
+    if (areRenamed) page.events.named();
+    const at = time.isLive ? page.knownUntil() : time.at;
+    const model = modelAt(store, nodeLabels, writePressure, at, oldestAt, {
+      incidents: page.incidentsThen,
+      judgedAt: page.summary?.at_ms ?? undefined,
+      isLive: time.isLive,
+    });
     page.readouts = time.hover === undefined ? [] : nodesAt(store, nodeLabels, writePressure, time.hover, oldestAt);
-    if (isCurrent) return void (page.isWall || page.isEmpty || this.nodes.draw(model));
+    return model;
+  }
+
+  #drawAll(/** @type {Model} */ model) {
+    const { page } = this;
     this.#drawMode();
     this.tab.draw();
-    if (page.isWall) return this.wall.draw(model);
+    if (page.isWall) {
+      this.wall.draw(model);
+      return;
+    }
     // Sizes are read first and last: between changes, each reading would make the browser compute the layout again.
-    page.place = measure(page.isPhone, model.nodes, model.shards.length);
+    page.sizes = measure(page.isPhone, model.nodes, model.shards.length);
     this.header.draw();
     this.empty.draw(page.isEmpty, page.stats);
-    document.documentElement.style.setProperty("--gutter", `${page.place.x}px`);
-    if (!page.isEmpty) for (const each of [this.nodes, this.shards]) each.draw(model);
+    document.documentElement.style.setProperty("--gutter", `${page.sizes.x}px`);
+    if (!page.isEmpty) {
+      this.nodes.draw(model);
+      this.shards.draw(model);
+    }
     this.share.draw();
     this.timeline.draw();
     this.controls.draw();
@@ -125,9 +151,8 @@ export class Scene {
 
   /** One attribute has the state of the page; styles and tests read it. */
   #drawMode() {
-    const { isRefused, time, isStale, isEmpty, isWall } = this.page;
-    const mode = isRefused ? "refused" : !time.isLive ? "past" : isStale ? "stale" : isEmpty ? "empty" : "live";
-    setAttribute(document.documentElement, "data-mode", mode);
+    const { time, isStale, isEmpty, isWall } = this.page;
+    setAttribute(document.documentElement, "data-mode", modeOf(this.page));
     if (isStale !== document.documentElement.hasAttribute("data-stale")) {
       document.documentElement.toggleAttribute("data-stale", isStale);
       readTheme();
@@ -137,4 +162,11 @@ export class Scene {
     setHidden(byId("page"), isWall);
     setHidden(byId("wall"), !isWall);
   }
+}
+
+function modeOf(/** @type {Page} */ page) {
+  if (page.isRefused) return "refused";
+  if (!page.time.isLive) return "past";
+  if (page.isStale) return "stale";
+  return page.isEmpty ? "empty" : "live";
 }

@@ -14,14 +14,20 @@ const PAST_SHARE = 0.8;
 const BEFORE_SHARE = 0.2;
 /** A larger clock error is corrected at once, a smaller one gradually. */
 const SET_BEYOND_MS = 250;
+const CORRECTED_SHARE = 1 / 8;
+/** Playback becomes live this near to the present. */
+const LIVE_WITHIN_MS = 500;
 
 export class Time {
+  /** The daemon's time minus `performance.now()`. */
   #offset;
   /** In the past: the end of the window. */
   #end;
   seconds = USUAL_WINDOW_S;
+  /** The shown time in the past; undefined: the page is live. */
   instant = undefined;
   isPlaying = false;
+  /** The time that the pointer is at. */
   hover = undefined;
   /** @type {number} the beginning of the daemon's buffer */
   oldest = undefined;
@@ -32,7 +38,7 @@ export class Time {
   synchronize(serverMs, receivedMs) {
     const offset = serverMs - receivedMs;
     if (this.#offset === undefined || Math.abs(offset - this.#offset) > SET_BEYOND_MS) this.#offset = offset;
-    else this.#offset += (offset - this.#offset) / 8;
+    else this.#offset += (offset - this.#offset) * CORRECTED_SHARE;
   }
 
   get isKnown() {
@@ -68,8 +74,9 @@ export class Time {
     const perPixel = this.widthMs / Math.max(1, pixels);
     const to = this.isLive ? this.now : this.#windowEnd();
     const end = Math.ceil(to / perPixel) * perPixel;
-    // A young daemon shows the time that it has.
-    return [Math.max(end - this.widthMs, Math.min(this.oldest ?? -Infinity, end - WINDOWS_S[0] * 1_000)), end];
+    // A young daemon shows the time that it has, but at least the shortest window.
+    const earliest = Math.min(this.oldest ?? -Infinity, end - WINDOWS_S[0] * 1_000);
+    return [Math.max(end - this.widthMs, earliest), end];
   }
 
   /** Go to an instant and stay there; a time in the future means now. The window moves only if it has to. */
@@ -80,7 +87,8 @@ export class Time {
   }
 
   goLive() {
-    this.instant = this.#end = undefined;
+    this.instant = undefined;
+    this.#end = undefined;
     this.isPlaying = false;
     this.hover = undefined;
   }
@@ -94,11 +102,11 @@ export class Time {
   frame(from, to) {
     const fits = (seconds) => seconds * 1_000 * (1 - BEFORE_SHARE) >= to - from;
     this.seconds = WINDOWS_S.find(fits) ?? WINDOWS_S.at(-1);
-    this.showBegin(from);
+    this.showStart(from);
   }
 
   /** In the past, move the window so that a fifth of it is before `from`. */
-  showBegin(from) {
+  showStart(from) {
     this.#end = Math.min(this.now, from + this.widthMs * (1 - BEFORE_SHARE));
   }
 
@@ -115,7 +123,7 @@ export class Time {
   advance(ms) {
     if (!this.isPlaying) return false;
     this.instant += ms;
-    if (this.instant >= this.now - 500) this.goLive();
+    if (this.instant >= this.now - LIVE_WITHIN_MS) this.goLive();
     return true;
   }
 

@@ -4,9 +4,9 @@ type Store = import("./data/store.js").Store;
 type NodeLabels = import("./data/node-labels.js").NodeLabels;
 type WritePressure = import("./data/write-pressure.js").WritePressure;
 type Model = ReturnType<typeof import("./data/model.js").modelAt>;
-type Place = ReturnType<typeof import("./ui/layout.js").measure>;
+type Sizes = ReturnType<typeof import("./ui/layout.js").measure>;
 /** A part of the plots. It shows the times from `from` to `to`, and there is data up to `until`. */
-type Plot = Place & { y: number; from: number; to: number; until: number; scale: (at: number) => number };
+type Plot = Sizes & { y: number; from: number; to: number; until: number; scale: (at: number) => number };
 /** What the user has opened in the story. */
 type Selected = {
   incident?: string;

@@ -1,6 +1,6 @@
 /** What the page shows as a query, so that a link shows the same to others. Pure. */
+import { DEFAULT_TYPES } from "./data/event-filter.js";
 import { MEASURES } from "./data/measures.js";
-import { DEFAULT_TYPES } from "./story/events.js";
 import { WINDOWS_S } from "./time.js";
 
 const USUAL_WINDOW = "5";
@@ -9,34 +9,53 @@ const MAX_ID = 128;
 /** Parse the `search` of a location. Missing and invalid values are undefined. */
 export function readUrl(search) {
   const query = new URLSearchParams(search);
-  const number = (name) => (/^\d{1,15}$/.test(query.get(name) ?? "") ? Number(query.get(name)) : undefined);
-  const incident = query.get("incident") ?? "";
-  const span = /^(\d{1,15})-(\d{1,15})$/.exec(query.get("compare") ?? "");
   return {
-    at: number("at"),
-    seconds: WINDOWS_S.find((each) => windowText(each) === query.get("window")),
-    measure: Object.keys(MEASURES).find((each) => each === query.get("measure")),
-    incident: /^[\w.-]+$/.test(incident) && incident.length <= MAX_ID ? incident : undefined,
-    node: number("node"),
-    secondNode: number("node2"),
-    shard: number("shard"),
-    span: span && Number(span[1]) < Number(span[2]) ? [Number(span[1]), Number(span[2])] : undefined,
-    isHourly: query.get("with") === "hour" || undefined,
-    hasEvents: query.has("events") || undefined,
-    hasIncidents: query.has("incidents") || undefined,
-    types: query.has("types") ? query.get("types").split(",").filter(Boolean) : undefined,
+    at: readNumber(query.get("at")),
+    seconds: WINDOWS_S.find((seconds) => windowText(seconds) === query.get("window")),
+    measure: Object.keys(MEASURES).find((field) => field === query.get("measure")),
+    incident: readId(query.get("incident")),
+    node: readNumber(query.get("node")),
+    secondNode: readNumber(query.get("node2")),
+    shard: readNumber(query.get("shard")),
+    span: readSpan(query.get("compare")),
+    isHourly: flag(query.get("with") === "hour"),
+    hasEvents: flag(query.has("events")),
+    hasIncidents: flag(query.has("incidents")),
+    types: query.get("types")?.split(",").filter(Boolean),
     text: query.get("filter") ?? undefined,
-    isUtc: query.get("zone") === "utc" || undefined,
-    isWall: query.has("wall") || undefined,
+    isUtc: flag(query.get("zone") === "utc"),
+    isWall: flag(query.has("wall")),
   };
+}
+
+const flag = (isSet) => (isSet ? true : undefined);
+
+/** A number of up to 15 digits is exact. */
+function readNumber(text) {
+  return /^\d{1,15}$/.test(text ?? "") ? Number(text) : undefined;
+}
+
+function readId(text) {
+  const isValid = /^[\w.-]+$/.test(text ?? "") && text.length <= MAX_ID;
+  return isValid ? text : undefined;
+}
+
+function readSpan(text) {
+  const match = /^(\d{1,15})-(\d{1,15})$/.exec(text ?? "");
+  if (!match) return undefined;
+  const from = Number(match[1]);
+  const to = Number(match[2]);
+  return from < to ? [from, to] : undefined;
 }
 
 /** The inverse of `readUrl`. Default values are left out. */
 export function writeUrl(view) {
   const { at, seconds, measure, incident, node, secondNode, shard, span, types, text } = view;
   const query = new URLSearchParams();
-  const set = (name, value) => value !== undefined && query.set(name, String(value));
-  set("at", at === undefined ? undefined : Math.round(at));
+  const set = (name, value) => {
+    if (value !== undefined) query.set(name, String(value));
+  };
+  if (at !== undefined) set("at", Math.round(at));
   if (windowText(seconds) !== USUAL_WINDOW) set("window", windowText(seconds));
   set("measure", measure);
   set("incident", incident);
@@ -47,11 +66,17 @@ export function writeUrl(view) {
   if (view.isHourly) set("with", "hour");
   if (view.hasEvents) set("events", true);
   if (view.hasIncidents) set("incidents", true);
-  if ([...types].sort().join() !== [...DEFAULT_TYPES].sort().join()) set("types", [...types].join());
+  if (!areDefaultTypes(types)) set("types", [...types].join());
   if (text) set("filter", text);
   if (view.isUtc) set("zone", "utc");
   if (view.isWall) set("wall", true);
-  return query.size ? `?${String(query).replaceAll("%2C", ",")}` : "";
+  if (!query.size) return "";
+  // A comma is allowed in a query, and easier to read.
+  return `?${String(query).replaceAll("%2C", ",")}`;
+}
+
+function areDefaultTypes(types) {
+  return [...types].sort().join() === DEFAULT_TYPES.toSorted().join();
 }
 
 /** `20s`, or a number of minutes. */

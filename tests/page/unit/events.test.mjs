@@ -3,7 +3,8 @@ import { readFileSync } from "node:fs";
 import { test } from "node:test";
 
 import { keyOf } from "../../../vizd/page/keys.js";
-import { DEFAULT_TYPES, EventList, parseFilter } from "../../../vizd/page/story/events.js";
+import { DEFAULT_TYPES, parseFilter } from "../../../vizd/page/data/event-filter.js";
+import { EventList } from "../../../vizd/page/data/event-list.js";
 import { describe } from "../../../vizd/page/text/describe.js";
 import { Time } from "../../../vizd/page/time.js";
 import { readUrl, writeUrl } from "../../../vizd/page/url.js";

@@ -1,8 +1,8 @@
 /**
  * The verdict about each node and shard, the leader of each shard, and shard moves, at any time in the buffer.
  *
- * The daemon decides all but the moves: `addStatus` takes the statuses of `/api/cluster`, in their order. Moves are folded
- * from Shard events. This module reads no clock; `at` is the daemon's time in ms.
+ * The daemon decides all but the moves: `addStatus` takes the statuses of `/api/cluster`, in their order. Moves are
+ * folded from Shard events. This module reads no clock; `at` is the daemon's time in ms.
  */
 import { stakeOf } from "./stake.js";
 
@@ -16,10 +16,13 @@ const RESTATED_MS = 10_000;
 const PHASES = ["Plan", "SnapshotStart", "SnapshotDone", "Cutover"];
 
 export class ClusterHistory {
+  /** The `Changes` of the verdict, by node. */
   nodes = new Map();
   /** `{name, label, watched}` by node. */
   names = new Map();
+  /** By shard, the `Changes` of its `leaders`, its `writes` and its `moves`. */
   shards = new Map();
+  /** New leaders, moves and returning nodes of the whole cluster, for the list "Other changes". */
   changes = [];
   /** `{from, to, stake}`: the times in which a shard took no writes, was at risk, or was not known. */
   gaps = [];
@@ -37,15 +40,17 @@ export class ClusterHistory {
     else this.#addShardStatus(status);
   }
 
-  /** Apply a Shard event that arrived at `at`. `isSnapshot`: it is the state at `at`, and does not replace later phases. */
+  /**
+   * Apply a Shard event that arrived at `at`. `isSnapshot`: it is the state at `at`, and does not replace later phases.
+   */
   fold({ ts, event: { type, data } }, at, isSnapshot = false) {
-    if (type !== "Shard") return undefined;
+    if (type !== "Shard") return;
     this.version += 1;
     const shard = this.#shard(data.shard);
-    const { moves } = shard;
-    if (ts < shard.movedTs - RESTATED_MS) return undefined;
+    if (ts < shard.movedTs - RESTATED_MS) return;
     shard.movedTs = Math.max(ts, shard.movedTs);
-    return isSnapshot && moves.times.at(-1) > at ? undefined : this.#move(data, moves, at);
+    if (isSnapshot && shard.moves.times.at(-1) > at) return;
+    this.#move(data, shard.moves, at);
   }
 
   /** `{at, value}`: the verdict about a node or `FORGOTTEN`, and since when; undefined where nothing is known. */
@@ -61,7 +66,10 @@ export class ClusterHistory {
     return verdicts?.times[index];
   }
 
-  /** `{at, value: {leader, term, why, before, candidates, since}}`; `leader` is null if there is none, undefined if unknown. */
+  /**
+   * `{at, value: {leader, term, why, before, candidates, since}}`; `leader` is null if there is none, undefined if
+   * unknown.
+   */
   leadership(shard, at) {
     return this.shards.get(shard)?.leaders.at(at);
   }
@@ -73,7 +81,8 @@ export class ClusterHistory {
 
   /** The numbers of all shards, in order. */
   shardIds() {
-    return (this.#ids ??= [...this.shards.keys()].sort((one, other) => one - other));
+    this.#ids ??= [...this.shards.keys()].sort((one, other) => one - other);
+    return this.#ids;
   }
 
   /** The phase of the shard's move, 1 to 4; undefined if the shard is not moving. */
@@ -84,24 +93,29 @@ export class ClusterHistory {
 
   /** The number of gaps with this stake in each of `columns` equal parts of [from, to). */
   gapColumns(stake, from, to, columns) {
-    const steps = new Float64Array(columns + 1);
+    // Each gap adds 1 at its first column, and takes it back after its last one.
+    const differences = new Float64Array(columns + 1);
     const width = (to - from) / columns;
     for (const gap of this.gaps) {
       const end = gap.to ?? Infinity;
       if (end <= from || gap.from >= to || gap.stake !== stake) continue;
       const first = Math.max(0, Math.floor((gap.from - from) / width));
       const last = Math.min(columns - 1, Math.floor((Math.min(end, to) - from) / width));
-      steps[first] += 1;
-      steps[last + 1] -= 1;
+      differences[first] += 1;
+      differences[last + 1] -= 1;
     }
-    let sum = 0;
-    return Array.from({ length: columns }, (_, index) => (sum += steps[index]));
+    const counts = [];
+    let count = 0;
+    for (let column = 0; column < columns; column++) {
+      count += differences[column];
+      counts.push(count);
+    }
+    return counts;
   }
 
   #note(change) {
     this.changes.push(change);
     if (this.changes.length > MAX_CHANGES) this.changes.splice(0, MAX_CHANGES / 10);
-    return change;
   }
 
   #addNodeStatus({ node, name, label, state, verdict, stream, watched, changed_ms: at }) {
@@ -115,14 +129,18 @@ export class ClusterHistory {
     else this.#former.delete(node);
     if (this.#former.size <= MAX_FORMER) return;
     const [oldest] = this.#former;
-    for (const each of [this.#former, this.nodes, this.names, this.#closedAt]) each.delete(oldest);
+    for (const byNode of [this.#former, this.nodes, this.names, this.#closedAt]) byNode.delete(oldest);
   }
 
+  /** A node that sends events again after its stream was closed is a change of the cluster. */
   #noteReturn(node, stream, at) {
     const closedAt = this.#closedAt.get(node);
-    if (stream === "closed") this.#closedAt.set(node, closedAt ?? at);
-    if (stream !== "talking" || !this.#closedAt.delete(node)) return;
-    this.#note({ at, type: "Node", node, awayMs: at - closedAt });
+    if (stream === "closed") {
+      this.#closedAt.set(node, closedAt ?? at);
+    } else if (stream === "talking" && closedAt !== undefined) {
+      this.#closedAt.delete(node);
+      this.#note({ at, type: "Node", node, awayMs: at - closedAt });
+    }
   }
 
   #addShardStatus(status) {
@@ -137,37 +155,47 @@ export class ClusterHistory {
     const { writes, writes_reason: reason, writes_detail: detail, replicas } = status;
     const now = { writes, isAtRisk: Boolean(status.at_risk), reason, detail, replicas };
     if (JSON.stringify(shard.writes.last) === JSON.stringify(now)) return;
-    this.#setGap(shard, now.writes === "yes" ? undefined : stakeOf(now), shard.writes.push(status.changed_ms, now));
+    const at = shard.writes.push(status.changed_ms, now);
+    const stake = writes === "yes" ? undefined : stakeOf(now);
+    this.#setGap(shard, stake, at);
   }
 
   #addLeader({ leaders }, status) {
     const { shard, state, reason, since_ms: since, changed_ms: changedAt, term, candidates } = status;
     const newest = leaders.last;
-    const leader = state === "led" ? status.leader : state === "none" ? null : undefined;
+    const leader = leaderOf(status);
     const now = { leader, term, why: reason, before: status.last_leader ?? undefined, candidates, since };
-    if (newest && newest.leader === leader && newest.why === reason) return void Object.assign(newest, now);
+    if (newest && newest.leader === leader && newest.why === reason) {
+      Object.assign(newest, now);
+      return;
+    }
     const at = leaders.push(changedAt, now);
-    if (newest === undefined || newest.leader === leader || (state === "unknown" && newest.leader === null)) return;
+    if (newest === undefined || newest.leader === leader) return;
+    if (state === "unknown" && newest.leader === null) return;
     this.#note({ at, type: "Raft", shard, leader, before: now.before, lost: newest.leader, why: reason });
   }
 
-  /** End the gap of a shard, and begin another one unless `stake` is undefined. */
+  /** End the gap of a shard, and start another one unless `stake` is undefined. */
   #setGap(shard, stake, at) {
     if (shard.gap?.stake === stake) return;
     if (shard.gap) shard.gap.to = at;
-    shard.gap = stake && { from: at, to: undefined, stake };
-    if (shard.gap) this.gaps.push(shard.gap);
-    // Gaps that last are kept: each shard has at most one.
+    shard.gap = undefined;
+    if (stake) {
+      shard.gap = { from: at, to: undefined, stake };
+      this.gaps.push(shard.gap);
+    }
     if (this.gaps.length <= MAX_CHANGES + 2 * this.shards.size) return;
-    this.gaps = this.gaps.filter((each, index) => each.to === undefined || index >= this.gaps.length - MAX_CHANGES / 2);
+    // Gaps that last are kept: each shard has at most one.
+    const firstKept = this.gaps.length - MAX_CHANGES / 2;
+    this.gaps = this.gaps.filter((gap, index) => gap.to === undefined || index >= firstKept);
   }
 
   #move({ shard: id, kind }, moves, at) {
     const phase = PHASES.indexOf(kind) + 1;
-    if (!phase || moves.last === phase) return undefined;
-    const isNew = moves.last === undefined && kind === "Cutover";
-    at = moves.push(at, phase);
-    return isNew ? undefined : this.#note({ at, type: "Shard", shard: id, kind });
+    if (!phase || moves.last === phase) return;
+    const wasSeenMoving = moves.last !== undefined;
+    const movedAt = moves.push(at, phase);
+    if (wasSeenMoving || kind !== "Cutover") this.#note({ at: movedAt, type: "Shard", shard: id, kind });
   }
 
   #shard(id) {
@@ -177,6 +205,12 @@ export class ClusterHistory {
     }
     return this.shards.get(id);
   }
+}
+
+/** The leader in the status of a shard: null if there is none, undefined if it is not known. */
+function leaderOf({ state, leader }) {
+  if (state === "led") return leader;
+  return state === "none" ? null : undefined;
 }
 
 /** The limit for one subject. A shard in an election storm of an hour stays below it. */
@@ -206,7 +240,8 @@ class Changes {
 
   /** The index of the entry that is valid at `at`; -1 before the first entry. */
   indexAt(at) {
-    let [low, high] = [0, this.times.length];
+    let low = 0;
+    let high = this.times.length;
     while (low < high) {
       const middle = (low + high) >> 1;
       if (this.times[middle] <= at) low = middle + 1;
@@ -221,10 +256,11 @@ class Changes {
     return index < 0 ? undefined : { at: this.times[index], value: this.values[index] };
   }
 
-  /** Calls `each(from, to, value)` for every span that overlaps [from, to). An open span ends at `to`. */
-  between(from, to, each) {
-    for (let index = Math.max(0, this.indexAt(from)); index < this.times.length && this.times[index] < to; index++) {
-      each(Math.max(from, this.times[index]), Math.min(to, this.times[index + 1] ?? to), this.values[index]);
+  /** Call `visit(from, to, value)` for every span that overlaps [from, to). An open span ends at `to`. */
+  between(from, to, visit) {
+    const { times, values } = this;
+    for (let index = Math.max(0, this.indexAt(from)); index < times.length && times[index] < to; index++) {
+      visit(Math.max(from, times[index]), Math.min(to, times[index + 1] ?? to), values[index]);
     }
   }
 }

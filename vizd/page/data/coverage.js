@@ -5,16 +5,19 @@ export class Coverage {
 
   /** Take an answer of `/api/coverage`. */
   take(answer) {
-    this.nodes = new Map(answer.nodes.map((each) => [each.node, each]));
+    this.nodes = new Map(answer.nodes.map((coverage) => [coverage.node, coverage]));
   }
 
   /** The spans of [from, to) in which a node's stream was closed; one that is still closed goes on to `to`. */
   holes(node, from, to) {
     const { connected, disconnected = [] } = this.nodes.get(node) ?? {};
-    return disconnected
-      .map((each) => [each.from_ms, !connected && each === disconnected.at(-1) ? Infinity : each.to_ms])
-      .filter(([begin, end]) => end > from && begin < to)
-      .map(([begin, end]) => [Math.max(begin, from), Math.min(end, to)]);
+    const holes = [];
+    for (const span of disconnected) {
+      const isStillClosed = !connected && span === disconnected.at(-1);
+      const end = isStillClosed ? Infinity : span.to_ms;
+      if (end > from && span.from_ms < to) holes.push([Math.max(span.from_ms, from), Math.min(end, to)]);
+    }
+    return holes;
   }
 
   /** The losses of a node, as `{from_ms, to_ms, events}`. */

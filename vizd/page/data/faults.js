@@ -42,9 +42,12 @@ function faultsIn(incident) {
 function wordOf({ findings = [], cause }, node) {
   const ids = findings.map((id) => id.split("/"));
   const rules = new Set(ids.filter((parts) => parts.includes(`node-${node}`)).map(([rule]) => rule));
+  if (rules.size === 1) {
+    const [rule] = rules;
+    return WORDS[rule];
+  }
   // Of several findings, some may be over. The cause of an incident is not.
-  const rule = rules.size === 1 ? [...rules][0] : rules.has(cause) && cause;
-  return WORDS[rule];
+  return rules.has(cause) ? WORDS[cause] : undefined;
 }
 
 /** A node counts as up for this long after its last message. */
@@ -63,6 +66,7 @@ const isLost = (node) => LOST_VERDICTS.includes(node?.verdict) || node?.fault?.w
 
 /** Whether a shard takes writes, has lost a replica, and would lose its majority with one more. */
 export function lacksSpare({ writes, replicas }, byNode) {
-  const left = replicas.filter((node) => !isLost(byNode.get(node))).length;
-  return writes === "yes" && left < replicas.length && left === Math.floor(replicas.length / 2) + 1;
+  const remaining = replicas.filter((node) => !isLost(byNode.get(node))).length;
+  const majority = Math.floor(replicas.length / 2) + 1;
+  return writes === "yes" && remaining < replicas.length && remaining === majority;
 }

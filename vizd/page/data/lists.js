@@ -1,8 +1,11 @@
 /** Arithmetic on lists of numbers, and sorting. Pure. */
 
 /** The upper one of two middle values; NaN if there are none. */
-export const median = (values) => [...values].sort((one, other) => one - other)[values.length >> 1] ?? NaN;
-export const sum = (values) => values.reduce((total, each) => total + each, 0);
+export function median(values) {
+  const sorted = [...values].sort((one, other) => one - other);
+  return sorted[Math.floor(sorted.length / 2)] ?? NaN;
+}
+export const sum = (values) => values.reduce((total, value) => total + value, 0);
 export const mean = (values) => sum(values) / values.length;
 export const clamp = (value, least, most) => Math.max(least, Math.min(most, value));
 
@@ -21,9 +24,16 @@ export class Memo {
   #inputs;
   #result;
 
-  /** @template T @param {any[]} inputs `compute` is called only if one of them has changed @param {() => T} compute @returns {T} */
+  /**
+   * Return the result of `compute`, which is called only if one of `inputs` has changed.
+   * @template T
+   * @param {any[]} inputs
+   * @param {() => T} compute
+   * @returns {T}
+   */
   get(inputs, compute) {
-    if (!inputs.every((each, index) => this.#inputs && each === this.#inputs[index])) this.#result = compute();
+    const isSame = this.#inputs && inputs.every((input, index) => input === this.#inputs[index]);
+    if (!isSame) this.#result = compute();
     this.#inputs = inputs;
     return this.#result;
   }

@@ -4,8 +4,16 @@ import { formatMs, formatPercent, formatRate } from "../text/numbers.js";
 /** From 1 ms to 10 ** `decades` ms. */
 const logarithmic = (decades, middle) => ({
   shareOf: (ms) => Math.log10(Math.max(1, ms)) / decades,
-  ticks: [1, middle].map((ms) => [ms, ms < 1_000 ? `${ms} ms` : `${ms / 1_000} s`]),
+  ticks: [1, middle].map((ms) => [ms, tickText(ms)]),
 });
+
+const tickText = (ms) => (ms < 1_000 ? `${ms} ms` : `${ms / 1_000} s`);
+
+/** Up to a second, with a tick at the limit for slow fsyncs if that is on the scale. */
+function fsyncScale(_highest, limitMs) {
+  const middleMs = limitMs > 1 && limitMs < 1_000 ? limitMs : 100;
+  return logarithmic(3, middleMs);
+}
 
 /** From 0 to `most`. */
 const linear = (most, text) => ({
@@ -34,15 +42,16 @@ const operation = (field) =>
   ]);
 
 /**
- * By the field in `series.js`. `scale(highest, limit)` returns the share of the height for a value, and the ticks. A curve
- * continues over `joinMs` without a value. Only nodes that publish themselves report those that are `isOfStorage`.
+ * By the field in `series.js`. `scale(highest, limit)` returns the share of the height for a value, and the ticks. A
+ * curve continues over `joinMs` without a value. Only nodes that publish themselves report those that are
+ * `isOfStorage`.
  */
 export const MEASURES = {
   p99: {
     title: "fsync p99",
     meaning: "fsync p99: 99 of 100 fsyncs take at most this long.",
     format: formatMs,
-    scale: (_, limit) => logarithmic(3, limit > 1 && limit < 1_000 ? limit : 100),
+    scale: fsyncScale,
     joinMs: 6_000,
     isOfStorage: true,
   },
@@ -61,8 +70,11 @@ export const MEASURES = {
 };
 
 /** The fields of a measure that is a rate: its own, and the others that are shown with it. */
-export const rateFields = (field) =>
-  MEASURES[field].others ? [field, ...MEASURES[field].others.map((each) => each.field)] : [];
+export function rateFields(field) {
+  const { others } = MEASURES[field];
+  if (!others) return [];
+  return [field, ...others.map((other) => other.field)];
+}
 
 export const RATE_FIELDS = Object.keys(MEASURES).flatMap(rateFields);
 
@@ -84,9 +96,11 @@ const BY_CAUSE = {
 
 /**
  * The field of the measure to show: the one that the user has chosen, that of the incident, or the first with data.
- * @param {string[]} offered those with data @param {boolean} isWatched all nodes are
+ * @param {string[]} offered those with data
+ * @param {boolean} isWatched all nodes are
  */
 export function shownMeasure(offered, chosen, incident, isWatched) {
   const wanted = [chosen, BY_CAUSE[incident?.cause], "p99", "writes", "requests", ...offered];
-  return wanted.find((each) => offered.includes(each)) ?? (isWatched ? "requests" : "p99");
+  const fallback = isWatched ? "requests" : "p99";
+  return wanted.find((field) => offered.includes(field)) ?? fallback;
 }

@@ -21,33 +21,44 @@ const VERDICTS = {
 export const lookOf = (verdict) => VERDICTS[verdict] ?? VERDICTS["not-reporting"];
 
 /**
- * @param {Store} store @param {NodeLabels} nodeLabels @param {WritePressure} writePressure current or earlier
- * @param {number} at ms @param {number} oldest the beginning of the stored history
- * @param {{incidents?: any[], judgedAt?: number, isLive?: boolean}} told the incidents as they were at that time, and
- * the instant whose verdicts they and the summary count
+ * Return the nodes and shards at the time `at`.
+ * @param {Store} store
+ * @param {NodeLabels} nodeLabels
+ * @param {WritePressure} writePressure current or earlier
+ * @param {number} at ms
+ * @param {number} oldest the start of the stored history
+ * @param {{incidents?: any[], judgedAt?: number, isLive?: boolean}} options the incidents as they were at that time,
+ *   and the instant whose verdicts they and the summary count
  */
-export function modelAt(store, nodeLabels, writePressure, at, oldest = -Infinity, told = {}) {
-  const { incidents = [], judgedAt = at, isLive } = told;
-  const { shards, leads } = shardsAt(store.clusterHistory, judgedAt, isLive ? Infinity : at, problemsOf(incidents));
+export function modelAt(store, nodeLabels, writePressure, at, oldest = -Infinity, options = {}) {
+  const { incidents = [], judgedAt = at, isLive } = options;
+  const { clusterHistory } = store;
+  // While live, a time that does not change lets the shards be reused from frame to frame.
+  const movesAt = isLive ? Infinity : at;
+  const { shards, leads } = shardsAt(clusterHistory, judgedAt, movesAt, problemsOf(incidents));
   const known = nodesAt(store, nodeLabels, writePressure, at, oldest, judgedAt, leads);
   const faults = faultsOf(incidents);
   for (const node of known) {
     const fault = faults.get(node.id);
-    if (node.verdict === "up") node.fault = fault?.word && fault;
-    else if (fault)
-      node.fault = { ...fault, since: absentSince(fault, store.clusterHistory.awayAt(node.id, judgedAt)) };
+    if (!fault) continue;
+    if (node.verdict !== "up") {
+      const awayAt = clusterHistory.awayAt(node.id, judgedAt);
+      node.fault = { ...fault, since: absentSince(fault, awayAt) };
+    } else if (fault.word) {
+      node.fault = fault;
+    }
   }
-  const byNode = new Map(known.map((each) => [each.id, each]));
-  const name = (node) => byNode.get(node)?.label ?? `node ${node}`;
-  return { at, nodes: known.filter((each) => each.verdict !== FORGOTTEN), byNode, shards, name };
+  const byNode = new Map(known.map((node) => [node.id, node]));
+  const name = (id) => byNode.get(id)?.label ?? `node ${id}`;
+  return { at, nodes: known.filter((node) => node.verdict !== FORGOTTEN), byNode, shards, name };
 }
 
 /** The nodes of a model, also those that are no members any more. */
 export function nodesAt(store, nodeLabels, writePressure, at, oldest, judgedAt = at, leads = new Map()) {
-  const statusOf = (node) => (at >= oldest && store.clusterHistory.verdict(node, judgedAt)) || {};
-  return nodeLabels.nodes.map((each) =>
-    nodeAt(store, writePressure, each, at, leads.get(each.id) ?? 0, statusOf(each.id)),
-  );
+  return nodeLabels.nodes.map((label) => {
+    const status = at >= oldest ? store.clusterHistory.verdict(label.id, judgedAt) : undefined;
+    return nodeAt(store, writePressure, label, at, leads.get(label.id) ?? 0, status);
+  });
 }
 
 const newest = new Memo();
@@ -56,16 +67,21 @@ const newest = new Memo();
 function shardsAt(history, judgedAt, at, problems) {
   return newest.get([history, history.version, judgedAt, at, [...problems].join()], () => {
     const shards = history.shardIds().flatMap((id) => shardAt(history, id, judgedAt, at, problems.get(id)) ?? []);
-    return { shards, leads: countBy(shards, (each) => each.leader) };
+    return { shards, leads: countBy(shards, (shard) => shard.leader) };
   });
 }
 
 /** By shard, the title of an incident that is about the shard itself, and not about its nodes. */
 function problemsOf(incidents) {
-  const ofShards = incidents.filter((each) => lasts(each) && !each.nodes.length);
-  const open = (incident) => incident.steps.filter((each) => !each.over).map((each) => each.subject);
-  const shardsOf = (incident) => open(incident).flatMap(({ shard, shards }) => shards ?? [shard]);
-  return new Map(ofShards.flatMap((each) => shardsOf(each).map((shard) => [shard, each.title])));
+  const titles = new Map();
+  for (const incident of incidents) {
+    if (!lasts(incident) || incident.nodes.length) continue;
+    for (const { over, subject } of incident.steps) {
+      if (over) continue;
+      for (const shard of subject.shards ?? [subject.shard]) titles.set(shard, incident.title);
+    }
+  }
+  return titles;
 }
 
 function shardAt(clusterHistory, id, judgedAt, at, problem) {
@@ -80,28 +96,46 @@ function shardAt(clusterHistory, id, judgedAt, at, problem) {
   return { id, writes, isAtRisk, reason, detail, replicas, leader, term, since, changedAt, candidates, phase, problem };
 }
 
-function nodeAt(store, writePressure, label, at, leads, { value: verdict = undefined, at: since = undefined }) {
+/** @param status the entry of `ClusterHistory.verdict`; undefined: nothing is known */
+function nodeAt(store, writePressure, label, at, leads, status) {
   const { id } = label;
   const { series, fsyncLimitMs } = store;
-  const look = lookOf(verdict);
+  const look = lookOf(status?.value);
   const last = (field, backMs) => (look.sendsData ? series.lastValue(id, field, at, backMs) : NaN);
-  const [pressure, p99, latency] = [last("pressure", 30_000), last("p99"), last("latency", 5_000)];
-  const rates = Object.fromEntries(RATE_FIELDS.map((field) => [field, last(field)]));
+  const pressure = last("pressure", 30_000);
+  const p99 = last("p99");
   const stall = look.sendsData ? writePressure.stall(id, at) : undefined;
   const limit = writePressure.limit(id);
-  // Real nodes report high pressure all the time. It is a problem only while writes stall.
-  const [isSlow, isPressed] = [p99 > fsyncLimitMs, stall !== undefined && pressure > limit];
-  const measures = { pressure, p99, latency, ...rates };
-  return { ...label, verdict, look, since, leads, limit, stall, isSlow, isPressed, fault: undefined, ...measures };
+  return {
+    ...label,
+    verdict: status?.value,
+    since: status?.at,
+    look,
+    leads,
+    limit,
+    stall,
+    isSlow: p99 > fsyncLimitMs,
+    // Real nodes report high pressure all the time. It is a problem only while writes stall.
+    isPressed: stall !== undefined && pressure > limit,
+    fault: undefined,
+    pressure,
+    p99,
+    latency: last("latency", 5_000),
+    ...Object.fromEntries(RATE_FIELDS.map((field) => [field, last(field)])),
+  };
 }
 
 /** The look of a node's verdict, or of its fault while it is up. */
 export function lookWithFault({ look, verdict, fault }) {
-  return verdict === "up" && fault ? { ...look, word: fault.word, glyph: "limit", colour: "amber" } : look;
+  if (verdict !== "up" || !fault) return look;
+  return { ...look, word: fault.word, glyph: "limit", colour: "amber" };
 }
 
 /** The severity of a node's state; 0: no problem. */
-export const severityOf = ({ look, fault, isPressed, isSlow }) =>
-  look.severity || (fault || isPressed ? 2 : Number(isSlow));
+export function severityOf({ look, fault, isPressed, isSlow }) {
+  if (look.severity) return look.severity;
+  if (fault || isPressed) return 2;
+  return isSlow ? 1 : 0;
+}
 
-export const worstFirst = (nodes) => sortedBy(nodes, (each) => -severityOf(each));
+export const worstFirst = (nodes) => sortedBy(nodes, (node) => -severityOf(node));

@@ -6,24 +6,36 @@ export class NodeLabels {
   nodes = [];
   byId = new Map();
 
-  /** Update the labels if nodes or names have changed. @param {Map} names `{name, label}` by node, from the daemon */
+  /**
+   * Update the labels, and return whether nodes or names have changed.
+   * @param {Map} names `{name, label, watched}` by node, from the daemon
+   */
   update(names) {
-    const named = [...names].map(([id, each]) => ({ id, ...each }));
+    const named = [...names].map(([id, fields]) => ({ id, ...fields }));
     const key = JSON.stringify(named);
     if (key === this.#key) return false;
     this.#key = key;
     named.sort((one, other) => compareNatural(one.label, other.label) || one.id - other.id);
-    this.nodes = named.map((each, index) => {
-      const { index: colour, notch } = nodeColour(index, named.length) ?? {};
-      const isWatched = each.watched ?? false;
-      const name = visible(each.name ?? "") || each.label;
-      return { id: each.id, name, label: each.label, title: atBeginning(each.label), colour, notch, isWatched };
+    this.nodes = named.map(({ id, name, label, watched }, index) => {
+      const colour = nodeColour(index, named.length);
+      return {
+        id,
+        name: visible(name ?? "") || label,
+        label,
+        title: atBeginning(label),
+        colour: colour?.index,
+        notch: colour?.notch,
+        isWatched: watched ?? false,
+      };
     });
-    this.byId = new Map(this.nodes.map((each) => [each.id, each]));
+    this.byId = new Map(this.nodes.map((node) => [node.id, node]));
     return true;
   }
 
-  /** The name of a node in sentences. @param {number} publisher its name is used if the node is not known */
+  /**
+   * The name of a node in sentences.
+   * @param {number} publisher its name is used if the node is not known
+   */
   spoken(id, publisher) {
     return (this.byId.get(id) ?? this.byId.get(publisher))?.label ?? `node ${id}`;
   }

@@ -32,8 +32,9 @@ export class Series {
   clear(stepMs) {
     this.version = (this.version ?? 0) + 1;
     this.stepMs = stepMs;
+    /** The oldest stored step, and the one after the newest. A step is a time divided by `stepMs`. */
     this.first = 0;
-    this.behind = 0;
+    this.end = 0;
     this.nodes = new Map();
     this.counts = Object.fromEntries(TYPES.map((type) => [type, emptyColumn()]));
     /** The fields that have had a value. */
@@ -42,7 +43,7 @@ export class Series {
 
   /** The stored range [from, to), in ms. */
   get range() {
-    return [this.first * this.stepMs, this.behind * this.stepMs];
+    return [this.first * this.stepMs, this.end * this.stepMs];
   }
 
   replace(answer) {
@@ -55,16 +56,18 @@ export class Series {
     const count = answer.counts.wal.length;
     if (answer.from === null || count === 0) return;
     const from = answer.from / answer.step_ms;
-    if (answer.step_ms !== this.stepMs || from > this.behind || from + count < this.first || this.behind === 0) {
+    const touches = this.end !== 0 && from <= this.end && from + count >= this.first;
+    if (answer.step_ms !== this.stepMs || !touches) {
       this.clear(answer.step_ms);
-      this.first = this.behind = from;
+      this.first = from;
+      this.end = from;
     }
     const first = Math.min(this.first, from);
-    const behind = Math.max(this.behind, from + count);
-    this.#forget(this.behind, behind);
+    const end = Math.max(this.end, from + count);
+    this.#forget(this.end, end);
     this.#forget(first, this.first);
-    this.behind = behind;
-    this.first = Math.max(first, behind - STEPS);
+    this.end = end;
+    this.first = Math.max(first, end - STEPS);
     this.version += 1;
     for (const type of TYPES) write(this.counts[type], from, answer.counts[type]);
     for (const node of answer.nodes) {
@@ -72,7 +75,8 @@ export class Series {
       const columns = this.nodes.get(node.node);
       for (const [field, name] of Object.entries(FIELDS)) {
         if (!node[name]) continue; // Only nodes with requests have these arrays.
-        write((columns[field] ??= emptyColumn()), from, node[name]);
+        columns[field] ??= emptyColumn();
+        write(columns[field], from, node[name]);
         if (node[name].some((value) => value !== null)) this.reported.add(field);
       }
     }
@@ -80,12 +84,12 @@ export class Series {
 
   /** The newest stored step that is not after `at`. */
   newest(at) {
-    return Math.min(this.behind - 1, Math.floor(at / this.stepMs));
+    return Math.min(this.end - 1, Math.floor(at / this.stepMs));
   }
 
   /** The value of a step; NaN: none. */
   value(node, field, step) {
-    if (step < this.first || step >= this.behind) return NaN;
+    if (step < this.first || step >= this.end) return NaN;
     return this.nodes.get(node)?.[field]?.[step % STEPS] ?? NaN;
   }
 
@@ -117,7 +121,8 @@ export class Series {
 
   /** The highest value of all nodes in [from, to); 0: none. */
   highest(field, from, to) {
-    return Math.max(0, ...[...this.nodes.keys()].map((node) => Math.max(...this.values(node, field, from, to))));
+    const byNode = [...this.nodes.keys()].map((node) => Math.max(...this.values(node, field, from, to)));
+    return Math.max(0, ...byNode);
   }
 
   /** The stored steps from the step `first` to the time `to`. */
@@ -128,14 +133,17 @@ export class Series {
 
   /** Events of a step, of all types or of some; NaN where there is no data. */
   count(step, types = TYPES) {
-    if (step < this.first || step >= this.behind) return NaN;
+    if (step < this.first || step >= this.end) return NaN;
     return types.reduce((sum, type) => sum + this.counts[type][step % STEPS], 0);
   }
 
+  /** Empty the places of these steps, which still have the values of older ones. */
   #forget(from, to) {
     for (let step = Math.max(from, to - STEPS); step < to; step++) {
       for (const type of TYPES) this.counts[type][step % STEPS] = NaN;
-      for (const columns of this.nodes.values()) for (const field in columns) columns[field][step % STEPS] = NaN;
+      for (const columns of this.nodes.values()) {
+        for (const field in columns) columns[field][step % STEPS] = NaN;
+      }
     }
   }
 }
@@ -155,34 +163,53 @@ function write(column, from, values) {
  * @param {Timeline} coarse the answer with longer steps: its counts are spread over the shorter ones
  */
 export function fineTimeline(batches, coarse, stepMs) {
-  const { from } = coarse;
+  const partsPerStep = coarse.step_ms / stepMs;
   const length = (coarse.counts.wal.length * coarse.step_ms) / stepMs;
-  const nodes = new Map(coarse.nodes.map(({ node }) => [node, { samples: [], pressure: Array(length).fill(null) }]));
-  for (const { ts, node, event } of batches.flatMap((each) => each.events)) {
-    const [step, of, { kind }] = [Math.floor((ts - from) / stepMs), nodes.get(node), event.data];
-    if (!of || step < 0 || step >= length) continue;
-    if (kind?.kind === "Fsync") (of.samples[step] ??= []).push(kind.ms);
-    else if (kind?.kind === "WritePressureUpdate") of.pressure[step] = Math.max(of.pressure[step] ?? 0, kind.ratio);
-  }
-  const every = coarse.step_ms / stepMs;
-  const share = (count) => (count === null ? null : count / every);
-  const spread = (values) => Array.from({ length }, (_, step) => values[Math.floor(step / every)]);
-  const rates = [STORAGE_FIELDS.fsyncs, ...Object.values(REQUEST_FIELDS)];
-  const ratesOf = (node) => rates.map((name) => [name, node[name] && spread(node[name])]);
-  const fine = (node) => {
-    const { samples, pressure } = nodes.get(node.node);
-    return { node: node.node, ...percentiles(samples, length), pressure, ...Object.fromEntries(ratesOf(node)) };
-  };
-  return {
-    from,
-    step_ms: stepMs,
-    counts: Object.fromEntries(TYPES.map((type) => [type, spread(coarse.counts[type]).map(share)])),
-    nodes: coarse.nodes.map(fine),
-  };
+  const repeated = (values) => Array.from({ length }, (_, step) => values[Math.floor(step / partsPerStep)]);
+  const divided = (count) => (count === null ? null : count / partsPerStep);
+
+  const counts = /** @type {Timeline["counts"]} */ ({});
+  for (const type of TYPES) counts[type] = repeated(coarse.counts[type]).map(divided);
+
+  const measurements = measurementsByNode(batches, coarse, stepMs, length);
+  const nodes = coarse.nodes.map((coarseNode) => {
+    const { fsyncsMs, pressure } = measurements.get(coarseNode.node);
+    const fineNode = { node: coarseNode.node, ...percentiles(fsyncsMs, length), pressure };
+    // The daemon's rates hold for each of the shorter steps.
+    for (const name of [STORAGE_FIELDS.fsyncs, ...Object.values(REQUEST_FIELDS)]) {
+      fineNode[name] = coarseNode[name] && repeated(coarseNode[name]);
+    }
+    return fineNode;
+  });
+  return { from: coarse.from, step_ms: stepMs, counts, nodes };
 }
 
-function percentiles(samples, length) {
-  const sorted = Array.from({ length }, (_, step) => samples[step]?.sort((one, other) => one - other));
-  const at = (share) => sorted.map((each) => each?.[Math.floor(each.length * share)] ?? each?.at(-1) ?? null);
-  return { fsync_p50: at(0.5), fsync_p99: at(0.99), fsync_max: at(1) };
+/** By node, for each step: the durations of all its fsyncs, and its highest write pressure. */
+function measurementsByNode(batches, { from, nodes }, stepMs, length) {
+  const byNode = new Map();
+  for (const { node } of nodes) byNode.set(node, { fsyncsMs: [], pressure: Array(length).fill(null) });
+  for (const { ts, node, event } of batches.flatMap((batch) => batch.events)) {
+    const step = Math.floor((ts - from) / stepMs);
+    if (!byNode.has(node) || step < 0 || step >= length) continue;
+    const { fsyncsMs, pressure } = byNode.get(node);
+    const { kind } = event.data;
+    if (kind?.kind === "Fsync") {
+      fsyncsMs[step] ??= [];
+      fsyncsMs[step].push(kind.ms);
+    } else if (kind?.kind === "WritePressureUpdate") {
+      pressure[step] = Math.max(pressure[step] ?? 0, kind.ratio);
+    }
+  }
+  return byNode;
+}
+
+function percentiles(fsyncsMs, length) {
+  const sortedSteps = Array.from({ length }, (_, step) => fsyncsMs[step]?.sort((one, other) => one - other));
+  const column = (share) => sortedSteps.map((sorted) => percentile(sorted, share));
+  return { fsync_p50: column(0.5), fsync_p99: column(0.99), fsync_max: column(1) };
+}
+
+function percentile(sorted, share) {
+  if (!sorted) return null;
+  return sorted[Math.min(sorted.length - 1, Math.floor(sorted.length * share))];
 }

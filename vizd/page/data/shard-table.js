@@ -1,5 +1,5 @@
 /** The rows of the table of shards, their order, and the bars above them. Pure. */
-import { countBy, sortedBy } from "./lists.js";
+import { countBy, sortedBy, sum } from "./lists.js";
 import { STAKE_WORDS, stakeOf } from "./stake.js";
 
 /** NoriKV opens a shard at its first request, so these are no problem. */
@@ -22,7 +22,7 @@ const KEYS = {
   shard: (row) => row.id,
   writes: rankOf,
   leader: (row, { nodes, byNode }) => nodes.indexOf(byNode.get(row.leader)),
-  replicas: (row, { byNode }) => row.replicas.filter((each) => byNode.get(each)?.verdict === "up").length,
+  replicas: (row, { byNode }) => row.replicas.filter((node) => byNode.get(node)?.verdict === "up").length,
   elections: highestFirst("elections"),
   fsync: highestFirst("fsync"),
   stalls: highestFirst("stalls"),
@@ -36,50 +36,59 @@ const BAR_NAMES = { no: "No writes", risk: "At risk", unknown: "Not known" };
 export const barName = ({ key, nodes }) => BAR_NAMES[key] ?? `${nodes} more nodes`;
 
 /** The length of a bar of `count` shards. One shard stays visible. */
-export const barStyles = (count, total) => ({ width: `${Math.min(1, count / total) * 100}%`, minWidth: count && 3 });
+export function barStyles(count, total) {
+  const percent = Math.min(1, count / total) * 100;
+  const minWidth = count ? 3 : 0;
+  return { width: `${percent}%`, minWidth };
+}
 
 /** The bar that counts a shard: its stake, or the number of its leader if it takes writes. */
 export const barOf = (shard) => (shard.writes === "yes" ? shard.leader : stakeOf(shard));
 
 /** By shard, what the table shows of the items of `/api/shards`. */
 export function measuredOf(items) {
-  const kept = ({ elections, fsync_p99_ms: fsync, stalls, heat, replicas = [] }) => {
-    const stalled = stalls && replicas.filter((each) => each.stalls).map((each) => each.node);
-    return { elections, fsync, stalls, heat, stalled };
-  };
-  return new Map(items.map((each) => [each.shard, kept(each)]));
+  const byShard = new Map();
+  for (const { shard, elections, fsync_p99_ms: fsync, stalls, heat, replicas = [] } of items) {
+    const stalled = stalls && replicas.filter((replica) => replica.stalls).map((replica) => replica.node);
+    byShard.set(shard, { elections, fsync, stalls, heat, stalled });
+  }
+  return byShard;
 }
 
 /**
- * @param {Model} model @param {Map} measured by shard, from `measuredOf`
- * @param {{column: string, isReversed: boolean, bar?: string | number, text: string}} view `text` begins the number
+ * Return the shards that the table shows, in its order, each with its measurements.
+ * @param {Model} model
+ * @param {Map} measured by shard, from `measuredOf`
+ * @param {{column: string, isReversed: boolean, bar?: string | number, text: string}} view `text` is the start of a
+ *   number
  */
 export function tableRows(model, measured, { column, isReversed, bar, text }) {
-  const isWanted = (each) => (bar === undefined || barOf(each) === bar) && String(each.id).startsWith(text);
-  const rows = model.shards.filter(isWanted).map((shard) => {
-    const { id, writes, isAtRisk, reason, problem, leader, replicas, phase, detail } = shard;
-    const { elections, fsync, stalls, heat, stalled } = measured.get(id) ?? {};
-    return {
-      id,
-      writes,
-      isAtRisk,
-      reason,
-      problem,
-      leader,
-      replicas,
-      phase,
-      detail,
-      elections,
-      fsync,
-      stalls,
-      heat,
-      stalled,
-    };
-  });
-  const sign = isReversed ? -1 : 1;
+  const isWanted = (shard) => (bar === undefined || barOf(shard) === bar) && String(shard.id).startsWith(text);
+  let rows = model.shards.filter(isWanted).map((shard) => rowOf(shard, measured.get(shard.id) ?? {}));
   // Sorting is stable, so equal rows are the slowest first, and then by number.
-  const ties = column === "writes" && !text ? sortedBy(rows, KEYS.fsync) : rows;
-  return sortedBy(ties, (row) => sign * KEYS[column](row, model));
+  if (column === "writes" && !text) rows = sortedBy(rows, KEYS.fsync);
+  const sign = isReversed ? -1 : 1;
+  return sortedBy(rows, (row) => sign * KEYS[column](row, model));
+}
+
+function rowOf(shard, { elections, fsync, stalls, heat, stalled }) {
+  const { id, writes, isAtRisk, reason, problem, leader, replicas, phase, detail } = shard;
+  return {
+    id,
+    writes,
+    isAtRisk,
+    reason,
+    problem,
+    leader,
+    replicas,
+    phase,
+    detail,
+    elections,
+    fsync,
+    stalls,
+    heat,
+    stalled,
+  };
 }
 
 /**
@@ -88,12 +97,15 @@ export function tableRows(model, measured, { column, isReversed, bar, text }) {
  */
 export function barsOf({ shards, nodes }, most) {
   const counts = countBy(shards, barOf);
-  const all = nodes.map((node) => ({ key: node.id, count: counts.get(node.id) ?? 0, node }));
-  const byWeight = sortedBy(all, ({ node, count }) => -(node.look.severity * shards.length + count));
-  const rest = new Set(all.length > most ? byWeight.slice(most - 1) : []);
-  const others = { key: "others", count: [...rest].reduce((total, each) => total + each.count, 0), nodes: rest.size };
-  const verdicts = Object.keys(STAKE_WORDS)
-    .filter((key) => counts.get(key))
-    .map((key) => ({ key, count: counts.get(key) }));
-  return [...verdicts, ...all.filter((each) => !rest.has(each)), ...(rest.size ? [others] : [])];
+  const stakesInUse = Object.keys(STAKE_WORDS).filter((stake) => counts.has(stake));
+  const stakeBars = stakesInUse.map((stake) => ({ key: stake, count: counts.get(stake) }));
+  const nodeBars = nodes.map((node) => ({ key: node.id, count: counts.get(node.id) ?? 0, node }));
+  if (nodeBars.length <= most) return [...stakeBars, ...nodeBars];
+
+  // No count outweighs a higher severity.
+  const heaviestFirst = sortedBy(nodeBars, ({ node, count }) => -(node.look.severity * shards.length + count));
+  const rest = heaviestFirst.slice(most - 1);
+  const kept = new Set(heaviestFirst.slice(0, most - 1));
+  const others = { key: "others", count: sum(rest.map((bar) => bar.count)), nodes: rest.length };
+  return [...stakeBars, ...nodeBars.filter((bar) => kept.has(bar)), others];
 }

@@ -17,7 +17,9 @@ export function countStakes({ shards }) {
   return { yes, no, risk, unknown: total - yes - no - risk };
 }
 
-/** Whether a summary has shards that take no writes, or probably none. Shards whose nodes have all left are no problem. */
+/**
+ * Whether a summary has shards that take no writes, or probably none. Shards whose nodes have all left are no problem.
+ */
 export function stopsWrites(summary) {
   const { no, risk } = countStakes(summary);
   return Boolean(summary.severity) && no + risk > 0;

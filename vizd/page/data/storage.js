@@ -1,18 +1,28 @@
 /** The storage of one node: heat of its slots, compactions, caches. The page has it only of the nodes that are open. */
 import { sortedBy } from "./lists.js";
 
-/** The limit for heat values of one node, by slot and shard. Further ones are ignored; the hottest stored one is shown. */
+/**
+ * The limit for heat values of one node, by slot and shard. Further ones are ignored; the hottest stored one is shown.
+ */
 const MAX_HEATS = 40_000;
 const COMPACTION_PHASES = { Scheduled: "queued", Start: "running", Progress: "running", Finish: "done" };
 /** A compaction without an event for this long is not shown: its end may have been missed. */
 const FORGOTTEN_AFTER_MS = 120_000;
+/** These bound the memory and the drawing, whatever a node reports. */
+const MAX_SLOTS = 256;
+const MAX_COMPACTIONS = 4_096;
 
 export class Storage {
-  /** @param {number} node whose storage it is. @param {number} at the time of an earlier state; undefined: now */
+  /**
+   * @param {number} node whose storage it is
+   * @param {number} at the time of an earlier state; undefined: now
+   */
   constructor(node, at = undefined) {
     this.node = node;
     this.at = at;
+    /** Whether the daemon's state has been added to the events of the stream. */
     this.isComplete = false;
+    /** Heats by level, slot and shard. */
     this.levels = new Map();
     this.compactions = new Map();
     this.caches = new Map();
@@ -21,44 +31,51 @@ export class Storage {
 
   /** Apply an event. Events of other nodes and types are ignored. */
   fold({ event: { type, data }, node, shard = -1 }, at) {
-    if (type === "Cache") {
-      if (node === this.node) this.caches.set(data.name, data.hit_ratio);
-    } else if (data.node !== this.node) return;
+    // A cache event does not name its node.
+    const subject = type === "Cache" ? node : data.node;
+    if (subject !== this.node) return;
+    if (type === "Cache") this.caches.set(data.name, data.hit_ratio);
     else if (type === "SlotHeat") this.#heat(data, shard);
     else if (type === "Compaction") this.#compaction(data, shard, at);
   }
 
   /** The highest level that was reported. */
   get deepest() {
-    return Math.max(0, ...this.levels.keys(), ...[...this.compactions.values()].map((each) => each.level));
+    return Math.max(0, ...this.levels.keys(), ...[...this.compactions.values()].map((compaction) => compaction.level));
   }
 
   /** For each slot of a level, the highest heat of all shards; NaN: the slot was not reported. */
   heatOf(level) {
     const slots = this.levels.get(level);
     if (!slots) return [];
-    const count = Math.min(256, Math.max(...slots.keys()) + 1);
-    return Array.from({ length: count }, (_, slot) => (slots.has(slot) ? Math.max(...slots.get(slot).values()) : NaN));
+    const heats = Array(Math.min(MAX_SLOTS, Math.max(...slots.keys()) + 1)).fill(NaN);
+    for (const [slot, byShard] of slots) {
+      if (slot < heats.length) heats[slot] = Math.max(...byShard.values());
+    }
+    return heats;
   }
 
   /** `{level, slot, heat}` of the hottest slots of all levels. */
   hottest(count) {
     const slotsOf = (level) => this.heatOf(level).map((heat, slot) => ({ level, slot, heat }));
-    const known = [...this.levels.keys()].flatMap(slotsOf).filter((each) => !Number.isNaN(each.heat));
-    return sortedBy(known, (each) => -each.heat).slice(0, count);
+    const known = [...this.levels.keys()].flatMap(slotsOf).filter((slot) => !Number.isNaN(slot.heat));
+    return sortedBy(known, (slot) => -slot.heat).slice(0, count);
   }
 
   /** The unfinished compactions of a level, the most advanced first: `{phase, pct, since}`. */
   compactionsOf(level, at) {
     return [...this.compactions.values()]
-      .filter((each) => each.level === level && each.phase !== "done" && at - each.at < FORGOTTEN_AFTER_MS)
+      .filter(
+        (compaction) =>
+          compaction.level === level && compaction.phase !== "done" && at - compaction.at < FORGOTTEN_AFTER_MS,
+      )
       .sort((one, other) => (other.pct ?? -1) - (one.pct ?? -1));
   }
 
   /** `{shard, level, since, pct}` of the compactions that run at `at`, the oldest first. */
   runningCompactions(at) {
     return [...this.compactions.values()]
-      .filter((each) => each.phase === "running" && at - each.at < FORGOTTEN_AFTER_MS)
+      .filter((compaction) => compaction.phase === "running" && at - compaction.at < FORGOTTEN_AFTER_MS)
       .sort((one, other) => one.since - other.since);
   }
 
@@ -81,9 +98,14 @@ export class Storage {
     const before = this.compactions.get(key);
     if (before && before.at > at) return;
     const isContinued = before && phase === "running" && before.phase === "running";
+    const since = isContinued ? before.since : at;
+    // Deleting it first moves it to the end, so that the first one is always the least recently updated.
     this.compactions.delete(key);
-    this.compactions.set(key, { level, shard, phase, pct: kind.pct, since: isContinued ? before.since : at, at });
-    if (this.compactions.size > 4_096) this.compactions.delete(this.compactions.keys().next().value);
+    this.compactions.set(key, { level, shard, phase, pct: kind.pct, since, at });
+    if (this.compactions.size > MAX_COMPACTIONS) {
+      const [oldest] = this.compactions.keys();
+      this.compactions.delete(oldest);
+    }
   }
 }
 
@@ -103,18 +125,21 @@ export function readEngines(batches, node) {
     if (!engines.has(shard)) engines.set(shard, { shard, flushed: 0, written: 0, sizes: new Map() });
     return engines.get(shard);
   };
-  for (const { node: publisher, shard = -1, event } of batches.flatMap((each) => each.events)) {
+  for (const { node: publisher, shard = -1, event } of batches.flatMap((batch) => batch.events)) {
     const { type, data } = event;
     if (type === "Cache" && publisher === node) {
-      caches.set(data.name, [...(caches.get(data.name) ?? []), data.hit_ratio].slice(-MAX_CACHE_READINGS));
-    } else if (data.node !== node) continue;
-    else if (data.kind?.kind === "FlushComplete") engineOf(shard).flushed += data.kind.bytes;
-    else if (data.kind?.kind === "Finish") {
+      const ratios = [...(caches.get(data.name) ?? []), data.hit_ratio];
+      caches.set(data.name, ratios.slice(-MAX_CACHE_READINGS));
+    }
+    if (data.node !== node) continue;
+    if (data.kind?.kind === "FlushComplete") {
+      engineOf(shard).flushed += data.kind.bytes;
+    } else if (data.kind?.kind === "Finish") {
       engineOf(shard).written += data.kind.out_bytes;
       engineOf(shard).sizes.set(data.level, data.kind.in_bytes);
     }
   }
-  return { engines: sortedBy(engines.values(), (each) => -each.written - each.flushed), caches };
+  return { engines: sortedBy(engines.values(), (engine) => -engine.written - engine.flushed), caches };
 }
 
 /** How many bytes the engine has written for each byte that was flushed; NaN: nothing was flushed. */

@@ -10,7 +10,9 @@ import { WritePressure } from "./write-pressure.js";
 
 /** Shard events since the page opened, to add them again when the history of the buffer arrives. */
 const MAX_RECENT = 5_000;
-/** If an event's timestamp is further than this from its window, the node's clock differs: the window's time is used. */
+/**
+ * If an event's timestamp is further than this from its window, the node's clock differs: the window's time is used.
+ */
 const TRUSTED_MS = 10_000;
 
 /** The rate of fsyncs is the mean of this time, so that it can be read. */
@@ -19,6 +21,7 @@ const STORED_MS = 10_000;
 export class Store {
   constructor() {
     this.coverage = new Coverage();
+    /** The steps of the plots' window, and the counts of the whole buffer for the time line. */
     this.series = new Series();
     this.overview = new Series();
     this.incidents = new Incidents();
@@ -37,8 +40,11 @@ export class Store {
 
   /** Take a batch of the live stream, or one of its snapshot. */
   batch({ data, snapshot }) {
-    if (snapshot) for (const event of data.events) this.#fold(event, Math.min(event.ts, data.window_end), true);
-    else for (const { event, at } of placedEvents([data])) this.#fold(event, at, false);
+    if (snapshot) {
+      for (const event of data.events) this.#fold(event, Math.min(event.ts, data.window_end), true);
+    } else {
+      for (const { event, at } of placedEvents([data])) this.#fold(event, at, false);
+    }
   }
 
   /** Apply an answer of `/api/cluster` with the statuses that changed after `change`. */
@@ -87,7 +93,7 @@ export class Store {
   rate(at, steps = 3) {
     const { series } = this;
     const counts = Array.from({ length: steps }, (_, index) => series.count(series.newest(at) - 1 - index));
-    return (mean(counts.filter((each) => !Number.isNaN(each))) / series.stepMs) * 1_000;
+    return (mean(counts.filter((count) => !Number.isNaN(count))) / series.stepMs) * 1_000;
   }
 
   /**
@@ -101,13 +107,17 @@ export class Store {
     const from = to - Math.max(STORED_MS, 2 * series.stepMs);
     const fsyncs = series.reported.has("fsyncs") ? series.totalRate("fsyncs", from, to) : NaN;
     const reports = [...series.nodes.keys()].map((node) => series.lastValue(node, "writes", at));
-    const writes = reports.filter((each) => !Number.isNaN(each));
-    return { fsyncs, writes: writes.length ? sum(writes) : NaN };
+    const writes = reports.filter((report) => !Number.isNaN(report));
+    if (!writes.length) return { fsyncs, writes: NaN };
+    return { fsyncs, writes: sum(writes) };
   }
 
   #fold(event, at, isSnapshot) {
     this.writePressure.fold(event, at);
-    for (const storage of this.storages.values()) if (storage.at === undefined) storage.fold(event, at);
+    for (const storage of this.storages.values()) {
+      const isLive = storage.at === undefined;
+      if (isLive) storage.fold(event, at);
+    }
     if (event.event.type !== "Shard") return;
     this.recent.push({ event, at });
     if (this.recent.length > MAX_RECENT) this.recent.splice(0, MAX_RECENT / 5);
@@ -117,7 +127,8 @@ export class Store {
 
 /** The time at which an event is shown: its timestamp, or the end of its window if they are too far apart. */
 export function placed(ts, start, end) {
-  return ts >= start - TRUSTED_MS && ts <= end + 1_000 ? Math.min(ts, end) : end;
+  const isPlausible = ts >= start - TRUSTED_MS && ts <= end + 1_000;
+  return isPlausible ? Math.min(ts, end) : end;
 }
 
 /** The events of `batches`, each with the time at which it is shown. */

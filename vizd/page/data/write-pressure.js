@@ -8,8 +8,11 @@ const RUN_MS = 2_000;
 const MAX_RUNS = 2_000;
 
 export class WritePressure {
+  /** By node, the limit that it has reported. */
   limits = new Map();
+  /** A run is a series of stalls of one node, each at most `RUN_MS` after the one before. */
   runs = [];
+  /** By node, its newest run. */
   open = new Map();
 
   /** Apply an Lsm event; `at` is in ms. Other events are ignored. */
@@ -36,25 +39,29 @@ export class WritePressure {
 
   /** `{from, to, files, threshold, shard}` of the stall that is active at `at`, or undefined. */
   stall(node, at) {
-    let found;
+    let stall;
     for (let index = this.runs.length - 1; index >= 0; index--) {
       const run = this.runs[index];
       if (run.node !== node || run.from > at) continue;
-      if (!found && run.to + STALL_OVER_MS < at) return undefined;
-      if (found && run.to + STALL_OVER_MS < found.from) break;
-      found = found ? { ...found, from: run.from } : { ...run };
+      const hadEnded = run.to + STALL_OVER_MS < (stall?.from ?? at);
+      if (hadEnded) break;
+      // An earlier run that had not ended only moves the start.
+      stall ??= { ...run };
+      stall.from = run.from;
     }
-    return found;
+    return stall;
   }
 
   #stall(node, { file_count: files, threshold, shard }, at) {
     const run = this.open.get(node);
     if (run && at < run.from) {
       if (at >= run.from - RUN_MS) run.from = at;
-    } else if (run && at <= run.to + RUN_MS) Object.assign(run, { to: Math.max(run.to, at), files, threshold, shard });
-    else {
-      this.runs.push({ node, from: at, to: at, files, threshold, shard });
-      this.open.set(node, this.runs.at(-1));
+    } else if (run && at <= run.to + RUN_MS) {
+      Object.assign(run, { to: Math.max(run.to, at), files, threshold, shard });
+    } else {
+      const started = { node, from: at, to: at, files, threshold, shard };
+      this.runs.push(started);
+      this.open.set(node, started);
       if (this.runs.length > MAX_RUNS) this.runs.splice(0, MAX_RUNS / 10);
     }
   }

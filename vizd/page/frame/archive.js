@@ -3,9 +3,15 @@ import { ApiError, get } from "../net/api.js";
 import { formatClock } from "../text/numbers.js";
 import { byId, element } from "../ui/dom.js";
 
-const place = /\/archive\/([\w.-]+\.\d+)\/(?:([\w-]+)\/)?$/.exec(location.pathname);
+/** The path of this page, if it shows a file of the archive: the id of its incident, and its part if it has several. */
+const [isArchived, INCIDENT_ID, PART] = /\/archive\/([\w.-]+\.\d+)\/(?:([\w-]+)\/)?$/.exec(location.pathname) ?? [];
 /** The address of the live page, if this page shows a file of the archive. */
-export const LIVE_PAGE = place && (place[2] ? "../../../" : "../../");
+export const LIVE_PAGE = livePageAddress();
+
+function livePageAddress() {
+  if (!isArchived) return null;
+  return PART ? "../../../" : "../../";
+}
 
 /** Go to an incident that only the archive has. The browser's Back returns to this view. */
 export const openArchived = (id) => followLink(id, false, (address) => location.assign(address));
@@ -15,11 +21,15 @@ export async function followLink(id, isInLog, go = (address) => location.replace
   try {
     const { incident, parts } = await get(`api/incidents/${id}`);
     const page = parts.at(-1)?.page;
-    if (incident.part_of) go(`?incident=${incident.part_of}`);
-    else if (page) {
-      await get(page.replace(/\?.*/, "api/stats")); // Fails if the file is damaged.
+    if (incident.part_of) {
+      go(`?incident=${incident.part_of}`);
+    } else if (page) {
+      // This fails if the file is damaged.
+      await get(page.replace(/\?.*/, "api/stats"));
       go(page);
-    } else if (incident.archived) say(`${incident.title} ${incident.rest} The archive has none of its events.`);
+    } else if (incident.archived) {
+      say(`${incident.title} ${incident.rest} The archive has none of its events.`);
+    }
   } catch (error) {
     if (!(error instanceof ApiError)) throw error;
     if (!isInLog) say(`This incident can’t be shown: ${error.message}`);
@@ -30,9 +40,12 @@ export async function followLink(id, isInLog, go = (address) => location.replace
 export async function describeArchive() {
   const live = element("a", "Live page", { href: LIVE_PAGE });
   try {
-    const { parts } = await get(`${LIVE_PAGE}api/incidents/${place[1]}`);
-    if (parts.length < 2) return say("This incident is from the archive. ", live);
-    const shown = parts.find((each) => each.part === place[2]) ?? parts.at(-1);
+    const { parts } = await get(`${LIVE_PAGE}api/incidents/${INCIDENT_ID}`);
+    if (parts.length < 2) {
+      say("This incident is from the archive. ", live);
+      return;
+    }
+    const shown = parts.find(({ part }) => part === PART) ?? parts.at(-1);
     const others = parts.filter((each) => each !== shown);
     const links = others.map((each) => element("a", `Its ${partName(each)}`, { href: LIVE_PAGE + each.page }));
     const article = shown.part.startsWith("outage") ? "" : "the ";
@@ -52,12 +65,13 @@ function missingEvents(parts) {
   const holes = pairs.filter(([from, to]) => from < to);
   if (!holes.length) return "";
   if (holes.length > 1) return "Events between its parts were not kept. ";
-  const [from, to] = holes[0].map((each) => formatClock(each));
-  return `Events from ${from} to ${to} were not kept. `;
+  const [from, to] = holes[0];
+  return `Events from ${formatClock(from)} to ${formatClock(to)} were not kept. `;
 }
 
+/** Show texts and links above the story. */
 function say(...pieces) {
   const note = byId("archive-note");
-  const text = pieces.map((each) => each.textContent ?? each).join("");
+  const text = pieces.map((piece) => piece.textContent ?? piece).join("");
   if (note.textContent !== text) note.replaceChildren(...pieces);
 }

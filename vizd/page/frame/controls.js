@@ -32,7 +32,8 @@ export class Controls {
   constructor(/** @type {Page} */ page) {
     this.page = page;
     for (const seconds of WINDOWS_S) {
-      onClick(add(byId("windows"), "button", undefined, { "data-seconds": seconds }), () => page.setWindow(seconds));
+      const button = add(byId("windows"), "button", undefined, { "data-seconds": seconds });
+      onClick(button, () => page.setWindow(seconds));
     }
     onClick(byId("previous"), () => page.toIncident(-1));
     onClick(byId("next"), () => page.toIncident(1));
@@ -47,56 +48,61 @@ export class Controls {
     const [from, to] = time.range(page.plotWidth);
     WINDOWS_S.forEach((seconds, index) => {
       const isChosen = seconds === time.seconds;
-      const text = seconds < 60 ? `${seconds} s` : `${seconds / 60} min`;
+      let text = seconds < 60 ? `${seconds} s` : `${seconds / 60} min`;
       // A young log has less than the window.
-      const isCut = isChosen && to - from < time.widthMs - 1_000;
-      setText(buttons[index], isCut ? `${formatShortDuration(to - from)} of ${text}` : text);
+      if (isChosen && to - from < time.widthMs - 1_000) text = `${formatShortDuration(to - from)} of ${text}`;
+      setText(buttons[index], text);
       setAttribute(buttons[index], "aria-pressed", isChosen);
     });
     setAttribute(byId("previous"), "disabled", !page.incidentBeside(-1));
     setAttribute(byId("next"), "disabled", time.isLive && !page.incidentBeside(1));
-    setText(byId("play-word"), (time.isLive && !time.file) || time.isPlaying ? "Pause" : "Play");
+    const isRunning = time.isPlaying || (time.isLive && !time.file);
+    const word = isRunning ? "Pause" : "Play";
+    setText(byId("play-word"), word);
   }
 
   /** Show what the keys do. */
   help() {
     const dialog = /** @type {HTMLDialogElement} */ (byId("help"));
-    if (!dialog.children.length) {
-      add(dialog, "h2", "Keys", { id: "help-title" });
-      const { file } = this.page.time;
-      add(
-        dialog,
-        "dl",
-        definitions(
-          Object.entries(file ? { ...KEYS, ...KEYS_OF_FILE } : KEYS).map(([keys, does]) => [
-            element("kbd", keys),
-            does,
-          ]),
-        ),
-      );
-      const close = onClick(element("button.button", "Close"), () => dialog.close());
-      add(dialog, "p.dialog-buttons", file ? [close] : [notifyButton(), close]);
-    }
+    if (!dialog.children.length) fillHelp(dialog, Boolean(this.page.time.file));
     dialog.showModal();
   }
 }
 
+function fillHelp(dialog, isFile) {
+  const keys = isFile ? { ...KEYS, ...KEYS_OF_FILE } : KEYS;
+  const rows = Object.entries(keys).map(([key, effect]) => [element("kbd", key), effect]);
+  add(dialog, "h2", "Keys", { id: "help-title" });
+  add(dialog, "dl", definitions(rows));
+  const buttons = add(dialog, "p.dialog-buttons");
+  if (!isFile) buttons.append(notifyButton());
+  onClick(add(buttons, "button.button", "Close"), () => dialog.close());
+}
+
+const NO_NOTIFICATIONS = "This browser has no notifications here";
 const PERMISSIONS = {
   granted: "Notifications of new incidents are on",
   denied: "The browser blocks notifications",
   default: "Notify me of new incidents",
 };
 
+function permissionText(permission) {
+  if (permission === "granted") {
+    // Some browsers grant the permission, and still can't show a notification.
+    const trial = notify(PERMISSIONS.granted, { silent: true });
+    if (!trial) return NO_NOTIFICATIONS;
+    trial.close();
+  }
+  return PERMISSIONS[permission] ?? NO_NOTIFICATIONS;
+}
+
 /** Asks the browser for permission to notify of new incidents. */
 function notifyButton() {
   const button = element("button.button");
   const draw = () => {
     const permission = globalThis.Notification?.permission;
-    const trial = permission === "granted" ? notify(PERMISSIONS.granted, { silent: true }) : undefined;
-    trial?.close();
-    const text = (permission !== "granted" || trial) && PERMISSIONS[permission];
     button.disabled = permission !== "default";
-    setText(button, text || "This browser has no notifications here");
+    setText(button, permissionText(permission));
   };
   draw();
   return onClick(button, () => Notification.requestPermission().then(draw));

@@ -4,62 +4,69 @@ import { formatCount } from "../text/numbers.js";
 import { add, byId, copyText, definitions, element, rebuild, setText } from "../ui/dom.js";
 import { manualLink } from "../ui/manual.js";
 
+const COPIED_MS = 1_500;
+
 export class Empty {
   node = byId("empty");
 
-  /** Show or hide this view. @param {boolean} isEmpty @param {Stats} [stats] */
-  draw(isEmpty, stats) {
+  /** Show or hide this view. */
+  draw(/** @type {boolean} */ isEmpty, /** @type {Stats | undefined} */ stats) {
     this.node.hidden = !isEmpty;
     if (!isEmpty) return;
-    if (!this.node.children.length) this.#make();
-    const [address, isHere] = grpcAddress(stats?.grpc);
+    if (!this.node.children.length) this.#build();
+    const { address, isLocal } = grpcAddress(stats?.grpc);
     setText(this.watch, `vizctl watch --grpc ${address} 10.0.1.10,10.0.1.11,10.0.1.12`);
     setText(this.address, `${location.protocol}//${address}`);
     setText(this.simulate, `vizctl simulate --grpc ${address} --nodes 5 --shards 24`);
-    if (stats) this.#drawStats(stats, isHere ? `${address}, for this machine only` : address);
+    if (stats) this.#drawStats(stats, address, isLocal);
   }
 
-  #make() {
+  #build() {
     add(this.node, "h2", "Connect the nodes");
-    this.watch = this.#command("Watch unmodified NoriKV nodes. Replace the addresses by theirs:");
+    this.watch = this.#addCommand("Watch unmodified NoriKV nodes. Replace the addresses by theirs:");
     const publisher = manualLink("add the Rust publisher", "connecting-a-node");
-    this.address = this.#command(["Or ", publisher, " to each node, and give it this address:"]);
-    this.simulate = this.#command("Without a cluster, simulate one with 5 nodes and 24 shards:");
-    const tail = this.#command("Show in a terminal what arrives:");
+    this.address = this.#addCommand(["Or ", publisher, " to each node, and give it this address:"]);
+    this.simulate = this.#addCommand("Without a cluster, simulate one with 5 nodes and 24 shards:");
+    const tail = this.#addCommand("Show in a terminal what arrives:");
     setText(tail, `curl "${new URL("api/history?limit=20", document.baseURI)}"`);
     add(this.node, "p", "The page shows the cluster as soon as the first event arrives.");
-    this.sees = add(this.node, "dl.sees");
+    this.stats = add(this.node, "dl.sees");
   }
 
-  #command(caption) {
+  /** Add a line for a command, with a button that copies it. Returns the element for its text. */
+  #addCommand(caption) {
     const code = element("code");
     const copy = element("button.button", "Copy");
     copy.addEventListener("click", async () => {
-      copy.textContent = (await copyText(code.textContent)) ? "Copied" : "Not copied";
-      setTimeout(() => (copy.textContent = "Copy"), 1_500);
+      const isCopied = await copyText(code.textContent);
+      copy.textContent = isCopied ? "Copied" : "Not copied";
+      setTimeout(() => setText(copy, "Copy"), COPIED_MS);
     });
     this.node.append(element("p", caption), element("div.command", [code, copy]));
     return code;
   }
 
-  #drawStats(stats, address) {
+  #drawStats(stats, address, isLocal) {
     const refused = sum(Object.values({ ...stats.refusals, not_found: 0 }));
+    const port = isLocal ? `${address}, for this machine only` : address;
     const rows = [
-      ["gRPC port", address],
+      ["gRPC port", port],
       ["Connections now", formatCount(stats.connected_publishers)],
       ["Refused so far", formatCount(refused)],
       ["Buffer", `${formatCount(stats.buffer_events)} events`],
     ];
-    rebuild(this.sees, rows, () => definitions(rows));
+    rebuild(this.stats, rows, () => definitions(rows));
   }
 }
 
-/** `[address, isHere]` from `/api/stats`: the address for nodes, and whether it accepts only local connections. */
+/** From `/api/stats`: the address for nodes, and whether it accepts only local connections. */
 function grpcAddress(grpc) {
   const port = grpc?.port ?? 9091;
-  const interfaces = grpc?.interfaces ?? [];
-  const isLoopback = (each) => each === "::1" || each.startsWith("127.");
-  if (interfaces.every(isLoopback)) return [`127.0.0.1:${port}`, true];
-  const own = interfaces.find((each) => !isLoopback(each));
-  return [`${own === "0.0.0.0" || own === "::" ? location.hostname : own}:${port}`, false];
+  const external = grpc?.interfaces?.find((host) => !isLoopback(host));
+  if (external === undefined) return { address: `127.0.0.1:${port}`, isLocal: true };
+  const isEveryInterface = external === "0.0.0.0" || external === "::";
+  const host = isEveryInterface ? location.hostname : external;
+  return { address: `${host}:${port}`, isLocal: false };
 }
+
+const isLoopback = (host) => host === "::1" || host.startsWith("127.");

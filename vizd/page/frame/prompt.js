@@ -7,7 +7,8 @@ export function askForToken(given) {
   const dialog = /** @type {HTMLDialogElement} */ (byId("token"));
   if (dialog.open) return;
   const field = element("input", undefined, { type: "password", "aria-label": "Token", autocomplete: "off" });
-  const wrong = element("p.amber", token.get() ? "That token was refused." : "");
+  const wrong = element("p.amber");
+  if (token.get()) wrong.textContent = "That token was refused.";
   const form = element("form", [
     element("h2", "This daemon asks for a token.", { id: "token-title" }),
     element("p", "It is kept in this tab only."),

@@ -30,10 +30,11 @@ export class Tab {
     const { time, summary } = page;
     const hasData = summary !== undefined && !(page.isDisconnected && time.isLive) && !page.isRefused;
     const isLive = time.isLive && !time.file;
-    const mark = isLive ? (MARKS[summary?.severity] ?? "") : `${time.file ? "File: " : ""}${formatMinute(time.at)} `;
-    const title = `${hasData ? mark + summary.short : "No data"} - ${page.stats?.cluster_name ?? "NoriKV"}`;
+    const state = hasData ? titlePrefix(time, summary) + summary.short : "No data";
+    const title = `${state} - ${page.stats?.cluster_name ?? "NoriKV"}`;
     if (document.title !== title) document.title = title;
-    this.#drawIcon(hasData ? iconOf(summary) : "nodata");
+    const icon = hasData ? iconOf(summary) : "nodata";
+    this.#drawIcon(icon);
     if (hasData && isLive) this.#notify(summary);
   }
 
@@ -54,12 +55,21 @@ export class Tab {
   }
 }
 
-function iconOf(summary) {
-  if (stopsWrites(summary)) return "outage";
-  return summary.severity ?? (isFine(summary) ? "fine" : "nodata");
+function titlePrefix(time, { severity }) {
+  if (time.file) return `File: ${formatMinute(time.at)} `;
+  if (!time.isLive) return `${formatMinute(time.at)} `;
+  return MARKS[severity] ?? "";
 }
 
-/** Show a notification, and return it; undefined if the browser can't, as Chrome on Android in spite of a permission. */
+function iconOf(summary) {
+  if (stopsWrites(summary)) return "outage";
+  if (summary.severity) return summary.severity;
+  return isFine(summary) ? "fine" : "nodata";
+}
+
+/**
+ * Show a notification, and return it; undefined if the browser can't, as Chrome on Android in spite of a permission.
+ */
 export function notify(title, options) {
   try {
     return new Notification(title, options);

@@ -8,7 +8,7 @@ import { hasAffected, wasOnlyAtRisk } from "../data/stake.js";
 import { formatClock, formatCount, formatMinute } from "../text/numbers.js";
 import {
   byId,
-  nested,
+  element,
   onClick,
   setAttributes,
   setHidden,
@@ -21,10 +21,11 @@ import {
 import { faintly, fill, frame, hatch, prepare, scaleOf, stripes, ticks } from "../ui/draw.js";
 import { theme } from "../ui/theme.js";
 
-/** `[height, top and bottom of the events, top and height of the blocks]`. */
-const USUAL = { height: 74, rate: [44, 72], block: [10, 24] };
-const PHONE = { height: 42, rate: [26, 42], block: [0, 24] };
+/** The height of the plot, the edges of the curve of events, and the place of the blocks of incidents. */
+const USUAL = { height: 74, rateTop: 44, rateBottom: 72, blockTop: 10, blockHeight: 24 };
+const PHONE = { height: 42, rateTop: 26, rateBottom: 42, blockTop: 0, blockHeight: 24 };
 const LEAST_WINDOW_PX = 7;
+/** The curve reaches its top at 10 ** DECADES events a second. */
 const DECADES = 4;
 /** The width of the area that represents the present. */
 const LIVE_PX = 3;
@@ -41,43 +42,61 @@ export class Timeline {
 
   draw() {
     const { page } = this;
-    const { place, isPhone } = page;
-    const sizes = (this.sizes = isPhone ? PHONE : USUAL);
-    const { height } = sizes;
-    const width = (this.width = isPhone ? this.node.clientWidth : place.width);
+    this.#layOut();
+    const { width, heights } = this;
     const [from, to] = page.bufferRange();
     this.shown = { from, to };
     const scale = scaleOf(from, to, width);
-    this.left = isPhone ? 16 : (place.hasReadouts ? 20 : 16) + place.x;
-    setStyles(this.node, isPhone ? { left: "", width: "" } : { left: this.left, width });
-    const context = prepare(this.canvas, width, height);
-    setHidden(byId("timeline-note"), !page.before);
-    setText(byId("timeline-note"), page.before ? `Nothing is stored before ${formatClock(page.before)}.` : "");
-    const begin = page.isEmpty ? width : scale(page.oldestAt ?? from);
-    if (begin > 2) hatch(context, 0, sizes.rate[0], begin, sizes.rate[1] - sizes.rate[0], theme.line, 7);
+    const context = prepare(this.canvas, width, heights.height);
+    const note = page.before ? `Nothing is stored before ${formatClock(page.before)}.` : "";
+    setHidden(byId("timeline-note"), !note);
+    setText(byId("timeline-note"), note);
+    const emptyWidth = page.isEmpty ? width : scale(page.oldestAt ?? from);
+    if (emptyWidth > 2)
+      hatch(context, 0, heights.rateTop, emptyWidth, heights.rateBottom - heights.rateTop, theme.line, 7);
     if (!page.isEmpty) {
       this.#drawBlocks(context, scale, width);
       this.#paintRate(context, scale);
-      this.#paintWindow(context, scale, width, height);
+      this.#paintWindow(context, scale, width, heights.height);
     }
-    fill(context, theme.line2, 0, sizes.rate[1], width, 1);
+    fill(context, theme.line2, 0, heights.rateBottom, width, 1);
     const { hover } = page.time;
-    if (hover !== undefined) fill(context, theme.text, Math.round(scale(hover)), 0, 1, height);
-    this.#drawText(scale, width);
+    if (hover !== undefined) fill(context, theme.text, Math.round(scale(hover)), 0, 1, heights.height);
+    this.#drawAxis(scale);
+    this.#drawRateText();
+    this.#describeSlider();
+  }
+
+  /** It is below the plots of the nodes, and as wide. On a phone, it has the whole width. */
+  #layOut() {
+    const { sizes, isPhone } = this.page;
+    if (isPhone) {
+      this.heights = PHONE;
+      this.width = this.node.clientWidth;
+      this.left = 16;
+      setStyles(this.node, { left: "", width: "" });
+    } else {
+      const margin = sizes.hasReadouts ? 20 : 16;
+      this.heights = USUAL;
+      this.width = sizes.width;
+      this.left = margin + sizes.x;
+      setStyles(this.node, { left: this.left, width: this.width });
+    }
   }
 
   /** Events per second, on a logarithmic scale. */
   #paintRate(context, scale) {
     const { page } = this;
-    const [top, bottom] = this.sizes.rate;
+    const { rateTop: top, rateBottom: bottom } = this.heights;
     const { overview } = page.store;
     const until = Math.min(page.knownUntil(), this.shown.to);
     const toY = (rate) => bottom - Math.min(1, Math.log10(Math.max(1, rate)) / DECADES) * (bottom - top);
     context.fillStyle = theme.fill;
-    for (let step = overview.first; step < overview.behind && step * overview.stepMs < until; step++) {
+    for (let step = overview.first; step < overview.end && step * overview.stepMs < until; step++) {
       // The newest step is not over: its rate would seem to fall.
       const isPart = (step + 1) * overview.stepMs > until - 2_000;
-      const rate = (overview.count(isPart ? step - 1 : step) / overview.stepMs) * 1_000;
+      const wholeStep = isPart ? step - 1 : step;
+      const rate = (overview.count(wholeStep) / overview.stepMs) * 1_000;
       if (Number.isNaN(rate)) continue;
       const x = Math.max(0, scale(step * overview.stepMs));
       const end = scale(Math.min(until, (step + 1) * overview.stepMs));
@@ -86,7 +105,7 @@ export class Timeline {
   }
 
   #paintWindow(context, scale, width, height) {
-    const [from, to] = this.page.time.range(this.page.place.width);
+    const [from, to] = this.page.time.range(this.page.sizes.width);
     const end = Math.min(width, Math.round(scale(to)));
     const x = Math.max(0, Math.min(Math.round(scale(from)), end - LEAST_WINDOW_PX));
     faintly(context, 0.07, () => fill(context, theme.text, x, 2, end - x, height - 3));
@@ -95,18 +114,22 @@ export class Timeline {
 
   #drawBlocks(context, scale, width) {
     const { page, left } = this;
-    const [top, height] = this.sizes.block;
-    const selected = page.time.isLive && page.selection.incident === undefined ? undefined : page.incident?.id;
+    const { blockTop: top, blockHeight: height } = this.heights;
+    const isChosenByUser = !page.time.isLive || page.selection.incident !== undefined;
+    const selected = isChosenByUser ? page.incident?.id : undefined;
     const blocks = blocksOf(page.store.incidents.byId.values(), scale, width, page.knownUntil());
     // Blocks overlap. Grey ones must not hide the others.
-    for (const { incident, x, end } of sortedBy(blocks, (each) =>
-      Number(colourOf(each.incident, selected) !== "base"),
-    )) {
+    const isGrey = (block) => colourOf(block.incident, selected) === "base";
+    const greyFirst = [...blocks.filter(isGrey), ...blocks.filter((block) => !isGrey(block))];
+    for (const { incident, x, end } of greyFirst) {
       if (wasOnlyAtRisk(incident)) stripes(context, x, top + 2, end - x, height - 4);
       else fill(context, theme[colourOf(incident, selected)], x, top + 2, end - x, height - 4);
     }
-    const make = (target) => onClick(nested("button span"), (event) => this.#open(target(), event));
-    showEach(byId("blocks"), targetsOf(blocks, width), make, (button, target) => {
+    const createButton = (currentTarget) => {
+      const button = element("button", [element("span")]);
+      return onClick(button, (event) => this.#open(currentTarget(), event));
+    };
+    showEach(byId("blocks"), targetsOf(blocks, width), createButton, (button, target) => {
       setText(button.firstChild, targetText(target));
       setAttributes(button, { "data-right": target.x > width / 2 });
       setStyles(button, { left: left + target.x, width: target.end - target.x, top, height });
@@ -116,30 +139,35 @@ export class Timeline {
   /** Open the incident that is nearest to the pointer; with a key, the newest one. */
   #open({ blocks }, { detail, clientX }) {
     const x = detail ? clientX - this.node.getBoundingClientRect().left : Infinity;
-    const nearest = sortedBy(blocks.toReversed(), (each) => Math.max(0, each.x - x, x - each.end))[0];
+    const nearest = sortedBy(blocks.toReversed(), (block) => Math.max(0, block.x - x, x - block.end))[0];
     this.page.openIncident(nearest.incident);
   }
 
-  #drawText(scale, width) {
-    const { page } = this;
-    const { time } = page;
-    const { from, to } = this.shown;
-    const right = width - (time.file ? 90 : 56);
-    const free = ticks(from, to, page.isPhone ? 2 : 6).filter(({ at }) => scale(at) > 16 && scale(at) < right);
-    const end = { x: this.left + width, text: page.endLabel, className: "end" };
-    setLabels(byId("timeline-axis"), [...free.map(({ at, text }) => ({ x: this.left + scale(at), text })), end]);
-    const rate = page.isEmpty ? 0 : page.store.rate(time.at);
+  #drawAxis(scale) {
+    const { page, left, width } = this;
+    const endLabelWidth = page.time.file ? 90 : 56;
+    const count = page.isPhone ? 2 : 6;
+    const hasRoom = ({ at }) => scale(at) > 16 && scale(at) < width - endLabelWidth;
+    const shown = ticks(this.shown.from, this.shown.to, count).filter(hasRoom);
+    const labels = shown.map(({ at, text }) => ({ x: left + scale(at), text }));
+    setLabels(byId("timeline-axis"), [...labels, { x: left + width, text: page.endLabel, className: "end" }]);
+  }
+
+  #drawRateText() {
+    const { sizes, isEmpty, store, time } = this.page;
+    const rate = isEmpty ? 0 : store.rate(time.at);
     if (!Number.isNaN(rate)) this.#lastRate = rate;
-    const hasRate = page.place.total > page.place.x + width && !Number.isNaN(this.#lastRate);
-    setText(byId("rate"), hasRate ? `${formatCount(Math.round(this.#lastRate))} events/s` : "");
-    setStyles(byId("rate"), { left: this.left + width + 8 });
-    const seconds = (at) => Math.round((at - from) / 1_000);
-    setSlider(
-      this.node,
-      seconds(time.at),
-      seconds(to),
-      `${time.isLive && !time.file ? "live, " : ""}${formatClock(time.at)}`,
-    );
+    const hasRoom = sizes.total > sizes.x + this.width;
+    const text = hasRoom && !Number.isNaN(this.#lastRate) ? `${formatCount(Math.round(this.#lastRate))} events/s` : "";
+    setText(byId("rate"), text);
+    setStyles(byId("rate"), { left: this.left + this.width + 8 });
+  }
+
+  #describeSlider() {
+    const { time } = this.page;
+    const seconds = (at) => Math.round((at - this.shown.from) / 1_000);
+    const prefix = time.isLive && !time.file ? "live, " : "";
+    setSlider(this.node, seconds(time.at), seconds(this.shown.to), prefix + formatClock(time.at));
   }
 
   #listen() {
@@ -150,7 +178,8 @@ export class Timeline {
     };
     const go = (event) => {
       const instant = at(event);
-      if (instant >= page.time.now - ((this.shown.to - this.shown.from) / this.width) * LIVE_PX) page.goLive();
+      const msPerPixel = (this.shown.to - this.shown.from) / this.width;
+      if (instant >= page.time.now - msPerPixel * LIVE_PX) page.goLive();
       else page.goTo(instant);
     };
     let isDragging = false;
@@ -176,7 +205,7 @@ const MAX_NAMED = 4;
 
 /** `{incident, x, end}` of each incident in the plot, from the left. Those that last end at the time `until`. */
 export function blocksOf(incidents, scale, width, until) {
-  return sortedBy(incidents, (each) => each.from_ms).flatMap((incident) => {
+  return sortedBy(incidents, (incident) => incident.from_ms).flatMap((incident) => {
     const end = Math.min(width, scale(endOf(incident) ?? until));
     const x = clamp(scale(incident.from_ms), 0, width - LEAST_BLOCK_PX);
     return end < 0 ? [] : [{ incident, x, end: Math.max(end, x + LEAST_BLOCK_PX) }];
@@ -193,11 +222,9 @@ export function targetsOf(blocks, width) {
     while (targets.at(-1)?.end > target.x) {
       const before = targets.pop();
       before.blocks.push(...target.blocks);
-      Object.assign(target, {
-        blocks: before.blocks,
-        x: Math.min(target.x, before.x),
-        end: Math.max(target.end, before.end),
-      });
+      target.blocks = before.blocks;
+      target.x = Math.min(target.x, before.x);
+      target.end = Math.max(target.end, before.end);
     }
     targets.push(target);
   }
@@ -206,10 +233,15 @@ export function targetsOf(blocks, width) {
 
 /** A line for each of the newest incidents. Those that may have lost writes are preferred. */
 export function targetText({ blocks }) {
-  const incidents = blocks.map((each) => each.incident);
-  const named = sortedBy(incidents, (each) => Number(Boolean(lossText(each)))).slice(-MAX_NAMED);
-  const lines = named.map((each) => `${formatMinute(each.from_ms)} ${each.title} ${lossText(each)}`.trim());
-  return [...lines, ...(incidents.length > MAX_NAMED ? [`and ${incidents.length - MAX_NAMED} more`] : [])].join("\n");
+  const incidents = blocks.map((block) => block.incident);
+  const withoutLoss = incidents.filter((incident) => !lossText(incident));
+  const withLoss = incidents.filter(lossText);
+  const named = [...withoutLoss, ...withLoss].slice(-MAX_NAMED);
+  const lines = named.map((incident) =>
+    `${formatMinute(incident.from_ms)} ${incident.title} ${lossText(incident)}`.trim(),
+  );
+  if (incidents.length > MAX_NAMED) lines.push(`and ${incidents.length - MAX_NAMED} more`);
+  return lines.join("\n");
 }
 
 /** The name of its colour in the theme. */

@@ -1,6 +1,6 @@
 /**
- * The page on a screen on the wall (`?wall`): the summary, the nodes and the bars of the shards, large enough to read from
- * afar. It is always live.
+ * The page on a screen on the wall (`?wall`): the summary, the nodes and the bars of the shards, large enough to read
+ * from afar. It is always live.
  */
 import { lookWithFault, worstFirst } from "../data/model.js";
 import { barName, barStyles, barsOf } from "../data/shard-table.js";
@@ -10,8 +10,6 @@ import {
   add,
   byId,
   element,
-  elements,
-  nested,
   setAttribute,
   setAttributes,
   setPieces,
@@ -27,66 +25,127 @@ const MAX_NAMED_SHARDS = 5;
 /** A longer second sentence gets smaller type. Its end, which is about writes, would be cut otherwise. */
 const LONG_REST = 70;
 const NOT_KNOWN = "not known";
-/** In several rows, name and status share a line, which needs wider tiles. */
-const [ONE_ROW, COLUMNS_OF_ROWS] = [5, 3];
+/** More tiles need several rows. Name and status then share a line, which needs wider tiles. */
+const MAX_IN_ONE_ROW = 5;
+const COLUMNS_OF_SEVERAL_ROWS = 3;
+const WIDE_SPACE = "\u2003";
 
 export class Wall {
   constructor(/** @type {Page} */ page) {
     this.page = page;
   }
 
-  #build() {
-    const wall = byId("wall");
-    this.headline = add(wall, "h1", [element("span"), nested("span b span.rest")]);
-    this.tiles = add(wall, "ul.tiles");
-    this.note = add(add(wall, "p.label", [element("b.text", "Shards")]), "span");
-    this.bars = add(wall, "ul.bars");
-    this.footer = add(wall, "footer", elements("span span.text"));
+  draw(/** @type {Model} */ model) {
+    if (!this.headline) this.#build();
+    const text = this.page.scene.header.text();
+    this.#drawHeadline(text);
+    this.#drawNodes(model.nodes);
+    this.#drawShardsNote(model.shards);
+    this.#drawBars(model);
+    this.#drawFooter(text.outage);
   }
 
-  draw(/** @type {Model} */ model) {
-    const { nodes, shards } = model;
-    const { scene, stats, summary, time, isStale } = this.page;
-    if (!this.headline) this.#build();
-    const { symbol, first, rest, isNoticed, outage } = scene.header.text();
-    setPieces(this.headline.children[0], ["glyph", symbol]);
-    setTexts(this.headline.children[1], first, rest);
-    setAttributes(this.headline, { "data-noticed": isNoticed, "data-long": rest.length > LONG_REST });
-    const wanted =
-      nodes.length > MAX_NODES ? worstFirst(nodes.filter((each) => each.look.severity || each.fault)) : nodes;
-    const more = { title: `and ${formatCount(wanted.length - MAX_NODES + 1)} more`, look: { word: "" } };
-    const shown = wanted.length > MAX_NODES ? [...wanted.slice(0, MAX_NODES - 1), more] : wanted;
-    this.tiles.style.setProperty("--columns", shown.length > ONE_ROW ? COLUMNS_OF_ROWS : Math.max(1, shown.length));
-    setAttribute(this.tiles, "data-many", shown.length > ONE_ROW);
-    showEach(this.tiles, shown, "li b span", (tile, node) => {
-      const look = lookWithFault(node);
-      setTexts(tile, node.title);
-      // From afar, nobody would read that a word is old.
-      if (isStale) setPieces(tile.children[1], look.word && NOT_KNOWN);
-      else setPieces(tile.children[1], (look.severity || look.colour) && ["glyph", look.glyph], look.word);
-      setAttribute(tile, "data-colour", (!isStale && look.colour) || "");
-      setAttribute(tile, "data-down", !isStale && Boolean(look.colour) && !look.sendsData);
-    });
-    const marked = shards.filter((each) => each.problem).map((each) => each.id);
-    const named = `${marked.slice(0, MAX_NAMED_SHARDS).join(", ")}${marked.length > MAX_NAMED_SHARDS ? ", …" : ""}`;
-    const writes = summary && writesText(summary);
-    if (isStale) setPieces(this.note, NOT_KNOWN);
-    else setPieces(this.note, named && ["amber", `With a problem: ${named}\u2003`], writes);
-    const make = () => element("li", [element("span.name"), nested("span.track i"), element("span.text")]);
-    showEach(this.bars, isStale ? [] : barsOf(model, MAX_NODES), make, (row, bar) => {
-      const { key, count, node } = bar;
-      const [name, track, number] = row.children;
-      setText(name, node?.title ?? barName(bar));
-      setStyles(track.firstChild, barStyles(count, shards.length));
-      setText(number, formatCount(count));
-      setAttribute(row, "data-bar", key);
-    });
-    const file = time.file ? `File of ${formatDate(time.at)} ` : "";
-    const silences = scene.header.silenceTexts().map((each) => `${each}.`);
-    setTexts(
-      this.footer,
-      [...silences, outage, summary?.also ?? ""].join(" "),
-      time.isKnown ? `${stats?.cluster_name ?? ""}\u2003${file}${formatClock(time.at)} ${zoneName(time.at)}` : "",
-    );
+  #build() {
+    const wall = byId("wall");
+    this.symbol = element("span");
+    this.sentences = element("span", [element("b"), element("span.rest")]);
+    this.headline = add(wall, "h1", [this.symbol, this.sentences]);
+    this.tiles = add(wall, "ul.tiles");
+    this.shardsNote = element("span");
+    add(wall, "p.label", [element("b.text", "Shards"), this.shardsNote]);
+    this.bars = add(wall, "ul.bars");
+    this.footer = add(wall, "footer", [element("span"), element("span.text")]);
   }
+
+  #drawHeadline({ symbol, first, rest, isNoticed }) {
+    setPieces(this.symbol, ["glyph", symbol]);
+    setTexts(this.sentences, first, rest);
+    setAttributes(this.headline, { "data-noticed": isNoticed, "data-long": rest.length > LONG_REST });
+  }
+
+  #drawNodes(nodes) {
+    const { isStale } = this.page;
+    const shown = nodesWithTiles(nodes);
+    const hasSeveralRows = shown.length > MAX_IN_ONE_ROW;
+    const columns = hasSeveralRows ? COLUMNS_OF_SEVERAL_ROWS : Math.max(1, shown.length);
+    this.tiles.style.setProperty("--columns", columns);
+    setAttribute(this.tiles, "data-many", hasSeveralRows);
+    showEach(this.tiles, shown, createTile, (tile, node) => {
+      const [name, status] = tile.children;
+      const look = lookWithFault(node);
+      setText(name, node.title);
+      if (isStale) {
+        // From afar, nobody would read that a word is old.
+        setPieces(status, look.word && NOT_KNOWN);
+        setAttributes(tile, { "data-colour": "", "data-down": false });
+        return;
+      }
+      const hasProblem = look.severity || look.colour;
+      setPieces(status, hasProblem && ["glyph", look.glyph], look.word);
+      setAttributes(tile, { "data-colour": look.colour ?? "", "data-down": Boolean(look.colour) && !look.sendsData });
+    });
+  }
+
+  #drawShardsNote(shards) {
+    const { summary, isStale } = this.page;
+    if (isStale) {
+      setPieces(this.shardsNote, NOT_KNOWN);
+      return;
+    }
+    const pieces = [];
+    const withProblem = shards.filter((shard) => shard.problem);
+    if (withProblem.length) pieces.push(["amber", `With a problem: ${shardList(withProblem)}${WIDE_SPACE}`]);
+    if (summary) pieces.push(writesText(summary));
+    setPieces(this.shardsNote, ...pieces);
+  }
+
+  #drawBars(/** @type {Model} */ model) {
+    const bars = this.page.isStale ? [] : barsOf(model, MAX_NODES);
+    showEach(this.bars, bars, createBar, (row, bar) => {
+      const [name, track, count] = row.children;
+      setText(name, bar.node?.title ?? barName(bar));
+      setStyles(track.firstChild, barStyles(bar.count, model.shards.length));
+      setText(count, formatCount(bar.count));
+      setAttribute(row, "data-bar", bar.key);
+    });
+  }
+
+  #drawFooter(outage) {
+    const { scene, summary } = this.page;
+    const silences = scene.header.silenceTexts().map((text) => `${text}.`);
+    const notes = [...silences, outage, summary?.also ?? ""].join(" ");
+    setTexts(this.footer, notes, clusterAndTime(this.page));
+  }
+}
+
+function createTile() {
+  return element("li", [element("b"), element("span")]);
+}
+
+function createBar() {
+  const track = element("span.track", [element("i")]);
+  return element("li", [element("span.name"), track, element("span.text")]);
+}
+
+/** Return all nodes, or else those with a problem. If these are too many, too, the last tile counts the rest. */
+function nodesWithTiles(nodes) {
+  if (nodes.length <= MAX_NODES) return nodes;
+  const withProblem = worstFirst(nodes.filter((node) => node.look.severity || node.fault));
+  if (withProblem.length <= MAX_NODES) return withProblem;
+  const named = withProblem.slice(0, MAX_NODES - 1);
+  const rest = { title: `and ${formatCount(withProblem.length - named.length)} more`, look: { word: "" } };
+  return [...named, rest];
+}
+
+/** `3, 7, 12`, or the first few numbers and an ellipsis. */
+function shardList(shards) {
+  const items = shards.slice(0, MAX_NAMED_SHARDS).map((shard) => shard.id);
+  if (shards.length > MAX_NAMED_SHARDS) items.push("…");
+  return items.join(", ");
+}
+
+function clusterAndTime(/** @type {Page} */ { stats, time }) {
+  if (!time.isKnown) return "";
+  const file = time.file ? `File of ${formatDate(time.at)} ` : "";
+  return `${stats?.cluster_name ?? ""}${WIDE_SPACE}${file}${formatClock(time.at)} ${zoneName(time.at)}`;
 }

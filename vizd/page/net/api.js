@@ -36,9 +36,12 @@ export const token = {
 /** When the daemon last answered a request, by `performance.now()`, and the time that the answer named, in ms. */
 export const answered = { at: -Infinity, serverMs: NaN };
 
-/** GET `path`, relative to the page, with the parameters that are not undefined. Throws ApiError, or AbortError if `signal` aborts. */
+/**
+ * GET `path`, relative to the page, with the parameters that are not undefined. Throws ApiError, or AbortError if
+ * `signal` aborts.
+ */
 export async function get(path, parameters = {}, signal = undefined) {
-  return request(path, (response) => response.json(), parameters, signal);
+  return request(path, (response) => response.json(), { parameters, signal });
 }
 
 /** The parameters for a range of time that includes [from, to]. */
@@ -50,11 +53,13 @@ export const getText = (path) => request(path, (response) => response.text());
 /** GET `path`, save the answer as a file, and return its name. `progress` gets the bytes so far. Throws ApiError. */
 export async function download(path, progress) {
   const read = async (response) => ({ headers: response.headers, blob: await response.blob() });
-  const { headers, blob } = await request(path, read, {}, undefined, progress);
+  const { headers, blob } = await request(path, read, { progress });
   const name = /filename="(.+?)"/.exec(headers.get("Content-Disposition"))?.[1] ?? "incident.vizd";
-  const address = URL.createObjectURL(blob);
-  Object.assign(document.createElement("a"), { href: address, download: name }).click();
-  URL.revokeObjectURL(address);
+  const link = document.createElement("a");
+  link.href = URL.createObjectURL(blob);
+  link.download = name;
+  link.click();
+  URL.revokeObjectURL(link.href);
   return name;
 }
 
@@ -67,7 +72,8 @@ export function urlOf(path, query) {
 async function counted(response, arrived) {
   let bytes = 0;
   const transform = (chunk, output) => {
-    arrived((bytes += chunk.byteLength));
+    bytes += chunk.byteLength;
+    arrived(bytes);
     output.enqueue(chunk);
   };
   // Firefox logs an error if a response is read from a stream that is then aborted.
@@ -76,7 +82,12 @@ async function counted(response, arrived) {
   return new Response(readable, response);
 }
 
-async function request(path, read, parameters = {}, signal = undefined, progress = undefined) {
+/**
+ * GET `path`, and return what `read` makes of the response.
+ * @param {{parameters?: object, signal?: AbortSignal, progress?: (bytes: number) => void}} options
+ */
+async function request(path, read, options = {}) {
+  const { parameters = {}, signal, progress } = options;
   const given = Object.entries(parameters).filter(([, value]) => value !== undefined && value !== "");
   const url = urlOf(path, new URLSearchParams(given));
   const silence = new AbortController();
@@ -89,7 +100,8 @@ async function request(path, read, parameters = {}, signal = undefined, progress
   };
   const sentToken = token.get();
   const headers = sentToken ? { "Vizd-Token": sentToken } : {};
-  let response, body;
+  let response;
+  let body;
   try {
     arrived(0);
     response = await fetch(url, { headers, signal: either, cache: "no-store" });
@@ -99,17 +111,24 @@ async function request(path, read, parameters = {}, signal = undefined, progress
     body = await response.json().catch(() => ({}));
   } catch (error) {
     if (signal?.aborted) throw error;
-    const why = response ? "the answer of the daemon is incomplete" : "the daemon can’t be reached";
-    throw new ApiError(0, silence.signal.aborted ? `no data has arrived for ${SILENCE_MS / 1_000} s` : why);
+    if (silence.signal.aborted) throw new ApiError(0, `no data has arrived for ${SILENCE_MS / 1_000} s`);
+    if (response) throw new ApiError(0, "the answer of the daemon is incomplete");
+    throw new ApiError(0, "the daemon can’t be reached");
   } finally {
     clearTimeout(timer);
   }
-  // Behind a proxy with a password, the daemon refuses a token with 403. A 401 without its error is from the proxy.
-  const needsToken = body.error?.code === "UNAUTHENTICATED";
   // The refusal says nothing about a token that was entered meanwhile. So there is one retry for each entered token.
-  if (needsToken && token.get() !== sentToken) return request(path, read, parameters, signal, progress);
-  const status = needsToken ? 401 : response.status === 401 ? 0 : response.status;
-  throw new ApiError(status, body.error?.message ?? `HTTP ${response.status}`);
+  if (needsToken(body) && token.get() !== sentToken) return request(path, read, options);
+  throw new ApiError(errorStatus(response, body), body.error?.message ?? `HTTP ${response.status}`);
+}
+
+const needsToken = (body) => body.error?.code === "UNAUTHENTICATED";
+
+function errorStatus(response, body) {
+  // Behind a proxy with a password, the daemon refuses a token with 403.
+  if (needsToken(body)) return 401;
+  // A 401 without the daemon's error is from the proxy, and a token would not help.
+  return response.status === 401 ? 0 : response.status;
 }
 
 /** A series of requests in which each one cancels the previous one. */
@@ -123,7 +142,8 @@ export class Latest {
   /** The answer, or undefined if the request was cancelled or has failed. `failed` is called with an ApiError. */
   async ask(path, parameters, failed = undefined) {
     this.#controller?.abort();
-    const controller = (this.#controller = new AbortController());
+    const controller = new AbortController();
+    this.#controller = controller;
     this.isWaiting = true;
     this.canRetry = false;
     try {
@@ -141,14 +161,16 @@ export class Latest {
 }
 
 /**
- * Tells a view when to request its data again: if its subject or the shown time changes, and periodically while time runs
- * or a request fails.
+ * Tells a view when to request its data again: if its subject or the shown time changes, and periodically while time
+ * runs or a request fails.
  */
 export class Refresh {
   key = "";
   #at = -Infinity;
 
-  /** @param {Latest[]} requests of the view. They are not repeated while one waits: a slow answer would never arrive. */
+  /**
+   * @param {Latest[]} requests of the view. They are not repeated while one waits: a slow answer would never arrive.
+   */
   constructor(everyMs, ...requests) {
     this.requests = requests;
     this.everyMs = everyMs;
@@ -156,11 +178,16 @@ export class Refresh {
 
   /** The new `key` if a request is due; else undefined. The answer is outdated when `key` has changed again. */
   due(subject, time = {}) {
-    const [key, now] = [`${subject}/${time.isPlaying ? "playing" : (time.instant ?? "live")}`, performance.now()];
-    const repeats = time.isLive || time.isPlaying || this.requests.some((each) => each.canRetry);
-    if (key === this.key && (!repeats || now - this.#at < this.everyMs)) return undefined;
-    if (key === this.key && this.requests.some((each) => each.isWaiting)) return undefined;
+    const shownTime = time.isPlaying ? "playing" : (time.instant ?? "live");
+    const key = `${subject}/${shownTime}`;
+    const now = performance.now();
+    if (key === this.key) {
+      const repeats = time.isLive || time.isPlaying || this.requests.some((request) => request.canRetry);
+      const isWaiting = this.requests.some((request) => request.isWaiting);
+      if (!repeats || isWaiting || now - this.#at < this.everyMs) return undefined;
+    }
     this.#at = now;
-    return (this.key = key);
+    this.key = key;
+    return key;
   }
 }

@@ -38,6 +38,7 @@ export class Connection {
   #timer;
   #socket;
   #repeats = new Repeats();
+  /** When the oldest ping was sent that has no answer yet. */
   #pingedAt;
   #lastPing = 0;
   #openedAt;
@@ -66,7 +67,8 @@ export class Connection {
     url.protocol = url.protocol === "https:" ? "wss:" : "ws:";
     if (this.position) url.searchParams.set("position", this.position);
     const protocols = token.get() ? ["norikv.viz.v1", `bearer.${token.get()}`] : [];
-    const socket = (this.#socket = new WebSocket(url, protocols));
+    const socket = new WebSocket(url, protocols);
+    this.#socket = socket;
     socket.onopen = () => {
       this.isOpen = true;
       this.refusals = 0;
@@ -79,6 +81,12 @@ export class Connection {
 
   send(message) {
     if (this.isOpen && this.#socket.readyState === WebSocket.OPEN) this.#socket.send(JSON.stringify(message));
+  }
+
+  /** Pause the live stream, or resume it. */
+  setPaused(isPaused) {
+    const type = isPaused ? "pause" : "resume";
+    this.send({ type });
   }
 
   close() {
@@ -117,10 +125,16 @@ export class Connection {
     }
     const silentMs = now - (this.#pingedAt ?? now);
     if (silentMs >= STALE_AFTER_MS) this.#setStale(true);
-    if (now - this.#openedAt >= CLOSE_AFTER_MS && (silentMs >= CLOSE_AFTER_MS || !this.isOpen)) {
-      this.#socket.close(); // A browser begins no further handshake while this one waits.
+    const isBroken = !this.isOpen || silentMs >= CLOSE_AFTER_MS;
+    // The timer can be a little early.
+    const isPingDue = now - this.#lastPing >= PING_EVERY_MS - 20;
+    if (isBroken && now - this.#openedAt >= CLOSE_AFTER_MS) {
+      // A browser starts no further handshake while this one waits.
+      this.#socket.close();
       this.#closed();
-    } else if (this.isOpen && now - this.#lastPing >= PING_EVERY_MS - 20) this.#ping();
+    } else if (this.isOpen && isPingDue) {
+      this.#ping();
+    }
   }
 
   #closed() {
@@ -139,7 +153,8 @@ export class Connection {
   #drop() {
     if (!this.#socket) return;
     const socket = this.#socket;
-    socket.onmessage = socket.onclose = null;
+    socket.onmessage = null;
+    socket.onclose = null;
     // Browsers log a warning if a socket is closed before it is open.
     socket.onopen = () => socket.close();
     if (socket.readyState !== WebSocket.CONNECTING) socket.close();

@@ -64,6 +64,10 @@ const OVERVIEW_STEPS = 400;
 const MAX_STORAGE_EVENTS = 10_000;
 /** At the very beginning of the buffer there may be no state. */
 const MARGIN_MS = 2_000;
+/** How often the schedule is looked at. */
+const CHECK_EVERY_MS = 250;
+/** In the schedule: the request waits for its answer. */
+const WAITING = Infinity;
 
 export class Fetches {
   #timeline = new Latest();
@@ -71,9 +75,11 @@ export class Fetches {
   #past = new Latest();
   #pastReachability = new Latest();
   #writePressure = new Latest();
+  /** By open node, the request for its storage, and the timer that repeats it after a failure. */
   #storages = new Map();
-  #due = new Map();
   #retries = new Map();
+  /** The schedule: by the name of a request, when it is due, or `WAITING`. */
+  #due = new Map();
   #changedAt = performance.now();
   #wasCalm = false;
   #timer;
@@ -82,6 +88,8 @@ export class Fetches {
   #waiting = new Set();
   /** Whether the plots wait for an answer about their whole window. */
   isLoadingPlots = true;
+  /** The window, in seconds, for which the plots have been requested; undefined: they have to be requested again. */
+  #requestedWindow;
 
   constructor(/** @type {Page} */ page) {
     this.page = page;
@@ -91,21 +99,21 @@ export class Fetches {
   /** Start the requests; `unauthorized` is called when the daemon requires a token. */
   start(unauthorized) {
     this.unauthorized = unauthorized;
-    this.#timer ??= setInterval(() => this.#requestDue(), 250);
+    this.#timer ??= setInterval(() => this.#requestDue(), CHECK_EVERY_MS);
     this.#due.clear();
     this.#requestDue();
   }
 
   /** Request everything again, after a gap in the stream or a change of the daemon. */
   again() {
-    this.windowOf = undefined;
+    this.#requestedWindow = undefined;
     this.soon();
     this.#requestDue();
     this.historyFetch.start();
   }
 
   /** Note when the daemon's buffer begins. If it was empty, there is a history to request from now on. */
-  beginsAt(at) {
+  startsAt(at) {
     const { page } = this;
     const wasEmpty = page.oldestAt === undefined && page.time.isKnown;
     page.oldestAt = at;
@@ -114,7 +122,9 @@ export class Fetches {
 
   /** Request what is new at the next opportunity, whether or not it was due. */
   soon() {
-    for (const [name, due] of this.#due) if (due !== Infinity) this.#due.delete(name);
+    for (const [name, due] of this.#due) {
+      if (due !== WAITING) this.#due.delete(name);
+    }
   }
 
   #requestDue() {
@@ -125,9 +135,10 @@ export class Fetches {
     if (this.#wasCalm && !isCalm) this.soon();
     this.#wasCalm = isCalm;
     const unlessCalm = (everyMs) => (isCalm ? CALM_EVERY_MS : everyMs);
+    const incidentsMs = page.isBlocked ? INCIDENTS_BLOCKED_MS : INCIDENTS_EVERY_MS;
     this.#every("coverage", unlessCalm(COVERAGE_EVERY_MS), () => this.#coverage());
     this.#every("cluster", unlessCalm(CLUSTER_EVERY_MS), () => this.#cluster());
-    this.#every("incidents", page.isBlocked ? INCIDENTS_BLOCKED_MS : INCIDENTS_EVERY_MS, () => this.#incidents());
+    this.#every("incidents", incidentsMs, () => this.#incidents());
     if (page.stats?.archive && time.isKnown) this.#every("archived", ARCHIVED_CHECK_MS, () => this.#archived());
     if (LIVE_PAGE) this.#every("archive", INCIDENTS_EVERY_MS, describeArchive);
     this.#every("overview", unlessCalm(OVERVIEW_EVERY_MS), () => this.#overview());
@@ -140,7 +151,8 @@ export class Fetches {
     if (time.isPlaying) this.#every("past", PAST_EVERY_MS, () => this.past());
     const leastMs = isCalm && time.seconds >= LONG_WINDOW_S ? CALM_TIMELINE_MS : TIMELINE_EVERY_MS;
     const timelineMs = Math.max(leastMs, page.store.series.stepMs / 2);
-    this.#every("timeline", timelineMs, () => (time.isLive ? this.#newest() : this.#ahead()));
+    if (time.isLive) this.#every("timeline", timelineMs, () => this.#newest());
+    else this.#every("timeline", timelineMs, () => this.#ahead());
   }
 
   /** Whether all is well, and the stream would report a change. */
@@ -154,7 +166,7 @@ export class Fetches {
   async #every(name, everyMs, act, isDue = false) {
     const now = performance.now();
     if (!isDue && (this.#due.get(name) ?? 0) > now) return;
-    this.#due.set(name, Infinity);
+    this.#due.set(name, WAITING);
     let nextMs = everyMs;
     try {
       await act();
@@ -170,27 +182,34 @@ export class Fetches {
   async #coverage() {
     const { page } = this;
     const [from] = page.bufferRange();
-    page.store.coverage.take(await get("api/coverage", page.time.isKnown ? { from: Math.floor(from) } : {}));
+    const query = page.time.isKnown ? { from: Math.floor(from) } : {};
+    page.store.coverage.take(await get("api/coverage", query));
     page.changed();
   }
 
   /**
-   * Call `show` for a message of the stream, in their order. If it `isAhead` of the statuses, these are requested first,
-   * so that the page shows one instant.
+   * Call `show` for a message of the stream, in their order. If it `isAhead` of the statuses, these are requested
+   * first, so that the page shows one instant.
    */
   afterStatuses(show, isAhead) {
-    const last = [...this.#waiting].at(-1);
-    if (!isAhead) return last ? last.push(show) : show();
-    const shows = [show];
-    this.#waiting.add(shows);
-    setTimeout(() => this.#showWaiting([shows]), MAX_WAIT_MS);
-    this.#clusterSoon();
+    const lastGroup = [...this.#waiting].at(-1);
+    if (isAhead) {
+      const group = [show];
+      this.#waiting.add(group);
+      setTimeout(() => this.#showWaiting([group]), MAX_WAIT_MS);
+      this.#clusterSoon();
+    } else if (lastGroup) {
+      lastGroup.push(show);
+    } else {
+      show();
+    }
   }
 
   #showWaiting(groups) {
-    for (const shows of groups) {
-      if (!this.#waiting.delete(shows)) continue;
-      for (const show of shows) show();
+    for (const group of groups) {
+      const wasWaiting = this.#waiting.delete(group);
+      if (!wasWaiting) continue;
+      for (const show of group) show();
       this.page.changed();
     }
   }
@@ -198,7 +217,7 @@ export class Fetches {
   #clusterSoon() {
     this.#clusterTimer ??= setTimeout(() => {
       this.#clusterTimer = undefined;
-      if (this.#due.get("cluster") === Infinity) this.#clusterSoon();
+      if (this.#due.get("cluster") === WAITING) this.#clusterSoon();
       else if (this.#waiting.size) this.#every("cluster", CLUSTER_EVERY_MS, () => this.#cluster(), true);
     }, CLUSTER_SOONEST_MS);
   }
@@ -211,12 +230,18 @@ export class Fetches {
   async #cluster() {
     const { page } = this;
     const { store } = page;
-    const [asked, waiting] = [store.change, [...this.#waiting]];
-    const answer = await get("api/cluster", { after: asked });
-    if (store.change !== asked) return this.#clusterSoon(); // The whole history was replaced meanwhile.
+    const after = store.change;
+    // The answer may be too early for the summaries that arrive meanwhile.
+    const waiting = [...this.#waiting];
+    const answer = await get("api/cluster", { after });
+    if (store.change !== after) {
+      // The whole history was replaced meanwhile.
+      this.#clusterSoon();
+      return;
+    }
     store.applyStatuses(answer);
     this.#showWaiting(waiting);
-    if (asked === undefined) page.invalidate();
+    if (after === undefined) page.invalidate();
     else if (answer.statuses.length) page.changed();
   }
 
@@ -238,7 +263,8 @@ export class Fetches {
     const from = page.selection.hasIncidents ? 0 : Math.floor(page.time.now - RECENT_MS);
     if (incidents.archivedFrom <= from) return;
     const answer = await get("api/incidents", { from });
-    Object.assign(incidents, { archived: answer.incidents.filter((each) => each.archived), archivedFrom: from });
+    incidents.archived = answer.incidents.filter((incident) => incident.archived);
+    incidents.archivedFrom = from;
     page.changed();
   }
 
@@ -263,7 +289,7 @@ export class Fetches {
     if (!answer || page.time.isLive) return;
     page.past = { at, ...answer, reachability: page.past?.reachability };
     page.changed();
-    if (!answer.incidents.some((each) => each.sides.length)) return;
+    if (!answer.incidents.some((incident) => incident.sides.length)) return;
     const reachability = await this.#pastReachability.ask("api/reachability", { at });
     if (reachability && page.past) page.past.reachability = reachability;
     page.changed();
@@ -276,27 +302,26 @@ export class Fetches {
     const [from, to] = page.bufferRange();
     const unit = to - from > OVERVIEW_STEPS * 1_000 ? 10_000 : 1_000;
     const step = Math.ceil((to - from) / OVERVIEW_STEPS / unit) * unit;
-    const isHeld = overview.stepMs === step && this.#reaches(overview, from) && to - overview.range[1] < 20 * step;
-    const begin = isHeld ? (overview.behind - 3) * step : from;
-    overview.take(await get("api/timeline", { ...whole(begin, to), step_ms: step, nodes: NO_NODE }));
+    const canContinue = overview.stepMs === step && this.#reaches(overview, from) && to - overview.range[1] < 20 * step;
+    // The newest steps may have been incomplete, so they are requested again.
+    const start = canContinue ? (overview.end - 3) * step : from;
+    overview.take(await get("api/timeline", { ...whole(start, to), step_ms: step, nodes: NO_NODE }));
     page.changed();
   }
 
   /** Whether `series` has steps from about `from` on, or from the beginning of the buffer. */
   #reaches(series, from) {
-    return series.behind > 0 && series.range[0] <= Math.max(from, this.page.oldestAt ?? 0) + 2 * series.stepMs;
+    return series.end > 0 && series.range[0] <= Math.max(from, this.page.oldestAt ?? 0) + 2 * series.stepMs;
   }
 
   async #stats() {
     const { page } = this;
     page.stats = await get("api/stats");
     // The daemon deletes the oldest events all the time.
-    if (page.stats.oldest_event_ms !== null) this.beginsAt(page.stats.oldest_event_ms);
+    if (page.stats.oldest_event_ms !== null) this.startsAt(page.stats.oldest_event_ms);
     page.setFile(page.stats.file);
     if (page.isBlocked && !page.hasHistory) this.historyFetch.start();
-    const failed = (error) => ({ status: "degraded", reasons: error.status === 503 ? [error.message] : [] });
-    const health = await get("health").catch(failed);
-    page.degraded = health.status === "degraded" ? (health.reasons ?? []) : [];
+    page.degraded = await healthProblems();
     page.changed();
   }
 
@@ -308,9 +333,15 @@ export class Fetches {
     const [from, to] = page.time.range(page.plotWidth);
     const step = series.stepMs;
     // After an earlier time, the steps can be shorter than those of the daemon.
-    const isSame = this.windowOf === page.time.seconds && step >= this.#step(page.time.seconds);
-    if (!isSame || !this.#reaches(series, from) || series.range[1] <= to - page.time.widthMs / 2) return this.window();
-    series.take(await get("api/timeline", { ...whole((series.behind - 4) * step, page.time.now), step_ms: step }));
+    const isSameWindow = this.#requestedWindow === page.time.seconds && step >= this.#step(page.time.seconds);
+    const isFarBehind = series.range[1] <= to - page.time.widthMs / 2;
+    if (!isSameWindow || !this.#reaches(series, from) || isFarBehind) {
+      await this.window();
+      return;
+    }
+    // The newest steps may have been incomplete, so they are requested again.
+    const start = (series.end - 4) * step;
+    series.take(await get("api/timeline", { ...whole(start, page.time.now), step_ms: step }));
     page.changed();
   }
 
@@ -319,10 +350,10 @@ export class Fetches {
     const { page } = this;
     const { series } = page.store;
     const [from, to] = page.time.range(page.plotWidth);
-    const [first, behind] = series.range;
+    const [first, end] = series.range;
     if (to < (page.oldestAt ?? 0)) return;
-    const isOutside = Math.max(from, page.oldestAt ?? 0) < first - series.stepMs || to > behind + series.stepMs * 2;
-    if (this.windowOf !== page.time.seconds || isOutside) await this.window();
+    const isOutside = Math.max(from, page.oldestAt ?? 0) < first - series.stepMs || to > end + series.stepMs * 2;
+    if (this.#requestedWindow !== page.time.seconds || isOutside) await this.window();
   }
 
   /** Request the whole window immediately. */
@@ -332,25 +363,27 @@ export class Fetches {
     if (!time.isKnown) return;
     const [from, to] = time.range(page.plotWidth);
     const margin = time.isPlaying ? time.widthMs * 0.2 : 0;
-    const begin = Math.max(from, page.oldestAt ?? 0);
+    const start = Math.max(from, page.oldestAt ?? 0);
     const end = Math.min(to + margin, time.now);
-    this.isLoadingPlots = begin < end;
-    const asked = (this.windowOf = time.seconds);
-    const step = this.#step(asked);
-    if (begin >= end) {
+    this.isLoadingPlots = start < end;
+    const { seconds } = time;
+    this.#requestedWindow = seconds;
+    const step = this.#step(seconds);
+    if (start >= end) {
       store.series.clear(step);
       page.changed();
       return;
     }
-    const again = () => (this.windowOf = undefined);
-    const answer = await this.#timeline.ask("api/timeline", { ...whole(begin, end), step_ms: step }, again);
+    const answer = await this.#timeline.ask("api/timeline", { ...whole(start, end), step_ms: step }, () => {
+      this.#requestedWindow = undefined;
+    });
     if (!answer) return;
     this.isLoadingPlots = false;
     store.series.replace(answer);
     page.changed();
     this.#stalls(from, to);
-    const wanted = time.isLive ? step : this.#step(asked, FINE_STEP_MS);
-    if (answer.step_ms > wanted) this.#finer(answer, begin, end, FINE_STEP_MS[asked]);
+    const wantedStep = time.isLive ? step : this.#step(seconds, FINE_STEP_MS);
+    if (answer.step_ms > wantedStep) this.#finer(answer, start, end, FINE_STEP_MS[seconds]);
   }
 
   /** The daemon has only longer steps of this time: compute shorter ones from its events, unless they are too many. */
@@ -365,7 +398,8 @@ export class Fetches {
   }
 
   #step(seconds, steps = STEP_MS) {
-    return Math.max(steps[seconds], this.page.nodeLabels.nodes.length > MANY_NODES ? COARSE_STEP_MS : 0);
+    if (this.page.nodeLabels.nodes.length <= MANY_NODES) return steps[seconds];
+    return Math.max(steps[seconds], COARSE_STEP_MS);
   }
 
   /** Stalls and limits of the window, unless there are too many events to look through. */
@@ -386,10 +420,13 @@ export class Fetches {
   /** The storage of the nodes that are open in the story, at the shown time. */
   async details() {
     const { node, secondNode } = this.page.selection;
-    const open = [node, secondNode].filter((each) => each !== undefined);
-    for (const each of this.#storages.keys()) if (!open.includes(each)) this.#storages.delete(each);
-    for (const each of this.page.store.storages.keys()) if (!open.includes(each)) this.page.store.storages.delete(each);
-    await Promise.all(open.map((each) => this.#storage(each)));
+    const open = [node, secondNode].filter((id) => id !== undefined);
+    for (const byNode of [this.#storages, this.page.store.storages]) {
+      for (const id of byNode.keys()) {
+        if (!open.includes(id)) byNode.delete(id);
+      }
+    }
+    await Promise.all(open.map((id) => this.#storage(id)));
   }
 
   async #storage(node) {
@@ -400,14 +437,17 @@ export class Fetches {
       store.storages.delete(node);
       return;
     }
-    // Events from the stream are newer than the answer, so they are kept.
-    const held = store.storages.get(node);
-    const storage = isLive && held?.at === undefined && held ? held : new Storage(node, instant);
+    let storage = store.storages.get(node);
+    // Events from the stream are newer than the answer, so a live storage is kept.
+    const isKept = isLive && storage !== undefined && storage.at === undefined;
+    if (!isKept) storage = new Storage(node, instant);
     if (isLive) store.storages.set(node, storage);
     if (!this.#storages.has(node)) this.#storages.set(node, new Latest());
-    const later = (error) => error.status !== 410 && this.#retry(node);
     const query = { at: time.asked, nodes: node, types: "compaction,heat,cache" };
-    const answer = await this.#storages.get(node).ask("api/state", query, later);
+    const answer = await this.#storages.get(node).ask("api/state", query, (error) => {
+      // 410: the log no longer has this time.
+      if (error.status !== 410) this.#retry(node);
+    });
     if (!answer) return;
     for (const event of answer.events) storage.fold(event, event.ts);
     storage.isComplete = true;
@@ -417,7 +457,19 @@ export class Fetches {
 
   #retry(node) {
     clearTimeout(this.#retries.get(node));
-    const timer = setTimeout(() => this.#storages.has(node) && this.#storage(node), STORAGE_RETRY_MS);
+    const timer = setTimeout(() => {
+      if (this.#storages.has(node)) this.#storage(node);
+    }, STORAGE_RETRY_MS);
     this.#retries.set(node, timer);
+  }
+}
+
+/** Why the daemon is not healthy. */
+async function healthProblems() {
+  try {
+    const { status, reasons = [] } = await get("health");
+    return status === "degraded" ? reasons : [];
+  } catch (error) {
+    return error.status === 503 ? [error.message] : [];
   }
 }

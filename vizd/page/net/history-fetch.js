@@ -58,11 +58,14 @@ export class HistoryFetch {
     page.changed();
   }
 
-  /** `cluster` with the changes that the page has received meanwhile. Without them it would go back to earlier statuses. */
+  /**
+   * `cluster` with the changes that the page has received meanwhile. Without them it would go back to earlier statuses.
+   */
   async #caughtUp({ change, statuses }) {
     for (let tries = 0; change < this.page.store.change && tries < CATCH_UP_TRIES; tries++) {
       const since = await get("api/cluster", { after: change });
-      [change, statuses] = [since.change, [...statuses, ...since.statuses]];
+      change = since.change;
+      statuses = [...statuses, ...since.statuses];
     }
     return { change, statuses };
   }

@@ -32,7 +32,7 @@ export class LiveStream {
         time.synchronize(message.server_time_ms, receivedMs);
         page.oldestAt = message.oldest_timestamp_ms ?? undefined;
         page.setFile(message.file);
-        if (!time.isLive) this.connection.send({ type: "pause" });
+        if (!time.isLive) this.connection.setPaused(true);
         if (!page.hasHistory) page.fetches.again();
         if (!time.isLive) page.settle();
         break;
@@ -54,7 +54,8 @@ export class LiveStream {
         break;
       case "summary": {
         const { summary } = store.incidents;
-        page.fetches.afterStatuses(() => this.#summary(message), summary && summary.at_ms !== message.at_ms);
+        const isAhead = summary !== undefined && summary.at_ms !== message.at_ms;
+        page.fetches.afterStatuses(() => this.#summary(message), isAhead);
         break;
       }
     }
@@ -64,15 +65,15 @@ export class LiveStream {
 
   #summary(summary) {
     const { fetches, store, scene } = this.page;
-    if (summary.severity !== null || summary.stale || summary.at_ms !== store.incidents.summary?.at_ms)
-      fetches.endCalm();
+    const hasNewStatuses = summary.at_ms !== store.incidents.summary?.at_ms;
+    if (summary.severity !== null || summary.stale || hasNewStatuses) fetches.endCalm();
     store.incidents.receive(summary);
     scene.tab.draw();
   }
 
   #batch(message) {
     const { page } = this;
-    if (page.oldestAt === undefined && message.data.events.length) page.fetches.beginsAt(message.data.window_start);
+    if (page.oldestAt === undefined && message.data.events.length) page.fetches.startsAt(message.data.window_start);
     page.store.batch(message);
     if (message.provisional) page.fetches.endCalm();
   }

@@ -17,9 +17,9 @@ export async function reloadIfUpgraded() {
 /** The ETag of a file, which is a hash of its content; nothing if the daemon does not answer. */
 async function tagOf(path) {
   try {
-    const options = { method: "HEAD", signal: AbortSignal.timeout(TIMEOUT_MS) };
-    const response = await fetch(urlOf(path, ""), { ...options, cache: "no-store" });
-    return response.ok && response.headers.get("ETag");
+    const signal = AbortSignal.timeout(TIMEOUT_MS);
+    const response = await fetch(urlOf(path, ""), { method: "HEAD", signal, cache: "no-store" });
+    return response.ok ? response.headers.get("ETag") : undefined;
   } catch {
     return undefined;
   }

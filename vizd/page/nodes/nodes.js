@@ -39,6 +39,7 @@ import { paintRow } from "./row-plot.js";
 import { Rows } from "./rows.js";
 import { StepMarks } from "./step-marks.js";
 
+/** The height of the lane of shards without writes, and that of the columns in it. */
 const LANE = 28;
 const LANE_PLOT = 22;
 /** One shard of many stays visible. */
@@ -46,6 +47,7 @@ const LEAST_STAKE = 5;
 const LANE_COLUMN = 3;
 /** The row height of nodes with a problem, if there is a raster. */
 const PROBLEM_ROW = 44;
+const RASTER_GAP = 7;
 const LABEL_WIDTH = 64;
 
 export class Nodes {
@@ -59,9 +61,8 @@ export class Nodes {
     this.measures = element("div.choices", undefined, { id: "measures", role: "group", "aria-label": "Measure" });
     byId("plots-note").after(this.measures);
     for (const [field, { title, meaning }] of Object.entries(MEASURES)) {
-      onClick(add(this.measures, "button", title, { "data-measure": field, title: meaning }), () =>
-        page.setMeasure(field),
-      );
+      const button = add(this.measures, "button", title, { "data-measure": field, title: meaning });
+      onClick(button, () => page.setMeasure(field));
     }
     this.blind = add(byId("nodes"), "p.not-available", notAvailable("Fsyncs, write pressure and compactions"));
   }
@@ -69,45 +70,48 @@ export class Nodes {
   /** The measure of the plots, with its scale. Those without data are not offered. */
   #measure({ nodes }, from, to) {
     const { store, measure: chosen, incident } = this.page;
-    const offered = Object.keys(MEASURES).filter((each) => store.series.reported.has(each));
-    const watched = nodes.filter((each) => each.isWatched);
+    const offered = Object.keys(MEASURES).filter((name) => store.series.reported.has(name));
+    const watched = nodes.filter((node) => node.isWatched);
     const field = shownMeasure(offered, chosen, incident, watched.length > 0);
-    Object.keys(MEASURES).forEach((each, index) => {
-      setHidden(this.measures.children[index], !offered.includes(each));
-      setAttribute(this.measures.children[index], "aria-pressed", each === field);
+    Object.keys(MEASURES).forEach((name, index) => {
+      setHidden(this.measures.children[index], !offered.includes(name));
+      setAttribute(this.measures.children[index], "aria-pressed", name === field);
     });
     setHidden(this.blind, !watched.length);
-    const highest = Math.max(0, ...rateFields(field).map((each) => store.series.highest(each, from, to)));
+    const highest = Math.max(0, ...rateFields(field).map((name) => store.series.highest(name, from, to)));
     return { field, ...MEASURES[field].scale(highest, store.fsyncLimitMs) };
   }
 
   /** Which rows are drawn, and how high. */
   #layout(model) {
-    const { place } = this.page;
-    const hasRaster = model.nodes.length > (place.isPhone ? 3 * MAX_ROWS : MAX_ROWS);
+    const { sizes } = this.page;
+    const mostRows = sizes.isPhone ? 3 * MAX_ROWS : MAX_ROWS;
+    const hasRaster = model.nodes.length > mostRows;
     if (hasRaster) return { rows: this.raster.problemNodes(model), height: PROBLEM_ROW, hasRaster };
-    return { rows: model.nodes, height: place.row, hasRaster };
+    return { rows: model.nodes, height: sizes.row, hasRaster };
   }
 
   draw(/** @type {Model} */ model) {
     const { page } = this;
-    const { time, place } = page;
+    const { time, sizes } = page;
     const layout = this.#layout(model);
     const rowsHeight = layout.rows.length * layout.height;
-    const rasterTop = LANE + rowsHeight + (layout.hasRaster && rowsHeight ? 7 : 0);
+    const gap = layout.hasRaster && rowsHeight ? RASTER_GAP : 0;
+    const rasterTop = LANE + rowsHeight + gap;
     const rasterHeight = layout.hasRaster ? this.raster.height(model.nodes.length) : 0;
     const bottom = rasterTop + rasterHeight;
-    const [from, to] = time.range(place.width);
+    const [from, to] = time.range(sizes.width);
     const until = Math.min(to, page.knownUntil());
     this.shown = { from, to };
-    const scale = scaleOf(from, to, place.width, place.x);
+    const scale = scaleOf(from, to, sizes.width, sizes.x);
     setStyles(byId("rows"), { height: rowsHeight, marginBottom: bottom - LANE - rowsHeight });
     setHidden(this.raster.node, !layout.hasRaster);
-    const context = prepareOutset(this.canvas, place.total, bottom + 1);
+    const context = prepareOutset(this.canvas, sizes.total, bottom + 1);
     this.#paintSpans(context, scale, bottom);
     this.#paintLane(context, from, until, to);
-    const [sides, measure] = [sidesOf(page), this.#measure(model, from, to)];
-    const plot = { ...place, from, to, until, scale };
+    const sides = sidesOf(page);
+    const measure = this.#measure(model, from, to);
+    const plot = { ...sizes, from, to, until, scale };
     layout.rows.forEach((node, index) => {
       const y = LANE + index * layout.height;
       paintRowGround(context, page, node.id, y, layout.height);
@@ -116,11 +120,12 @@ export class Nodes {
     if (layout.hasRaster) this.raster.paint(context, { ...plot, y: rasterTop, height: rasterHeight }, model, measure);
     this.#paintBefore(context, scale, bottom);
     const cutAfter = cutLine(sides, layout.rows);
-    const cutX = Math.max(place.x, scale(page.incident?.from_ms ?? 0));
-    if (cutAfter !== undefined) paintPartition(context, cutX, place.total, LANE + cutAfter * layout.height);
-    fill(context, theme.line2, 0, bottom, place.total, 1);
+    const cutX = Math.max(sizes.x, scale(page.incident?.from_ms ?? 0));
+    if (cutAfter !== undefined) paintPartition(context, cutX, sizes.total, LANE + cutAfter * layout.height);
+    fill(context, theme.line2, 0, bottom, sizes.total, 1);
     this.#paintTimes(context, scale, bottom);
-    this.#drawText(model, layout, sides, measure.field);
+    this.#drawText();
+    this.rows.draw(layout, model.at, sides, measure.field);
     this.#drawAxis(scale, from, to);
     this.marks.draw({ scale, layout, lane: LANE, cutAfter, from, to });
   }
@@ -128,9 +133,10 @@ export class Nodes {
   /** The time of the incident, and the one that is compared, behind everything. */
   #paintSpans(context, scale, bottom) {
     const { page } = this;
-    const { place, incident } = page;
+    const { sizes, incident } = page;
     const paint = (from, to, colour) => {
-      const [x, end] = [Math.max(place.x, scale(from)), Math.min(place.x + place.width, scale(to))];
+      const x = Math.max(sizes.x, scale(from));
+      const end = Math.min(sizes.x + sizes.width, scale(to));
       if (end > x) fill(context, colour, x, 0, Math.max(2, end - x), bottom);
     };
     if (incident) paint(incident.from_ms, endOf(incident) ?? page.knownUntil(), theme.raise);
@@ -140,15 +146,17 @@ export class Nodes {
 
   #paintLane(context, from, until, to) {
     const { page } = this;
-    const { place } = page;
-    const columns = Math.max(1, Math.floor(place.width / LANE_COLUMN));
+    const { sizes } = page;
+    const columns = Math.max(1, Math.floor(sizes.width / LANE_COLUMN));
     const { clusterHistory } = page.store;
     const stakes = Object.keys(STAKE_WORDS);
     const counts = stakes.map((stake) => clusterHistory.gapColumns(stake, from, to, columns));
-    const step = place.width / columns;
-    for (let column = 0; column < columns && from + ((to - from) * column) / columns < until; column++) {
-      const x = Math.round(place.x + column * step);
-      const width = Math.round(place.x + (column + 1) * step) - x;
+    const step = sizes.width / columns;
+    for (let column = 0; column < columns; column++) {
+      const columnAt = from + ((to - from) * column) / columns;
+      if (columnAt >= until) break;
+      const x = Math.round(sizes.x + column * step);
+      const width = Math.round(sizes.x + (column + 1) * step) - x;
       // The worst stake is lowest. In a column in which a verdict changes, a shard has two, and the lesser one is cut.
       let free = LANE_PLOT;
       stakes.forEach((stake, index) => {
@@ -164,10 +172,10 @@ export class Nodes {
   /** There is no data before the buffer and after the last message. */
   #paintBefore(context, scale, bottom) {
     const { page } = this;
-    const { place } = page;
-    const right = place.x + place.width;
-    const spans = [[place.x, Math.min(right, scale(page.oldestAt ?? -Infinity))]];
-    if (page.isStale) spans.push([Math.max(place.x, scale(page.knownUntil())), right]);
+    const { sizes } = page;
+    const right = sizes.x + sizes.width;
+    const spans = [[sizes.x, Math.min(right, scale(page.oldestAt ?? -Infinity))]];
+    if (page.isStale) spans.push([Math.max(sizes.x, scale(page.knownUntil())), right]);
     for (const [x, end] of spans) {
       if (end - x <= 1) continue;
       fill(context, theme.bg, x, LANE + 1, end - x, bottom - LANE - 1);
@@ -175,17 +183,21 @@ export class Nodes {
     }
   }
 
-  /** What came after the shown time or incident is fainter; lines at the shown time, the pointer and the pointed step. */
+  /**
+   * What came after the shown time or incident is fainter; lines at the shown time, the pointer and the pointed step.
+   */
   #paintTimes(context, scale, bottom) {
     const { page } = this;
-    const { time, place, incident, pointedStep } = page;
-    const right = place.x + place.width;
+    const { time, sizes, incident, pointedStep } = page;
+    const right = sizes.x + sizes.width;
     const line = (at, width) => {
       const x = Math.round(scale(at));
-      if (x >= place.x && x <= right) fill(context, theme.text, x - Math.floor(width / 2), 0, width, bottom);
+      if (x >= sizes.x && x <= right) fill(context, theme.text, x - Math.floor(width / 2), 0, width, bottom);
     };
     if (!time.isLive) {
-      const x = Math.max(place.x, Math.round(scale(Math.max(time.instant, (incident && endOf(incident)) ?? 0))));
+      const incidentEnd = incident && endOf(incident);
+      const faintFrom = Math.max(time.instant, incidentEnd ?? 0);
+      const x = Math.max(sizes.x, Math.round(scale(faintFrom)));
       if (x < right) faintly(context, 0.55, () => fill(context, theme.bg, x, 1, right - x, bottom));
       line(time.instant, 2);
     }
@@ -193,39 +205,51 @@ export class Nodes {
     if (time.hover !== undefined) line(time.hover, 1);
   }
 
-  #drawText(model, layout, sides, field) {
-    const { page } = this;
-    const { summary, time } = page;
-    if (page.isStale && time.isLive) setPieces(byId("stopped"), "not known");
-    else setPieces(byId("stopped"), ...(summary ? shortWritesPieces(summary) : []));
-    const note = this.pointer.span ? "Release to compare." : page.fetches.isLoadingPlots ? "Loading." : "";
-    const asOf = page.isStale && time.isLive ? `as of ${formatClock(page.knownUntil())}` : "";
-    setText(byId("plots-note"), note || (time.hover === undefined ? asOf : `at ${formatClock(time.hover)}`));
-    this.rows.draw(layout, model.at, sides, field);
+  /** The counts beside the lane, and the note above the plots. */
+  #drawText() {
+    const { summary, time, isStale } = this.page;
+    const counts = byId("stopped");
+    if (isStale && time.isLive) setPieces(counts, "not known");
+    else if (summary) setPieces(counts, ...shortWritesPieces(summary));
+    else setPieces(counts);
+    setText(byId("plots-note"), this.#noteText());
   }
 
-  #drawAxis(scale, from, to) {
+  #noteText() {
     const { page } = this;
-    const { time, place } = page;
-    const right = place.x + place.width;
-    const edges = [];
-    const mark = (at, className) => edges.push({ x: scale(at), text: formatClock(at), className });
-    if (time.hover !== undefined) mark(time.hover, "at");
-    else if (!time.isLive) mark(time.instant, "at inv");
-    const text = page.endLabel;
-    if (time.isLive && !(edges[0]?.x > right - LABEL_WIDTH)) edges.push({ x: right, text, className: "end" });
-    const labels = ticks(from, to, place.isPhone ? 2 : 6).map((tick) => ({ x: scale(tick.at), text: tick.text }));
+    const { time } = page;
+    if (this.pointer.span) return "Release to compare.";
+    if (page.fetches.isLoadingPlots) return "Loading.";
+    if (time.hover !== undefined) return `at ${formatClock(time.hover)}`;
+    return page.isStale && time.isLive ? `as of ${formatClock(page.knownUntil())}` : "";
+  }
+
+  /** The pointed or shown time and the present have labels. Round times have one where there is room. */
+  #drawAxis(scale, from, to) {
+    const { time, sizes, endLabel } = this.page;
+    const right = sizes.x + sizes.width;
+    const mainLabels = [];
+    const addLabel = (at, className) => mainLabels.push({ x: scale(at), text: formatClock(at), className });
+    if (time.hover !== undefined) addLabel(time.hover, "at");
+    else if (!time.isLive) addLabel(time.instant, "at inv");
+    const isEndCovered = mainLabels.some(({ x }) => x > right - LABEL_WIDTH);
+    if (time.isLive && !isEndCovered) mainLabels.push({ x: right, text: endLabel, className: "end" });
+
     // The last label ends at its position.
-    const middleOf = ({ x, className }) => (className === "end" ? x - (LABEL_WIDTH * text.length) / 16 : x);
-    const isFree = ({ x }) =>
-      x > place.x + 24 && x < right - 24 && edges.every((edge) => Math.abs(middleOf(edge) - x) > LABEL_WIDTH);
-    setLabels(byId("nodes-axis"), [...labels.filter(isFree), ...edges]);
+    const middleOf = ({ x, className }) => (className === "end" ? x - (LABEL_WIDTH * endLabel.length) / 16 : x);
+    const hasRoom = ({ x }) => {
+      const isInside = x > sizes.x + 24 && x < right - 24;
+      return isInside && mainLabels.every((label) => Math.abs(middleOf(label) - x) > LABEL_WIDTH);
+    };
+    const count = sizes.isPhone ? 2 : 6;
+    const roundLabels = ticks(from, to, count).map(({ at, text }) => ({ x: scale(at), text }));
+    setLabels(byId("nodes-axis"), [...roundLabels.filter(hasRoom), ...mainLabels]);
   }
 
   /** The time at a horizontal position, or undefined outside the plot. */
   #instantAt(x) {
-    const { place } = this.page;
-    if (!this.shown || x < place.x || x > place.x + place.width) return undefined;
-    return this.shown.from + ((x - place.x) / place.width) * (this.shown.to - this.shown.from);
+    const { sizes } = this.page;
+    if (!this.shown || x < sizes.x || x > sizes.x + sizes.width) return undefined;
+    return this.shown.from + ((x - sizes.x) / sizes.width) * (this.shown.to - this.shown.from);
   }
 }

@@ -5,44 +5,68 @@ import { onClick } from "../ui/dom.js";
 const DRAG_PX = 6;
 
 export class PlotPointer {
+  /** [from, to] while it is dragged. */
+  span;
+  /** The time and the position at which the button was pressed. */
   #from;
   #fromX;
+  /** A drag ends with a click event, which must not go to its time. */
   #wasDrag = false;
 
-  /** @param {Page} page @param {HTMLElement} plot @param {(x: number) => number | undefined} instantAt */
+  /**
+   * @param {Page} page
+   * @param {HTMLElement} plot
+   * @param {(x: number) => number | undefined} instantAt the time at a position in `plot`
+   */
   constructor(page, plot, instantAt) {
     this.page = page;
-    /** [from, to] while it is dragged. */
-    this.span = undefined;
-    const at = (event) => instantAt(event.clientX - plot.getBoundingClientRect().left);
-    plot.addEventListener("pointerdown", (event) => {
-      this.#wasDrag = false;
-      if (event.pointerType !== "mouse" || event.button || event.shiftKey) return;
-      this.#from = at(event);
-      this.#fromX = event.clientX;
-    });
-    plot.addEventListener("pointermove", (event) => {
-      if (event.pointerType !== "mouse") return;
-      const instant = at(event);
-      page.hover(instant);
-      const isClick = !this.span && Math.abs(event.clientX - this.#fromX) < DRAG_PX;
-      if (this.#from === undefined || instant === undefined || isClick) return;
-      this.span = [Math.min(this.#from, instant), Math.max(this.#from, instant)];
-    });
-    window.addEventListener("pointerup", () => {
-      const { span } = this;
-      this.#from = this.span = undefined;
-      if (!span) return;
-      this.#wasDrag = true;
-      page.compare(span[0], span[1]);
-    });
+    this.plot = plot;
+    this.instantAt = instantAt;
+    plot.addEventListener("pointerdown", (event) => this.#press(event));
+    plot.addEventListener("pointermove", (event) => this.#move(event));
     plot.addEventListener("pointerleave", () => page.hover(undefined));
-    onClick(plot, (event) => event.target.closest("[data-node], #raster") || this.goTo(event));
-    /** Go to the time of a click. Returns whether the click was meant for the plot. */
-    this.goTo = (event) => {
-      const instant = at(event);
-      if (instant !== undefined && !this.#wasDrag) page.goTo(instant);
-      return instant !== undefined || this.#wasDrag;
-    };
+    window.addEventListener("pointerup", () => this.#release());
+    onClick(plot, (event) => {
+      const hasOwnListener = event.target.closest("[data-node], #raster");
+      if (!hasOwnListener) this.goTo(event);
+    });
+  }
+
+  /** Go to the time of a click. Returns whether the click was meant for the plot. */
+  goTo(event) {
+    if (this.#wasDrag) return true;
+    const instant = this.#instantOf(event);
+    if (instant === undefined) return false;
+    this.page.goTo(instant);
+    return true;
+  }
+
+  #instantOf(event) {
+    return this.instantAt(event.clientX - this.plot.getBoundingClientRect().left);
+  }
+
+  #press(event) {
+    this.#wasDrag = false;
+    if (event.pointerType !== "mouse" || event.button || event.shiftKey) return;
+    this.#from = this.#instantOf(event);
+    this.#fromX = event.clientX;
+  }
+
+  #move(event) {
+    if (event.pointerType !== "mouse") return;
+    const instant = this.#instantOf(event);
+    this.page.hover(instant);
+    const isClick = !this.span && Math.abs(event.clientX - this.#fromX) < DRAG_PX;
+    if (this.#from === undefined || instant === undefined || isClick) return;
+    this.span = [Math.min(this.#from, instant), Math.max(this.#from, instant)];
+  }
+
+  #release() {
+    const { span } = this;
+    this.#from = undefined;
+    this.span = undefined;
+    if (!span) return;
+    this.#wasDrag = true;
+    this.page.compare(span[0], span[1]);
   }
 }

@@ -7,6 +7,7 @@ import {
   DECORATION,
   add,
   byId,
+  createSpan,
   element,
   onClick,
   setPieces,
@@ -22,8 +23,11 @@ import { theme } from "../ui/theme.js";
 const MAX_ROWS = 4;
 /** A row stays for this long after its problem has ended, so that rows do not jump. */
 const STAYS_MS = 60_000;
+const MIN_HEIGHT = 48;
 const MAX_HEIGHT = 320;
+/** The height of a name, and how far its upper edge is above its band. */
 const LABEL_EVERY = 14;
+const LABEL_RISE = 6;
 /** Up to this many nodes, all names that fit are shown; with more, every twentieth. */
 const FEW_NODES = 40;
 
@@ -46,25 +50,24 @@ export class Raster {
       if (now - at > STAYS_MS || !model.byNode.has(id)) this.lastProblemAt.delete(id);
     }
     const { node: selected } = this.page.selection;
-    const some = worstFirst(model.nodes.filter((node) => this.lastProblemAt.has(node.id))).slice(0, MAX_ROWS);
-    if (model.byNode.has(selected) && !some.some((node) => node.id === selected)) {
-      if (some.length === MAX_ROWS) some.pop();
-      some.push(model.byNode.get(selected));
-    }
-    return some;
+    const recent = model.nodes.filter((node) => this.lastProblemAt.has(node.id));
+    const worst = worstFirst(recent).slice(0, MAX_ROWS);
+    const lacksSelected = model.byNode.has(selected) && !worst.some((node) => node.id === selected);
+    if (!lacksSelected) return worst;
+    return [...worst.slice(0, MAX_ROWS - 1), model.byNode.get(selected)];
   }
 
   /** The height for `count` nodes. A band is 2 to 8 px high; several nodes share a band if space is short. */
   height(count) {
-    const most = Math.max(48, Math.min(MAX_HEIGHT, this.page.place.height / 4));
+    const most = clamp(this.page.sizes.height / 4, MIN_HEIGHT, MAX_HEIGHT);
     this.perBand = Math.ceil(count / Math.floor(most / 2));
     const bands = Math.ceil(count / this.perBand);
-    this.bandPx = Math.max(2, Math.min(8, Math.floor(most / bands)));
+    this.bandPx = clamp(Math.floor(most / bands), 2, 8);
     return bands * this.bandPx;
   }
 
-  paint(context, place, model, measure) {
-    const { x, y, width, height, until, scale } = place;
+  paint(context, plot, model, measure) {
+    const { x, y, width, height, until, scale } = plot;
     const { store } = this.page;
     const { series } = store;
     this.model = model;
@@ -73,13 +76,17 @@ export class Raster {
     this.#drawHeat(bands, series, model, measure);
     clipped(context, x, y, Math.min(width, scale(until) - x), height, () => {
       context.imageSmoothingEnabled = false;
-      const [begin, end] = series.range;
-      if (end > begin) context.drawImage(this.heat, scale(begin), y, scale(end) - scale(begin), height);
+      const [start, end] = series.range;
+      if (end > start) context.drawImage(this.heat, scale(start), y, scale(end) - scale(start), height);
     });
     bands.forEach((nodes, index) => {
-      for (const node of nodes) this.#paintStatus(context, node, y + index * this.bandPx, place, store);
+      for (const node of nodes) this.#paintStatus(context, node, y + index * this.bandPx, plot, store);
     });
-    this.#text(bands, place);
+    setStyles(this.node, { top: y, height });
+    const names = fittedNames(this.page);
+    this.#drawLabels(bands, names, plot);
+    this.#drawCallouts(bands, names, plot);
+    this.#describeSlider();
   }
 
   #bands(nodes) {
@@ -89,84 +96,84 @@ export class Raster {
 
   /** One pixel per step and band. The image is redrawn when there are new steps; otherwise it is only moved. */
   #drawHeat(bands, series, model, measure) {
-    const [begin, end] = [series.first, series.behind];
     const { fsyncLimitMs } = this.page.store;
-    const key = `${series.version}/${theme.version}/${model.nodes.length}/${this.perBand}/${fsyncLimitMs}/${measure.field}/${measure.ticks}`;
-    if (key === this.heatKey || end <= begin) return;
+    const inputs = [
+      series.version,
+      theme.version,
+      model.nodes.length,
+      this.perBand,
+      fsyncLimitMs,
+      measure.field,
+      measure.ticks,
+    ];
+    const key = inputs.join("/");
+    const steps = series.end - series.first;
+    if (key === this.heatKey || steps <= 0) return;
     this.heatKey = key;
-    const count = end - begin;
-    this.heat.width = count;
+    this.heat.width = steps;
     this.heat.height = bands.length;
     const context = this.heat.getContext("2d");
-    bands.forEach((nodes, row) => {
-      const highest = new Float32Array(count);
-      const isOver = new Uint8Array(count);
-      for (const node of nodes) {
-        for (let index = 0; index < count; index++) {
-          const value = series.value(node.id, measure.field, begin + index);
-          if (value > highest[index]) highest[index] = value;
-          if (value > { p99: fsyncLimitMs, pressure: node.limit }[measure.field]) isOver[index] = 1;
-        }
-      }
-      let from = 0;
-      let before;
-      for (let index = 0; index <= count; index++) {
-        const colour = index === count ? null : isOver[index] ? theme.amber : heatOf(measure.shareOf(highest[index]));
-        if (index && colour === before) continue;
-        if (before) fill(context, before, from, row, index - from, 1);
-        from = index;
-        before = colour;
-      }
-    });
+    bands.forEach((nodes, row) => paintPixels(context, row, bandColours(nodes, series, measure, fsyncLimitMs)));
   }
 
   #paintStatus(context, node, top, { x, width, from, until, scale }, store) {
-    store.clusterHistory.nodes.get(node.id)?.between(from, until, (begin, end, verdict) => {
+    store.clusterHistory.nodes.get(node.id)?.between(from, until, (start, end, verdict) => {
       const colour = theme[lookOf(verdict).colour];
-      const left = Math.max(x, scale(begin));
-      const length = Math.max(scale(end) - left, scale(begin) + 3 - left, 2);
+      const left = Math.max(x, scale(start));
+      const length = Math.max(scale(end) - left, scale(start) + 3 - left, 2);
       if (colour) fill(context, colour, left, top, Math.min(length, x + width - left), this.bandPx);
     });
-    for (const [begin, end] of store.coverage.holes(node.id, from, until)) {
-      const verdict = store.clusterHistory.verdict(node.id, (begin + end) / 2)?.value;
+    for (const [start, end] of store.coverage.holes(node.id, from, until)) {
+      const verdict = store.clusterHistory.verdict(node.id, (start + end) / 2)?.value;
       if (lookOf(verdict).colour || verdict === "left") continue;
-      fill(context, theme.bg, scale(begin), top, scale(end) - scale(begin), this.bandPx);
-      dotted(context, scale(begin), scale(end), top, theme.mark);
+      fill(context, theme.bg, scale(start), top, scale(end) - scale(start), this.bandPx);
+      dotted(context, scale(start), scale(end), top, theme.mark);
     }
   }
 
-  #text(bands, place) {
-    const { nodes, byNode } = this.model;
-    setStyles(this.node, { top: place.y, height: place.height });
-    const fits = Math.ceil(LABEL_EVERY / this.bandPx);
-    const every = nodes.length > FEW_NODES ? Math.max(Math.ceil(20 / this.perBand), fits) : fits;
-    const names = fittedNames(this.page);
-    const last = bands.length % every >= fits ? bands.length - 1 : 0;
-    const isLabelled = (index) => index === 0 || index === last || (index >= fits && (index + 1) % every === 0);
-    showEach(this.labels, place.isPhone ? [] : [...bands.keys()].filter(isLabelled), "span", (span, index) => {
+  /** Names at the left: of the first band, at regular distances, and of the last one if it has room. */
+  #drawLabels(bands, names, { x, isPhone }) {
+    const bandsPerLabel = Math.ceil(LABEL_EVERY / this.bandPx);
+    let every = bandsPerLabel;
+    if (this.model.nodes.length > FEW_NODES) every = Math.max(every, Math.ceil(20 / this.perBand));
+    const isLabelled = (index) => {
+      if (index === 0) return true;
+      if (index === bands.length - 1 && bands.length % every >= bandsPerLabel) return true;
+      return index >= bandsPerLabel && (index + 1) % every === 0;
+    };
+    const labelled = isPhone ? [] : [...bands.keys()].filter(isLabelled);
+    showEach(this.labels, labelled, createSpan, (span, index) => {
       setText(span, names.get(bands[index][0].id));
-      setStyles(span, { top: index * this.bandPx - 6, width: place.x - 10 });
+      setStyles(span, { top: index * this.bandPx - LABEL_RISE, width: x - 10 });
     });
-    this.#callOut(bands, names, place);
+  }
+
+  /** Names at the right: of the worst node of each band that has a problem, as many as fit. */
+  #drawCallouts(bands, names, { x, width, height, isPhone }) {
+    const candidates = bands.map((nodes, index) => ({
+      node: worstFirst(nodes)[0],
+      y: index * this.bandPx - LABEL_RISE,
+    }));
+    const withProblem = candidates.filter(({ node }) => severityOf(node));
+    const room = isPhone ? 0 : Math.floor(height / LABEL_EVERY);
+    const worst = sortedBy(withProblem, ({ node }) => -severityOf(node)).slice(0, room);
+    const shown = sortedBy(worst, ({ y }) => y);
+    moveApart(shown, "y", -LABEL_RISE, height + LABEL_RISE - LABEL_EVERY, LABEL_EVERY);
+    const createCallout = (current) => {
+      const button = element("button.callout", undefined, { tabindex: -1 });
+      return onClick(button, () => this.page.openNode(current().node.id));
+    };
+    showEach(this.callouts, shown, createCallout, (callout, { node, y }) => {
+      setPieces(callout, "– ", ["text", names.get(node.id)], ` ${problemWord(node)}`);
+      setStyles(callout, { top: y, left: x + width + 4 });
+    });
+  }
+
+  #describeSlider() {
+    const { nodes, byNode } = this.model;
     const selected = byNode.get(this.page.selection.node);
     const text = selected ? `${selected.name}, ${selected.look.word}` : `${nodes.length} nodes, none selected`;
     setSlider(this.node, nodes.indexOf(selected), nodes.length - 1, text);
-  }
-
-  /** The names of the nodes with problems, at the right, 14 px apart. */
-  #callOut(bands, names, { x, width, height, isPhone }) {
-    const worst = bands.map((nodes, index) => ({ node: worstFirst(nodes)[0], y: index * this.bandPx - 6 }));
-    const named = sortedBy(worst, ({ node }) => -severityOf(node)).filter(({ node }) => severityOf(node));
-    const shown = sortedBy(named.slice(0, isPhone ? 0 : Math.floor(height / LABEL_EVERY)), (each) => each.y);
-    moveApart(shown, "y", -6, height + 6 - LABEL_EVERY, LABEL_EVERY);
-    const button = () => element("button.callout", undefined, { tabindex: -1 });
-    const make = (callout) => onClick(button(), () => this.page.openNode(callout().node.id));
-    showEach(this.callouts, shown, make, (callout, { node, y }) => {
-      const measure = node.isPressed ? "pressure" : "fsync";
-      const word = node.look.severity || node.fault ? lookWithFault(node).word : measure;
-      setPieces(callout, "– ", ["text", names.get(node.id)], ` ${word}`);
-      setStyles(callout, { top: y, left: x + width + 4 });
-    });
   }
 
   #listen() {
@@ -184,6 +191,43 @@ export class Raster {
       const next = nodes[clamp(index + by, 0, nodes.length - 1)].id;
       if (next !== this.page.selection.node) this.page.openNode(next);
     });
+  }
+}
+
+/** The word for a node that has a problem. */
+function problemWord(node) {
+  if (node.look.severity || node.fault) return lookWithFault(node).word;
+  return node.isPressed ? "pressure" : "fsync";
+}
+
+/** For each step, the colour of the highest value of these nodes; amber if one is over its limit. */
+function bandColours(nodes, series, { field, shareOf }, fsyncLimitMs) {
+  const steps = series.end - series.first;
+  const highest = new Float32Array(steps);
+  const isOver = new Uint8Array(steps);
+  for (const node of nodes) {
+    const limit = { p99: fsyncLimitMs, pressure: node.limit }[field];
+    for (let index = 0; index < steps; index++) {
+      const value = series.value(node.id, field, series.first + index);
+      if (value > highest[index]) highest[index] = value;
+      if (value > limit) isOver[index] = 1;
+    }
+  }
+  const colours = [];
+  for (let index = 0; index < steps; index++) {
+    if (isOver[index]) colours.push(theme.amber);
+    else colours.push(heatOf(shareOf(highest[index])));
+  }
+  return colours;
+}
+
+/** Paint a row of pixels. Neighbours of one colour are one rectangle. */
+function paintPixels(context, row, colours) {
+  let start = 0;
+  for (let end = 1; end <= colours.length; end++) {
+    if (end < colours.length && colours[end] === colours[start]) continue;
+    if (colours[start]) fill(context, colours[start], start, row, end - start, 1);
+    start = end;
   }
 }
 

@@ -1,12 +1,13 @@
 /**
  * The words beside the plots of the nodes: name, status and newest value. Each row is a button that opens its node.
  */
+import { sortedBy } from "../data/lists.js";
 import { MEASURES } from "../data/measures.js";
 import { lookWithFault } from "../data/model.js";
 import { formatRate, formatShortDuration } from "../text/numbers.js";
 import {
   byId,
-  nested,
+  element,
   onClick,
   setAttribute,
   setAttributes,
@@ -20,6 +21,7 @@ import { fittedNames } from "../ui/layout.js";
 
 /** Lower rows have a smaller line spacing. */
 const LOW_ROW = 60;
+const LOADING = { colour: "", word: "loading", glyph: "connected" };
 
 export class Rows {
   constructor(/** @type {Page} */ page, pointer) {
@@ -27,62 +29,104 @@ export class Rows {
     this.pointer = pointer;
   }
 
-  /** @param {{rows: any[], height: number}} layout @param {number} at ms @param {Map} sides of a partition */
+  /**
+   * @param {{rows: any[], height: number}} layout
+   * @param {number} at ms
+   * @param {Map} sides by node, its side of a partition
+   * @param {string} field the measure of the plots
+   */
   draw({ rows, height }, at, sides, field) {
-    const show = (row, node) => this.#fill(row, node, height, at, sides.get(node.id), field);
-    showEach(byId("rows"), rows, (node) => this.#make(node), show);
-  }
-
-  #make(node) {
-    const row = nested("button.row span.symbol b.name span.status span.value span.detail");
-    row.addEventListener("pointerenter", () => this.page.pointAtNode(node()?.id));
-    row.addEventListener("pointerleave", () => this.page.pointAtNode(undefined));
-    return onClick(row, (event) => {
-      // Keyboard input has no position in the plot.
-      if (!event.detail || event.shiftKey || !this.pointer.goTo(event)) this.page.openNode(node().id, event.shiftKey);
+    const { page } = this;
+    const create = (currentNode) => this.#create(currentNode);
+    showEach(byId("rows"), rows, create, (row, node) => {
+      setStyles(row, { height });
+      setAttributes(row, {
+        "data-low": height < LOW_ROW && !page.sizes.isPhone,
+        "aria-pressed": page.isOpen(node.id),
+        "data-node": node.id,
+      });
+      this.#fill(row, node, at, sides.get(node.id), field);
     });
   }
 
-  #fill(row, node, height, at, side, field) {
+  #create(currentNode) {
     const { page } = this;
-    const { place } = page;
-    const isLoading = page.isLoading || (node.verdict === undefined && !page.hasHistory);
+    const row = element("button.row", [
+      element("span.symbol"),
+      element("b.name"),
+      element("span.status"),
+      element("span.value"),
+      element("span.detail"),
+    ]);
+    row.addEventListener("pointerenter", () => page.pointAtNode(currentNode()?.id));
+    row.addEventListener("pointerleave", () => page.pointAtNode(undefined));
+    return onClick(row, (event) => {
+      // Keyboard input has no position in the plot.
+      const isPlainClick = event.detail > 0 && !event.shiftKey;
+      if (isPlainClick && this.pointer.goTo(event)) return;
+      page.openNode(currentNode().id, event.shiftKey);
+    });
+  }
+
+  #fill(row, node, at, side, field) {
+    const { page } = this;
+    const { hasReadouts, isPhone } = page.sizes;
     const [symbol, name, status, value, detail] = row.children;
-    const read = page.readouts.find((each) => each.id === node.id) ?? node;
-    const { word, colour, glyph } = isLoading
-      ? { colour: "", word: "loading", glyph: "connected" }
-      : lookWithFault(read);
-    const isOld = page.isStale && page.time.isLive;
-    const since = read.fault?.since ?? (colour ? read.since : NaN);
-    const age = at - since >= 1_000 && formatShortDuration(at - since);
-    const sideOf = side && ["side", `, side ${side}`];
-    const isOver = { p99: read.isSlow, pressure: read.isPressed }[field];
-    const isBlind = read.isWatched && MEASURES[field].isOfStorage;
-    const measured = isBlind ? "not available" : [isOver ? "amber" : "text", MEASURES[field].format(read[field])];
-    setStyles(row, { height });
-    setAttribute(row, "data-low", height < LOW_ROW && !place.isPhone);
-    setAttributes(row, { "aria-pressed": page.isOpen(node.id), "data-node": node.id });
-    setPieces(symbol, ["glyph", glyph]);
+    // While the pointer is on a plot, the rows have the values of its time.
+    const shown = page.readouts.find(({ id }) => id === node.id) ?? node;
+    const isLoading = page.isLoading || (node.verdict === undefined && !page.hasHistory);
+    const look = isLoading ? LOADING : lookWithFault(shown);
+    setPieces(symbol, ["glyph", look.glyph]);
     setText(name, fittedNames(page).get(node.id));
     setAttribute(name, "title", node.name);
-    setAttribute(status, "title", read.fault?.text);
-    const isWell = read.verdict === "up" && !read.fault;
-    const stated = [colour || "word", isOld && isWell ? "was up" : word];
-    if (place.hasReadouts) setPieces(status, stated, sideOf);
-    else if (isWell && !isLoading) setPieces(status, measured, sideOf);
-    else setPieces(status, stated, age && [colour || "word", `, ${age}`], sideOf);
-    for (const each of [value, detail]) setHidden(each, !place.hasReadouts);
+
+    const isWell = shown.verdict === "up" && !shown.fault;
+    const isOld = page.isStale && page.time.isLive;
+    const style = look.colour || "word";
+    const word = isWell && isOld ? "was up" : look.word;
+    const age = problemAge(shown, look, at);
+    const sidePiece = side && ["side", `, side ${side}`];
+    const measured = measuredPiece(shown, field);
+    setAttribute(status, "title", shown.fault?.text);
+    if (hasReadouts) setPieces(status, [style, word], sidePiece);
+    else if (isWell && !isLoading) setPieces(status, measured, sidePiece);
+    else setPieces(status, [style, word], age && [style, `, ${age}`], sidePiece);
+
+    setHidden(value, !hasReadouts);
     // A phone has no room for the status.
-    if (place.isPhone && !isWell) setPieces(value, stated);
-    else setPieces(value, read.look.sendsData ? measured : "no data");
-    setPieces(detail, mostFrequentOther(read, field) || (age && [colour || "word", `for ${age}`]));
+    if (isPhone && !isWell) setPieces(value, [style, word]);
+    else if (shown.look.sendsData) setPieces(value, measured);
+    else setPieces(value, "no data");
+
+    const unsuccessful = unsuccessfulPiece(shown, field);
+    setHidden(detail, !hasReadouts);
+    if (unsuccessful) setPieces(detail, unsuccessful);
+    else setPieces(detail, age && [style, `for ${age}`]);
   }
 }
 
+/** For how long a node has had its problem; empty if it has none, and in the first second. */
+function problemAge(node, look, at) {
+  if (!node.fault && !look.colour) return "";
+  const ageMs = at - (node.fault?.since ?? node.since);
+  return ageMs >= 1_000 ? formatShortDuration(ageMs) : "";
+}
+
+/** The piece of text with the value of the measure, amber if that is over its limit. */
+function measuredPiece(node, field) {
+  const { isOfStorage, format } = MEASURES[field];
+  if (node.isWatched && isOfStorage) return "not available";
+  const isOver = (field === "p99" && node.isSlow) || (field === "pressure" && node.isPressed);
+  const style = isOver ? "amber" : "text";
+  return [style, format(node[field])];
+}
+
 /** The piece of text about the requests that have not succeeded: the most frequent failure, or else the redirects. */
-function mostFrequentOther(read, field) {
-  const seen = (MEASURES[field].others ?? []).filter((each) => read[each.field] > 0);
-  const failures = seen.filter((each) => each.isFailure).sort((one, other) => read[other.field] - read[one.field]);
-  const shown = failures[0] ?? seen[0];
-  return shown && [shown.isFailure ? "red" : "word", `${formatRate(read[shown.field])} ${shown.words}`];
+function unsuccessfulPiece(node, field) {
+  const outcomes = (MEASURES[field].others ?? []).filter((outcome) => node[outcome.field] > 0);
+  const failures = outcomes.filter((outcome) => outcome.isFailure);
+  const shown = sortedBy(failures, (outcome) => -node[outcome.field])[0] ?? outcomes[0];
+  if (!shown) return undefined;
+  const style = shown.isFailure ? "red" : "word";
+  return [style, `${formatRate(node[shown.field])} ${shown.words}`];
 }

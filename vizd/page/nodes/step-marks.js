@@ -2,7 +2,7 @@
  * The numbers of an incident's steps, in the plots: at their time, in the row of the node or in the lane of the shards.
  */
 import { colourOf } from "../data/stake.js";
-import { byId, setAttributes, setStyles, setText, showEach } from "../ui/dom.js";
+import { byId, element, setAttributes, setStyles, setText, showEach } from "../ui/dom.js";
 import { moveApart } from "../ui/layout.js";
 
 const SIZE = 18;
@@ -19,7 +19,7 @@ export class StepMarks {
   /** @param {{scale: Function, layout: any, lane: number, cutAfter?: number, from: number, to: number}} plot */
   draw({ scale, layout, lane, cutAfter, from, to }) {
     const { page } = this;
-    const { place, incident, pointedStep } = page;
+    const { sizes, incident, pointedStep } = page;
     const byY = new Map();
     incident?.steps.forEach((step, index) => {
       const y = rowOf(step.subject, layout, lane, cutAfter);
@@ -27,13 +27,12 @@ export class StepMarks {
       if (!byY.has(y)) byY.set(y, []);
       byY.get(y).push({ step, y, number: index + 1, x: scale(step.at_ms) - SIZE / 2 });
     });
-    const marks = [...byY.values()].flatMap((row) => apart(beside(row), place.x, place.x + place.width));
-    showEach(this.box, marks, "span.number", (span, { step, number, x, y }) => {
+    const marks = [...byY.values()].flatMap((row) => apart(beside(row), sizes.x, sizes.x + sizes.width));
+    const createMark = () => element("span.number");
+    showEach(this.box, marks, createMark, (span, { step, number, x, y }) => {
+      const lasts = incident.open && !step.over;
       setText(span, String(number));
-      setAttributes(span, {
-        "data-pointed": step === pointedStep,
-        "data-open": !step.over && incident.open && colourOf(incident),
-      });
+      setAttributes(span, { "data-pointed": step === pointedStep, "data-open": lasts && colourOf(incident) });
       setStyles(span, { transform: `translate(${Math.round(x)}px, ${Math.round(y)}px)` });
     });
   }
@@ -43,7 +42,7 @@ export class StepMarks {
 function rowOf(subject, { rows, height }, lane, cutAfter) {
   if (subject.shard !== undefined || subject.shards) return (lane - SIZE) / 2;
   if (subject.nodes && cutAfter !== undefined) return lane + cutAfter * height - SIZE / 2;
-  const index = rows.findIndex((each) => each.id === (subject.node ?? subject.nodes?.[0]));
+  const index = rows.findIndex((node) => node.id === (subject.node ?? subject.nodes?.[0]));
   return index < 0 ? undefined : lane + index * height + 8;
 }
 
@@ -59,5 +58,5 @@ function beside(row) {
 /** Move the numbers of a row apart, so that each can be read. Those without room are left out. */
 function apart(row, left, right) {
   moveApart(row, "x", left - SIZE, right - SIZE, SIZE + GAP);
-  return row.filter((each) => each.x >= left - SIZE);
+  return row.filter((mark) => mark.x >= left - SIZE);
 }

@@ -4,7 +4,7 @@ import { cutLine, sidesOf } from "../data/incidents.js";
 import { lookWithFault } from "../data/model.js";
 import { stakeOf } from "../data/stake.js";
 import { formatShards } from "../text/numbers.js";
-import { DECORATION, add, setAttribute, setAttributes, setStyles, setText, setTexts, showEach } from "../ui/dom.js";
+import { DECORATION, add, element, setAttributes, setStyles, setText, setTexts, showEach } from "../ui/dom.js";
 import { faintly, fill, hatch, paintPartition, paintRowGround, prepareOutset, stripes, stroke } from "../ui/draw.js";
 import { fittedNames } from "../ui/layout.js";
 import { theme } from "../ui/theme.js";
@@ -28,67 +28,71 @@ export class ShardGrid {
 
   draw(/** @type {Model} */ model, changes) {
     const { page } = this;
-    const { place } = page;
+    const { sizes } = page;
     const { shards, nodes } = model;
-    const column = place.width / Math.max(1, shards.length);
-    const pointed = new Set(shardsOf(page.pointedStep));
-    const height = NUMBERS + nodes.length * place.cell;
-    const withoutSpare = shards.filter((each) => lacksSpare(each, model.byNode));
+    const column = sizes.width / Math.max(1, shards.length);
+    const height = NUMBERS + nodes.length * sizes.cell;
+    const withoutSpare = shards.filter((shard) => lacksSpare(shard, model.byNode));
     this.legend = legendOf(shards, changes, withoutSpare.length > 0);
     setStyles(this.node, { height });
-    showShards(this.columns, page, model, "button", (button, shard, index) => {
-      setText(button, String(shard.id));
-      setStyles(button, { left: place.x + index * column, width: column });
-      setAttribute(button, "data-state", shardState(shard, changes.moved.has(shard.id)));
-      setAttributes(button, {
-        "data-no-spare": withoutSpare.includes(shard),
-        "data-pointed": pointed.has(shard.id),
-        "aria-label": button.title,
-      });
-    });
-    showEach(this.rows, nodes, "p span span", (row, node) => {
-      setStyles(row, { height: place.cell, lineHeight: place.cell });
-      setTexts(row, fittedNames(page).get(node.id), place.hasReadouts ? leadsText(node) : "");
-      setAttributes(row.children[0], { title: node.name, class: lookWithFault(node).colour });
-    });
+    this.#drawColumns(model, changes, column, withoutSpare);
+    this.#drawRows(nodes);
+
+    // The canvas is painted only if something in it has changed.
     const sides = sidesOf(page);
-    const marks = shards.map((each) => [each.id, each.leader, stakeOf(each), each.replicas, each.problem]);
+    const marks = shards.map((shard) => [shard.id, shard.leader, stakeOf(shard), shard.replicas, shard.problem]);
     const rows = nodes.map(({ id, verdict }) => [id, verdict, page.isOpen(id)]);
-    const key = JSON.stringify([marks, rows, [...changes.before], place, theme.version, page.pointedNode, [...sides]]);
+    const key = JSON.stringify([marks, rows, [...changes.before], sizes, theme.version, page.pointedNode, [...sides]]);
     if (key === this.#painted) return;
     this.#painted = key;
     this.#paint(model, changes, column, height, cutLine(sides, nodes));
   }
 
-  #paint({ shards, nodes }, { before, moved }, column, height, cutAfter) {
+  #drawColumns(model, { moved }, column, withoutSpare) {
     const { page } = this;
-    const { place } = page;
-    const { cell } = place;
-    const context = prepareOutset(this.canvas, place.total, height + 1);
-    nodes.forEach((node, index) => paintRowGround(context, page, node.id, NUMBERS + index * cell, cell));
-    fill(context, theme.line, 0, height, place.total, 1);
-    const size = Math.min(MOST_MARK, cell - 10);
-    shards.forEach((shard, index) => {
-      const x = place.x + (index + 0.5) * column;
-      const box = /** @type {const} */ ([x - column / 2 + 2, 0.75, column - 4, height - 1.5]);
-      paintColumn(context, shard, box);
-      nodes.forEach((node, row) => {
-        const y = NUMBERS + (row + 0.5) * cell + 0.5;
-        const square = (side) => /** @type {const} */ ([x - side / 2, y - side / 2, side, side]);
-        if (shard.leader === node.id) {
-          fill(context, moved.has(shard.id) ? theme.text : theme.lead, ...square(size));
-          if (moved.has(shard.id)) roundFrame(context, square(size + 6), theme.text, 1.5);
-        } else if (before.get(shard.id) === node.id) {
-          roundFrame(context, square(size - 1), theme.mark, 1, DASHES, theme.bg);
-        } else if (shard.replicas.includes(node.id)) {
-          context.beginPath();
-          context.arc(x, y, 2.2, 0, 2 * Math.PI);
-          context.fillStyle = theme.base;
-          context.fill();
-        }
+    const pointed = new Set(shardsOf(page.pointedStep));
+    const createButton = () => element("button");
+    showShards(this.columns, page, model, createButton, (button, shard, index) => {
+      setText(button, String(shard.id));
+      setStyles(button, { left: page.sizes.x + index * column, width: column });
+      setAttributes(button, {
+        "data-state": shardState(shard, moved.has(shard.id)),
+        "data-no-spare": withoutSpare.includes(shard),
+        "data-pointed": pointed.has(shard.id),
+        "aria-label": button.title,
       });
     });
-    if (cutAfter !== undefined) paintPartition(context, 0, place.total, NUMBERS + cutAfter * cell);
+  }
+
+  #drawRows(nodes) {
+    const { page } = this;
+    const { cell, hasReadouts } = page.sizes;
+    const createRow = () => element("p", [element("span"), element("span")]);
+    showEach(this.rows, nodes, createRow, (row, node) => {
+      const leads = hasReadouts ? leadsText(node) : "";
+      setStyles(row, { height: cell, lineHeight: cell });
+      setTexts(row, fittedNames(page).get(node.id), leads);
+      setAttributes(row.children[0], { title: node.name, class: lookWithFault(node).colour });
+    });
+  }
+
+  #paint({ shards, nodes }, changes, column, height, cutAfter) {
+    const { page } = this;
+    const { sizes } = page;
+    const { cell } = sizes;
+    const context = prepareOutset(this.canvas, sizes.total, height + 1);
+    nodes.forEach((node, index) => paintRowGround(context, page, node.id, NUMBERS + index * cell, cell));
+    fill(context, theme.line, 0, height, sizes.total, 1);
+    const size = Math.min(MOST_MARK, cell - 10);
+    shards.forEach((shard, index) => {
+      const x = sizes.x + (index + 0.5) * column;
+      paintColumn(context, shard, [x - column / 2 + 2, 0.75, column - 4, height - 1.5]);
+      nodes.forEach((node, row) => {
+        const y = NUMBERS + (row + 0.5) * cell + 0.5;
+        paintRole(context, shard, node.id, changes, { x, y, size });
+      });
+    });
+    if (cutAfter !== undefined) paintPartition(context, 0, sizes.total, NUMBERS + cutAfter * cell);
   }
 }
 
@@ -98,6 +102,28 @@ function leadsText({ leads, look, verdict }) {
   return isUnseen ? "not known" : `leads ${formatShards(leads)}`;
 }
 
+/**
+ * What a node is for a shard, around `x` and `y`: a square for its leader, a dashed one for its former leader, a dot
+ * for a replica.
+ */
+function paintRole(context, shard, node, { before, moved }, { x, y, size }) {
+  const square = (side) => /** @type {const} */ ([x - side / 2, y - side / 2, side, side]);
+  if (shard.leader === node && moved.has(shard.id)) {
+    fill(context, theme.text, ...square(size));
+    roundFrame(context, square(size + 6), theme.text, 1.5);
+  } else if (shard.leader === node) {
+    fill(context, theme.lead, ...square(size));
+  } else if (before.get(shard.id) === node) {
+    roundFrame(context, square(size - 1), theme.mark, 1, DASHES, theme.bg);
+  } else if (shard.replicas.includes(node)) {
+    context.beginPath();
+    context.arc(x, y, 2.2, 0, 2 * Math.PI);
+    context.fillStyle = theme.base;
+    context.fill();
+  }
+}
+
+/** The background and the frame of a shard that has a problem. */
 function paintColumn(context, shard, box) {
   const stake = stakeOf(shard);
   const [x, y, width, height] = box;
@@ -112,7 +138,9 @@ function paintColumn(context, shard, box) {
   } else if (stake === "unknown") {
     hatch(context, ...body, theme.line2);
     roundFrame(context, box, theme.base, 1);
-  } else if (shard.problem) roundFrame(context, box, theme.amber, 2.5);
+  } else if (shard.problem) {
+    roundFrame(context, box, theme.amber, 2.5);
+  }
 }
 
 function roundFrame(context, box, colour, lineWidth, dashes = [], ground = "transparent") {
@@ -126,8 +154,8 @@ function roundFrame(context, box, colour, lineWidth, dashes = [], ground = "tran
 /** The legend lists only the marks that are in use. */
 function legendOf(shards, { before, moved }, hasNoSpare) {
   const keys = [["leads", "leads"]];
-  if (shards.some((each) => each.replicas.length)) keys.push(["replica", "replica"]);
-  if (shards.some((each) => each.problem && each.writes === "yes")) keys.push(["problem", "in an incident"]);
+  if (shards.some((shard) => shard.replicas.length)) keys.push(["replica", "replica"]);
+  if (shards.some((shard) => shard.problem && shard.writes === "yes")) keys.push(["problem", "in an incident"]);
   if (moved.size) keys.push(["new", "new leader"]);
   if (before.size) keys.push(["before", "led by it before"]);
   if (hasNoSpare) keys.push(["no-spare", "no spare replica"]);

@@ -4,7 +4,7 @@
 import { clamp } from "../data/lists.js";
 import { STAKE_WORDS, isRed, stakeOf } from "../data/stake.js";
 import { formatDuration } from "../text/numbers.js";
-import { add, setAttribute, setPieces, setStyles, setTexts } from "../ui/dom.js";
+import { add, element, setAttribute, setPieces, setStyles, setText } from "../ui/dom.js";
 import { faintly, fill, paintStake, prepareOutset, scaleOf } from "../ui/draw.js";
 import { theme } from "../ui/theme.js";
 import { showShards } from "./label.js";
@@ -28,39 +28,38 @@ export class ShardHistory {
 
   draw(/** @type {Model} */ model, changes) {
     const { page } = this;
-    const { place, time } = page;
-    const { shards, nodes, byNode, at } = model;
+    const { sizes, time } = page;
+    const { shards, nodes, byNode } = model;
     const height = clamp(Math.floor(this.box.clientHeight / (shards.length || 1)), ShardHistory.LEAST_ROW, MOST_ROW);
-    this.legend = nodes.map((each) => [`node${(each.colour ?? -1) + 1}`, each.label]);
-    const [from, to] = time.range(place.width);
+    this.legend = nodes.map((node) => [`node${(node.colour ?? -1) + 1}`, node.label]);
+    const [from, to] = time.range(sizes.width);
     const until = Math.min(to, page.knownUntil());
-    const scale = scaleOf(from, to, place.width, place.x);
-    const context = prepareOutset(this.canvas, place.total, shards.length * height);
+    const scale = scaleOf(from, to, sizes.width, sizes.x);
+    const context = prepareOutset(this.canvas, sizes.total, shards.length * height);
     context.font = `12px ${theme.font}`;
     context.textBaseline = "middle";
-    showShards(this.rows, page, model, "button span span", (row, shard, index) => {
+    const createRow = () => element("button", [element("span"), element("span")]);
+    showShards(this.rows, page, model, createRow, (row, shard, index) => {
+      const [name, status] = row.children;
       const hasChanged = changes.before.has(shard.id) || (shard.changedAt ?? -Infinity) > from;
       setStyles(row, { height, lineHeight: height });
       setAttribute(row, "data-changed", hasChanged);
-      setTexts(row, `Shard ${shard.id}`);
-      const age = hasChanged && ` for ${formatDuration(at - shard.since)}`;
-      if (shard.writes === "yes" && shard.problem) setPieces(row.children[1], ["amber", "in an incident"]);
-      else if (shard.writes === "yes") setPieces(row.children[1], ["text", byNode.get(shard.leader)?.label ?? ""], age);
-      else setPieces(row.children[1], [isRed(stakeOf(shard)) ? "red" : "", STAKE_WORDS[stakeOf(shard)]]);
+      setText(name, `Shard ${shard.id}`);
+      setPieces(status, ...statusPieces(shard, model, hasChanged));
       this.#paint(context, shard.id, { y: index * height, height, from, until, scale, byNode, hasChanged });
     });
   }
 
   #paint(context, id, { y, height, from, until, scale, byNode, hasChanged }) {
     const { leaders, writes } = this.page.store.clusterHistory.shards.get(id);
-    leaders.between(from, until, (begin, end, { leader }) => {
+    leaders.between(from, until, (start, end, { leader }) => {
       if (typeof leader !== "number") return;
-      const [x, width] = [scale(begin), Math.max(3, scale(end) - scale(begin))];
+      const x = scale(start);
+      const width = Math.max(3, scale(end) - x);
       const node = byNode.get(leader);
       const colour = theme.node[node?.colour] ?? theme.base;
-      faintly(context, hasChanged ? 0.42 : 0.22, () =>
-        fill(context, colour, x, y + INSET, width - 1, height - 2 * INSET),
-      );
+      const alpha = hasChanged ? 0.42 : 0.22;
+      faintly(context, alpha, () => fill(context, colour, x, y + INSET, width - 1, height - 2 * INSET));
       fill(context, colour, x, y + INSET, 3, height - 2 * INSET);
       if (width < NAMED_PX || !node) return;
       context.fillStyle = theme.text;
@@ -70,10 +69,22 @@ export class ShardHistory {
   }
 }
 
+/** The text at the right of a row: the problem of the shard, or its leader. */
+function statusPieces(shard, { byNode, at }, hasChanged) {
+  if (shard.writes !== "yes") {
+    const stake = stakeOf(shard);
+    const style = isRed(stake) ? "red" : "";
+    return [[style, STAKE_WORDS[stake]]];
+  }
+  if (shard.problem) return [["amber", "in an incident"]];
+  const leader = ["text", byNode.get(shard.leader)?.label ?? ""];
+  return hasChanged ? [leader, ` for ${formatDuration(at - shard.since)}`] : [leader];
+}
+
 /** Mark the times in which a shard took no writes, was at risk, or was not known. */
 export function paintWrites(context, changes, from, until, scale, y, height) {
-  changes?.between(from, until, (begin, end, verdict) => {
+  changes?.between(from, until, (start, end, verdict) => {
     if (verdict.writes === "yes") return;
-    paintStake(context, stakeOf(verdict), scale(begin), y, Math.max(3, scale(end) - scale(begin)), height);
+    paintStake(context, stakeOf(verdict), scale(start), y, Math.max(3, scale(end) - scale(start)), height);
   });
 }

@@ -1,7 +1,7 @@
 /** The words and the style of a shard, for all views of the shards. */
 import { lacksSpare } from "../data/faults.js";
 import { STAKE_WORDS, stakeOf } from "../data/stake.js";
-import { nested, onClick, setAttributes, showEach } from "../ui/dom.js";
+import { onClick, setAttributes, showEach } from "../ui/dom.js";
 
 const PHASES = ["", "planned", "copying", "copied", "cut over"];
 const WRITES = {
@@ -37,20 +37,26 @@ export function writesKeys(shards) {
 /** For screen readers and tooltips, such as `Shard 7, led by node 2`. */
 export function shardLabel(shard, { byNode }) {
   const { id, leader, phase } = shard;
+  let first = `Shard ${id}, ${leaderText(leader, byNode)}`;
+  if (phase !== undefined) first += `, moving: ${PHASES[phase]}`;
+  const spare = lacksSpare(shard, byNode) ? "It has no spare replica" : "";
+  return [first, writesText(shard), spare, shard.problem].filter(Boolean).join(". ");
+}
+
+function leaderText(leader, byNode) {
+  if (leader === null) return "no leader";
+  if (leader === undefined) return "leader not known";
   const name = byNode.get(leader)?.label ?? `node ${leader}`;
-  const led = leader === null ? "no leader" : leader === undefined ? "leader not known" : `led by ${name}`;
-  const moving = phase === undefined ? "" : `, moving: ${PHASES[phase]}`;
-  const spare = lacksSpare(shard, byNode) && "It has no spare replica";
-  return [`Shard ${id}, ${led}${moving}`, writesText(shard), spare, shard.problem].filter(Boolean).join(". ");
+  return `led by ${name}`;
 }
 
 /** The shards that a step of an incident is about. */
 export const shardsOf = (step) => step?.subject.shards ?? [step?.subject.shard];
 
-/** Give `parent` a button for each shard, which opens it. `names` and `show` are as for `showEach`. */
-export function showShards(parent, /** @type {Page} */ page, model, names, show) {
-  const make = (shard) => onClick(nested(names), () => page.openShard(shard().id));
-  showEach(parent, model.shards, make, (button, shard, index) => {
+/** Give `parent` a button for each shard, which opens it. `createButton` and `show` are as for `showEach`. */
+export function showShards(parent, /** @type {Page} */ page, model, createButton, show) {
+  const create = (currentShard) => onClick(createButton(), () => page.openShard(currentShard().id));
+  showEach(parent, model.shards, create, (button, shard, index) => {
     const isOpen = page.selection.shard === shard.id;
     setAttributes(button, { "data-shard": shard.id, "aria-pressed": isOpen, title: shardLabel(shard, model) });
     show(button, shard, index);

@@ -31,9 +31,11 @@ export class Shards {
 
   draw(/** @type {Model} */ model) {
     const { store, incident, hasHistory, oldestAt } = this.page;
-    const begun = hasHistory && incident?.from_ms > oldestAt && incident.from_ms <= model.at ? incident : undefined;
-    const changes = this.#changes.get([model.shards, begun], () =>
-      changesOf(store.clusterHistory, begun, model.shards),
+    // The leaders before an incident are known only if the history includes its start.
+    const isComparable = hasHistory && incident?.from_ms > oldestAt && incident.from_ms <= model.at;
+    const compared = isComparable ? incident : undefined;
+    const changes = this.#changes.get([model.shards, compared], () =>
+      changesOf(store.clusterHistory, compared, model.shards),
     );
     const fitting = this.#kind(model);
     const kind = this.#wantsTable ? "table" : fitting;
@@ -43,46 +45,54 @@ export class Shards {
     this.views[kind] ??= new VIEWS[kind](this.page, byId("shards-body"));
     for (const [name, view] of Object.entries(this.views)) setHidden(view.node, name !== kind);
     this.views[kind].draw(model, changes);
-    this.#drawNote(model, changes, kind);
+    this.#drawNote(model, changes);
+    this.#drawLegend(model, kind);
   }
 
   #kind({ shards, nodes }) {
-    const { place } = this.page;
-    if (place.isPhone || nodes.length > MAX_ROWS) return "table";
-    const rowsHeight = 70 + nodes.length * place.row;
-    if (place.isLarge && place.height - rowsHeight - 60 >= shards.length * ShardHistory.LEAST_ROW) return "history";
-    return place.hasGrid ? "grid" : "table";
+    const { sizes } = this.page;
+    if (sizes.isPhone || nodes.length > MAX_ROWS) return "table";
+    const rowsHeight = 70 + nodes.length * sizes.row;
+    if (sizes.isLarge && sizes.height - rowsHeight - 60 >= shards.length * ShardHistory.LEAST_ROW) return "history";
+    return sizes.hasGrid ? "grid" : "table";
   }
 
   /** The counts of the summary, each with the number of the step that reports it. */
-  #drawNote({ shards }, { moved }, kind) {
-    const { page } = this;
-    const steps = page.incident?.steps ?? [];
-    const stepOf = (ids) => {
-      const isAbout = (step) => shardsOf(step).some((each) => ids.has(each));
-      return steps.findLastIndex((each) => isAbout(each) && each.at_ms <= page.time.at) + 1;
-    };
+  #drawNote({ shards }, { moved }) {
+    const { summary } = this.page;
     const pieces = [];
-    const note = (ids, text, className) => {
-      const step = stepOf(ids);
-      if (step) pieces.push([`number${steps[step - 1] === page.pointedStep ? ".pointed" : ""}`, String(step)]);
-      pieces.push([className, text]);
-    };
-    const { summary } = page;
-    const total = summary?.shards.total;
-    const counts = summary && countStakes(summary);
-    const idsOf = (stake) => new Set(shards.filter((each) => stakeOf(each) === stake).map((each) => each.id));
-    if (total === 0) pieces.push(["count", "no node has reported a shard"]);
-    const all = total === 1 ? "it takes writes" : `all ${formatCount(total)} take writes`;
-    if (total && counts.yes === total) pieces.push(["count", all]);
-    if (counts?.no) note(idsOf("no"), `${formatCount(counts.no)} without writes`, "red");
-    if (counts?.risk) note(idsOf("risk"), `${formatCount(counts.risk)} at risk`, "red");
-    if (counts?.unknown) note(idsOf("unknown"), `${formatCount(counts.unknown)} not known`, "count");
-    if (moved.size) note(new Set(moved.keys()), "new leaders", "count");
+    const addCount = (ids, style, text) => pieces.push(this.#stepPiece(ids), [style, text]);
+    if (summary) {
+      const { total } = summary.shards;
+      const { yes, no, risk, unknown } = countStakes(summary);
+      const idsOf = (stake) => shards.filter((shard) => stakeOf(shard) === stake).map((shard) => shard.id);
+      if (total === 0) pieces.push(["count", "no node has reported a shard"]);
+      else if (total === 1 && yes === 1) pieces.push(["count", "it takes writes"]);
+      else if (yes === total) pieces.push(["count", `all ${formatCount(total)} take writes`]);
+      if (no) addCount(idsOf("no"), "red", `${formatCount(no)} without writes`);
+      if (risk) addCount(idsOf("risk"), "red", `${formatCount(risk)} at risk`);
+      if (unknown) addCount(idsOf("unknown"), "count", `${formatCount(unknown)} not known`);
+    }
+    if (moved.size) addCount(moved.keys(), "count", "new leaders");
     setPieces(byId("shards-note"), ...pieces);
+  }
+
+  /** The number of the last step, up to the shown time, that is about one of these shards; undefined: there is none. */
+  #stepPiece(ids) {
+    const { incident, time, pointedStep } = this.page;
+    const wanted = new Set(ids);
+    const steps = incident?.steps ?? [];
+    const isAbout = (step) => shardsOf(step).some((shard) => wanted.has(shard));
+    const index = steps.findLastIndex((step) => isAbout(step) && step.at_ms <= time.at);
+    if (index < 0) return undefined;
+    const style = steps[index] === pointedStep ? "number.pointed" : "number";
+    return [style, String(index + 1)];
+  }
+
+  #drawLegend({ shards }, kind) {
     const keys = kind === "table" ? [] : [...this.views[kind].legend, ...writesKeys(shards)].reverse();
-    const key = ([className, text]) => element("span.key", [element(`i.${className}`), text]);
-    rebuild(byId("shards-legend"), keys, () => keys.map(key));
+    const createKey = ([className, text]) => element("span.key", [element(`i.${className}`), text]);
+    rebuild(byId("shards-legend"), keys, () => keys.map(createKey));
   }
 }
 
@@ -94,18 +104,21 @@ const NOTICED_MS = 6_000;
  * `moved`. By node: how many of all shards it `led`. A shard without a leader then counts for its last one.
  */
 function changesOf(clusterHistory, incident, shards) {
-  const formerOf = ({ id }) => {
+  const formerLeaderOf = ({ id }) => {
     const then = clusterHistory.leadership(id, incident.from_ms - 1)?.value;
-    const isReplaced = then?.since >= incident.from_ms - NOTICED_MS && incident.nodes.includes(then.before);
-    return isReplaced ? then.before : (then?.leader ?? then?.before);
+    const isAlreadyReplaced = then?.since >= incident.from_ms - NOTICED_MS && incident.nodes.includes(then.before);
+    if (isAlreadyReplaced) return then.before;
+    return then?.leader ?? then?.before;
   };
-  const changes = { before: new Map(), moved: new Map(), led: countBy(incident ? shards : [], formerOf) };
-  const own = new Set(incident?.shards);
-  for (const { id, leader } of shards) {
-    const before = own.has(id) ? formerOf({ id }) : undefined;
-    if (before === undefined || before === leader) continue;
-    changes.before.set(id, before);
-    if (leader !== null && leader !== undefined) changes.moved.set(id, leader);
+  const before = new Map();
+  const moved = new Map();
+  if (!incident) return { before, moved, led: new Map() };
+  const own = new Set(incident.shards);
+  for (const shard of shards.filter(({ id }) => own.has(id))) {
+    const former = formerLeaderOf(shard);
+    if (former === undefined || former === shard.leader) continue;
+    before.set(shard.id, former);
+    if (typeof shard.leader === "number") moved.set(shard.id, shard.leader);
   }
-  return changes;
+  return { before, moved, led: countBy(shards, formerLeaderOf) };
 }

@@ -1,4 +1,6 @@
-/** The shards as a bar for each leader, and a table with the worst first. It sorts by any column, and a bar filters it. */
+/**
+ * The shards as a bar for each leader, and a table with the worst first. It sorts by any column, and a bar filters it.
+ */
 import { lacksSpare } from "../data/faults.js";
 import { Memo, clamp } from "../data/lists.js";
 import { COLUMNS, barName, barStyles, barsOf, measuredOf, tableRows } from "../data/shard-table.js";
@@ -7,7 +9,6 @@ import { UNKNOWN, formatCount, formatDuration, formatMs, formatPercent, formatSh
 import {
   add,
   element,
-  nested,
   onClick,
   setAttribute,
   setAttributes,
@@ -21,11 +22,14 @@ import { shardLabel, shardState, shardsOf } from "./label.js";
 
 const MAX_BARS = 6;
 /** Further rows are reached by the order, a bar or the number. */
-const [MAX_ROWS, PHONE_ROWS] = [40, 10];
+const MAX_ROWS = 40;
+const PHONE_ROWS = 10;
 const ROW_PX = 25;
 /** The measurements are those of a minute. */
 const REFRESH_MS = 5_000;
 const TITLES = { fsync: "fsync p99" };
+/** The first click on these columns puts the lowest value first, and on the others the highest or worst. */
+const RISING_COLUMNS = ["shard", "leader", "replicas"];
 
 export class ShardTable {
   #latest = new Latest();
@@ -75,12 +79,12 @@ export class ShardTable {
   draw(/** @type {Model} */ model, changes) {
     const { page } = this;
     this.#request();
-    const { selection, pointedStep, nodeLabels, place, store } = page;
-    const inputs = [changes, nodeLabels.nodes, this.#view, place.isPhone];
-    this.#bars.get([...inputs, place.x, place.hasReadouts], () => this.#drawBars(model, changes));
-    const inView = this.#hasScrolled ? MAX_ROWS : Math.ceil(place.shardsHeight / ROW_PX) - this.bars.children.length;
-    const count = place.isPhone ? PHONE_ROWS : clamp(inView, PHONE_ROWS, MAX_ROWS);
-    const faults = model.nodes.map((each) => `${each.verdict}/${each.fault?.word}`).join();
+    const { selection, pointedStep, nodeLabels, sizes, store } = page;
+    const inputs = [changes, nodeLabels.nodes, this.#view, sizes.isPhone];
+    this.#bars.get([...inputs, sizes.x, sizes.hasReadouts], () => this.#drawBars(model, changes));
+    const inView = this.#hasScrolled ? MAX_ROWS : Math.ceil(sizes.shardsHeight / ROW_PX) - this.bars.children.length;
+    const count = sizes.isPhone ? PHONE_ROWS : clamp(inView, PHONE_ROWS, MAX_ROWS);
+    const faults = model.nodes.map((node) => `${node.verdict}/${node.fault?.word}`).join();
     const shown = [count, faults, this.#measured, selection.shard, pointedStep, store.fsyncLimitMs];
     // The first frame with data does not wait for the rows.
     if (this.#hasBars) this.#rows.get([...inputs, ...shown], () => this.#drawRows(model, changes, count));
@@ -91,90 +95,131 @@ export class ShardTable {
   #drawRows(model, changes, count) {
     const { page } = this;
     const { column, isReversed } = this.#view;
-    COLUMNS.forEach((each, index) => {
-      const isRising = ["shard", "leader", "replicas"].includes(each) !== isReversed;
-      setAttribute(this.headings.children[index], "aria-sort", each === column ? sortOf(isRising) : undefined);
+    COLUMNS.forEach((name, index) => {
+      const order = name === column ? orderOf(column, isReversed) : undefined;
+      setAttribute(this.headings.children[index], "aria-sort", order);
     });
     const rows = tableRows(model, this.#measured, this.#view);
     const shown = rows.slice(0, count);
     const pointed = new Set(shardsOf(page.pointedStep));
-    const make = (row) => {
-      const cells = COLUMNS.slice(1).map(() => element("td"));
-      const made = element("tr", [element("th", [element("button")], { scope: "row" }), ...cells]);
-      return onClick(made, () => page.openShard(row().id));
-    };
-    showEach(this.body, shown, make, (made, row) => {
-      setAttribute(made, "data-pointed", pointed.has(row.id));
-      this.#fill(made, row, model, changes);
+    const create = (currentRow) => onClick(createRow(), () => page.openShard(currentRow().id));
+    showEach(this.body, shown, create, (tableRow, row) => {
+      setAttribute(tableRow, "data-pointed", pointed.has(row.id));
+      this.#fill(tableRow, row, model, changes);
     });
-    const more = rows.length > shown.length ? `${formatCount(rows.length - shown.length)} more. ` : "";
-    setText(this.note, rows.length ? more + this.#spans : "No shard matches.");
+    const hidden = rows.length - shown.length;
+    if (!rows.length) setText(this.note, "No shard matches.");
+    else if (hidden) setText(this.note, `${formatCount(hidden)} more. ${this.#spans}`);
+    else setText(this.note, this.#spans);
   }
 
   #drawBars(model, { led }) {
     const bars = barsOf(model, MAX_BARS);
-    if (!bars.some((each) => each.key === this.#view.bar)) this.#view.bar = undefined;
-    const make = (bar) => {
-      const made = nested("button span.name span.track span.count");
-      add(made.children[1], "i");
-      return onClick(made, () => this.#change({ bar: this.#view.bar === bar().key ? undefined : bar().key }));
-    };
-    const { hasReadouts, isPhone } = this.page.place;
-    showEach(this.bars, bars, make, (button, bar) => {
+    if (!bars.some((bar) => bar.key === this.#view.bar)) this.#view.bar = undefined;
+    const { hasReadouts, isPhone } = this.page.sizes;
+    const create = (currentBar) => onClick(createBar(), () => this.#toggleBar(currentBar().key));
+    showEach(this.bars, bars, create, (button, bar) => {
       const { key, count, node } = bar;
       const [name, track, number] = button.children;
-      setText(name, node ? fittedNames(this.page).get(node.id) : barName(bar));
+      const title = node ? fittedNames(this.page).get(node.id) : barName(bar);
+      const note = hasReadouts && !isPhone ? barNote(bar, led) : "";
+      setText(name, title);
       setStyles(track.firstChild, barStyles(count, model.shards.length));
-      const before = led.has(key) && led.get(key) !== count && `, before ${formatCount(led.get(key))}`;
-      // A node can also lead shards that are in another bar.
-      const more = hasReadouts && !isPhone && (node?.leads > count ? " with writes" : before);
-      setPieces(number, ["text", formatCount(count)], more && ["before", more]);
+      setPieces(number, ["text", formatCount(count)], note && ["before", note]);
       setAttributes(button, { "data-bar": key, "aria-pressed": key === this.#view.bar, disabled: key === "others" });
     });
   }
 
-  #fill(made, row, model, { moved }) {
-    const { id, leader, fsync, stalls, stalled } = row;
-    const { name, nodes } = model;
-    const [number, writes, led, replicas, elections, slowest, stalling, heat] = made.children;
+  #toggleBar(key) {
+    const bar = this.#view.bar === key ? undefined : key;
+    this.#change({ bar });
+  }
+
+  #fill(tableRow, row, model, { moved }) {
+    const { selection, store } = this.page;
+    const [number, writes, leader, replicas, elections, fsync, stalls, heat] = tableRow.children;
     const label = shardLabel(row, model);
-    setText(number.firstChild, String(id));
-    setAttributes(number.firstChild, { "data-shard": id, "data-state": shardState(row, moved.has(id)), title: label });
-    setAttributes(number.firstChild, { "aria-label": label, "aria-pressed": this.page.selection.shard === id });
+    const hasMoved = moved.has(row.id);
+    setText(number.firstChild, String(row.id));
+    setAttributes(number.firstChild, {
+      "data-shard": row.id,
+      "data-state": shardState(row, hasMoved),
+      title: label,
+      "aria-label": label,
+      "aria-pressed": selection.shard === row.id,
+    });
+    const leaderStyle = hasMoved ? "b" : "";
+    const fsyncStyle = row.fsync > store.fsyncLimitMs ? "amber" : "";
+    const heatText = typeof row.heat === "number" ? formatPercent(row.heat * 100) : UNKNOWN;
     setPieces(writes, ...writesPieces(row, model));
-    setPieces(led, [moved.has(id) ? "b" : "", leader === null ? "none" : leader === undefined ? "?" : name(leader)]);
-    const replica = (node) => [node.look.sendsData ? "" : "away", node.label];
-    setPieces(
-      replicas,
-      ...nodes
-        .filter((node) => row.replicas.includes(node.id))
-        .flatMap((node, index) => [index ? ", " : "", replica(node)]),
-    );
+    setPieces(leader, [leaderStyle, leaderName(row, model)]);
+    setPieces(replicas, ...replicaPieces(row, model));
     setText(elections, formatCount(row.elections));
-    setPieces(slowest, [fsync > this.page.store.fsyncLimitMs ? "amber" : "", formatMs(fsync)]);
-    const where = stalls && (stalled.length > 1 ? `${stalled.length} nodes` : name(stalled[0]));
-    setPieces(stalling, [stalls ? "amber" : "", formatCount(stalls)], stalls ? ` on ${where}` : "");
-    setText(heat, typeof row.heat === "number" ? formatPercent(row.heat * 100) : UNKNOWN);
+    setPieces(fsync, [fsyncStyle, formatMs(row.fsync)]);
+    setPieces(stalls, ...stallPieces(row, model));
+    setText(heat, heatText);
   }
 
   async #request() {
-    const { page } = this;
-    const key = this.#refresh.due("shards", page.time);
-    const answer = key && (await this.#latest.ask("api/shards", { at: page.time.asked }, () => this.#take(undefined)));
-    if (answer) this.#take(answer);
+    const { time } = this.page;
+    if (!this.#refresh.due("shards", time)) return;
+    const answer = await this.#latest.ask("api/shards", { at: time.asked }, () => this.#setMeasured([], ""));
+    if (!answer) return;
+    const electionsSpan = formatShortDuration(answer.to_ms - answer.elections_from_ms);
+    const storageSpan = formatDuration(answer.to_ms - answer.from_ms);
+    this.#setMeasured(answer.shards, `Elections of ${electionsSpan}, storage of ${storageSpan}.`);
   }
 
-  #take(answer) {
-    const { from_ms: from, to_ms: to, elections_from_ms: since, shards = [] } = answer ?? {};
-    this.#spans = answer
-      ? `Elections of ${formatShortDuration(to - since)}, storage of ${formatDuration(to - from)}.`
-      : "";
+  #setMeasured(shards, spans) {
     this.#measured = measuredOf(shards);
+    this.#spans = spans;
     this.page.changed();
   }
 }
 
-const sortOf = (isRising) => (isRising ? "ascending" : "descending");
+function createBar() {
+  const track = element("span.track", [element("i")]);
+  return element("button", [element("span.name"), track, element("span.count")]);
+}
+
+function createRow() {
+  const cells = COLUMNS.slice(1).map(() => element("td"));
+  return element("tr", [element("th", [element("button")], { scope: "row" }), ...cells]);
+}
+
+function orderOf(column, isReversed) {
+  const isRising = RISING_COLUMNS.includes(column) !== isReversed;
+  return isRising ? "ascending" : "descending";
+}
+
+/** The words after the count of a bar. `led` has, by node, how many shards it led before the incident. */
+function barNote({ key, count, node }, led) {
+  // A node can also lead shards that are in another bar.
+  if (node?.leads > count) return " with writes";
+  if (!led.has(key) || led.get(key) === count) return "";
+  return `, before ${formatCount(led.get(key))}`;
+}
+
+function leaderName({ leader }, { name }) {
+  if (leader === null) return "none";
+  return leader === undefined ? "?" : name(leader);
+}
+
+function replicaPieces({ replicas }, { nodes }) {
+  const pieces = [];
+  for (const node of nodes.filter(({ id }) => replicas.includes(id))) {
+    if (pieces.length) pieces.push(", ");
+    const style = node.look.sendsData ? "" : "away";
+    pieces.push([style, node.label]);
+  }
+  return pieces;
+}
+
+function stallPieces({ stalls, stalled }, { name }) {
+  if (!stalls) return [formatCount(stalls)];
+  const where = stalled.length > 1 ? `${stalled.length} nodes` : name(stalled[0]);
+  return [["amber", formatCount(stalls)], ` on ${where}`];
+}
 
 function writesPieces(shard, { byNode }) {
   const { writes, isAtRisk, reason, problem } = shard;

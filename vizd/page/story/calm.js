@@ -21,8 +21,8 @@ import {
   element,
   onClick,
   part,
-  setPieces,
   setHidden,
+  setPieces,
   setStyles,
   setText,
   setTexts,
@@ -69,7 +69,7 @@ export class CalmStory {
   draw(/** @type {Model} */ model) {
     const { page } = this;
     const all = page.store.incidents.withArchived();
-    const ended = all.filter((each) => endOf(each) <= model.at);
+    const ended = all.filter((incident) => endOf(incident) <= model.at);
     setHidden(this.all, !all.length);
     setText(this.all, `Show all ${formatCount(all.length)}`);
     drawIncidentRows(this.incidentRows, ended.slice(0, MAX_INCIDENTS), page, true);
@@ -85,7 +85,8 @@ export class CalmStory {
     const rates = store.storedRates(at);
     const known = isStale || !summary ? [] : Object.keys(STORED).filter((field) => !Number.isNaN(rates[field]));
     setHidden(this.stored.node, !known.length);
-    showEach(this.stored.body, known, "p.stored b span", (row, field) =>
+    const createRow = () => element("p.stored", [element("b"), element("span")]);
+    showEach(this.stored.body, known, createRow, (row, field) =>
       setTexts(row, formatRate(rates[field]), STORED[field]),
     );
   }
@@ -96,9 +97,8 @@ export class CalmStory {
     if (!summary || !store.incidents.isLoaded) return "Loading.";
     if (summary.severity) return "The problem above has no incident yet. One opens if it lasts.";
     if (hasEnded || !oldestAt) return "";
-    return isStale
-      ? `None from ${formatClock(oldestAt)} to ${formatClock(at)}.`
-      : `None since ${formatClock(oldestAt)}.`;
+    if (isStale) return `None from ${formatClock(oldestAt)} to ${formatClock(at)}.`;
+    return `None since ${formatClock(oldestAt)}.`;
   }
 
   /** Leaders that changed, shards that moved and nodes that came back, outside of incidents. */
@@ -108,76 +108,108 @@ export class CalmStory {
     if (now - this.#changesDrawnAt < CHANGES_EVERY_MS && page.time.isLive) return;
     this.#changesDrawnAt = now;
     const { incidents, clusterHistory } = page.store;
-    const spans = [...incidents.byId.values()].map((each) => [each.from_ms, endOf(each) ?? Infinity]);
+    const spans = [...incidents.byId.values()].map((incident) => [incident.from_ms, endOf(incident) ?? Infinity]);
     const isInIncident = (when) => spans.some(([from, to]) => when >= from - TOGETHER_MS && when <= to + TOGETHER_MS);
-    const isShown = (each) => each.at <= at && each.at > at - HOUR_MS && !isInIncident(each.at);
+    const isShown = (change) => change.at <= at && change.at > at - HOUR_MS && !isInIncident(change.at);
     const groups = groupChanges(clusterHistory.changes.filter(isShown));
     setHidden(this.changes.node, !groups.length);
-    showEach(this.changeRows, groups.slice(-MAX_CHANGES).reverse(), "li time span.text", (row, group) =>
-      setTexts(row, formatClock(group.at), changeText(group, name)),
-    );
+    const newestFirst = groups.slice(-MAX_CHANGES).reverse();
+    const createRow = () => element("li", [element("time"), element("span.text")]);
+    showEach(this.changeRows, newestFirst, createRow, (row, group) => {
+      setTexts(row, formatClock(group.at), changeText(group, name));
+    });
   }
 
   #drawLimits({ nodes, shards }) {
     const { time, isStale } = this.page;
-    const { fsyncLimitMs: slowMs } = this.page.store;
-    const highest = (value) => nodes.filter((each) => value(each) >= 0).sort((a, b) => value(b) - value(a))[0];
+    const { fsyncLimitMs } = this.page.store;
     const rows = [];
-    const pressed = highest((node) => node.pressure / node.limit);
-    if (pressed) rows.push(pressureRow(pressed));
-    const slow = slowMs < Infinity && highest((node) => node.p99);
-    if (slow) rows.push([`fsync p99, ${slow.label}`, formatMs(slow.p99), `, limit ${slowMs} ms`, slow.p99 / slowMs]);
+    const meanings = [];
+    const mostPressed = highest(nodes, (node) => node.pressure / node.limit);
+    if (mostPressed) {
+      rows.push(pressureRow(mostPressed));
+      meanings.push(MEASURES.pressure.meaning);
+    }
+    const slowest = highest(nodes, (node) => node.p99);
+    if (slowest && fsyncLimitMs < Infinity) {
+      rows.push(fsyncRow(slowest, fsyncLimitMs));
+      meanings.push(MEASURES.p99.meaning);
+    }
     rows.push(...this.#replicas.get([shards], () => replicaRows(shards)));
+    const note = time.isLive && !time.file && !isStale ? "now" : "";
     setHidden(this.limits.node, !rows.length);
-    setText(this.limits.note, time.isLive && !time.file && !isStale ? "now" : "");
-    showEach(this.limitRows, rows, "p.change span span.gauge span.value", showLimit);
-    const terms = [pressed && MEASURES.pressure, slow && MEASURES.p99].filter(Boolean);
-    showEach(this.terms, terms, "p.explained", (row, { meaning }) => setText(row, meaning));
+    setText(this.limits.note, note);
+    showEach(this.limitRows, rows, createLimitRow, showLimit);
+    showEach(this.terms, meanings, () => element("p.explained"), setText);
   }
 }
 
 /** The first of each group of changes, with the `shards` of all. */
 export function groupChanges(changes) {
-  const [groups, newest] = [[], new Map()];
-  for (const change of sortedBy(changes, (each) => each.at)) {
+  const groups = [];
+  const newestByKey = new Map();
+  for (const change of sortedBy(changes, ({ at }) => at)) {
     const { type, at, leader, before, kind, node, shard } = change;
     const isNewLeader = typeof leader === "number" && before !== undefined && before !== leader;
     if (!isNewLeader && kind !== "Cutover" && type !== "Node") continue;
     const key = `${type}/${leader ?? node}`;
-    if (!(at - newest.get(key)?.at < TOGETHER_MS)) {
-      groups.push({ ...change, shards: new Set() });
-      newest.set(key, groups.at(-1));
+    let group = newestByKey.get(key);
+    if (!group || at - group.at >= TOGETHER_MS) {
+      group = { ...change, shards: new Set() };
+      groups.push(group);
+      newestByKey.set(key, group);
     }
-    newest.get(key).shards.add(shard);
+    group.shards.add(shard);
   }
   return groups;
 }
 
+/** The sentence about a group of changes. */
 export function changeText({ type, node, awayMs, leader, before, shards }, name) {
   if (type === "Node") return `${atBeginning(name(node))} connected again after ${formatDuration(awayMs)}.`;
-  const [isOne, [shard]] = [shards.size === 1, shards];
+  const isOne = shards.size === 1;
+  const [shard] = shards;
   if (type === "Shard") return isOne ? `Shard ${shard} was moved.` : `${formatShards(shards.size)} were moved.`;
-  return `${atBeginning(name(leader))} took over ${isOne ? `shard ${shard} from ${name(before)}` : formatShards(shards.size)}.`;
+  const what = isOne ? `shard ${shard} from ${name(before)}` : formatShards(shards.size);
+  return `${atBeginning(name(leader))} took over ${what}.`;
+}
+
+/** The node with the highest value; undefined if no node has one. */
+function highest(nodes, valueOf) {
+  const measured = nodes.filter((node) => valueOf(node) >= 0);
+  return sortedBy(measured, (node) => -valueOf(node))[0];
 }
 
 function replicaRows(shards) {
-  const counts = shards.map((each) => each.replicas.length).filter(Boolean);
+  const counts = shards.map((shard) => shard.replicas.length).filter(Boolean);
+  if (!counts.length) return [];
   // While a shard moves, it has more replicas than usual.
-  return counts.length ? [["replicas of a shard, fewest", String(Math.min(...counts)), ` of ${median(counts)}`]] : [];
+  return [{ name: "replicas of a shard, fewest", value: String(Math.min(...counts)), rest: ` of ${median(counts)}` }];
+}
+
+function fsyncRow({ label, p99 }, limitMs) {
+  return { name: `fsync p99, ${label}`, value: formatMs(p99), rest: `, limit ${limitMs} ms`, share: p99 / limitMs };
 }
 
 /** Real nodes report high pressure all the time. It is an incident only if writes stall for long. */
 function pressureRow({ label, pressure, limit, stall }) {
-  const [name, value] = [`write pressure, ${label}`, formatPercent(pressure * 100)];
-  if (pressure < limit) return [name, value, `, limit ${formatPercent(limit * 100)}`, pressure / limit];
-  return [name, value, stall ? ", some stalls" : ", no stalls"];
+  const name = `write pressure, ${label}`;
+  const value = formatPercent(pressure * 100);
+  if (pressure < limit) return { name, value, rest: `, limit ${formatPercent(limit * 100)}`, share: pressure / limit };
+  const rest = stall ? ", some stalls" : ", no stalls";
+  return { name, value, rest };
+}
+
+function createLimitRow() {
+  const gauge = element("span.gauge", [element("i")]);
+  return element("p.change", [element("span"), gauge, element("span.value")]);
 }
 
 /** `share` is that of the limit; undefined: the row has no gauge. */
-function showLimit(row, [name, value, rest, share]) {
-  const [, gauge, text] = row.children;
-  setTexts(row, name);
+function showLimit(row, { name, value, rest, share }) {
+  const [label, gauge, text] = row.children;
+  setText(label, name);
   setHidden(gauge, share === undefined);
-  setStyles(gauge.firstChild ?? add(gauge, "i"), { width: `${Math.min(1, share ?? 0) * 100}%` });
+  setStyles(gauge.firstChild, { width: `${Math.min(1, share ?? 0) * 100}%` });
   setPieces(text, ["b", value], rest);
 }

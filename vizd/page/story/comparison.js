@@ -26,12 +26,16 @@ export class Comparison {
     this.heading = panelHeading(this.node, page);
     this.heading.title.textContent = "Comparison";
     this.choices = add(this.node, "div.choices", undefined, { role: "group", "aria-label": "Compare with" });
-    ["the time before it", "an hour earlier"].forEach((text, index) => {
-      onClick(add(this.choices, "button", text), () => page.compare(...page.selection.span, index > 0));
-    });
+    this.justBefore = this.#addChoice("the time before it", false);
+    this.hourEarlier = this.#addChoice("an hour earlier", true);
     this.changes = part(this.node, "What was different", "before → then");
     this.incidents = part(this.node, "Incidents");
     this.list = add(this.incidents.body, "ul.incidents");
+  }
+
+  #addChoice(text, isHourly) {
+    const { page } = this;
+    return onClick(add(this.choices, "button", text), () => page.compare(...page.selection.span, isHourly));
   }
 
   draw(/** @type {Model} */ { name }) {
@@ -39,29 +43,35 @@ export class Comparison {
     const [from, to] = page.selection.span;
     const { isHourly = false } = page.selection;
     this.#request(from, to, isHourly);
-    const spans = this.#spans;
-    const [before, then] = spans.map(([begin, end]) => `${formatClock(begin)} to ${formatClock(end)}`);
-    const isCut = isHourly && spans[1][0] - spans[0][0] < HOUR_MS ? " The history does not reach back further." : "";
-    setText(
-      this.heading.second,
-      `${then} (${formatDuration(spans[1][1] - spans[1][0])}), compared with ${before}.${isCut}`,
-    );
-    [...this.choices.children].forEach((each, index) => setAttribute(each, "aria-pressed", isHourly === index > 0));
-    const rows = this.#timelines && differences(this.#timelines[0], this.#timelines[1], name).slice(0, MAX_ROWS);
-    const hasData = this.#timelines?.every((each) => each.counts.wal.some((count) => count !== null));
-    const none = !rows ? "Loading." : hasData ? "Nothing differs much." : "There is no data for one of these times.";
-    rebuild(this.changes.body, rows ?? none, () => (rows?.length ? rows.map(differenceRow) : [element("p", none)]));
-    const overlaps = (each) => each.from_ms < to && (endOf(each) ?? Infinity) > from;
+    setText(this.heading.second, spansText(this.#spans, isHourly));
+    setAttribute(this.justBefore, "aria-pressed", !isHourly);
+    setAttribute(this.hourEarlier, "aria-pressed", isHourly);
+    this.#drawDifferences(name);
+    const overlaps = (incident) => incident.from_ms < to && (endOf(incident) ?? Infinity) > from;
     const incidents = page.store.incidents.newestFirst().filter(overlaps);
     this.incidents.node.hidden = !incidents.length;
     drawIncidentRows(this.list, incidents, page);
   }
 
-  async #request(begin, end, isHourly) {
+  #drawDifferences(name) {
+    const { body } = this.changes;
+    const say = (text) => rebuild(body, text, () => [element("p", text)]);
+    if (!this.#timelines) {
+      say("Loading.");
+      return;
+    }
+    const [earlier, later] = this.#timelines;
+    const rows = differences(earlier, later, name).slice(0, MAX_ROWS);
+    if (rows.length) rebuild(body, rows, () => rows.map(differenceRow));
+    else if (hasData(earlier) && hasData(later)) say("Nothing differs much.");
+    else say("There is no data for one of these times.");
+  }
+
+  async #request(start, end, isHourly) {
     const { oldestAt } = this.page;
-    const key = this.#refresh.due([begin, end, isHourly, oldestAt === undefined]);
+    const key = this.#refresh.due([start, end, isHourly, oldestAt === undefined]);
     if (!key) return;
-    this.#spans = comparedSpans(begin, end, isHourly, oldestAt ?? 0);
+    this.#spans = comparedSpans(start, end, isHourly, oldestAt ?? 0);
     this.#timelines = undefined;
     const ask = ([from, to], index) => {
       const step = Math.max(1_000, Math.ceil((to - from) / STEPS / 1_000) * 1_000);
@@ -75,56 +85,84 @@ export class Comparison {
 }
 
 /**
- * The earlier and the later span, of equal length. If the history begins less than an hour before, the earlier one is at
- * its beginning.
+ * The earlier and the later span, of equal length. If the history begins less than an hour before, the earlier one is
+ * at its beginning.
  */
 export function comparedSpans(from, to, isHourly, oldest) {
-  const length = Math.max(LEAST_MS, Math.min(to - from, isHourly ? Math.min(HOUR_MS, (to - oldest) / 2) : Infinity));
-  const begin = isHourly ? Math.max(oldest, to - length - HOUR_MS) : to - 2 * length;
+  let length = to - from;
+  // The two must not overlap.
+  if (isHourly) length = Math.min(length, HOUR_MS, (to - oldest) / 2);
+  length = Math.max(LEAST_MS, length);
+  const start = isHourly ? Math.max(oldest, to - length - HOUR_MS) : to - 2 * length;
   return [
-    [begin, begin + length],
+    [start, start + length],
     [to - length, to],
   ];
 }
 
+const hasData = (timeline) => timeline.counts.wal.some((count) => count !== null);
+
+function spansText([[earlierFrom, earlierTo], [from, to]], isHourly) {
+  const later = `${formatClock(from)} to ${formatClock(to)} (${formatDuration(to - from)})`;
+  const text = `${later}, compared with ${formatClock(earlierFrom)} to ${formatClock(earlierTo)}.`;
+  const isCut = isHourly && from - earlierFrom < HOUR_MS;
+  return isCut ? `${text} The history does not reach back further.` : text;
+}
+
 function differenceRow({ text, before, now, unit }) {
-  const number = (value) =>
-    value < 10 && !Number.isInteger(value) ? value.toFixed(1) : formatCount(Math.round(value));
-  const change = element("span.value", [`${number(before)} → `, element("b", `${number(now)} ${unit}`)]);
+  const change = element("span.value", [`${formatValue(before)} → `, element("b", `${formatValue(now)} ${unit}`)]);
   return element("p.change", [element("span", text), change]);
 }
 
-/** Is added to both values before they are compared, so that small differences of small values do not count. */
-const NOISE = { p99: 20, pressure: 10, rate: 5, latency: 10 };
+function formatValue(value) {
+  if (value < 10 && !Number.isInteger(value)) return value.toFixed(1);
+  return formatCount(Math.round(value));
+}
+
+/**
+ * What is compared for each node. `typical` makes one value of a column. `noise` is added to both values before they
+ * are compared, so that small differences of small values do not count.
+ */
+const NODE_MEASURES = [
+  { title: "fsync p99", field: "fsync_p99", typical: median, noise: 20, unit: "ms" },
+  { title: "write pressure", field: "pressure", typical: (ratios) => median(ratios) * 100, noise: 10, unit: "%" },
+  { title: "requests", field: "requests", typical: mean, noise: 5, unit: "a second" },
+  { title: "failed requests", field: "requests_failed", typical: mean, noise: 1, unit: "a second" },
+  { title: "mean latency", field: "request_mean_ms", typical: median, noise: 10, unit: "ms" },
+];
+const EVENT_RATE_NOISE = 5;
 const LEAST_RATIO = 1.3;
 const TYPE_NAMES = { wal: "WAL", lsm: "LSM", raft: "Raft", swim: "Swim" };
 
+const knownValues = (column) => (column ?? []).filter((value) => value !== null);
+
 /**
- * @param {Timeline} earlier @param {Timeline} later
+ * @param {Timeline} earlier
+ * @param {Timeline} later
  * @param {(node: number) => string} name
  * @returns {{text: string, before: number, now: number, unit: string}[]} the largest difference first
  */
 export function differences(earlier, later, name) {
   const found = [];
-  const compare = (text, valuesOf, typical, noise, unit, factorOf = (_) => 1) => {
-    const of = (timeline) => typical((valuesOf(timeline) ?? []).filter((each) => each !== null)) * factorOf(timeline);
-    const [before, now] = [of(earlier), of(later)];
+  const compare = (text, unit, noise, valueIn) => {
+    const before = valueIn(earlier);
+    const now = valueIn(later);
     if (!Number.isFinite(before) || !Number.isFinite(now)) return;
     const ratio = (now + noise) / (before + noise);
     const size = Math.max(ratio, 1 / ratio);
     if (size >= LEAST_RATIO) found.push({ size, difference: { text, before, now, unit } });
   };
   for (const { node } of later.nodes) {
-    const column = (field) => (timeline) => timeline.nodes.find((each) => each.node === node)?.[field];
-    compare(`fsync p99, ${name(node)}`, column("fsync_p99"), median, NOISE.p99, "ms");
-    compare(`write pressure, ${name(node)}`, column("pressure"), median, NOISE.pressure, "%", () => 100);
-    compare(`requests, ${name(node)}`, column("requests"), mean, NOISE.rate, "a second");
-    compare(`failed requests, ${name(node)}`, column("requests_failed"), mean, 1, "a second");
-    compare(`mean latency, ${name(node)}`, column("request_mean_ms"), median, NOISE.latency, "ms");
+    for (const { title, field, typical, noise, unit } of NODE_MEASURES) {
+      compare(`${title}, ${name(node)}`, unit, noise, (timeline) => {
+        const columns = timeline.nodes.find((series) => series.node === node);
+        return typical(knownValues(columns?.[field]));
+      });
+    }
   }
   for (const type of TYPES) {
-    const [counts, perSecond] = [(timeline) => timeline.counts[type], (timeline) => 1_000 / timeline.step_ms];
-    compare(`${TYPE_NAMES[type] ?? type} events`, counts, mean, NOISE.rate, "a second", perSecond);
+    const rateIn = (timeline) => mean(knownValues(timeline.counts[type])) * (1_000 / timeline.step_ms);
+    compare(`${TYPE_NAMES[type] ?? type} events`, "a second", EVENT_RATE_NOISE, rateIn);
   }
-  return sortedBy(found, (each) => -each.size).map((each) => each.difference);
+  return sortedBy(found, ({ size }) => -size).map(({ difference }) => difference);
 }

@@ -1,8 +1,21 @@
-/** The last 30 days, as on a status page: a mark for each day, which opens its incidents, and the time without writes. */
+/**
+ * The last 30 days, as on a status page: a mark for each day, which opens its incidents, and the time without writes.
+ */
 import { Latest, Refresh } from "../net/api.js";
 import { badTimes, dayText, markOf, shareText } from "../text/availability.js";
 import { formatDate, formatDay, midnightBefore, zone } from "../text/numbers.js";
-import { add, element, onClick, part, setAttributes, setHidden, setText, setTexts, showEach } from "../ui/dom.js";
+import {
+  add,
+  createValueRow,
+  element,
+  onClick,
+  part,
+  setAttributes,
+  setHidden,
+  setText,
+  setTexts,
+  showEach,
+} from "../ui/dom.js";
 
 const DAYS = 30;
 const DAY_MS = 86_400_000;
@@ -38,17 +51,20 @@ export class Days {
     const { total, days } = this.#answer;
     setText(this.note, `${formatDate(days[0]?.from_ms + DAY_MS / 2)} to today`);
     setText(this.share, shareText(total));
-    const make = (day) => element("li", [onClick(element("button"), () => page.openIncidents(day()))]);
-    showEach(this.marks, days, make, ({ firstChild: button }, day) => {
+    const createMark = (currentDay) => {
+      const button = onClick(element("button"), () => page.openIncidents(currentDay()));
+      return element("li", [button]);
+    };
+    showEach(this.marks, days, createMark, ({ firstChild: button }, day) => {
       const label = `${formatDay(middleOf(day), time.now)}: ${dayText(day)}`;
       setAttributes(button, { "data-day": markOf(day), title: label, "aria-label": label });
     });
-    showEach(this.times, badTimes(total), "p.change span b.value", (row, texts) => setTexts(row, ...texts));
+    showEach(this.times, badTimes(total), createValueRow, (row, [name, duration]) => setTexts(row, name, duration));
   }
 
   async #request() {
     const { page } = this;
-    // Each new headline can be the begin or the end of an outage.
+    // Each new headline can be the start or the end of an outage.
     const key = this.#refresh.due(`${zone.isUtc}/${page.summary.severity}/${page.summary.short}`, page.time);
     if (!key) return;
     const midnight = midnightBefore(page.time.now);

@@ -2,14 +2,15 @@
  * The newest events before the shown time, in the story: those of the cluster, and on request those of the storage.
  * Repeated events are one row.
  */
-import { placedEvents } from "../data/store.js";
+import { DEFAULT_TYPES, EVENT_GROUPS, canMatch, isKnownType, parseFilter } from "../data/event-filter.js";
+import { EventList } from "../data/event-list.js";
 import { Latest } from "../net/api.js";
 import { Connection } from "../net/connection.js";
 import { newestPage } from "../net/newest-page.js";
-import { describe } from "../text/describe.js";
 import { formatClock, formatCount, formatTenths } from "../text/numbers.js";
 import {
   add,
+  createEventRow,
   element,
   onClick,
   part,
@@ -21,7 +22,8 @@ import {
   showEach,
 } from "../ui/dom.js";
 
-const [ROW_PX, LARGE_ROW_PX] = [22, 24];
+const ROW_PX = 22;
+const LARGE_ROW_PX = 24;
 const MARGIN_PX = 12;
 const REFRESH_MS = 250;
 /** The rows below the story of a large page, and those of a phone. */
@@ -29,9 +31,12 @@ const LEAST_ROWS = 12;
 /** The limit for one answer: more events do not fit into the list anyway. */
 const MAX_EVENTS = 2_000;
 const MAX_KBPS = "100";
+/** Requests wait until the user has stopped typing, or moving in time. */
 const TYPING_MS = 200;
 const SETTLES_MS = 150;
 const RETRY_MS = 2_000;
+/** During playback, the events are requested again after this time. */
+const PLAYED_MS = 2_000;
 /** The daemon's clock can be ahead of the time that the page knows. */
 const AHEAD_MS = 1_000;
 
@@ -39,8 +44,10 @@ export class Events {
   #latest = new Latest();
   #drawnAt = -Infinity;
   #connection;
+  /** At the last request: the shown time, and `performance.now()`. */
   #refilledAt;
   #askedAt;
+  /** Whether the pointer is on the list. */
   #isHeld = false;
   #isLoading = true;
   #timer;
@@ -60,7 +67,9 @@ export class Events {
     const bar = add(body, "div.event-filter");
     const choices = add(bar, "div.choices", undefined, { role: "group", "aria-label": "Types of events" });
     this.groups = EVENT_GROUPS.map(({ label, types }) => {
-      return { button: onClick(add(choices, "button", label), () => this.#toggle(types)), types };
+      const button = add(choices, "button", label);
+      onClick(button, () => this.#toggle(types));
+      return { button, types };
     });
     this.filter = element("input", undefined, { type: "text", autocomplete: "off", spellcheck: "false" });
     setAttributes(this.filter, { "aria-label": "Filter events by node or shard", placeholder: "node-2 s7" });
@@ -100,7 +109,9 @@ export class Events {
   #connect() {
     const query = new URLSearchParams({ json: "true", state: "false", max_kbps: MAX_KBPS });
     const fields = this.#fields();
-    for (const name of ["types", "nodes", "shards"]) if (fields[name].length) query.set(name, fields[name].join());
+    for (const name of ["types", "nodes", "shards"]) {
+      if (fields[name].length) query.set(name, fields[name].join());
+    }
     this.#connection?.close();
     this.#connection = new Connection(query, { message: (message) => this.#receive(message), status: () => {} });
     if (canMatch(fields)) this.#connection.open();
@@ -110,7 +121,8 @@ export class Events {
   /** The filter, as given in the URL. */
   restore({ types, text }) {
     if (types) this.types = new Set(types.filter(isKnownType));
-    this.text = this.filter.value = text ?? "";
+    this.text = text ?? "";
+    this.filter.value = this.text;
   }
 
   /** Called when nodes or their names have changed, because the filter may now match other nodes. */
@@ -124,8 +136,10 @@ export class Events {
     const { time } = this.page;
     const fields = this.#fields();
     const { types, nodes, shards } = fields;
-    const to = Math.ceil(time.at) + (time.isLive ? AHEAD_MS : 1);
-    [this.#refilledAt, this.#askedAt] = [time.at, performance.now()];
+    const aheadMs = time.isLive ? AHEAD_MS : 1;
+    const to = Math.ceil(time.at) + aheadMs;
+    this.#refilledAt = time.at;
+    this.#askedAt = performance.now();
     this.#isLoading = canMatch(fields);
     if (!this.#isLoading) return;
     const query = { types: types.join(), nodes: nodes.join(), shards: shards.join(), to, limit: MAX_EVENTS };
@@ -145,7 +159,7 @@ export class Events {
   /** The shown time has changed. */
   moved() {
     if (!this.#connection) return;
-    this.#connection.send({ type: this.page.time.isLive ? "resume" : "pause" });
+    this.#connection.setPaused(!this.page.time.isLive);
     this.#refillSoon();
   }
 
@@ -157,33 +171,43 @@ export class Events {
     const now = performance.now();
     if (this.#latest.canRetry && now - this.#askedAt > RETRY_MS) this.refill();
     if (this.#isHeld && time.isLive && !page.isDisconnected) return;
-    if (now - this.#drawnAt < REFRESH_MS && time.isLive) return page.scene.invalidateIn(REFRESH_MS);
-    this.#drawnAt = now;
-    if (time.isPlaying && Math.abs(time.at - this.#refilledAt) > 2_000) this.refill();
-    const body = this.node.parentElement;
-    const height = body.clientHeight + body.offsetTop - this.rows.offsetTop - MARGIN_PX;
-    const room = Math.floor(height / (page.place.isLarge ? LARGE_ROW_PX : ROW_PX));
-    const shown = this.list.shown(time.isLive ? Infinity : time.at, Math.max(LEAST_ROWS, room));
-    showEach(this.rows, shown, "li time span.text span", (line, row) => {
-      const text = row.subject ? `${row.subject}: ${row.text}` : row.text;
-      setTexts(line, formatTenths(row.at), text, row.count > 1 ? `×${formatCount(row.count)}` : row.value);
-      setAttribute(line.children[1], "title", text);
-      setAttribute(line, "data-gap", row.isGap);
-    });
-    for (const { button, types } of this.groups) {
-      const count = types.filter((each) => this.types.has(each)).length;
-      setAttribute(button, "aria-pressed", count === types.length ? "true" : count ? "mixed" : "false");
+    if (now - this.#drawnAt < REFRESH_MS && time.isLive) {
+      page.scene.invalidateIn(REFRESH_MS);
+      return;
     }
-    setText(this.note, time.isLive ? "newest first" : `up to ${formatClock(time.at)}`);
-    const [unknown] = this.#fields().unknown;
-    const none = unknown
-      ? `“${unknown}” is no node and no shard. Use the name of a node, or s7 for shard 7.`
-      : this.#isLoading
-        ? "Loading."
-        : "No event matches.";
-    setText(this.none, shown.length ? "" : none);
+    this.#drawnAt = now;
+    if (time.isPlaying && Math.abs(time.at - this.#refilledAt) > PLAYED_MS) this.refill();
+    const until = time.isLive ? Infinity : time.at;
+    const rows = this.list.shown(until, this.#rowsThatFit());
+    showEach(this.rows, rows, createEventRow, showRow);
+    for (const { button, types } of this.groups) setAttribute(button, "aria-pressed", this.#pressedState(types));
+    const note = time.isLive ? "newest first" : `up to ${formatClock(time.at)}`;
+    setText(this.note, note);
+    const none = rows.length ? "" : this.#whyNone();
+    setText(this.none, none);
   }
 
+  #rowsThatFit() {
+    const body = this.node.parentElement;
+    const height = body.clientHeight + body.offsetTop - this.rows.offsetTop - MARGIN_PX;
+    const rowPx = this.page.sizes.isLarge ? LARGE_ROW_PX : ROW_PX;
+    return Math.max(LEAST_ROWS, Math.floor(height / rowPx));
+  }
+
+  /** The `aria-pressed` of the button for these types. */
+  #pressedState(types) {
+    const selected = types.filter((type) => this.types.has(type));
+    if (selected.length === types.length) return "true";
+    return selected.length ? "mixed" : "false";
+  }
+
+  #whyNone() {
+    const [unknown] = this.#fields().unknown;
+    if (unknown) return `“${unknown}” is no node and no shard. Use the name of a node, or s7 for shard 7.`;
+    return this.#isLoading ? "Loading." : "No event matches.";
+  }
+
+  /** The filter: `{types, nodes, shards}`, and the words of its text that are `unknown`. */
   #fields() {
     return { types: [...this.types], ...parseFilter(this.text, this.page.nodeLabels.nodes) };
   }
@@ -191,18 +215,20 @@ export class Events {
   #receive(message) {
     const { type, reason, snapshot } = message;
     if (!this.page.time.isLive) return;
-    // The events since the last answer are missing.
-    if (type === "connected" || reason === "paused") return this.#refillSoon();
-    if (type !== "gap" && (type !== "batch" || snapshot)) return;
-    this.list.receive(message);
-    this.page.changed();
+    if (type === "connected" || reason === "paused") {
+      // The events since the last answer are missing.
+      this.#refillSoon();
+    } else if (type === "gap" || (type === "batch" && !snapshot)) {
+      this.list.receive(message);
+      this.page.changed();
+    }
   }
 
   #toggle(types) {
-    const isOn = types.every((each) => this.types.has(each));
-    for (const each of types) {
-      if (isOn) this.types.delete(each);
-      else this.types.add(each);
+    const isOn = types.every((type) => this.types.has(type));
+    for (const type of types) {
+      if (isOn) this.types.delete(type);
+      else this.types.add(type);
     }
     this.#changed();
   }
@@ -216,158 +242,10 @@ export class Events {
   }
 }
 
-/** The user can scroll through this many rows. Older events are requested when the user goes to an earlier time. */
-const MAX_ROWS = 300;
-/** A repeat that comes later than this after the last one is a row of its own. */
-const REPEAT_WITHIN_MS = 10_000;
-/** The newest messages of the stream are added again to an answer. These are those of at least 10 s. */
-const MAX_RECENT = 200;
-
-/** Rows of events, newest first: repeats of one key are one row with a count. */
-export class EventList {
-  #recent;
-  /** The batches of the last answer, and the end of its newest batch or gap. */
-  #answered;
-  #answeredTo;
-
-  /** @param {(node: number, publisher?: number) => string} short */
-  constructor(short) {
-    this.short = short;
-    this.clear();
-  }
-
-  clear() {
-    this.rows = [];
-    this.byKey = new Map();
-    this.#recent = [];
-    this.#answered = [];
-    this.#answeredTo = 0;
-  }
-
-  /** Replace the rows by an answer of `/api/history`. If it `isLive`, newer events of the stream are kept. */
-  replace({ batches, gaps }, isLive) {
-    const recent = isLive ? this.#recent : [];
-    this.clear();
-    for (const gap of gaps) if (gap.reason !== "trimmed") this.#addGap(gap);
-    for (const { event, at } of placedEvents(batches)) this.add(event, at);
-    this.#answered = batches;
-    this.#answeredTo = Math.max(batches.at(-1)?.window_end ?? 0, gaps.at(-1)?.to_ms ?? 0);
-    for (const message of recent) this.receive(message);
-  }
-
-  /** Add a batch or a gap of the stream, except what the last answer had. */
-  receive(message) {
-    const { data, of, sent } = message;
-    const end = data?.window_end ?? message.to_ms;
-    if (end && end <= this.#answeredTo) return;
-    if (end && this.#recent.push(message) > MAX_RECENT) this.#recent.shift();
-    if (!data) return this.#addGap(message);
-    // A batch can have several windows, of which the answer had the first ones.
-    const overlap = this.#answered.filter((each) => each.window_end > data.window_start);
-    const known = new Set(placedEvents(overlap).map(({ event }) => JSON.stringify(event)));
-    for (const { event, at } of placedEvents([data])) if (!known.has(JSON.stringify(event))) this.add(event, at);
-    if (of > sent) this.addOmitted(of - sent, data.window_end);
-  }
-
-  #addGap({ from_ms: from, to_ms: to, events }) {
-    this.addOmitted(events, to ?? from, from);
-  }
-
-  /** Add an event that arrived at `at`, as a new row or as a repeat of an existing one. */
-  add(event, at) {
-    const described = { ...describe(event, this.short), event };
-    const before = this.byKey.get(described.key);
-    if (before && at - before.at <= REPEAT_WITHIN_MS) {
-      this.rows.splice(this.rows.indexOf(before), 1);
-      const repeat = { at: Math.max(at, before.at), count: before.count + 1, ...grants(event, before, this.short) };
-      return this.#insert(Object.assign(before, described, repeat));
-    }
-    const row = { ...described, at, count: 1, ...grants(event, undefined, this.short) };
-    this.byKey.set(described.key, row);
-    this.#insert(row);
-    if (this.rows.length > MAX_ROWS) {
-      const removed = this.rows.pop();
-      if (this.byKey.get(removed.key) === removed) this.byKey.delete(removed.key);
-    }
-  }
-
-  /** Some events are missing here. Neighbouring gaps are one row. @param {?number} count of events; null: not known */
-  addOmitted(count, to, from = to) {
-    if (!this.rows[0]?.isGap) {
-      return this.#insert({ isGap: true, at: to, from, count: 1, omitted: count, text: gapText(count), value: "" });
-    }
-    const [newest] = this.rows;
-    const all = count === null || newest.omitted === null ? null : newest.omitted + count;
-    Object.assign(newest, { at: Math.max(to, newest.at), omitted: all, text: gapText(all) });
-  }
-
-  /** Describe all rows again after the names of nodes have changed. */
-  renamed() {
-    for (const row of this.rows.filter((each) => !each.isGap)) {
-      Object.assign(row, describe(row.event, this.short));
-      if (row.from) row.text = grantedBy(row.from, row.event, this.short);
-    }
-  }
-
-  /** The rows not after `until`, at most `count`. */
-  shown(until, count) {
-    const first = this.rows.findIndex((row) => row.at <= until);
-    return first < 0 ? [] : this.rows.slice(first, first + count);
-  }
-
-  #insert(row) {
-    let index = 0;
-    while (index < this.rows.length && this.rows[index].at > row.at) index++;
-    this.rows.splice(index, 0, row);
-  }
-}
-
-function gapText(count) {
-  if (count === null) return "Some events are missing.";
-  return `${formatCount(count)} ${count === 1 ? "event was" : "events were"} left out.`;
-}
-
-/** Votes granted to one candidate are one row that names the voters. */
-function grants(event, before, short) {
-  const { data } = event.event;
-  if (data.kind?.kind !== "VoteGranted") return {};
-  const from = before?.from?.includes(data.kind.from) ? before.from : [...(before?.from ?? []), data.kind.from];
-  return { from, text: grantedBy(from, event, short), count: 1 };
-}
-
-function grantedBy(from, event, short) {
-  const names = from.length > 3 ? `${from.length} nodes` : from.map((each) => short(each)).join(", ");
-  return `${names} ${from.length > 1 ? "grant" : "grants"} ${short(event.node)}`;
-}
-
-/** The groups that the user switches on and off. The list begins with the first one. */
-const EVENT_GROUPS = [
-  { label: "Cluster", types: ["raft", "swim", "shard"] },
-  { label: "Storage", types: ["lsm", "compaction", "wal", "cache", "heat"] },
-  { label: "Watched", types: ["watch", "requests"] },
-];
-export const DEFAULT_TYPES = EVENT_GROUPS[0].types;
-
-const canMatch = ({ types, unknown }) => types.length > 0 && !unknown.length;
-const isKnownType = (type) => EVENT_GROUPS.some(({ types }) => types.includes(type));
-
-/**
- * Parse the text of a filter.
- * @param {string} text such as `node-3 s7`
- * @param {{id: number, name: string, label: string}[]} nodes that are known
- * @returns {{nodes: number[], shards: number[], unknown: string[]}}
- */
-export function parseFilter(text, nodes) {
-  const found = { nodes: [], shards: [], unknown: [] };
-  for (const word of text.match(/\b(?:node|shard) \d+\b|[^\s,]+/gi) ?? []) {
-    const lower = word.toLowerCase();
-    const label = lower.replace(/^n(?=\d+$)/, "node ");
-    const isNamed = (each) => each.name.toLowerCase() === lower || each.label.toLowerCase() === label;
-    const node = nodes.find(isNamed) ?? nodes.find((each) => String(each.id) === label.replace(/^node /, ""));
-    const shard = /^s(?:hard)?[- ]?(\d{1,9})$/.exec(lower);
-    if (node) found.nodes.push(node.id);
-    else if (shard) found.shards.push(Number(shard[1]));
-    else found.unknown.push(word);
-  }
-  return found;
+function showRow(line, row) {
+  const text = row.subject ? `${row.subject}: ${row.text}` : row.text;
+  const value = row.count > 1 ? `×${formatCount(row.count)}` : row.value;
+  setTexts(line, formatTenths(row.at), text, value);
+  setAttribute(line.children[1], "title", text);
+  setAttribute(line, "data-gap", row.isGap);
 }

@@ -6,7 +6,6 @@ import { formatCount, formatDay, formatDuration, formatMinute, plural, zoneName 
 import {
   add,
   element,
-  nested,
   onClick,
   panelHeading,
   setAttribute,
@@ -37,8 +36,11 @@ export class IncidentList {
     for (const [severity, text] of Object.entries(SEVERITIES)) {
       onClick(add(this.severities, "button", text, { "data-severity": severity }), () => this.#change({ severity }));
     }
-    const nodes = (this.nodes = add(bar, "select", undefined, { "aria-label": "Node" }));
-    nodes.addEventListener("change", () => this.#change({ node: nodes.value ? Number(nodes.value) : undefined }));
+    this.nodes = add(bar, "select", undefined, { "aria-label": "Node" });
+    this.nodes.addEventListener("change", () => {
+      const node = this.nodes.value ? Number(this.nodes.value) : undefined;
+      this.#change({ node });
+    });
     const text = add(bar, "input", undefined, { type: "text", "aria-label": "Text", placeholder: "Text" });
     text.addEventListener("input", () => this.#change({ text: text.value }));
     this.list = add(this.node, "ul.incidents");
@@ -56,53 +58,85 @@ export class IncidentList {
 
   draw(/** @type {Model} */ { at }) {
     const { page } = this;
+    const { day } = page.selection;
+    this.#drawFilter();
+    const all = page.store.incidents.withArchived();
+    const found = filtered(all, { ...this.#filter, day });
+    let count = `${formatCount(all.length)} ${plural(all.length, "incident")} ${sourceText(page)}, ${zoneName(at)}`;
+    if (found.length < all.length) count = `${formatCount(found.length)} of ${count}`;
+    if (day) {
+      setText(this.title, formatDay(middleOf(day), page.time.now));
+      setText(this.count, `${dayText(day)} ${count}`);
+    } else {
+      setText(this.title, "Incidents");
+      setText(this.count, count);
+    }
+    drawIncidentRows(this.list, found.slice(0, this.#most), page, true);
+    setHidden(this.more, found.length <= this.#most);
+  }
+
+  #drawFilter() {
     for (const button of this.severities.children) {
       setAttribute(button, "aria-pressed", button.dataset.severity === this.#filter.severity);
     }
-    showEach(this.nodes, [{ id: "", title: "All nodes" }, ...page.nodeLabels.nodes], "option", (option, each) => {
-      setText(option, each.title);
-      setAttribute(option, "value", String(each.id));
+    const choices = [{ id: "", title: "All nodes" }, ...this.page.nodeLabels.nodes];
+    const createOption = () => element("option");
+    showEach(this.nodes, choices, createOption, (option, { id, title }) => {
+      setText(option, title);
+      setAttribute(option, "value", String(id));
     });
     // A new node can take the place of the selected one in the list.
     const selected = String(this.#filter.node ?? "");
     if (this.nodes.value !== selected) this.nodes.value = selected;
-    const all = page.store.incidents.withArchived();
-    const { day } = page.selection;
-    setText(this.title, day ? formatDay(middleOf(day), page.time.now) : "Incidents");
-    const found = filtered(all, { ...this.#filter, day });
-    const share = found.length < all.length ? `${formatCount(found.length)} of ` : "";
-    const count = `${share}${formatCount(all.length)} ${plural(all.length, "incident")}`;
-    const listed = `${count} ${placeText(page)}, ${zoneName(at)}`;
-    setText(this.count, day ? `${dayText(day)} ${listed}` : listed);
-    drawIncidentRows(this.list, found.slice(0, this.#most), page, true);
-    setHidden(this.more, found.length <= this.#most);
   }
 }
 
-const placeText = ({ time, stats }) =>
-  time.file ? "in this file" : stats?.archive ? "in the log and the archive" : "in the log";
+function sourceText({ time, stats }) {
+  if (time.file) return "in this file";
+  return stats?.archive ? "in the log and the archive" : "in the log";
+}
 
 /**
  * Show `incidents` in `list`: when they began, what they were, and for how long. A click opens one.
  * `isFull`: also their days and their second sentences.
  */
 export function drawIncidentRows(list, incidents, /** @type {Page} */ page, isFull = false) {
-  const make = (incident) => {
-    const button = nested("button.incident span time span.text span.lasted span.rest");
-    return element("li", [element("p.day"), onClick(button, () => page.openIncident(incident()))]);
+  const createItem = (currentIncident) => {
+    const button = element("button.incident", [
+      element("span"),
+      element("time"),
+      element("span.text"),
+      element("span.lasted"),
+      element("span.rest"),
+    ]);
+    onClick(button, () => page.openIncident(currentIncident()));
+    return element("li", [element("p.day"), button]);
   };
-  const dayOf = (incident) => incident && formatDay(incident.from_ms, page.time.file ? NaN : page.time.now);
-  showEach(list, incidents, make, ({ children: [day, row] }, incident, index) => {
-    const [symbol, time, title, lasted, rest] = row.children;
-    const [end, loss] = [endOf(incident), lossText(incident)];
-    setText(day, isFull && dayOf(incident) !== dayOf(incidents[index - 1]) ? dayOf(incident) : "");
-    setPieces(symbol, ["glyph", glyphOf(incident)], ["unseen", incident.severity]);
-    setText(time, formatMinute(incident.from_ms));
-    setPieces(title, incident.title, loss && " ", loss && ["red", loss]);
-    setText(lasted, end === undefined ? "not over" : formatDuration(end - incident.from_ms));
-    setText(rest, isFull ? incident.rest : "");
-    setAttributes(row, { "data-incident": incident.id, "data-open": end === undefined });
+  // In a file, no day is "Today".
+  const now = page.time.file ? NaN : page.time.now;
+  const dayOf = (incident) => formatDay(incident.from_ms, now);
+  showEach(list, incidents, createItem, (item, incident, index) => {
+    const [day, button] = item.children;
+    const startsDay = isFull && (index === 0 || dayOf(incident) !== dayOf(incidents[index - 1]));
+    const heading = startsDay ? dayOf(incident) : "";
+    setText(day, heading);
+    fillButton(button, incident, isFull);
   });
+}
+
+function fillButton(button, incident, isFull) {
+  const [symbol, time, title, lasted, rest] = button.children;
+  const end = endOf(incident);
+  const loss = lossText(incident);
+  const duration = end === undefined ? "not over" : formatDuration(end - incident.from_ms);
+  const secondSentence = isFull ? incident.rest : "";
+  setPieces(symbol, ["glyph", glyphOf(incident)], ["unseen", incident.severity]);
+  setText(time, formatMinute(incident.from_ms));
+  if (loss) setPieces(title, incident.title, " ", ["red", loss]);
+  else setPieces(title, incident.title);
+  setText(lasted, duration);
+  setText(rest, secondSentence);
+  setAttributes(button, { "data-incident": incident.id, "data-open": end === undefined });
 }
 
 function glyphOf(incident) {

@@ -9,7 +9,6 @@ import { formatClock, formatExactDuration, formatTenths, zoneName } from "../tex
 import {
   add,
   element,
-  nested,
   onClick,
   part,
   setAttribute,
@@ -26,7 +25,9 @@ import { MAX_NODES, drawReachability } from "./reachability-grid.js";
 
 const MAX_EARLIER = 5;
 /** More steps are shown only on request: the first ones have the cause, and the last ones the present state. */
-const [MAX_STEPS, FIRST_STEPS, LAST_STEPS] = [10, 4, 5];
+const MAX_STEPS = 10;
+const FIRST_STEPS = 4;
+const LAST_STEPS = 5;
 /** Narrower stories have no room for the time of each step and the time zone. */
 const NARROW_PX = 360;
 const SPARK_WIDTH = 72;
@@ -35,6 +36,7 @@ const SPARK_BEFORE_MS = 20_000;
 const CURVES = { fsync_p99_ms: "p99", write_pressure_percent: "pressure" };
 
 export class IncidentStory {
+  /** The id of the incident whose steps the user has requested in full. */
   #allStepsOf;
 
   constructor(/** @type {Page} */ page) {
@@ -66,32 +68,46 @@ export class IncidentStory {
   draw(/** @type {Model} */ model) {
     const { page } = this;
     const { incident } = page;
-    const then = page.incidentsThen.find((each) => each.id === incident.id);
+    const then = page.incidentsThen.find((other) => other.id === incident.id);
     const end = endOf(incident);
-    const from = formatClock(incident.from_ms);
-    const span = end === undefined ? `since ${from}` : `${from} to ${formatClock(end)}`;
-    setText(this.steps.note, this.#isNarrow ? span : `${span} ${zoneName(incident.from_ms)}`);
-    // The headline describes the shown time, and not how the incident has ended.
-    setHidden(this.outcome, end === undefined);
-    const rest = [hasAffected(incident) && "red", ` ${incident.rest}`];
-    setPieces(this.outcome, ...(end === undefined ? [] : [["b", incident.title], rest]));
+    this.#drawOutcome(incident, end);
+    this.#drawSpan(incident, end);
     this.#drawSteps(incident);
-    const others = page.incidentsThen.filter((each) => lasts(each) && each.id !== incident.id);
+    const others = page.incidentsThen.filter((other) => lasts(other) && other.id !== incident.id);
     drawIncidentRows(this.others, others, page);
-    const sides = page.reachability?.sides ?? [];
-    const hasGrid = sides.length > 0 && then?.sides.length > 0 && sides.flat().length <= MAX_NODES;
-    setHidden(this.reachability.node, !hasGrid);
-    if (hasGrid) drawReachability(this.reachability.body, page.reachability, model);
+    this.#drawReachability(then, model);
     this.#drawEffects(then, model);
     this.#drawAdvice(incident);
     this.#drawChanges(incident, end);
-    const earlier = page.store.incidents.hourBefore(incident.from_ms - 1).filter((each) => !lasts(each));
+    const earlier = page.store.incidents.hourBefore(incident.from_ms - 1).filter((other) => !lasts(other));
     setHidden(this.earlier.node, !earlier.length);
     drawIncidentRows(this.earlierList, earlier.slice(0, MAX_EARLIER), page);
   }
 
   get #isNarrow() {
-    return this.page.isPhone || this.page.place.storyWidth < NARROW_PX;
+    return this.page.isPhone || this.page.sizes.storyWidth < NARROW_PX;
+  }
+
+  /** The headline describes the shown time, and not how the incident has ended. */
+  #drawOutcome(incident, end) {
+    const restStyle = hasAffected(incident) ? "red" : "";
+    setHidden(this.outcome, end === undefined);
+    if (end === undefined) setPieces(this.outcome);
+    else setPieces(this.outcome, ["b", incident.title], [restStyle, ` ${incident.rest}`]);
+  }
+
+  #drawSpan({ from_ms: from }, end) {
+    let span = end === undefined ? `since ${formatClock(from)}` : `${formatClock(from)} to ${formatClock(end)}`;
+    if (!this.#isNarrow) span += ` ${zoneName(from)}`;
+    setText(this.steps.note, span);
+  }
+
+  #drawReachability(then, model) {
+    const { reachability } = this.page;
+    const sides = reachability?.sides ?? [];
+    const hasGrid = sides.length > 0 && then?.sides.length > 0 && sides.flat().length <= MAX_NODES;
+    setHidden(this.reachability.node, !hasGrid);
+    if (hasGrid) drawReachability(this.reachability.body, reachability, model);
   }
 
   #drawSteps(incident) {
@@ -99,80 +115,100 @@ export class IncidentStory {
     const numbered = incident.steps.map((step, index) => ({ step, number: index + 1 }));
     const isCut = numbered.length > MAX_STEPS && this.#allStepsOf !== incident.id;
     const shown = isCut ? [...numbered.slice(0, FIRST_STEPS), ...numbered.slice(-LAST_STEPS)] : numbered;
-    const hidden = numbered.length - shown.length;
-    const left = incident.omitted.steps ?? 0;
-    setHidden(this.more, !hidden && !left);
-    this.more.disabled = !hidden;
-    const notKept = left ? `${left} more steps were not kept` : "";
-    setText(this.more, hidden ? `Show ${hidden} more steps after step ${FIRST_STEPS}` : notKept);
+    this.#drawMoreButton(numbered.length - shown.length, incident.omitted.steps);
     setHidden(this.swim, !shown.some(({ step }) => step.text.includes("Swim")));
     const isNarrow = this.#isNarrow;
     const { instant } = page.time;
     const current = incident.steps.findLast((step) => step.at_ms <= instant);
-    showEach(this.list, shown, this.#makeStep.bind(this), (row, { step, number }) => {
+    showEach(this.list, shown, this.#createStep.bind(this), (row, { step, number }) => {
       const [badge, button, text] = row.children;
+      const time = isNarrow ? formatExactDuration(step.at_ms - incident.from_ms) : formatTenths(step.at_ms);
+      const isOpen = incident.open && !step.over;
       setText(badge, String(number));
-      setTexts(button, isNarrow ? formatExactDuration(step.at_ms - incident.from_ms) : formatTenths(step.at_ms));
+      setTexts(button, time);
       setText(text, step.text);
-      setAttributes(row, { "data-narrow": isNarrow, "data-open": !step.over && incident.open && colourOf(incident) });
-      setAttributes(row, { "data-pointed": step === page.pointedStep, "data-later": step.at_ms > instant });
-      setAttribute(row, "aria-current", step === current ? "time" : undefined);
+      setAttributes(row, {
+        "data-narrow": isNarrow,
+        "data-open": isOpen && colourOf(incident),
+        "data-pointed": step === page.pointedStep,
+        "data-later": step.at_ms > instant,
+      });
+      const currentKind = step === current ? "time" : undefined;
+      setAttribute(row, "aria-current", currentKind);
     });
   }
 
+  /** A click shows the `hidden` steps. The daemon no longer has the `omitted` ones. */
+  #drawMoreButton(hidden, omitted) {
+    setHidden(this.more, !hidden && !omitted);
+    this.more.disabled = !hidden;
+    if (hidden) setText(this.more, `Show ${hidden} more steps after step ${FIRST_STEPS}`);
+    else if (omitted) setText(this.more, `${omitted} more steps were not kept`);
+    else setText(this.more, "");
+  }
+
   /** Only its time is a button, so that its text can be selected. */
-  #makeStep(shown) {
+  #createStep(current) {
     const { page } = this;
-    const row = element("li.step", [element("span.number"), nested("button time"), element("span.text")]);
-    for (const name of ["pointerenter", "focusin"]) row.addEventListener(name, () => page.pointAtStep(shown()?.step));
+    const button = element("button", [element("time")]);
+    const row = element("li.step", [element("span.number"), button, element("span.text")]);
+    for (const name of ["pointerenter", "focusin"]) row.addEventListener(name, () => page.pointAtStep(current()?.step));
     for (const name of ["pointerleave", "focusout"]) row.addEventListener(name, () => page.pointAtStep(undefined));
-    return onClick(row, () => page.goToStep(shown().step));
+    return onClick(row, () => page.goToStep(current().step));
   }
 
   /** What it affects at the shown time. */
   #drawEffects(then, model) {
-    const { time, isStale } = this.page;
     const effects = then?.effects ?? [];
-    const isNow = time.isLive && !isStale;
     setHidden(this.effects.node, !effects.length);
-    const at = formatClock(isStale && time.isLive ? this.page.knownUntil() : time.at);
-    setText(this.effects.heading, isNow && !time.file ? "What it affects now" : `What it affected at ${at}`);
-    const stakes = new Map(model.shards.map((each) => [each.id, stakeOf(each)]));
-    showEach(this.effectList, effects, "li span span p.text", (row, { text, shards = [], nodes = [] }) => {
-      // The shards of a side are below its sentence.
+    setText(this.effects.heading, effectsTitle(this.page));
+    const stakes = new Map(model.shards.map((shard) => [shard.id, stakeOf(shard)]));
+    const createRow = () => element("li", [element("span"), element("span"), element("p.text")]);
+    showEach(this.effectList, effects, createRow, (row, { text, shards = [], nodes = [] }) => {
+      const [symbol, sentence, shardsOfSide] = row.children;
       const isSide = then.sides.some((side) => side.join() === nodes.join());
-      const [symbol, sentence, ofSide] = row.children;
-      setAttribute(row, "class", isSide && "side");
-      setPieces(symbol, !isSide && ["glyph", glyphOf(shards.map((each) => stakes.get(each)))]);
-      setPieces(sentence, [isSide ? "b" : "text", text]);
-      setText(ofSide, isSide ? shards.join("\u2002") : "");
+      if (isSide) {
+        setAttribute(row, "class", "side");
+        setPieces(symbol);
+        setPieces(sentence, ["b", text]);
+        setText(shardsOfSide, shards.join("\u2002"));
+      } else {
+        setAttribute(row, "class", undefined);
+        setPieces(symbol, ["glyph", glyphOf(shards.map((shard) => stakes.get(shard)))]);
+        setPieces(sentence, ["text", text]);
+        setText(shardsOfSide, "");
+      }
     });
   }
 
   /** The newest advice, whatever time is shown: an earlier one may be wrong by now. */
   #drawAdvice({ advice = [], cause }) {
     const { time, endLabel } = this.page;
+    const asOf = time.file ? `as of ${endLabel} · ` : "";
     setHidden(this.advice.node, !advice.length);
-    setText(this.adviceTime, time.file ? `as of ${endLabel} · ` : "");
+    setText(this.adviceTime, asOf);
     setAttribute(this.runbook, "href", `${manualAddress("runbook")}#${cause}`);
-    showEach(this.adviceList, advice, "li span.text code", (row, { text, command }) =>
-      setTexts(row, text, command ?? ""),
-    );
+    const createRow = () => element("li", [element("span.text"), element("code")]);
+    showEach(this.adviceList, advice, createRow, (row, { text, command }) => setTexts(row, text, command ?? ""));
   }
 
   /** The measurements that differ most from the minute before. */
   #drawChanges({ changes: all, from_ms: from }, end) {
     const { page } = this;
+    const hasEnded = end !== undefined;
     // While it lasts, the shards show how many each node leads.
-    const changes = all.filter((each) => end !== undefined || each.measure !== "shards_led");
+    const changes = all.filter((change) => hasEnded || change.measure !== "shards_led");
+    const note = hasEnded ? "before → highest" : "before → last measured";
     setHidden(this.changes.node, !changes.length);
-    setText(this.changes.note, end === undefined ? "before → last measured" : "before → highest");
-    showEach(this.changes.body, changes, "p.change span canvas", (row, { measure, node, now, text }) => {
+    setText(this.changes.note, note);
+    const until = Math.min(end ?? Infinity, page.knownUntil()) + SPARK_BEFORE_MS / 4;
+    const createRow = () => element("p.change", [element("span"), element("canvas")]);
+    showEach(this.changes.body, changes, createRow, (row, { measure, node, now, text }) => {
       const [name, canvas] = row.children;
       const isOver = measure === "fsync_p99_ms" && now > page.store.fsyncLimitMs;
-      setPieces(name, [isOver ? "amber" : "text", text]);
+      const style = isOver ? "amber" : "text";
+      setPieces(name, [style, text]);
       const field = CURVES[measure];
-      const until = Math.min(end ?? Infinity, page.knownUntil()) + SPARK_BEFORE_MS / 4;
       const points = field ? page.store.series.values(node, field, from - SPARK_BEFORE_MS, until) : [];
       paintSpark(canvas, SPARK_WIDTH, points, isOver);
     });
@@ -183,4 +219,11 @@ export class IncidentStory {
 function glyphOf(stakes) {
   if (stakes.includes("no")) return "noleader";
   return stakes.includes("risk") ? "risk" : "affected";
+}
+
+function effectsTitle(/** @type {Page} */ page) {
+  const { time, isStale } = page;
+  if (time.isLive && !isStale && !time.file) return "What it affects now";
+  const at = time.isLive && isStale ? page.knownUntil() : time.at;
+  return `What it affected at ${formatClock(at)}`;
 }

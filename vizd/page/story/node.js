@@ -1,4 +1,7 @@
-/** One node in the story, or two side by side: its requests, its disk, its storage engines and caches, and its incidents. */
+/**
+ * One node in the story, or two side by side: its requests, its disk, its storage engines and caches, and its
+ * incidents.
+ */
 import { clamp, mean, median } from "../data/lists.js";
 import { readEngines, writeAmplification } from "../data/storage.js";
 import { Latest, Refresh } from "../net/api.js";
@@ -15,8 +18,8 @@ import {
 } from "../text/numbers.js";
 import {
   add,
+  createValueRow,
   element,
-  nested,
   onClick,
   panelHeading,
   part,
@@ -24,7 +27,6 @@ import {
   setHidden,
   setPieces,
   setText,
-  setTexts,
   showEach,
 } from "../ui/dom.js";
 import { fill, prepare } from "../ui/draw.js";
@@ -32,12 +34,15 @@ import { notAvailable } from "../ui/manual.js";
 import { theme } from "../ui/theme.js";
 import { drawIncidentRows } from "./incident-list.js";
 
+const MIN_LEVELS = 4;
 const MAX_LEVELS = 7;
 const MAX_ENGINES = 8;
 const MAX_INCIDENTS = 5;
 const MAX_EVENTS = 5_000;
 const REFRESH_MS = 10_000;
-const [HEAT_HEIGHT, SPARK_WIDTH] = [20, 60];
+const HEAT_WIDTH = 168;
+const HEAT_HEIGHT = 20;
+const SPARK_WIDTH = 60;
 
 export class NodeStory {
   constructor(/** @type {Page} */ page) {
@@ -66,18 +71,19 @@ class OneNode {
     this.page = page;
     this.node = add(parent, "div");
     this.heading = panelHeading(this.node, page);
-    const compare = () => page.compare(page.time.range(page.plotWidth)[0], page.time.at, true);
-    this.compare = onClick(
-      add(this.heading.second.parentNode, "button.button.compare", "Compare with an hour earlier"),
-      compare,
-    );
+    const compare = add(this.heading.second.parentNode, "button.button.compare", "Compare with an hour earlier");
+    onClick(compare, () => {
+      const [from] = page.time.range(page.plotWidth);
+      page.compare(from, page.time.at, true);
+    });
     this.requests = part(this.node, "Requests over gRPC");
     this.disk = part(this.node, "Disk");
     this.diskRows = add(this.disk.body, "div");
     this.blind = add(this.disk.body, "p", notAvailable("Fsyncs, flushes and compactions"));
     this.levels = part(this.node, "Storage levels");
     this.levelRows = add(this.levels.body, "ul.levels");
-    const ramp = nested("span.ramp i.heat0 i.heat1 i.heat2 i.heat3 i.heat4 i.heat5");
+    const shades = [0, 1, 2, 3, 4, 5].map((level) => element(`i.heat${level}`));
+    const ramp = element("span.ramp", shades);
     this.heatNote = add(this.levels.body, "p.heat-legend", ["Keys are used: rarely ", ramp, " often"]);
     this.caches = part(this.node, "Caches");
     this.engines = part(this.node, "Engines", "write amplification");
@@ -91,20 +97,20 @@ class OneNode {
     const storage = page.store.storages.get(id);
     setText(this.heading.title, node?.title ?? `Node ${id}`);
     this.#request(id);
-    for (const each of [this.requests, this.disk, this.levels, this.caches, this.engines, this.incidents]) {
-      setHidden(each.node, !node);
+    for (const section of [this.requests, this.disk, this.levels, this.caches, this.engines, this.incidents]) {
+      setHidden(section.node, !node);
     }
-    if (!node) return setText(this.heading.second, "The log has nothing about this node.");
-    const replicas = model.shards.filter((each) => each.leader !== id && each.replicas.includes(id)).length;
-    const since = node.since === undefined ? "" : ` for ${formatDuration(model.at - node.since)}`;
-    const more = replicas ? `, has replicas of ${replicas} more` : "";
-    setText(this.heading.second, `${node.look.word}${since}, leads ${formatShards(node.leads)}${more}`);
+    if (!node) {
+      setText(this.heading.second, "The log has nothing about this node.");
+      return;
+    }
+    setText(this.heading.second, roleText(node, model));
     this.#drawMeasures(node, model.at);
     setHidden(this.levels.node, node.isWatched);
     this.#drawLevels(node, storage, model.at);
     this.#drawCaches(storage);
     this.#drawEngines(storage, model.at);
-    const incidents = page.store.incidents.hourBefore(model.at).filter((each) => each.nodes.includes(id));
+    const incidents = page.store.incidents.hourBefore(model.at).filter((incident) => incident.nodes.includes(id));
     setHidden(this.incidents.node, !incidents.length);
     drawIncidentRows(this.incidentList, incidents.slice(0, MAX_INCIDENTS), page);
   }
@@ -113,64 +119,44 @@ class OneNode {
   #drawMeasures(node, at) {
     const { store, time, plotWidth } = this.page;
     const [from] = time.range(plotWidth);
-    const of = (field) => store.series.values(node.id, field, from, at);
-    const p99 = median(of("p99"));
-    const limit = node.limit === undefined ? "" : `, limit ${formatPercent(node.limit * 100)}`;
-    drawRows(this.diskRows, [
-      ["fsync p50", formatMs(median(of("p50")))],
-      ["fsync p99", formatMs(p99), p99 > store.fsyncLimitMs],
-      ["slowest fsync", formatMs(Math.max(...of("max")))],
-      ["write pressure", formatPercent(node.pressure * 100) + limit, node.isPressed],
-    ]);
-    const rateRow = (words, field, isFailure = false) => {
-      const rate = mean(of(field));
-      return [words, formatRate(rate), isFailure && rate > 0];
-    };
-    const operationRows = (field) => [
-      rateRow(`${field} succeeded`, field),
-      rateRow(`${field} refused as not leader`, `${field}NotLeader`),
-      rateRow(`${field} failed`, `${field}Failed`, true),
-      rateRow(`${field} unanswered`, `${field}Unanswered`, true),
-    ];
-    // Earlier watchers do not count writes and reads apart.
-    const outcomes = of("writes").length
-      ? ["writes", "reads"].flatMap(operationRows)
-      : [rateRow("refused as not leader", "notLeader"), rateRow("failed", "failed", true)];
-    drawRows(this.requests.body, [
-      rateRow("answered", "requests"),
-      ...outcomes,
-      ["mean latency, median over time", formatMs(median(of("latency")))],
-    ]);
-    for (const { note } of [this.requests, this.disk]) setText(note, `last ${formatDuration(at - from + 500)}`);
-    setHidden(this.requests.node, !of("requests").length);
-    for (const each of [this.diskRows, this.disk.note]) setHidden(each, node.isWatched);
+    const valuesOf = (field) => store.series.values(node.id, field, from, at);
+    drawRows(this.diskRows, diskRows(node, valuesOf, store.fsyncLimitMs));
+    drawRows(this.requests.body, requestRows(valuesOf));
+    const span = `last ${formatDuration(at - from + 500)}`;
+    setText(this.requests.note, span);
+    setText(this.disk.note, span);
+    setHidden(this.requests.node, !valuesOf("requests").length);
+    setHidden(this.diskRows, node.isWatched);
+    setHidden(this.disk.note, node.isWatched);
     setHidden(this.blind, !node.isWatched);
   }
 
   #drawLevels(node, storage, at) {
-    const count = storage?.isComplete ? Math.min(MAX_LEVELS, Math.max(4, storage.deepest + 1)) : 0;
-    setText(this.levels.note, storage?.isComplete ? "" : "loading");
+    const count = storage?.isComplete ? clamp(storage.deepest + 1, MIN_LEVELS, MAX_LEVELS) : 0;
+    const note = storage?.isComplete ? "" : "loading";
+    setText(this.levels.note, note);
     setHidden(this.heatNote, !storage?.levels.size);
-    showEach(this.levelRows, [...Array(count).keys()], "li span canvas span.text", (row, level) => {
+    const levels = [...Array(count).keys()];
+    const createRow = () => element("li", [element("span"), element("canvas"), element("span.text")]);
+    showEach(this.levelRows, levels, createRow, (row, level) => {
       const [name, canvas, text] = row.children;
       const heats = storage.heatOf(level);
       setText(name, `Level ${level}`);
       setHidden(canvas, !heats.length);
       if (heats.length) paintHeat(canvas, heats);
-      const stall = level === 0 && node.stall;
-      const [doing] = storage.compactionsOf(level, at);
-      const where = stall?.shard === undefined ? "" : ` to shard ${stall.shard}`;
-      if (stall) setPieces(text, ["amber", `writes${where} wait: ${stall.files} files, limit ${stall.threshold}`]);
-      else if (doing?.phase === "queued") setPieces(text, "compaction queued");
-      else if (doing) setPieces(text, "compacting", doing.pct !== undefined && `, ${formatPercent(doing.pct)}`);
-      else setPieces(text, level === 0 && !heats.length && "no stall");
+      const [compaction] = storage.compactionsOf(level, at);
+      if (level === 0 && node.stall) setPieces(text, ["amber", stallText(node.stall)]);
+      else if (compaction) setPieces(text, compactionText(compaction));
+      else if (level === 0 && !heats.length) setPieces(text, "no stall");
+      else setPieces(text);
     });
   }
 
   #drawCaches(storage) {
     const names = [...(storage?.caches.keys() ?? [])].sort();
     setHidden(this.caches.node, !names.length);
-    showEach(this.caches.body, names, "p.change span canvas span.value", (row, name) => {
+    const createRow = () => element("p.change", [element("span"), element("canvas"), element("span.value")]);
+    showEach(this.caches.body, names, createRow, (row, name) => {
       const [label, canvas, value] = row.children;
       setText(label, name);
       paintSpark(canvas, SPARK_WIDTH, this.#history.caches.get(name) ?? []);
@@ -180,20 +166,21 @@ class OneNode {
 
   #drawEngines(storage, at) {
     const { engines } = this.#history;
-    const byShard = new Map(engines.map((each) => [each.shard, each]));
-    const running = [...(storage?.runningCompactions(at) ?? [])];
-    const shards = [...new Set([...running.map((each) => each.shard), ...byShard.keys()])].slice(0, MAX_ENGINES);
+    const byShard = new Map(engines.map((engine) => [engine.shard, engine]));
+    const running = storage?.runningCompactions(at) ?? [];
+    // Those that compact come first.
+    const all = new Set([...running.map((compaction) => compaction.shard), ...byShard.keys()]);
+    const shards = [...all].slice(0, MAX_ENGINES);
     setHidden(this.engines.node, !shards.length);
-    showEach(this.engines.body, shards, "p.change span b.value", (row, shard) => {
+    showEach(this.engines.body, shards, createValueRow, (row, shard) => {
       const [text, value] = row.children;
       const engine = byShard.get(shard);
-      const compaction = ({ level, since }) => {
-        const size = engine?.sizes.get(level);
-        return `compacts level ${level} for ${formatDuration(at - since)}${size ? `, last time ${formatBytes(size)}` : ""}`;
-      };
-      const doing = running.filter((each) => each.shard === shard).map(compaction);
-      setPieces(text, ["text", shard < 0 ? "Own engine" : `Shard ${shard}`], doing.length && ` ${doing.join("; ")}`);
-      setText(value, engine?.flushed ? `${writeAmplification(engine).toFixed(1)}×` : UNKNOWN);
+      const name = shard < 0 ? "Own engine" : `Shard ${shard}`;
+      const own = running.filter((compaction) => compaction.shard === shard);
+      const activity = own.map((compaction) => activityText(compaction, engine, at)).join("; ");
+      const amplification = engine?.flushed ? `${writeAmplification(engine).toFixed(1)}×` : UNKNOWN;
+      setPieces(text, ["text", name], activity && ` ${activity}`);
+      setText(value, amplification);
     });
   }
 
@@ -214,19 +201,80 @@ class OneNode {
   }
 }
 
-/** @param {any[][]} rows a name, a value, and whether this is over its limit */
+/** `up for 2 min, leads 8 shards, has replicas of 16 more`. */
+function roleText(node, /** @type {Model} */ { shards, at }) {
+  const followed = shards.filter((shard) => shard.leader !== node.id && shard.replicas.includes(node.id));
+  let text = node.look.word;
+  if (node.since !== undefined) text += ` for ${formatDuration(at - node.since)}`;
+  text += `, leads ${formatShards(node.leads)}`;
+  if (followed.length) text += `, has replicas of ${followed.length} more`;
+  return text;
+}
+
+function diskRows(node, valuesOf, fsyncLimitMs) {
+  const p99 = median(valuesOf("p99"));
+  let pressure = formatPercent(node.pressure * 100);
+  if (node.limit !== undefined) pressure += `, limit ${formatPercent(node.limit * 100)}`;
+  return [
+    { name: "fsync p50", value: formatMs(median(valuesOf("p50"))) },
+    { name: "fsync p99", value: formatMs(p99), isBad: p99 > fsyncLimitMs },
+    { name: "slowest fsync", value: formatMs(Math.max(...valuesOf("max"))) },
+    { name: "write pressure", value: pressure, isBad: node.isPressed },
+  ];
+}
+
+function requestRows(valuesOf) {
+  const rateRow = (name, field, isFailure = false) => {
+    const rate = mean(valuesOf(field));
+    return { name, value: formatRate(rate), isBad: isFailure && rate > 0 };
+  };
+  const operationRows = (field) => [
+    rateRow(`${field} succeeded`, field),
+    rateRow(`${field} refused as not leader`, `${field}NotLeader`),
+    rateRow(`${field} failed`, `${field}Failed`, true),
+    rateRow(`${field} unanswered`, `${field}Unanswered`, true),
+  ];
+  const rows = [rateRow("answered", "requests")];
+  // Earlier watchers do not count writes and reads apart.
+  if (valuesOf("writes").length) rows.push(...operationRows("writes"), ...operationRows("reads"));
+  else rows.push(rateRow("refused as not leader", "notLeader"), rateRow("failed", "failed", true));
+  return [...rows, { name: "mean latency, median over time", value: formatMs(median(valuesOf("latency"))) }];
+}
+
+/** @param {{name: string, value: string, isBad?: boolean}[]} rows */
 function drawRows(parent, rows) {
-  showEach(parent, rows, "p.change span b.value", (row, [name, value, isOver]) => {
-    setTexts(row, name);
-    setPieces(row.children[1], [isOver ? "amber" : "", value]);
+  showEach(parent, rows, createValueRow, (row, { name, value, isBad }) => {
+    const style = isBad ? "amber" : "";
+    setText(row.children[0], name);
+    setPieces(row.children[1], [style, value]);
   });
 }
 
+function stallText({ shard, files, threshold }) {
+  const subject = shard === undefined ? "writes" : `writes to shard ${shard}`;
+  return `${subject} wait: ${files} files, limit ${threshold}`;
+}
+
+function compactionText({ phase, pct }) {
+  if (phase === "queued") return "compaction queued";
+  return pct === undefined ? "compacting" : `compacting, ${formatPercent(pct)}`;
+}
+
+/** What an engine does, with the size of its last compaction of the same level. */
+function activityText({ level, since }, engine, at) {
+  const text = `compacts level ${level} for ${formatDuration(at - since)}`;
+  const size = engine?.sizes.get(level);
+  return size ? `${text}, last time ${formatBytes(size)}` : text;
+}
+
+/** A cell for each slot. */
 function paintHeat(canvas, heats) {
-  const pitch = Math.min(21, 168 / heats.length);
-  const context = prepare(canvas, 168, HEAT_HEIGHT);
+  const pitch = Math.min(21, HEAT_WIDTH / heats.length);
+  const gap = pitch > 6 ? 1 : 0.5;
+  const context = prepare(canvas, HEAT_WIDTH, HEAT_HEIGHT);
   heats.forEach((heat, slot) => {
-    const colour = theme.heat[clamp(Math.round(heat * 5) || 0, 0, 5)];
-    fill(context, colour, slot * pitch, 0, Math.max(1, pitch - (pitch > 6 ? 1 : 0.5)), HEAT_HEIGHT);
+    // A slot that was not reported has NaN, and is drawn as cold.
+    const level = clamp(Math.round(heat * 5) || 0, 0, 5);
+    fill(context, theme.heat[level], slot * pitch, 0, Math.max(1, pitch - gap), HEAT_HEIGHT);
   });
 }

@@ -11,10 +11,12 @@ export const MAX_NODES = 12;
 /** Show an answer of `/api/reachability` in `box`. */
 export function drawReachability(box, { nodes, reports, sides }, /** @type {Model} */ { byNode }) {
   const order = sides.flat();
-  const failed = new Set(reports.map((each) => `${each.from}/${each.to}`));
-  const connected = new Set(nodes.filter((each) => each.connected).map((each) => each.node));
+  const failed = new Set(reports.map((report) => `${report.from}/${report.to}`));
+  const connected = new Set(nodes.filter((status) => status.connected).map((status) => status.node));
   const name = (node) => byNode.get(node)?.title ?? `Node ${node}`;
-  const first = (node) => (node !== order[0] && sides.some((side) => side[0] === node) ? ".first" : "");
+  // The first node of each further side has a line before its row and its column.
+  const startsSide = (node) => node !== order[0] && sides.some((side) => side[0] === node);
+  const first = (node) => (startsSide(node) ? ".first" : "");
   const column = (node) => element(`th${first(node)}`, `to ${name(node).replace(/^Node /, "")}`, { scope: "col" });
   const cell = (from, to) => {
     if (from === to || !connected.has(from)) return element(`td.none${first(to)}`);
@@ -22,10 +24,10 @@ export function drawReachability(box, { nodes, reports, sides }, /** @type {Mode
     return element(`td.reached${first(to)}`, "✓", { "aria-label": "reached" });
   };
   const row = (from) => {
-    const side = sides.findIndex((each) => each[0] === from);
-    const label = side >= 0 && element("th.side-name", `Side ${SIDE_NAMES[side]}`, { rowspan: sides[side].length });
-    const cells = order.map((to) => cell(from, to));
-    return element(`tr${first(from)}`, [element("th", name(from), { scope: "row" }), ...cells, label]);
+    const cells = [element("th", name(from), { scope: "row" }), ...order.map((to) => cell(from, to))];
+    const side = sides.findIndex((members) => members[0] === from);
+    if (side >= 0) cells.push(element("th.side-name", `Side ${SIDE_NAMES[side]}`, { rowspan: sides[side].length }));
+    return element(`tr${first(from)}`, cells);
   };
   rebuild(box, [order, [...failed].sort(), [...connected], order.map(name)], () => {
     const head = element("tr", [element("td"), ...order.map(column), element("td")]);

@@ -1,6 +1,7 @@
 /**
  * One shard in the story: who has led it over the whole buffer, its moves, and the storage of each replica.
  */
+import { EventList } from "../data/event-list.js";
 import { sortedBy } from "../data/lists.js";
 import { Storage } from "../data/storage.js";
 import { placedEvents } from "../data/store.js";
@@ -20,8 +21,9 @@ import {
 } from "../text/numbers.js";
 import {
   add,
+  createEventRow,
+  createSpan,
   element,
-  elements,
   panelHeading,
   part,
   rebuild,
@@ -34,9 +36,10 @@ import {
 import { fill, hatch, prepare, scaleOf } from "../ui/draw.js";
 import { notAvailable } from "../ui/manual.js";
 import { theme } from "../ui/theme.js";
-import { EventList } from "./events.js";
 
 const BAR = 20;
+/** A narrower span is drawn without the leader's name. */
+const NAMED_PX = 56;
 const MAX_LINES = 14;
 const MAX_SLOTS = 1;
 const MAX_EVENTS = 2_000;
@@ -45,6 +48,7 @@ const HOT = 0.5;
 /** These events are in the history of its leaders. */
 const LEADERSHIP = new Set(["LeaderElected", "StepDown"]);
 const REFRESH_MS = 3_000;
+const NO_STORAGE = { events: [], replicas: [], spanMs: NaN };
 
 export class ShardStory {
   #history = new Latest();
@@ -53,7 +57,7 @@ export class ShardStory {
   #refresh = new Refresh(REFRESH_MS, this.#history, this.#state, this.#measures);
   #events = [];
   /** The events of its storage in the state, and its replicas in `/api/shards`. */
-  #storage = { events: [], replicas: [], spanMs: NaN };
+  #storage = NO_STORAGE;
 
   constructor(/** @type {Page} */ page) {
     this.page = page;
@@ -61,21 +65,19 @@ export class ShardStory {
     this.heading = panelHeading(this.node, page);
     this.replicas = part(this.node, "Replicas");
     this.leaders = part(this.node, "Leaders");
-    this.bar = add(this.leaders.body, "div.bar", elements("canvas p.bar-names"));
-    this.ends = add(this.leaders.body, "p.ends", elements("span span"));
+    this.bar = add(this.leaders.body, "div.bar", [element("canvas"), element("p.bar-names")]);
+    this.ends = add(this.leaders.body, "p.ends", [element("span"), element("span")]);
     this.lines = add(this.leaders.body, "ol.rows");
   }
 
   draw(/** @type {Model} */ model) {
     const { page } = this;
     const id = page.selection.shard;
-    const shard = model.shards.find((each) => each.id === id);
+    const shard = model.shards.find((candidate) => candidate.id === id);
     const { name } = model;
     setText(this.heading.title, `Shard ${id}`);
-    const text =
-      shard &&
-      `${writesText(shard)} ${shard.problem ?? ""} ${leaderText(shard, model.at, name, page.store.clusterHistory)}`.trim();
-    setText(this.heading.second, text ?? "The log has nothing about this shard.");
+    if (shard) setText(this.heading.second, statusText(shard, model, page.store.clusterHistory));
+    else setText(this.heading.second, "The log has nothing about this shard.");
     this.#request(id);
     this.#drawBar(model, id);
     this.#drawLines(model.at, id, name);
@@ -93,16 +95,17 @@ export class ShardStory {
     hatch(context, 0, 0, width, BAR, theme.line2, 7);
     const labels = [];
     const history = page.store.clusterHistory.shards.get(id);
-    history?.leaders.between(from, page.knownUntil(), (begin, end, { leader }) => {
-      const [x, right] = [scale(begin), Math.max(scale(end), scale(begin) + 3)];
+    history?.leaders.between(from, page.knownUntil(), (start, end, { leader }) => {
       if (typeof leader !== "number") return;
+      const x = scale(start);
+      const right = Math.max(scale(end), x + 3);
       fill(context, theme.fill, x, 0, right - x - 1, BAR);
       const node = model.byNode.get(leader);
-      if (node && right - x > 56) labels.push([x, node.label, right - x - 10]);
+      if (node && right - x > NAMED_PX) labels.push({ x, text: node.label, room: right - x - 10 });
     });
     paintWrites(context, history?.writes, from, page.knownUntil(), scale, 0, BAR);
     if (!page.time.isLive) fill(context, theme.text, Math.round(scale(model.at)) - 1, 0, 2, BAR);
-    showEach(names, labels, "span", (span, [x, text, room]) => {
+    showEach(names, labels, createSpan, (span, { x, text, room }) => {
       setText(span, text);
       setStyles(span, { left: x + 6, maxWidth: room });
     });
@@ -111,36 +114,48 @@ export class ShardStory {
 
   #drawLines(at, id, name) {
     const all = [...otherEvents(this.#events, name), ...leaderChanges(this.page.store.clusterHistory, id, name)];
-    const shown = sortedBy(all, (each) => -each.at).filter((each) => each.at <= at);
-    showEach(this.lines, shown.slice(0, MAX_LINES), "li time span.text span", (line, each) => {
-      setTexts(line, formatTenths(each.at), each.text, each.value);
+    const newestFirst = sortedBy(all, (row) => -row.at).filter((row) => row.at <= at);
+    showEach(this.lines, newestFirst.slice(0, MAX_LINES), createEventRow, (line, row) => {
+      setTexts(line, formatTenths(row.at), row.text, row.value);
     });
   }
 
-  #drawReplicas({ at, byNode, name }, shard) {
-    const { events, replicas, spanMs } = this.#storage;
-    const nodes = shard?.replicas.length ? shard.replicas : [shard?.leader].filter((each) => typeof each === "number");
-    const rows = nodes.map((id) => {
-      const { look, isWatched } = byNode.get(id) ?? {};
-      const storage = new Storage(id);
-      for (const event of events) if (event.shard === shard.id) storage.fold(event, event.ts);
-      const measured = replicas.find((each) => each.node === id) ?? {};
-      const lines =
-        look?.sendsData && !isWatched ? storageLines(measured, storage, at, this.page.store.fsyncLimitMs) : [];
-      return { title: `${name(id)}${id === shard.leader ? ", leader" : ""}`, look, lines };
-    });
-    const isBlind = nodes.some((id) => byNode.get(id)?.isWatched);
+  #drawReplicas(/** @type {Model} */ model, shard) {
+    const { spanMs } = this.#storage;
+    const nodes = replicasOf(shard);
+    const rows = nodes.map((node) => this.#describeReplica(model, shard, node));
+    const hasWatched = nodes.some((node) => model.byNode.get(node)?.isWatched);
+    const note = spanMs && !hasWatched ? `last ${formatDuration(spanMs)}` : "";
     setHidden(this.replicas.node, !rows.length);
-    setText(this.replicas.note, spanMs && !isBlind ? `last ${formatDuration(spanMs)}` : "");
-    const blind = () => (isBlind ? [element("p", notAvailable("Fsyncs, stalls and heat"))] : []);
-    rebuild(this.replicas.body, [rows, isBlind], () => [...rows.map(replicaRow), ...blind()]);
+    setText(this.replicas.note, note);
+    rebuild(this.replicas.body, [rows, hasWatched], () => {
+      const children = rows.map(replicaRow);
+      if (hasWatched) children.push(element("p", notAvailable("Fsyncs, stalls and heat")));
+      return children;
+    });
+  }
+
+  #describeReplica(/** @type {Model} */ { at, byNode, name }, shard, node) {
+    const { look, isWatched } = byNode.get(node) ?? {};
+    const title = node === shard.leader ? `${name(node)}, leader` : name(node);
+    if (!look?.sendsData || isWatched) return { title, look, lines: [] };
+    const { events, replicas } = this.#storage;
+    const storage = new Storage(node);
+    for (const event of events) {
+      if (event.shard === shard.id) storage.fold(event, event.ts);
+    }
+    const measured = replicas.find((replica) => replica.node === node) ?? {};
+    return { title, look, lines: storageLines(measured, storage, at, this.page.store.fsyncLimitMs) };
   }
 
   async #request(id) {
     const { page } = this;
     const { time } = page;
-    if (!this.#refresh.key.startsWith(`${id}/`))
-      [this.#events, this.#storage] = [[], { events: [], replicas: [], spanMs: NaN }];
+    const isOtherShard = !this.#refresh.key.startsWith(`${id}/`);
+    if (isOtherShard) {
+      this.#events = [];
+      this.#storage = NO_STORAGE;
+    }
     const key = this.#refresh.due(id, time);
     if (!key) return;
     const [from, to] = page.bufferRange();
@@ -157,39 +172,58 @@ export class ShardStory {
   }
 }
 
-/** `[name, value, isOver]` of what can delay the writes of one replica. */
+/** The nodes that have a shard. If they are not known, at least its leader has it. */
+function replicasOf(shard) {
+  if (shard?.replicas.length) return shard.replicas;
+  return typeof shard?.leader === "number" ? [shard.leader] : [];
+}
+
+/** `{name, value, isBad}` of what can delay the writes of one replica. */
 function storageLines({ fsync_p99_ms: p99, stalls, pressure }, storage, at, fsyncLimitMs) {
-  const lines = [["fsync p99", formatMs(p99), p99 > fsyncLimitMs]];
-  if (stalls) lines.push(["stalls, in which writes wait", formatCount(stalls), true]);
-  if (typeof pressure === "number") lines.push(["write pressure", formatPercent(pressure * 100), false]);
+  const lines = [];
+  lines.push({ name: "fsync p99", value: formatMs(p99), isBad: p99 > fsyncLimitMs });
+  if (stalls) lines.push({ name: "stalls, in which writes wait", value: formatCount(stalls), isBad: true });
+  if (typeof pressure === "number") lines.push({ name: "write pressure", value: formatPercent(pressure * 100) });
   for (const { level, since, pct } of storage.runningCompactions(at)) {
     const progress = pct === undefined ? "" : `${formatPercent(pct)}, `;
-    lines.push([`compaction of level ${level}`, progress + formatDuration(at - since), false]);
+    lines.push({ name: `compaction of level ${level}`, value: progress + formatDuration(at - since) });
   }
   for (const { level, slot, heat } of storage.hottest(MAX_SLOTS)) {
-    if (heat >= HOT) lines.push([`hot keys: level ${level}, slot ${slot}`, formatPercent(heat * 100), false]);
+    if (heat >= HOT) lines.push({ name: `hot keys: level ${level}, slot ${slot}`, value: formatPercent(heat * 100) });
   }
   return lines;
 }
 
 function replicaRow({ title, look, lines }) {
-  const line = ([name, value, isOver]) =>
-    element("p.change", [element("span", name), element(`b.value.${isOver ? "amber" : ""}`, value)]);
-  const heading = element("p.change", [element("b", title), element(`span.value.${look?.colour ?? ""}`, look?.word)]);
-  return element("div.of-replica", [heading, ...lines.map(line)]);
+  const status = element(`span.value.${look?.colour ?? ""}`, look?.word);
+  const heading = element("p.change", [element("b", title), status]);
+  return element("div.of-replica", [heading, ...lines.map(storageRow)]);
+}
+
+function storageRow({ name, value, isBad }) {
+  const valueName = isBad ? "b.value.amber" : "b.value";
+  return element("p.change", [element("span", name), element(valueName, value)]);
 }
 
 /** A watcher sees who leads, and not when that node was elected. */
 const wasSeenOnly = (clusterHistory, leader, before) =>
   before === undefined && clusterHistory.names.get(leader)?.watched;
 
-function leaderText({ leader, term, since, candidates, changedAt }, at, name, clusterHistory) {
-  const age = `${wasSeenOnly(clusterHistory, leader, changedAt) ? "at least " : ""}${formatDuration(at - since)}`;
-  const running = candidates ? `, ${candidates} ${plural(candidates, "candidate")}` : "";
-  if (leader === null) return `No leader for ${age}${running}.${term === null ? "" : ` Term ${term}.`}`;
-  return leader === undefined
-    ? "Its leader is not known."
-    : `Led by ${name(leader)} for ${age}${term === null ? "" : `, term ${term}`}.`;
+function statusText(shard, /** @type {Model} */ model, clusterHistory) {
+  return `${writesText(shard)} ${shard.problem ?? ""} ${leaderText(shard, model, clusterHistory)}`.trim();
+}
+
+function leaderText({ leader, term, since, candidates, changedAt }, { at, name }, clusterHistory) {
+  if (leader === undefined) return "Its leader is not known.";
+  let age = formatDuration(at - since);
+  if (leader === null) {
+    const running = candidates ? `, ${candidates} ${plural(candidates, "candidate")}` : "";
+    const sentence = `No leader for ${age}${running}.`;
+    return term === null ? sentence : `${sentence} Term ${term}.`;
+  }
+  if (wasSeenOnly(clusterHistory, leader, changedAt)) age = `at least ${age}`;
+  const inTerm = term === null ? "" : `, term ${term}`;
+  return `Led by ${name(leader)} for ${age}${inTerm}.`;
 }
 
 /** Votes and moves. Votes for one candidate are one row. */
@@ -221,11 +255,9 @@ function leaderChanges(clusterHistory, id, name) {
     const reason = why in REASONS ? `: ${who} ${REASONS[why]}` : "";
     if (leader === null) return { at, value, text: `no leader${reason}` };
     if (leader === undefined) return { at, value, text: `leader not known${reason}` };
-    const after = values[index - 1]?.leader === null ? `, after ${formatExactDuration(at - times[index - 1])}` : "";
-    return {
-      at,
-      value,
-      text: `${name(leader)} ${wasSeenOnly(clusterHistory, leader, before) ? "seen as leader" : "elected"}${after}`,
-    };
+    const followsNoLeader = values[index - 1]?.leader === null;
+    const after = followsNoLeader ? `, after ${formatExactDuration(at - times[index - 1])}` : "";
+    const verb = wasSeenOnly(clusterHistory, leader, before) ? "seen as leader" : "elected";
+    return { at, value, text: `${name(leader)} ${verb}${after}` };
   });
 }

@@ -15,7 +15,10 @@ export class Share {
     onClick(byId("copy-report"), () => this.copyReport());
     onClick(byId("copy-link"), () => this.copyLink());
     onClick(byId("save-file"), () => this.saveFile());
-    document.addEventListener("click", ({ target }) => target === this.menu.firstElementChild || this.close());
+    document.addEventListener("click", ({ target }) => {
+      const isMenuButton = target === this.menu.firstElementChild;
+      if (!isMenuButton) this.close();
+    });
   }
 
   /** The shown incident, or else the newest one of the log. */
@@ -45,8 +48,8 @@ export class Share {
     const incident = this.#incident;
     if (!incident) return;
     await this.#attempt("Not copied", async () => {
-      if (await copyText(await getText(`api/incidents/${incident.id}/report`)))
-        return `Report copied: ${incident.title}`;
+      const report = await getText(`api/incidents/${incident.id}/report`);
+      if (await copyText(report)) return `Report copied: ${incident.title}`;
       return `The browser does not allow copying: run vizctl report ${incident.id}`;
     });
   }
@@ -58,8 +61,14 @@ export class Share {
     this.#isSaving = true;
     const showProgress = (bytes) => this.#say(`Loading the events: ${formatBytes(bytes)}.`, true);
     showProgress(0);
-    const save = async () => `Saved as ${await download(`api/incidents/${incident.id}/file`, showProgress)}.`;
-    await this.#attempt("Not saved", save).finally(() => (this.#isSaving = false));
+    try {
+      await this.#attempt("Not saved", async () => {
+        const name = await download(`api/incidents/${incident.id}/file`, showProgress);
+        return `Saved as ${name}.`;
+      });
+    } finally {
+      this.#isSaving = false;
+    }
   }
 
   /** Show the text that `act` returns, or why its request has failed. */

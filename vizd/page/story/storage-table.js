@@ -6,6 +6,7 @@ import { formatPercent, plural } from "../text/numbers.js";
 import { add, element, part, rebuild } from "../ui/dom.js";
 
 const REFRESH_MS = 10_000;
+const STALLED = "writes wait";
 
 export class StorageTable {
   #latest = new Latest();
@@ -21,15 +22,7 @@ export class StorageTable {
 
   draw({ nodes, at }) {
     this.#request(nodes);
-    const rows = nodes.map((node) => {
-      const storage = this.#storages.get(node.id);
-      if (node.isWatched) return [node.title, "not available: it is watched"];
-      if (!storage || Number.isNaN(node.p99)) return [node.title, "no data"];
-      const running = storage.runningCompactions(at).length;
-      const found = [...storage.caches.values()];
-      const hits = found.length ? `${formatPercent(mean(found) * 100)} cache hits` : "";
-      return [node.title, `${running} ${plural(running, "compaction")}`, hits, node.stall ? "writes wait" : "no stall"];
-    });
+    const rows = nodes.map((node) => [node.title, ...storageTexts(node, this.#storages.get(node.id), at)]);
     rebuild(this.table, rows, () => rows.map(tableRow));
   }
 
@@ -39,13 +32,29 @@ export class StorageTable {
     const answer = await this.#latest.ask("api/state", { at: time.asked, types: "compaction,cache" });
     if (!answer) return;
     this.#storages = new Map(nodes.map(({ id }) => [id, new Storage(id, time.instant)]));
-    for (const event of answer.events) for (const storage of this.#storages.values()) storage.fold(event, event.ts);
+    for (const storage of this.#storages.values()) {
+      for (const event of answer.events) storage.fold(event, event.ts);
+    }
     this.page.changed();
   }
 }
 
-function tableRow([name, ...values]) {
-  const colspan = values.length === 1 && 3;
-  const cells = values.map((value) => element(value === "writes wait" ? "td.amber" : "td", value, { colspan }));
+/** Compactions, cache hits and stalls of a node; or one text that says why they are missing. */
+function storageTexts(node, storage, at) {
+  if (node.isWatched) return ["not available: it is watched"];
+  if (!storage || Number.isNaN(node.p99)) return ["no data"];
+  const running = storage.runningCompactions(at).length;
+  const hitRatios = [...storage.caches.values()];
+  const hits = hitRatios.length ? `${formatPercent(mean(hitRatios) * 100)} cache hits` : "";
+  const stall = node.stall ? STALLED : "no stall";
+  return [`${running} ${plural(running, "compaction")}`, hits, stall];
+}
+
+function tableRow([name, ...texts]) {
+  const colspan = texts.length === 1 ? 3 : undefined;
+  const cells = texts.map((text) => {
+    const cellName = text === STALLED ? "td.amber" : "td";
+    return element(cellName, text, { colspan });
+  });
   return element("tr", [element("th", name, { scope: "row" }), ...cells]);
 }

@@ -21,6 +21,7 @@ const VIEWS = {
 };
 
 export class Story {
+  /** The size and the text for which the story was last fitted. */
   #fitted = "";
 
   constructor(/** @type {Page} */ page) {
@@ -34,58 +35,73 @@ export class Story {
 
   draw(/** @type {Model} */ model) {
     const { page } = this;
-    const { hasEvents, hasIncidents, node, shard, span } = page.selection;
-    const opened = {
-      events: hasEvents,
-      incidents: hasIncidents,
-      node: node !== undefined,
-      shard: shard !== undefined,
-      comparison: span,
-    };
-    const panel = Object.keys(opened).find((name) => opened[name]);
-    const open = panel ?? (page.incident ? "incident" : "calm");
+    const main = mainView(page);
+    const shown = [main];
     // A large page has room for more below the story.
-    const below = page.place.isLarge && !panel ? ["events", model.nodes.length <= MAX_ROWS && "storage"] : [];
-    const shown = new Set([open, ...below]);
+    if (page.sizes.isLarge && !page.hasPanel) {
+      shown.push("events");
+      if (model.nodes.length <= MAX_ROWS) shown.push("storage");
+    }
     for (const name of shown) {
-      if (!name || this.views[name]) continue;
-      const { node: made } = (this.views[name] = new VIEWS[name](page));
-      made.dataset.part = name;
-      page.events.node.before(made);
-      // The storage is between the story and the events.
-      if (this.views.storage) page.events.node.before(this.views.storage.node);
+      if (!this.views[name]) this.#create(name);
     }
     for (const [name, view] of Object.entries(this.views)) {
-      setHidden(view.node, !shown.has(name));
-      if (shown.has(name)) view.draw(model);
+      setHidden(view.node, !shown.includes(name));
+      if (shown.includes(name)) view.draw(model);
     }
-    setAttribute(byId("all-incidents"), "aria-pressed", Boolean(hasIncidents));
-    setAttribute(byId("all-events"), "aria-pressed", Boolean(hasEvents));
-    const { optional } = this.views[open];
-    this.#fit(byId("story-body"), optional ?? [], optional !== undefined && !page.place.isLarge && !page.isPhone);
+    setAttribute(byId("all-incidents"), "aria-pressed", Boolean(page.selection.hasIncidents));
+    setAttribute(byId("all-events"), "aria-pressed", Boolean(page.selection.hasEvents));
+    const { optional } = this.views[main];
+    const isLimited = optional !== undefined && !page.sizes.isLarge && !page.isPhone;
+    this.#fit(byId("story-body"), optional ?? [], isLimited);
+  }
+
+  #create(name) {
+    const { events } = this.page;
+    const view = new VIEWS[name](this.page);
+    this.views[name] = view;
+    view.node.dataset.part = name;
+    events.node.before(view.node);
+    // The storage is between the story and the events.
+    if (this.views.storage) events.node.before(this.views.storage.node);
   }
 
   /**
-   * Hide what does not fit into `body`, from the end: whole `parts`, and rows of the last one. The user can scroll to the
-   * rest only if the steps of the incident alone are too long. `isLimited`: the page does not scroll to show more.
+   * Hide what does not fit into `body`, from the end: whole `parts`, and rows of the last one. The user can scroll to
+   * the rest only if the steps of the incident alone are too long. `isLimited`: the page does not scroll to show more.
    */
   #fit(body, parts, isLimited) {
     // All digits have the same width.
     const key = isLimited ? `${body.clientHeight}/${body.clientWidth}/${body.textContent.replace(/\d/g, "0")}` : "";
     if (key === this.#fitted) return;
     this.#fitted = key;
-    for (const each of body.querySelectorAll(`[${LEFT_OUT}]`)) each.removeAttribute(LEFT_OUT);
+    for (const node of body.querySelectorAll(`[${LEFT_OUT}]`)) node.removeAttribute(LEFT_OUT);
     if (!isLimited || body.scrollHeight <= body.clientHeight) return;
     const padding = Number.parseFloat(getComputedStyle(body).paddingBottom);
     const end = body.getBoundingClientRect().bottom - padding + body.scrollTop;
     // Read all positions first: each change would make the browser compute the layout again.
-    const leftOut = parts.flatMap((part) => {
-      const rows = [...part.querySelectorAll("li, .change, .explained")];
-      const out = rows.filter((row) => row.getBoundingClientRect().bottom > end);
-      if (part.hidden) return [];
-      const isOut = rows.length ? out.length === rows.length : part.getBoundingClientRect().bottom > end;
-      return isOut ? [...out, part] : out;
-    });
-    for (const each of leftOut) setAttribute(each, LEFT_OUT, true);
+    const leftOut = parts.flatMap((part) => elementsBelow(part, end));
+    for (const node of leftOut) setAttribute(node, LEFT_OUT, true);
   }
+}
+
+/** The name of the view that has the place of the story. */
+function mainView(/** @type {Page} */ page) {
+  const { hasEvents, hasIncidents, node, shard, span } = page.selection;
+  if (hasEvents) return "events";
+  if (hasIncidents) return "incidents";
+  if (node !== undefined) return "node";
+  if (shard !== undefined) return "shard";
+  if (span) return "comparison";
+  return page.incident ? "incident" : "calm";
+}
+
+/** The rows of `part` that reach below `end`, and the part itself if nothing of it would be left. */
+function elementsBelow(part, end) {
+  if (part.hidden) return [];
+  const isBelow = (node) => node.getBoundingClientRect().bottom > end;
+  const rows = [...part.querySelectorAll("li, .change, .explained")];
+  const below = rows.filter(isBelow);
+  const isAllBelow = rows.length ? below.length === rows.length : isBelow(part);
+  return isAllBelow ? [...below, part] : below;
 }

@@ -6,7 +6,11 @@ const LEAST_UNKNOWN_MS = 60_000;
 const DURATIONS = { no_writes_ms: "No writes", at_risk_ms: "At risk", not_known_ms: "Not known" };
 
 /** `99.98 %`, rounded down: only a time without any outage has 100 %. */
-export const formatShare = (share) => `${Math.floor(Math.round(share * 1e6) / 100) / 100} %`;
+export function formatShare(share) {
+  // Rounding first removes the error of floating point, which could otherwise lower the last digit.
+  const millionths = Math.round(share * 1e6);
+  return `${Math.floor(millionths / 100) / 100} %`;
+}
 
 const formatTime = (ms) => (ms < 1_000 ? "< 1 s" : formatDuration(ms));
 
@@ -32,6 +36,7 @@ export function markOf(day) {
 
 /** `With writes 23 h 58 min. No writes 40 s.` */
 export function dayText(day) {
-  const good = day.with_writes_ms ? [["With writes", formatTime(day.with_writes_ms)]] : [];
-  return [...good, ...badTimes(day)].map(([name, time]) => `${name} ${time}.`).join(" ");
+  const times = badTimes(day);
+  if (day.with_writes_ms) times.unshift(["With writes", formatTime(day.with_writes_ms)]);
+  return times.map(([name, time]) => `${name} ${time}.`).join(" ");
 }

@@ -22,22 +22,28 @@ function shareText(count, total, noun) {
 /** `2 of 3 nodes are up`. Without any data, nothing shows that none is. */
 export function nodesText({ nodes: { up, total } }) {
   if (!up) return "no node is known to be up";
-  return `${shareText(up, total, "node")} ${up === 1 ? "is" : "are"} up`;
+  const verb = up === 1 ? "is" : "are";
+  return `${shareText(up, total, "node")} ${verb} up`;
 }
 
 /** `6 of 12 shards take writes, 6 are at risk`. */
 export function writesText(summary) {
   const clauses = stakesOf(summary).map(([stake, count], index) => {
     const subject = index ? formatCount(count) : shareText(count, summary.shards.total, "shard");
-    return `${subject} ${VERBS[stake][count === 1 ? 0 : 1]}`;
+    const [ofOne, ofSeveral] = VERBS[stake];
+    const verb = count === 1 ? ofOne : ofSeveral;
+    return `${subject} ${verb}`;
   });
   return clauses.join(", ");
 }
 
 /** `6 yes, 6 at risk`. */
 export function shortWritesPieces(summary) {
-  return stakesOf(summary).flatMap(([stake, count], index) => [
-    index > 0 && ", ",
-    [isRed(stake) ? "red" : "text", `${formatCount(count)} ${SHORT[stake]}`],
-  ]);
+  const pieces = [];
+  for (const [stake, count] of stakesOf(summary)) {
+    if (pieces.length) pieces.push(", ");
+    const style = isRed(stake) ? "red" : "text";
+    pieces.push([style, `${formatCount(count)} ${SHORT[stake]}`]);
+  }
+  return pieces;
 }

@@ -1,6 +1,6 @@
 /**
- * Describes an event in a few words: its subject, what happened, and the most important value. The texts are those of the
- * daemon's catalogue of events.
+ * Describes an event in a few words: its subject, what happened, and the most important value. The texts are those of
+ * the daemon's catalogue of events.
  */
 import { EVENT_TYPES, REASON_TEXTS } from "./event-texts.js";
 import { atBeginning } from "./names.js";
@@ -13,24 +13,28 @@ import { UNKNOWN, formatBytes, formatMs, formatPercent, formatRatio } from "./nu
  */
 export function describe(event, spoken) {
   const { type, data } = event.event;
-  const kind = data.kind?.kind ?? data.kind ?? "";
+  // A kind with fields is an object, and one without is only its name.
+  const kindFields = data.kind?.kind ? data.kind : {};
+  const kind = kindFields.kind ?? data.kind ?? "";
   const { label = type, subjectShard = "", texts = {} } = EVENT_TYPES[type] ?? {};
-  const shard = subjectShard ? data[subjectShard] : undefined;
-  const node = shard === undefined ? data.node || event.node : undefined;
-  const values = { ...data, ...(data.kind?.kind ? data.kind : {}), publisher: event.node };
-  const [text, value = []] = texts[kind] ?? [[String(kind)]];
+  const values = { ...data, ...kindFields, publisher: event.node };
   const write = (parts) => parts.map((part) => format(part, values, spoken)).join("");
-  // Each candidate has a row of its own; the votes for one candidate share a row.
-  const ofShard = `${shard}/${data.term ?? ""}/${event.node}/${kind === "VoteReq" ? data.kind.from : ""}`;
-  return {
-    type: label,
-    subject: node === undefined ? `Shard ${shard}` : atBeginning(spoken(node, event.node)),
-    text: write(text),
-    value: write(value),
-    key: `${type}/${kind}/${node === undefined ? ofShard : `${node}/${data.level ?? data.name ?? ""}`}`,
-    node,
-    shard,
-  };
+  const [text, value = []] = texts[kind] ?? [[String(kind)]];
+  const shard = subjectShard ? data[subjectShard] : undefined;
+  let node;
+  let subject;
+  let key;
+  if (shard === undefined) {
+    node = data.node || event.node;
+    subject = atBeginning(spoken(node, event.node));
+    key = `${node}/${data.level ?? data.name ?? ""}`;
+  } else {
+    // Each candidate has a row of its own; the votes for one candidate share a row.
+    const candidate = kind === "VoteReq" ? data.kind.from : "";
+    subject = `Shard ${shard}`;
+    key = `${shard}/${data.term ?? ""}/${event.node}/${candidate}`;
+  }
+  return { type: label, subject, text: write(text), value: write(value), key: `${type}/${kind}/${key}`, node, shard };
 }
 
 function format(part, values, spoken) {
@@ -38,7 +42,8 @@ function format(part, values, spoken) {
   const [name, ...fields] = part;
   const found = fields.map((field) => values[field]);
   if (name === "node") return spoken(...found);
-  return found.some((value) => value === null || value === undefined) ? UNKNOWN : FORMATS[name](...found);
+  if (found.some((value) => value === null || value === undefined)) return UNKNOWN;
+  return FORMATS[name](...found);
 }
 
 /** The formats of `vizd/events/text_template.py`, without `node`. */
@@ -57,7 +62,8 @@ const FORMATS = {
 
 /** `212→198 MB` if both have the same unit. */
 function formatBytesChange(bytesBefore, bytesAfter) {
-  const [before, after] = [formatBytes(bytesBefore), formatBytes(bytesAfter)];
+  const before = formatBytes(bytesBefore);
+  const after = formatBytes(bytesAfter);
   const unit = after.slice(after.lastIndexOf(" "));
   return before.endsWith(unit) ? `${before.slice(0, -unit.length)}→${after}` : `${before}→${after}`;
 }

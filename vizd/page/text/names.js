@@ -1,5 +1,6 @@
 /**
- * Names of nodes: their order, how they are fitted into a width, and their colours. The daemon makes their labels. Pure.
+ * Names of nodes: their order, how they are fitted into a width, and their colours. The daemon makes their labels.
+ * Pure.
  *
  * A name is any string that a node sends. It can be empty or contain markup or control characters, and two nodes can
  * have the same name. The results are plain text, and must not be set as HTML.
@@ -13,7 +14,10 @@ const collator = new Intl.Collator("en", { numeric: true });
 
 /** Natural order, `node-2` before `node-10`; different names never compare as equal. For `sort`. */
 export function compareNatural(one, other) {
-  return collator.compare(one, other) || (one < other ? -1 : Number(one > other));
+  const order = collator.compare(one, other);
+  if (order !== 0 || one === other) return order;
+  // The collator takes `node-1` and `node-01` as equal.
+  return one < other ? -1 : 1;
 }
 
 /** A name without control characters and bidi controls, which are invisible or change the direction of the text. */
@@ -23,16 +27,24 @@ export const visible = (name) => name.replace(/[\p{Cc}\u200E\u200F\u202A-\u202E\
 export const atBeginning = (label) => (/^node \d/.test(label) ? `N${label.slice(1)}` : label);
 
 /**
- * Shorten a text in the middle, `norikv…-3`, to at most `width`. The end keeps the larger half, because names differ there.
- *
- * @param {string} text @param {number} width in the unit of `measure` @param {(text: string) => number} measure
+ * Shorten a text in the middle, `norikv…-3`, to at most `width`. The end keeps the larger half, because names differ
+ * there.
+ * @param {string} text
+ * @param {number} width in the unit of `measure`
+ * @param {(text: string) => number} measure
  */
 export function cutMiddle(text, width, measure) {
   if (measure(text) <= width) return text;
   const characters = [...text];
-  const cut = (kept) => [...characters.slice(0, kept >> 1), "…", ...characters.slice(-((kept + 1) >> 1))].join("");
+  const cut = (kept) => {
+    const head = characters.slice(0, Math.floor(kept / 2));
+    const tail = characters.slice(-Math.ceil(kept / 2));
+    return [...head, "…", ...tail].join("");
+  };
+  // A binary search for the number of characters to keep.
   let fits = 0;
-  for (let tooMany = characters.length; tooMany - fits > 1;) {
+  let tooMany = characters.length;
+  while (tooMany - fits > 1) {
     const kept = Math.floor((fits + tooMany) / 2);
     if (measure(cut(kept)) <= width) fits = kept;
     else tooMany = kept;
@@ -44,17 +56,20 @@ export function cutMiddle(text, width, measure) {
 export function cutDistinct(texts, width, measure) {
   const cut = texts.map((text) => cutMiddle(text, width, measure));
   return texts.map((text, index) => {
-    if (cut.indexOf(cut[index]) === cut.lastIndexOf(cut[index])) return cut[index];
-    const alike = texts.filter((_, other) => cut[other] === cut[index]).map((each) => [...each]);
-    const shared = [...text].findIndex((character, place) => alike.some((each) => each[place] !== character));
-    return cutMiddle(`…${[...text].slice(shared).join("")}`, width, measure);
+    const isUnique = cut.indexOf(cut[index]) === cut.lastIndexOf(cut[index]);
+    if (isUnique) return cut[index];
+    const characters = [...text];
+    const alike = texts.filter((_, other) => cut[other] === cut[index]).map((other) => [...other]);
+    const firstDifference = characters.findIndex((character, at) => alike.some((other) => other[at] !== character));
+    return cutMiddle(`…${characters.slice(firstDifference).join("")}`, width, measure);
   });
 }
 
 /**
  * The colour of the node at `index` of the order, if the nodes can be told apart by colour at all.
  *
- * @param {number} index from 0 @param {number} count of all nodes
+ * @param {number} index from 0
+ * @param {number} count of all nodes
  * @returns {?{index: number, notch: boolean}} 0 to 5, with a notch the second time; null: too many nodes for colours
  */
 export function nodeColour(index, count) {

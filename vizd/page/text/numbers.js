@@ -2,7 +2,7 @@
  * Numbers, durations and moments as the page writes them. Pure, except for `zone`.
  *
  * Every function takes a number, or null, undefined or NaN for an unknown value, which is written `–`, never 0.
- * Durations are truncated, not rounded: `5 s` means at least 5 s.
+ * Moments are in ms since the Unix epoch. Durations are truncated, not rounded: `5 s` means at least 5 s.
  */
 
 /** The text for an unknown value. */
@@ -19,7 +19,7 @@ const isKnown = (value) => Number.isFinite(value);
 /** `1,240`. The formats of `Intl` are slow to make and to use. */
 const grouped = (value) => value.toFixed(0).replace(/\B(?=(\d{3})+$)/g, ",");
 
-/** `4 s`, `1 min 25 s`, `2 h 5 min`, `3 d 4 h`. @param {?number} ms below 0 (a clock that is off) counts as 0 */
+/** `4 s`, `1 min 25 s`, `2 h 5 min`, `3 d 4 h`. A duration below 0, from a clock that is off, counts as 0. */
 export function formatDuration(ms) {
   if (!isKnown(ms)) return UNKNOWN;
   const seconds = Math.max(0, Math.floor(ms / SECOND_MS));
@@ -29,85 +29,88 @@ export function formatDuration(ms) {
   return inTwo(seconds, DAY_S, "d", HOUR_S, "h");
 }
 
-/** The first part of `formatDuration`, where there is no room for more: `1 min`. @param {?number} ms */
+/** The first part of `formatDuration`, where there is no room for more: `1 min`. */
 export const formatShortDuration = (ms) => formatDuration(ms).split(" ").slice(0, 2).join(" ");
 
-/** As `formatDuration`, with tenths under 10 s: `5.1 s`. For details. @param {?number} ms */
+/** As `formatDuration`, with tenths under 10 s: `5.1 s`. For details. */
 export function formatExactDuration(ms) {
   if (!isKnown(ms) || ms >= 10 * SECOND_MS) return formatDuration(ms);
   return `${(Math.max(0, Math.floor(ms / 100)) / 10).toFixed(1)} s`;
 }
 
+/** A duration in two units. `large` and `small` are their lengths in seconds. */
 function inTwo(seconds, large, largeUnit, small, smallUnit) {
   const rest = Math.floor((seconds % large) / small);
   const first = `${grouped(Math.floor(seconds / large))} ${largeUnit}`;
   return rest ? `${first} ${rest} ${smallUnit}` : first;
 }
 
-/** `12:07:11` in the page's time zone. @param {?number} ms since the Unix epoch */
+/** `12:07:11` in the page's time zone. */
 export function formatClock(ms) {
   return isKnown(ms) ? clockParts(ms).map(padded).join(":") : UNKNOWN;
 }
 
-/** `12:07:11.2`, for the steps of an incident. @param {?number} ms since the Unix epoch */
+/** `12:07:11.2`, for the steps of an incident. */
 export function formatTenths(ms) {
   return isKnown(ms) ? `${formatClock(ms)}.${Math.floor((ms % 1_000) / 100)}` : UNKNOWN;
 }
 
-/** `12:07`. @param {?number} ms since the Unix epoch */
+/** `12:07`. */
 export const formatMinute = (ms) => formatClock(ms).slice(0, 5);
 
-/** `2026-01-31` in the page's time zone. @param {number} ms since the Unix epoch */
+/** `2026-01-31` in the page's time zone. */
 export function formatDate(ms) {
   if (!isKnown(ms)) return UNKNOWN;
   const offsetMs = zone.isUtc ? 0 : new Date(ms).getTimezoneOffset() * MINUTE_MS;
   return new Date(ms - offsetMs).toISOString().slice(0, 10);
 }
 
-/** The begin of the day of an instant, in the page's time zone. */
+/** The start of the day of an instant, in the page's time zone. */
 export function midnightBefore(ms) {
   return zone.isUtc ? new Date(ms).setUTCHours(0, 0, 0, 0) : new Date(ms).setHours(0, 0, 0, 0);
 }
 
-let days;
+/** It is slow to make, so it is made when it is first needed. */
+let dayFormat;
 
 /** `Today` or `Tuesday 22 December`, in the page's time zone. */
 export function formatDay(ms, nowMs) {
   if (!isKnown(ms)) return UNKNOWN;
   const date = formatDate(ms);
-  days ??= new Intl.DateTimeFormat("en-GB", { weekday: "long", day: "numeric", month: "long", timeZone: "UTC" });
-  return date === formatDate(nowMs) ? "Today" : days.format(new Date(date));
+  dayFormat ??= new Intl.DateTimeFormat("en-GB", { weekday: "long", day: "numeric", month: "long", timeZone: "UTC" });
+  return date === formatDate(nowMs) ? "Today" : dayFormat.format(new Date(date));
 }
 
 const padded = (value) => String(value).padStart(2, "0");
 
-/** `< 1 ms`, `328 ms`, `1,240 ms`, and `12 s` from 10 s on. @param {?number} ms a latency */
+/** A latency: `< 1 ms`, `328 ms`, `1,240 ms`, and `12 s` from 10 s on. */
 export function formatMs(ms) {
   if (!isKnown(ms)) return UNKNOWN;
   if (ms < 1) return "< 1 ms";
   return ms < 10 * SECOND_MS ? `${grouped(ms)} ms` : formatDuration(ms);
 }
 
-/** `0.4/s`, `1,240/s`. @param {?number} perSecond */
+/** `0.4/s`, `1,240/s`. */
 export function formatRate(perSecond) {
   if (!isKnown(perSecond)) return UNKNOWN;
-  return `${perSecond < 10 ? Number(perSecond.toFixed(1)) : formatCount(perSecond)}/s`;
+  if (perSecond < 10) return `${Number(perSecond.toFixed(1))}/s`;
+  return `${formatCount(perSecond)}/s`;
 }
 
-/** `0.83`. @param {?number} ratio */
+/** `0.83`. */
 export const formatRatio = (ratio) => (isKnown(ratio) ? ratio.toFixed(2) : UNKNOWN);
 
-/** `62 %`. @param {?number} percent 0 to 100 */
+/** `62 %`, from a number between 0 and 100. */
 export const formatPercent = (percent) => (isKnown(percent) ? `${Math.round(percent)} %` : UNKNOWN);
 
-/** `64 MB`, `1.2 GB`: powers of 1000. @param {?number} bytes */
+/** `64 MB`, `1.2 GB`: powers of 1000. */
 export function formatBytes(bytes) {
   if (!isKnown(bytes)) return UNKNOWN;
   const [text, unit] = scaled(bytes, ["B", "kB", "MB", "GB", "TB", "PB"]);
   return `${text} ${unit}`;
 }
 
-/** `1,240`, `218k` from 10,000 on, `1.2M`. @param {?number} count */
+/** `1,240`, `218k` from 10,000 on, `1.2M`. */
 export function formatCount(count) {
   if (!isKnown(count)) return UNKNOWN;
   return count < 10_000 ? grouped(count) : scaled(count, ["", "k", "M", "G"]).join("");
@@ -116,9 +119,12 @@ export function formatCount(count) {
 /** `[text, unit]`; scaled values below 10 have one decimal. A value that rounds to 1000 becomes 1 of the next unit. */
 function scaled(value, units) {
   let unit = 0;
-  for (; unit < units.length - 1 && Math.round(value) >= 1_000; unit++) value /= 1_000;
-  const text = unit > 0 && value < 9.95 ? value.toFixed(1).replace(/\.0$/, "") : grouped(value);
-  return [text, units[unit]];
+  while (unit < units.length - 1 && Math.round(value) >= 1_000) {
+    value /= 1_000;
+    unit++;
+  }
+  if (unit > 0 && value < 9.95) return [value.toFixed(1).replace(/\.0$/, ""), units[unit]];
+  return [grouped(value), units[unit]];
 }
 
 /** "1 shard", "24 shards". */
@@ -129,7 +135,7 @@ export const plural = (count, noun) => (count === 1 ? noun : `${noun}s`);
 /** The time zone of all clocks on the page: the browser's, or UTC. */
 export const zone = { isUtc: false };
 
-/** `[hours, minutes, seconds]` of an instant in the zone. @param {number} ms since the Unix epoch */
+/** `[hours, minutes, seconds]` of an instant in the zone. */
 function clockParts(ms) {
   const moment = new Date(ms);
   if (zone.isUtc) return [moment.getUTCHours(), moment.getUTCMinutes(), moment.getUTCSeconds()];
@@ -151,14 +157,19 @@ export function longZoneName(ms) {
 /** Names are slow to make. They change with the offset only. */
 function nameOf(ms, style) {
   const key = `${style}/${new Date(ms).getTimezoneOffset()}`;
-  if (!names.has(key)) names.set(key, partOf(ms, style) + (style === "long" ? `, ${browserZone()}` : ""));
+  if (!names.has(key)) {
+    let name = browserZoneName(ms, style);
+    if (style === "long") name += `, ${browserZone()}`;
+    names.set(key, name);
+  }
   return names.get(key);
 }
 
 const browserZone = () => new Intl.DateTimeFormat().resolvedOptions().timeZone;
 
-function partOf(ms, style) {
+function browserZoneName(ms, style) {
   const parts = new Intl.DateTimeFormat("en-GB", { timeZoneName: style }).formatToParts(new Date(ms));
-  const name = parts.find((each) => each.type === "timeZoneName").value;
-  return name === "GMT" && new Date(ms).getTimezoneOffset() === 0 && browserZone() === "UTC" ? "UTC" : name;
+  const name = parts.find((part) => part.type === "timeZoneName").value;
+  const isUtc = name === "GMT" && new Date(ms).getTimezoneOffset() === 0 && browserZone() === "UTC";
+  return isUtc ? "UTC" : name;
 }

@@ -3,7 +3,8 @@ import { formatDate, formatMinute } from "./numbers.js";
 
 /**
  * `Notifications about db-2 are silenced until 18:30 (new disk)`, with the date if that is not today.
- * @param {{about: string, until_ms: number, reason: string}} silence @param {number} nowMs since the Unix epoch
+ * @param {{about: string, until_ms: number, reason: string}} silence
+ * @param {number} nowMs since the Unix epoch
  */
 export function silenceText({ about, until_ms, reason }, nowMs) {
   const subject = about ? `Notifications about ${about}` : "All notifications";

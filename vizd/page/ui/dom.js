@@ -13,27 +13,24 @@ export const byId = (id) => document.getElementById(id);
  */
 export function element(name, content = undefined, attributes = {}) {
   const [tag, ...classes] = name.split(".");
-  const made = document.createElement(tag);
-  if (classes.some(Boolean)) made.className = classes.join(" ").trim();
-  setAttributes(made, { ...USUAL_ATTRIBUTES[tag], ...attributes });
-  if (Array.isArray(content)) made.append(...content.filter(Boolean));
-  else if (content !== undefined) made.textContent = content;
-  return made;
+  const node = document.createElement(tag);
+  if (classes.some(Boolean)) node.className = classes.join(" ").trim();
+  setAttributes(node, { ...USUAL_ATTRIBUTES[tag], ...attributes });
+  if (Array.isArray(content)) node.append(...content.filter(Boolean));
+  else if (content !== undefined) node.textContent = content;
+  return node;
 }
-
-/** Empty elements, by their names with spaces between them. */
-export const elements = (names) => names.split(" ").map((name) => element(name));
 
 /** Append a new `element` to `parent`, and return it. */
 export const add = (parent, name, content, attributes) => parent.appendChild(element(name, content, attributes));
 
 /** Call `act` at each click on `node`, unless the click ends a selection of its text. Returns `node`. */
 export function onClick(node, act) {
-  const isSelecting = ({ target }) => {
+  node.addEventListener("click", (event) => {
     const selection = getSelection();
-    return !target.closest("button") && !selection.isCollapsed && node.contains(selection.focusNode);
-  };
-  node.addEventListener("click", (event) => isSelecting(event) || act(event));
+    const hasSelectedText = !selection.isCollapsed && node.contains(selection.focusNode);
+    if (event.target.closest("button") || !hasSelectedText) act(event);
+  });
   return node;
 }
 
@@ -41,21 +38,28 @@ export function onClick(node, act) {
 export function setText(node, text) {
   const old = node.textContent;
   if (old === text) return;
-  const data = node.childNodes.length === 1 ? node.firstChild : node;
-  if (!(data instanceof Text) || !text) return void (node.textContent = text);
+  const textNode = node.childNodes.length === 1 ? node.firstChild : node;
+  if (!(textNode instanceof Text) || !text) {
+    node.textContent = text;
+    return;
+  }
   const shorter = Math.min(old.length, text.length);
-  let [begin, end] = [0, 0];
-  while (begin < shorter && old[begin] === text[begin]) begin++;
-  while (begin + end < shorter && old.at(-1 - end) === text.at(-1 - end)) end++;
-  data.replaceData(begin, old.length - begin - end, text.slice(begin, text.length - end));
+  let prefix = 0;
+  while (prefix < shorter && old[prefix] === text[prefix]) prefix++;
+  let suffix = 0;
+  while (prefix + suffix < shorter && old.at(-1 - suffix) === text.at(-1 - suffix)) suffix++;
+  textNode.replaceData(prefix, old.length - prefix - suffix, text.slice(prefix, text.length - suffix));
 }
 
-/** True sets an empty attribute, and false removes it. ARIA attributes are set to "true" or "false". */
+/** True sets an empty attribute; false and undefined remove it. ARIA attributes are set to "true" or "false". */
 export function setAttribute(node, name, value) {
   if (name.startsWith("aria-") && typeof value === "boolean") value = String(value);
   if (value === undefined || value === false) {
     if (node.hasAttribute(name)) node.removeAttribute(name);
-  } else if (node.getAttribute(name) !== String(value)) node.setAttribute(name, value === true ? "" : String(value));
+  } else if (node.getAttribute(name) !== String(value)) {
+    const text = value === true ? "" : String(value);
+    node.setAttribute(name, text);
+  }
 }
 
 export function setAttributes(node, attributes) {
@@ -86,19 +90,31 @@ function glyph(name) {
 }
 
 /**
- * Show `pieces` in `node`, unless it shows them already. A piece is a text, or a pair `[what, text]`. `what` is `b`,
- * `kbd`, `button`, `glyph` (the text is the name of a symbol), a class, or empty.
+ * Show a line of text with styles in `node`, and change only what differs. A piece is a text, or a pair `[style,
+ * text]`. Pieces that are falsy are left out, so that a caller can write `isNew && ["b", "new"]`.
+ *
+ * A style is a class, one of `STYLE_TAGS`, or empty. With the style `glyph`, the text is the name of a symbol.
  */
 export function setPieces(node, ...pieces) {
-  const pairs = pieces.filter(Boolean).map((each) => (Array.isArray(each) ? each : ["", each]));
-  const shape = pairs.map(([what, text]) => (what === "glyph" ? [text] : what));
-  rebuild(node, shape, () => pairs.map(([what, text]) => piece(what, text)));
-  pairs.forEach(([what, text], index) => what === "glyph" || setText(node.childNodes[index], text));
+  const pairs = pieces.filter(Boolean).map(withStyle);
+  rebuild(node, pairs.map(shapeOf), () => pairs.map(createPiece));
+  pairs.forEach(([style, text], index) => {
+    if (style !== "glyph") setText(node.childNodes[index], text);
+  });
 }
 
-function piece(what, text) {
-  if (what === "glyph") return glyph(text);
-  return what ? element(["b", "kbd", "button"].includes(what) ? what : `span.${what}`, text) : text;
+const STYLE_TAGS = ["b", "kbd", "button"];
+
+const withStyle = (piece) => (Array.isArray(piece) ? piece : ["", piece]);
+
+/** What needs a new element when it changes. A text is changed in place. */
+const shapeOf = ([style, text]) => (style === "glyph" ? [text] : style);
+
+function createPiece([style, text]) {
+  if (!style) return text;
+  if (style === "glyph") return glyph(text);
+  if (STYLE_TAGS.includes(style)) return element(style, text);
+  return element(`span.${style}`, text);
 }
 
 /** Show what `build` returns in `node`, unless `key` is the same as the last time. */
@@ -111,7 +127,9 @@ export function rebuild(node, key, build) {
 
 /** A part of the story, at the end of `parent`: a heading with a note at its right end, and a body. */
 export function part(parent, title, noteText = "") {
-  const [heading, note, body] = [element("h2", title), element("span.note", noteText), element("div.body")];
+  const heading = element("h2", title);
+  const note = element("span.note", noteText);
+  const body = element("div.body");
   const node = element("section.part", [element("div.heading", [heading, note]), body]);
   parent?.append(node);
   return { node, heading, note, body };
@@ -119,7 +137,8 @@ export function part(parent, title, noteText = "") {
 
 /** The heading of what opens in the place of the story. `second` is the line below the title. */
 export function panelHeading(parent, page) {
-  const [title, second] = elements("h2 p");
+  const title = element("h2");
+  const second = element("p");
   const close = onClick(element("button.button", ["Close", element("kbd", "Esc")]), () => page.close());
   add(parent, "div.panel-heading", [element("div.heading", [title, close]), second]);
   return { title, second };
@@ -129,28 +148,32 @@ export function panelHeading(parent, page) {
 const shownItems = new WeakMap();
 
 /**
- * Give `parent` one child for each of `items`, and call `show(child, item, index)`. `make` creates a missing child. It is
- * the name of an element followed by those of its children, or a function whose argument returns the child's current item.
+ * Give `parent` one child for each of `items`, and call `show(child, item, index)`.
+ *
+ * Children are reused for other items. `create(currentItem)` returns a missing child; its listeners call
+ * `currentItem()` to learn which item it shows by then.
  */
-export function showEach(parent, items, make, show) {
+export function showEach(parent, items, create, show) {
   shownItems.set(parent, items);
   while (parent.children.length > items.length) parent.lastElementChild.remove();
   for (let index = parent.children.length; index < items.length; index++) {
-    parent.append(typeof make === "string" ? nested(make) : make(() => shownItems.get(parent)[index]));
+    const currentItem = () => shownItems.get(parent)[index];
+    parent.append(create(currentItem));
   }
   items.forEach((item, index) => show(parent.children[index], item, index));
 }
 
-/** The first of `elements(names)`, with the others as its children. */
-export function nested(names) {
-  const [first, ...children] = elements(names);
-  first.append(...children);
-  return first;
-}
+export const createSpan = () => element("span");
+
+/** A row of the story with a name at the left, and a bold value at the right. */
+export const createValueRow = () => element("p.change", [element("span"), element("b.value")]);
+
+/** A row of a list of events: time, text and value. */
+export const createEventRow = () => element("li", [element("time"), element("span.text"), element("span")]);
 
 /** Labels along an axis: `{x, text, className}`. */
 export function setLabels(axis, labels) {
-  showEach(axis, labels, "span", (span, { x, text, className }) => {
+  showEach(axis, labels, createSpan, (span, { x, text, className }) => {
     setText(span, text);
     setAttribute(span, "class", className);
     setStyles(span, { left: x });
@@ -165,12 +188,13 @@ export function setSlider(node, now, max, text) {
 /** The terms and descriptions of a `dl`, from pairs. */
 export const definitions = (pairs) => pairs.flatMap(([term, text]) => [element("dt", [term]), element("dd", text)]);
 
-/** Returns whether it has worked. Scripts have a clipboard only on pages with TLS or of this machine. */
+/** Put `text` on the clipboard, and return whether that has worked. */
 export async function copyText(text) {
   try {
     await navigator.clipboard.writeText(text);
     return true;
   } catch {
+    // `navigator.clipboard` exists only on pages with TLS, or of this machine.
     const field = add(document.body, "textarea.unseen", text);
     field.select();
     const isCopied = document.execCommand("copy");

@@ -1,10 +1,15 @@
 /** Shapes on a canvas: hatches, dotted lines, frames and ticks. Coordinates are CSS pixels. */
-import { formatClock, formatMinute } from "../text/numbers.js";
+import { MINUTE_MS, formatClock, formatMinute } from "../text/numbers.js";
 import { setStyles } from "./dom.js";
 import { theme } from "./theme.js";
 
 /** The selection of a row continues into the margins of the section. */
 export const OUTSET = 20;
+const MAX_PIXEL_RATIO = 3;
+const STRIPE_EVERY = 4;
+const STRIPE_WIDTH = 2;
+/** A theme needs fewer. More are left over from another theme or screen. */
+const MAX_PATTERNS = 32;
 
 /** A function that maps the times from `from` to `to` onto `width` pixels after `x`. */
 export function scaleOf(from, to, width, x = 0) {
@@ -13,8 +18,9 @@ export function scaleOf(from, to, width, x = 0) {
 
 /** A 2d context as large as `width` x `height`, cleared. */
 export function prepare(canvas, width, height) {
-  const ratio = Math.min(window.devicePixelRatio || 1, 3);
-  const [deviceWidth, deviceHeight] = [Math.round(width * ratio), Math.round(height * ratio)];
+  const ratio = Math.min(window.devicePixelRatio || 1, MAX_PIXEL_RATIO);
+  const deviceWidth = Math.round(width * ratio);
+  const deviceHeight = Math.round(height * ratio);
   if (canvas.width !== deviceWidth || canvas.height !== deviceHeight) {
     Object.assign(canvas, { width: deviceWidth, height: deviceHeight });
     setStyles(canvas, { width, height });
@@ -56,7 +62,7 @@ export function clipped(context, x, y, width, height, paint) {
 
 /** The line above the row of a node, and its background if the node is open or pointed at. */
 export function paintRowGround(context, /** @type {Page} */ page, node, y, height) {
-  const { total } = page.place;
+  const { total } = page.sizes;
   const isOpen = page.isOpen(node);
   if (isOpen || page.pointedNode === node) fill(context, theme.raise, -OUTSET, y + 1, total + 2 * OUTSET, height - 1);
   if (isOpen) fill(context, theme.text, -OUTSET, y + 1, 3, height - 1);
@@ -78,7 +84,9 @@ export function hatch(context, x, y, width, height, colour, every = 6, lineWidth
   if (width > 0 && height > 0) fill(context, pattern(context, colour, every, lineWidth), x, y, width, height);
 }
 
-/** The pattern of a stake other than `yes`: solid red, red stripes for a risk, and a grey hatch for what is not known. */
+/**
+ * The pattern of a stake other than `yes`: solid red, red stripes for a risk, and a grey hatch for what is not known.
+ */
 export function paintStake(context, stake, x, y, width, height) {
   if (stake === "no") fill(context, theme.red, x, y, width, height);
   else if (stake === "risk") stripes(context, x, y, width, height);
@@ -88,32 +96,40 @@ export function paintStake(context, stake, x, y, width, height) {
 /** Upright red lines, at multiples of their distance, so that neighbours continue them. */
 export function stripes(context, x, y, width, height) {
   fill(context, theme["red-wash"], x, y, width, height);
-  for (let left = Math.floor(x / 4) * 4; left < x + width; left += 4) {
-    const begin = Math.max(x, left);
-    fill(context, theme.red, begin, y, Math.max(0, Math.min(left + 2, x + width) - begin), height);
+  for (let left = Math.floor(x / STRIPE_EVERY) * STRIPE_EVERY; left < x + width; left += STRIPE_EVERY) {
+    const start = Math.max(x, left);
+    const end = Math.min(left + STRIPE_WIDTH, x + width);
+    fill(context, theme.red, start, y, Math.max(0, end - start), height);
   }
 }
 
-/** Pattern tiles are in device pixels. There are only a few, because there are few colours. */
+/** The fill style of a hatch. Each is made once. */
 function pattern(context, colour, every, lineWidth) {
-  const { a: ratio } = context.getTransform();
+  const ratio = context.getTransform().a;
   const key = `${colour}/${every}/${lineWidth}/${ratio}`;
   if (!patterns.has(key)) {
+    // The tile is in device pixels.
     const size = Math.round(every * ratio);
-    const tile = document.createElement("canvas");
-    tile.width = tile.height = size;
-    const paint = tile.getContext("2d");
-    for (const shift of [-size, 0, size]) {
-      paint.moveTo(shift - size, 2 * size);
-      paint.lineTo(shift + 2 * size, -size);
-    }
-    stroke(paint, colour, lineWidth * ratio);
-    const made = context.createPattern(tile, "repeat");
-    made.setTransform(new DOMMatrix().scale(every / size));
-    if (patterns.size > 32) patterns.clear();
-    patterns.set(key, made);
+    const created = context.createPattern(hatchTile(size, colour, lineWidth * ratio), "repeat");
+    created.setTransform(new DOMMatrix().scale(every / size));
+    if (patterns.size > MAX_PATTERNS) patterns.clear();
+    patterns.set(key, created);
   }
   return patterns.get(key);
+}
+
+function hatchTile(size, colour, lineWidth) {
+  const tile = document.createElement("canvas");
+  tile.width = size;
+  tile.height = size;
+  const context = tile.getContext("2d");
+  // The lines of the neighbouring tiles reach into the corners of this one.
+  for (const shift of [-size, 0, size]) {
+    context.moveTo(shift - size, 2 * size);
+    context.lineTo(shift + 2 * size, -size);
+  }
+  stroke(context, colour, lineWidth);
+  return tile;
 }
 
 /** A dotted horizontal line, one pixel on and three off, aligned with the page's left edge. */
@@ -142,11 +158,10 @@ const STEPS_MS = [5, 10, 15, 30, 60, 120, 300, 600, 900, 1_800].map((seconds) =>
 
 /** At most about `count` ticks in [from, to], `{at, text}`: hours and minutes, with seconds where steps are shorter. */
 export function ticks(from, to, count) {
-  const step = STEPS_MS.find((each) => (to - from) / each <= count) ?? STEPS_MS.at(-1);
-  // Ticks are aligned in UTC. Zone offsets are multiples of 15 minutes, so the local times are round enough.
+  const step = STEPS_MS.find((stepMs) => (to - from) / stepMs <= count) ?? STEPS_MS.at(-1);
+  const format = step % MINUTE_MS === 0 ? formatMinute : formatClock;
   const found = [];
-  for (let at = Math.ceil(from / step) * step; at <= to; at += step) {
-    found.push({ at, text: step % 60_000 ? formatClock(at) : formatMinute(at) });
-  }
+  // Ticks are aligned in UTC. Zone offsets are multiples of 15 minutes, so the local times are round enough.
+  for (let at = Math.ceil(from / step) * step; at <= to; at += step) found.push({ at, text: format(at) });
   return found;
 }

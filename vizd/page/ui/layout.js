@@ -2,6 +2,7 @@
  * The sizes of the plots: nodes, shards and time line share one left edge and one width, and rows shrink to fit the
  * height.
  */
+import { clamp } from "../data/lists.js";
 import { cutDistinct } from "../text/names.js";
 import { byId } from "./dom.js";
 import { theme } from "./theme.js";
@@ -14,7 +15,13 @@ const SHARD_COLUMN = 23;
 const FIXED_HEIGHT = 12 + 24 + 4 + 28 + 26 + 12 + 24 + 6 + 20 + 14;
 /** The line about what a watcher cannot see. */
 const WATCHED_NOTE = 28;
-const PADDING = 44;
+const WIDE_PADDING = 44;
+const NARROW_PADDING = 32;
+const LEAST_PLOT_WIDTH = 60;
+/**
+ * By screen: the widths of the names left of a plot and of the values right of it; the heights of a node's plot and of
+ * its row in the grid of shards.
+ */
 const LARGE = { gutter: 180, readouts: 176, row: 88, cell: 27 };
 const USUAL = { gutter: 156, readouts: 128, row: 74, cell: 33 };
 const SMALL = { gutter: 152, readouts: 0, row: 54, cell: 30 };
@@ -23,55 +30,78 @@ const PHONE = { gutter: 124, readouts: 92, row: 40, cell: 44 };
 const NAME_INSET = 18 + 44;
 /** Few nodes use the free height for their plots, up to this. */
 const MOST_ROW = 140;
-const [LEAST_ROW, LEAST_CELL] = [44, 24];
-/** The bar of a node; and two further bars, five rows of the table and its note. */
-const [BAR, LEAST_TABLE] = [24, 2 * 24 + 5 * 25 + 36];
+const LEAST_ROW = 44;
+const LEAST_CELL = 24;
+/** The bar of a node above the table of shards. */
+const BAR = 24;
+/** Two further bars, five rows of the table and its note. */
+const LEAST_TABLE = 2 * BAR + 5 * 25 + 36;
 
-/** The plot begins at `x` and is `width` wide. `hasReadouts`: there is room for values at its right. */
+function screenOf(isPhone, isLarge) {
+  if (isPhone) return PHONE;
+  if (isLarge) return LARGE;
+  return innerWidth >= 1_180 ? USUAL : SMALL;
+}
+
+/** Return the sizes for this frame. The plots start at `x` and are `width` wide; `total` includes names and values. */
 export function measure(isPhone, nodes, shardCount) {
   const isLarge = innerWidth >= 1_800 && innerHeight >= 1_200;
-  const { gutter, readouts, row, cell } = isPhone ? PHONE : isLarge ? LARGE : innerWidth >= 1_180 ? USUAL : SMALL;
+  const screen = screenOf(isPhone, isLarge);
+  const padding = screen === PHONE || screen === SMALL ? NARROW_PADDING : WIDE_PADDING;
   const cluster = byId("cluster");
-  const total = cluster.clientWidth - (isPhone ? 32 : innerWidth >= 1_180 ? PADDING : 32);
-  const [width, height] = [Math.max(60, total - gutter - readouts), cluster.clientHeight];
-  const [hasReadouts, storyWidth, shardsHeight] = [
-    total > gutter + width,
-    byId("story-body").clientWidth,
-    byId("shards").clientHeight,
-  ];
-  const hasGrid = !isPhone && nodes.length <= MAX_ROWS && shardCount * SHARD_COLUMN <= width;
-  const place = {
-    x: gutter,
+  const total = cluster.clientWidth - padding;
+  const width = Math.max(LEAST_PLOT_WIDTH, total - screen.gutter - screen.readouts);
+  const sizes = {
+    x: screen.gutter,
     width,
     total,
-    height,
-    row,
-    cell,
+    height: cluster.clientHeight,
+    row: screen.row,
+    cell: screen.cell,
     isPhone,
     isLarge,
-    hasReadouts,
-    hasGrid,
-    storyWidth,
-    shardsHeight,
+    /** Whether there is room for values at the right of the plots. */
+    hasReadouts: total > screen.gutter + width,
+    hasGrid: !isPhone && nodes.length <= MAX_ROWS && shardCount * SHARD_COLUMN <= width,
+    storyWidth: byId("story-body").clientWidth,
+    shardsHeight: byId("shards").clientHeight,
   };
-  if (isPhone || isLarge || !nodes.length) return place;
-  const free = place.height - FIXED_HEIGHT - (nodes.some((each) => each.isWatched) ? WATCHED_NOTE : 0);
+  if (isPhone || isLarge || !nodes.length) return sizes;
+  return { ...sizes, ...fittedHeights(sizes, nodes) };
+}
+
+/** Return the heights `row` and `cell` with which nodes and shards fill the page. */
+function fittedHeights({ height, row, cell, hasGrid }, nodes) {
+  let free = height - FIXED_HEIGHT;
+  if (nodes.some((node) => node.isWatched)) free -= WATCHED_NOTE;
   const count = Math.min(MAX_ROWS, nodes.length);
-  place.cell = Math.max(LEAST_CELL, Math.min(cell, Math.floor((free * cell) / (row + cell) / count)));
-  const shards = hasGrid ? count * place.cell : count * BAR + LEAST_TABLE;
-  place.row = Math.max(LEAST_ROW, Math.min(hasGrid ? MOST_ROW : row, Math.floor((free - shards) / count)));
-  return place;
+  const fittedCell = clamp(Math.floor((free * cell) / (row + cell) / count), LEAST_CELL, cell);
+  const shardsHeight = hasGrid ? count * fittedCell : count * BAR + LEAST_TABLE;
+  const mostRow = hasGrid ? MOST_ROW : row;
+  const fittedRow = clamp(Math.floor((free - shardsHeight) / count), LEAST_ROW, mostRow);
+  return { row: fittedRow, cell: fittedCell };
 }
 
 /** Move sorted `items` so that their field `axis` is `pitch` apart, and from `first` to `last` if there is room. */
 export function moveApart(items, axis, first, last, pitch) {
-  for (const each of items) first = (each[axis] = Math.max(each[axis], first)) + pitch;
-  for (const each of [...items].reverse()) last = (each[axis] = Math.min(each[axis], last)) - pitch;
+  let least = first;
+  for (const item of items) {
+    item[axis] = Math.max(item[axis], least);
+    least = item[axis] + pitch;
+  }
+  let most = last;
+  for (const item of items.toReversed()) {
+    item[axis] = Math.min(item[axis], most);
+    most = item[axis] - pitch;
+  }
 }
 
 let context;
 
-/** The width of a bold text. @param {number} size px */
+/**
+ * The width of a bold text.
+ * @param {number} size px
+ */
 export function textWidth(text, size) {
   context ??= document.createElement("canvas").getContext("2d");
   context.font = `600 ${size}px ${theme.font}`;
@@ -81,11 +111,11 @@ export function textWidth(text, size) {
 let fitted = { nodes: undefined, key: "", names: new Map() };
 
 /** By node, its name as it fits beside the plots. The names stay distinct. */
-export function fittedNames(/** @type {Page} */ { nodeLabels: { nodes }, place }) {
-  const key = `${place.x}/${theme.version}`;
+export function fittedNames(/** @type {Page} */ { nodeLabels: { nodes }, sizes }) {
+  const key = `${sizes.x}/${theme.version}`;
   if (fitted.nodes === nodes && fitted.key === key) return fitted.names;
-  const titles = nodes.map((each) => each.title);
-  const cut = cutDistinct(titles, place.x - NAME_INSET, (text) => textWidth(text, 13));
+  const titles = nodes.map((node) => node.title);
+  const cut = cutDistinct(titles, sizes.x - NAME_INSET, (text) => textWidth(text, 13));
   fitted = { nodes, key, names: new Map(nodes.map(({ id }, index) => [id, cut[index]])) };
   return fitted.names;
 }

@@ -3,7 +3,22 @@
  * the page's state changes them.
  */
 
-const NAMES = "bg raise line line2 text faint mark base fill hatch amber red red-wash lead".split(" ");
+const NAMES = [
+  "bg",
+  "raise",
+  "line",
+  "line2",
+  "text",
+  "faint",
+  "mark",
+  "base",
+  "fill",
+  "hatch",
+  "amber",
+  "red",
+  "red-wash",
+  "lead",
+];
 
 /** @type {Record<string, any>} a colour for each of `NAMES`, the lists `heat` and `node`, `font` and `version` */
 export const theme = { heat: [], node: [], version: 0 };

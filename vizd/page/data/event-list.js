@@ -1,0 +1,145 @@
+/**
+ * The rows of a list of events, from answers of `/api/history` and from the stream. Repeated events are one row. Pure.
+ */
+import { describe } from "../text/describe.js";
+import { formatCount } from "../text/numbers.js";
+import { placedEvents } from "./store.js";
+
+/** The user can scroll through this many rows. Older events are requested when the user goes to an earlier time. */
+const MAX_ROWS = 300;
+/** A repeat that comes later than this after the last one is a row of its own. */
+const REPEAT_WITHIN_MS = 10_000;
+/** The newest messages of the stream are added again to an answer. These are those of at least 10 s. */
+const MAX_RECENT = 200;
+
+/** Rows of events, newest first: repeats of one key are one row with a count. */
+export class EventList {
+  #recent;
+  /** The batches of the last answer, and the end of its newest batch or gap. */
+  #answered;
+  #answeredTo;
+
+  /** @param {(node: number, publisher?: number) => string} nameOf */
+  constructor(nameOf) {
+    this.nameOf = nameOf;
+    this.clear();
+  }
+
+  clear() {
+    this.rows = [];
+    this.byKey = new Map();
+    this.#recent = [];
+    this.#answered = [];
+    this.#answeredTo = 0;
+  }
+
+  /** Replace the rows by an answer of `/api/history`. If it `isLive`, newer events of the stream are kept. */
+  replace({ batches, gaps }, isLive) {
+    const recent = isLive ? this.#recent : [];
+    this.clear();
+    for (const gap of gaps) {
+      if (gap.reason !== "trimmed") this.#addGap(gap);
+    }
+    for (const { event, at } of placedEvents(batches)) this.add(event, at);
+    this.#answered = batches;
+    this.#answeredTo = Math.max(batches.at(-1)?.window_end ?? 0, gaps.at(-1)?.to_ms ?? 0);
+    for (const message of recent) this.receive(message);
+  }
+
+  /** Add a batch or a gap of the stream, except what the last answer had. */
+  receive(message) {
+    const { data, of, sent } = message;
+    const end = data?.window_end ?? message.to_ms;
+    if (end && end <= this.#answeredTo) return;
+    if (end) this.#recent.push(message);
+    if (this.#recent.length > MAX_RECENT) this.#recent.shift();
+    if (!data) {
+      this.#addGap(message);
+      return;
+    }
+    // A batch can have several windows, of which the answer had the first ones.
+    const overlap = this.#answered.filter((batch) => batch.window_end > data.window_start);
+    const known = new Set(placedEvents(overlap).map(({ event }) => JSON.stringify(event)));
+    for (const { event, at } of placedEvents([data])) {
+      if (!known.has(JSON.stringify(event))) this.add(event, at);
+    }
+    if (of > sent) this.addOmitted(of - sent, data.window_end);
+  }
+
+  #addGap({ from_ms: from, to_ms: to, events }) {
+    this.addOmitted(events, to ?? from, from);
+  }
+
+  /** Add an event that arrived at `at`, as a new row or as a repeat of an existing one. */
+  add(event, at) {
+    const described = { ...describe(event, this.nameOf), event };
+    const before = this.byKey.get(described.key);
+    if (before && at - before.at <= REPEAT_WITHIN_MS) {
+      this.rows.splice(this.rows.indexOf(before), 1);
+      const repeat = { at: Math.max(at, before.at), count: before.count + 1, ...grants(event, before, this.nameOf) };
+      this.#insert(Object.assign(before, described, repeat));
+      return;
+    }
+    const row = { ...described, at, count: 1, ...grants(event, undefined, this.nameOf) };
+    this.byKey.set(described.key, row);
+    this.#insert(row);
+    if (this.rows.length > MAX_ROWS) {
+      const removed = this.rows.pop();
+      if (this.byKey.get(removed.key) === removed) this.byKey.delete(removed.key);
+    }
+  }
+
+  /**
+   * Some events are missing here. Neighbouring gaps are one row.
+   * @param {?number} count of events; null: not known
+   */
+  addOmitted(count, to, from = to) {
+    if (!this.rows[0]?.isGap) {
+      this.#insert({ isGap: true, at: to, from, count: 1, omitted: count, text: gapText(count), value: "" });
+      return;
+    }
+    const [newest] = this.rows;
+    const all = count === null || newest.omitted === null ? null : newest.omitted + count;
+    Object.assign(newest, { at: Math.max(to, newest.at), omitted: all, text: gapText(all) });
+  }
+
+  /** Describe all rows again after the names of nodes have changed. */
+  renamed() {
+    for (const row of this.rows) {
+      if (row.isGap) continue;
+      Object.assign(row, describe(row.event, this.nameOf));
+      if (row.from) row.text = grantedBy(row.from, row.event, this.nameOf);
+    }
+  }
+
+  /** The rows not after `until`, at most `count`. */
+  shown(until, count) {
+    const first = this.rows.findIndex((row) => row.at <= until);
+    return first < 0 ? [] : this.rows.slice(first, first + count);
+  }
+
+  #insert(row) {
+    let index = 0;
+    while (index < this.rows.length && this.rows[index].at > row.at) index++;
+    this.rows.splice(index, 0, row);
+  }
+}
+
+function gapText(count) {
+  if (count === null) return "Some events are missing.";
+  return count === 1 ? "1 event was left out." : `${formatCount(count)} events were left out.`;
+}
+
+/** Votes granted to one candidate are one row that names the voters. */
+function grants(event, before, nameOf) {
+  const { data } = event.event;
+  if (data.kind?.kind !== "VoteGranted") return {};
+  const voters = [...new Set([...(before?.from ?? []), data.kind.from])];
+  return { from: voters, text: grantedBy(voters, event, nameOf), count: 1 };
+}
+
+function grantedBy(voters, event, nameOf) {
+  const names = voters.length > 3 ? `${voters.length} nodes` : voters.map((node) => nameOf(node)).join(", ");
+  const verb = voters.length > 1 ? "grant" : "grants";
+  return `${names} ${verb} ${nameOf(event.node)}`;
+}
