@@ -1,9 +1,9 @@
-"""Tests of ``vizd.state.newest.projection``."""
+"""Tests of ``vizd.state.newest.expiry``."""
 
 from twisted.trial.unittest import SynchronousTestCase
 
 from tests.support.events.decoded import window_event
-from vizd.state.newest.projection import Expiry
+from vizd.state.newest.expiry import Expiry
 
 
 class ExpiryTests(SynchronousTestCase):

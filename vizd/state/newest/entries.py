@@ -1,4 +1,4 @@
-"""Stores the newest entry of each key, in the order of the last change. Readers can read earlier versions.
+"""Stores the newest event of each key as an *entry*, in the order of the last change. Earlier versions stay readable.
 
     oldest ◀── chunk ── chunk ── chunk ── open chunk ──▶ newest
 
@@ -13,31 +13,31 @@ and columns are filtered without executing Python code for each row.
 
 from bisect import bisect_left
 from collections import defaultdict
-from collections.abc import Sequence
+from collections.abc import Iterable, Sequence
 from itertools import compress, count
 from operator import attrgetter
 
 from vizd.events.facet import Facet
 
-__all__ = ["EntryChain", "EntryChunk", "entry_bytes"]
+__all__ = ["ENTRY_OVERHEAD_BYTES", "EntryChain", "EntryChunk", "entry_bytes"]
 
-_ENTRY_OVERHEAD_BYTES = 300
+ENTRY_OVERHEAD_BYTES = 300
 """Added to the size of key and event: measured as about 200, and 200 more if no other event has the same facet."""
 _NOT_REPLACED = 1 << 64
 """The value of ``EntryChunk.replaced_by_seq`` for the newest entry of a key. It is above the seq of any window."""
 
-_number = attrgetter("number")
-
 
 def entry_bytes(key: bytes, fragment: bytes) -> int:
     """Return the approximate memory size of an entry."""
-    return len(key) + len(fragment) + _ENTRY_OVERHEAD_BYTES
+    return len(key) + len(fragment) + ENTRY_OVERHEAD_BYTES
 
 
 class EntryChunk:
     """Consecutive entries, as columns.
 
     :ivar number: increases from chunk to chunk.
+    :ivar facets: the properties of the event that filters test.
+    :ivar fragments: the event as JSON.
     :ivar ends_ms: the latest end of all windows up to that of the entry; never decreases.
     :ivar replaced_by_seq: the seq of the window that replaced or deleted the entry, or ``_NOT_REPLACED``.
     :ivar live_count: the number of entries that are the newest of their key.
@@ -59,15 +59,36 @@ class EntryChunk:
     def __len__(self) -> int:
         return len(self.keys)
 
+    def rows_as_of(self, seq: int, rows: slice) -> tuple[list[Facet], list[bytes], list[int]]:
+        """Return the facets, fragments and ends of those ``rows`` that no window up to ``seq`` has replaced."""
+        is_live = list(map(seq.__lt__, self.replaced_by_seq[rows]))
+        facets = list(compress(self.facets[rows], is_live))
+        fragments = list(compress(self.fragments[rows], is_live))
+        ends_ms = list(compress(self.ends_ms[rows], is_live))
+        return facets, fragments, ends_ms
+
+    def append_rows(
+        self, keys: Iterable[bytes], facets: Iterable[Facet], fragments: Iterable[bytes], ends_ms: Iterable[int]
+    ) -> None:
+        """Append live entries."""
+        rows_before = len(self.keys)
+        self.keys += keys
+        self.facets += facets
+        self.fragments += fragments
+        self.ends_ms += ends_ms
+        added = len(self.keys) - rows_before
+        self.replaced_by_seq += [_NOT_REPLACED] * added
+        self.live_count += added
+
     def append_live_entries(self, other: "EntryChunk") -> None:
         """Append the live entries of ``other``, which is a later chunk."""
-        live = list(map(_NOT_REPLACED.__eq__, other.replaced_by_seq))
-        self.keys += compress(other.keys, live)
-        self.facets += compress(other.facets, live)
-        self.fragments += compress(other.fragments, live)
-        self.ends_ms += compress(other.ends_ms, live)
-        self.replaced_by_seq += [_NOT_REPLACED] * other.live_count
-        self.live_count += other.live_count
+        is_live = list(map(_NOT_REPLACED.__eq__, other.replaced_by_seq))
+        self.append_rows(
+            compress(other.keys, is_live),
+            compress(other.facets, is_live),
+            compress(other.fragments, is_live),
+            compress(other.ends_ms, is_live),
+        )
 
 
 class EntryChain:
@@ -77,9 +98,7 @@ class EntryChain:
     """
 
     def __init__(self, chunk_rows: int) -> None:
-        """
-        :param chunk_rows: the maximum number of rows in a chunk.
-        """
+        """:param chunk_rows: the maximum number of rows in a chunk."""
         self._chunk_rows = chunk_rows
         self._chunks = [EntryChunk(0)]
         """In order; the last one is open. The others have at least one live row."""
@@ -124,30 +143,33 @@ class EntryChain:
         ends_ms: Sequence[int],
     ) -> None:
         """Append entries, in order. They replace older entries from the window ``seq`` on. Each key occurs once."""
-        self._mark_replaced([place for place in map(self._places.get, keys) if place is not None], seq)
-        at = 0
-        while at < len(keys):
-            chunk = self._chunks[-1] if len(self._chunks[-1]) < self._chunk_rows else self._open_chunk()
-            row = len(chunk)
-            rows = slice(at, at + self._chunk_rows - row)
-            chunk.keys += keys[rows]
-            chunk.facets += facets[rows]
-            chunk.fragments += fragments[rows]
-            count_put = len(chunk) - row
-            chunk.ends_ms += ends_ms[rows]
-            chunk.replaced_by_seq += [_NOT_REPLACED] * count_put
-            chunk.live_count += count_put
-            self._places.update(zip(keys[rows], count(chunk.number * self._chunk_rows + row)))
-            at += count_put
-        self.memory_bytes += sum(map(len, keys)) + sum(map(len, fragments)) + len(keys) * _ENTRY_OVERHEAD_BYTES
+        old_places = [place for place in map(self._places.get, keys) if place is not None]
+        self._mark_replaced(old_places, seq)
+        start = 0
+        while start < len(keys):
+            if len(self._chunks[-1]) >= self._chunk_rows:
+                self._open_chunk()
+            chunk = self._chunks[-1]
+            first_row = len(chunk)
+            end = start + self._chunk_rows - first_row
+            chunk.append_rows(keys[start:end], facets[start:end], fragments[start:end], ends_ms[start:end])
+            self._record_places(chunk, first_row)
+            start = end
+        # The sum of ``entry_bytes``, without a call for each entry.
+        self.memory_bytes += sum(map(len, keys)) + sum(map(len, fragments)) + len(keys) * ENTRY_OVERHEAD_BYTES
 
-    def _open_chunk(self) -> EntryChunk:
+    def _record_places(self, chunk: EntryChunk, first_row: int = 0) -> None:
+        """Let the keys of the rows from ``first_row`` on lead to these rows."""
+        first_place = chunk.number * self._chunk_rows + first_row
+        self._places.update(zip(chunk.keys[first_row:], count(first_place)))
+
+    def _open_chunk(self) -> None:
         """Append a new open chunk after the last one, which is full."""
         full = self._chunks[-1]
-        chunk = self._by_number[full.number + 1] = EntryChunk(full.number + 1)
+        chunk = EntryChunk(full.number + 1)
         self._chunks.append(chunk)
+        self._by_number[chunk.number] = chunk
         self._compact_chunk(full)
-        return chunk
 
     def prepend_entries(
         self, keys: Sequence[bytes], facets: Sequence[Facet], fragments: Sequence[bytes], ends_ms: Sequence[int]
@@ -156,18 +178,15 @@ class EntryChain:
 
         :raises ValueError: a key occurs twice.
         """
-        for at in range(0, len(keys), self._chunk_rows):
-            rows = slice(at, at + self._chunk_rows)
+        for start in range(0, len(keys), self._chunk_rows):
+            rows = slice(start, start + self._chunk_rows)
             chunk = EntryChunk(self._chunks[0].number - 1)
-            chunk.keys += reversed(keys[rows])
-            chunk.facets += reversed(facets[rows])
-            chunk.fragments += reversed(fragments[rows])
-            chunk.ends_ms += reversed(ends_ms[rows])
-            chunk.live_count = len(chunk)
-            chunk.replaced_by_seq += [_NOT_REPLACED] * chunk.live_count
-            before = len(self)
-            self._places.update(zip(chunk.keys, count(chunk.number * self._chunk_rows)))
-            if len(self) != before + chunk.live_count:
+            chunk.append_rows(
+                reversed(keys[rows]), reversed(facets[rows]), reversed(fragments[rows]), reversed(ends_ms[rows])
+            )
+            expected_keys = len(self) + len(chunk)
+            self._record_places(chunk)
+            if len(self) != expected_keys:
                 raise ValueError("a key occurs twice")
             self._chunks.insert(0, chunk)
             self._by_number[chunk.number] = chunk
@@ -175,55 +194,71 @@ class EntryChain:
 
     def oldest(self) -> tuple[bytes, int]:
         """Return the key and ``end_ms`` of the oldest entry. The chain must not be empty."""
-        chunk = self._chunks[0]  # It has a live row: only the open chunk can be without one.
-        row = chunk.first_live_row = chunk.replaced_by_seq.index(_NOT_REPLACED, chunk.first_live_row)
+        # The first chunk has a live row: only the open chunk can be without one.
+        chunk = self._chunks[0]
+        row = chunk.replaced_by_seq.index(_NOT_REPLACED, chunk.first_live_row)
+        chunk.first_live_row = row
         return chunk.keys[row], chunk.ends_ms[row]
 
     def delete_key(self, seq: int, key: bytes) -> None:
         """Delete a key from the window ``seq`` on."""
-        self._mark_replaced([self._places.pop(key)], seq)
+        place = self._places.pop(key)
+        self._mark_replaced([place], seq)
 
     def _mark_replaced(self, places: Sequence[int], seq: int) -> None:
-        """Mark entries, and then compact their chunks, which moves other entries."""
+        """Mark entries as replaced. Their chunks are compacted only afterwards, because that changes places."""
         rows_by_number: defaultdict[int, list[int]] = defaultdict(list)
         for place in places:
             rows_by_number[place // self._chunk_rows].append(place % self._chunk_rows)
         for number, rows in rows_by_number.items():
             chunk = self._by_number[number]
+            released_bytes = len(rows) * ENTRY_OVERHEAD_BYTES
             for row in rows:
                 chunk.replaced_by_seq[row] = seq
+                released_bytes += len(chunk.keys[row]) + len(chunk.fragments[row])
             chunk.live_count -= len(rows)
-            self.memory_bytes -= len(rows) * _ENTRY_OVERHEAD_BYTES + sum(
-                [len(chunk.keys[row]) + len(chunk.fragments[row]) for row in rows]
-            )
-        for number in sorted(rows_by_number, key=lambda number: self._by_number[number].live_count):
-            if number in self._by_number and number != self._chunks[-1].number:  # It may have been merged.
+            self.memory_bytes -= released_bytes
+        emptiest_first = sorted(rows_by_number, key=lambda number: self._by_number[number].live_count)
+        for number in emptiest_first:
+            was_merged = number not in self._by_number
+            is_open = number == self._chunks[-1].number
+            if not was_merged and not is_open:
                 self._compact_chunk(self._by_number[number])
 
     def _compact_chunk(self, chunk: EntryChunk) -> None:
         """Replace a full chunk if half of its entries are not live. Merge it with a neighbour if both fit into one."""
         if chunk.live_count * 2 > len(chunk):
             return
-        at = bisect_left(self._chunks, chunk.number, key=_number)
-        if not chunk.live_count:
-            self._remove_chunk(at)
-            return
+        index = bisect_left(self._chunks, chunk.number, key=attrgetter("number"))
         # Each chunk disappears in at most one merge, so all merges together cost no more than all appends.
-        for older, newer in ((at - 1, at), (at, at + 1)):
-            are_full = older >= 0 and newer < len(self._chunks) - 1
-            if are_full and self._chunks[older].live_count + self._chunks[newer].live_count <= self._chunk_rows:
-                self._replace_chunk(older, self._chunks[older], self._chunks[newer])
-                self._remove_chunk(newer)
-                return
-        self._replace_chunk(at, chunk)
+        if not chunk.live_count:
+            self._remove_chunk(index)
+        elif self._can_merge_with_next(index - 1):
+            self._merge_with_next(index - 1)
+        elif self._can_merge_with_next(index):
+            self._merge_with_next(index)
+        else:
+            self._replace_chunk(index, [chunk])
 
-    def _replace_chunk(self, at: int, *chunks: EntryChunk) -> None:
-        """Replace the chunk at index ``at`` by a new one with the live entries of ``chunks``, which are consecutive."""
-        number = chunks[0].number
-        written = self._chunks[at] = self._by_number[number] = EntryChunk(number)
-        for chunk in chunks:
-            written.append_live_entries(chunk)
-        self._places.update(zip(written.keys, count(number * self._chunk_rows)))
+    def _can_merge_with_next(self, index: int) -> bool:
+        open_index = len(self._chunks) - 1
+        if index < 0 or index + 1 >= open_index:
+            return False
+        return self._chunks[index].live_count + self._chunks[index + 1].live_count <= self._chunk_rows
 
-    def _remove_chunk(self, at: int) -> None:
-        del self._by_number[self._chunks.pop(at).number]
+    def _merge_with_next(self, index: int) -> None:
+        self._replace_chunk(index, self._chunks[index : index + 2])
+        self._remove_chunk(index + 1)
+
+    def _replace_chunk(self, index: int, sources: Sequence[EntryChunk]) -> None:
+        """Replace the chunk at ``index`` by a new one with the live entries of ``sources``, which are consecutive."""
+        replacement = EntryChunk(self._chunks[index].number)
+        for source in sources:
+            replacement.append_live_entries(source)
+        self._chunks[index] = replacement
+        self._by_number[replacement.number] = replacement
+        self._record_places(replacement)
+
+    def _remove_chunk(self, index: int) -> None:
+        chunk = self._chunks.pop(index)
+        del self._by_number[chunk.number]

@@ -1,6 +1,6 @@
-"""Converts a view to a keyframe, and restores a projection from it.
+"""Saves a view of the state as a keyframe, and restores a projection from it.
 
-Each segment of the log begins with a keyframe, and a daemon that restarts continues from the newest one. Pieces are
+Each segment of the log starts with a keyframe, and a daemon that restarts continues from the newest one. Pieces are
 made and restored one at a time, each in well under 1 ms, so the reactor can do other work in between.
 
 The order is: the position, the nodes, the entries, the terms of the shards. As in the view, the newest entries are
@@ -8,7 +8,6 @@ first, so a projection with smaller bounds keeps the newest ones.
 """
 
 from collections.abc import Iterable, Iterator
-from dataclasses import astuple
 
 import msgspec
 
@@ -28,7 +27,11 @@ PIECE_ROWS = 256
 
 
 class _Header(msgspec.Struct, array_like=True, tag="place"):
-    """The position of a view, and its other attributes that are not lists. See ``View``."""
+    """The position of a ``View``, and its other attributes that are not lists.
+
+    :ivar lost_forever: ``View.is_permanently_truncated``.
+    :ivar lost_ms: ``View.newest_missing_gauge_ms``.
+    """
 
     seq: int
     total_events: int
@@ -39,7 +42,7 @@ class _Header(msgspec.Struct, array_like=True, tag="place"):
 
 
 class _Node(msgspec.Struct, array_like=True):
-    """See ``Node``. Keyframes of version 0.1.0 have no ``away_ms``."""
+    """The stored form of a ``Node``. Keyframes of version 0.1.0 have no ``away_ms``."""
 
     number: int
     name: str
@@ -67,13 +70,13 @@ class _Entries(msgspec.Struct, array_like=True, tag="entries"):
     ends_ms: list[int]
 
 
-class _Leads(msgspec.Struct, array_like=True, tag="leads"):
+class _Terms(msgspec.Struct, array_like=True, tag="leads"):
     """The terms of some shards, by key."""
 
     leads: list[tuple[bytes, ShardTerm]]
 
 
-_Content = _Header | _Nodes | _Entries | _Leads
+_Content = _Header | _Nodes | _Entries | _Terms
 _codec: KeyframeCodec[_Content] = KeyframeCodec(VERSION, _Content)
 
 
@@ -83,31 +86,32 @@ def encode_view(view: View) -> Iterator[bytes]:
 
 
 def _contents(view: View) -> Iterator[_Content]:
-    header = view.position
     yield _Header(
-        header.seq,
-        header.total_events,
-        header.end_ms,
-        view.latest_ms,
-        view.is_permanently_truncated,
-        view.newest_missing_gauge_ms,
+        seq=view.position.seq,
+        total_events=view.position.total_events,
+        end_ms=view.position.end_ms,
+        latest_ms=view.latest_ms,
+        lost_forever=view.is_permanently_truncated,
+        lost_ms=view.newest_missing_gauge_ms,
     )
     for nodes in batched(view.nodes.items(), PIECE_ROWS):
-        yield _Nodes([_Node(number, *astuple(node)) for number, node in nodes])
-    for part in view.slices(PIECE_ROWS):
-        if part.fragments:
-            yield _entries(part)
-    for leads in batched(view.shard_terms.items(), PIECE_ROWS):
-        yield _Leads(leads)
+        rows = [_Node(number, node.name, node.incarnation, node.connected, node.away_ms) for number, node in nodes]
+        yield _Nodes(rows)
+    for events in view.slices(PIECE_ROWS):
+        if events.fragments:
+            yield _pack_entries(events)
+    for terms in batched(view.shard_terms.items(), PIECE_ROWS):
+        yield _Terms(terms)
 
 
-def _entries(part: Slice) -> _Entries:
-    indexes = {facet: index for index, facet in enumerate(dict.fromkeys(part.facets))}
+def _pack_entries(events: Slice) -> _Entries:
+    distinct_facets = dict.fromkeys(events.facets)
+    index_of = {facet: index for index, facet in enumerate(distinct_facets)}
     return _Entries(
-        [facet.to_row() for facet in indexes],
-        [indexes[facet] for facet in part.facets],
-        b"\n".join(part.fragments),
-        list(part.ends_ms),
+        facets=[facet.to_row() for facet in distinct_facets],
+        indexes=[index_of[facet] for facet in events.facets],
+        lines=b"\n".join(events.fragments),
+        ends_ms=list(events.ends_ms),
     )
 
 
@@ -122,29 +126,34 @@ def restore_projection(projection: Projection, pieces: Iterable[bytes]) -> Itera
     facets = Facets()
     has_room = True
     for index, content in enumerate(_codec.decode_pieces(pieces)):
-        if isinstance(content, _Header) != (index == 0):
+        is_first = index == 0
+        if isinstance(content, _Header) != is_first:
             raise ValueError(f"keyframe, piece {index}: the position must be the first piece, and no other")
         match content:
             case _Header():
                 position = Position(content.seq, content.total_events, content.end_ms)
                 projection.restore_position(position, content.latest_ms, content.lost_forever, content.lost_ms)
             case _Nodes():
-                for node in content.nodes:
-                    known = Node(node.name, node.incarnation, node.connected, node.away_ms)
-                    projection.restore_node(node.number, known)
+                for row in content.nodes:
+                    projection.restore_node(row.number, Node(row.name, row.incarnation, row.connected, row.away_ms))
             case _Entries():
-                has_room = has_room and _restore_entries(projection, index, content, facets)
-            case _Leads():
-                for key, lead in content.leads:
-                    projection.restore_term(key, lead)
+                if has_room:
+                    has_room = _restore_entries(projection, index, content, facets)
+            case _Terms():
+                for key, shard_term in content.leads:
+                    projection.restore_term(key, shard_term)
         yield
 
 
-def _restore_entries(projection: Projection, index: int, entries: _Entries, shared: Facets) -> bool:
+def _restore_entries(projection: Projection, index: int, entries: _Entries, shared_facets: Facets) -> bool:
+    """Restore the piece with this index. Return whether the projection has room for more events."""
     try:
-        facets = shared.facets_of_rows(entries.facets)
-        fragments = entries.lines.split(b"\n")
-        part = Slice([facets[each] for each in entries.indexes], fragments, entries.ends_ms)
-        return projection.restore_events(part)
+        table = shared_facets.facets_of_rows(entries.facets)
+        events = Slice(
+            facets=[table[facet_index] for facet_index in entries.indexes],
+            fragments=entries.lines.split(b"\n"),
+            ends_ms=entries.ends_ms,
+        )
+        return projection.restore_events(events)
     except (LookupError, ValueError) as why:
         raise ValueError(f"keyframe, piece {index}: {why!r}") from None

@@ -1,8 +1,13 @@
-"""Computes the keys of events. The state contains the newest event of each key.
+"""Computes the keys of events. A key says what an event is about, and the state contains the newest event of each key.
 
-A key consists of bytes from the facet of an event and, for some kinds, values from its JSON. The JSON is canonical
-(``vizd.events.decode``): its keys are in the order of the catalogue, without spaces. A regular expression therefore
-finds the values, and nothing is parsed.
+The *prefix* of a key comes from the facet of the event, that is, its kind, nodes and shard. For some kinds, values from
+the JSON of the event follow:
+
+    Raft.leadership//7/          the leader of shard 7
+    Cache.cache/2//"block"       the cache "block" of node 2
+
+The JSON is canonical (``vizd.events.to_json``): its fields are in the order of the catalogue, without spaces. This runs
+for each such event, so a regular expression that is made from the catalogue finds the values, and nothing is parsed.
 """
 
 import re
@@ -19,25 +24,26 @@ KEYED_CLASSES = (EventClass.TRANSITION, EventClass.PHASE, EventClass.GAUGE)
 """The classes whose events have keys, the most important first."""
 
 _SHORTEST_HEAD = len(b'{"ts":1,"node":1,"event":{"type":"')
-"""The fields of ``data`` begin after at least this many bytes. The longest ``ts`` ends before."""
+"""A search from here skips the name of the publisher's ``node``, whatever the ``ts``, but no field of ``data``."""
 _STRING = r'"[^"\\]*(?:\\.[^"\\]*)*"'
 _OTHER_VALUE = r"[^,}]+"
 
-Cut = Callable[[bytes], bytes]
+Extractor = Callable[[bytes], bytes]
+"""Returns the rest of a key from the JSON of an event."""
 
 
 class Key(NamedTuple):
     """Describes the keys of the events with one facet.
 
     :ivar rank: the index of the class in ``KEYED_CLASSES``.
-    :ivar prefix: the beginning of the key.
-    :ivar extract_rest: returns the rest of the key from the JSON of an event; ``None``: the prefix is the whole key.
+    :ivar prefix: the start of the key.
+    :ivar extract_rest: ``None`` if the prefix is the whole key.
     :ivar is_leadership: ``Leadership`` decides which event is the newest.
     """
 
     rank: int
     prefix: bytes
-    extract_rest: Cut | None
+    extract_rest: Extractor | None
     is_leadership: bool
 
 
@@ -55,13 +61,7 @@ class Keys(dict[Facet, Key | None]):
         if len(self) >= self.MAX_KEPT:
             self.clear()
         plan = _PLANS.get(facet.kind)
-        if plan is None:
-            key = None
-        else:
-            node = facet.nodes[0] if plan.by_node else ""
-            shard = "" if facet.shard is None else facet.shard
-            prefix = f"{plan.life}/{node}/{shard if plan.by_shard else ''}/".encode()
-            key = Key(plan.rank, prefix, plan.cut, plan.leads)
+        key = None if plan is None else plan.key_for(facet)
         self[facet] = key
         return key
 
@@ -73,67 +73,90 @@ class Keys(dict[Facet, Key | None]):
         key = self[facet]
         if key is None:
             raise ValueError(f"{facet.kind} is of a class that has no keys")
-        return key.prefix + key.extract_rest(fragment) if key.extract_rest else key.prefix
+        if key.extract_rest is None:
+            return key.prefix
+        return key.prefix + key.extract_rest(fragment)
 
 
 @dataclass(frozen=True, slots=True)
 class _Plan:
-    """Describes the keys of one kind. ``life`` is ``Kind.lifecycle`` with the name of the type."""
+    """How the keys of one kind are made.
+
+    :ivar lifecycle: ``Kind.lifecycle`` with the name of the type. Kinds with the same one replace each other.
+    :ivar has_node: the prefix contains the first node of the facet.
+    :ivar has_shard: the prefix contains the shard.
+    """
 
     rank: int
-    life: str
-    by_node: bool
-    by_shard: bool
-    cut: Cut | None
-    leads: bool
+    lifecycle: str
+    has_node: bool
+    has_shard: bool
+    extract_rest: Extractor | None
+    is_leadership: bool
 
     @classmethod
     def of(cls, kind: Kind) -> "_Plan":
-        life = f"{kind.type.name}.{kind.lifecycle}"
         # The first node of a facet is the subject of the event, or the publisher if the event has no subject.
         first_node = kind.subject or kind.type.subject or "publisher"
-        rank = KEYED_CLASSES.index(kind.event_class)
-        rest = [name for name in kind.key if name not in ("shard", first_node)]
-        cut = _extractor_of(kind, rest) if rest else None
-        return cls(rank, life, first_node in kind.key, "shard" in kind.key, cut, kind.lifecycle == "leadership")
+        json_names = [name for name in kind.key if name not in ("shard", first_node)]
+        extract_rest = _make_extractor(kind, json_names) if json_names else None
+        return cls(
+            rank=KEYED_CLASSES.index(kind.event_class),
+            lifecycle=f"{kind.type.name}.{kind.lifecycle}",
+            has_node=first_node in kind.key,
+            has_shard="shard" in kind.key,
+            extract_rest=extract_rest,
+            is_leadership=kind.lifecycle == "leadership",
+        )
+
+    def key_for(self, facet: Facet) -> Key:
+        node = facet.nodes[0] if self.has_node else ""
+        shard = facet.shard if self.has_shard and facet.shard is not None else ""
+        prefix = f"{self.lifecycle}/{node}/{shard}/".encode()
+        return Key(self.rank, prefix, self.extract_rest, self.is_leadership)
 
 
-def _extractor_of(kind: Kind, names: list[str]) -> Cut:
-    """Return a function that extracts these values from the JSON of an event.
+def _make_extractor(kind: Kind, names: list[str]) -> Extractor:
+    """Return a function that finds these values in the JSON of an event, and joins them with commas.
 
-    ``names`` are names of fields, or ``publisher`` for the first ``node`` in the JSON.
+    :param names: names of fields, or ``publisher`` for the first ``node`` in the JSON.
     """
-    patterns = {"publisher": f'"node":({_OTHER_VALUE})'}
-    for each in (*kind.type.fields, *kind.fields):  # In the order of the JSON.
-        patterns[each.name] = f'"{each.name}":({_STRING if each.value_type == "string" else _OTHER_VALUE})'
-    ordered = [name for name in patterns if name in names]
-    groups = [1 + ordered.index(name) for name in names]
     # No string in the JSON contains one of these patterns, because the quotes in strings are escaped.
-    search = re.compile(".*?".join(patterns[name] for name in ordered).encode()).search
-    begin = 0 if "publisher" in names else _SHORTEST_HEAD
+    patterns = {"publisher": f'"node":({_OTHER_VALUE})'}
+    for field in (*kind.type.fields, *kind.fields):
+        value = _STRING if field.value_type == "string" else _OTHER_VALUE
+        patterns[field.name] = f'"{field.name}":({value})'
+    json_order = [name for name in patterns if name in names]
+    pattern = ".*?".join(patterns[name] for name in json_order)
+    search = re.compile(pattern.encode()).search
+    groups = [1 + json_order.index(name) for name in names]
+    start = 0 if "publisher" in names else _SHORTEST_HEAD
 
-    def cut(fragment: bytes) -> bytes:
-        found = search(fragment, begin)
-        if found is None:
+    def extract_rest(fragment: bytes) -> bytes:
+        match = search(fragment, start)
+        if match is None:
             raise ValueError(f"not an event of kind {kind}: {fragment[:200]!r}")
-        return b",".join(found.group(*groups)) if len(groups) > 1 else found[1]
+        if len(groups) == 1:
+            return match[1]
+        return b",".join(match.group(*groups))
 
-    return cut
+    return extract_rest
 
 
 def term_of(fragment: bytes) -> int:
     """Return the term from the JSON of a Raft event."""
-    begin = fragment.index(b'"term":', _SHORTEST_HEAD) + len(b'"term":')
-    return int(fragment[begin : fragment.index(b",", begin)])
+    start = fragment.index(b'"term":', _SHORTEST_HEAD) + len(b'"term":')
+    end = fragment.index(b",", start)
+    return int(fragment[start:end])
 
 
 def ts_of(fragment: bytes) -> int:
-    """Return ``ts`` from the JSON of an event, which begins with it."""
+    """Return ``ts`` from the JSON of an event, which starts with it."""
     return int(fragment[len(b'{"ts":') : fragment.index(b",")])
 
 
 _PLANS = {kind: _Plan.of(kind) for kind in KINDS if kind.key}
-KEYS_IN_JSON = kind_table(lambda kind: kind in _PLANS and _PLANS[kind].cut is not None)
+KEYS_IN_JSON = kind_table(lambda kind: kind in _PLANS and _PLANS[kind].extract_rest is not None)
 """The kinds with ``Key.extract_rest``."""
-LEADERSHIPS = kind_table(lambda kind: kind in _PLANS and _PLANS[kind].leads)
+LEADERSHIPS = kind_table(lambda kind: kind in _PLANS and _PLANS[kind].is_leadership)
 """The kinds with ``Key.is_leadership``."""

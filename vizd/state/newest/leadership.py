@@ -4,7 +4,7 @@
 - In the same term, a LeaderElected is the newest. A StepDown is the newest if it is from the node that was elected last
   in this term, or from the publisher of that election.
 - An event with a lower term is late and has no effect. There is one exception: it is the newest if each publisher that
-  reported the higher term has a new incarnation, or had disconnected before the event. Terms begin again if a cluster
+  reported the higher term has a new incarnation, or had disconnected before the event. Terms start again if a cluster
   was wiped, or if it does not store them.
 """
 
@@ -17,6 +17,8 @@ from vizd.state.snapshots import SnapshotDict
 
 __all__ = ["ShardTerm", "Leadership"]
 
+_Reporters = tuple[tuple[int, int | None], ...]
+
 
 class ShardTerm(NamedTuple):
     """The term of a shard, with the data that is needed to judge the next event.
@@ -28,7 +30,7 @@ class ShardTerm(NamedTuple):
 
     term: int
     elected: tuple[int, int] | None
-    reporters: tuple[tuple[int, int | None], ...]
+    reporters: _Reporters
 
 
 class Leadership:
@@ -40,9 +42,7 @@ class Leadership:
     MAX_REPORTERS = 64
 
     def __init__(self, node_of: Callable[[int], Node | None]) -> None:
-        """
-        :param node_of: returns a publishing node; ``None`` if it is not known, or not any more.
-        """
+        """:param node_of: returns a publishing node; ``None`` if it is not known, or not any more."""
         self._node_of = node_of
         self._shard_terms = SnapshotDict[bytes, ShardTerm]()
 
@@ -56,35 +56,51 @@ class Leadership:
         :param facet: its nodes are the leader and, if it differs, the publisher; for a StepDown, only the publisher.
         :param ts: the time of the event.
         """
-        publisher = facet.nodes[-1]
-        election = (facet.nodes[0], publisher) if facet.kind.name == "LeaderElected" else None
-        shard_term = self._shard_terms.current.get(key)
-        if shard_term is not None and term < shard_term.term and not self._have_reporters_ended(shard_term, ts):
+        known = self._shard_terms.current.get(key)
+        is_late = known is not None and term < known.term and not self._have_reporters_ended(known, ts)
+        if is_late:
             return False
-        if shard_term is None or term != shard_term.term:
-            shard_term = ShardTerm(term, None, ())
-            is_newest = True
+
+        publisher = facet.nodes[-1]
+        if known is not None and term == known.term:
+            elected = known.elected
+            reporters = known.reporters
+            # For a StepDown. That of any other node does not end the leadership.
+            is_newest = elected is not None and publisher in elected
         else:
-            is_newest = election is not None or (shard_term.elected is not None and publisher in shard_term.elected)
-        reported = ShardTerm(term, election or shard_term.elected, self._reporters(shard_term, publisher))
-        if self._shard_terms.current.get(key) != reported:
-            self._shard_terms.set_last(key, reported)
+            elected = None
+            reporters = ()
+            is_newest = True
+        if facet.kind.name == "LeaderElected":
+            elected = (facet.nodes[0], publisher)
+            is_newest = True
+
+        updated = ShardTerm(term, elected, self._with_reporter(reporters, publisher))
+        # A change can copy the whole dict.
+        if updated != known:
+            self._shard_terms.set_last(key, updated)
         return is_newest
 
     def _have_reporters_ended(self, shard_term: ShardTerm, ts: int) -> bool:
+        """Return whether all processes that have reported the term are known to have ended before ``ts``."""
         for number, incarnation in shard_term.reporters:
+            if incarnation is None:
+                return False
             node = self._node_of(number)
-            is_running = node is not None and node.incarnation == incarnation and (node.away_ms or ts) >= ts
-            if incarnation is None or is_running:
+            if node is None or node.incarnation != incarnation:
+                continue
+            if not node.away_ms or node.away_ms >= ts:
                 return False
         return True
 
-    def _reporters(self, shard_term: ShardTerm, publisher: int) -> tuple[tuple[int, int | None], ...]:
+    def _with_reporter(self, reporters: _Reporters, publisher: int) -> _Reporters:
+        """Return ``reporters`` with the current process of ``publisher``, instead of an earlier one."""
         node = self._node_of(publisher)
-        reporter = publisher, node.incarnation if node else None
-        if reporter in shard_term.reporters:
-            return shard_term.reporters
-        others = tuple(each for each in shard_term.reporters if each[0] != publisher)
+        incarnation = node.incarnation if node else None
+        reporter = (publisher, incarnation)
+        if reporter in reporters:
+            return reporters
+        others = [(number, process) for number, process in reporters if number != publisher]
         return (*others, reporter)[: self.MAX_REPORTERS]
 
     def restore_term(self, key: bytes, shard_term: ShardTerm) -> None:

@@ -1,13 +1,14 @@
 """A view: the state at one position of the log, which does not change while further windows are folded.
 
-``View.slices`` has the newest events first, because readers with a limit need these. The classes are merged here.
+It is read in slices, so that the reactor can do other work in between. There are two orders. ``View.slices`` has the
+most important events first, for readers with a limit. ``slices_oldest_first`` has the order of time.
 """
 
 from bisect import bisect_left, bisect_right
 from collections import deque
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
-from itertools import chain, compress
+from itertools import chain
 
 from vizd.eventlog.window import Position
 from vizd.events.facet import Facet
@@ -17,11 +18,16 @@ from vizd.state.nodes import Node
 
 __all__ = ["ChainView", "Slice", "View", "slices_oldest_first"]
 
+SLICE_ENTRIES = 512
+"""The default number of entries that one step reads: one chunk."""
+
 
 @dataclass(frozen=True, slots=True)
 class Slice:
-    """Events of a view, the newest first, as columns of the same length.
+    """Some events of a view, as columns of the same length.
 
+    :ivar facets: for each event, the properties that filters test.
+    :ivar fragments: each event as JSON.
     :ivar ends_ms: for each event, the latest end of all windows up to that of the event.
     """
 
@@ -35,13 +41,18 @@ class ChainView:
     """The entries of one class.
 
     :ivar chunks: all chunks. The last one can have grown since.
-    :ivar rows: the number of its rows in this view.
+    :ivar rows: the number of rows of the last chunk that belong to this view.
     :ivar fresh_ms: entries with an earlier end have expired; ``None``: entries do not expire.
     """
 
     chunks: tuple[EntryChunk, ...]
     rows: int
     fresh_ms: int | None
+
+    @property
+    def entry_count(self) -> int:
+        """The number of entries, including those that were replaced."""
+        return sum(map(len, self.chunks[:-1])) + self.rows
 
 
 @dataclass(frozen=True, slots=True)
@@ -51,6 +62,7 @@ class View:
     :ivar position: after the last window of the state.
     :ivar truncated: keys are missing because of the bounds, or because windows could not be read.
     :ivar nodes: the publishing nodes, by id.
+    :ivar chains: the entries of transitions, phases and gauges.
 
     For keyframes:
 
@@ -78,9 +90,9 @@ class View:
     @property
     def max_events(self) -> int:
         """The number of entries, including those that were replaced. The view has at most as many events."""
-        return sum(sum(map(len, each.chunks[:-1])) + each.rows for each in self.chains)
+        return sum(chain_view.entry_count for chain_view in self.chains)
 
-    def slices(self, count: int = 512) -> Iterator[Slice]:
+    def slices(self, count: int = SLICE_ENTRIES) -> Iterator[Slice]:
         """Yield the newest event of each key: transitions, then phases, then gauges, the newest first in each class.
 
         Each step reads at most ``count`` entries, which takes about 0.1 us each, and yields those that belong to the
@@ -89,91 +101,119 @@ class View:
         If the caller releases the view, the iterator releases each chunk after reading it.
         """
         seq = self.position.seq
-        walks = [_class_slices(list(each.chunks), each.rows, each.fresh_ms, seq, count) for each in self.chains]
-        return chain.from_iterable(walks)
+        # The iterators get copies of the lists, and not the view, which would keep all chunks alive.
+        by_class = [
+            _newest_slices(list(chain_view.chunks), chain_view.rows, chain_view.fresh_ms, seq, count)
+            for chain_view in self.chains
+        ]
+        return chain.from_iterable(by_class)
 
 
-def _class_slices(
+def _newest_slices(
     chunks: list[EntryChunk], row_count: int, fresh_ms: int | None, seq: int, count: int
 ) -> Iterator[Slice]:
-    """Yield the slices of one class, and remove the chunks from ``chunks``.
+    """Yield the slices of one class, the newest first, and remove the chunks from ``chunks``.
 
     :param row_count: the number of rows of the last chunk.
     :param seq: the seq of the view's last window.
     """
+    end = row_count
     while chunks:
         chunk = chunks.pop()
-        fresh = 0 if fresh_ms is None else bisect_left(chunk.ends_ms, fresh_ms, 0, row_count)
-        while row_count > fresh:
-            rows = slice(max(fresh, row_count - count), row_count)
-            row_count = rows.start
-            live = list(map(seq.__lt__, chunk.replaced_by_seq[rows]))
-            live.reverse()
-            yield Slice(
-                list(compress(reversed(chunk.facets[rows]), live)),
-                list(compress(reversed(chunk.fragments[rows]), live)),
-                list(compress(reversed(chunk.ends_ms[rows]), live)),
-            )
-        if fresh:
+        first_fresh = _first_fresh_row(chunk, end, fresh_ms)
+        while end > first_fresh:
+            start = max(first_fresh, end - count)
+            facets, fragments, ends_ms = chunk.rows_as_of(seq, slice(start, end))
+            facets.reverse()
+            fragments.reverse()
+            ends_ms.reverse()
+            yield Slice(facets, fragments, ends_ms)
+            end = start
+        if first_fresh > 0:
+            # All earlier chunks have expired too.
             return
-        row_count = len(chunks[-1]) if chunks else 0
-
-
-_EMPTY = Slice((), (), ())
-
-
-def slices_oldest_first(view: View, count: int = 512) -> Iterator[Slice]:
-    """Yield the newest event of each key, the oldest of these events first. Slices can be empty.
-
-    Each step reads at most ``count`` entries of each class. Only the entries that the step reads are copied, so a view
-    of any size needs little memory.
-    """
-    seq = view.position.seq
-    readers = [_oldest_slices(deque(each.chunks), each.rows, each.fresh_ms, seq, count) for each in view.chains]
-    parts = [_EMPTY] * len(readers)
-    while readers:
-        for at, part in reversed(list(enumerate(parts))):
-            if not part.facets:
-                following = next(readers[at], None)
-                if following is None:
-                    del readers[at], parts[at]
-                else:
-                    parts[at] = following
-        if any(not part.facets for part in parts):
-            yield _EMPTY
-            continue
-        # Each class has read its events up to this time, except those that its next slice may add at its end.
-        until_ms = min((part.ends_ms[-1] for part in parts), default=0)
-        facets: list[Facet] = []
-        fragments: list[bytes] = []
-        ends_ms: list[int] = []
-        for at, part in enumerate(parts):
-            end = bisect_right(part.ends_ms, until_ms)
-            facets += part.facets[:end]
-            fragments += part.fragments[:end]
-            ends_ms += part.ends_ms[:end]
-            parts[at] = Slice(part.facets[end:], part.fragments[end:], part.ends_ms[end:])
-        order = sorted(range(len(ends_ms)), key=ends_ms.__getitem__)
-        yield Slice([facets[at] for at in order], [fragments[at] for at in order], [ends_ms[at] for at in order])
+        end = len(chunks[-1]) if chunks else 0
 
 
 def _oldest_slices(
     chunks: deque[EntryChunk], row_count: int, fresh_ms: int | None, seq: int, count: int
 ) -> Iterator[Slice]:
-    """Yield the slices of one class, the oldest first, and remove the chunks from ``chunks``.
-
-    :param row_count: the number of rows of the last chunk.
-    :param seq: the seq of the view's last window.
-    """
+    """Yield the slices of one class, the oldest first. The parameters are those of ``_newest_slices``."""
     while chunks:
         chunk = chunks.popleft()
-        stop = len(chunk) if chunks else row_count
-        begin = 0 if fresh_ms is None else bisect_left(chunk.ends_ms, fresh_ms, 0, stop)
-        for first in range(begin, stop, count):
-            rows = slice(first, min(stop, first + count))
-            live = list(map(seq.__lt__, chunk.replaced_by_seq[rows]))
-            yield Slice(
-                list(compress(chunk.facets[rows], live)),
-                list(compress(chunk.fragments[rows], live)),
-                list(compress(chunk.ends_ms[rows], live)),
-            )
+        end = len(chunk) if chunks else row_count
+        for start in range(_first_fresh_row(chunk, end, fresh_ms), end, count):
+            rows = slice(start, min(end, start + count))
+            yield Slice(*chunk.rows_as_of(seq, rows))
+
+
+def _first_fresh_row(chunk: EntryChunk, row_count: int, fresh_ms: int | None) -> int:
+    """Return the first row that has not expired; ``row_count`` if all have."""
+    if fresh_ms is None:
+        return 0
+    return bisect_left(chunk.ends_ms, fresh_ms, 0, row_count)
+
+
+_EMPTY = Slice((), (), ())
+
+
+class _ClassReader:
+    """Reads one class for ``slices_oldest_first``.
+
+    :ivar unmerged: the events that it has read, but not handed out yet.
+    """
+
+    def __init__(self, chain_view: ChainView, seq: int, count: int) -> None:
+        self._slices = _oldest_slices(deque(chain_view.chunks), chain_view.rows, chain_view.fresh_ms, seq, count)
+        self.unmerged = _EMPTY
+
+    def refill(self) -> bool:
+        """Read the next slice, if no events are left. Return ``False`` at the end of the class."""
+        if self.unmerged.facets:
+            return True
+        following = next(self._slices, None)
+        if following is None:
+            return False
+        self.unmerged = following
+        return True
+
+    def take_until(self, until_ms: int) -> Slice:
+        """Remove and return the unmerged events that end at or before this time."""
+        events = self.unmerged
+        end = bisect_right(events.ends_ms, until_ms)
+        self.unmerged = Slice(events.facets[end:], events.fragments[end:], events.ends_ms[end:])
+        return Slice(events.facets[:end], events.fragments[:end], events.ends_ms[:end])
+
+
+def slices_oldest_first(view: View, count: int = SLICE_ENTRIES) -> Iterator[Slice]:
+    """Yield the newest event of each key, the oldest of these events first. Slices can be empty.
+
+    Each step reads at most ``count`` entries of each class. Only the entries that the step reads are copied, so a view
+    of any size needs little memory.
+    """
+    readers = [_ClassReader(chain_view, view.position.seq, count) for chain_view in view.chains]
+    while readers:
+        readers = [reader for reader in readers if reader.refill()]
+        if not readers or any(not reader.unmerged.facets for reader in readers):
+            # The next event of a class is not known yet, and it may be the oldest.
+            yield _EMPTY
+            continue
+        # Each class has read its events up to this time, except those that its next slice may add at its end.
+        until_ms = min(reader.unmerged.ends_ms[-1] for reader in readers)
+        yield _merge_by_time([reader.take_until(until_ms) for reader in readers])
+
+
+def _merge_by_time(slices: Sequence[Slice]) -> Slice:
+    facets: list[Facet] = []
+    fragments: list[bytes] = []
+    ends_ms: list[int] = []
+    for events in slices:
+        facets += events.facets
+        fragments += events.fragments
+        ends_ms += events.ends_ms
+    order = sorted(range(len(ends_ms)), key=ends_ms.__getitem__)
+    return Slice(
+        facets=[facets[index] for index in order],
+        fragments=[fragments[index] for index in order],
+        ends_ms=[ends_ms[index] for index in order],
+    )

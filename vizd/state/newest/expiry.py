@@ -1,0 +1,67 @@
+"""Finds the keys of the state whose event is over, for the kinds that have ``Kind.expires_after_ms``."""
+
+from collections import defaultdict
+from collections.abc import Iterable, Iterator
+from operator import itemgetter
+
+from vizd.events.definitions import LOG_AGE
+from vizd.events.facet import Facet
+
+__all__ = ["Expiry"]
+
+
+class _Queue:
+    """The keys whose events expire after the same time.
+
+    :ivar ends_ms: for each key, the end of the window with its newest event; the oldest first, if ``is_sorted``.
+    :ivar newest_ms: the latest of these ends.
+    """
+
+    __slots__ = ("ends_ms", "is_sorted", "newest_ms")
+
+    def __init__(self) -> None:
+        self.ends_ms: dict[bytes, int] = {}
+        self.newest_ms = 0
+        self.is_sorted = True
+
+    def pop_before(self, before_ms: int) -> Iterator[tuple[bytes, int]]:
+        """Remove and yield the keys with an earlier end, each with its end."""
+        if not self.is_sorted:
+            self.ends_ms = dict(sorted(self.ends_ms.items(), key=itemgetter(1)))
+            self.is_sorted = True
+        while self.ends_ms:
+            oldest_key = next(iter(self.ends_ms))
+            if self.ends_ms[oldest_key] >= before_ms:
+                return
+            yield oldest_key, self.ends_ms.pop(oldest_key)
+
+
+class Expiry:
+    """Keeps one queue for each lifetime. There are only a few lifetimes, and each queue expires from its front."""
+
+    def __init__(self, log_age_ms: int) -> None:
+        """:param log_age_ms: how long the log keeps events: the value for ``LOG_AGE``, and the longest lifetime."""
+        self._log_age_ms = log_age_ms
+        self._queues: defaultdict[int, _Queue] = defaultdict(_Queue)
+
+    def record_events(self, keys: Iterable[bytes], facets: Iterable[Facet], ends_ms: Iterable[int]) -> None:
+        """Record the newest events of some keys, in any order. Hot: this runs for each event that enters the state."""
+        for key, facet, end_ms in zip(keys, facets, ends_ms, strict=True):
+            lifetime_ms = facet.kind.expires_after_ms
+            if lifetime_ms is None:
+                continue
+            if lifetime_ms == LOG_AGE or lifetime_ms > self._log_age_ms:
+                lifetime_ms = self._log_age_ms
+            queue = self._queues[lifetime_ms]
+            if end_ms < queue.newest_ms:
+                # Classes of events are recorded one after the other, and can share a lifetime.
+                queue.is_sorted = False
+            else:
+                queue.newest_ms = end_ms
+            queue.ends_ms.pop(key, None)
+            queue.ends_ms[key] = end_ms
+
+    def pop_expired(self, now_ms: int) -> Iterator[tuple[bytes, int]]:
+        """Remove and yield the expired keys with their ``end_ms``. They can have newer events of other kinds."""
+        for lifetime_ms, queue in self._queues.items():
+            yield from queue.pop_before(now_ms - lifetime_ms)

@@ -1,0 +1,89 @@
+"""The events that the projection has processed, but has not written to its entries yet.
+
+In a busy cluster, most events are replaced within a second, before anybody has read them. So windows are only collected
+here, and just the newest event of each key is written later.
+
+This code is hot. For most kinds, the facet of an event (its kind, nodes and shard) determines its key. The newest event
+of each facet is found by one ``dict.update``, so no Python code runs for these events.
+"""
+
+from itertools import count, repeat
+
+from vizd.eventlog.window import Window
+from vizd.events.facet import Facet
+from vizd.state.newest.entries import ENTRY_OVERHEAD_BYTES
+from vizd.state.newest.keys import KEYED_CLASSES, KEYS_IN_JSON, Keys
+
+__all__ = ["UnwrittenEvents", "max_entry_bytes"]
+
+
+def max_entry_bytes(window: Window) -> int:
+    """Return a size that the entries of a window cannot exceed. A key is shorter than its event."""
+    return 2 * window.memory_bytes + len(window.facets) * ENTRY_OVERHEAD_BYTES
+
+
+class UnwrittenEvents:
+    """The events of consecutive windows, as columns.
+
+    :ivar ends_ms: for each event, the latest end of all windows up to its own.
+    :ivar max_bytes: their entries cannot take more memory than this.
+    """
+
+    def __init__(self, keys: Keys) -> None:
+        self.facets: list[Facet] = []
+        self.fragments: list[bytes] = []
+        self.ends_ms: list[int] = []
+        self.max_bytes = 0
+        self._keys = keys
+        self._newest_by_facet: dict[Facet, int] = {}
+        self._newest_by_key: tuple[dict[bytes, int], ...] = tuple({} for _ in KEYED_CLASSES)
+        """For each class, the index of the newest event of each key that the facet does not determine."""
+
+    def __len__(self) -> int:
+        return len(self.facets)
+
+    @property
+    def max_keys(self) -> int:
+        """The events cannot have more keys than this."""
+        return len(self._newest_by_facet) + sum(map(len, self._newest_by_key))
+
+    def add_window(self, window: Window, end_ms: int) -> None:
+        """Add the events of a window. For those about leadership, the caller has to call ``set_newest``.
+
+        :param end_ms: the latest end of all windows up to this one.
+        """
+        facets = window.facets
+        fragments = window.fragments
+        offset = len(self.facets)
+        self.facets += facets
+        self.fragments += fragments
+        self.ends_ms += repeat(end_ms, len(facets))
+        self.max_bytes += max_entry_bytes(window)
+        self._newest_by_facet.update(zip(facets, count(offset)))
+        for index in window.indexes_of(KEYS_IN_JSON):
+            key = self._keys[facets[index]]
+            if key and key.extract_rest:
+                whole_key = key.prefix + key.extract_rest(fragments[index])
+                self._newest_by_key[key.rank][whole_key] = offset + index
+
+    def set_newest(self, rank: int, key: bytes, index: int) -> None:
+        """Make the event with this index the newest of its key.
+
+        :param rank: the index of its class in ``KEYED_CLASSES``.
+        """
+        self._newest_by_key[rank][key] = index
+
+    def newest_indexes(self) -> tuple[dict[bytes, int], ...]:
+        """Return for each class the index of the newest event of each key. Call this once, after the last window."""
+        newest = self._newest_by_key
+        for facet, index in self._newest_by_facet.items():
+            key = self._keys[facet]
+            if key is None:
+                continue
+            rank, prefix, extract_rest, is_leadership = key
+            if extract_rest or is_leadership:
+                continue
+            # Equal facets, or two kinds, can share a key.
+            if index > newest[rank].get(prefix, -1):
+                newest[rank][prefix] = index
+        return newest
