@@ -1,10 +1,11 @@
-"""Tests of ``vizd.state.timeline.series``."""
+"""Tests of ``vizd.state.timeline.steps``."""
 
 from hypothesis import strategies as st
 from twisted.trial.unittest import SynchronousTestCase
 
 from tests.support.search import given
-from vizd.state.timeline.series import MAX_STEPS, Steps, finest_width_s, steps_of
+from vizd.state.timeline.series import finest_width_s
+from vizd.state.timeline.steps import MAX_STEPS, Steps, steps_of
 
 NOW_S = 1_765_000_123
 

@@ -5,7 +5,7 @@ Each array has one value per step, and ``null`` where there is no data.
 - ``counts``: events by type. If the log has no window in a step, ``counts`` and ``coverage`` are ``null``.
 - ``fsyncs``: per second.
 - ``fsync_p50``, ``fsync_p99``: milliseconds, with a relative error of at most ``histogram.ERROR``.
-- ``fsync_max``: milliseconds, exact below ``readings.EXACT_MS``.
+- ``fsync_max``: milliseconds, exact below ``fsync_tally.EXACT_MS``.
 - ``pressure``: the highest ratio of all WritePressureUpdates in the step.
 - ``requests``, ``requests_not_leader``, ``requests_failed``: per second; ``request_mean_ms``. A node has these
   four only if it has reported requests in the range.
@@ -21,28 +21,45 @@ import json
 from collections.abc import Collection, Iterator
 from itertools import groupby
 from operator import add
-from typing import Any
+from typing import Any, NamedTuple
 
 from vizd.events.catalogue import TYPES
 from vizd.events.float_text import f32_text
-from vizd.state.timeline.fold import LIVENESS, Timeline, TimelineNode, unpack_counts
-from vizd.state.timeline.readings import Operations, StorageReading
-from vizd.state.timeline.series import Steps
+from vizd.state.timeline.counts import unpack_counts
+from vizd.state.timeline.fold import Timeline
+from vizd.state.timeline.node import LIVENESS, TimelineNode
+from vizd.state.timeline.readings import Operations, Requests, StorageReading
+from vizd.state.timeline.steps import Steps
 
 __all__ = ["REQUEST_COLUMNS", "timeline_json"]
 
+_STORAGE_COLUMNS = ("fsync_p50", "fsync_p99", "fsync_max", "pressure", "fsyncs")
+_TOTAL_COLUMNS = ("requests", "requests_not_leader", "requests_failed", "request_mean_ms")
+REQUEST_COLUMNS = (*_TOTAL_COLUMNS, *Operations._fields[1:])
+"""The arrays that a node has only if it has reported requests."""
+
+# Work is measured in records that are read.
 _RECORDS_PER_SLICE = 100
 """A slice takes about 1 ms."""
 _RECORDS_PER_PART = 25
+"""Long loops report their work in parts of this size, so that a slice can end within them."""
 _VALUES_PER_RECORD = 25
 """Formatting this many values as JSON takes as long as reading a record."""
-_EMPTY_LOG_STEP_S = 1
-_TOTAL_COLUMNS = ("requests", "requests_not_leader", "requests_failed", "request_mean_ms")
-REQUEST_COLUMNS = (*_TOTAL_COLUMNS, *Operations._fields[1:])
-_NOTHING = (0,) * len(TYPES)
 
-_Part = tuple[int, bytes]
-"""The cost, as a number of records, and the text, which can be empty."""
+_EMPTY_LOG_STEPS = Steps(from_s=0, step_s=1, count=0)
+_NO_EVENTS = (0,) * len(TYPES)
+_NO_DATA = (None,) * len(TYPES)
+_STREAM_LIVENESS = {True: "connected", False: "unknown", None: None}
+"""The liveness of a node without a report of Swim, by whether its stream is open."""
+
+_Columns = dict[str, list[Any]]
+
+
+class _Part(NamedTuple):
+    """The next text of the answer, which can be empty, and the work that it took."""
+
+    text: bytes = b""
+    cost: int = 0
 
 
 def timeline_json(timeline: Timeline, steps: Steps | None, nodes: Collection[int] = ()) -> Iterator[bytes]:
@@ -52,131 +69,187 @@ def timeline_json(timeline: Timeline, steps: Steps | None, nodes: Collection[int
     :param nodes: only these nodes are included; empty: all. The counts always include the events of all nodes.
     """
     timeline.flush()
-    texts, cost = [], 0
-    for part_cost, text in _TimelineJson(timeline, steps or Steps(0, _EMPTY_LOG_STEP_S, 0), nodes).parts(steps is None):
-        texts.append(text)
-        cost += part_cost
+    texts = []
+    cost = 0
+    for part in _TimelineJson(timeline, steps, nodes).parts():
+        texts.append(part.text)
+        cost += part.cost
         if cost >= _RECORDS_PER_SLICE:
             yield b"".join(texts)
-            texts, cost = [], 0
+            texts = []
+            cost = 0
     yield b"".join(texts)
 
 
 class _TimelineJson:
-    def __init__(self, timeline: Timeline, steps: Steps, nodes: Collection[int]) -> None:
+    """One answer while it is being written."""
+
+    def __init__(self, timeline: Timeline, steps: Steps | None, wanted_nodes: Collection[int]) -> None:
         self._timeline = timeline
         self._coverage = timeline.coverage
-        self._steps = steps
-        self._from_ms = steps.from_s * 1_000
-        self._step_ms = steps.step_s * 1_000
-        known = {*timeline.nodes, *timeline.coverage} if steps.count else set()
-        self._nodes = sorted(known.intersection(nodes) if nodes else known)
-        self._counts: list[tuple[int, ...] | None] = [None] * steps.count
-        self._before_node = b""
+        self._is_log_empty = steps is None
+        self._steps = steps or _EMPTY_LOG_STEPS
+        self._from_ms = self._steps.from_s * 1_000
+        self._step_ms = self._steps.step_s * 1_000
+        self._node_numbers = self._select_nodes(wanted_nodes)
+        self._counts: list[tuple[int, ...] | None] = [None] * self._steps.count
+        """For each step, the number of events by type; ``None`` if the log has no window in it."""
+        self._node_separator = b""
 
-    def parts(self, is_empty: bool) -> Iterator[_Part]:
-        begin = {"from": None if is_empty else self._from_ms, "step_ms": self._step_ms}
-        yield 0, _json(begin)[:-1] + b',"counts":{'
-        yield from self._add_counts()
-        empty = (None,) * len(TYPES)
-        columns = zip(*(row or empty for row in self._counts), strict=True) if self._counts else [()] * len(TYPES)
-        for event_type, column in zip(TYPES, columns, strict=True):
-            yield self._column(event_type.count_name, column, is_first=not event_type.index)
-        yield 0, b'},"nodes":['
-        for node in self._nodes:
-            yield 1, b""
-            yield from self._node_parts(node)
-        yield 0, b'],"truncated":true}' if self._timeline.truncated else b"]}"
+    def _select_nodes(self, wanted_nodes: Collection[int]) -> list[int]:
+        if not self._steps.count:
+            return []
+        numbers = {*self._timeline.nodes, *self._coverage}
+        if wanted_nodes:
+            numbers.intersection_update(wanted_nodes)
+        return sorted(numbers)
 
-    def _add_counts(self) -> Iterator[_Part]:
-        steps, counts = self._steps, self._counts
-        for number, (second, record) in enumerate(self._timeline.counts.read(steps.from_s, steps.to_s, steps.step_s)):
-            index, row = steps.index(second), tuple(unpack_counts(record))
-            before = counts[index]
-            counts[index] = row if before is None else tuple(map(add, before, row))
-            if number % _RECORDS_PER_PART == 0:
-                yield _RECORDS_PER_PART, b""
+    def parts(self) -> Iterator[_Part]:
+        """Yield the whole answer."""
+        from_ms = None if self._is_log_empty else self._from_ms
+        yield _Part(_unclosed_object({"from": from_ms, "step_ms": self._step_ms}))
+        yield _Part(b',"counts":{')
+        yield from self._read_counts()
+        yield from self._count_parts()
+        yield _Part(b'},"nodes":[')
+        for number in self._node_numbers:
+            yield _Part(cost=1)
+            yield from self._node_parts(number)
+        yield _Part(b"]")
+        if self._timeline.truncated:
+            yield _Part(b',"truncated":true')
+        yield _Part(b"}")
+
+    # Counts.
+
+    def _read_counts(self) -> Iterator[_Part]:
+        """Fill ``_counts``. The parts have no text."""
+        steps = self._steps
+        counts = self._counts
+        records = self._timeline.counts.read(steps.from_s, steps.to_s, steps.step_s)
+        for record_number, (second, record) in enumerate(records):
+            index = steps.index(second)
+            earlier = counts[index]
+            if earlier is None:
+                counts[index] = tuple(unpack_counts(record))
+            else:
+                counts[index] = tuple(map(add, earlier, unpack_counts(record)))
+            if record_number % _RECORDS_PER_PART == 0:
+                yield _Part(cost=_RECORDS_PER_PART)
         for second in self._timeline.seconds_without_events:
             index = steps.index(second)
-            if 0 <= index < steps.count:
-                counts[index] = counts[index] or _NOTHING
+            if 0 <= index < steps.count and counts[index] is None:
+                counts[index] = _NO_EVENTS
 
-    def _node_parts(self, node: int) -> Iterator[_Part]:
-        """Yield the object of a node, or nothing if it has no values."""
-        columns: dict[str, list[Any]] = {
-            name: [None] * self._steps.count for name in ("fsync_p50", "fsync_p99", "fsync_max", "pressure", "fsyncs")
-        }
-        subject = self._timeline.nodes.get(node)
-        is_heard_of = False
-        if subject is not None:
-            for cost in self._read_storage(subject, columns):
-                is_heard_of = True
-                yield cost, b""
-        columns["liveness"] = self._liveness_values(node, subject)
-        columns["coverage"] = self._coverage_values(node)
-        if not is_heard_of and not any(columns["liveness"]) and not any(columns["coverage"]):
+    def _count_parts(self) -> Iterator[_Part]:
+        rows = [counts or _NO_DATA for counts in self._counts]
+        separator = b""
+        for event_type in TYPES:
+            column = [row[event_type.index] for row in rows]
+            yield _column_part(event_type.count_name, column, separator)
+            separator = b","
+
+    # Nodes.
+
+    def _node_parts(self, number: int) -> Iterator[_Part]:
+        """Yield the object of a node, or no text if it has no values."""
+        columns: _Columns = {name: [None] * self._steps.count for name in _STORAGE_COLUMNS}
+        node = self._timeline.nodes.get(number)
+        has_readings = False
+        if node is not None:
+            for part in self._read_readings(node, columns):
+                has_readings = True
+                yield part
+        columns["liveness"] = self._liveness_values(number, node)
+        columns["coverage"] = self._coverage_values(number)
+        if not (has_readings or any(columns["liveness"]) or any(columns["coverage"])):
             return
-        yield 0, self._before_node + _json({"node": node, "name": self._coverage.name_of(node)})[:-1]
-        self._before_node = b","
-        for name, column in columns.items():
-            yield self._column(name, column)
-        yield 0, b"}"
 
-    def _read_storage(self, subject: TimelineNode, columns: dict[str, list[Any]]) -> Iterator[int]:
+        start = _unclosed_object({"node": number, "name": self._coverage.name_of(number)})
+        yield _Part(self._node_separator + start)
+        self._node_separator = b","
+        for name, column in columns.items():
+            yield _column_part(name, column, separator=b",")
+        yield _Part(b"}")
+
+    def _read_readings(self, node: TimelineNode, columns: _Columns) -> Iterator[_Part]:
+        """Fill ``columns`` from the records of the node. The parts have no text; without records there are none."""
         steps = self._steps
-        p50, p99, longest, pressure, fsyncs = columns.values()
+        records = node.readings.read(steps.from_s, steps.to_s, steps.step_s)
         cost = 0
-        records = subject.readings.read(steps.from_s, steps.to_s, steps.step_s)
-        for index, group in groupby(records, key=lambda each: steps.index(each[0])):
+        for index, step_records in groupby(records, key=lambda start_and_record: steps.index(start_and_record[0])):
             reading = StorageReading()
-            for _, record in group:
+            for _, record in step_records:
                 reading.add_packed(record)
                 cost += 1
+            self._set_step(columns, index, reading)
             cost += 1
-            if reading.bins:
-                p50[index], p99[index] = reading.percentiles(50, 99)
-                longest[index] = reading.longest_ms
-                fsyncs[index] = round(sum(reading.bins.values()) / steps.step_s, 2)
-            if reading.pressure is not None:
-                pressure[index] = float(f32_text(reading.pressure))
-            for name, value in _request_values(reading).items():
-                if name not in columns:
-                    columns[name] = [None] * steps.count
-                columns[name][index] = value
             if cost >= _RECORDS_PER_PART:
-                yield cost
+                yield _Part(cost=cost)
                 cost = 0
         if cost:
-            yield cost
+            yield _Part(cost=cost)
 
-    def _liveness_values(self, node: int, subject: TimelineNode | None) -> list[str | None]:
+    def _set_step(self, columns: _Columns, index: int, reading: StorageReading) -> None:
+        if reading.bins:
+            p50_ms, p99_ms = reading.percentiles(50, 99)
+            columns["fsync_p50"][index] = p50_ms
+            columns["fsync_p99"][index] = p99_ms
+            columns["fsync_max"][index] = reading.longest_ms
+            columns["fsyncs"][index] = round(sum(reading.bins.values()) / self._steps.step_s, 2)
+        if reading.pressure is not None:
+            # The node has sent an f32, so this writes 0.9 and not 0.8999999761581421.
+            columns["pressure"][index] = float(f32_text(reading.pressure))
+        if reading.requests is None:
+            return
+        for name, value in _request_values(reading.requests, reading.operations).items():
+            if name not in columns:
+                columns[name] = [None] * self._steps.count
+            columns[name][index] = value
+
+    def _liveness_values(self, number: int, node: TimelineNode | None) -> list[str | None]:
         steps = self._steps
-        by_marks = self._coverage.step_connections(node, self._from_ms, self._step_ms, steps.count)
-        states = [None if is_open is None else "connected" if is_open else "unknown" for is_open in by_marks]
-        if subject is not None:
-            by_swim = subject.liveness.states_at_step_ends(steps.from_s, steps.step_s, steps.count)
-            states = [word if state is None else LIVENESS[state] for word, state in zip(states, by_swim, strict=True)]
-        return states
+        connections = self._coverage.step_connections(number, self._from_ms, self._step_ms, steps.count)
+        values = [_STREAM_LIVENESS[is_open] for is_open in connections]
+        if node is not None:
+            swim_states = node.liveness.states_at_step_ends(steps.from_s, steps.step_s, steps.count)
+            for index, state in enumerate(swim_states):
+                if state is not None:
+                    values[index] = LIVENESS[state]
+        return values
 
-    def _coverage_values(self, node: int) -> list[str | None]:
-        words = self._coverage.step_statuses(node, self._from_ms, self._step_ms, self._steps.count)
-        return [None if row is None else word for row, word in zip(self._counts, words, strict=True)]
+    def _coverage_values(self, number: int) -> list[str | None]:
+        statuses = self._coverage.step_statuses(number, self._from_ms, self._step_ms, self._steps.count)
+        for index, counts in enumerate(self._counts):
+            if counts is None:
+                statuses[index] = None
+        return statuses
 
-    def _column(self, name: str, values: Collection[Any], *, is_first: bool = False) -> _Part:
-        text = b'"%s":%s' % (name.encode(), _json(values))
-        return len(values) // _VALUES_PER_RECORD, text if is_first else b"," + text
+
+def _request_values(requests: Requests, operations: Operations | None) -> dict[str, float | None]:
+    """Return the values of ``REQUEST_COLUMNS`` for one step, as far as they are known."""
+    totals = (
+        requests.per_second(requests.answered),
+        requests.per_second(requests.not_leader),
+        requests.per_second(requests.failed),
+        requests.mean_ms,
+    )
+    values = dict(zip(_TOTAL_COLUMNS, totals, strict=True))
+    if operations is not None:
+        values.update(operations.rates())
+    return values
+
+
+def _column_part(name: str, values: Collection[Any], separator: bytes) -> _Part:
+    """Return an array as a member of an object, after ``separator``."""
+    text = b'%s"%s":%s' % (separator, name.encode(), _json(values))
+    return _Part(text, cost=len(values) // _VALUES_PER_RECORD)
+
+
+def _unclosed_object(members: dict[str, Any]) -> bytes:
+    """Return the JSON of an object without its last brace, so that more members can follow."""
+    return _json(members).removesuffix(b"}")
 
 
 def _json(value: Any) -> bytes:
     return json.dumps(value, ensure_ascii=False, separators=(",", ":")).encode()
-
-
-def _request_values(reading: StorageReading) -> dict[str, float | None]:
-    """Return the values of those of ``REQUEST_COLUMNS`` that a reading has."""
-    values: dict[str, float | None] = {}
-    if requests := reading.requests:
-        rates = map(requests.per_second, (requests.answered, requests.not_leader, requests.failed))
-        values.update(zip(_TOTAL_COLUMNS, (*rates, requests.mean_ms), strict=True))
-    if reading.operations:
-        values.update(reading.operations.rates())
-    return values

@@ -1,4 +1,4 @@
-"""Converts a timeline to keyframes and back.
+"""Saves a timeline as a keyframe, from which it continues after a restart, and restores it.
 
 An hour of many nodes is large, and complete records do not change. A keyframe of the timeline therefore has several
 parts. ``timeline`` contains the nodes and the extent of their series. Each part of ``RECORD_PARTS`` contains the
@@ -31,16 +31,22 @@ TIMELINE_PART = "timeline"
 RECORD_PARTS = {f"{TIMELINE_PART}/{width_s}": keep_s * 1_000 for width_s, keep_s in TIERS}
 """For each part, how many milliseconds after its creation it is still required."""
 COUNTS_INDEX = 0
-"""The index of the event counts. The indexes of nodes begin at 1."""
+"""The index of the event counts. The indexes of nodes start at 1."""
 
-_TIER = {part: tier for tier, part in enumerate(RECORD_PARTS)}
+_TIER_OF_PART = {part: tier for tier, part in enumerate(RECORD_PARTS)}
 _NODES_PER_PIECE = 64
 _SERIES_PER_PIECE = 8
-"""Series per piece. A piece takes about 0.2 ms."""
+"""With these sizes, making a piece takes about 0.2 ms."""
 
 
 class TimelineHeader(msgspec.Struct, array_like=True, tag="place"):
-    """The attributes of ``Timeline``."""
+    """The attributes of ``Timeline``.
+
+    :ivar second: the newest second, which is not complete yet.
+    :ivar indexes: the last index that a node has received.
+    :ivar left_out_s: when a node was last left out because there were too many.
+    :ivar tended: the indexes of the nodes that are next to be compacted.
+    """
 
     oldest_ms: int | None
     newest_ms: int
@@ -51,8 +57,11 @@ class TimelineHeader(msgspec.Struct, array_like=True, tag="place"):
     counts: SeriesExtent
 
 
-class _Row(msgspec.Struct, array_like=True):
-    """A node without its records."""
+class _Node(msgspec.Struct, array_like=True):
+    """A ``TimelineNode`` without its records.
+
+    :ivar outline: the extent of its readings.
+    """
 
     node: int
     index: int
@@ -60,10 +69,10 @@ class _Row(msgspec.Struct, array_like=True):
     outline: SeriesExtent
 
 
-class _Subjects(msgspec.Struct, array_like=True, tag="subjects"):
+class _Nodes(msgspec.Struct, array_like=True, tag="subjects"):
     """Some of the nodes, in the order in which they were added."""
 
-    rows: list[_Row]
+    rows: list[_Node]
 
 
 class _Records(msgspec.Struct, array_like=True, tag="records"):
@@ -72,61 +81,81 @@ class _Records(msgspec.Struct, array_like=True, tag="records"):
     rows: list[tuple[int, Columns]]
 
 
-_codec: KeyframeCodec[TimelineHeader | _Subjects] = KeyframeCodec(VERSION, TimelineHeader | _Subjects)
-_history: KeyframeCodec[_Records] = KeyframeCodec(VERSION, _Records)
+_timeline_codec: KeyframeCodec[TimelineHeader | _Nodes] = KeyframeCodec(VERSION, TimelineHeader | _Nodes)
+_records_codec: KeyframeCodec[_Records] = KeyframeCodec(VERSION, _Records)
 
 
 class _SavedSeries:
-    """The part of a series that a keyframe contains."""
+    """The records of one series that belong into a keyframe.
 
-    __slots__ = ("_records", "index", "newest", "outline", "second", "series")
+    Complete records never change, so they are read only when their piece is made. The record of the newest second can
+    still change, so it is copied at once.
+    """
 
-    def __init__(self, index: int, series: Series, outline: SeriesExtent, second: int, *, whole: bool) -> None:
+    __slots__ = ("_extent", "_is_whole", "_newest_record", "_second", "_series", "index")
+
+    def __init__(self, index: int, series: Series, extent: SeriesExtent, second: int, *, whole: bool) -> None:
+        """:param second: the newest second of the timeline."""
         self.index = index
-        self.series = series
-        self._records = series.all_records if whole else series.unsaved_records
-        self.outline = outline
-        self.second = second
-        self.newest = series.newest_record(second)
-
-    def to_s(self, tier: int) -> int:
-        return self.outline.through_s[tier] if tier else self.second
+        self._series = series
+        self._extent = extent
+        self._second = second
+        self._is_whole = whole
+        self._newest_record = series.newest_record(second)
 
     def columns(self, tier: int) -> Columns:
-        starts, sizes, records = self._records(tier, self.to_s(tier))
-        if tier or self.newest is None:
-            return starts, sizes, records
-        size = len(self.newest)
-        return starts + self.second.to_bytes(8, "little"), sizes + size.to_bytes(4, "little"), records + self.newest
+        """Return the records of a tier."""
+        if self._is_whole:
+            columns = self._series.all_records(tier, self._complete_to_s(tier))
+        else:
+            columns = self._series.unsaved_records(tier, self._complete_to_s(tier))
+        if tier == 0 and self._newest_record is not None:
+            return columns.plus_record(self._second, self._newest_record)
+        return columns
+
+    def mark_saved(self, tier: int) -> None:
+        """Leave the complete records of a tier out of later keyframes."""
+        self._series.mark_saved(tier, self._complete_to_s(tier))
+
+    def _complete_to_s(self, tier: int) -> int:
+        if tier == 0:
+            return self._second
+        return self._extent.through_s[tier]
 
 
 def encode_parts(
-    header: TimelineHeader, counts: Series, subjects: Sequence[TimelineNode], *, whole: bool
+    header: TimelineHeader, counts: Series, nodes: Sequence[TimelineNode], *, whole: bool
 ) -> dict[str, Iterator[bytes]]:
     """Return the pieces of each part for the current content.
 
     Windows can be folded while the pieces are made. This should take no more than a minute or two: records that are
-    trimmed before their piece is made are missing in it. The next keyframe does not contain the records of these pieces
-    again, unless it is whole.
+    trimmed before their piece is made are missing in it.
+
+    :param whole: include the records that earlier keyframes have.
     """
-    rows = [_Row(each.node, each.index, each.liveness.to_columns(), each.readings.extent()) for each in subjects]
-    made = {TIMELINE_PART: _codec.encode_contents(chain([header], map(_Subjects, batched(rows, _NODES_PER_PIECE))))}
-    saved: list[_SavedSeries] = []
+    rows = [_Node(node.number, node.index, node.liveness.to_columns(), node.readings.extent()) for node in nodes]
+    node_pieces = map(_Nodes, batched(rows, _NODES_PER_PIECE))
+    parts = {TIMELINE_PART: _timeline_codec.encode_contents(chain([header], node_pieces))}
+
+    all_series: list[_SavedSeries] = []
     if header.second is not None:
-        saved.append(_SavedSeries(COUNTS_INDEX, counts, header.counts, header.second, whole=whole))
-        for each, row in zip(subjects, rows, strict=True):
-            saved.append(_SavedSeries(each.index, each.readings, row.outline, header.second, whole=whole))
-    return made | {part: _history.encode_contents(_records(saved, tier, whole=whole)) for part, tier in _TIER.items()}
+        all_series.append(_SavedSeries(COUNTS_INDEX, counts, header.counts, header.second, whole=whole))
+        for node, row in zip(nodes, rows, strict=True):
+            all_series.append(_SavedSeries(node.index, node.readings, row.outline, header.second, whole=whole))
+    for part, tier in _TIER_OF_PART.items():
+        parts[part] = _records_codec.encode_contents(_tier_records(all_series, tier, whole=whole))
+    return parts
 
 
-def _records(saved_series: Sequence[_SavedSeries], tier: int, *, whole: bool) -> Iterator[_Records]:
-    for part in batched(saved_series, _SERIES_PER_PIECE):
-        rows = [(each.index, each.columns(tier)) for each in part]
-        rows = [(index, columns) for index, columns in rows if columns[0]]
+def _tier_records(all_series: Sequence[_SavedSeries], tier: int, *, whole: bool) -> Iterator[_Records]:
+    for batch in batched(all_series, _SERIES_PER_PIECE):
+        rows = [(series.index, series.columns(tier)) for series in batch]
+        rows = [(index, columns) for index, columns in rows if columns.starts]
         if rows:
             yield _Records(rows)
-    for each in () if whole else saved_series:
-        each.series.mark_saved(tier, each.to_s(tier))
+    if not whole:
+        for series in all_series:
+            series.mark_saved(tier)
 
 
 def decode_timeline(pieces: Iterable[bytes]) -> tuple[TimelineHeader, list[TimelineNode]]:
@@ -134,15 +163,19 @@ def decode_timeline(pieces: Iterable[bytes]) -> tuple[TimelineHeader, list[Timel
 
     :raises ValueError: the part is invalid.
     """
-    header, contents = _codec.decode_with_header(TimelineHeader, pieces)
-    subjects = []
+    header, contents = _timeline_codec.decode_with_header(TimelineHeader, pieces)
+    nodes = []
     for content in contents:
-        for row in content.rows if isinstance(content, _Subjects) else ():
-            subject = TimelineNode(row.node, row.index)
-            subject.liveness = LivenessHistory.from_columns(*row.liveness)
-            subject.readings.restore_extent(row.outline, header.second or 0)
-            subjects.append(subject)
-    return header, subjects
+        if isinstance(content, _Nodes):
+            nodes += [_restore_node(row, header.second or 0) for row in content.rows]
+    return header, nodes
+
+
+def _restore_node(row: _Node, second: int) -> TimelineNode:
+    node = TimelineNode(row.node, row.index)
+    node.liveness = LivenessHistory.from_columns(*row.liveness)
+    node.readings.restore_extent(row.outline, second)
+    return node
 
 
 def restore_records(part: str, pieces: Iterable[bytes], series: Mapping[int, Series]) -> None:
@@ -152,7 +185,8 @@ def restore_records(part: str, pieces: Iterable[bytes], series: Mapping[int, Ser
     :param series: by index, see ``_Records``; records of other series are ignored.
     :raises ValueError: the part is invalid; then nothing changes.
     """
-    for content in list(_history.decode_pieces(pieces)):
+    contents = list(_records_codec.decode_pieces(pieces))
+    for content in contents:
         for index, columns in content.rows:
             if index in series:
-                series[index].restore_records(_TIER[part], columns)
+                series[index].restore_records(_TIER_OF_PART[part], columns)

@@ -1,13 +1,24 @@
-"""The data of one node in the timeline."""
+"""What the timeline keeps of one node: its readings, and what Swim has reported about its liveness."""
 
 from array import array
-from bisect import bisect_left
+from bisect import bisect_right
+from typing import NamedTuple
 
 from vizd.state.codec import pack_column, unpack_column
 from vizd.state.timeline.readings import merge_readings
 from vizd.state.timeline.series import Series
 
-__all__ = ["LIVENESS", "TimelineNode", "LivenessHistory"]
+__all__ = ["LIVENESS", "LivenessChange", "LivenessHistory", "TimelineNode"]
+
+LIVENESS = ("alive", "suspect", "confirm", "leave")
+"""The states that Swim reports. ``LivenessHistory`` stores their indexes."""
+
+
+class LivenessChange(NamedTuple):
+    """From this second on, the node has this state, an index of ``LIVENESS``."""
+
+    second: int
+    state: int
 
 
 class LivenessHistory:
@@ -24,20 +35,23 @@ class LivenessHistory:
         self._states = bytearray()
 
     def to_columns(self) -> tuple[bytes, bytes]:
-        """Return the content for ``from_columns``."""
+        """Return the content for a keyframe."""
         return pack_column(self._seconds), bytes(self._states)
 
     @classmethod
     def from_columns(cls, seconds: bytes, states: bytes) -> "LivenessHistory":
         """Restore the content from ``to_columns``."""
-        changes = cls()
-        changes._seconds, changes._states = unpack_column("Q", seconds), bytearray(states)
-        return changes
+        history = cls()
+        history._seconds = unpack_column("Q", seconds)
+        history._states = bytearray(states)
+        return history
 
     @property
-    def newest_change(self) -> tuple[int, int] | None:
-        """The second of the last change, and the state since then; ``None`` before the first."""
-        return (self._seconds[-1], self._states[-1]) if self._seconds else None
+    def newest_change(self) -> LivenessChange | None:
+        """The last change; ``None`` before the first."""
+        if not self._seconds:
+            return None
+        return LivenessChange(self._seconds[-1], self._states[-1])
 
     def record_state(self, second: int, state: int) -> None:
         """Set the state from ``second`` on.
@@ -51,13 +65,14 @@ class LivenessHistory:
             self._seconds.append(second)
             self._states.append(state)
             if len(self._states) > self.MAX:
-                half = self.MAX // 2
-                del self._seconds[1:half:2]
-                del self._states[1:half:2]
+                every_second_older = slice(1, self.MAX // 2, 2)
+                del self._seconds[every_second_older]
+                del self._states[every_second_older]
 
     def trim(self, before_s: int) -> None:
         """Delete the changes that do not affect the state at or after this second."""
-        count = bisect_left(self._seconds, before_s + 1) - 1
+        # The last change up to this second stays, because its state still holds.
+        count = bisect_right(self._seconds, before_s) - 1
         if count > 0:
             del self._seconds[:count]
             del self._states[:count]
@@ -65,30 +80,29 @@ class LivenessHistory:
     def states_at_step_ends(self, from_s: int, step_s: int, count: int) -> list[int | None]:
         """Return the state at the end of each of ``count`` steps; ``None`` before the first change."""
         states: list[int | None] = []
-        at = 0
+        state = None
+        index = 0
         for end_s in range(from_s + step_s, from_s + step_s * (count + 1), step_s):
-            while at < len(self._seconds) and self._seconds[at] < end_s:
-                at += 1
-            states.append(self._states[at - 1] if at else None)
+            while index < len(self._seconds) and self._seconds[index] < end_s:
+                state = self._states[index]
+                index += 1
+            states.append(state)
         return states
-
-
-LIVENESS = ("alive", "suspect", "confirm", "leave")
-"""The states of ``TimelineNode.liveness``, which stores their indexes."""
 
 
 class TimelineNode:
     """A node that events are about.
 
+    :ivar number: its number in the cluster.
+    :ivar index: identifies its records in keyframes. A node that was removed and returns gets a new index.
     :ivar readings: packed ``StorageReading`` records.
-    :ivar liveness: the reports of Swim, see ``LIVENESS``.
+    :ivar liveness: the reports of Swim.
     """
 
-    __slots__ = ("index", "liveness", "node", "pressure", "readings")
+    __slots__ = ("index", "liveness", "number", "readings")
 
-    def __init__(self, node: int, index: int) -> None:
-        self.node = node
+    def __init__(self, number: int, index: int) -> None:
+        self.number = number
         self.index = index
         self.readings = Series(merge_readings)
         self.liveness = LivenessHistory()
-        self.pressure: float | None = None

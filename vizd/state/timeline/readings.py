@@ -115,6 +115,12 @@ class StorageReading:
         # The middle of the last bin can be above the longest fsync.
         return [min(ms, self.longest_ms) for ms in histogram.percentiles(self.bins, percents)]
 
+    def add_requests(self, requests: Requests, operations: Operations | None) -> None:
+        """Add the counts of a Requests event."""
+        self.requests = requests.plus(self.requests)
+        if operations is not None:
+            self.operations = operations.plus(self.operations)
+
     def to_bytes(self) -> bytes:
         """Return the packed reading: about 50 bytes for a second with hundreds of fsyncs."""
         highest_count = max(self.bins.values(), default=0)

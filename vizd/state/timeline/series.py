@@ -1,41 +1,56 @@
 """Time series of records: one per second for recent times, and coarser ones for older times.
 
-A record is of type bytes. The creator of a series provides the function that merges several records. Times are whole
-seconds since the Unix epoch and never decrease.
+The records of one width form a *tier*. A series does not know what its records contain: they are bytes, and its creator
+provides the function that merges several of them. Times are whole seconds since the Unix epoch and never decrease.
 """
 
 from array import array
 from bisect import bisect_left
 from collections.abc import Callable, Iterable, Iterator, Sequence
-from dataclasses import dataclass
-from itertools import groupby
+from itertools import groupby, pairwise
+from typing import NamedTuple
 
 import msgspec
 
 from vizd.state.codec import pack_column, unpack_column
+from vizd.state.rounding import divide_up
 
-__all__ = ["TIERS", "Columns", "SeriesExtent", "Series", "finest_width_s", "MAX_STEPS", "Steps", "steps_of"]
+__all__ = ["TIERS", "Columns", "SeriesExtent", "Series", "finest_width_s"]
 
 TIERS = ((1, 7 * 60), (5, 21 * 60), (10, 130 * 60), (60, 25 * 3600))
 """For each tier, the width of a record and how long records are kept, in seconds. Each width divides the next one.
 
 The built-in page shows 5, 15 and 60 minutes in about 200 steps: these are 300, 180 and 360 records. Records are kept a
-little longer, for steps that begin before the range and for answers that take some time.
+little longer, for steps that start before the range and for answers that take some time.
 """
 _MARGIN_S = 60
+"""A new answer does not use the oldest records of a tier, because these may be deleted before it is complete."""
 _RECORD_BYTES = 8 + 4
 """The size of a record's start and size, in addition to its bytes."""
-
-Columns = tuple[bytes, bytes, bytes]
-"""The records of a tier in a keyframe: their starts, their sizes, and their joined bytes."""
 _NO_RECORDS_S = 2**63
 """The ``from_s`` of a tier without records: later than any record."""
+
+
+class Columns(NamedTuple):
+    """The records of a tier in a keyframe: their packed starts and sizes, and their joined bytes."""
+
+    starts: bytes
+    sizes: bytes
+    records: bytes
+
+    def plus_record(self, start_s: int, record: bytes) -> "Columns":
+        """Return the columns with one more record at the end."""
+        return Columns(
+            starts=self.starts + pack_column(array("Q", [start_s])),
+            sizes=self.sizes + pack_column(array("I", [len(record)])),
+            records=self.records + record,
+        )
 
 
 class SeriesExtent(msgspec.Struct, array_like=True):
     """The extent of a series, without its records.
 
-    :ivar through_s: for each tier, see ``_Tier``.
+    :ivar through_s: for each tier, up to which second it is complete.
     :ivar from_s: for each tier, the start of its oldest record.
     """
 
@@ -45,7 +60,11 @@ class SeriesExtent(msgspec.Struct, array_like=True):
 
 def finest_width_s(age_s: int) -> int:
     """Return the width in seconds of the finest records that are still available at this age."""
-    return next((width for width, keep_s in TIERS if age_s <= keep_s - _MARGIN_S), TIERS[-1][0])
+    for width_s, keep_s in TIERS:
+        if age_s <= keep_s - _MARGIN_S:
+            return width_s
+    widest_s, _ = TIERS[-1]
+    return widest_s
 
 
 class _Tier:
@@ -59,7 +78,9 @@ class _Tier:
     def __init__(self, width_s: int, keep_s: int) -> None:
         self.width_s = width_s
         self.keep_s = keep_s
-        self.through_s = self.saved_s = self.from_s = 0
+        self.through_s = 0
+        self.saved_s = 0
+        self.from_s = 0
         self._starts = array("Q")
         self._sizes = array("I")
         self._records = bytearray()
@@ -69,8 +90,8 @@ class _Tier:
         return self._starts[-1] if self._starts else None
 
     @property
-    def oldest_s(self) -> int | None:
-        return self._starts[0] if self._starts else None
+    def oldest_s(self) -> int:
+        return self._starts[0] if self._starts else _NO_RECORDS_S
 
     @property
     def memory_bytes(self) -> int:
@@ -81,47 +102,57 @@ class _Tier:
         self._sizes.append(len(record))
         self._records += record
 
+    def newest_record(self) -> bytes:
+        offset = len(self._records) - self._sizes[-1]
+        return bytes(self._records[offset:])
+
     def pop_newest(self) -> bytes:
         """Remove and return the newest record."""
         self._starts.pop()
-        begin = len(self._records) - self._sizes.pop()
-        record = bytes(self._records[begin:])
-        del self._records[begin:]
+        offset = len(self._records) - self._sizes.pop()
+        record = bytes(self._records[offset:])
+        del self._records[offset:]
         return record
 
     def records_between(self, from_s: int, to_s: int) -> Iterator[tuple[int, bytes]]:
-        first = bisect_left(self._starts, from_s)
-        behind = bisect_left(self._starts, to_s, first)
-        begin = sum(self._sizes[:first])
-        end = begin + sum(self._sizes[first:behind])
-        # Copied, because records are added and deleted while a reader iterates in several reactor iterations.
-        starts, sizes, records = self._starts[first:behind], self._sizes[first:behind], bytes(self._records[begin:end])
-        at = 0
+        """Yield the start and the bytes of each record that starts in [from_s, to_s)."""
+        # A copy, because records are added and deleted while a reader iterates in several reactor iterations.
+        starts, sizes, records = self._copy_range(from_s, to_s)
+        offset = 0
         for start_s, size in zip(starts, sizes, strict=True):
-            yield start_s, records[at : at + size]
-            at += size
+            yield start_s, records[offset : offset + size]
+            offset += size
 
     def to_columns(self, from_s: int, to_s: int) -> Columns:
-        found = list(self.records_between(from_s, to_s))
-        starts = array("Q", [start_s for start_s, _ in found])
-        sizes = array("I", [len(record) for _, record in found])
-        return pack_column(starts), pack_column(sizes), b"".join(record for _, record in found)
+        starts, sizes, records = self._copy_range(from_s, to_s)
+        return Columns(pack_column(starts), pack_column(sizes), records)
+
+    def _copy_range(self, from_s: int, to_s: int) -> tuple["array[int]", "array[int]", bytes]:
+        first = bisect_left(self._starts, from_s)
+        end = bisect_left(self._starts, to_s, first)
+        sizes = self._sizes[first:end]
+        offset = sum(self._sizes[:first])
+        records = bytes(self._records[offset : offset + sum(sizes)])
+        return self._starts[first:end], sizes, records
 
     def restore_records(self, columns: Columns) -> None:
-        starts, sizes = unpack_column("Q", columns[0]), unpack_column("I", columns[1])
-        begin = 0
+        starts = unpack_column("Q", columns.starts)
+        sizes = unpack_column("I", columns.sizes)
+        offset = 0
         for start_s, size in zip(starts, sizes, strict=True):
-            if start_s == self.newest_s:  # The previous keyframe was made before the end of this second.
+            if start_s == self.newest_s:
+                # The previous keyframe was made before the end of this second.
                 self.pop_newest()
-            if start_s >= self.from_s and (self.newest_s is None or start_s > self.newest_s):
-                self.append_record(start_s, columns[2][begin : begin + size])
-            begin += size
+            is_new = self.newest_s is None or start_s > self.newest_s
+            if is_new and start_s >= self.from_s:
+                self.append_record(start_s, columns.records[offset : offset + size])
+            offset += size
 
     def trim(self, before_s: int) -> None:
         self._delete_oldest(bisect_left(self._starts, before_s))
 
     def delete_older_half(self) -> None:
-        self._delete_oldest((len(self._starts) + 1) // 2)
+        self._delete_oldest(divide_up(len(self._starts), 2))
 
     def _delete_oldest(self, count: int) -> None:
         if count:
@@ -134,11 +165,9 @@ class Series:
     """A time series with records of several widths."""
 
     def __init__(self, merge: Callable[[Iterable[bytes]], bytes], tiers: Sequence[tuple[int, int]] = TIERS) -> None:
-        """
-        :param merge: merges one or more records into one.
-        """
+        """:param merge: merges one or more records into one."""
         self._merge = merge
-        self._tiers = [_Tier(*tier) for tier in tiers]
+        self._tiers = [_Tier(width_s, keep_s) for width_s, keep_s in tiers]
 
     @property
     def memory_bytes(self) -> int:
@@ -163,22 +192,28 @@ class Series:
         :param second: the current second, which is not complete; earlier ones are.
         :param oldest_s: earlier records are not needed.
         """
-        through_s = second
-        for fine, coarse in zip(self._tiers, self._tiers[1:], strict=False):
-            width_s = coarse.width_s
-            through_s -= through_s % width_s
+        for fine, coarse in pairwise(self._tiers):
+            through_s = second - second % coarse.width_s
             if through_s > coarse.through_s:
-                fresh = fine.records_between(coarse.through_s, through_s)
-                for start_s, group in groupby(fresh, key=lambda each: each[0] - each[0] % width_s):
-                    coarse.append_record(start_s, self._merge(record for _, record in group))
-                coarse.through_s = through_s
+                self._extend_tier(coarse, fine, through_s)
         for tier in self._tiers:
-            tier.trim(max(second - tier.keep_s, oldest_s - oldest_s % tier.width_s))
+            # The record that contains ``oldest_s`` is still needed.
+            needed_from_s = oldest_s - oldest_s % tier.width_s
+            tier.trim(max(second - tier.keep_s, needed_from_s))
+
+    def _extend_tier(self, coarse: _Tier, fine: _Tier, through_s: int) -> None:
+        """Complete ``coarse`` up to ``through_s``, by merging the records of ``fine``."""
+        records = fine.records_between(coarse.through_s, through_s)
+        for period, group in groupby(records, key=lambda start_and_record: start_and_record[0] // coarse.width_s):
+            merged = self._merge(record for _, record in group)
+            coarse.append_record(period * coarse.width_s, merged)
+        coarse.through_s = through_s
 
     def shrink_to(self, max_bytes: int) -> None:
         """Delete the older half of the largest tier, until the series has at most ``max_bytes`` bytes."""
         while self.memory_bytes > max_bytes and not self.is_empty:
-            max(self._tiers, key=lambda tier: tier.memory_bytes).delete_older_half()
+            largest = max(self._tiers, key=lambda tier: tier.memory_bytes)
+            largest.delete_older_half()
 
     def read(self, from_s: int, to_s: int, step_s: int) -> Iterator[tuple[int, bytes]]:
         """Yield the start and the bytes of the records in [from_s, to_s), in order.
@@ -188,20 +223,21 @@ class Series:
         :param from_s: a multiple of ``step_s``.
         """
         for tier in reversed(self._tiers):
-            if step_s % tier.width_s == 0:
-                through_s = to_s if tier is self._tiers[0] else min(to_s, tier.through_s)
-                if through_s > from_s:
-                    yield from tier.records_between(from_s, through_s)
-                    from_s = through_s
+            if step_s % tier.width_s != 0:
+                continue
+            # A coarse tier ends early, and finer ones continue there. The finest has everything up to now.
+            through_s = to_s if tier is self._tiers[0] else min(to_s, tier.through_s)
+            if through_s > from_s:
+                yield from tier.records_between(from_s, through_s)
+                from_s = through_s
 
     # Keyframes. Complete records never change, so each keyframe contains only those that are not in earlier ones.
 
     def extent(self) -> SeriesExtent:
         """Return the current extent."""
-        tiers = self._tiers
-        oldest_s = [tier.oldest_s for tier in tiers]
         return SeriesExtent(
-            [tier.through_s for tier in tiers], [_NO_RECORDS_S if each is None else each for each in oldest_s]
+            through_s=[tier.through_s for tier in self._tiers],
+            from_s=[tier.oldest_s for tier in self._tiers],
         )
 
     def newest_record(self, second: int) -> bytes | None:
@@ -209,9 +245,7 @@ class Series:
         finest = self._tiers[0]
         if finest.newest_s != second:
             return None
-        record = finest.pop_newest()
-        finest.append_record(second, record)
-        return record
+        return finest.newest_record()
 
     def unsaved_records(self, tier: int, to_s: int) -> Columns:
         """Return the records of a tier before ``to_s`` that are not in any keyframe yet."""
@@ -231,76 +265,11 @@ class Series:
         :param second: the newest second. The next keyframe contains it again.
         """
         for tier, through_s, from_s in zip(self._tiers, extent.through_s, extent.from_s, strict=True):
-            tier.through_s = tier.saved_s = through_s
+            tier.through_s = through_s
+            tier.saved_s = through_s
             tier.from_s = from_s
         self._tiers[0].saved_s = second
 
     def restore_records(self, tier: int, columns: Columns) -> None:
-        """Restore records of a tier, beginning with the oldest keyframe."""
+        """Restore records of a tier, starting with the oldest keyframe."""
         self._tiers[tier].restore_records(columns)
-
-
-MAX_STEPS = 3_600
-_USUAL_STEPS = 240
-_WIDTHS_S = (1, 2, 5, 10, 15, 20, 30, 60, 120, 300, 600, 900, 1_800, 3_600, 7_200, 14_400, 21_600, 43_200, 86_400)
-
-
-@dataclass(frozen=True, slots=True)
-class Steps:
-    """Step ``i`` is [from_s + i * step_s, from_s + (i + 1) * step_s), in seconds since the Unix epoch.
-
-    ``from_s`` is a multiple of ``step_s``.
-    """
-
-    from_s: int
-    step_s: int
-    count: int
-
-    @property
-    def to_s(self) -> int:
-        """The end of the last step."""
-        return self.from_s + self.step_s * self.count
-
-    def index(self, second: int) -> int:
-        """Return the index of the step that contains ``second``."""
-        return (second - self.from_s) // self.step_s
-
-
-def steps_of(from_ms: int, to_ms: int, step_ms: int | None, width_at: Callable[[int], int]) -> Steps:
-    """Return the steps that cover [from_ms, to_ms).
-
-    :param step_ms: rounded up to a multiple of the width of the records. Default: a round number of seconds for which
-        at most ``_USUAL_STEPS`` full steps fit into the range.
-    :param width_at: returns the width in seconds of the finest records that are available for a second.
-    :raises ValueError: there would be more than ``MAX_STEPS`` steps.
-    """
-    first_s = from_ms // 1_000
-    width_s = width_at(first_s)
-    while True:
-        step_s = (
-            _default_step_s(to_ms - from_ms, width_s) if step_ms is None else _rounded_up(-(-step_ms // 1_000), width_s)
-        )
-        from_s = first_s - first_s % step_s
-        wider_s = width_at(from_s)
-        if step_s % wider_s == 0:
-            break
-        width_s = wider_s
-    count = -(-(to_ms - from_s * 1_000) // (step_s * 1_000)) if to_ms > from_ms else 0
-    if count > MAX_STEPS:
-        least_ms = -(-(to_ms - from_ms) // (MAX_STEPS - 1))
-        raise ValueError(
-            f"step_ms: {step_ms} results in {count} steps for {to_ms - from_ms} ms, but {MAX_STEPS} is the maximum:"
-            f" use {_rounded_up(least_ms, 1_000)} or more"
-        )
-    return Steps(from_s, step_s, count)
-
-
-def _default_step_s(range_ms: int, width_s: int) -> int:
-    for step_s in _WIDTHS_S:
-        if step_s % width_s == 0 and step_s * 1_000 * _USUAL_STEPS >= range_ms:
-            return step_s
-    return _rounded_up(-(-range_ms // (_USUAL_STEPS * 1_000)), _WIDTHS_S[-1])
-
-
-def _rounded_up(value: int, unit: int) -> int:
-    return -(-value // unit) * unit

@@ -24,7 +24,7 @@ from vizd.schema.schema import (
 )
 from vizd.state.coverage import COMPLETE, DISCONNECTED, LOSSY
 from vizd.state.timeline.answer import REQUEST_COLUMNS, timeline_json
-from vizd.state.timeline.fold import LIVENESS
+from vizd.state.timeline.node import LIVENESS
 from vizd.web.query import FROM, NODES, OUTSIDE, STALE, TO, Query, number
 from vizd.web.responses import SlicedEndpoint, json_items
 
