@@ -1,10 +1,10 @@
-"""Tests of ``vizd.state.coverage``."""
+"""Tests of ``vizd.state.received_counts``."""
 
 from hypothesis import strategies as st
 from twisted.trial.unittest import SynchronousTestCase
 
 from tests.support.search import given
-from vizd.state.coverage import SLOT_MS, ReceivedCounts
+from vizd.state.received_counts import SLOT_MS, ReceivedCounts
 
 
 class ReceivedTests(SynchronousTestCase):

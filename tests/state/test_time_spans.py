@@ -1,4 +1,4 @@
-"""Tests of ``vizd.state.coverage``."""
+"""Tests of ``vizd.state.time_spans``."""
 
 from itertools import pairwise
 
@@ -6,7 +6,7 @@ from hypothesis import strategies as st
 from twisted.trial.unittest import SynchronousTestCase
 
 from tests.support.search import examples, given
-from vizd.state.coverage import Span, Spans, merge_adjacent
+from vizd.state.time_spans import Span, Spans, merge_adjacent
 
 U64_MAX = 2**64 - 1
 
@@ -17,7 +17,7 @@ SPANS = st.lists(st.tuples(st.integers(0, 5), st.integers(1, 5), st.integers(0, 
 def placed(shapes: list[tuple[int, int, int]]) -> list[Span]:
     spans, at = [], 0
     for distance, length, events in shapes:
-        spans.append((at + distance, at + distance + length, events))
+        spans.append(Span(at + distance, at + distance + length, events))
         at += distance + length
     return spans
 
@@ -78,5 +78,6 @@ class SpansTests(SynchronousTestCase):
         )
 
     def test_adjacent_spans_are_merged(self) -> None:
-        self.assertEqual(merge_adjacent([(0, 1, 1), (1, 3, 2), (4, 5, 3), (5, 6, 4)]), [(0, 3, 3), (4, 6, 7)])
+        spans = [Span(0, 1, 1), Span(1, 3, 2), Span(4, 5, 3), Span(5, 6, 4)]
+        self.assertEqual(merge_adjacent(spans), [(0, 3, 3), (4, 6, 7)])
         self.assertEqual(merge_adjacent([]), [])

@@ -1,1 +1,11 @@
-"""Folds over the log: they compute the state of the cluster from its windows, without I/O or a clock."""
+"""The simple folds over the log. A fold processes each window in order and computes something, without I/O or a clock.
+
+    newest               the state: the newest event of each key
+    coverage             when events of a node are missing
+    timeline             counts and measurements for each second
+    silences             the silences of operators
+    stored_publishers    which seqs of each publisher are stored
+
+Each fold can save its content as a *keyframe* and continue from it, so that a restart need not read the whole log.
+``codec`` defines their common format.
+"""

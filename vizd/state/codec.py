@@ -1,4 +1,6 @@
-"""Encodes and decodes keyframes: the content of a fold, as a sequence of pieces of limited size.
+"""The common format of keyframes. A keyframe is the saved content of a fold, from which it continues after a restart.
+
+It is a sequence of small pieces, so that making it never blocks the reactor for long. Each piece has this form:
 
     version (1 byte)  CRC-32 (4 bytes)  MessagePack of [index, content]
 
@@ -27,9 +29,9 @@ P = TypeVar("P")
 
 def batched(rows: Iterable[T], size: int) -> Iterator[list[T]]:
     """Yield lists of ``size`` rows; the last one can be shorter."""
-    left = iter(rows)
-    while some := list(islice(left, size)):
-        yield some
+    remaining = iter(rows)
+    while batch := list(islice(remaining, size)):
+        yield batch
 
 
 def piece_body(piece: bytes) -> bytes:
@@ -49,15 +51,18 @@ class KeyframeCodec(Generic[T]):
         self._decode = msgspec.msgpack.Decoder(tuple[int, content | None]).decode
 
     def has_version(self, pieces: Sequence[bytes]) -> bool:
-        """Return whether a keyframe begins with the version of this codec."""
-        return bool(pieces) and pieces[0][:1] == bytes([self._version])
+        """Return whether a keyframe starts with the version of this codec."""
+        if not pieces:
+            return False
+        return pieces[0].startswith(bytes([self._version]))
 
     def encode_contents(self, contents: Iterable[T]) -> Iterator[bytes]:
         """Yield a piece for each content, and a last one that marks the end. Each is made when it is requested."""
         index = 0
-        for index, content in enumerate(contents, 1):
-            yield self._add_header(_encode((index - 1, content)))
-        yield self._add_header(_encode((index, None)))
+        for content in contents:
+            yield self._encode_piece(index, content)
+            index += 1
+        yield self._encode_piece(index, None)
 
     def decode_pieces(self, pieces: Iterable[bytes]) -> Iterator[T]:
         """Yield the content of each piece.
@@ -65,8 +70,8 @@ class KeyframeCodec(Generic[T]):
         :raises ValueError: a piece is damaged or missing, or has another version. The text contains its index.
         """
         has_ended = False
-        index = -1
-        for index, piece in enumerate(pieces):
+        index = 0
+        for piece in pieces:
             if has_ended:
                 raise ValueError(f"keyframe, piece {index}: it follows the last piece")
             content = self._decode_piece(index, piece)
@@ -74,8 +79,9 @@ class KeyframeCodec(Generic[T]):
                 has_ended = True
             else:
                 yield content
+            index += 1
         if not has_ended:
-            raise ValueError(f"keyframe: the last piece is missing after {index + 1} pieces")
+            raise ValueError(f"keyframe: the last piece is missing after {index} pieces")
 
     def decode_with_header(self, header: type[P], pieces: Iterable[bytes]) -> tuple[P, list[T]]:
         """Return the first content, which has the type ``header``, and all others.
@@ -87,7 +93,8 @@ class KeyframeCodec(Generic[T]):
             raise ValueError("keyframe: the position must be the first piece")
         return contents[0], contents[1:]
 
-    def _add_header(self, body: bytes) -> bytes:
+    def _encode_piece(self, index: int, content: T | None) -> bytes:
+        body = _encode((index, content))
         return _FRAME.pack(self._version, crc32(body)) + body
 
     def _decode_piece(self, index: int, piece: bytes) -> T | None:
@@ -101,11 +108,11 @@ class KeyframeCodec(Generic[T]):
         if crc32(body) != checksum:
             raise ValueError(f"{where}: it is damaged, the checksum does not match")
         try:
-            decoded, content = self._decode(body)
+            stored_index, content = self._decode(body)
         except msgspec.DecodeError as why:
             raise ValueError(f"{where}: {why}") from None
-        if decoded != index:
-            raise ValueError(f"{where}: it has the index {decoded}")
+        if stored_index != index:
+            raise ValueError(f"{where}: it has the index {stored_index}")
         return content
 
 

@@ -1,4 +1,7 @@
-"""The publishing nodes: their names, their processes, and whether their streams are open."""
+"""The publishing nodes in the state: their names, their processes, and whether their streams are open.
+
+They are known from the marks of the windows, which say what happened to the stream of each publisher.
+"""
 
 from collections.abc import Mapping
 from dataclasses import dataclass
@@ -26,10 +29,7 @@ class Node:
 
 
 class Nodes:
-    """The publishing nodes by ``Hello.node``, from the marks of the log.
-
-    Only a mark with ``connected`` introduces a new process. If several daemons write to one log, events of an older
-    process, or its disconnect, can arrive later. They do not affect the newer process.
+    """The publishing nodes by ``Hello.node``, in the order of their last change.
 
     :cvar MAX_KNOWN: the maximum number of nodes, as in the ingest. Beyond it, the node that has been disconnected for
         the longest time is deleted.
@@ -56,17 +56,23 @@ class Nodes:
 
         :param now_ms: the time of the log.
         """
-        publisher, known = mark.publisher, self.get(mark.publisher.node)
+        publisher = mark.publisher
+        known = self.get(publisher.node)
         if not (mark.is_of_stream and mark.is_of_node):
             if mark.end == FORGOTTEN and known is not None and not known.connected:
                 self._nodes.delete_key(publisher.node)
             return
-        is_open = mark.connected is not False  # ``None`` marks a message, which needs an open stream.
-        is_other = known is not None and (known.name, known.incarnation) != (publisher.name, publisher.incarnation)
-        if is_other and not mark.connected:
-            return
-        if known is not None and not is_other and known.connected is is_open:
-            return
+
+        # ``None`` is the mark of a message, which also needs an open stream.
+        is_open = mark.connected is not False
+        if known is not None:
+            is_same_process = known.name == publisher.name and known.incarnation == publisher.incarnation
+            if is_same_process and known.connected == is_open:
+                return
+            # Only a connect introduces a new process. If several daemons write to one log, events of an older process,
+            # or its disconnect, can arrive later.
+            if not is_same_process and not mark.connected:
+                return
         away_ms = None if is_open else now_ms
         self.store_node(publisher.node, Node(publisher.name, publisher.incarnation, is_open, away_ms))
 
@@ -78,11 +84,13 @@ class Nodes:
 
     def store_node(self, number: int, node: Node) -> None:
         """Store a node as the one that changed last."""
-        nodes = self._nodes
-        if len(nodes.current) >= self.MAX_KNOWN and number not in nodes.current:
-            # The dict has the order of the last changes.
-            gone = next(
-                (each for each, known in nodes.current.items() if not known.connected), next(iter(nodes.current))
-            )
-            nodes.delete_key(gone)
-        nodes.set_last(number, node)
+        if len(self._nodes.current) >= self.MAX_KNOWN and number not in self:
+            self._nodes.delete_key(self._node_to_evict())
+        self._nodes.set_last(number, node)
+
+    def _node_to_evict(self) -> int:
+        """Return the node that has been disconnected the longest or, if all are connected, the oldest one."""
+        for number, node in self._nodes.current.items():
+            if not node.connected:
+                return number
+        return next(iter(self._nodes.current))

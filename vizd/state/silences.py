@@ -1,6 +1,7 @@
 """The silences of operators: times of planned work in which no notifications are sent.
 
-A fold over the marks that ``SilenceNotifications`` calls append. A silence changes no verdict, finding or incident.
+``vizctl silence`` appends its request to the log as a mark, a note in a window beside the events. So a silence holds on
+all daemons of a shared log, and after a restart. It changes no verdict, finding or incident.
 """
 
 from collections.abc import Callable, Iterable, Iterator
@@ -50,7 +51,7 @@ class Silences:
 
     def holding_at(self, at_ms: int) -> tuple[Silence, ...]:
         """Return the silences that hold at a time of the log. Those that have ended are not kept."""
-        return tuple(each for each in self._silences if each.from_ms <= at_ms < each.until_ms)
+        return tuple(silence for silence in self._silences if silence.from_ms <= at_ms < silence.until_ms)
 
     def listen(self, listener: Callable[[], object]) -> None:
         """Call ``listener`` after each window that has changed ``current``."""
@@ -60,7 +61,7 @@ class Silences:
         """Process the next window of the log."""
         before = self._silences
         if before:
-            self._silences = tuple(each for each in before if each.until_ms > window.end_ms)
+            self._silences = tuple(silence for silence in before if silence.until_ms > window.end_ms)
         for mark in window.marks:
             if mark.silence is not None:
                 self._process_request(mark.silence, window.end_ms)
@@ -73,9 +74,10 @@ class Silences:
             self._silences = ()
             return
         # A silence replaces one for the same nodes, so that it can be extended or shortened.
-        others = tuple(each for each in self._silences if each.nodes != request.nodes)
+        others = tuple(silence for silence in self._silences if silence.nodes != request.nodes)
         if len(others) < self.MAX_SILENCES:
-            silence = Silence(request.nodes, now_ms, now_ms + request.duration_ms, request.reason)
+            until_ms = now_ms + request.duration_ms
+            silence = Silence(request.nodes, from_ms=now_ms, until_ms=until_ms, reason=request.reason)
             self._silences = (*others, silence)
 
     def keyframe(self) -> Iterator[bytes]:

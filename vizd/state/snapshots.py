@@ -1,7 +1,10 @@
-"""Dicts that can be copied or read as they were, while they change.
+"""Dicts whose content at one moment can be read later, while they go on changing.
 
-The copy has the content of the moment in which it was started: an entry that changes before it was copied is encoded
-first. During a copy, a window therefore has additional costs only for the entries that it changes.
+Keyframes and answers are made in small steps, and windows are processed between these. Copying all data before the
+first step would block the reactor, so both classes copy only when something changes:
+
+- ``CopiedDict`` is for keyframes of large data that changes often. It saves single entries.
+- ``SnapshotDict`` is for data that changes rarely. It copies the whole dict.
 """
 
 from collections.abc import Callable, Hashable, Iterable, Iterator, Mapping
@@ -22,9 +25,15 @@ V = TypeVar("V")
 
 
 class CopiedDict(dict[K, V]):
-    """To change a value in place, get it by its key and finish the change before the next part of a copy is made.
+    """A dict that can be encoded in parts, each with the content of the moment in which the copy was started.
 
-    Values from ``values`` and ``items`` must not be changed.
+    Values may be changed in place. So during a copy, any access by key first encodes the entry, unless the copy has it
+    already. This has two consequences for callers:
+
+    - To change a value, get it by its key, and finish the change before the next copy starts or continues.
+    - Values from ``values`` and ``items`` must not be changed.
+
+    The accessors are hot, so they check for a running copy before they call anything.
     """
 
     def __init__(
@@ -75,15 +84,17 @@ class CopiedDict(dict[K, V]):
         for key in list(self._uncopied_keys):
             self._encode_for_copy(key)
         order = list(self)
-        self._uncopied_keys, self._encoded_entries = set(order), {}
+        self._uncopied_keys = set(order)
+        self._encoded_entries = {}
+        # The iterator gets these objects as arguments, because a later copy replaces the attributes.
         return self._copy_parts(order, self._uncopied_keys, self._encoded_entries)
 
     def _copy_parts(
         self, order: list[K], uncopied_keys: set[K], encoded_entries: dict[K, msgspec.Raw]
     ) -> Iterator[Entries]:
         rows = self._rows or _ROWS
-        for begin in range(0, len(order), rows):
-            keys = order[begin : begin + rows]
+        for start in range(0, len(order), rows):
+            keys = order[start : start + rows]
             for key in keys:
                 if key in uncopied_keys:
                     self._encode_for_copy(key)
@@ -92,7 +103,8 @@ class CopiedDict(dict[K, V]):
     def _encode_for_copy(self, key: K) -> None:
         if key in self._uncopied_keys:
             self._uncopied_keys.discard(key)
-            self._encoded_entries[key] = msgspec.Raw(self._encode((key, super().__getitem__(key))))
+            value = super().__getitem__(key)
+            self._encoded_entries[key] = msgspec.Raw(self._encode((key, value)))
 
     def decode_entries(self, entries: Iterable[msgspec.Raw]) -> list[tuple[K, V]]:
         """Decode a part of a copy. The dict does not change.
@@ -100,31 +112,31 @@ class CopiedDict(dict[K, V]):
         :raises ValueError: the part is invalid.
         """
         try:
-            return [self._decode(each) for each in entries]
+            return [self._decode(entry) for entry in entries]
         except msgspec.DecodeError as why:
             raise ValueError(f"keyframe: {why}") from None
 
 
 class SnapshotDict(Generic[K, V]):
-    """For data that changes rarely: the first change after a snapshot copies the dict.
+    """A dict with snapshots that cost nothing until it changes: the first change after a snapshot copies the dict.
 
     :ivar current: the current content. Callers must not change or store it.
     """
 
     def __init__(self) -> None:
         self.current: dict[K, V] = {}
-        self._is_shown = False
+        self._is_shared = False
 
     def snapshot(self) -> Mapping[K, V]:
-        """Return a snapshot of the current content."""
-        self._is_shown = True
+        """Return the current content. The result never changes."""
+        self._is_shared = True
         return self.current
 
     def set_last(self, key: K, value: V) -> None:
         """Set a value and move its key to the end."""
-        own = self._writable()
-        own.pop(key, None)
-        own[key] = value
+        content = self._writable()
+        content.pop(key, None)
+        content[key] = value
 
     def delete_key(self, key: K) -> None:
         """Delete a key if it exists."""
@@ -132,7 +144,7 @@ class SnapshotDict(Generic[K, V]):
             del self._writable()[key]
 
     def _writable(self) -> dict[K, V]:
-        if self._is_shown:
+        if self._is_shared:
             self.current = dict(self.current)
-            self._is_shown = False
+            self._is_shared = False
         return self.current

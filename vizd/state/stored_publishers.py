@@ -1,7 +1,7 @@
-"""Stores the last seqs of each publisher in the log, so that a restarted daemon answers ``Hello`` as before.
+"""How far the log has the events of each publisher, so that a restarted daemon answers ``Hello`` as before.
 
-A fold over the marks of the log's windows. For each incarnation it has the same data as the registry of the ingest, as
-far as the events are stored.
+This is computed from the marks of the windows, which say what happened to the stream of each publisher. For each
+incarnation it has the same data as the registry of the ingest, as far as the events are stored.
 """
 
 from collections.abc import Iterable, Iterator
@@ -42,7 +42,7 @@ _codec: KeyframeCodec[_Known] = KeyframeCodec(1, _Known)
 
 
 class StoredPublishers:
-    """Computes the data of all incarnations from the windows of a log, from its beginning or from a keyframe.
+    """Computes the data of all incarnations from the windows of a log, from its start or from a keyframe.
 
     :cvar MAX_KNOWN: the maximum number of incarnations, as in the registry. Beyond it, the first one that connected and
         is not connected any more is deleted.
@@ -53,6 +53,7 @@ class StoredPublishers:
     def __init__(self) -> None:
         self._known: CopiedDict[PublisherId, StoredPublisher] = CopiedDict(tuple[PublisherId, StoredPublisher])
         self._newest: dict[tuple[int, str], PublisherId] = {}
+        """The newest process for each node number and name."""
 
     def __iter__(self) -> Iterator[tuple[PublisherId, StoredPublisher]]:
         """Iterate over all incarnations, in the order in which they connected."""
@@ -68,15 +69,16 @@ class StoredPublishers:
         publisher = mark.publisher
         stored: StoredPublisher | None = self._known.get(publisher)
         if stored is None:
-            # In the first mark of an incarnation, ``last_seq`` is ``Hello.acked_through``.
-            stored = self._add_publisher(publisher, StoredPublisher(mark.last_seq, mark.last_seq, fenced=True))
-            if mark.connected or (publisher.node, publisher.name) not in self._newest:
-                self._set_newest_process(publisher, stored)
+            stored = self._add_publisher(mark)
         elif mark.connected:
+            # Move it to the end, to keep the order of the connects.
             self._known[publisher] = self._known.pop(publisher)
             self._set_newest_process(publisher, stored)
+
         if mark.lost:
-            stored.accounted_through += max(0, mark.lost - max(0, mark.given_up - stored.given_up))
+            # Events that the process has given up are lost too, but have never had a seq.
+            newly_given_up = max(0, mark.given_up - stored.given_up)
+            stored.accounted_through += max(0, mark.lost - newly_given_up)
         if mark.last_seq > stored.stored_through:
             stored.stored_through = mark.last_seq
             stored.accounted_through = max(stored.accounted_through, mark.last_seq)
@@ -84,21 +86,35 @@ class StoredPublishers:
             stored.given_up = mark.given_up
         stored.connected = mark.connected is not False
 
-    def _add_publisher(self, publisher: PublisherId, stored: StoredPublisher) -> StoredPublisher:
+    def _add_publisher(self, mark: PublisherMark) -> StoredPublisher:
+        """Add the incarnation of which this is the first mark."""
         if len(self._known) >= self.MAX_KNOWN:
-            gone = next((each for each, known in self._known.items() if not known.connected), next(iter(self._known)))
-            del self._known[gone]
-            if self._newest.get((gone.node, gone.name)) == gone:
-                del self._newest[gone.node, gone.name]
+            self._evict_one()
+        publisher = mark.publisher
+        # In the first mark of an incarnation, ``last_seq`` is ``Hello.acked_through``.
+        stored = StoredPublisher(stored_through=mark.last_seq, accounted_through=mark.last_seq, fenced=True)
         self._known[publisher] = stored
+        # Without a connect, this is a late mark of a replaced process, unless the node has no other.
+        if mark.connected or (publisher.node, publisher.name) not in self._newest:
+            self._set_newest_process(publisher, stored)
         return stored
+
+    def _evict_one(self) -> None:
+        """Delete the oldest incarnation that is disconnected or, if all are connected, the oldest one."""
+        oldest = next(iter(self._known))
+        disconnected = (publisher for publisher, stored in self._known.items() if not stored.connected)
+        evicted = next(disconnected, oldest)
+        del self._known[evicted]
+        identity = (evicted.node, evicted.name)
+        if self._newest.get(identity) == evicted:
+            del self._newest[identity]
 
     def _set_newest_process(self, publisher: PublisherId, stored: StoredPublisher) -> None:
         """Make this the newest process with its node number and name, and fence the previous one."""
-        identity = publisher.node, publisher.name
-        before = self._newest.get(identity)
-        if before is not None and publisher.fences(before):
-            self._known[before].fenced = True
+        identity = (publisher.node, publisher.name)
+        previous = self._newest.get(identity)
+        if previous is not None and publisher.fences(previous):
+            self._known[previous].fenced = True
         self._newest[identity] = publisher
         stored.fenced = False
 
@@ -117,4 +133,4 @@ class StoredPublishers:
         for content in _codec.decode_pieces(pieces):
             known += self._known.decode_entries(content.known)
         self._known.update(known)
-        self._newest = {(each.node, each.name): each for each, stored in known if not stored.fenced}
+        self._newest = {(publisher.node, publisher.name): publisher for publisher, stored in known if not stored.fenced}
