@@ -35,14 +35,18 @@ class Tests(unittest.TestCase):
         RedisServer()
 """
 _TESTS_WITH_PROGRAM = """
-import subprocess, unittest
+import subprocess
+from twisted.trial.unittest import SynchronousTestCase
 
-class Tests(unittest.TestCase):
+class Tests(SynchronousTestCase):
     def test_right(self):
         self.assertEqual(1, 1)
 
     def test_with_program(self):
         subprocess.run(["false"], check=True)
+
+    def test_with_program_that_is_expected_to_fail(self):
+        self.assertRaises(OSError, subprocess.run, ["false"])
 """
 
 

@@ -9,6 +9,7 @@ The last line is ``N passed, N failed``.
 import argparse
 import faulthandler
 import gc
+import importlib
 import io
 import multiprocessing
 import os
@@ -21,6 +22,7 @@ from concurrent.futures import ProcessPoolExecutor, as_completed
 from dataclasses import dataclass
 from unittest import SkipTest
 
+from twisted.python.failure import Failure
 from twisted.trial.reporter import Reporter
 from twisted.trial.runner import TestLoader, TrialRunner
 
@@ -54,6 +56,8 @@ SLOW_GROUPS = (
     ("tests.web.websocket.test_snapshot_flow",),
     ("tests.sim.test_scenarios",),
     ("tests.cli.test_vizctl",),
+    ("tests.web.endpoints.test_state", "tests.archive.test_service"),
+    ("tests.verdicts.test_random_faults", "tests.incidents.test_limits"),
     ("tests.bench.test_durability", "tests.eventlog.redis.test_log", "tests.system.test_paused"),
     ("tests.incident_file.test_recorded", "tests.web.endpoints.test_schemathesis", "tests.eventlog.disk.test_log"),
     ("tests.recipes.test_new_event",),
@@ -65,6 +69,7 @@ TEST_TIMEOUT_S = 600
 """If a test or an import hangs for this time, the stacks of its process are printed and the run fails."""
 _STARTS_A_PROGRAM = frozenset({"subprocess.Popen", "os.fork", "os.forkpty", "os.posix_spawn", "os.system"})
 """Python's audit events."""
+_SKIPPED_BY_QUICK = "--quick skips a test that starts another program"
 
 
 @dataclass(frozen=True, slots=True)
@@ -95,7 +100,7 @@ def module_groups() -> list[tuple[str, ...]]:
 
 def _skip_if_program_starts(event: str, _arguments: object) -> None:
     if event in _STARTS_A_PROGRAM:
-        raise SkipTest("it starts another program")
+        raise SkipTest(_SKIPPED_BY_QUICK)
 
 
 def _prepare_process(is_quick: bool) -> None:
@@ -105,6 +110,8 @@ def _prepare_process(is_quick: bool) -> None:
     # Many tests keep large numbers of parsed events. By default the collector visits them again and again.
     gc.set_threshold(500_000, 50)
     if is_quick:
+        # At its first request, httpx would import Trio, which runs ldconfig.
+        importlib.import_module("httpcore")
         sys.addaudithook(_skip_if_program_starts)
 
 
@@ -121,6 +128,13 @@ def _run_trial(names: Sequence[str], directory: str, report: io.StringIO) -> Rep
             def startTest(self, test: object) -> None:
                 faulthandler.dump_traceback_later(TEST_TIMEOUT_S, file=terminal, exit=True)
                 super().startTest(test)
+
+            def addFailure(self, test: object, failure: Failure) -> None:
+                # Inside of ``assertRaises``, trial turns a skip into a failure.
+                if _SKIPPED_BY_QUICK in str(failure):
+                    self.addSkip(test, _SKIPPED_BY_QUICK)
+                else:
+                    super().addFailure(test, failure)
 
         runner = TrialRunner(WatchedReporter, stream=report, workingDirectory=f"{directory}/{names[0]}")
         faulthandler.dump_traceback_later(TEST_TIMEOUT_S, file=terminal, exit=True)
